@@ -11,8 +11,8 @@ from kubette.component_base.cli.flags import FlagError, HelpRequested, VersionRe
 from kubette.machines.isolation import apparmor
 from kubette.stdx import linux_only
 
-# Name to what `--help` says. The module of the same name has `flags()` and `run(options) -> int`; it is imported when
-# it is called.
+# Maps each command to its line in `--help`. The module of the same name has `flags()` and `run(options) -> int`; it is
+# imported when it is called.
 COMMANDS = {
     "up": "Create a cluster, or start an existing one",
     "down": "Stop a cluster; --purge also deletes its data",
@@ -62,7 +62,7 @@ _CREATING = ("up", "temporary")
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    """kubette."""
+    """Run the `kubette` command."""
     if not linux_only.is_linux():
         print(f"error: {linux_only.explanation()}", file=sys.stderr)
         return 1
@@ -96,7 +96,8 @@ def main(argv: Sequence[str] | None = None) -> int:
             _exit_at_once(code)
         return code
     except BrokenPipeError:
-        # `kubette logs node01 | head`: nobody reads on, and the interpreter must not complain when it flushes.
+        # The reader may have gone, as in `kubette logs node01 | head`. The interpreter must not complain when it
+        # flushes.
         os.dup2(os.open(os.devnull, os.O_WRONLY), 1)
         return 1
     except OSError as error:  # Even the module that explains failures could not be read.

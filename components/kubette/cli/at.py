@@ -1,4 +1,4 @@
-"""`kubette at REVISION get|describe ...`: the real kubectl, led to the API as it was."""
+"""`kubette at REVISION get|describe ...` runs the real kubectl against the API as it was at that revision."""
 
 import asyncio
 import re
@@ -10,7 +10,7 @@ from kubette.machines import client, layout, spec
 
 USAGE = "kubette at REVISION get|describe [kubectl's arguments]"
 VERBS = ("get", "describe")
-# With these kubectl would show the present, or show it to somebody else than it was told.
+# With these flags, kubectl would show the present state, or act as another user than the one requested.
 _LEADS_ELSEWHERE = re.compile(
     r"(--(?:kubeconfig|context|cluster|server|user|token|as|as-group|as-uid|as-user-extra))(?:=.*)?|(-s).*"
 )
@@ -22,7 +22,7 @@ def flags() -> FlagSet:
 
 
 def parse(words: Sequence[str]) -> common_flags.ClusterOptions:
-    """What follows the verb is kubectl's, but for --name, which it does not have."""
+    """Parse the command line. Everything after the verb goes to kubectl, except --name, which kubectl does not have."""
     own = list[str]()
     theirs = list[str]()
     rest = list(words)
@@ -51,7 +51,7 @@ def run(options: common_flags.ClusterOptions) -> int:
         )
     spec.check_name(options.name)
     cluster_dir = layout.of(options.name)
-    client.Control(cluster_dir).close()  # it says so when the cluster does not run
+    client.Control(cluster_dir).close()  # This raises if the cluster is not running.
     from kubette.tools.at import kubectl
 
     return asyncio.run(kubectl.run(cluster_dir, int(revision), words))

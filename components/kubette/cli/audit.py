@@ -1,5 +1,5 @@
-"""`kubette audit cis`: a running cluster held against the CIS Kubernetes Benchmark, under the benchmark's numbers (the
-counterpart is kube-bench).
+"""`kubette audit cis`: a running cluster checked against the CIS Kubernetes Benchmark, under the benchmark's numbers
+(the counterpart is kube-bench).
 
 Facts are gathered first (`gather`), all judgement is pure (`benchmark`). Exit code 1 when a check fails, or a part
 could not be examined.

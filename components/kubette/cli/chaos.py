@@ -25,7 +25,7 @@ def parse(words: Sequence[str]) -> Options:
 
 def run(options: Options) -> int:
     if options.verb in request.FAULTS:
-        request.parse(options.words)  # a mistake in the line needs no cluster to be told
+        request.parse(options.words)  # A mistake in the command line is reported even without a cluster.
     chaos = Cluster.open(options.name).chaos
     if options.verb == "list":
         options.arguments(request.usage("list"), 0, 0)
@@ -69,7 +69,7 @@ def _play(chaos: Chaos, options: Options) -> None:
         player.check_whole(chaos)
     if not options.output:
         print(f"{len(made.steps)} faults in {format_duration(made.length_s)}, seed {made.seed}", flush=True)
-    signal.signal(signal.SIGTERM, signal.default_int_handler)  # what is in force is healed on the way out
+    signal.signal(signal.SIGTERM, signal.default_int_handler)  # Active faults are healed on the way out.
     player.play(chaos, made, lambda records: _tell(records, options))
     if not options.output:
         print(f"All {len(made.steps)} faults hit and are healed.")

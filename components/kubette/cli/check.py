@@ -1,7 +1,7 @@
-"""`kubette check`: does a cluster keep its promises? Clients and looks make a history (`recorder`); all judgement is of
-that alone, and pure (`verdict`).
+"""`kubette check` tests whether a cluster keeps its guarantees.
 
-Exit code 0 when all hold, 1 when one is violated, 2 when none is and not all could be checked.
+`recorder` records a history of calls and inspections, and the pure `verdict` judges only that. The exit code is 0 if
+all guarantees hold, 1 if one is violated, and 2 if none is violated but some could not be checked.
 """
 
 import contextlib
@@ -90,9 +90,9 @@ def _recorded(options: Options) -> Iterator[IO[str]]:
         raise FlagError("--for and --settle must be longer than 0s")
     spec.check_name(options.name)
     cluster_dir = layout.of(options.name)
-    client.Control(cluster_dir).close()  # it says why there is no cluster
+    client.Control(cluster_dir).close()  # This raises if the cluster is not running.
     if options.save:
-        _write(Path(options.save), (), "a")  # so that hours are not recorded in vain
+        _write(Path(options.save), (), "a")  # Fail now, and not after hours of recording.
     with tempfile.TemporaryFile("w+", dir=cluster_dir.root) as file:
         with recorder.recording(cluster_dir, recorder.Plan(duration_s, options.settle), file) as errand:
             try:

@@ -31,7 +31,7 @@ def flags() -> FlagSet:
 
 
 def parse(words: Sequence[str]) -> Options:
-    if words and re.match(r"-\d", words[0]):  # it is no flag
+    if words and re.match(r"-\d", words[0]):  # This is a negative span, not a flag.
         raise FlagError(f"cannot step the clock by {words[0]}: a cluster's time only goes forward")
     return flags().parse_as(Options, words)
 

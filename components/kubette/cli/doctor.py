@@ -1,4 +1,4 @@
-"""`kubette doctor`: what is wrong with a cluster, why, and what to do; it works on a cluster whose API server is away,
+"""`kubette doctor`: what is wrong with a cluster, why, and what to do; it works on a cluster whose API server is down,
 or that is stopped.
 
 It first collects facts and tries what a user needs (`gather`, `probes/`). All judgement is pure (`conditions/`).

@@ -79,7 +79,7 @@ def run(options: Options) -> int:
 
 
 def _source(options: Options) -> copies.Source:
-    """A user whose script creates its own cluster may have none."""
+    """Return the cluster to copy, or a new one. A user whose script creates its own cluster may have none."""
     if "name" in options.changed or os.path.lexists(lifecycle.locate(options.name).root):
         return Cluster.open(options.name)
     print(f'note: there is no cluster "{options.name}", so a new one with one node is used', file=sys.stderr)

@@ -81,7 +81,7 @@ def _bytes(root: Path, names: Iterable[str]) -> int:
 
 
 def _size(count: float) -> str:
-    """Docker's: three digits, by thousands."""
+    """Format a size as Docker does, with three digits and decimal units."""
     for unit in ("B", "kB", "MB", "GB"):
         if count < 999.5:
             return f"{count:.3g}{unit}"

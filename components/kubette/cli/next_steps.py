@@ -34,7 +34,7 @@ def _flag(cluster: spec.Cluster) -> str:
 
 
 def by_hand(cluster: spec.Cluster, typed: Typed) -> list[str]:
-    """After `--machines-only`."""
+    """Return the next steps after `--machines-only`."""
     name = _flag(cluster)
     first = cluster.control_planes[0].name
     kubectl = typed("kubectl")

@@ -18,7 +18,7 @@ def flags() -> FlagSet:
 
 
 def parse(words: Sequence[str]) -> common_flags.ClusterOptions:
-    """Flags end at the machine's name."""
+    """Parse the command line, in which flags end at the machine's name."""
     rest = list(words)
     own = []
     while rest and rest[0].startswith("-"):

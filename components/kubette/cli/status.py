@@ -1,4 +1,4 @@
-"""`kubette status`: the machines of a cluster and what stands around them."""
+"""`kubette status`: the machines of a cluster and the infrastructure around them."""
 
 import json
 from typing import Any

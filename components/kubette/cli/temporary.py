@@ -146,6 +146,6 @@ def _interrupt_once(*_: object) -> NoReturn:
 
 
 def _ignore_signals() -> None:
-    """The caller's end often follows a signal, and must not cut the clean-up short."""
+    """Ignore further signals. The caller's exit often follows a signal, and must not cut the cleanup short."""
     for which in _ENDING:
         signal.signal(which, lambda *_: None)

@@ -26,7 +26,7 @@ def run(options: Options) -> int:
         raise FlagError(f"--port must be between 0 and 65535, got {options.port}")
     cluster_dir = Cluster.open(options.name).cluster_dir
     cluster = cluster_dir.load()
-    with MachineSockets() as sockets:  # it forks: before there are threads, and while this process is small
+    with MachineSockets() as sockets:  # This forks, so it must come before any thread, and while the process is small.
         from kubette.tools.ui import app
 
         return app.run(cluster_dir, cluster, sockets, options.port, options.open)

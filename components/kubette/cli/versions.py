@@ -58,7 +58,7 @@ def _of_line(text: str) -> list[Release]:
 
 
 def _row(release: Release) -> dict[str, str]:
-    """Support is a line's: the newest three get patches. A pre-release is for trying out only."""
+    """Return a release's row. The newest three lines get patches, and a prerelease is only for testing."""
     companions = releases.companions(release.minor)
     supported = (
         "none" if release.stage != releases.STABLE else "supported" if releases.is_supported(release) else "ended"

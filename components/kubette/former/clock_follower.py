@@ -159,7 +159,7 @@ class Follower:
             self._tracer.admit(pid)
 
     def _is_moved(self) -> bool:
-        """A skew that has healed leaves a setting that changes nothing."""
+        """Return whether the clock has moved. A healed skew leaves a setting that changes nothing."""
         return self._setting._replace(since=UNSET.since) != UNSET
 
     def _lacks_tracer(self) -> bool:

@@ -60,7 +60,7 @@ _CALLS: tuple[tuple[Call, tuple[int, ...], tuple[int, ...]], ...] = (
 ARCHITECTURES = {"x86_64": 0xC000003E, "aarch64": 0xC00000B7}  # as the kernel's audit names them
 ERRORS = {"full": errno.ENOSPC, "read-only": errno.EROFS, "fsync-fails": errno.EIO, "slow": 0}
 _CONCERNS = {
-    # as where files are copied on write: also what overwrites needs room
+    # As on a copy-on-write file system, even a write over old data needs room.
     "full": {Does.WRITE, Does.MAKE, Does.MEASURE},
     "read-only": {Does.WRITE, Does.OPEN, Does.MAKE, Does.CHANGE},
     "fsync-fails": {Does.SYNC},

@@ -175,7 +175,7 @@ def _seize(task: int) -> None:
     try:
         tracing.seize(task)
     except OSError as error:
-        # One that has ended needs no tracer, and the child of a traced one has us already.
+        # A thread that has ended needs no tracer, and we already trace the child of a traced one.
         status = _status(task)
         if status and status["State"][0] not in "ZX" and status["TracerPid"] != str(os.getpid()):
             why = (
@@ -187,7 +187,7 @@ def _seize(task: int) -> None:
 
 
 def _admit(listener: socket.socket) -> None:
-    """Whoever enters the machine from outside descends from none of its processes."""
+    """Trace the processes that enter the machine from outside, because they descend from none of its processes."""
     with contextlib.suppress(BlockingIOError):
         while True:
             with listener.accept()[0] as newcomer, contextlib.suppress(OSError):

@@ -115,6 +115,6 @@ class ExecTracer:
 
 
 def _try_to_seize(thread: int) -> None:
-    """A thread may have ended, have a debugger, or be traced already as the child of a traced one."""
+    """Try to trace a thread. It may have ended, have a debugger, or be traced already as the child of a traced one."""
     with contextlib.suppress(OSError):
         ptrace.watch_programs(thread)

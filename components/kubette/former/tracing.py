@@ -64,7 +64,7 @@ class Tracee:
 
     def __init__(self, thread: int) -> None:
         self.pid = thread
-        self._signal = 0  # one that was on its way to the thread when it stopped
+        self._signal = 0  # a signal that was being delivered when the thread stopped
         _request(_SEIZE, self.pid, 0, _MARK_CALLS | _STOP_AT_EXEC)
 
     def __enter__(self) -> "Tracee":
@@ -73,7 +73,7 @@ class Tracee:
     def __exit__(self, *_: object) -> None:
         try:
             _request(_DETACH, self.pid, 0, self._signal)
-        except OSError:  # it runs, or it is dead and its parent hears of that after us
+        except OSError:  # The thread is running, or it is dead and its parent is notified after us.
             with contextlib.suppress(OSError):
                 self.stop()
                 _request(_DETACH, self.pid, 0, self._signal)

@@ -22,7 +22,7 @@ from kubette.stdx import polling
 from kubette.stdx.mappings import get_in
 
 TIMEOUT_S = 60.0
-SILENCE_S = 10.0  # after which another connection is tried: the server behind this one may be paused
+SILENCE_S = 10.0  # After this time another connection is tried, because the server behind this one may be paused.
 WRITE_SILENCE_S = 35.0  # An admission webhook may take 30 seconds.
 PAUSE_S = 0.1
 DISCOVERY_LAG_S = 5.0  # one API server of several may hear of a new kind later than the others
@@ -160,5 +160,5 @@ class Api:
                 try:
                     listed = self.get(f"/apis/{version['groupVersion']}", timeout_s=0)
                 except (ApiError, TimeoutError):
-                    continue  # an aggregated server that is away
+                    continue  # An aggregated API server is unavailable.
                 yield from ((group["name"], version["version"], found) for found in listed["resources"])

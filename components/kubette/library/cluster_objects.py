@@ -188,7 +188,7 @@ class ClusterObjects(ClusterPrograms):
             events._follow_boot(self._connection)
 
     def _forget_clients(self) -> None:
-        """After a boot, the port and the certificates may be new."""
+        """Drop the API clients, because the port and the certificates may change with a boot."""
         for client in ("_connection", "api_client"):
             vars(self).pop(client, None)
 

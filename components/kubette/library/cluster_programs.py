@@ -42,7 +42,7 @@ class ClusterPrograms:
         self._scenario_kubeconfig: Path | None = None
         self._closing = contextlib.ExitStack()
         self._variables = own_variables(cluster_dir)
-        self._inherited: Mapping[str, str] = os.environ  # by the next program from `spawn`
+        self._inherited: Mapping[str, str] = os.environ  # the environment for the next program from `spawn`
         self._endpoints: dict[tuple[int, frozenset[Path]], Endpoint] = {}
 
     @property
@@ -190,7 +190,7 @@ class ClusterPrograms:
         self._closing.close()
 
     def _restore_host_state(self, wanted: HostState) -> None:
-        """This comes before the rollback, because the programs must see its writes and may react to them."""
+        """Restore the host's state. This precedes the rollback, as the programs must see its writes and may react."""
         for started in self.started:
             if started in wanted.programs:
                 started._resume(but=wanted.paused)

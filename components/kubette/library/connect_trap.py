@@ -37,7 +37,7 @@ SOCKETS_REMEMBERED = 1024
 
 
 class ConnectTrap:
-    """Answers a program's calls of connect(2). The reason why one has failed goes into the program's `log`."""
+    """Handles a program's calls of connect(2). The reason why one has failed goes into the program's `log`."""
 
     def __init__(self, cluster_dir: layout.Layout, log: Path) -> None:
         self._cluster_dir = cluster_dir
@@ -53,7 +53,7 @@ class ConnectTrap:
             return
         try:
             self._connect(call, target)
-        except (FileNotFoundError, ProcessLookupError):  # The caller waits no more.
+        except (FileNotFoundError, ProcessLookupError):  # The caller is no longer waiting.
             raise
         except (ClusterError, OSError) as error:
             with contextlib.suppress(OSError), open(self._log, "a", encoding="utf-8") as log:

@@ -250,7 +250,7 @@ class Started:
             if is_due and not stopped.is_set():
                 process.wait()
                 self._group.end()
-                with contextlib.suppress(ClusterError):  # It stays away, which its exit code shows.
+                with contextlib.suppress(ClusterError):  # The program stays down, which its exit code shows.
                     self._start()
             elif not stopped.is_set():
                 self._release_endpoint()
@@ -263,7 +263,7 @@ class Started:
             self._identity.is_explored = is_on
 
     def _reconnect(self) -> None:
-        """After a boot, the proxy has another port. A program can learn that only by a restart."""
+        """Restart the program, which is the only way to tell it the proxy's new port after a boot."""
         if self._own_variables and self.process.poll() is None:
             self.restart()
 

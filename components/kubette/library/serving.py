@@ -91,7 +91,7 @@ def wait_restarted(api: Api, uids: Collection[str], since: float, changed: layou
         return all(is_back(pod) for pod in pods if meta.uid(pod) in uids)
 
     def may_come_back(pods: Collection[k8s.Pod]) -> bool:
-        """An application may take minutes to pass its probes, and only its own container knows how far it is."""
+        """Return whether a pod has started but is not ready yet. An application may take minutes to pass its probes."""
         return any(_has_started(pod, since) for pod in pods if meta.uid(pod) in uids and not is_back(pod))
 
     _wait(api, resources.PODS, "", "the pods that were ready before", are_back, "", changed, may_come_back)

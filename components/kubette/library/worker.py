@@ -116,7 +116,7 @@ class _Replies(io.TextIOBase):
 
 
 def _interrupt_once(*_: object) -> None:
-    """The kernel repeats the signal for each thread of a dying caller, which would interrupt the cleanup."""
+    """Interrupt only once, to protect the cleanup. The kernel repeats the signal for each thread of a dying caller."""
     signal.signal(signal.SIGTERM, signal.SIG_IGN)
     raise KeyboardInterrupt
 

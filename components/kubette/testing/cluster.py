@@ -61,13 +61,16 @@ class Cluster(library.Cluster):
         self._owner.roll_back_between_tests(self)
 
     def _roll_back(self, name: str, programs: list[int], reboot: bool) -> str:
-        """The plugin's daemon has imported everything already, and a new worker process has not."""
+        """Roll back through the plugin's daemon, which has already imported everything, unlike a new worker process."""
         if self._owner is None:
             return super()._roll_back(name, programs, reboot)
         return self._owner.roll_back(self, name, programs, reboot)
 
     def _use(self, scenario_kubeconfig: Path | None) -> None:
-        """A fixture may have set KUBECONFIG for an operator in this process, whose requests must be seen too."""
+        """Switch kubeconfigs, also in the environment.
+
+        A fixture may have set KUBECONFIG for an operator in this process, whose requests must be seen too.
+        """
         before = str(self._scenario_kubeconfig or self.cluster_dir.kubeconfig)
         super()._use(scenario_kubeconfig)
         if os.environ.get("KUBECONFIG") == before:

@@ -50,7 +50,7 @@ HAS_VERDICT = pytest.StashKey[bool]()  # of a test whose function has been repla
 
 
 class _Following:
-    """Stands for what is looked up at each use: a test gets its fixtures before it has said what cluster it wants."""
+    """A proxy that looks up its target at each use, because a test gets its fixtures before it chooses a cluster."""
 
     def __init__(self, find: Callable[[], Any]) -> None:
         vars(self)["_find"] = find
@@ -82,13 +82,13 @@ class Clusters:
         self._boots_ahead = boots_ahead
         self._orders: Orders | None = None
         self._alive: list[Cluster] = []
-        self._owned: list[Cluster] = []  # by the running test
-        self._asked: list[Cluster] = []  # for by the running test, shared ones too
+        self._owned: list[Cluster] = []  # the clusters that the running test owns
+        self._asked: list[Cluster] = []  # the clusters that the running test has asked for, including shared ones
         self._setting_up: list[pytest.FixtureRequest] = []  # fixtures that outlive a test
         self._of_fixtures: list[tuple[str | None, Cluster]] = []
         self._shared: dict[tuple[str, ClusterConfig], Cluster] = {}
         self._last_config: ClusterConfig | None = None
-        self._ahead: Order | None = None  # by the last config
+        self._ahead: Order | None = None  # a cluster that boots in advance, with the last config
         self._idle: list[layout.Layout] = []  # They have been rolled back, and are of the last config too.
         self._configs: dict[Cluster, ClusterConfig] = {}  # A fork has none, and is never used again.
         self._expects_boot = not rolls_back
@@ -113,7 +113,7 @@ class Clusters:
             )
 
     def current(self) -> Cluster:
-        """Return the last that the test, or else one of its fixtures, has asked for. A test that has none gets one."""
+        """Return the cluster that the test, or else one of its fixtures, asked for last. Boot one if there is none."""
         names = getattr(self._position.item, "fixturenames", ())
         return (self._of_test(names) or [self()])[-1]
 
@@ -132,7 +132,7 @@ class Clusters:
 
     @contextlib.contextmanager
     def faults(self) -> Iterator[Chaos]:
-        """A cluster that outlives the test is healed of the faults that it got meanwhile."""
+        """Yield the test's `Chaos`. Afterwards, heal the test's faults in each cluster that outlives the test."""
         earlier: dict[Cluster, set[int]] = {}
 
         def chaos_of(cluster: Cluster) -> Chaos:
@@ -171,7 +171,7 @@ class Clusters:
         return self._orders
 
     def _obtain(self, config: ClusterConfig, owner: Node) -> Cluster:
-        """Return a clean cluster. The next one is taken to be like it, unless it is unlike the last."""
+        """Return a clean cluster. Expect the same config next time, unless it differs from the previous one."""
         is_again = self._last_config in (None, config)
         self._last_config = config
         if not is_again:
@@ -191,7 +191,7 @@ class Clusters:
         return cluster
 
     def _remove_spares(self) -> None:
-        """They may hold ports of the host that the next cluster needs."""
+        """Remove the spare clusters, which may hold host ports that the next cluster needs."""
         while self._idle:
             self._daemon().remove(self._idle.pop()).wait()
         if self._ahead is not None:
@@ -300,7 +300,7 @@ class Clusters:
 
     @pytest.hookimpl(wrapper=True)
     def pytest_runtest_teardown(self, item: pytest.Item) -> Generator[None, None, None]:
-        """After the test's fixtures, which may use its cluster to their end."""
+        """Clean up after the test's fixtures, which may use its cluster until they end."""
         try:
             return (yield)
         finally:
@@ -323,7 +323,7 @@ class Clusters:
 
 @contextlib.contextmanager
 def _in_one_line() -> Iterator[None]:
-    """That there is no cluster is not the test's fault, and its traceback would only hide the reason."""
+    """Fail the test without a traceback. A cluster error is not the test's fault, and a traceback would hide it."""
     try:
         yield
     except ClusterError as error:

@@ -27,7 +27,7 @@ TEARDOWN_S = 120.0
 
 
 def must_run_alone(config: pytest.Config) -> bool:
-    """The workers of xdist use the cores already, and a debugger needs the terminal."""
+    """Return whether to do without further workers. xdist already uses the cores, and a debugger needs the terminal."""
     return hasattr(config, "workerinput") or bool(config.getoption("usepdb", False) or config.getoption("trace", False))
 
 

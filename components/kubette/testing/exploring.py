@@ -38,7 +38,7 @@ FAILURE_CHARACTERS_MAX = 300
 
 
 class Exploration:
-    """It is a plugin while it runs."""
+    """The exploration of one test. It is registered as a pytest plugin while it runs."""
 
     def __init__(self, item: pytest.Item, marker: pytest.Mark | None) -> None:
         self._item = item

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 
 class _Position:
-    """Which test runs: a fixture of the session is not told."""
+    """Tracks which test is running, because pytest does not tell a session-scoped fixture."""
 
     item: pytest.Item
     started_at: float
@@ -93,7 +93,7 @@ def pytest_runtest_protocol(item: pytest.Item) -> bool | None:
 
 
 def _upstream(config: pytest.Config) -> str:
-    """A relative path starts where pytest was called, or at the configuration file that has it."""
+    """Return the upstream setting. A relative path starts where pytest was called, or at the file that sets it."""
     from kubette.cluster.upstream import source
 
     given = config.getoption("kubette_upstream")
@@ -107,8 +107,8 @@ def _upstream(config: pytest.Config) -> str:
 def kubette_cluster(pytestconfig: pytest.Config) -> Iterator[Clusters]:
     """Call it for a fresh cluster, with the fields of ClusterConfig: kubette_cluster(control_planes=3, workers=1).
 
-    The cluster lives as long as the test or fixture that called. With scope="class", "module" or "session" all who ask
-    there share one.
+    The cluster lives as long as the test or fixture that called. With scope="class", "module" or "session" all callers
+    in that scope share one cluster.
     """
     from kubette.stdx import linux_only
 
@@ -128,7 +128,7 @@ def kubette_cluster(pytestconfig: pytest.Config) -> Iterator[Clusters]:
 
 @pytest.fixture
 def kubectl(kubette_cluster: Clusters) -> Kubectl:
-    """The real kubectl for the test's cluster: kubectl("get", "pods") answers what it printed."""
+    """The real kubectl for the test's cluster: kubectl("get", "pods") returns its output."""
     return kubette_cluster.following(lambda cluster: cluster.kubectl)
 
 

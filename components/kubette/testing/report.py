@@ -1,6 +1,6 @@
-"""What the report of a failed test tells of a cluster.
+"""Describes a cluster in the report of a failed test.
 
-Logs are read from the machines' disks, so that they are there when the API is not.
+Logs are read from the machines' disks, so they are available even when the API is down.
 """
 
 import datetime
@@ -94,7 +94,7 @@ def _own_logs(cluster: Cluster) -> Iterator[tuple[str, list[str]]]:
     ]
     for folder in folders[:LOGS_MAX]:
         pod = "/".join(folder.parent.name.split("_")[:2])
-        for log in _runs(folder)[-2:]:  # the one before tells why a container crashed
+        for log in _runs(folder)[-2:]:  # The previous log shows why a container crashed.
             restarted = f" after restart {log.stem}" if int(log.stem) else ""
             yield (
                 f"log of {pod}, container {folder.name}{restarted}",

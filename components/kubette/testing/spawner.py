@@ -50,7 +50,7 @@ class Served(Cluster):
         self.orders = orders
 
     def _roll_back(self, name: str, programs: list[int], reboot: bool) -> str:
-        """The keeper has imported everything already, and a new worker process has not."""
+        """Roll back through the keeper if there is one. Unlike a new worker process, it has imported everything."""
         if self.orders is None:
             return super()._roll_back(name, programs, reboot)
         reason = self.orders.roll_back(self.cluster_dir, name, programs, reboot).reason()
@@ -70,7 +70,7 @@ class _Client(io.TextIOBase):
         return len(text)
 
     def maybe_send(self, **message: object) -> bool:
-        """A command that has got Ctrl-C is gone, and its request is still finished."""
+        """Send a message if the command is still there. After Ctrl-C it is gone, but its request is still finished."""
         try:
             self._connection.sendall(json.dumps(message).encode() + b"\n", socket.MSG_NOSIGNAL)
         except OSError:

@@ -47,7 +47,7 @@ def run(session: sessions.Session, home: str, directory: str, program: str, word
 
 
 def _outlive_signals() -> None:
-    """A handler that does nothing is not inherited by a child, as SIG_IGN would be."""
+    """Ignore signals with an empty handler, because a child would inherit SIG_IGN."""
     for which in _SIGNALS:
         signal.signal(which, lambda *_: None)
 

@@ -1,4 +1,4 @@
-"""What kubectl needs in the container: its ports must answer on the user's computer, and its editor must exist."""
+"""What kubectl needs in the container: ports that the user's computer can reach, and an editor."""
 
 import os
 import re

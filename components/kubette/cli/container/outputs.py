@@ -69,7 +69,7 @@ def _of_root(directory: Path) -> Iterator[Path]:
 
 
 def _first_missing(path: Path) -> Path:
-    """A command may create the parents too, such as ~/.kube."""
+    """Return the path or its topmost missing parent. A command may create the parents too, such as ~/.kube."""
     while not os.path.exists(path.parent):
         path = path.parent
     return path

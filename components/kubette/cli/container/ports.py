@@ -29,7 +29,7 @@ def wanted(status: SupervisorStatus) -> list[tuple[int, str]]:
 
 
 def listening() -> dict[str, str]:
-    """Return the container's open ports, such as `6443/tcp`, each with an address at which it answers."""
+    """Return the container's open ports, such as `6443/tcp`, each with an address at which it listens."""
     found: dict[str, str] = {}
     # Sorting puts 127.0.0.1 before the addresses of load balancers.
     for each in sorted(psutil.net_connections("inet"), key=lambda connection: connection.laddr):

@@ -22,7 +22,7 @@ _LINES_BYTES_MAX = 1 << 16
 
 
 def _root() -> Path:
-    """The sessions are in the volume, because images pass through them. No cluster can have this name."""
+    """Return the sessions' directory, in the volume because images pass through it. No cluster can have its name."""
     return Path(os.environ["KUBETTE_HOME"], ".launcher")
 
 

@@ -15,7 +15,7 @@ from kubette.machines import confinement, layout, spec
 
 _PREFIX = "kind-"
 _NAME = "^[a-z0-9.-]+$"
-_LENGTH_MAX = 40  # of a name in kubette
+_LENGTH_MAX = 40  # the longest name that kubette allows
 
 
 def context(name: str) -> str:

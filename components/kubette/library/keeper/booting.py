@@ -124,7 +124,7 @@ def _prepare(cluster_dir: layout.Layout, config: ClusterConfig, state: layout.La
 
 
 def _stop_leaders(cluster_dir: layout.Layout) -> None:
-    """And all who would take a lease that is free."""
+    """Freeze the leaders, and all candidates that would take a free lease."""
     machines = host_view.status(cluster_dir)["machines"]
     for pid in (pid for machine in machines for pid in processes.of_machine(machine["pid"])):
         try:

@@ -1,9 +1,9 @@
 """The daemon that boots a run's clusters (`ps` shows `kubette: keeper RUN`). It removes them when its caller has
 ended, however that was.
 
-It has imported every program once, and has one thread: a child of it boots a cluster as `kubette up` does, without the
-second of imports. An order is a JSON object with a descriptor, on which one line answers. That is null, why it failed,
-or an object with the `reason` for which a rollback could not be done in place.
+It has one thread, and has imported every program once. So a forked child boots a cluster as `kubette up` does, but
+saves a second of imports. An order is a JSON object with a descriptor, which receives a one-line response. That is
+null, an error message, or an object with the `reason` for which a rollback could not be done in place.
 """
 
 import contextlib
@@ -117,7 +117,7 @@ class Daemon:
 
 
 def _remove(run: runs.Run) -> None:
-    """What resists stays with the run's directory, for a later run to try again."""
+    """Remove a run's clusters. If that fails, the run's directory stays, so that a later run can try again."""
     failures = []
     for cluster_dir in run.cluster_dirs():
         try:
@@ -126,7 +126,7 @@ def _remove(run: runs.Run) -> None:
             failures.append(error)
     if failures:
         raise ExceptionGroup(f"cannot remove the clusters of run {run.folder.name}", failures)
-    # Not earlier, because a later test that loads the same image then finds its layers unpacked.
+    # This comes last, so that a later test that loads the same image finds its layers unpacked.
     images.release(run.folder.name)
     run.remove()
 
@@ -140,7 +140,7 @@ def _sweep(home: Path) -> None:
 def main(folder: str, orders_fd: str, caller_fd: str) -> None:
     run = runs.Run(Path(folder))
     setproctitle.setproctitle(f"kubette: keeper {run.folder.name}")
-    # Supervisors are its children then: a runner that kills a whole tree of processes finds them.
+    # This makes the supervisors its children, so a runner that kills the whole process tree finds them.
     namespaces.adopt_orphans()
     warm.load()
     lifecycle.interrupt_on_signals()

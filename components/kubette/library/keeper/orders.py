@@ -23,7 +23,7 @@ _DAEMON = "kubette.library.keeper.daemon"
 
 
 class Order:
-    """One that was given. Waiting needs no time limit: each of the daemon's steps has one."""
+    """An order that was sent to the daemon. Waiting needs no timeout, because each of the daemon's steps has one."""
 
     def __init__(self, cluster_dir: layout.Layout, answer_fd: int, run: runs.Run) -> None:
         self.cluster_dir = cluster_dir
@@ -55,7 +55,10 @@ class Order:
 
 
 class Orders:
-    """The clusters are in `home`, and their names begin with `prefix`. Raises ClusterError."""
+    """Sends orders to the daemon.
+
+    The clusters are in `home`, and their names begin with `prefix`. Raises ClusterError.
+    """
 
     def __init__(self, home: Path | None = None, prefix: str = runs.PYTEST) -> None:
         home = home or layout.home()
@@ -85,7 +88,7 @@ class Orders:
         os.close(myself)
 
     def start(self, config: ClusterConfig, is_reused: bool = False) -> Order:
-        """Only a cluster that `is_reused` can be refreshed."""
+        """Order a new cluster. Only one that `is_reused` can be refreshed later."""
         cluster_dir = self._next_dir()
         return self._give(cluster_dir, do="start", settings=config.to_dict(), is_reused=is_reused)
 
@@ -109,13 +112,13 @@ class Orders:
         try:
             socket.send_fds(self._socket, [json.dumps({**order, "name": cluster_dir.root.name}).encode()], [theirs])
         except ConnectionError:
-            pass  # who waits for the answer is told that the daemon has ended
+            pass  # Whoever waits for the response learns that the daemon has ended.
         finally:
             os.close(theirs)
         return Order(cluster_dir, answer_fd, self._run)
 
     def close(self) -> None:
-        """Returns when nothing of the run is left."""
+        """End the run, and wait until nothing of it is left."""
         self._socket.shutdown(socket.SHUT_RDWR)
         self._socket.close()
         self._daemon.wait()

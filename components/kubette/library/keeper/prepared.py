@@ -31,7 +31,7 @@ class States:
 
     @contextlib.contextmanager
     def of(self, cluster: spec.Cluster, hollow_config: bytes) -> Iterator[layout.Layout]:
-        """Where the state for such a cluster is, or is to be put; it is the caller's alone for the block."""
+        """Lock the prepared state for such a cluster, and yield its directory, which may not exist yet."""
         self._remove_old()
         folder = self._folder / _digest(json.dumps(cluster.to_json()).encode() + hollow_config)
         with runs.locked(folder):
@@ -49,7 +49,7 @@ class States:
 
 
 def discard(state: layout.Layout) -> None:
-    """From the first step on it is no state any more."""
+    """Delete a prepared state. Its `cluster.json` goes first, so that a partly deleted state is never used."""
     ownership.remove(state.cluster_file)
     ownership.remove(state.root)
     if state.root.exists():

@@ -17,7 +17,7 @@ from kubette.machines import layout
 from kubette.machines.disk import own_python
 
 FOLDER = ".pytest"  # no cluster can have this name
-# The beginnings of the clusters' names.
+# The prefixes of the clusters' names.
 PYTEST = "pytest"
 EXPLORER = "tmp"
 
@@ -32,7 +32,7 @@ class Run:
 
     @property
     def log(self) -> Path:
-        """What its daemon has to say."""
+        """The log file of the run's daemon."""
         return self.folder / "keeper.log"
 
     @property

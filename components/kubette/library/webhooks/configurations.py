@@ -29,7 +29,10 @@ def redirected(configuration: Object, url: str, certificate: bytes) -> Object:
 
 
 def is_of_another_operator(existing: Object, configuration: Object) -> bool:
-    """All kubebuilder projects give their configurations the same names, until kustomize adds a prefix."""
+    """Return whether an existing configuration belongs to another operator.
+
+    All kubebuilder projects give their configurations the same names, until kustomize adds a prefix.
+    """
     return _webhook_names(existing).isdisjoint(_webhook_names(configuration))
 
 

@@ -77,7 +77,7 @@ class Endpoint:
             self._socket = None
 
     def _listen(self) -> socket.socket:
-        """Only a process with a single thread can enter the cluster's network, so a worker opens the socket."""
+        """Open the socket in a worker, because only a single-threaded process can enter the cluster's network."""
         path = self.directory / "handover.sock"
         with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as handover:
             with layout.in_directory_of(path) as name:

@@ -104,7 +104,7 @@ def _delete(api: Api, path: str) -> None:
 
 
 def conversions(api: Api, endpoint: Endpoint) -> list[str]:
-    """Lead the conversions of each CRD that the running program can convert to it. Return their names."""
+    """Point the conversion webhook of each CRD that the running program can convert at it. Return their names."""
     with _explained("read the CRDs"):
         candidates = [each for each in api.get(_DEFINITIONS)["items"] or () if _needs_converter(api, endpoint, each)]
     if not candidates:
@@ -125,7 +125,10 @@ def conversions(api: Api, endpoint: Endpoint) -> list[str]:
 
 
 def _needs_converter(api: Api, endpoint: Endpoint, definition: Object) -> bool:
-    """A CRD keeps a conversion webhook that runs elsewhere. The URL of an earlier `spawn` may be replaced."""
+    """Return whether a CRD needs a converter.
+
+    One that runs elsewhere stays, but that of an earlier `spawn` does not.
+    """
     if len(definition["spec"]["versions"]) < 2:
         return False
     client = configurations.conversion_client(definition)
