@@ -210,7 +210,6 @@ def _value(value: Any, schema: Schema, struct: Schema, path: str, unknown: list[
             _struct(value, schema, path, unknown)
         case "array":
             if not isinstance(value, list):
-                # A Go byte slice is a base64 string, and so are all string lists of one.
                 raise _mismatch(value, schema, struct, path)
             item_schema = schema.items
             if item_schema is not None:

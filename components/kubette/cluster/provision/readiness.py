@@ -45,7 +45,7 @@ class _Mirror(Generic[Kind]):
 def is_ready(node: k8s.Node | None, lease: k8s.Lease | None, since: float, needs_network: bool = True) -> bool:
     """Return whether a node is Ready and has renewed its lease after `since`, the Unix time of its machine's start.
 
-    Without `needs_network`, a node also counts that waits for a network plugin.
+    Without `needs_network`, a node that is waiting for a network plugin counts as ready too.
     """
     ready = meta.condition(node or {}, "Ready") or {}
     lacks_network = "NetworkPluginNotReady" in ready.get("message", "")

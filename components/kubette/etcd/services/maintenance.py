@@ -78,7 +78,7 @@ class Maintenance:
 
     def defragment(self, body: bytes) -> bytes:
         self._server.callers.check_admin()
-        # The store lives in memory and its file is written without holes, so only the high-water mark needs a reset.
+        # The store lives in memory, and a compaction rewrites its file. So only the high-water mark needs a reset.
         state = self._server.state
         with self._server.measures.timed("defragment"):
             state.high_water = state.size_in_use

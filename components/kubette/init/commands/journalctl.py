@@ -21,8 +21,8 @@ from kubette.kernel import syscalls
 from kubette.stdx.clock import SYSTEM_CLOCK, utc_now
 
 _DEFAULT_FOLLOW_LINES = 10
-# name → (takes a value, attribute); a value written `?` is optional and must be attached or follow as a word that is
-# not an option.
+# Maps each option to its kind of argument and its attribute. The kind is "value", "" for none, or "?" for an optional
+# argument, which must be attached or follow as a word that is not an option.
 _OPTIONS = {
     "-u": ("value", "unit"),
     "--unit": ("value", "unit"),

@@ -116,7 +116,7 @@ class AdmissionAttributes(Generic[Stored]):
 
 
 class Writer(Protocol):
-    """Lets admission update another object by compare-and-swap, which is the only write that it makes itself."""
+    """Lets admission update another object by compare-and-swap."""
 
     async def change(
         self,

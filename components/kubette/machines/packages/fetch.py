@@ -1,7 +1,7 @@
 """`apt update` rebuilds the package list of each of a machine's sources, or reports why a source has none.
 
-The repositories of pkgs.k8s.io are the list of releases. A machine has no network beyond its cluster, so that any other
-host's name does not resolve.
+The repositories of pkgs.k8s.io are made from the list of releases. This apt downloads nothing, so it reports that the
+name of any other host does not resolve.
 """
 
 from collections.abc import Callable

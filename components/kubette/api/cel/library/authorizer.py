@@ -115,11 +115,11 @@ OVERLOADS = [
     ),
     overload(f".allowed({_ANSWER}) bool", lambda answer: answer.is_allowed),
     overload(f".reason({_ANSWER}) string", lambda answer: answer.reason),
-    # Upstream's errors are those of an authorizer that calls a webhook. Ours all decide from what is stored.
+    # A known weakness: if an authorization webhook fails, the expression sees only the resulting decision.
     overload(f".errored({_ANSWER}) bool", lambda _: False),
     overload(f".error({_ANSWER}) string", lambda _: ""),
 ]
-# Our authorizers ignore selectors, so a check gives the same result with or without them.
+# A known weakness: a selector is charged for, but is not passed to the Node authorizer or to a webhook.
 _SELECTOR = by_size(lambda _, size: LIST_COST + scan(size) + math.ceil(size / 2) * (LIST_COST + OBJECT_COST))
 SELECTORS = [
     overload(f".{name}({_RESOURCE}, string) {_RESOURCE}", lambda asking, _: asking, _SELECTOR)
