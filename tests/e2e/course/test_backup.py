@@ -333,6 +333,8 @@ def test_b07_b08_b09_b10_b15_restore_as_a_unit(cluster: Cluster, style: str) -> 
 
 
 @pytest.mark.style("kubeadm")
+# A write that was meant for the empty etcd can reach the restored one. Upstream logs that refusal too.
+@pytest.mark.logs("node updates may not change podCIDR")
 def test_b13_b15_b16_b17_b18_the_machine_that_lost_everything(cluster: Cluster, style: str) -> None:
     kubectl, on = cluster.kubectl, "controlplane"
     web(kubectl)
