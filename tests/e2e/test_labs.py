@@ -96,7 +96,8 @@ def test_an_exercise_is_solved_and_reset_without_harm(mine: Cluster, style: str,
         mine.typed("controlplane", "mv /opt/snapshot-pre-boot.db /opt/mine.db")
     before = learner.picture(mine)
 
-    assert one.task in lab(mine, "start", name)
+    printed = lab(mine, "start", name)
+    assert " ".join(one.task.split()) in " ".join(printed.split())  # The task is wrapped to the terminal's width.
     if one.doctor and style == "kubeadm":
         eventually(lambda: findings(mine), lambda found: one.doctor in found, timeout_s=90)
     mine.typed("controlplane", BLUNDER)
