@@ -25,6 +25,8 @@ ADMIN_NOT_YET_BOUND = f"{MISSING_RULE}kubernetes-admin"
 NOT_YET_RELATED = (
     "no relationship found between node"  # The node authorizer has not seen the pod yet, or has seen it go.
 )
+# An apply to a ClusterRole that was just deleted would create it, which upstream's controller may not do either.
+AGGREGATED_ROLE_IS_GONE = r'clusterrole-aggregation-controller\\*" cannot create resource \\*"clusterroles'
 # API servers that start together all create that Service, and only one of them gets its address.
 SERVICE_OF_ANOTHER_SERVER = "unable to sync kubernetes service: .* provided IP is already allocated"
 UNKNOWN_CLIENT = (r"\bUnauthorized\b", "the server has asked for the client to provide credentials")
@@ -185,7 +187,7 @@ def _with_message(messages: Iterable[str]) -> str:
 # The first match decides.
 _CAUSES = (
     (_with_cause(DAMAGE), Cause.UNKNOWN),
-    (_with_cause([NOT_YET_RELATED]), Cause.RACE),  # It is worded as a refusal.
+    (_with_cause([NOT_YET_RELATED, AGGREGATED_ROLE_IS_GONE]), Cause.RACE),  # They are worded as refusals.
     (_with_cause([SERVICE_OF_ANOTHER_SERVER]), Cause.RACE),  # It is worded as an invalid object.
     (_with_cause([ADMIN_NOT_YET_BOUND]), Cause.OUTAGE),
     (_with_cause([MISSING_RULE]), Cause.REFUSAL),  # No mistake in a pod takes a right from the kubelet.
