@@ -38,6 +38,8 @@ def main(argv: Sequence[str] | None = None) -> int:
         return 0
     if "--help" in words or "-h" in words:
         print(help_texts.SYSTEMCTL)
+        # The completion script on every machine's disk reads this line (machines/disk/shell_profile.py).
+        print("\nCommands:", *sorted(COMMANDS))
         return 0
     try:
         options = Options(words)
