@@ -120,7 +120,8 @@ def test_our_programs_come_before_the_host_s(cluster_dir: layout.Layout) -> None
         assert code == 0
         assert Path(path).parent in (Path("/usr/bin"), Path("/usr/sbin"), Path(sys.executable).parent)
         assert program == "kubectl" or ssh(cluster_dir, "node01", f"grep -c 'from kubette' {path}") == (0, "1")
-    assert ssh(cluster_dir, "node01", "command -v kubette")[0] != 0
+    # A machine's kubette is only the client of the exercises, and not the host's command.
+    assert "kubette.machines.commands.lab" in ssh(cluster_dir, "node01", "cat $(command -v kubette)")[1]
 
 
 def test_the_exit_status_of_a_command_is_passed_on(cluster_dir: layout.Layout) -> None:
