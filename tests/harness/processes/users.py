@@ -2,6 +2,7 @@
 
 import contextlib
 import fcntl
+import os
 import subprocess
 from collections.abc import Iterator
 
@@ -24,7 +25,9 @@ def temporary(name: str) -> Iterator[None]:
     with open(f"/run/lock/{name}-user", "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         _remove(name)
-        subprocess.run(["useradd", "--create-home", "--shell=/bin/bash", name], check=True)
+        # A run removes clusters by their paths even after it has released the name, so two runs must not share a home.
+        home = f"/home/{name}-{os.getpid()}"
+        subprocess.run(["useradd", "--create-home", f"--home-dir={home}", "--shell=/bin/bash", name], check=True)
         try:
             yield
         finally:
