@@ -66,8 +66,8 @@ class Options(ElectedOptions):
     )
     namespace_sync_period: float = option.duration(
         300.0,
-        "The longest pause between two attempts to empty a terminating namespace. A value below five seconds counts "
-        "as five, and kubette tries at least every 15 seconds anyway.",
+        "The longest pause between two attempts to empty a terminating namespace. kubette keeps this limit between 5 "
+        "and 15 seconds, and 0 means 15.",
     )
     resource_quota_sync_period: float = option.duration(
         300.0, "How often the usage of every ResourceQuota is counted afresh."
