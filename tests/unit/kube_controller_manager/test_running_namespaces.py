@@ -1,11 +1,13 @@
 """The deletion of namespaces, through the real controller and the API server."""
 
+import asyncio
 import time
 from pathlib import Path
 
 import pytest
 
-from harness.kube_api.controllers_in_process import running
+from harness.kube_api.controllers_in_process import PATIENCE_S, running
+from harness.processes.eventually import eventually
 from kubette.apimachinery import meta, status
 from kubette.client.resources import CONFIGMAPS, NAMESPACES
 from kubette.kube_controller_manager.namespace import controller
@@ -38,16 +40,13 @@ async def test_the_sync_period_limits_the_pause_before_a_namespace_is_checked_ag
     monkeypatch.setattr(controller, "RECHECK_S_MAX", 3600.0)
     async with running(tmp_path, "namespace", flags=["--namespace-sync-period=50ms"]) as cluster:
         await cluster.create(NAMESPACES, {"metadata": {"name": "shop"}})
-        # Each ConfigMap is noticed by a later check, and no change of the namespace prompts that check.
-        names = ["first", "second", "third"]
-        for name in names:
-            held = {"metadata": {"name": name, "finalizers": ["shop.example/hold"]}}
-            await cluster.client.create(CONFIGMAPS, "shop", held)
+        held = {"metadata": {"name": "held", "finalizers": ["shop.example/hold"]}}
+        await cluster.client.create(CONFIGMAPS, "shop", held)
         await cluster.delete(NAMESPACES, "shop")
-        for done, name in enumerate(names):
-            left = f"configmaps. has {len(names) - done} resource instances"
-            await cluster.until(lambda left=left: left in str(cluster.status(NAMESPACES, "shop")))
-            await cluster.client.patch(CONFIGMAPS, "shop", name, {"metadata": {"finalizers": None}})
+        # The controller's own write to the status prompts one more attempt. Only the period prompts later ones.
+        attempt = "DELETE /api/v1/namespaces/shop/configmaps"
+        await asyncio.to_thread(eventually, lambda: cluster.writes.count(attempt) >= 4, timeout_s=PATIENCE_S)
+        await cluster.client.patch(CONFIGMAPS, "shop", "held", {"metadata": {"finalizers": None}})
         await cluster.until(lambda: not cluster.get(NAMESPACES, "shop"))
 
 
