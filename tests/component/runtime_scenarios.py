@@ -17,7 +17,6 @@ import socket
 import subprocess
 import sys
 import threading
-import time
 import traceback
 import urllib.request
 from collections.abc import Callable
@@ -27,6 +26,7 @@ from typing import Any
 import grpc
 import psutil
 
+from harness.processes.eventually import eventually
 from kubette.component_base.node import init_client
 from kubette.cri import api_pb2 as cri
 from kubette.cri import services
@@ -43,14 +43,6 @@ BUNDLES = Path("/run/containerd/io.containerd.runtime.v2.task/k8s.io")
 def scenario(function: Callable[["Node"], None]) -> Callable[["Node"], None]:
     SCENARIOS[function.__name__] = function
     return function
-
-
-def eventually(condition: Callable[[], Any]) -> Any:
-    until = time.monotonic() + DEADLINE_S
-    while not (value := condition()):
-        assert time.monotonic() < until, "the condition did not come true"
-        time.sleep(0.02)
-    return value
 
 
 def refusal(call: Callable[[], Any]) -> Any:

@@ -7,12 +7,13 @@ import shutil
 import signal
 import subprocess
 import sys
-from collections.abc import AsyncIterator, Callable, Iterator
+from collections.abc import AsyncIterator, Iterator
 from contextlib import asynccontextmanager, contextmanager
 from pathlib import Path
 
 import pytest
 
+from harness.processes.eventually import eventually_async
 from harness.processes.ports import free_ports
 from kubette.etcd_client import Client, EtcdError, prefix_end
 
@@ -84,13 +85,6 @@ class Members:
         )
         assert done.returncode == 0, done.stderr
         return done.stdout
-
-
-async def eventually(holds: Callable[[], bool], within_s: float = 30.0) -> None:
-    """Wait until something holds that other processes bring about."""
-    async with asyncio.timeout(within_s):
-        while not holds():  # noqa: ASYNC110
-            await asyncio.sleep(0.02)
 
 
 @contextmanager
@@ -166,14 +160,14 @@ async def test_three_members_survive_the_leader_being_killed_under_writes(tmp_pa
                     await asyncio.sleep(0.02)
 
         writers = [asyncio.ensure_future(write(worker)) for worker in range(4)]
-        await eventually(lambda: len(acknowledged) >= 100)
+        await eventually_async(lambda: len(acknowledged) >= 100)
         names = {member.ID: member.name for member in (await client.member_list()).members}
         async with asyncio.timeout(30):
             while not (leader := (await client.status()).leader):  # noqa: ASYNC110  # a busy machine may have lost it just now
                 await asyncio.sleep(0.02)
         cluster.kill(int(names[leader].removeprefix("m")))
         before = len(acknowledged)
-        await eventually(lambda: len(acknowledged) >= before + 100)
+        await eventually_async(lambda: len(acknowledged) >= before + 100)
         killed.set()
         await asyncio.gather(*writers)
         found = {pair.key for pair in (await client.range(b"/w/", prefix_end(b"/w/"))).kvs}
@@ -197,7 +191,7 @@ async def test_a_watch_resumes_after_a_restart_without_gap_or_repeat(tmp_path: P
         await cluster.wait_serving()
         for number in range(20):
             await client.put(b"/%d" % number, b"v")
-        await eventually(lambda: len(seen) >= 40)
+        await eventually_async(lambda: len(seen) >= 40)
         task.cancel()
         assert seen == list(range(2, 42))
 

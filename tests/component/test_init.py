@@ -12,7 +12,8 @@ from pathlib import Path
 
 import pytest
 
-from harness.processes.init_box import CAN_UNSHARE, TIMEOUT_S, Box, eventually
+from harness.processes.eventually import eventually
+from harness.processes.init_box import CAN_UNSHARE, TIMEOUT_S, Box
 from kubette.component_base.node import init_client
 from kubette.init import control
 from kubette.init.commands import bus
@@ -55,7 +56,7 @@ def test_boot_starts_what_multi_user_wants_and_status_shows_it(box: Box) -> None
     )
     box.unit("web.service.d/10-more.conf", "[Service]\nEnvironment=COLOUR=red\n")
     box.boot()
-    assert eventually(lambda: "serving" in box.run("systemctl", "status", "web").stdout)
+    eventually(lambda: "serving" in box.run("systemctl", "status", "web").stdout)
     text = box.run("systemctl", "status", "web").stdout
     assert "● web.service - A web server" in text
     assert "Loaded: loaded (/etc/systemd/system/web.service; enabled; preset: enabled)" in text
@@ -70,7 +71,7 @@ def test_boot_starts_what_multi_user_wants_and_status_shows_it(box: Box) -> None
     box.run("systemctl", "daemon-reload")
     assert box.run("systemctl", "restart", "web").returncode == 0
     # A simple service has started when it is forked; what it executes follows.
-    assert eventually(lambda: [entry["command"] for entry in box.get("web.service")["Processes"]] == ["/bin/sleep 200"])
+    eventually(lambda: [entry["command"] for entry in box.get("web.service")["Processes"]] == ["/bin/sleep 200"])
 
 
 def test_stop_kills_all_of_a_unit_even_what_forked_twice(box: Box) -> None:
@@ -96,7 +97,7 @@ def test_a_crash_is_restarted_until_the_start_limit(box: Box) -> None:
     )
     box.boot()
     box.call("StartUnit", name="flaky.service")
-    assert eventually(lambda: box.get("flaky.service")["ActiveState"] == "failed")
+    eventually(lambda: box.get("flaky.service")["ActiveState"] == "failed")
     assert box.get("flaky.service")["Result"] == "exit-code"
     log = box.run("journalctl", "-u", "flaky", "-o", "cat").stdout
     assert "flaky.service: Scheduled restart job, restart counter is at 2." in log
@@ -328,7 +329,7 @@ def test_the_journal_survives_a_reboot_and_shutdown_is_bounded(box: Box) -> None
         True,
     )
     box.boot()
-    assert eventually(lambda: "first life" in box.run("journalctl", "-u", "stubborn", "-o", "cat").stdout)
+    eventually(lambda: "first life" in box.run("journalctl", "-u", "stubborn", "-o", "cat").stdout)
     assert box.signal(signal.SIGRTMIN + 5) == 133, "a reboot is asked for by the exit status"
     box.boot()
     assert len(box.run("journalctl", "--list-boots").stdout.splitlines()) == 3
@@ -483,7 +484,7 @@ def test_units_are_linked_wanted_and_listed(box: Box, tmp_path: Path) -> None:
     assert box.run("systemctl", "try-reload-or-restart", "web").returncode == 0
     assert box.run("systemctl", "is-active", "web").stdout == "inactive\n"
     assert box.run("systemctl", "start", "web").returncode == 0
-    assert eventually(lambda: "colour red" in box.run("journalctl", "-u", "web*", "-o", "cat").stdout)
+    eventually(lambda: "colour red" in box.run("journalctl", "-u", "web*", "-o", "cat").stdout)
     assert box.run("systemctl", "show", "web", "-P", "ActiveState").stdout == "active\n"
     assert box.run("systemctl", "list-jobs").stdout == "No jobs running.\n"
     assert box.run("systemctl", "list-dependencies", "--reverse", "web").stdout.splitlines()[:2] == [
@@ -518,7 +519,7 @@ def test_a_service_sees_and_writes_what_its_sandbox_lets_it(box: Box) -> None:
     box.run("systemctl", "stop", "web")
     assert not private.exists()
     box.run("systemctl", "start", "bad")
-    assert eventually(
+    eventually(
         lambda: "Failed at step NAMESPACE spawning /bin/true" in box.run("journalctl", "-u", "bad", "-o", "cat").stdout
     )
 
@@ -536,7 +537,7 @@ def test_a_timer_starts_its_service_again_and_again(box: Box) -> None:
     box.unit("timers.target.wants/x", "")
     (box.root / "units/timers.target.wants/tick.timer").symlink_to("/etc/systemd/system/tick.timer")
     box.boot()
-    assert eventually(lambda: box.run("journalctl", "-u", "tick.service", "-o", "cat").stdout.count("ticked\n") > 2)
+    eventually(lambda: box.run("journalctl", "-u", "tick.service", "-o", "cat").stdout.count("ticked\n") > 2)
     assert box.run("systemctl", "enable", "--now", "night.timer").returncode == 0
     listed = box.run("systemctl", "list-timers").stdout
     assert "03:00:00 UTC " in listed
@@ -568,7 +569,7 @@ def test_isolating_a_target_stops_what_it_does_not_want(box: Box) -> None:
 
     assert "Operation refused, unit may not be isolated." in box.run("systemctl", "isolate", "network.target").stderr
     assert box.run("systemctl", "isolate", "rescue").returncode == 0
-    assert eventually(lambda: states() == ["inactive", "inactive", "active"])
+    eventually(lambda: states() == ["inactive", "inactive", "active"])
     assert box.run("systemctl", "default").returncode == 0
     assert states() == ["active", "inactive", "active"]
 
@@ -600,7 +601,7 @@ def test_a_cursor_finds_its_place_also_after_rotation_and_vacuum(box: Box) -> No
 
     def say(word: str) -> None:
         box.call("StartUnit", name=f"say@{word}.service")
-        assert eventually(lambda: word in read())
+        eventually(lambda: word in read())
 
     say("one")
     say("two")
@@ -658,7 +659,7 @@ def test_a_socket_starts_its_service_for_a_client_and_again_after_a_stop(box):
     responses.add(exchange(box, "/run/shim/shim.sock"))
     assert len(responses) == 3
     box.call("StopUnit", name="shim.service")
-    assert eventually(lambda: box.get("shim.socket")["ActiveState"] == "inactive")
+    eventually(lambda: box.get("shim.socket")["ActiveState"] == "inactive")
     with pytest.raises(ConnectionRefusedError):
         exchange(box, "/run/shim/shim.sock")
 

@@ -13,7 +13,7 @@ import threading
 import time
 import urllib.error
 import urllib.request
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
@@ -23,6 +23,7 @@ import pytest
 from harness.kube_api import apiserver
 from harness.nodes import fake_cri
 from harness.processes import warm_programs
+from harness.processes.eventually import eventually
 from harness.processes.ports import free_port
 from kubette.api import csi
 from kubette.cri import api_pb2, services
@@ -161,20 +162,6 @@ class Node:
         except urllib.error.HTTPError as error:
             with error:
                 return error.code, error.read().decode()
-
-
-def eventually(claim: Callable[[], Any], timeout_s: float = TIMEOUT_S) -> Any:
-    """Wait until the claim holds (is truthy and does not raise); returns it."""
-    deadline = time.monotonic() + timeout_s
-    while True:
-        try:
-            if found := claim():
-                return found
-        except (AssertionError, KeyError, IndexError, OSError):
-            if time.monotonic() > deadline:
-                raise
-        assert time.monotonic() < deadline, "it did not come true in time"
-        time.sleep(0.05)
 
 
 @pytest.fixture(scope="module")

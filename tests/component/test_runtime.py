@@ -14,6 +14,7 @@ import component.runtime_scenarios as scenarios
 UNIT = """[Unit]
 Description=Scenarios of the runtime's test
 [Service]
+Environment=PYTHONPATH={tests}
 ExecStart=/bin/sh -c '{python} {script} {results}; kill -s RTMIN+4 1'
 StandardOutput=file:{log}
 KillMode=process
@@ -45,7 +46,10 @@ def outcome(tmp_path_factory: pytest.TempPathFactory) -> dict[str, str]:
     """What came of each scenario: nothing, or a traceback."""
     place = tmp_path_factory.mktemp("runtime")
     unit, results, log = place / "unit", place / "results", place / "log"
-    unit.write_text(UNIT.format(python=sys.executable, script=scenarios.__file__, results=results, log=log))
+    tests = Path(__file__).parents[1]
+    unit.write_text(
+        UNIT.format(python=sys.executable, tests=tests, script=scenarios.__file__, results=results, log=log)
+    )
     boot = BOOT.format(unit=unit, init=Path(sys.executable).with_name("kubette-init"))
     flags = ["--net", "--mount", "--uts", "--ipc", "--pid", "--fork", "--kill-child"]
     done = subprocess.run(

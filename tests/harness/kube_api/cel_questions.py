@@ -13,6 +13,7 @@ from typing import Any
 import yaml
 
 from harness.kube_api.api_in_process import Answer
+from harness.processes.eventually import eventually_async
 
 Api = Callable[..., Awaitable[Answer]]
 Case = dict[str, Any]
@@ -60,13 +61,6 @@ def differences(cases: list[Case], answers: list[Any]) -> str:
         for question, wanted, said in found
         if said != wanted
     )
-
-
-async def until(ask: Callable[[], Awaitable[Answer]], is_reached: Callable[[Answer], object]) -> Answer:
-    async with asyncio.timeout(60):
-        while not is_reached(answer := await ask()):  # noqa: ASYNC110  a server tells nobody when its caches are current
-            await asyncio.sleep(0.02)
-    return answer
 
 
 async def create(api: Api, path: str, obj: Case) -> None:
@@ -130,7 +124,7 @@ class Policies:
         await self.enact(
             name, {"mutations": [patch]} if self._kind == "Mutating" else {"validations": [{"expression": "false"}]}
         )
-        await until(
+        await eventually_async(
             lambda: self._api("POST", CONFIG_MAPS, config_map(name), query=DRY),
             lambda answer: answer.status in (403, 422),
         )
@@ -253,7 +247,7 @@ async def rules(api: Api, cases: list[Case]) -> list[list[str]]:
         DEFINITIONS,
         definition("things", {name: {"x-kubernetes-preserve-unknown-fields": True} for name in served}),
     )
-    await until(lambda: api("GET", path), lambda answer: answer.status == 200)
+    await eventually_async(lambda: api("GET", path), lambda answer: answer.status == 200)
     await asyncio.gather(
         *(create(api, path, thing(at, **{f"f{at}": case["old"]})) for at, case in enumerate(cases) if "old" in case)
     )
@@ -264,7 +258,9 @@ async def rules(api: Api, cases: list[Case]) -> list[list[str]]:
         )
         == []
     )
-    await until(lambda: api("POST", path, thing(-1, canary=1), query=DRY), lambda answer: answer.status == 422)
+    await eventually_async(
+        lambda: api("POST", path, thing(-1, canary=1), query=DRY), lambda answer: answer.status == 422
+    )
 
     async def ask(at: int, case: Case) -> list[str]:
         if "value" not in case:
@@ -290,15 +286,17 @@ async def device_selectors(api: Api, cases: list[Case]) -> list[list[str]]:
 async def type_checking(api: Api, cases: list[Case]) -> list[Any]:
     """The status that the controller manager gives to a `policy`."""
     await create(api, *load("given")["objects"][0])
-    await until(lambda: api("GET", "/openapi/v3"), lambda answer: "apis/cel.example/v1" in str(answer.body))
+    await eventually_async(lambda: api("GET", "/openapi/v3"), lambda answer: "apis/cel.example/v1" in str(answer.body))
     answers = []
     for at, case in enumerate(cases):
         path, policy = Policies(api).policy(f"typed-{at}", case["policy"])
         await create(api, path, policy)
         answers.append(
-            (await until(lambda: api("GET", f"{path}/typed-{at}"), lambda answer: answer.body.get("status"))).body[
-                "status"
-            ]
+            (
+                await eventually_async(
+                    lambda: api("GET", f"{path}/typed-{at}"), lambda answer: answer.body.get("status")
+                )
+            ).body["status"]
         )
     return answers
 
@@ -318,7 +316,7 @@ async def _admissions(api: Api, policies: Policies, prefix: str, cases: list[Cas
     """
     given, answers = load("given"), {}
     for path, obj in given["objects"]:
-        await until(lambda: api("POST", path, obj), lambda answer: answer.status in (201, 409))
+        await eventually_async(lambda: api("POST", path, obj), lambda answer: answer.status in (201, 409))
     for at, case in enumerate(cases):
         name, request = f"{prefix}-{at}", given["requests"][case.get("request", "config map")]
         if "method" in request:
@@ -345,7 +343,7 @@ async def _admissions(api: Api, policies: Policies, prefix: str, cases: list[Cas
     for at, case in enumerate(cases):
         if at not in answers:
             request = given["requests"][case.get("request", "config map")]
-            answer = await until(
+            answer = await eventually_async(
                 lambda: _send(api, request, f"{prefix}-{at}"),
                 lambda one: one.status != 503 and "not yet synced" not in str(one.body),
             )

@@ -5,11 +5,10 @@ import shutil
 import signal
 import subprocess
 import sys
-import time
-from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
+from harness.processes.eventually import eventually
 from kubette.component_base.node import init_client
 from kubette.init.commands import bus
 
@@ -25,15 +24,6 @@ CAN_UNSHARE = (
     and subprocess.run(["unshare", "-r", "-m", "-p", "-f", "true"], check=False, capture_output=True).returncode == 0
 )
 TIMEOUT_S = 60.0  # less than the 90 s that a unit is given to stop
-
-
-def eventually(check: Callable[[], Any], within_s: float = TIMEOUT_S) -> Any:
-    deadline = time.monotonic() + within_s
-    while True:
-        value = check()
-        if value or time.monotonic() > deadline:
-            return value
-        time.sleep(0.02)
 
 
 class Box:
@@ -62,7 +52,10 @@ class Box:
         children = Path(f"/proc/{self.process.pid}/task/{self.process.pid}/children")
         self.pid = int(eventually(lambda: children.read_text().split() or None)[0])
         # `running` only once default.target is reached: the socket is there before.
-        assert eventually(lambda: self.state() in ("running", "degraded")), (self.root / "console").read_text()
+        eventually(self._assert_booted, lambda _: True)
+
+    def _assert_booted(self) -> None:
+        assert self.state() in ("running", "degraded"), (self.root / "console").read_text()
 
     def state(self) -> str:
         try:

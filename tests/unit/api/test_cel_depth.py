@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from harness.kube_api import api_in_process, cel_questions
+from harness.processes.eventually import eventually_async
 from kubette.api.cel import parser, types
 from kubette.api.cel.checker import Environment
 from kubette.api.cel.program import Program, Unusable
@@ -59,7 +60,5 @@ async def test_a_definition_with_a_deep_rule_is_estimated_and_enforced(tmp_path:
     async with api_in_process.serving(tmp_path) as api:
         await cel_questions.create(api, cel_questions.DEFINITIONS, {"metadata": {"name": "as.a.example"}, "spec": spec})
         small = {"apiVersion": "a.example/v1", "kind": "A", "metadata": {"name": "a"}, "size": 9}
-        await cel_questions.until(
-            lambda: api("POST", "/apis/a.example/v1/as", small), lambda answer: answer.status == 201
-        )
+        await eventually_async(lambda: api("POST", "/apis/a.example/v1/as", small), lambda answer: answer.status == 201)
         assert (await api("POST", "/apis/a.example/v1/as", small | {"size": 10})).body["message"].endswith("too large")

@@ -16,6 +16,7 @@ import pytest_asyncio
 from aiohttp import web
 
 from harness.kube_api import api_in_process, cel_questions
+from harness.processes.eventually import eventually_async
 from harness.tls.pki import Authority
 from kubette.component_base.http import http_server
 
@@ -94,7 +95,7 @@ async def stage(tmp_path_factory: pytest.TempPathFactory) -> AsyncIterator[tuple
         )
         following = asyncio.create_task(api.app.aggregator.run())
         try:
-            await cel_questions.until(lambda: api("GET", API_SERVICE), lambda answer: "Passed" in str(answer.body))
+            await eventually_async(lambda: api("GET", API_SERVICE), lambda answer: "Passed" in str(answer.body))
             async with aiohttp.ClientSession(
                 f"http://127.0.0.1:{port}", headers={"Authorization": f"Bearer {api_in_process.TOKEN}"}
             ) as client:

@@ -11,7 +11,8 @@ from typing import Any
 import pytest
 
 from harness.kube_api import api_in_process, apiserver, cel_questions
-from harness.kube_api.cel_questions import CONFIG_MAPS, DRY, Policies, config_map, until
+from harness.kube_api.cel_questions import CONFIG_MAPS, DRY, Policies, config_map
+from harness.processes.eventually import eventually_async
 from kubette.kube_apiserver.expressions.schema_rules import Rules
 
 pytestmark = pytest.mark.slow
@@ -35,9 +36,9 @@ async def test_a_policy_follows_its_changes_and_ends_with_its_binding(tmp_path: 
         await policies.wait_in_force("a")
         change = {"spec": {"validations": [{"expression": "1 > 2"}]}}
         await api("PATCH", f"{policies.policy('a', {})[0]}/a", change, content_type="application/merge-patch+json")
-        await until(write, lambda answer: answer.body["message"].endswith("failed expression: 1 > 2"))
+        await eventually_async(write, lambda answer: answer.body["message"].endswith("failed expression: 1 > 2"))
         assert (await api("DELETE", f"{policies.binding('a', {})[0]}/a")).status == 200
-        await until(write, lambda answer: answer.status == 201)
+        await eventually_async(write, lambda answer: answer.status == 201)
 
 
 async def test_an_audited_failure_is_let_pass_recorded_and_counted(tmp_path: Path) -> None:

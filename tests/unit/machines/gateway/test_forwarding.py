@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from harness.processes.eventually import eventually_async
 from harness.processes.ports import free_port
 from kubette.component_base.run import run_loop
 from kubette.machines.gateway import forwarding
@@ -34,12 +35,6 @@ def on_uvloop(story: Callable[[], Coroutine[Any, Any, None]]) -> Callable[[], No
 
     test.__name__, test.__doc__ = story.__name__, story.__doc__
     return test
-
-
-async def until(condition: Callable[[], bool]) -> None:
-    async with asyncio.timeout(10):
-        while not condition():  # noqa: ASYNC110  (what is waited for is the kernel's doing, no event of ours)
-            await asyncio.sleep(0.001)
 
 
 async def ask(port: int, text: bytes) -> bytes:
@@ -92,13 +87,13 @@ async def test_connections_of_a_machine_without_power_are_cut() -> None:
         await forwarder.start(entrance)
         reader, writer = await asyncio.open_connection("127.0.0.1", entrance.getsockname()[1])
         writer.write(b"still talking")
-        await until(lambda: any(c.machine for c in forwarder.connections))
+        await eventually_async(lambda: any(c.machine for c in forwarder.connections))
         forwarder.cut("node02")
         assert forwarder.connections
         forwarder.cut("node01")
         with pytest.raises((ConnectionError, asyncio.IncompleteReadError)):
             await reader.readexactly(1)
-        await until(lambda: not forwarder.connections)
+        await eventually_async(lambda: not forwarder.connections)
         writer.close()
         await forwarder.close()
     server.close()
@@ -121,7 +116,7 @@ async def test_without_half_close_the_server_s_end_ends_the_connection() -> None
         reader, writer = await asyncio.open_connection("127.0.0.1", entrance.getsockname()[1])
         writer.write(b"x")
         assert await reader.read() == b""
-        await until(lambda: not forwarder.connections)
+        await eventually_async(lambda: not forwarder.connections)
         writer.close()
         await forwarder.close()
     server.close()
