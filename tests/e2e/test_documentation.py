@@ -4,6 +4,7 @@ In a network of its own, so that 6443 and the node ports are free, and with a ho
 tests again, or measure for minutes, is asked for less.
 """
 
+import contextlib
 import os
 import re
 import shlex
@@ -16,21 +17,9 @@ from pathlib import Path
 
 import pytest
 
-from harness.checks import log_check
-from harness.documents.documentation import (
-    BASH,
-    ROOT,
-    ZSH,
-    Session,
-    Step,
-    blocks,
-    documents,
-    mentioned,
-    missing_line,
-    path_before_installation,
-    steps,
-    untyped,
-)
+from harness.checks import host_leftovers, log_check
+from harness.documents.documentation import ROOT, Step, blocks, documents, mentioned, steps, untyped
+from harness.documents.shell import BASH, COLD_BUILD_TIMEOUT_S, ZSH, Shell, leaving_no_cluster, path_before_installation
 from harness.processes.eventually import eventually
 from harness.session import go_tools, judges, rotation
 
@@ -43,8 +32,10 @@ GO_GUIDE = "docs/go-operator.md"
 GUIDES = ("docs/learn.md", GO_GUIDE, "docs/go-tests.md", "docs/application.md")
 READINGS = [FIRST_STEPS, *((one,) for one in documents() if steps(one) and one not in FIRST_STEPS)]
 LESS = (
+    (re.compile(r"^scripts/test-coverage\b.*"), "scripts/test-coverage --help"),
+    (re.compile(r"^\.venv/bin/coverage (\w+) .*"), r".venv/bin/coverage \1 --help"),
     # Exit code 5: no tests, which is what was asked for; a flag that is unknown is 4.
-    (re.compile(r"^scripts/test\b([^#]*).*"), r"scripts/test \1 --collect-only -q --ignore-glob='*' || test $? = 5"),
+    (re.compile(r"^scripts/test(?!-)([^#]*).*"), r"scripts/test \1 --collect-only -q --ignore-glob='*' || test $? = 5"),
     (re.compile(r"^scripts/lint\b.*"), "scripts/lint --help || test $? = 2"),
     (re.compile(r"^scripts/lock\b.*"), "bash -n scripts/lock"),  # It needs a registry.
     # These need a user's project. test_explore_existing_suites.py has one of each shape.
@@ -90,8 +81,8 @@ def directory() -> Iterator[Path]:
     shutil.rmtree(made, ignore_errors=True)
 
 
-@pytest.fixture
-def session(directory: Path) -> Iterator[Session]:
+@contextlib.contextmanager
+def readers_shell(directory: Path) -> Iterator[Shell]:
     environment = {
         **os.environ,
         "HOME": str(directory),
@@ -104,15 +95,16 @@ def session(directory: Path) -> Iterator[Session]:
     )
     # the judges are there; without a network each would be waited for
     environment.setdefault("XDG_CACHE_HOME", str(Path.home() / ".cache"))
-    session = Session(environment, ("unshare", "--net"), ZSH if rotation.seed() % 2 else BASH)
-    session.run("ip link set lo up")
-    try:
-        yield session
-    finally:
-        session.run(
-            "for name in $(kubette list | awk 'NR > 1 { print $1 }'); do kubette down --name $name --purge; done"
-        )
-        session.close()
+    program = ZSH if rotation.seed() % 2 else BASH
+    with leaving_no_cluster(environment), Shell(environment, ("unshare", "--net", *program)) as shell:
+        shell.run("ip link set lo up")
+        yield shell
+
+
+@pytest.fixture
+def shell(directory: Path) -> Iterator[Shell]:
+    with readers_shell(directory) as opened:
+        yield opened
 
 
 def case(reading: tuple[str, ...]) -> object:
@@ -124,39 +116,50 @@ def case(reading: tuple[str, ...]) -> object:
 @pytest.mark.timeout(1800)  # a document brings up several clusters
 @pytest.mark.batch
 @pytest.mark.parametrize("reading", [case(reading) for reading in READINGS])
-def test_every_command_of_the_document_works(session: Session, directory: Path, reading: tuple[str, ...]) -> None:
+def test_every_command_of_the_document_works(shell: Shell, directory: Path, reading: tuple[str, ...]) -> None:
     logs = log_check.Logs()
     if GO_GUIDE in reading:
         go_tools.download_example()
-        session.run(shlex.join(["export", *map("=".join, go_tools.variables().items())]))
+        shell.timeout_s = COLD_BUILD_TIMEOUT_S
+        shell.run(shlex.join(["export", *map("=".join, go_tools.variables().items())]))
     if reading != FIRST_STEPS and reading[0] not in GUIDES:
-        code, printed = session.run("kubette up")
+        code, printed = shell.run("kubette up")
         assert code == 0, printed
     for document in reading:
         for step in steps(document):
             if LOOKS.fullmatch(step.command):
-                eventually(partial(type_step, session, document, step), lambda _: True)
+                eventually(partial(type_step, shell, step), lambda _: True)
             else:
-                type_step(session, document, step)
+                type_step(shell, step)
             logs.collect(directory / "home", faults_only=True)  # Many documents provoke errors on purpose.
     logs.check()
 
 
 @cache
-def run_once(session: Session, command: str) -> tuple[int, str]:
+def run_once(shell: Shell, command: str) -> tuple[int, str]:
     """Many commands are replaced by the same one, whose outcome does not depend on what came before."""
-    return session.run(command)
+    return shell.run(command)
 
 
-def type_step(session: Session, document: str, step: Step) -> None:
+def type_step(shell: Shell, step: Step) -> None:
     command = step.command
     for pattern, instead in LESS:
         command = pattern.sub(instead, command)
-    code, printed = session.run(step.on_host) if command == step.command else run_once(session, command)
-    assert code == step.exit_code, f"{document}: {step.command}: exit code {code}\n{printed}"
     if command == step.command:
-        line = missing_line(step, printed)
-        assert not line, f"{document}: {step.command}: not printed: {line}\n{printed}"
+        shell.type(step)
+        return
+    code, printed = run_once(shell, command)
+    assert code == step.exit_code, f"{step.command}: exit code {code}\n{printed}"
+
+
+def test_a_command_that_hangs_fails_its_test_and_leaves_no_cluster(directory: Path) -> None:
+    with readers_shell(directory) as shell:
+        shell.type(Step("kubette up --workers 0"))
+        shell.type(Step("kubette up --workers 0 --name second --machines-only"))
+        shell.timeout_s = 1
+        with pytest.raises(pytest.fail.Exception, match="did not end within 1 s: kubectl get nodes --watch"):
+            shell.type(Step("kubectl get nodes --watch --context=kubette"))
+    eventually(lambda: host_leftovers.of(directory / "home"), lambda left: left == [])
 
 
 def test_no_command_hides_in_a_block_that_is_not_typed() -> None:

@@ -13,6 +13,7 @@ import pytest
 
 from harness.checks import host_leftovers, log_check
 from harness.documents import documentation
+from harness.documents.shell import COLD_BUILD_TIMEOUT_S, Shell, leaving_no_cluster
 from harness.processes.eventually import eventually
 from harness.samples import kubebuilder_project
 from harness.session import go_tools, isolation
@@ -147,17 +148,10 @@ def own_project_steps():
 def test_the_guide_works_in_a_scaffold_with_all_kinds_of_webhooks(kubebuilder, directory, environment):
     project = kubebuilder_project.scaffold(kubebuilder, directory / "shop-operator")
     kubebuilder_project.make_it_a_shop_operator(kubebuilder, project)
-    with isolation.sealed():
-        session = documentation.Session({**environment, "HOME": str(directory)})
-        try:
-            for step in own_project_steps():
-                code, printed = session.run(step.command)
-                assert code == step.exit_code, f"{step.command}: exit code {code}\n{printed}"
-                line = documentation.missing_line(step, printed)
-                assert not line, f"{step.command}: not printed: {line}\n{printed}"
-        finally:
-            session.run("kubette down --name dev --purge")
-            session.close()
+    variables = {**environment, "HOME": str(directory)}
+    with isolation.sealed(), leaving_no_cluster(variables), Shell(variables, timeout_s=COLD_BUILD_TIMEOUT_S) as shell:
+        for step in own_project_steps():
+            shell.type(step)
 
 
 def test_an_envtest_suite_that_refuses_an_existing_cluster_is_explored(directory, environment):

@@ -17,7 +17,7 @@ from pathlib import Path
 import pytest
 
 from harness.clusters.cluster import Cluster
-from harness.documents import documentation, github_action
+from harness.documents import github_action
 from harness.processes.eventually import eventually
 from harness.samples.checkout import copy_checkout
 from harness.session import isolation
@@ -143,23 +143,6 @@ def test_a_checkout_of_git_for_windows_takes_the_cluster_over(installed: Cluster
     drive(installed)
     assert installed.on("controlplane", "ls", str(checkout / "manifests/hosts")) == "kubette.yaml\n"
     installed("down", "--purge")
-
-
-def test_the_readmes_steps_work_without_the_developers_packages(installed, new_cluster) -> None:
-    checkout = installed.directory / "windows checkout"
-    cluster = new_cluster("kubette")
-    cluster.program = str(checkout / ".venv/bin/kubette")
-    environment = {**cluster.environment, "PATH": documentation.path_before_installation()}
-    documentation.type_first_steps(environment, cluster.api_port, checkout)
-    cluster.kubectl("create", "deployment", "web", "--image=nginx")
-    cluster.kubectl("expose", "deployment", "web", "--port=80")
-    drive(cluster)
-    cluster.kubectl("rollout", "status", "deployment/coredns", "--namespace=kube-system")
-    fetch = ["run", "client", "--rm", "-i", "--restart=Never", "--image=busybox", "--", "wget", "-qO-", "web"]
-    assert "Welcome to nginx" in cluster.kubectl(*fetch)
-    old_zone = "import zoneinfo; zoneinfo.reset_tzpath([]); zoneinfo.ZoneInfo('US/Eastern')"
-    subprocess.run([checkout / ".venv/bin/python", "-c", old_zone], check=True)
-    cluster("down", "--purge")
 
 
 @pytest.mark.long

@@ -1,6 +1,5 @@
 """What kubette is for, on real clusters. scripts/test runs this file, so it needs no root and no judge but kubectl."""
 
-import json
 import re
 import sys
 from pathlib import Path
@@ -9,11 +8,9 @@ import pytest
 
 from harness.checks.writer import Writer
 from harness.clusters.cluster import CONTROL_PLANE
-from harness.documents import documentation
+from harness.clusters.etcd_leader import wait_for_leader_among
+from harness.documents import shell
 from harness.processes.eventually import eventually
-
-PKI = "/etc/kubernetes/pki/etcd"
-ETCDCTL = f"etcdctl --cacert={PKI}/ca.crt --cert={PKI}/healthcheck-client.crt --key={PKI}/healthcheck-client.key"
 
 
 @pytest.fixture(scope="module")
@@ -22,7 +19,7 @@ def first(new_cluster):
     cluster = new_cluster("kubette")
     environment = cluster.environment
     environment["PATH"] = f"{Path(sys.executable).parent}:{environment['PATH']}"
-    documentation.type_first_steps(environment, cluster.api_port)
+    shell.type_first_steps(environment, cluster.api_port)
     cluster.kubectl("create", "deployment", "first", "--image=nginx:1.27")
     cluster.kubectl("rollout", "status", "deployment/first")
     yield cluster
@@ -86,28 +83,15 @@ def test_a_restore_brings_back_the_state_of_the_backup(first, tmp_path):
     first.kubectl.wait("jsonpath={.status.readyReplicas}=3", "deployment/first", timeout_s=120)
 
 
-def etcd_status(cluster, machine):
-    return json.loads(cluster.on(machine, *ETCDCTL.split(), "endpoint", "status", "-w", "json"))[0]["Status"]
-
-
-def leader_among(cluster, machines):
-    """Return the machine whose member leads, or None during an election."""
-    for machine in machines:
-        status = etcd_status(cluster, machine)
-        if status.get("leader") == status["header"]["member_id"]:
-            return machine
-    return None
-
-
 @pytest.mark.batch
 def test_three_control_planes_lose_no_write_with_the_machine_of_etcds_leader(new_cluster):
     cluster = new_cluster("three")
     cluster.up("--control-planes=3", "--workers=0")
     machines = {"controlplane", "controlplane02", "controlplane03"}
     with Writer(cluster.kubeconfig, "mission") as writer:
-        lost = eventually(lambda: leader_among(cluster, machines))
+        lost = wait_for_leader_among(cluster, machines)
         cluster("machine", "kill", lost)
-        eventually(lambda: leader_among(cluster, machines - {lost}), what="a new leader")
+        wait_for_leader_among(cluster, machines - {lost})
         writer.goes_on(timeout_s=120)
     assert eventually(writer.lost, lambda _: True) == set()
     cluster.remove()

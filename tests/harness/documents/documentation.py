@@ -11,12 +11,10 @@ finds what none of them types.
 """
 
 import itertools
-import os
 import re
 import shlex
 import subprocess
-import sys
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -28,9 +26,6 @@ _TYPED_BY_USERS = re.compile(
     r"apt|ssh|ps) "
 )
 _MACHINE_PROMPT = re.compile(r"root@[\w-]+:~# ")
-BASH = ("bash", "--norc")
-ZSH = ("zsh", "--no-rcs")
-END = "=== end of command"
 
 
 @dataclass
@@ -163,64 +158,3 @@ def missing_line(step: Step, printed: str) -> str:
         if not any(pattern.match(line) for line in lines):
             return expected
     return ""
-
-
-class Session:
-    """One shell at the top of a checkout, given one command after another."""
-
-    def __init__(
-        self,
-        environment: Mapping[str, str],
-        prefix: tuple[str, ...] = (),
-        shell: tuple[str, ...] = BASH,
-        checkout: Path = ROOT,
-    ) -> None:
-        self._shell = subprocess.Popen(
-            [*prefix, *shell],
-            stdin=subprocess.PIPE,
-            stdout=subprocess.PIPE,
-            stderr=subprocess.STDOUT,
-            text=True,
-            env=dict(environment),
-            cwd=checkout,
-        )
-
-    def run(self, command: str) -> tuple[int, str]:
-        """Its exit code and what it printed."""
-        assert self._shell.stdin is not None
-        assert self._shell.stdout is not None
-        self._shell.stdin.write(f"{{\n{command}\n}} </dev/null 2>&1\ncode=$?; echo; echo '{END}' $code\n")
-        self._shell.stdin.flush()
-        printed: list[str] = []
-        for line in self._shell.stdout:
-            if line.startswith(END):
-                return int(line.removeprefix(END)), "".join(printed)
-            printed.append(line)
-        raise AssertionError(f"the shell ended in: {command}\n{''.join(printed)}")
-
-    def close(self) -> None:
-        assert self._shell.stdin is not None
-        assert self._shell.stdout is not None
-        self._shell.stdin.close()
-        self._shell.stdout.close()
-        self._shell.kill()
-        self._shell.wait()
-
-
-def path_before_installation() -> str:
-    """The PATH of a new reader, which lacks kubette's environment even if the tests were started from it."""
-    ours = Path(sys.executable).parent
-    return os.pathsep.join(entry for entry in os.get_exec_path() if Path(entry) != ours)
-
-
-def type_first_steps(environment: Mapping[str, str], api_port: int, checkout: Path = ROOT) -> None:
-    """Type the README's first block, and check its output."""
-    session = Session(environment, checkout=checkout)
-    try:
-        for step in steps_of_block(next(console_blocks("README.md"))):
-            # The default port may belong to a cluster of the user's own.
-            command = step.command.replace("scripts/up", f"scripts/up --api-port={api_port}")
-            code, printed = session.run(command)
-            assert (code, missing_line(step, printed)) == (0, ""), f"{step.command}\n{printed}"
-    finally:
-        session.close()
