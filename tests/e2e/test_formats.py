@@ -4,10 +4,11 @@ as its release wrote it.
 In them: namespace shop with a deployment, a service, a secret and a cron job; a backup with the ConfigMap colours,
 which was deleted afterwards. Only their certificates were signed again, to hold as long as their authority. HACKING.md
 names the commit of each version. From version 2 on, the control plane also has the changes of `assert_changes_stay`.
-Logs, containers and the copies of the host's /etc are left out.
+Logs, containers and what was copied from the host, such as its /etc and its list of packages, are left out.
 """
 
 import json
+import re
 import tarfile
 from collections.abc import Callable
 from pathlib import Path
@@ -15,8 +16,15 @@ from pathlib import Path
 import pytest
 
 from harness.clusters.cluster import Cluster
+from harness.samples.checkout import ROOT
 
-FORMATS = sorted(Path(__file__).with_name("formats").glob("*.tar.xz"))
+# The table in HACKING.md decides, so that a version without an archive fails.
+VERSIONS = re.findall(r"^\| (\d+) \| [0-9a-f]{7,} \|", (ROOT / "HACKING.md").read_text(), re.MULTILINE)
+FORMATS = [Path(__file__).with_name("formats") / f"{version}.tar.xz" for version in VERSIONS]
+
+
+def test_every_archive_has_its_version_in_the_manual() -> None:
+    assert set(Path(__file__).with_name("formats").iterdir()) == set(FORMATS)
 
 
 def interrupt_a_restore(root: Path) -> None:
