@@ -58,8 +58,8 @@ class World:
 
     def gone(self, *what: str, timeout_s: float = 60) -> None:
         eventually(
-            lambda: self.kubectl.run("get", *what).returncode,
-            lambda code: code != 0,
+            lambda: self.kubectl.run("get", *what).stderr,
+            lambda error: "(NotFound)" in error,
             timeout_s,
             f"{' '.join(what)} goes",
         )
