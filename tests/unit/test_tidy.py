@@ -14,7 +14,7 @@ import pytest
 from kubette.component_base.installation import programs
 from kubette.machines.host import cluster_contents
 
-pytestmark = pytest.mark.slow  # it reads everything
+pytestmark = [pytest.mark.slow, pytest.mark.more]  # scripts/lint runs this file.
 
 ROOT = Path(__file__).parents[2]
 SOURCE = ROOT / "components"
