@@ -4,6 +4,7 @@ on:
   push:
     branches: [main]
   pull_request:
+  workflow_dispatch:
   schedule:
     - cron: "17 2 * * *"
 
@@ -15,14 +16,37 @@ concurrency:
   cancel-in-progress: true
 
 jobs:
+  plan:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 5
+    outputs:
+      commands: ${{ steps.list.outputs.commands }}
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+      - name: List the commands that run side by side
+        id: list
+        shell: bash
+        run: |
+          parts=$(cd tests && python3 -m harness.session.rotation)
+          commands=(.ci/run "scripts/test --judges && PYTHON=~/.cache/kubette/python3.14/bin/python3.14 scripts/test")
+          for part in $parts; do commands+=("scripts/test --part=$part"); done
+          if [ "$GITHUB_EVENT_NAME" = schedule ]; then
+            # The second command finds a new release of a dependency that breaks kubette, before the lock takes it.
+            commands+=("scripts/test --long" "scripts/lock --upgrade && .ci/run")
+          fi
+          as_json='import json, sys; print(json.dumps(sys.argv[1:]))'
+          echo "commands=$(python3 -c "$as_json" "${commands[@]}")" >>"$GITHUB_OUTPUT"
+
   test:
+    needs: plan
     runs-on: ubuntu-24.04 # Ubuntu 26.04 would apply its AppArmor profiles to curl and others in a privileged container.
     strategy:
       fail-fast: false
       matrix:
-        # The night's third run finds a new release of a dependency that breaks kubette, before the lock takes it.
-        command: ${{ fromJSON(github.event_name == 'schedule' && '["scripts/test --all", "scripts/test --long", "scripts/lock --upgrade && .ci/run"]' || '[".ci/run"]') }}
-    timeout-minutes: ${{ github.event_name == 'schedule' && 360 || 40 }}
+        command: ${{ fromJSON(needs.plan.outputs.commands) }}
+    timeout-minutes: ${{ matrix.command == 'scripts/test --long' && 360 || 40 }}
     # The tests need root and the judges of Debian 12. This image is Debian 12 with git and npm.
     container:
       image: node:22-bookworm
@@ -34,8 +58,7 @@ jobs:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
-          fetch-depth: 0 # The latest commits choose tests.
-          ref: ${{ github.event.pull_request.head.sha }} # The date of GitHub's merge commit would choose another part.
+          ref: ${{ github.event.pull_request.head.sha }} # GitHub's merge commit would choose another seed.
       - uses: mamba-org/setup-micromamba@v3
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
@@ -52,10 +75,17 @@ jobs:
       - run: sh .devcontainer/enable-cgroups.sh
       - name: Allow user namespaces, which the tests of ordinary users need
         run: echo 0 >/proc/sys/kernel/apparmor_restrict_unprivileged_userns
-      - name: Sample other cases every night, also when nobody has committed
-        if: github.event_name == 'schedule'
-        run: echo "KUBETTE_TEST_SEED=$(date +%Y%m%d)" >>"$GITHUB_ENV"
-      - run: ${{ matrix.command }}
+      - name: Run ${{ matrix.command }}
+        shell: bash
+        run: |
+          mkdir failed-tests
+          (${{ matrix.command }}) 2>&1 | tee failed-tests/output.log
+      - name: Keep the output, and the logs of the failed tests' clusters
+        if: failure() || cancelled()
+        uses: actions/upload-artifact@v4
+        with:
+          name: logs-${{ strategy.job-index }}-${{ github.run_attempt }}
+          path: failed-tests
 
   action:
     strategy:

@@ -1,6 +1,7 @@
 """The workflow, the action and the form for bug reports. test_installation.py starts a cluster with the action."""
 
 import importlib
+import json
 import os
 import re
 import subprocess
@@ -12,7 +13,7 @@ import yaml
 
 from harness.documents import github_action
 from harness.documents.github_action import ROOT, write_program
-from harness.session import judges
+from harness.session import costs, judges, rotation
 
 WORKER_PID = 4242
 
@@ -33,6 +34,20 @@ def test_actionlint_accepts_the_workflow_and_the_action(tmp_path: Path) -> None:
     }
     (tmp_path / "steps.yml").write_text(yaml.safe_dump(workflow))
     actionlint(tmp_path / "steps.yml")
+
+
+@pytest.mark.parametrize("event", ["push", "workflow_dispatch", "schedule"])
+def test_the_workflow_runs_every_part_beside_ci(event: str, tmp_path: Path) -> None:
+    workflow = yaml.safe_load((ROOT / ".github/workflows/ci.yml").read_text())
+    assert event in workflow[True]  # YAML reads the key `on` as a boolean.
+    script = workflow["jobs"]["plan"]["steps"][-1]["run"]
+    path = f"{Path(sys.executable).parent}:{os.defpath}"
+    variables = {"PATH": path, "GITHUB_EVENT_NAME": event, "GITHUB_OUTPUT": str(tmp_path / "output")}
+    subprocess.run(["bash", "-ec", script], cwd=ROOT, env=variables, check=True)
+    commands = json.loads((tmp_path / "output").read_text().removeprefix("commands="))
+    count = rotation.Parts(costs.load()["more"]).count
+    assert {".ci/run", *(f"scripts/test --part={number + 1}" for number in range(count))} <= set(commands)
+    assert ("scripts/test --long" in commands) == (event == "schedule")
 
 
 def test_the_bug_report_asks_for_commands_that_exist() -> None:

@@ -8,7 +8,7 @@
 - A test also fails if a program of its clusters has crashed or logged what it should not (`log_check.py`), or if
   something is left of what it deleted in a cluster that `stays_healthy`.
   `@pytest.mark.logs(PATTERN)` expects a line.
-- When a test fails its report ends with the state of the clusters.
+- When a test fails its report ends with the state of the clusters, and their logs are copied to `failed-tests/`.
 """
 
 import os
@@ -107,6 +107,7 @@ def pytest_runtest_makereport(
         for cluster in filter(lambda one: one.kubeconfig.exists() and one.home.exists(), item.config.stash[RUNNING]):
             try:
                 report.sections.append((f"cluster {cluster.name}", cluster.diagnostics()))
+                cluster.copy_logs(item.config.rootpath / "failed-tests" / re.sub(r"\W+", "-", item.name)[:200])
             except OSError as error:  # its user, and the kubectl in its home, may be gone already
                 report.sections.append((f"cluster {cluster.name}", str(error)))
     return report

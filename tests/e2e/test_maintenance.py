@@ -19,7 +19,7 @@ CONTROL_PLANE = "node-role.kubernetes.io/control-plane"
 
 
 def test_the_commands_are_right_after_a_sample_of_maintenance(scratch_cluster: Callable[[str], Cluster]) -> None:
-    # The longer procedures would not fit into a rotating part.
+    # The longer procedures would not fit into a part.
     name = random.Random(rotation.seed()).choice(["move-worker", "change-api-port", "rotate-encryption-key"])
     perform(scratch_cluster("kept"), PROCEDURES[name], adds_control_plane=False)
 

@@ -56,20 +56,10 @@ def mine(home: Path, new_cluster: Callable[..., Cluster]) -> Cluster:
     # As an administrator may have installed them, with a generous umask.
     for change in (["chown", "-R", "root:"], ["chmod", "-R", "g+w"]):
         subprocess.run([*change, checkout / "systemd"], check=True)
-    environment = [
-        "env",
-        "-C",
-        str(home),
-        "-u",
-        "VIRTUAL_ENV",
-        f"HOME={home}",
-        f"USER={USER}",
-        "KUBETTE_PIP_ARGS=--no-compile",
-    ]
     cluster = new_cluster(
         "rootless",
         place=home,
-        as_user=("runuser", "-u", USER, "--", *environment),
+        as_user=users.as_user(USER),
         program=str(checkout / ".venv/bin/kubette"),
         kubectl_program=str(checkout / ".venv/bin/kubectl"),
         api_port=free_port(),
@@ -93,16 +83,6 @@ def mine(home: Path, new_cluster: Callable[..., Cluster]) -> Cluster:
     )
     assert done.returncode == 0, f"scripts/up: exit code {done.returncode}\n{done.stdout}{done.stderr}"
     return cluster
-
-
-def processes() -> list[str]:
-    """The user's processes; in a namespace's own view they may be anybody, for the host they are the user's."""
-    living = (
-        p.info
-        for p in psutil.process_iter(["username", "status", "cmdline"])
-        if p.info["status"] != psutil.STATUS_ZOMBIE
-    )
-    return [" ".join(info["cmdline"] or []) for info in living if info["username"] == USER]
 
 
 def page(mine: Cluster, machine: str, url: str) -> str:
@@ -238,7 +218,7 @@ def test_a_machine_is_killed_and_started(mine: Cluster) -> None:
 
 def test_a_normal_start_has_nothing_that_makes_faults(mine: Cluster) -> None:
     assert not (mine.home / mine.name / "chaos").exists()
-    assert not [line for line in processes() if line.startswith(("kubette: chaos", "kubette: tracer"))]
+    assert not [line for line in users.processes_of(USER) if line.startswith(("kubette: chaos", "kubette: tracer"))]
     assert all(
         "TracerPid:\t0\n" in Path(f"/proc/{machine['pid']}/status").read_text() for machine in mine.status()["machines"]
     )
@@ -302,7 +282,7 @@ def test_all_machines_are_rebooted(mine: Cluster) -> None:
 
     before = objects()
     mine("down")
-    assert processes() == []
+    assert users.processes_of(USER) == []
     mine.up()
     assert objects() == before
     assert (mine("chaos", "list"), mine.on("node02", "cat", "/etc/hostname")) == ("No faults in force.\n", "node02\n")
@@ -375,7 +355,7 @@ def test_the_plugin_of_pytest_needs_no_rights(mine: Cluster, home: Path) -> None
 
 def test_down_leaves_nothing(mine: Cluster) -> None:
     mine("down", "--purge")
-    assert processes() == []
+    assert users.processes_of(USER) == []
     assert {path.name for path in mine.home.iterdir()} <= {".images"}  # A purge spares the images that were loaded.
     assert "rootless" not in mine.kubeconfig.read_text()
     mounts = Path("/proc/self/mountinfo").read_text()

@@ -164,6 +164,14 @@ class Cluster:
         self._logs.collect(self.home)
         return self._logs.take_surprises(expected)
 
+    def copy_logs(self, target: Path) -> None:
+        """Copy the logs of all clusters in its home, which would be deleted with them."""
+        for log in [*self.home.glob("*/logs/*"), *self.home.glob("*/machines/*/var/log/**/*")]:
+            if log.is_file() and not log.is_symlink():
+                copy = target / log.relative_to(self.home)
+                copy.parent.mkdir(parents=True, exist_ok=True)
+                shutil.copyfile(log, copy)
+
     def diagnostics(self) -> str:
         """What one wants to know of a cluster in which a test failed."""
         parts = []

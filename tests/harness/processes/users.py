@@ -6,6 +6,7 @@ import os
 import subprocess
 from collections.abc import Iterator
 
+import psutil
 import pytest
 
 from harness.clusters.cluster import KUBETTE
@@ -32,6 +33,24 @@ def temporary(name: str) -> Iterator[None]:
             yield
         finally:
             _remove(name)
+
+
+def as_user(name: str) -> tuple[str, ...]:
+    """Return what to put before a command, so that it runs in that user's home. More variables may follow."""
+    home = os.path.expanduser(f"~{name}")
+    unset = ("--unset=VIRTUAL_ENV", "--unset=XDG_CACHE_HOME")
+    # Compiling every module of every library would take longer than the rest of an installation.
+    variables = (f"HOME={home}", f"USER={name}", "KUBETTE_PIP_ARGS=--no-compile")
+    return ("runuser", "-u", name, "--", "env", "-C", home, *unset, *variables)
+
+
+def processes_of(name: str) -> list[str]:
+    """Return the command lines of the user's processes, whichever IDs they have inside their namespaces."""
+    found = []
+    for process in psutil.process_iter(["username", "status", "cmdline"]):
+        if process.info["username"] == name and process.info["status"] != psutil.STATUS_ZOMBIE:
+            found.append(" ".join(process.info["cmdline"] or []))
+    return found
 
 
 def _remove(name: str) -> None:

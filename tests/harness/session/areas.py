@@ -50,12 +50,13 @@ AREAS = {
     "kubeadm": """
         unit/kubeadm/* component/test_real_apiserver e2e/test_kubeadm_* e2e/course/test_kubeadm
         e2e/course/test_releases e2e/course/test_upgrade* component/test_kubeadm_refusals
+        e2e/main/test_three_control_planes
     """,
     "machines": """
         unit/init/* unit/machines/* unit/test_kernel component/test_init component/test_machines
         component/test_init_like_systemd e2e/test_shell
         component/test_systemd_units e2e/test_machines e2e/test_other_hosts e2e/test_rootless e2e/test_server_commands
-        e2e/course/test_machines e2e/course/test_units
+        e2e/course/test_machines e2e/course/test_units e2e/main/test_units
     """,
     "lifecycle": """
         unit/cli/* unit/cluster/* unit/tools/test_snapshots e2e/test_cluster_shape e2e/test_down e2e/test_fork
@@ -65,11 +66,11 @@ AREAS = {
     """,
     "library": """
         unit/checkpoints/* unit/library/* unit/testing/* component/test_envtest e2e/test_fork e2e/test_library
-        e2e/test_pytest_plugin e2e/test_rollback* component/test_go_package e2e/test_go_package e2e/test_go_projects
+        e2e/test_pytest_plugin e2e/test_rollback* e2e/test_go_package e2e/test_go_projects
         e2e/test_spawn* e2e/test_temporary
     """,
     "explorer": """
-        unit/explorer/* unit/tools/chaos/* e2e/test_client_faults e2e/test_explore*
+        unit/explorer/* unit/tools/chaos/* e2e/test_client_faults e2e/test_explore* e2e/main/test_finding
     """,
     "faults": """
         unit/tools/chaos/* unit/tools/check/* unit/cli/test_clock component/test_check e2e/test_chaos e2e/test_check
@@ -94,7 +95,7 @@ AREAS = {
     "scripts": """
         unit/harness/* unit/tools/test_log_check component/test_bench component/test_github component/test_judge_*
         e2e/test_conformance_script e2e/test_installation e2e/test_judge_breakages e2e/test_planted_faults
-        e2e/test_user_network
+        e2e/test_user_network e2e/main/test_new_user e2e/main/test_wheel
     """,
 }
 # What each area tests. A pattern is the beginning of a path in the checkout or in components/kubette.

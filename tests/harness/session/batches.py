@@ -1,6 +1,6 @@
 """Reads what a test needs from its markers and fixtures.
 
-A *batch* is the tests of one file in one style of cluster. They run on one worker, in their order, and a rotating part
+A *batch* is the tests of one file in one style of cluster. They run on one worker, in their order, and a part
 has all of them or none. The marker `batch` divides a file further.
 """
 
@@ -33,7 +33,7 @@ def needs_of(test: pytest.Item) -> Needs:
         size=sizes.size_of(test.nodeid, markers, judges, is_root=os.geteuid() == 0),
         starts_clusters="e2e" in markers,
         shared_style=shared_style_of(test),
-        is_online="online" in markers,
+        is_online="online" in markers and os.geteuid() != 0,  # Root reaches the computer's network from any worker.
     )
 
 

@@ -1,7 +1,6 @@
-"""Chooses the tests for what the latest commits have changed.
+"""Chooses the tests of `scripts/test --changed`, a quick check of a developer's latest work. CI does not use it.
 
-A fresh clone does not know which commits have passed CI before. So the latest commits are those of the 24 hours up to
-the last one, and changes that are not committed count too.
+The latest work is the commits of the 24 hours up to the last one, and the changes that are not committed.
 """
 
 import subprocess

@@ -15,13 +15,9 @@ from harness.session.sizes import Size
 FILE = Path(__file__).with_name("costs.json")
 # scripts/test has 300 seconds. The rest is for collecting the tests, and for a slower computer.
 SHORT_S_MAX = 220.0
-# .ci/run has 1200 seconds. It also installs, lints and runs most of the short tests twice, and a part may end with idle
-# workers.
-PART_S_MAX = 240.0
-# The tests of what has changed come before the part. They leave it this share of the time, so that it still rotates.
-PART_SHARE_MIN = 1 / 3
-# A batch has only one worker, so a larger one would still run long after the rest of its part.
-BATCH_S_MAX = 200.0
+# .ci/run has 1200 seconds for the installation, the linters, the short tests, the main jobs and one part.
+MAIN_S_MAX = 340.0
+PART_S_MAX = 135.0
 # A new file of unit tests counts as this much. It is far above the average, so that recording makes room.
 UNRECORDED_S = 1.0
 

@@ -39,7 +39,7 @@ class Recorder:
         keys = {nodeid: (needs.size, needs.batch) for nodeid, needs in self._read_plan().items()}
         shares = costs.shares((keys[nodeid], span) for nodeid, span in self._spans)
         recorded = costs.load()
-        if session.config.getoption("part") is None:
+        if session.config.getoption("part") is None and session.config.getoption("changed") is None:
             _forget_former_batches(recorded, set(keys.values()))
         # A test that fails or is skipped takes another time than it usually does.
         measured = {keys[nodeid] for nodeid in self._passed} - {keys[nodeid] for nodeid in self._failed}

@@ -12,7 +12,7 @@ from typing import Any
 
 import pytest
 
-from harness.session import areas, batches, changes, costs, rotation, scheduling, sizes
+from harness.session import areas, batches, changes, costs, main_jobs, precompiling, rotation, scheduling, sizes
 from harness.session.batches import Needs
 from harness.session.recording import Recorder
 from harness.session.sizes import Size
@@ -41,18 +41,19 @@ def add_options(parser: pytest.Parser) -> None:
         group.addoption(f"--{name}", dest="choice", action="store_const", const=name, help=f"run {text}")
     group.addoption("--long", action="store_true", help="also run the tests with real grace periods and every release")
     group.addoption("--area", action="append", choices=areas.AREAS, help="run all tests of this area")
+    group.addoption("--main", action="store_true", help="run the main jobs, which CI runs for every change")
     group.addoption(
         "--part",
         nargs="?",
         type=_part_number,
         const=_OF_LAST_COMMIT,
-        help="run one rotating part of the tests that are not short (default: the one that CI runs)",
+        help="run one part of the larger tests that are not main jobs (default: the last commit chooses it)",
     )
     group.addoption(
         "--changed",
         type=int,
         metavar="SECONDS",
-        help="run tests that are not short, up to this cost: first of what has changed, then of the rotating part",
+        help="run the cheapest larger tests of what has changed lately, up to this cost",
     )
     group.addoption("--record", action="store_true", help="write the costs of the tests that ran into costs.json")
 
@@ -70,8 +71,9 @@ class Selection:
         self._config = config
         self._choice: str | None = config.getoption("choice")
         self._areas: list[str] = config.getoption("area") or []
+        self._has_main_jobs: bool = config.getoption("main")
         self._costs = costs.load()
-        self._parts = rotation.Parts(self._costs[Size.MORE], costs.PART_S_MAX)
+        self._parts = rotation.Parts(self._costs[Size.MORE])
         self._summary: list[str] = []
         self._is_worker = hasattr(config, "workerinput")
         if self._is_worker:
@@ -79,21 +81,21 @@ class Selection:
             self._batches = config.workerinput["batches"]
             self._plan_file = Path(config.workerinput["plan_file"])
         else:
-            self._part = self._choose_by_date()
+            self._part = self._choose_by_commit()
             self._batches = self._choose_by_changes()
             folder = tempfile.TemporaryDirectory(prefix="kubette-plan-")
             config.add_cleanup(folder.cleanup)
             self._plan_file = Path(folder.name, "plan.json")
 
-    def _choose_by_date(self) -> int | None:
+    def _choose_by_commit(self) -> int | None:
         """Give the sampled tests their seed, and return the number of the part, if one was asked for."""
-        day = rotation.last_commit_day(self._config.rootpath)
-        seed = os.environ.setdefault(rotation.SEED_VARIABLE, f"{day:%Y%m%d}")
+        number = rotation.number_of_last_commit(self._config.rootpath)
+        seed = os.environ.setdefault(rotation.SEED_VARIABLE, str(number))
         if not seed.isdecimal():
             raise pytest.UsageError(f"{rotation.SEED_VARIABLE} must be a whole number, and is {seed!r}")
         part = self._config.getoption("part")
-        if part == _OF_LAST_COMMIT or (part is None and self._config.getoption("changed") is not None):
-            return self._parts.number_on(day)
+        if part == _OF_LAST_COMMIT:
+            return number % self._parts.count + 1
         if part is not None and not 1 <= part <= self._parts.count:
             raise pytest.UsageError(f"there is no part {part}: the parts are 1 to {self._parts.count}")
         return part
@@ -109,16 +111,12 @@ class Selection:
             raise pytest.UsageError(f"--changed needs git and the checkout's commits: {error}") from None
         more = self._costs[Size.MORE]
         touched = changes.batches_for(paths, more)
-        first = changes.cheapest(touched, more, budget_s * (1 - costs.PART_SHARE_MIN))
-        left_s = budget_s - sum(more[batch] for batch in first)
-        rotating = [batch for batch in more if self._parts.number_of(batch) == self._part and batch not in first]
-        second = changes.cheapest(rotating, more, left_s)
+        chosen = changes.cheapest(touched, more, budget_s)
         self._summary = [
             f"changed areas: {', '.join(areas.of_sources(paths)) or 'none'}",
-            f"scripts/test --changed={budget_s} runs {len(first)} of {len(touched)} batches for the changes, "
-            f"and {len(second)} of {len(rotating)} others of the part",
+            f"scripts/test --changed={budget_s} runs {len(chosen)} of the {len(touched)} batches for the changes",
         ]
-        return first + second
+        return chosen
 
     def _read_plan(self) -> dict[str, Needs]:
         return batches.load(self._plan_file)
@@ -130,7 +128,7 @@ class Selection:
     def pytest_report_header(self) -> list[str]:
         lines = [f"{rotation.SEED_VARIABLE}={rotation.seed()}"]
         if self._part:
-            lines.append(f"rotating part {self._part} of {self._parts.count}: scripts/test --part={self._part}")
+            lines.append(f"part {self._part} of {self._parts.count}: scripts/test --part={self._part}")
         return lines + self._summary
 
     @pytest.hookimpl(optionalhook=True)
@@ -141,6 +139,12 @@ class Selection:
     def pytest_xdist_make_scheduler(self, config: pytest.Config, log: Any) -> scheduling.Scheduler:
         return scheduling.Scheduler(config, log, self._read_plan, costs.by_batch(self._costs))
 
+    @pytest.hookimpl(tryfirst=True)
+    def pytest_collection(self) -> None:
+        if self._is_worker and self._config.args_source is pytest.Config.ArgsSource.TESTPATHS:
+            files = sorted(self._config.rootpath.glob("tests/**/test_*.py"))
+            precompiling.compile_own_share(self._config, [one for one in files if not self.pytest_ignore_collect(one)])
+
     def pytest_ignore_collect(self, collection_path: Path) -> bool | None:
         if not collection_path.match("test_*.py") or not collection_path.is_relative_to(self._config.rootpath):
             return None
@@ -150,22 +154,29 @@ class Selection:
     def _may_want(self, path: str) -> bool:
         if self._areas and not any(areas.has(area, path) for area in self._areas):
             return False
-        if self._part and not self._may_be_chosen(path):
+        if self._chooses_batches() and not self._may_be_chosen(path):
             return False
         if self._choice == "short":
             return sizes.may_have_short_tests(path)
         return self._choice not in _FOLDERS or path.startswith(_FOLDERS[self._choice])
 
+    def _chooses_batches(self) -> bool:
+        """Return whether --main, --part or --changed is given. Each of them adds its batches to the run."""
+        return self._has_main_jobs or self._part is not None or self._batches is not None
+
     def _may_be_chosen(self, path: str) -> bool:
-        if self._part in self._parts.numbers_of_file(path):
+        if any(sizes.file_of(batch) == path for batch in self._batches or ()):
             return True
-        return any(sizes.file_of(batch) == path for batch in self._batches or ())
+        if path in main_jobs.FILES:
+            return self._has_main_jobs
+        return self._part in self._parts.numbers_of_file(path)
 
     def _is_chosen(self, batch: str) -> bool:
-        # A batch without a recorded cost always runs with its part.
-        if self._batches is None or batch not in self._costs[Size.MORE]:
-            return self._parts.number_of(batch) == self._part
-        return batch in self._batches
+        if batch in (self._batches or ()):
+            return True
+        if sizes.file_of(batch) in main_jobs.FILES:
+            return self._has_main_jobs
+        return self._parts.number_of(batch) == self._part
 
     def pytest_collection_modifyitems(self, config: pytest.Config, items: list[pytest.Item]) -> None:
         wanted = []
@@ -181,7 +192,7 @@ class Selection:
     def _wants(self, test: pytest.Item, needs: Needs) -> bool:
         if not self._may_want(sizes.file_of(test.nodeid)):
             return False
-        if self._part and (needs.size is not Size.MORE or not self._is_chosen(needs.batch)):
+        if self._chooses_batches() and (needs.size is not Size.MORE or not self._is_chosen(needs.batch)):
             return False
         is_short = needs.size is Size.SHORT
         match self._choice:
@@ -198,6 +209,10 @@ class Selection:
     @pytest.hookimpl(tryfirst=True)  # The plan must be there before a worker reports its tests.
     def pytest_collection_finish(self, session: pytest.Session) -> None:
         batches.save(self._plan_file, {test.nodeid: batches.needs_of(test) for test in session.items})
+
+    def pytest_sessionfinish(self, session: pytest.Session, exitstatus: int) -> None:
+        if self._batches == [] and exitstatus == pytest.ExitCode.NO_TESTS_COLLECTED:
+            session.exitstatus = pytest.ExitCode.OK  # A change that has no larger tests is not an error.
 
     def pytest_unconfigure(self, config: pytest.Config) -> None:
         """Say what the short run has left out. No earlier hook could write below pytest's own last line."""

@@ -1,7 +1,7 @@
 """Decides the size of a test, which is the smallest run that has it.
 
 A unit test or a simulation is short unless it says otherwise. A test with processes or clusters is short only if it is
-listed here, so a new one goes into CI's rotating parts.
+listed here, so a new one goes into CI's parts.
 """
 
 import enum
@@ -19,7 +19,6 @@ LISTED = (
     "tests/component/test_etcd.py::test_a_killed_member_comes_back_with_everything_acknowledged",
     "tests/component/test_etcdctl_newer.py::test_keys_are_counted_and_chosen_by_revision",
     "tests/component/test_etcdutl.py::test_keys_of_the_v2_api_are_found",
-    "tests/component/test_go_package.py",
     "tests/component/test_init.py::test_a_crash_is_restarted_until_the_start_limit",
     "tests/component/test_init.py::test_boot_starts_what_multi_user_wants_and_status_shows_it",
     "tests/component/test_kube_proxy.py::test_it_works_while_another_has_its_port_and_takes_the_port_when_it_is_free",
@@ -32,7 +31,7 @@ _INSTALLED_JUDGES = {"kubectl"}  # It is a dependency of the package.
 
 class Size(enum.StrEnum):
     SHORT = "short"  # scripts/test
-    MORE = "more"  # CI's rotating parts, and scripts/test --all
+    MORE = "more"  # CI's parts, and scripts/test --all
     LONG = "long"  # scripts/test --long
 
 

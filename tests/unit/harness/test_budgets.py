@@ -1,12 +1,11 @@
 """The recorded costs of the tests stay within the budgets of scripts/test and CI. No test is timed here."""
 
-import datetime
 import fnmatch
 from pathlib import Path
 
 import pytest
 
-from harness.session import areas, costs, sizes
+from harness.session import areas, costs, main_jobs, sizes
 from harness.session.costs import Span
 from harness.session.rotation import Parts
 from harness.session.sizes import Size
@@ -30,8 +29,21 @@ def test_the_short_tests_fit_into_their_budget():
     assert total_s <= costs.SHORT_S_MAX, advice
 
 
-def test_every_batch_fits_into_a_rotating_part():
-    too_costly = {batch: cost_s for batch, cost_s in RECORDED[Size.MORE].items() if cost_s > costs.BATCH_S_MAX}
+def is_main_job(batch):
+    return sizes.file_of(batch) in main_jobs.FILES
+
+
+def test_the_main_jobs_fit_into_their_budget():
+    assert sum(cost_s for batch, cost_s in RECORDED[Size.MORE].items() if is_main_job(batch)) <= costs.MAIN_S_MAX
+
+
+def test_every_file_in_the_directory_of_the_main_jobs_is_listed():
+    assert {path for path in FILES if path.startswith("tests/e2e/main/")} <= set(main_jobs.FILES)
+
+
+def test_every_other_batch_fits_into_a_part():
+    others = {batch: cost_s for batch, cost_s in RECORDED[Size.MORE].items() if not is_main_job(batch)}
+    too_costly = {batch: cost_s for batch, cost_s in others.items() if cost_s > costs.PART_S_MAX}
     assert too_costly == {}, "divide the file with the marker `batch`, or mark a test `long`"
 
 
@@ -43,7 +55,7 @@ def test_every_file_with_processes_has_a_recorded_cost():
     assert unrecorded == set(), "run scripts/test --record with these files"
 
 
-@pytest.mark.parametrize("entry", sizes.LISTED)
+@pytest.mark.parametrize("entry", [*sizes.LISTED, *main_jobs.FILES])
 def test_a_listed_test_exists(entry):
     path, _, name = entry.partition("::")
     assert path in FILES
@@ -72,10 +84,3 @@ def test_the_parts_share_all_batches_and_keep_their_budget():
     for batch in (*batch_costs, "file3::unrecorded", "unrecorded"):
         assert 1 <= parts.number_of(batch) <= parts.count
         assert parts.number_of(batch) in parts.numbers_of_file(sizes.file_of(batch))
-
-
-@pytest.mark.parametrize("count", [1, 7, 13, 14])
-def test_every_part_has_its_turn_also_if_people_commit_only_on_mondays(count):
-    parts = Parts({str(number): 1.0 for number in range(count)}, part_s_max=1)
-    mondays = [datetime.date(2027, 1, 4) + datetime.timedelta(weeks=week) for week in range(count + 1)]
-    assert {parts.number_on(day) for day in mondays} == set(range(1, count + 1))

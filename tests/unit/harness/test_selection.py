@@ -34,11 +34,12 @@ TESTS = {
     "simulation/test_b": {"few": "", "many": "more"},
     "component/test_kubelet": {"process": ""},
     "e2e/test_mission": {"mission": "e2e"},
+    "e2e/test_formats": {"job": "e2e"},
     "e2e/test_new": {"new": "e2e"},
     "e2e/test_up": {"up": "e2e"},
 }
 SHORT = {"fast", "slow", "few", "mission"}
-MORE = {"costly", "judged", "many", "process", "new", "up"}
+MORE = {"costly", "judged", "many", "process", "job", "new", "up"}
 COSTS = {
     "short": {"tests/unit/test_gone.py": 1},
     "more": {"tests/e2e/test_up.py": 200, "tests/simulation/test_b.py": 160},
@@ -51,7 +52,9 @@ class Project:
         self.printed = ""
         self.workers = {}
 
-    def commit(self, date):
+    def commit(self, notes, date="2027-03-01"):
+        (self.root / "notes").write_text(notes)
+        subprocess.run(["git", "add", "notes"], cwd=self.root, check=True)
         who = ["-c", "user.name=test", "-c", "user.email=test@localhost"]
         environment = {**os.environ, "GIT_COMMITTER_DATE": f"{date}T23:30:00-0800"}
         command = ["git", *who, "commit", "--quiet", "--allow-empty", "--message=change"]
@@ -92,7 +95,8 @@ def project(tmp_path):
         ("--quick", {"fast", "few"}),
         ("--unit", {"fast", "slow", "costly", "judged", "few"}),
         ("--component", {"process"}),
-        ("--e2e", {"mission", "new", "up"}),
+        ("--e2e", {"mission", "job", "new", "up"}),
+        ("--main", {"job"}),
         ("--more", MORE),
         ("-m more", MORE),
         ("--all", SHORT | MORE),
@@ -109,13 +113,31 @@ def test_the_short_run_ends_with_what_it_left_out(project):
     assert re.fullmatch(r"Left to scripts/test --all: .* 2 files \(about 6 minutes.*", project.printed.splitlines()[-1])
 
 
-def test_the_date_of_the_last_commit_chooses_the_part_and_the_seed(project):
-    project.commit("2027-03-01")
-    first = project.run("--part")
-    assert "KUBETTE_TEST_SEED=20270301" in project.printed
-    assert project.run(re.search(r"--part=\d", project.printed)[0]) == first
-    project.commit("2027-03-02")
-    assert project.run("--part") == MORE - first
+def test_the_files_of_the_last_commit_choose_the_part_and_the_seed_whatever_its_date(project):
+    def choice(notes, date):
+        project.commit(notes, date)
+        ran = project.run("--main", "--part")
+        return ran, re.search(r"KUBETTE_TEST_SEED=\d+", project.printed)[0]
+
+    tests, seed = choice("first", "2027-03-01")
+    assert choice("first", "2027-03-02") == (tests, seed)
+    other_tests, other_seed = choice("second", "2027-03-02")
+    assert other_seed != seed
+    assert tests & other_tests == {"job"}
+
+
+def test_changed_passes_if_no_test_fits_into_its_budget(project):
+    project.commit("first")
+    assert project.run("--changed=1") == set()
+    assert project.run("--changed=170") == {"many"}
+
+
+def test_the_workflows_parts_and_the_main_jobs_run_every_larger_test_once(project):
+    numbers = subprocess.check_output([sys.executable, "-Sm", "harness.session.rotation"], cwd=project.root / "tests")
+    ran = list(project.run("--main"))
+    for number in numbers.decode().split():
+        ran += project.run(f"--part={number}")
+    assert sorted(ran) == sorted(MORE)
     project.run("--part=3", exit_code=pytest.ExitCode.USAGE_ERROR)
     assert "there is no part 3: the parts are 1 to 2" in project.printed
 
@@ -126,7 +148,7 @@ def test_a_parallel_run_keeps_clusters_off_one_worker_and_records_every_batch(pr
     assert "gw1" in project.workers.values()
     recorded = json.loads((project.root / "tests/harness/session/costs.json").read_text())
     assert {Path(batch).stem for batch in recorded["short"]} == {"test_a", "test_b", "test_mission"}
-    assert len(recorded["more"]) == 5
+    assert len(recorded["more"]) == 6
     assert recorded["more"]["tests/e2e/test_up.py"] < COSTS["more"]["tests/e2e/test_up.py"]
 
 
