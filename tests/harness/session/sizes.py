@@ -14,7 +14,7 @@ LISTED = (
     "tests/component/auth/test_by_files.py",
     "tests/component/guards/test_verdicts.py",
     "tests/component/test_controllers.py::test_a_deployment_rolls_out_and_its_service_finds_the_pods",
-    "tests/component/test_corefile.py::test_the_directives_respond_as_in_coredns",
+    "tests/component/test_corefile.py",
     "tests/component/test_envtest.py",
     "tests/component/test_etcd.py::test_a_killed_member_comes_back_with_everything_acknowledged",
     "tests/component/test_etcdctl_newer.py::test_keys_are_counted_and_chosen_by_revision",
@@ -24,9 +24,15 @@ LISTED = (
     "tests/component/test_kube_proxy.py::test_it_works_while_another_has_its_port_and_takes_the_port_when_it_is_free",
     "tests/component/test_kubelet.py::test_a_pod_runs_with_its_configuration_and_its_log_is_read",
     "tests/component/test_kubelet.py::test_the_node_registers_and_keeps_its_lease",
+    "tests/component/test_host_ports.py",
+    "tests/component/test_kube_proxy_backends.py",
+    "tests/component/test_network_policies.py",
+    "tests/component/test_output_templates.py",
+    "tests/component/test_services_and_policies.py",
     "tests/component/test_scheduler_extensions.py::test_profiles_score_differently_and_never_give_away_the_same_room",
 )
-_INSTALLED_JUDGES = {"kubectl"}  # It is a dependency of the package.
+# kubectl is a dependency of the package, and the others come with almost every Linux.
+_INSTALLED_JUDGES = {"kubectl", "ip", "unshare"}
 
 
 class Size(enum.StrEnum):
