@@ -360,26 +360,35 @@ class VolumeManager:
             log.error("Failed to remove orphaned pod dir", podUID=uid, err=error)
 
     async def tear_down(self, uid: str, pod: k8s.Pod | None = None) -> None:
-        """Remove everything of a pod that has ended. `pod` gets the events of a CSI driver that fails."""
+        """Remove the files of a pod that has ended. `pod` gets the events of a CSI driver that fails.
+
+        The termination logs stay until the pod is deleted, because a restarted kubelet reads them again.
+        """
         if release := self._release_csi(uid, pod):
             await tasks.shielded(release)
         self._in_use.pop(uid, None)
         self._paths.pop(uid, None)
         self._stats.pop(uid, None)
         self._measures.gone(uid)
-        await asyncio.to_thread(self._remove, self._root / uid)
+        keeps_logs = pod is not None and not pod_spec.is_deleted(pod)
+        await asyncio.to_thread(self._remove, self._root / uid, keeps_logs)
         self._tokens.forget(uid)
         if self._certificates is not None:
             self._certificates.forget(uid)
 
-    def _remove(self, directory: Path) -> None:
+    def _remove(self, directory: Path, keeps_logs: bool = False) -> None:
         self._local.release(directory.name)
         # What no driver has unpublished may be a volume's data. Then rmdir fails, and nothing is deleted.
         for leftover in self._csi_directory(directory.name).glob("*"):
             for record in leftover.glob("*vol_data.json"):
                 record.unlink()
             leftover.rmdir()
-        mounts.remove_tree(directory)
+        termination_logs = directory / "containers"
+        if keeps_logs and termination_logs.exists():
+            for entry in set(directory.iterdir()) - {termination_logs}:
+                mounts.remove_tree(entry)
+        else:
+            mounts.remove_tree(directory)
 
     def known_uids(self) -> list[str]:
         """Return the UIDs of the running and leftover pods that have a directory on this node."""
