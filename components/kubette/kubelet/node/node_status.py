@@ -165,19 +165,21 @@ def compute_status(facts: Facts, old: k8s.NodeStatus, now: float) -> k8s.NodeSta
         status["runtimeHandlers"] = handlers
     if handlers and facts.release >= (1, 33):
         status["features"] = {"supplementalGroupsPolicy": facts.abilities.strict_groups}
+    for_pods = allocatable(machine, facts.max_pods, facts.reserved, facts.eviction_hard)
     return status | {
         "addresses": [*addresses, {"type": "Hostname", "address": facts.hostname}],
-        "capacity": {**capacity(machine, facts.max_pods), **extended},
-        "allocatable": {
-            **allocatable(machine, facts.max_pods, facts.reserved, facts.eviction_hard),
-            **extended,
-            **facts.healthy,
-        },
+        "capacity": _canonical({**capacity(machine, facts.max_pods), **extended}),
+        "allocatable": _canonical({**for_pods, **extended, **facts.healthy}),
         "conditions": conditions(facts, old.get("conditions") or [], now),
         "daemonEndpoints": {"kubeletEndpoint": {"Port": facts.port}},
         "nodeInfo": info,
         "images": list(facts.images),
     }
+
+
+def _canonical(amounts: Mapping[str, str]) -> dict[str, str]:
+    """Spell the amounts as the API server stores them. Otherwise an unchanged status would seem to differ."""
+    return {name: str(quantity.parse(amount)) for name, amount in amounts.items()}
 
 
 def image_list(images: Iterable[tuple[list[str], int]], images_max: int) -> tuple[k8s.ContainerImage, ...]:
