@@ -55,6 +55,8 @@ def printing(**changed: Any) -> str:
     ("script", "message"),
     [
         ("echo secret", "error reading GVK from response"),
+        ("echo why >&2; exit 3", "exit status 3: why"),
+        (printing(cacheDuration="soon"), "error decoding credential provider plugin response"),
         ("yes", "its output is larger than"),
         (printing(apiVersion="v1"), "did not match expected apiVersion"),
         (printing(auth={"a": {"auth": "secret"}}), "error decoding credential provider plugin response"),
@@ -66,3 +68,44 @@ async def test_a_bad_response_is_refused_and_not_quoted(tmp_path: Path, script: 
     with pytest.raises(plugin.PluginError, match=message) as raised:
         await plugin.ask(provider, "a.example/b", "", {})
     assert "secret" not in str(raised.value)
+
+
+def test_each_rule_of_a_provider_is_checked(tmp_path):
+    def document(*changes):
+        good = {"name": "plugin", "apiVersion": API_VERSION, "matchImages": ["a"], "defaultCacheDuration": "0s"}
+        providers = [good | change for change in changes]
+        return json.dumps(
+            {"apiVersion": "kubelet.config.k8s.io/v1", "kind": "CredentialProviderConfig", "providers": providers}
+        )
+
+    def token(needed=(), optional=(), **changes):
+        good = {"serviceAccountTokenAudience": "a", "requireServiceAccount": True, "cacheType": "Token"}
+        keys = {"requiredServiceAccountAnnotationKeys": needed, "optionalServiceAccountAnnotationKeys": optional}
+        return {"tokenAttributes": good | keys | changes}
+
+    for words, text in {
+        "at least 1 item in plugins": document(),
+        "duplicate provider name": document({}, {}),
+        "cannot contain spaces": document({"name": "a b"}),
+        "cannot be '..'": document({"name": ".."}),
+        "permission denied": document({"name": "providers.yaml"}),
+        "apiVersion: Required": document({"apiVersion": ""}),
+        "apiVersion: Unsupported": document({"apiVersion": "v1"}),
+        "at least 1 item in matchImages": document({"matchImages": []}),
+        "match image is invalid": document({"matchImages": ["a:port"]}),
+        "greater than or equal to 0": document({"defaultCacheDuration": "-1s"}),
+        "only supported for": document(token() | {"apiVersion": f"{API_VERSION}beta1"}),
+        "Audience: Required": document(token(serviceAccountTokenAudience="")),
+        "requireServiceAccount cannot be false": document(token(["a"], requireServiceAccount=False)),
+        "both required and optional": document(token(["a"], ["a"])),
+        "Duplicate value": document(token(["a", "a"])),
+        "Invalid value": document(token([], ["a b"])),
+        "cacheType: Required": document(token(cacheType="")),
+        "cacheType: Unsupported": document(token(cacheType="Pod")),
+    }.items():
+        with pytest.raises(ConfigError, match=words):
+            load(tmp_path, text)
+    [provider] = load(tmp_path, document(token([], ["a"], requireServiceAccount=False))).providers
+    assert provider.token == configuration.TokenAttributes("a", False, True, [], ["a"])
+    with pytest.raises(ConfigError, match="feature gate is disabled"):
+        configuration.load(f"{tmp_path}/providers.yaml", str(tmp_path), 34, allows_tokens=False)

@@ -88,3 +88,15 @@ def test_variables_come_from_a_file_that_the_pod_has_written() -> None:
         environment.InvalidEnvironment, match='environment variable key "ADDRESS" not found in file "config.env"'
     ):
         environment.make_environment(pod(a_container), a_container, {}, {}, {})
+
+
+def test_a_sub_path_is_expanded_and_must_stay_in_its_volume():
+    mount = {"subPathExpr": "$(A)/x"}
+    assert environment.sub_path(mount, {"A": "a..b"}) == "a..b/x"
+    for value, words in {
+        "": "missing value for A",
+        "/a": "must not be an absolute path",
+        "..": "must not contain",
+    }.items():
+        with pytest.raises(environment.InvalidEnvironment, match=words):
+            environment.sub_path(mount, {"A": value})

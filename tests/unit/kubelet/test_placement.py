@@ -188,3 +188,25 @@ async def test_cpus_follow_the_devices_of_a_plugin(start: Start, tmp_path: Path)
     assert await place(placer, "a", wanting, devices=devices) == "3,9"
     assert devices.of_container({"metadata": {"uid": "a"}}, "c")[0].device_ids == ["gpu1", "gpu2"]
     assert await place(placer, "b", wanting, devices=devices) == "TopologyAffinityError"
+
+
+def test_policies_and_their_options_are_checked(start):
+    topology = "--topology-manager-policy=single-numa-node --topology-manager-policy-options=max-allowable-numa-nodes="
+    start(f"{OPTIONS}full-pcpus-only=true {topology}8")
+    for flags, words in {
+        "--cpu-manager-policy-options=a=b": "received unsupported options",
+        "--cpu-manager-policy=other": "unknown policy",
+        "--memory-manager-policy=other": "unknown policy",
+        "--memory-manager-policy=BestEffort": "not available for platform",
+        "--memory-manager-policy=Static --eviction-hard=pid.available<1": "should specify the system reserved memory",
+        "--cpu-manager-policy=static --kube-reserved=cpu=12001m": "unable to reserve the required amount",
+        f"{OPTIONS}other=true": "unknown CPU Manager Policy option",
+        f"{OPTIONS}full-pcpus-only=true,distribute-cpus-across-cores=true {ALPHA}": "can not be used at the same time",
+        f"{OPTIONS}align-by-socket=true {ALPHA} {topology}8": "is incompatible with",
+        f"{topology}7": "should not be less than 8",
+        f"{topology}x": "unable to convert policy option to integer",
+    }.items():
+        with pytest.raises(StartupError, match=words):
+            start(flags)
+    with pytest.raises(StartupError, match="doesn't match with CPUs in state"):
+        start(STATIC, SERVER.with_cpus(4))
