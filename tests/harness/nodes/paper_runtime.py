@@ -58,6 +58,10 @@ class PaperRuntime(FakeRuntime):
 
     async def StartContainer(self, request, context):
         container = self.containers[request.container_id]
+        await asyncio.sleep(
+            float(self.sandboxes[container["sandbox"]]["config"].annotations.get("fake/start-takes", 0))
+        )
+        container["status"].user.linux.MergeFrom(api_pb2.LinuxContainerUser(uid=1, gid=2, supplemental_groups=[3]))
         container["status"].state = api_pb2.CONTAINER_RUNNING
         container["status"].started_at = time.time_ns()
         await self.ReopenContainerLog(request, context)

@@ -100,3 +100,13 @@ def test_a_sub_path_is_expanded_and_must_stay_in_its_volume():
     }.items():
         with pytest.raises(environment.InvalidEnvironment, match=words):
             environment.sub_path(mount, {"A": value})
+
+
+def test_the_downward_api_gives_one_label_and_refuses_what_does_not_exist():
+    web = pod()
+    web["metadata"]["labels"] = {"a": "1"}
+    assert [environment.field_value(web, f"metadata.labels['{key}']") for key in "ab"] == ["1", ""]
+    with pytest.raises(environment.InvalidEnvironment, match="unsupported fieldPath"):
+        environment.field_value(web, "spec.priority")
+    with pytest.raises(environment.InvalidEnvironment, match="container none not found"):
+        environment.resource_value(web, {}, {"containerName": "none", "resource": "limits.cpu"}, {})

@@ -210,3 +210,23 @@ def test_policies_and_their_options_are_checked(start):
             start(flags)
     with pytest.raises(StartupError, match="doesn't match with CPUs in state"):
         start(STATIC, SERVER.with_cpus(4))
+
+
+async def test_options_align_cpus_to_cores_caches_and_sockets(start):
+    quarters = Topology(
+        {n: Cpu(node=n // 4, socket=n // 8, cache=n // 4, core=n) for n in range(16)}, dict.fromkeys(range(4), GI)
+    )
+    caches = Topology({n: Cpu(node=0, socket=0, cache=n // 4, core=n) for n in range(16)}, {0: GI})
+    for option, topology, cpu, expected in [
+        ("prefer-align-cpus-by-uncorecache=false", caches, 4, "1-4"),
+        ("prefer-align-cpus-by-uncorecache=true", caches, 4, "4-7"),
+        ("prefer-align-cpus-by-uncorecache=true", caches, 7, "1-7"),
+        ("prefer-align-cpus-by-uncorecache=true", caches, 8, "4-11"),
+        ("full-pcpus-only=true", caches, 15, "1-15"),
+        ("full-pcpus-only=true", caches, 16, "SMTAlignmentError"),
+        (f"align-by-socket=true {ALPHA} --topology-manager-policy=restricted", quarters, 5, "1,4-7"),
+        ("distribute-cpus-across-numa=true", quarters, 7, "4-10"),
+    ]:
+        placer = start(OPTIONS + option, topology)
+        assert await place(placer, "a", container(cpu)) == expected, option
+        placer.release("a")

@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from kubette.kubelet.cri.runtime_state import PodRuntime
+from kubette.kubelet.cri.runtime_state import PodRuntime, Sandbox
 from kubette.kubelet.decisions.pod_actions import PodActions, ProbeResults, compute_pod_actions
 from kubette.kubelet.decisions.probe_state import Result
 
@@ -156,3 +156,29 @@ def test_a_rule_may_begin_the_whole_pod_anew() -> None:
     actions = plan(a_pod, runtime(ran("web", EXITED, 42), ran("other")))
     assert (actions.restart_all, actions.start, actions.kill_pod) == ("web", [], False)
     assert plan(a_pod, runtime(ran("web", EXITED, 1), ran("other"))).restart_all == ""
+
+
+def test_a_sandbox_is_replaced_if_it_has_a_twin_the_wrong_network_or_no_address():
+    good = Sandbox("s1", 1, True, ips=("10.0.0.2",))
+    for sandboxes in (
+        (good, good),
+        (Sandbox("s1", 1, True, ips=good.ips, host_network=True),),
+        (Sandbox("s1", 1, True),),
+    ):
+        state = PodRuntime("1234", sandboxes=sandboxes, containers=(ran("web"),))
+        actions = plan(pod(), state)
+        assert (actions.create_sandbox, actions.attempt, actions.killed(state)) == (True, 2, {"web"})
+
+
+def test_an_init_container_in_an_unknown_state_is_killed_before_it_runs_again():
+    state = runtime(ran("init", UNKNOWN))
+    for init in (container("init"), sidecar("init")):
+        actions = plan(pod(init=[init]), state)
+        assert (actions.kill_pod, actions.killed(state), actions.start_init, actions.start) == (
+            False,
+            {"init"},
+            ["init"],
+            [],
+        )
+    never = pod(init=[sidecar("proxy"), container("init")], policy="Never")
+    assert plan(never, state) == PodActions(kill_pod=True, sandbox_id="s0")

@@ -71,15 +71,17 @@ def test_each_container_shows_why_it_cannot_start_and_holds_up_no_other(node):
         container("name", image="UPPER"),
         container("never", image="other", imagePullPolicy="Never"),
         container("root", securityContext={"runAsNonRoot": True}),
+        container("volume", volumeMounts=[{"name": "image", "mountPath": "/i"}]),
         container("mount", volumeMounts=[recursive]),
         container(volumeMounts=[recursive | {"recursiveReadOnly": "IfPossible"}]),
     ]
-    node.create(pod(*containers, volumes=[{"name": "v"}]))
+    node.create(pod(*containers, volumes=[{"name": "v"}, {"name": "image", "image": {"reference": "UPPER"}}]))
     assert {name: state.partition(":")[0] for name, state in node.states().items()} == {
         "name": "InvalidImageName",
         "never": "ErrImageNeverPull",
         "root": "CreateContainerConfigError",
         "mount": "CreateContainerConfigError",
+        "volume": "InvalidImageName",
         "main": "running",
     }
     assert {one.partition(":")[0] for one in node.warnings()} == {"InspectFailed", "ErrImageNeverPull", "Failed"}
@@ -181,6 +183,7 @@ def test_a_credential_provider_gets_the_pods_token_and_is_asked_again_when_its_r
     assert bare.phases() == {"web": "Running", "anonymous": "Pending", "no-role": "Pending"}
     bare.advance(5)
     bare.exit(1, "b")
+    assert list(bare.metrics("kubelet_credential_provider_plugin_duration_count").values()) == [2]
     first, second = map(json.loads, requests.read_text().splitlines())
     assert [first["image"], second["image"]] == ["private.test/a", "private.test/b"]
     assert first["serviceAccountAnnotations"] == {"role": "r"}
@@ -238,3 +241,13 @@ def test_a_failed_post_start_hook_kills_its_container(node):
     node.create(pod(*containers, restartPolicy="Never"))
     assert node.runtime.running() == ["good"]
     assert node.warnings() == ["FailedPostStartHook: PostStartHook failed"] * 2
+
+
+def test_what_the_api_server_does_not_deliver_keeps_a_container_from_starting(bare):
+    bare.refused = ["/services", "/secrets"]
+    bare.start()
+    volume = {"name": "v", "secret": {"secretName": "s", "optional": True}}
+    bare.create(pod(), pod(container(volumeMounts=[{"name": "v", "mountPath": "/v"}]), name="secret", volumes=[volume]))
+    bare.advance(11)
+    assert bare.states()["main"].endswith("services have not yet been read at least once, cannot construct envvars")
+    assert bare.warnings("secret")[0].endswith("failed to sync secret cache: timed out waiting for the condition")

@@ -280,3 +280,37 @@ def test_slices_are_deleted_at_the_start_and_half_a_minute_after_their_driver(ba
     bare.advance(2)
     assert published() == ["alive", "remote"]
     assert len(bare.events("n1", reason="DRADriverUnreachable", count=1)) == 1
+
+
+def test_after_a_reboot_a_pod_runs_only_if_its_own_devices_are_healthy(node):
+    Dongles().install(node)
+    node.create(pod(using(1)), pod(using(1), name="second"))
+    node.stop()
+    node.runtime.containers.clear()
+    node.runtime.sandboxes.clear()
+    node.refused = ["GET /api/v1/pods"]
+    node.launch()
+    plugin = Dongles().install(node)
+    plugin.changes.put_nowait("ac")
+    node.refused = []
+    node.advance(5)
+    assert plugin.started == ["c"]
+    assert "previously allocated devices are no longer healthy" in node.status("second")["message"]
+
+
+def test_a_claim_serves_an_extended_resource_and_its_successor_waits_until_it_is_unprepared(bare):
+    create_claim(bare)
+    bare.create(pod(using(1), container("other")))
+    mapping = {"containerName": "main", "resourceName": DONGLE, "requestName": "big"}
+    claimed = {"resourceClaimName": "gpus", "requestMappings": [mapping]}
+    bare.patch("Pod", "web/status", status={"extendedResourceClaimStatus": claimed})
+    reserve_for_all(bare)
+    bare.start()
+    Gpus().install(bare)
+    assert [len(bare.config(name).CDI_devices) for name in ("main", "other")] == [1, 0]
+    bare.delete("gpus", kind="ResourceClaim")
+    create_claim(bare)
+    bare.create(claiming("next"))
+    reserve_for_all(bare)
+    bare.advance(2)
+    assert "old ResourceClaim with same name gpus and different UID" in bare.warnings("next")[-1]

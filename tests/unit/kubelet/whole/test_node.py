@@ -16,6 +16,7 @@ from kubette.apimachinery import timestamps
 from kubette.client import kubeconfig
 from kubette.component_base.node import init_client
 from kubette.component_base.run import FatalError, StartupError
+from kubette.kubelet.node import node_addresses
 
 pytestmark = pytest.mark.slow
 
@@ -142,6 +143,7 @@ def test_a_kubelet_that_cannot_work_ends_with_the_cause(bare, monkeypatch):
             return repr(error)
         return "It runs."
 
+    monkeypatch.setattr(node_addresses, "choose", lambda *_: (NODE_IP,))  # It would look up the node's name.
     monkeypatch.setenv("PATH", str(bare.directory))  # It has no systemctl.
     absent = bare.directory / "absent"
     (bare.directory / "kubelet.crt").touch()
@@ -158,10 +160,20 @@ def test_a_kubelet_that_cannot_work_ends_with_the_cause(bare, monkeypatch):
         "--container-runtime-endpoint=ftp://runtime.test": 'protocol "ftp" not supported',
         f"--container-runtime-endpoint={absent}": f"dial unix {absent}: connect: no such file or directory",
         "--node-ip=127.0.0.1,127.0.0.2": "either a single IP or a dual-stack pair of IPs",
+        "--node-ip=127.0.0.1,::": "dual-stack node IP cannot include",
+        "--node-labels=a=-": "invalid node labels",
+        f"--config-dir={absent}": "failed to walk through kubelet dropin directory",
+        f"--config={bare.directory}/kubelet.crt": "was empty",
         "--kube-reserved=cpu=3 --system-reserved=cpu=2": "has a reservation of 5 but capacity of 4",
         f"--image-credential-provider-bin-dir={absent}": "Failed to register CRI auth plugins",
     }.items():
         assert words in failure(flags)
+    bare.write_kubeconfig(
+        "broken", **dict.fromkeys(["client-certificate", "client-key"], f"{bare.directory}/resolv.conf")
+    )
+    assert "failed to initialize client certificate manager" in failure(
+        f"--kubeconfig={bare.directory}/broken --rotate-certificates"
+    )
     (bare.root / "dra_claims.json").write_text("{")
     assert "cannot read the checkpoint" in failure("")
     bare.runtime.failures["Version"] = ("UNIMPLEMENTED", "old")
@@ -211,11 +223,15 @@ def decide(node, verdict):
 def test_a_kubelet_bootstraps_unless_its_certificate_is_still_valid(bare):
     flags = [f"--bootstrap-kubeconfig={bare.directory}/kubeconfig", f"--kubeconfig={bare.directory}/new/kubelet.conf"]
     bare.launch(*flags)
+    pending_key = (bare.root / "pki/kubelet-client.key.tmp").read_text()
+    bare.delete(unsigned(bare)[0]["metadata"]["name"], kind=CSR)
+    bare.advance(3)
     assert unsigned(bare)[0]["metadata"]["name"].startswith("node-csr-")
     assert decide(bare, "Approved").subject.rfc4514_string() == "CN=system:node:n1,O=system:nodes"
     written = kubeconfig.load(f"{bare.directory}/new/kubelet.conf")
     assert written.cert_file == written.key_file == f"{bare.root}/pki/kubelet-client-current.pem"
     assert Path(written.key_file).stat().st_mode & 0o777 == 0o600
+    assert Path(written.key_file).read_text().endswith(pending_key)
     assert list(bare.root.glob("pki/*.tmp")) == []
     bare.launch(*flags, rotateCertificates=True)
     assert unsigned(bare) == []

@@ -27,6 +27,10 @@ def test_a_pod_runs_and_leaves_nothing_behind(node):
     node.sends_events = True
     uid = node.create(pod())
     assert node.status().items() >= {"phase": "Running", "podIP": "127.10.0.2", "hostIP": NODE_IP}.items()
+    [entry] = node.status()["containerStatuses"]
+    assert entry.items() >= {"image": "sha256:app:1", "imageID": "sha256:app:1", "ready": True, "started": True}.items()
+    assert entry["user"] == {"linux": {"uid": 1, "gid": 2, "supplementalGroups": [3]}}
+    assert entry["state"] == {"running": {"startedAt": node.status()["startTime"]}}
     kinds = ("PodReadyToStartContainers", "Initialized", "Ready", "ContainersReady", "PodScheduled")
     assert node.conditions() == dict.fromkeys(kinds, "True")
     assert node.events() == [
@@ -269,7 +273,11 @@ def test_a_new_kubelet_replaces_unstarted_unknown_and_vanished_containers(node):
     created.state = api_pb2.CONTAINER_CREATED
     node.runtime.latest("unknown")["status"].state = api_pb2.CONTAINER_UNKNOWN
     del node.runtime.containers[node.runtime.latest("vanished")["status"].id]
+    node.runtime.failures["RemoveContainer"] = ("UNKNOWN", "still starting")
     node.launch()
+    assert node.states()["created"] == "CreateContainerError: still starting"
+    node.runtime.failures.clear()
+    node.advance(10)
     assert node.runtime.running() == names
     assert created.id not in node.runtime.containers
     entries = node.status()["containerStatuses"]
@@ -309,7 +317,9 @@ def test_a_static_pod_follows_its_file_and_keeps_a_mirror(node):
     assert first["ownerReferences"][0]["uid"] == node.get("Node", "n1")["metadata"]["uid"]
     assert node.ask(f"/run/default/web-n1/{first['uid']}/main?cmd=id", "POST") == (200, "out err")
     node.runtime.history()
+    node.refused = ["POST /api/v1/namespaces/default/pods"]
     node.delete("web-n1")
+    node.refused = []
     assert write("app:1")["metadata"]["uid"] != first["uid"]
     assert write("app:2")["spec"]["containers"][0]["image"] == "app:2"
     assert node.runtime.history() == ["0s main: stop within 3s", "3s main: start"]
@@ -321,3 +331,13 @@ def test_a_static_pod_follows_its_file_and_keeps_a_mirror(node):
     node.advance(5)
     assert node.phases() == {}
     assert leftovers(node) == []
+
+
+def test_a_deletion_does_not_interrupt_the_start_of_a_container_but_prevents_the_next(node):
+    body = pod(container(), container("next"))
+    body["metadata"]["annotations"] = {"fake/start-takes": "2"}
+    node.create(body)
+    node.delete()
+    node.advance(3)
+    assert node.runtime.history() == ["0s main: start", "0s main: stop within 30s"]
+    assert node.phases() == {}

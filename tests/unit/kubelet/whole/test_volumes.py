@@ -156,6 +156,7 @@ def test_a_local_volume_is_bound_measured_expanded_and_left_intact(node):
         "FileSystemResizeFailed",
         "FileSystemResizeSuccessful",
     ]
+    assert node.warnings() == []
     node.delete()
     node.delete("reader")
     assert node.mounts == node.metrics(metric, "volume_manager") == {}
@@ -280,7 +281,10 @@ def test_an_inline_csi_volume_gets_the_pods_identity_and_secret(node):
     assert json.loads(context["serviceAccount.tokens"])["vault"].keys() == {"token", "expirationTimestamp"}
     node.stop()
     node.delete(grace_s=0)
+    driver.failures["NodeUnpublishVolume"] = ("INTERNAL", "busy")
     node.launch()
+    assert node.events("n1", reason="FailedUnMount")
+    driver.failures.clear()
     node.advance(11)
     assert (driver.published, list(node.root.glob("pods/*"))) == ({}, [])
 
