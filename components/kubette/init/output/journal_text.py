@@ -137,6 +137,8 @@ def render(record: Record, mode: str, zone: datetime.tzinfo | None = None, only:
     """Format a record without the final newline. In modes that show fields, `only` selects them."""
     if mode == "cat":
         return record.message
+    if only and mode.startswith("json"):
+        only = {*only, "_BOOT_ID"}
     fields = {
         name: value for name, value in record.fields().items() if not only or name in only or name.startswith("__")
     }
