@@ -252,7 +252,11 @@ def _lay_catalogue_image(spec: "specs.Spec") -> None:
         os.makedirs(root + path, exist_ok=True)
         os.chmod(root + path, mode)
     # Files are replaced; a volume needs its mount point only where there is none.
-    writable = [*tree["files"], *(f"{m['target']}/." for m in spec["mounts"] if not os.path.exists(m["target"]))]
+    writable = list(tree["files"])
+    for mount in spec["mounts"]:
+        if not os.path.exists(mount["target"]):
+            is_file = "content" not in mount and not os.path.isdir(mount["source"])
+            writable.append(mount["target"] if is_file else f"{mount['target']}/.")
     _system(root, [layer, tree["fallback_layer"]], writable)
     for path in tree["binds"]:
         syscalls.bind(path, _make_target(root, path, path), readonly=True)
