@@ -431,9 +431,7 @@ def test_units_are_edited_templates_too_and_reverted(box: Box, tmp_path: Path) -
         f'#!/bin/sh\ncp "$1" {tmp_path}/seen\nsed -i \'/^### Anything/a [Unit]\\nDescription=Mine %i\' "$1"\n'
     )
     editor.chmod(0o755)
-    edited = box.run(
-        "env", f"SYSTEMD_EDITOR={editor}", sys.executable, "-m", "kubette.init.commands.systemctl", "edit", "job@"
-    )
+    edited = box.run("env", f"SYSTEMD_EDITOR={editor}", "systemctl", "edit", "job@")
     assert (edited.returncode, edited.stderr) == (0, "")
     assert (tmp_path / "seen").read_text() == (
         "### Editing /etc/systemd/system/job@.service.d/override.conf\n"
@@ -637,9 +635,7 @@ def exchange(box, path, text=b""):
 
 def test_a_socket_starts_its_service_for_a_client_and_again_after_a_stop(box):
     (box.root / "serve.py").write_text(_ACTIVATED)
-    with socket.create_server(("127.0.0.1", 0)) as probe:
-        port = probe.getsockname()[1]
-    listens = f"ListenStream=127.0.0.1:{port}\nListenStream=%t/shim/shim.sock\nSocketMode=0660\n"
+    listens = "ListenStream=127.0.0.1:8080\nListenStream=%t/shim/shim.sock\nSocketMode=0660\n"
     box.unit("shim.socket", f"[Socket]\n{listens}", wanted=True)
     start = f"ExecStart={sys.executable} {box.root}/serve.py"
     box.unit("shim.service", f"[Unit]\nRequires=shim.socket\nStartLimitBurst=0\n[Service]\n{start}\n")

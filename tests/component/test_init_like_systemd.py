@@ -3,9 +3,7 @@
 `scripts/hosts --record-units` records systemd's answers again. systemd/README.md lists what differs.
 """
 
-import os
 import re
-import sys
 from pathlib import Path
 
 import pytest
@@ -16,6 +14,14 @@ pytestmark = [pytest.mark.slow, pytest.mark.skipif(not CAN_UNSHARE, reason="no u
 
 CASES = Path(__file__).parents[2] / "scripts/emulated_hosts/guest/unit_cases.sh"
 NAMES = re.findall(r"^case_(\w+)\(", CASES.read_text(), re.MULTILINE)
+# The short tests have time only for these cases, each of which takes a path of its own through init.
+SHORT = {
+    "plain", "missing", "masked", "no_install", "second_execstart_running", "drop_in_order", "drop_in_bad_header",
+    "edit_unused", "bad_values", "old_settings", "shell_syntax", "oneshot_always", "file_missing", "file_syntax",
+    "wrong_path", "no_user", "restarted_too_often", "killed", "pre_fails", "post_fails", "reload_fails", "remains",
+    "notify_ends", "never_ready", "forks", "ignores_sigterm", "requires_masked", "requires_stopped", "requisite",
+    "cycle", "assertion", "timer_alone",
+}  # fmt: skip
 
 RELOAD_ADVICE = r"^Warning: .* changed on disk.*\n| NeedDaemonReload=\w+"
 FILE_STATE = r"; (static|bad; preset: enabled)"
@@ -47,10 +53,6 @@ def answers():
 @pytest.fixture(scope="module")
 def box(tmp_path_factory):
     machine = Box(tmp_path_factory.mktemp("units"))
-    for name in ("systemctl", "journalctl"):
-        program = machine.root / name
-        program.write_text(f'#!/bin/sh\nexec "{sys.executable}" -m kubette.init.commands.{name} "$@"\n')
-        program.chmod(0o755)
     try:
         machine.boot()
         yield machine
@@ -59,9 +61,11 @@ def box(tmp_path_factory):
         machine.close()
 
 
-@pytest.mark.parametrize("name", NAMES)
+@pytest.mark.parametrize(
+    "name", [pytest.param(name, marks=() if name in SHORT else pytest.mark.more) for name in NAMES]
+)
 def test_init_answers_as_systemd_did(box, answers, name):
-    done = box.run("env", f"PATH={box.root}:{os.environ['PATH']}", "bash", str(CASES), name)
+    done = box.run("bash", str(CASES), name)
     ours = done.stdout + done.stderr
     theirs = f"== {name}\n{answers[name]}"
     if not LINE_OF_CHILD.search(theirs):

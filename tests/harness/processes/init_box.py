@@ -8,17 +8,11 @@ import sys
 from pathlib import Path
 from typing import Any
 
+from harness.processes import init_box_inside, transcripts, warm_programs
 from harness.processes.eventually import eventually
 from kubette.component_base.node import init_client
 from kubette.init.commands import bus
 
-_SETUP = """
-mount -t tmpfs tmpfs /run
-mount --bind {root}/units /etc/systemd/system
-mount --bind {root}/log /var/log
-hostname testbox
-exec {python} -m kubette.init
-"""
 CAN_UNSHARE = (
     shutil.which("unshare")
     and subprocess.run(["unshare", "-r", "-m", "-p", "-f", "true"], check=False, capture_output=True).returncode == 0
@@ -33,7 +27,8 @@ class Box:
         self.root = root
         (root / "units/multi-user.target.wants").mkdir(parents=True)
         (root / "log").mkdir()
-        self.process: subprocess.Popen[bytes] | None = None
+        self.process: warm_programs.AnyProcess | None = None
+        self._environment = {"PATH": f"{init_box_inside.DIRECTORY}:{os.environ['PATH']}", "TZ": "UTC"}
         self.pid = 0
 
     def unit(self, name: str, text: str, wanted: bool = False) -> None:
@@ -44,13 +39,12 @@ class Box:
             (self.root / "units/multi-user.target.wants" / name).symlink_to(f"/etc/systemd/system/{name}")
 
     def boot(self) -> None:
-        script = _SETUP.format(root=self.root, python=sys.executable)
-        environment = {**os.environ, "PYTHONPATH": str(Path(init_client.__file__).parents[3])}
-        console = (self.root / "console").open("ab")
-        unshare = ["unshare", "-r", "-m", "-p", "-u", "-f", "--mount-proc", "--kill-child", "sh", "-ec", script]
-        self.process = subprocess.Popen(unshare, stdout=console, stderr=console, env=environment)
+        command = [sys.executable, "-m", init_box_inside.__name__, str(self.root)]
+        self.process = warm_programs.start(command, self.root / "console", self._environment)
         children = Path(f"/proc/{self.process.pid}/task/{self.process.pid}/children")
         self.pid = int(eventually(lambda: children.read_text().split() or None)[0])
+        # Until the box has its own /run, the path of its socket leads to the host's systemd.
+        eventually(Path(f"/proc/{self.pid}/root{init_box_inside.DIRECTORY}/requests").exists)
         # `running` only once default.target is reached: the socket is there before.
         eventually(self._assert_booted, lambda _: True)
 
@@ -76,13 +70,18 @@ class Box:
 
     def run(self, *words: str) -> subprocess.CompletedProcess[str]:
         """A command on the machine: `systemctl`, `journalctl`, `service` are ours, the rest is the host's."""
-        ours = {"systemctl", "journalctl", "service", "power_commands"}
-        command = (
-            [sys.executable, "-m", f"kubette.init.commands.{words[0]}", *words[1:]] if words[0] in ours else list(words)
+        inside = ["nsenter", "-t", str(self.pid), "-U", "-m", "-p", "-u", "-n", "--preserve-credentials", *words]
+        return subprocess.run(
+            inside, input="", capture_output=True, text=True, env=self._environment, timeout=TIMEOUT_S, check=False
         )
-        environment = {**os.environ, "PYTHONPATH": str(Path(init_client.__file__).parents[3]), "TZ": "UTC"}
-        inside = ["nsenter", "-t", str(self.pid), "-U", "-m", "-p", "-u", "--preserve-credentials"]
-        return subprocess.run([*inside, *command], capture_output=True, text=True, env=environment, check=False)
+
+    def check(self, transcript: str) -> None:
+        """Run the shell commands of a transcript in the box's /run."""
+        transcripts.check(self._shell, transcript)
+
+    def _shell(self, command: str) -> tuple[int, str]:
+        done = self.run("sh", "-c", f"exec 2>&1; cd /run; {command}")
+        return done.returncode, done.stdout
 
     def signal(self, number: int) -> int:
         """Signal PID 1 and wait for its end; returns its exit status."""

@@ -56,6 +56,7 @@ _BOOTS = "boots"
 # The servers that `start` forks, by what follows `python -m`, each with the package that its parent imports.
 _SERVERS = {
     "harness.etcd.faulty_etcd": "kubette.etcd",
+    "harness.processes.init_box_inside": "kubette.init",
     "kubette.etcd": "kubette.etcd",
     "kubette.kube_apiserver": "kubette.kube_apiserver",
     "kubette.kubelet": "kubette.kubelet",
