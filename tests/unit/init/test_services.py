@@ -1,0 +1,267 @@
+"""What the settings of a unit do to its processes and to other units, on one real init."""
+
+import asyncio
+import sys
+
+import pytest
+
+from harness.processes.eventually import eventually
+from harness.processes.init_box import CAN_UNSHARE, TIMEOUT_S, Box
+from kubette.component_base.node import init_client
+from kubette.init.commands import bus
+
+pytestmark = [pytest.mark.slow, pytest.mark.skipif(not CAN_UNSHARE, reason="no user namespaces here")]
+
+SLEEP = "ExecStart=/bin/sleep 1000"
+# Sends each argument as a notification, and stays.
+NOTIFIER = """
+import _socket, os, sys, time
+for text in sys.argv[1:]:
+    _socket.socket(_socket.AF_UNIX, _socket.SOCK_DGRAM).sendto(text.encode(), os.environ["NOTIFY_SOCKET"])
+open("/var/log/" + os.environ["INVOCATION_ID"], "w")
+time.sleep(1000)
+"""
+
+
+@pytest.fixture(scope="module")
+def box(tmp_path_factory):
+    machine = Box(tmp_path_factory.mktemp("services"))
+    (machine.root / "log/notify.py").write_text(NOTIFIER)
+    try:
+        machine.boot()
+        yield machine
+    finally:
+        machine.close()
+
+
+def define(box, name, *lines):
+    box.unit(f"{name}.service", "\n".join(["[Service]", *lines, ""]))
+
+
+def start(box, name, *lines, wait=True):
+    define(box, name, *lines)
+    box.call("StartUnit", name=f"{name}.service", wait=wait)
+    return box.get(f"{name}.service")
+
+
+def output(box, name):
+    return box.run("journalctl", "-u", name, "-o", "cat", "_TRANSPORT=stdout").stdout.splitlines()
+
+
+def wait_for(box, name, **properties):
+    return eventually(lambda: box.get(f"{name}.service"), lambda unit: properties.items() <= unit.items())
+
+
+def is_alive(box, pid):
+    return "sleep" in box.run("cat", f"/proc/{pid}/cmdline").stdout
+
+
+@pytest.mark.parametrize(
+    ("name", "settings", "in_journal", "in_file"),
+    [
+        ("both", "", ["out", "err"], "earlier\n"),
+        ("no-errors", "StandardError=null", ["out"], "earlier\n"),
+        ("only-errors", "StandardOutput=null StandardError=journal", ["err"], "earlier\n"),
+        ("errors-appended", "StandardError=append:/var/log/%N", ["out"], "earlier\nerr\n"),
+        ("truncated", "StandardOutput=truncate:/var/log/%N", [], "out\nerr\n"),
+        ("overwritten", "StandardOutput=file:/var/log/%N StandardError=journal", ["err"], "out\nier\n"),
+        ("reading", "StandardInput=file:/var/log/%N", ["earlier", "out", "err"], "earlier\n"),
+    ],
+)
+def test_each_standard_stream_goes_where_its_setting_says(box, name, settings, in_journal, in_file):
+    (box.root / "log" / name).write_text("earlier\n")
+    lines = settings.replace("%N", name).split()
+    start(box, name, "Type=oneshot", "ExecStart=sh -c 'cat; echo out; echo err >&2'", *lines)
+    assert output(box, name) == in_journal
+    assert (box.root / "log" / name).read_text() == in_file
+
+
+@pytest.mark.parametrize(
+    ("name", "settings", "script", "printed"),
+    [
+        ("defaults", "", "pwd; umask; echo [$USER$NOTIFY_SOCKET$MAINPID$SERVICE_RESULT]", "/ 0022 []"),
+        ("limits", "UMask=077 LimitNOFILE=50:60 Nice=19", "umask; ulimit -Sn; ulimit -Hn; nice", "0077 50 60 19"),
+        ("score", "OOMScoreAdjust=1000", "cat /proc/self/oom_score_adj", "1000"),
+        ("directory", "WorkingDirectory=/var/log", "pwd", "/var/log"),
+        ("optional", "WorkingDirectory=-/gone", "pwd", "/"),
+        ("unset", "Environment=A=1 Environment=B=2 UnsetEnvironment=A", "echo [$A$B]", "[2]"),
+        ("watched", "WatchdogSec=1000", "echo $WATCHDOG_USEC", "1000000000"),
+        ("private", "RuntimeDirectory=a/b RuntimeDirectoryMode=0750", "stat -c %a $RUNTIME_DIRECTORY", "750"),
+        ("ignoring", "", "kill -PIPE $$; echo alive", "alive"),
+        ("piped", "IgnoreSIGPIPE=no", "trap 'echo caught' PIPE; kill -PIPE $$", "caught"),
+        ("unfinished", "", "printf 'a\\n\\n<3>b'", "a b"),
+        ("emptied", "TemporaryFileSystem=/run", "ls /run; echo end", "end"),
+        ("hidden", "InaccessiblePaths=/etc/passwd", "wc -c </etc/passwd", "0"),
+        ("bound", "BindPaths=/var/log/bound:/run/new/f BindPaths=-/gone", "test -w /run/new/f && echo yes", "yes"),
+        ("bound-ro", "BindReadOnlyPaths=/var/log:/run/ro", "test -w /run/ro/bound-ro || echo no", "no"),
+        ("read-only", "ReadOnlyPaths=/run/lock", "test -w /run -a ! -w /run/lock && echo yes", "yes"),
+    ],
+)
+def test_a_process_starts_in_the_surroundings_that_its_unit_describes(box, name, settings, script, printed):
+    (box.root / "log" / name).write_text(script)
+    start(box, name, "Type=oneshot", f"ExecStart=/bin/sh /var/log/{name}", *settings.split())
+    assert output(box, name) == printed.split()
+
+
+def test_an_endless_line_is_cut_into_messages(box):
+    start(box, "endless", "Type=oneshot", "ExecStart=/bin/sh -c 'printf %%050000d 0'")
+    assert [len(line) for line in output(box, "endless")] == [49152, 848]
+
+
+def test_a_failure_starts_on_failure_stops_bound_units_and_is_told_to_exec_stop_post(box):
+    define(box, "alarm", SLEEP)
+    told = "ExecStopPost=/bin/echo $SERVICE_RESULT $EXIT_CODE $EXIT_STATUS"
+    start(box, "fragile", SLEEP, "Type=exec", told, "[Unit]", "OnFailure=gone.service alarm.service")
+    box.call("RestartUnit", name="fragile.service")
+    start(box, "tied", SLEEP, "[Unit]", "BindsTo=fragile.service")
+    assert box.get("alarm.service")["ActiveState"] == "inactive"
+    box.call("KillUnit", name="fragile.service", signal="KILL")
+    wait_for(box, "fragile", ActiveState="failed")
+    wait_for(box, "tied", ActiveState="inactive")
+    assert box.get("alarm.service")["ActiveState"] == "active"
+    assert output(box, "fragile") == ["success killed TERM", "signal killed KILL"]
+    for whom, message in (("main", "No main process"), ("all", "has no processes")):
+        with pytest.raises(bus.BusError, match=message):
+            box.call("KillUnit", name="fragile.service", whom=whom)
+
+
+@pytest.mark.parametrize(("mode", "survivors"), [("control-group", 0), ("mixed", 0), ("process", 1), ("none", 2)])
+def test_the_kill_mode_decides_which_processes_survive_a_stop(box, mode, survivors):
+    start(box, mode, "ExecStart=/bin/sh -c 'sleep 1000 & exec sleep 1000'", f"KillMode={mode}")
+    processes = eventually(
+        lambda: box.get(f"{mode}.service")["Processes"],
+        lambda found: [process["command"] for process in found] == ["sleep 1000"] * 2,
+    )
+    box.call("StopUnit", name=f"{mode}.service")
+    assert sum(is_alive(box, process["pid"]) for process in processes) == survivors
+
+
+def test_a_stop_wakes_a_suspended_process_and_may_hang_up_on_it(box):
+    script = "ExecStart=/bin/sh -c 'trap \"\" TERM; echo ready; exec sleep 1000'"
+    start(box, "deaf", script, "SendSIGHUP=yes", "TimeoutStopSec=30", "ExecStopPost=/bin/echo $EXIT_STATUS")
+    eventually(lambda: output(box, "deaf"))
+    box.call("KillUnit", name="deaf.service", signal="STOP")
+    box.call("StopUnit", name="deaf.service")
+    assert output(box, "deaf") == ["ready", "HUP"]
+
+
+@pytest.mark.parametrize(
+    ("name", "access", "script", "state", "status"),
+    [
+        ("of-main", "main", "exec NOTIFY MAINPID=x STATUS=a READY=1", "active", "a"),
+        ("of-child", "main", "NOTIFY STATUS=a READY=1; :", "activating", ""),
+        ("of-exec", "exec", "exec NOTIFY STATUS=a READY=0", "activating", "a"),
+        ("of-orphan", "all", "(NOTIFY STATUS=a READY=1 &); sleep 1000", "active", "a"),
+        ("of-leaver", "main", "exec NOTIFY READY=1 STOPPING=1", "deactivating", ""),
+    ],
+)
+def test_a_notification_counts_if_its_sender_has_access(box, name, access, script, state, status):
+    command = script.replace("NOTIFY", f"{sys.executable} -S /var/log/notify.py")
+    unit = start(box, name, "Type=notify", f"NotifyAccess={access}", f"ExecStart=/bin/sh -c '{command}'", wait=False)
+    eventually((box.root / "log" / unit["InvocationID"]).exists)
+    wait_for(box, name, ActiveState=state, StatusText=status)
+
+
+def test_a_service_may_name_another_main_process(box):
+    script = f"sleep 1000 & exec {sys.executable} -S /var/log/notify.py MAINPID=$$! STATUS=$$! READY=1"
+    unit = start(box, "handover", "Type=notify", "NotifyAccess=all", f"ExecStart=/bin/sh -c '{script}'")
+    assert unit["MainPID"] == int(unit["StatusText"])
+
+
+def test_the_watchdog_aborts_a_silent_service(box):
+    start(box, "silent", SLEEP, "WatchdogSec=20ms", "LimitCORE=0")
+    assert wait_for(box, "silent", ActiveState="failed")["Result"] == "watchdog"
+
+
+def test_a_daemon_without_a_main_process_ends_with_its_last_process(box):
+    unit = start(box, "twins", "Type=forking", "ExecStart=/bin/sh -c 'sleep 1000 & sleep 1000 &'")
+    assert (unit["SubState"], unit["MainPID"]) == ("running", 0)
+    box.call("KillUnit", name="twins.service")
+    wait_for(box, "twins", ActiveState="inactive")
+    with pytest.raises(bus.BusError, match=r"Job for stale\.service failed"):
+        start(box, "stale", "Type=forking", "PIDFile=/run/stale", "ExecStart=/bin/sh -c 'echo 99999 >/run/stale'")
+
+
+async def test_a_job_waits_for_an_earlier_one_until_a_stop_cancels_that(box):
+    define(box, "first", "Type=oneshot", SLEEP)
+    async with asyncio.timeout(TIMEOUT_S), init_client.connect(box.socket) as init:
+        starts = asyncio.gather(*(init.call("StartUnit", name="first.service") for _ in "ab"), return_exceptions=True)
+        await asyncio.to_thread(wait_for, box, "first", ActiveState="activating")
+        define(box, "second", SLEEP, "[Unit]", "After=first.service")
+        box.check("""
+            $ systemctl start --no-block second && systemctl list-jobs
+            JOB UNIT TYPE STATE
+            …
+            … first.service start running
+            … second.service start waiting
+
+            … jobs listed.
+            $ systemctl stop first && systemctl is-active second
+            active
+        """)
+        assert ["Job for first.service canceled." in str(error) for error in await starts] == [True, True]
+
+
+def test_conflicts_and_refusals_of_manual_starts_hold(box):
+    define(box, "shy", SLEEP, "[Unit]", "RefuseManualStart=yes", "RefuseManualStop=yes")
+    start(box, "friend", SLEEP, "[Unit]", "Wants=shy.service", "After=shy.service")
+    for method in ("StartUnit", "StopUnit"):
+        with pytest.raises(bus.BusError, match="by dependency only"):
+            box.call(method, name="shy.service")
+    assert box.get("shy.service")["ActiveState"] == "active"
+    start(box, "enemy", SLEEP, "[Unit]", "Conflicts=shy.service")
+    wait_for(box, "shy", ActiveState="inactive")
+
+
+def test_a_unit_starts_only_if_its_conditions_hold(box):
+    holding_and_failing = {
+        "PathExistsGlob": ("/run/bo*", "/run/zz*"),
+        "DirectoryNotEmpty": ("/run", "/gone"),
+        "FileNotEmpty": ("/etc/passwd", "/proc/version"),
+        "FileIsExecutable": ("/bin/sh", "/run"),
+        "Environment": ("TZ=UTC", "COLOUR"),
+        "Host": ("test*", "!testbox"),
+        "User": ("root", "1000"),
+        "Virtualization": ("container", "vm"),
+        "Architecture": ("native", "alpha"),
+        "KernelCommandLine": ("!no-such-word", "no-such-word"),
+        "FirstBoot": ("no", "yes"),
+    }
+    for kind, arguments in holding_and_failing.items():
+        for argument, outcome in zip(arguments, ("done", "skipped"), strict=True):
+            box.unit(f"{kind}-{outcome}.target", f"[Unit]\nCondition{kind}={argument}\n")
+            assert box.call("StartUnit", name=f"{kind}-{outcome}.target") == {"job": outcome}, kind
+
+
+def test_a_transient_unit_survives_a_reload_and_a_wrong_call_says_why(box):
+    true = {"Type": "oneshot", "ExecStart": ["/bin/true"]}
+    box.call("StartTransientUnit", name="done.service", properties=true)
+    box.call("Reload")
+    assert box.get("done.service")["UnitFileState"] == "transient"
+    define(box, "on-disk", SLEEP)
+    for method, name, params, message in (
+        ("StartTransientUnit", "done", {"properties": true}, "reset it first"),
+        ("StartTransientUnit", "on-disk", {"properties": true}, "has a fragment file"),
+        ("StartTransientUnit", "new", {"properties": {"ExecStart": "/bin/true"}}, "ExecStart must be a list"),
+        ("StartTransientUnit", "new", {"properties": true | {"Colour": "red"}}, "unknown property"),
+        ("WriteInput", "done", {"data": ""}, "has no standard input"),
+        ("KillUnit", "done", {"signal": 0}, "is invalid"),
+        ("KillUnit", "done", {"signal": 65}, "is invalid"),
+        ("KillUnit", "done", {"signal": 64, "from_a_newer_client": True}, "has no processes"),
+        ("TryRestartUnit", "gone", {}, "not loaded"),
+        ("TryReloadOrRestartUnit", "gone", {}, "not loaded"),
+    ):
+        with pytest.raises(bus.BusError, match=message):
+            box.call(method, name=f"{name}.service", **params)
+
+
+async def test_input_larger_than_a_pipe_arrives_whole_and_a_late_attach_ends_at_once(box):
+    properties = {"ExecStart": ["/bin/sh", "-c", "wc -c"], "StandardInput": "pipe"}
+    box.call("StartTransientUnit", name="count.service", properties=properties)
+    async with asyncio.timeout(TIMEOUT_S):
+        async with init_client.attach("count.service", box.socket) as attachment:
+            await attachment.write(bytes(300_000))
+            await attachment.close_input()
+            assert [chunk async for chunk in attachment.output()] == [("stdout", b"300000\n")]
+        async with init_client.attach("count.service", box.socket) as attachment:
+            assert [chunk async for chunk in attachment.output()] == []
