@@ -1,21 +1,22 @@
 """What happens inside the machine of test_runtime.py: the real runtime under the real init, driven over its socket.
 
-Runs as a unit of that machine: `runtime_scenarios.py RESULTS`. Each scenario is a function; what it raises is its
-result.
+`runtime_tool_scenarios` runs them as a unit of that machine. Each scenario is a function; what it raises is its result.
 """
 
 import asyncio
 import contextlib
 import fcntl
 import functools
+import io
 import json
 import os
 import queue
-import shutil
+import shlex
 import signal
 import socket
 import subprocess
 import sys
+import tempfile
 import threading
 import traceback
 import urllib.request
@@ -30,7 +31,9 @@ from harness.processes.eventually import eventually
 from kubette.component_base.node import init_client
 from kubette.cri import api_pb2 as cri
 from kubette.cri import services
+from kubette.runtime import ctr
 from kubette.runtime.config import Settings
+from kubette.runtime.crictl import program as crictl_program
 
 CONTAINERD = str(Path(sys.executable).with_name("containerd"))
 OWN_PID = cri.NamespaceOption(pid=cri.CONTAINER)
@@ -54,6 +57,19 @@ def refusal(call: Callable[[], Any]) -> Any:
     raise AssertionError("the call succeeded")
 
 
+def typed(line: str, stdin: str = "") -> tuple[int, str]:
+    """Run crictl or ctr in this process, and return its exit code and all that it has printed."""
+    name, *words = shlex.split(line)
+    with tempfile.TemporaryFile(buffering=0) as source:
+        os.pwrite(source.fileno(), stdin.encode(), 0)
+        os.dup2(source.fileno(), 0)
+    printed = io.BytesIO()
+    stream = io.TextIOWrapper(printed, "utf-8", write_through=True)
+    with contextlib.redirect_stdout(stream), contextlib.redirect_stderr(stream):
+        code = ctr.main(words) if name == "ctr" else crictl_program.main([f"--timeout={DEADLINE_S}s", *words])
+    return code, printed.getvalue().decode()
+
+
 class Node:
     """One runtime, and the calls of a kubelet."""
 
@@ -74,7 +90,7 @@ class Node:
             self.images.PullImage(cri.PullImageRequest(image=cri.ImageSpec(image=image)))
 
     def start(self) -> "subprocess.Popen[bytes]":
-        return subprocess.Popen([CONTAINERD])
+        return subprocess.Popen([CONTAINERD, "--cni-bin-dir=/run/cni-bin"])
 
     def network_ready(self) -> bool:
         try:
@@ -169,7 +185,7 @@ def a_pod_is_reached_from_the_machine_and_from_another_pod(node: Node) -> None:
     address = node.address(web[0])
     page = eventually(lambda: _get(f"http://{address}/"))
     assert b"Welcome to nginx!" in page
-    assert "Welcome to nginx!" in node.run("visitor", "curl", "-sS", f"http://{address}/")
+    assert "Welcome to nginx!" in node.run("visitor", "wget", "-qO-", f"http://{address}/")
 
 
 @scenario
@@ -260,7 +276,7 @@ def a_second_stop_sends_no_second_signal_and_may_end_the_grace_sooner(node: Node
 @scenario
 def the_runtime_may_be_killed_and_nothing_is_lost(node: Node) -> None:
     sandbox = node.sandbox("survivor")
-    container = node.container(sandbox, "busybox", "sh", "-c", "trap 'exit 0' TERM; while :; do sleep 0.05; done")
+    container = node.container(sandbox, "busybox", "sh", "-c", "exec sleep 1000")
     gone = node.container(
         node.sandbox("short"),
         "busybox",
@@ -281,7 +297,7 @@ def the_runtime_may_be_killed_and_nothing_is_lost(node: Node) -> None:
         written.write_text(json.dumps({**json.loads(written.read_text()), "started_at": 0, "pid": 0}))
     # As if it had been killed while it wrote a file. `removal_leaves_nothing` has to remove this sandbox.
     (BUNDLES / sandbox[0] / ".config.json.draft").touch()
-    Path("/tmp/volume/it").touch()
+    Path("/run/volume/it").touch()
     eventually(lambda: not _processes(wait))
     node.process = node.start()
     eventually(node.network_ready)
@@ -347,8 +363,8 @@ def _processes(words: str) -> list[str]:
 
 
 def _volume() -> cri.Mount:
-    Path("/tmp/volume").mkdir(exist_ok=True)
-    return cri.Mount(container_path="/stop", host_path="/tmp/volume", readonly=True)
+    Path("/run/volume").mkdir(exist_ok=True)
+    return cri.Mount(container_path="/stop", host_path="/run/volume", readonly=True)
 
 
 def _pid(node: Node, container: str) -> int:
@@ -669,8 +685,9 @@ def crictl_shows_and_runs(node: Node) -> None:
     container = node.container(sandbox, "busybox", "sh", "-c", "echo logged; while :; do sleep 1; done")
 
     def crictl(*words: str) -> str:
-        command = [sys.executable, "-m", "kubette.runtime.crictl", "--timeout=60s", *words]  # its own default is 2 s
-        return subprocess.run(command, input="", capture_output=True, text=True, check=True).stdout
+        code, printed = typed(shlex.join(["crictl", *words]))
+        assert code == 0, printed
+        return printed
 
     (line,) = [x for x in crictl("ps").splitlines() if container[:13] in x]
     assert [word for word in line.split() if word in ("Running", "main", "shown", "default")] == [
@@ -705,26 +722,20 @@ def removal_leaves_nothing(node: Node) -> None:
 
 @scenario
 def crictl_removes_all_that_is_not_in_use(node: Node) -> None:
-    def crictl(*words: str) -> subprocess.CompletedProcess[str]:
-        return subprocess.run(
-            [Path(sys.executable).with_name("crictl"), *words], capture_output=True, text=True, check=False
-        )
-
     running = node.container(node.sandbox("stays"), "busybox", "sleep", "1000")
     node.run("ends", "true")
-    assert "container is running" in crictl("rm", "-a").stderr
+    assert "container is running" in typed("crictl rm -a")[1]
     assert [c.id for c in node.runtime.ListContainers(cri.ListContainersRequest()).containers] == [running]
-    deleted = crictl("rmi", "--prune").stdout
+    deleted = typed("crictl rmi --prune")[1]
     assert "Deleted: docker.io/library/nginx:latest" in deleted
     assert "busybox" not in deleted
-    assert crictl("rmp", "-a").returncode == 1
-    assert crictl("rmp", "-fa").stdout.count("Removed sandbox") == 2
+    assert typed("crictl rmp -a")[0] == 1
+    assert typed("crictl rmp -fa")[1].count("Removed sandbox") == 2
     assert not node.runtime.ListPodSandbox(cri.ListPodSandboxRequest()).items
-    assert json.loads(crictl("version", "-o", "json").stdout)["runtimeApiVersion"] == "v1"
+    assert json.loads(typed("crictl version -o json")[1])["runtimeApiVersion"] == "v1"
 
 
 def main(results: Path) -> None:
-    assert shutil.which("curl"), "this machine has no curl"
     outcome: dict[str, str] = {}
     try:
         node = Node()
@@ -739,7 +750,3 @@ def main(results: Path) -> None:
     except BaseException:
         outcome["start"] = traceback.format_exc()
     results.write_text(json.dumps(outcome))
-
-
-if __name__ == "__main__":
-    main(Path(sys.argv[1]))

@@ -1,5 +1,5 @@
 """The real runtime under the real init, in namespaces made for it: one machine, and one test for each scenario of
-`runtime_scenarios`.
+`runtime_scenarios` and `runtime_tool_scenarios`.
 """
 
 import json
@@ -9,13 +9,14 @@ from pathlib import Path
 
 import pytest
 
-import component.runtime_scenarios as scenarios
+import component.runtime_tool_scenarios as scenarios
+from harness.processes.init_box import CAN_UNSHARE
 
 UNIT = """[Unit]
 Description=Scenarios of the runtime's test
 [Service]
 Environment=PYTHONPATH={tests}
-ExecStart=/bin/sh -c '{python} {script} {results}; kill -s RTMIN+4 1'
+ExecStart=/bin/sh -c '{python} -m {module} {results}; kill -s RTMIN+4 1'
 StandardOutput=file:{log}
 KillMode=process
 """
@@ -24,9 +25,19 @@ KillMode=process
 BOOT = """
 set -e
 mount --make-rprivate /
-for directory in /run /var/lib/containerd /var/lib/cni /var/lib/kubette /var/log /etc/cni /etc/systemd \
-/etc/containerd; do mkdir -p \
-$directory; mount -t tmpfs none $directory; done
+mount -t tmpfs none /run
+for directory in /etc /var/lib; do
+    mkdir -p /run/upper$directory /run/work$directory
+    mount -t overlay -o lowerdir=$directory,upperdir=/run/upper$directory,workdir=/run/work$directory none $directory
+done
+for directory in /var/lib/containerd /var/lib/cni /var/lib/kubette /var/log /etc/cni /etc/systemd /etc/containerd \
+/sys/fs/cgroup; do
+    mkdir -p $directory
+    mount -t tmpfs none $directory
+done
+rm -f /etc/machine-id /etc/resolv.conf /etc/crictl.yaml
+echo scenarios >/etc/machine-id
+touch /etc/resolv.conf /etc/hosts
 mkdir -p /etc/systemd/system/multi-user.target.wants
 mount -t proc proc /proc
 mount --bind /proc/sys/net /proc/sys/net
@@ -34,10 +45,20 @@ mount --rbind /proc/sys /proc/sys
 mount -o remount,bind,ro /proc/sys
 mount --rbind /usr /usr
 mount -o remount,bind,ro /usr
-ip link set lo up
 cp {unit} /etc/systemd/system/scenarios.service
 ln -s ../scenarios.service /etc/systemd/system/multi-user.target.wants/
-exec {init}
+exec {python} -c '{init}'
+"""
+# As on a cluster, init has imported the launcher, so that a container starts without imports.
+INIT = """
+import gc
+import kubette.runtime.launch.rootfs, kubette.runtime.launcher, kubette.runtime.user_namespaces.launch
+from kubette.init.__main__ import main
+from kubette.stdx import netlink
+with netlink.Netlink() as link:
+    link.set_up(link.existing_index("lo"))
+gc.freeze()
+main([])
 """
 
 
@@ -48,9 +69,9 @@ def outcome(tmp_path_factory: pytest.TempPathFactory) -> dict[str, str]:
     unit, results, log = place / "unit", place / "results", place / "log"
     tests = Path(__file__).parents[1]
     unit.write_text(
-        UNIT.format(python=sys.executable, tests=tests, script=scenarios.__file__, results=results, log=log)
+        UNIT.format(python=sys.executable, tests=tests, module=scenarios.__name__, results=results, log=log)
     )
-    boot = BOOT.format(unit=unit, init=Path(sys.executable).with_name("kubette-init"))
+    boot = BOOT.format(unit=unit, python=sys.executable, init=INIT)
     flags = ["--net", "--mount", "--uts", "--ipc", "--pid", "--fork", "--kill-child"]
     done = subprocess.run(
         ["unshare", *flags, "sh", "-c", boot], capture_output=True, text=True, timeout=500, check=False
@@ -63,7 +84,7 @@ def outcome(tmp_path_factory: pytest.TempPathFactory) -> dict[str, str]:
 
 @pytest.mark.root  # it mounts over /run and /var/log in its own namespace
 @pytest.mark.slow
-@pytest.mark.needs("unshare", "ip", "curl")
-@pytest.mark.parametrize("name", scenarios.SCENARIOS)
+@pytest.mark.skipif(not CAN_UNSHARE, reason="no namespaces here")
+@pytest.mark.parametrize("name", scenarios.NAMES)
 def test_runtime(outcome: dict[str, str], name: str) -> None:
     assert outcome[name] == "", outcome[name]

@@ -1,5 +1,6 @@
-"""nslookup's stand-in: which names it asks for, and what it prints of the answers."""
+"""The stand-ins for nslookup and dig: which names they ask for, and what they print of the answers."""
 
+import copy
 import threading
 from collections.abc import Iterator
 
@@ -7,7 +8,8 @@ import dnslib
 import dnslib.server
 import pytest
 
-from kubette.runtime.stand_ins import nslookup
+from harness.processes import transcripts
+from kubette.runtime.stand_ins import dig, nslookup
 
 POD = (
     "search ns.svc.cluster.local svc.cluster.local cluster.local\nnameserver 127.0.0.1\n"
@@ -49,7 +51,7 @@ def resolver(monkeypatch: pytest.MonkeyPatch) -> Iterator[nslookup.Resolver]:
     server = dnslib.server.DNSServer(
         _Zone(), address="127.0.0.1", port=0, logger=dnslib.server.DNSLogger("-request,-reply")
     )
-    thread = threading.Thread(target=server.server.serve_forever, daemon=True)
+    thread = threading.Thread(target=server.server.serve_forever, args=(0.01,), daemon=True)
     thread.start()
     made = nslookup.parse_resolv_conf(POD)
     made.port, made.timeout_s = server.server.server_address[1], 30.0
@@ -88,3 +90,50 @@ def test_a_server_that_is_not_there_is_said(capsys: pytest.CaptureFixture[str]) 
         capsys.readouterr().out
         == ";; communications error to 127.0.0.1#9: connection refused\n" * 2 + ";; no servers could be reached\n\n"
     )
+
+
+def test_nslookup_and_dig_ask_what_their_command_lines_say(resolver, monkeypatch, capsys):
+    def run(line):
+        name, *words = line.split()
+        return {"dig": dig.dig, "nslookup": nslookup.main}[name](words), "".join(capsys.readouterr())
+
+    monkeypatch.setattr(nslookup, "parse_resolv_conf", lambda _: copy.copy(resolver))
+    transcript = f"""
+        $ nslookup -port={resolver.port} -timeout=30 -retry=0 10.96.0.7 127.0.0.1
+        Server: 127.0.0.1
+        Address: 127.0.0.1#{resolver.port}
+
+        7.0.96.10.in-addr.arpa name = web.ns.svc.cluster.local.
+
+        $ nslookup -type=srv _http._tcp.web
+        …
+        _http._tcp.web.ns.svc.cluster.local service = 0 100 80 web.ns.svc.cluster.local.
+
+        $ nslookup -type=poem web
+        *** Invalid option: type=poem
+        …
+        [exit 1]
+        $ nslookup
+        Usage: …
+        [exit 1]
+        $ dig +short web
+        $ dig +short +search +time=30 +tries=1 web @127.0.0.1
+        10.96.0.7
+        $ dig +short -x 10.96.0.7
+        web.ns.svc.cluster.local.
+        $ dig +noall +answer +search _http._tcp.web srv
+        _http._tcp.web.ns.svc.cluster.local. 5 IN SRV 0 100 80 web.ns.svc.cluster.local.
+        $ dig +noall +search web
+        $ dig nothing
+        …status: NXDOMAIN…
+        …
+        $ dig +colour
+        dig: Invalid option: +colour
+        Usage: …
+        [exit 1]
+        $ dig -t poem web
+        dig: invalid type: POEM
+        Usage: …
+        [exit 1]
+    """
+    transcripts.check(run, transcript)

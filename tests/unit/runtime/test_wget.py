@@ -30,7 +30,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
 @pytest.fixture
 def url() -> Iterator[str]:
     with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
-        thread = threading.Thread(target=server.serve_forever)
+        thread = threading.Thread(target=server.serve_forever, args=(0.01,))
         thread.start()
         yield f"127.0.0.1:{server.server_port}"
         server.shutdown()
@@ -57,3 +57,16 @@ def test_what_goes_wrong_is_said_once(url: str, capsys: pytest.CaptureFixture[st
     ):
         assert wget.main(words) == 1
         assert capsys.readouterr().err == text
+
+
+def test_headers_are_shown_a_file_is_posted_and_only_a_named_output_is_overwritten(url, tmp_path, capsys):
+    page = tmp_path / "index.html"
+    page.touch()
+    assert wget.main(["-qS", "-P", str(tmp_path), url]) == 1
+    lines = capsys.readouterr().err.splitlines()
+    assert (lines[0], lines[-1]) == ("  HTTP/1.0 200 OK", f"wget: can't open '{page}': File exists")
+    assert wget.main(["-qO", str(page), f"--post-file={page}", url]) == 0
+    assert page.read_text() == "POST / "
+    for words, start in (([], "Usage: "), (["-Z"], "wget: option"), ([f"pigeon://{url}"], "wget: not an http")):
+        assert wget.main(words) == 1
+        assert capsys.readouterr().err.startswith(start)
