@@ -374,7 +374,7 @@ def _pid(node: Node, container: str) -> int:
 
 @scenario
 def exec_answers_output_exit_code_and_deadline(node: Node) -> None:
-    container = node.container(node.sandbox("execs"), "busybox", "sh", "-c", "while :; do sleep 1; done")
+    container = node.container(node.sandbox("execs"), "busybox", "sleep", "1000")
     done = node.exec(container, "sh", "-c", "echo out; echo err >&2; exit 4")
     assert (done.stdout, done.stderr, done.exit_code) == (b"out\n", b"err\n", 4)
     assert refusal(lambda: node.exec(container, "sleep", "60", timeout=1)).code() is grpc.StatusCode.DEADLINE_EXCEEDED

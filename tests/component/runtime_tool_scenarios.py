@@ -12,6 +12,7 @@ import socket
 import subprocess
 import sys
 import tarfile
+import threading
 from pathlib import Path
 
 from component.runtime_scenarios import DEADLINE_S, SCENARIOS, main, refusal, scenario, typed
@@ -23,6 +24,7 @@ from kubette.cri import api_pb2 as cri
 from kubette.kernel import syscalls
 from kubette.oci import store_protocol
 from kubette.runtime.config import Settings
+from kubette.runtime.crictl import program as crictl
 
 NAMES = SCENARIOS.keys()
 _IMAGE_SERVER = """
@@ -498,8 +500,25 @@ def a_container_that_cannot_run_says_why(node):
     assert "permission denied" in refusal(lambda: node.exec(container, "/etc/passwd")).details()
 
 
+def _check_port_forward(pod, listener):
+    for _ in range(3):
+        listener.accept()[0].close()
+    listener.settimeout(DEADLINE_S)
+    words = [f"--timeout={DEADLINE_S}s", "port-forward", pod, "9080:80", "9081:81"]
+    threading.Thread(target=crictl.main, args=(words,), daemon=True).start()
+    with eventually(lambda: socket.create_connection(("127.0.0.1", 9081), DEADLINE_S)) as client:
+        assert client.recv(1) == b""
+    with socket.create_connection(("127.0.0.1", 9080), DEADLINE_S) as client, listener.accept()[0] as server:
+        server.settimeout(DEADLINE_S)
+        client.sendall(b"a")
+        server.sendall(b"b")
+        assert (server.recv(9), client.recv(9)) == (b"a", b"b")
+        client.close()
+        assert server.recv(1) == b""
+
+
 @scenario
-def a_host_port_leads_to_its_pod_until_that_is_removed(node):
+def a_host_port_and_a_port_forward_lead_to_their_pod_until_that_is_removed(node):
     ports = [
         {"host_port": 8080, "container_port": 80},
         {"host_port": 8081, "container_port": 80, "host_ip": "127.0.0.1"},
@@ -517,6 +536,7 @@ def a_host_port_leads_to_its_pod_until_that_is_removed(node):
 
     with listener:
         assert list(outcomes()) == [0, 0, 0, errno.ECONNREFUSED]
+        _check_port_forward(pod, listener)
     node.remove(pod)
     assert set(outcomes()) == {errno.ECONNREFUSED}
 

@@ -267,6 +267,7 @@ def test_a_failed_launcher_fails_the_start_with_a_reason(box: Box) -> None:
     assert box.get("cri-1.scope")["ActiveState"] == "failed"
 
 
+@pytest.mark.more
 def test_notify_conditions_and_dependencies(box: Box) -> None:
     say = (
         "import os,socket,sys,time; s=socket.socket(socket.AF_UNIX,socket.SOCK_DGRAM); "
@@ -302,6 +303,7 @@ def test_notify_conditions_and_dependencies(box: Box) -> None:
     )
 
 
+@pytest.mark.more
 def test_enable_disable_and_mask(box: Box) -> None:
     box.unit(
         "web.service", "[Service]\nExecStart=/bin/sleep 100\n[Install]\nWantedBy=multi-user.target\nAlias=www.service\n"
@@ -322,6 +324,7 @@ def test_enable_disable_and_mask(box: Box) -> None:
     assert "Unit other.service is masked." in box.run("systemctl", "start", "other").stderr
 
 
+@pytest.mark.more
 def test_the_journal_survives_a_reboot_and_shutdown_is_bounded(box: Box) -> None:
     box.unit(
         "stubborn.service",
@@ -356,6 +359,7 @@ def test_a_shutdown_is_put_off_cancelled_and_done(box: Box) -> None:
     assert box.process.wait(TIMEOUT_S) == 133, "-r is a reboot"
 
 
+@pytest.mark.more
 def test_journalctl_follows_without_missing_a_line(box: Box) -> None:
     box.unit(
         "ticker.service", "[Service]\nType=oneshot\nExecStart=/bin/sh -c 'for n in 1 2 3; do echo tick $n; done'\n"
@@ -463,6 +467,7 @@ def test_a_runtime_directory_outlives_a_restart_but_no_stop(box: Box) -> None:
     assert not directory.exists()
 
 
+@pytest.mark.more
 def test_units_are_linked_wanted_and_listed(box: Box, tmp_path: Path) -> None:
     box.unit(
         "web.service",

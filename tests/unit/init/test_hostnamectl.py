@@ -1,5 +1,6 @@
 """`hostnamectl` on files of its own; the kernel's name stays as it is."""
 
+import json
 import socket
 from pathlib import Path
 
@@ -51,3 +52,15 @@ def test_names_of_hosts() -> None:
         True
     ] * 3 + [False] * 5
     assert hostname.of_file("\ufeff# mine\n\nweb\n".removeprefix("\ufeff")) == "web"
+
+
+def test_options_choose_the_name_to_set_and_the_form_of_the_status(names, capsys):
+    for words in (["--transient", "now"], ["--pretty", "--no-ask-password", "Nice"]):
+        assert hostnamectl.main(["hostname", *words]) == 0
+    assert [hostnamectl.main(words) for words in (["hostname", "a", "b"], ["--json=poem"])] == [1, 1]
+    assert names == ["now"]
+    for option in ("--json=short", "--json=pretty"):
+        assert hostnamectl.main([option]) == 0
+        printed = capsys.readouterr().out
+        assert json.loads(printed).items() >= {"StaticHostname": None, "PrettyHostname": "Nice"}.items()
+        assert ("\t" in printed) == (option == "--json=pretty")

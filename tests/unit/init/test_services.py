@@ -1,6 +1,8 @@
 """What the settings of a unit do to its processes and to other units, on one real init."""
 
 import asyncio
+import contextlib
+import socket
 import sys
 
 import pytest
@@ -265,3 +267,38 @@ async def test_input_larger_than_a_pipe_arrives_whole_and_a_late_attach_ends_at_
             assert [chunk async for chunk in attachment.output()] == [("stdout", b"300000\n")]
         async with init_client.attach("count.service", box.socket) as attachment:
             assert [chunk async for chunk in attachment.output()] == []
+
+
+async def test_a_unit_waits_for_an_attached_client_that_has_fallen_behind(box):
+    streams = {"StandardOutput": "cri:/dev/null", "X-WaitForAttachSec": 1000}
+    properties = {"Type": "exec", "ExecStart": ["head", "-c3000000", "/dev/zero"], **streams}
+    box.call("StartTransientUnit", name="flood.service", properties=properties)
+    async with asyncio.timeout(TIMEOUT_S), init_client.attach("flood.service", box.socket) as attachment:
+        for _ in range(100):  # These calls block the client, and each gives init a turn to read a chunk.
+            box.state()
+        assert box.get("flood.service")["ActiveState"] == "active"
+        assert sum([len(data) async for _, data in attachment.output()]) == 3_000_000
+
+
+def test_a_socket_drops_clients_beyond_its_limit_and_fails_after_too_many(box):
+    limits = "MaxConnections=1\nTriggerLimitBurst=2\nTriggerLimitIntervalSec=1h"
+    box.unit("few.socket", f"[Socket]\nListenStream=/run/few\nAccept=yes\n{limits}\n")
+    define(box, "few@", "ExecStart=/bin/sh -c 'echo hi; exec cat'", "StandardInput=socket")
+    box.call("StartUnit", name="few.socket")
+    with contextlib.ExitStack() as clients:
+
+        def connect():
+            client = clients.enter_context(socket.socket(socket.AF_UNIX))
+            client.settimeout(TIMEOUT_S)
+            client.connect(f"/proc/{box.pid}/root/run/few")
+            return client
+
+        assert [connect().recv(3), connect().recv(3)] == [b"hi\n", b""]
+        with pytest.raises(ConnectionResetError):
+            connect().recv(3)
+    box.check("""
+        $ systemctl show -P Result,SubState few.socket; systemctl reset-failed; systemctl show -P SubState few.socket
+        trigger-limit-hit
+        failed
+        dead
+    """)

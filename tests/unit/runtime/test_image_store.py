@@ -7,6 +7,7 @@ import pytest
 from aiohttp.test_utils import make_mocked_request
 
 from kubette.cri import services
+from kubette.oci import errors, store_client
 from kubette.runtime.errors import CriError
 from kubette.runtime.for_containerd import registry
 from kubette.runtime.image import host_store, image_catalogue, image_commands, images
@@ -90,3 +91,22 @@ async def test_the_real_containerd_gets_etcd_by_a_tag_with_a_v() -> None:
     manifest = await get("manifests", "v3.6.5")
     configuration = await get("blobs", manifest["config"]["digest"])
     assert "KUBETTE_ETCD_VERSION=v3.6.5" in configuration["config"]["Env"]
+
+
+async def test_a_stand_in_replaces_an_image_only_without_a_route_and_a_timeout_is_remembered(tmp_path, monkeypatch):
+    async def ask(request, socket):
+        raise failure(
+            f"waited {request['patience_s']:g} s, {'store first' if request['silence'] else 'registry first'}"
+        )
+
+    monkeypatch.setattr(store_client, "ask", ask)
+    store = _store(tmp_path)
+    failure = errors.NoRoute
+    assert await _pull(store, "nginx")
+    with pytest.raises(CriError, match="waited"):
+        await store.pull("unknown")
+    failure = errors.Silent
+    for name, how in (("nginx", "30 s, registry first"), ("httpd", "30 s, store first"), ("nginx", "90 s, registry")):
+        with pytest.raises(CriError, match=how):
+            await store.pull(name)
+    assert _store(tmp_path).find("nginx") is None
