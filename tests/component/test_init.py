@@ -267,7 +267,6 @@ def test_a_failed_launcher_fails_the_start_with_a_reason(box: Box) -> None:
     assert box.get("cri-1.scope")["ActiveState"] == "failed"
 
 
-@pytest.mark.more
 def test_notify_conditions_and_dependencies(box: Box) -> None:
     say = (
         "import os,socket,sys,time; s=socket.socket(socket.AF_UNIX,socket.SOCK_DGRAM); "

@@ -104,10 +104,10 @@ def test_nc_gives_its_connections_to_a_program_and_scans_ports(box):
         $ {NC} -zv 127.0.0.1 1 || {NC} -zvv 127.0.0.1 65535 || {NC} -zu 127.0.0.1 1
         nc: 127.0.0.1 (127.0.0.1:65535): Connection refused
         [exit 1]
-        $ {NC} -lp 71 || {NC} 127.0.0.1 65536 || {NC} 127.0.0.1 71 -e gone || {NC}
+        $ {NC} -lp 71 || {NC} 127.0.0.1 65536 || {NC} 127.0.0.1 71 -e /gone || {NC}
         nc: bind: Address already in use
         nc: bad port '65536'
-        nc: can't execute 'gone': No such file or directory
+        nc: can't execute '/gone': No such file or directory
         Usage: nc …
         …
         [exit 1]
