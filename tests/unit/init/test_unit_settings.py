@@ -73,7 +73,8 @@ def test_limits_and_cpus_are_read_with_their_units(tmp_path):
     }
 
 
-def test_listeners_have_the_kind_mode_and_options_of_their_unit(tmp_path):
+def test_listeners_have_the_kind_mode_and_options_of_their_unit(tmp_path, monkeypatch):
+    monkeypatch.setattr(os, "chown", lambda *_: None)  # An ordinary user cannot give a file to root.
     lines = f"ListenStream=|ListenFIFO={tmp_path}/new/fifo|ListenSequentialPacket=@kubette-test-{os.getpid()}"
     spec = load(tmp_path, "socket", f"{lines}|SocketMode=0620|DirectoryMode=0700|PassCredentials=yes").socket
     fifo, abstract = (listeners.open_listener(listen, spec) for listen in spec.listens)
