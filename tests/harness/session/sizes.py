@@ -19,17 +19,16 @@ LISTED = (
     "tests/component/test_etcd.py::test_a_killed_member_comes_back_with_everything_acknowledged",
     "tests/component/test_etcdctl_newer.py::test_keys_are_counted_and_chosen_by_revision",
     "tests/component/test_etcdutl.py::test_keys_of_the_v2_api_are_found",
-    "tests/component/test_init.py::test_a_crash_is_restarted_until_the_start_limit",
-    "tests/component/test_init.py::test_boot_starts_what_multi_user_wants_and_status_shows_it",
-    "tests/component/test_kube_proxy.py::test_it_works_while_another_has_its_port_and_takes_the_port_when_it_is_free",
-    "tests/component/test_kubelet.py::test_a_pod_runs_with_its_configuration_and_its_log_is_read",
-    "tests/component/test_kubelet.py::test_the_node_registers_and_keeps_its_lease",
     "tests/component/test_host_ports.py",
+    "tests/component/test_init.py",
+    "tests/component/test_init_like_systemd.py",
+    "tests/component/test_kube_proxy.py::test_it_works_while_another_has_its_port_and_takes_the_port_when_it_is_free",
     "tests/component/test_kube_proxy_backends.py",
     "tests/component/test_network_policies.py",
     "tests/component/test_output_templates.py",
-    "tests/component/test_services_and_policies.py",
+    "tests/component/test_runtime.py",
     "tests/component/test_scheduler_extensions.py::test_profiles_score_differently_and_never_give_away_the_same_room",
+    "tests/component/test_services_and_policies.py",
 )
 # kubectl is a dependency of the package, and the others come with almost every Linux.
 _INSTALLED_JUDGES = {"kubectl", "ip", "unshare"}
