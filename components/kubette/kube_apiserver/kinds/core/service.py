@@ -129,16 +129,15 @@ def _keep_allocated(spec: k8s.ServiceSpec, old: k8s.ServiceSpec) -> None:
         elif old.get("type") in NEEDS_NODE_PORT and port.get("nodePort") in used.values():
             port.pop("nodePort", None)
     if spec.get("type") not in NEEDS_NODE_PORT and old.get("type") in NEEDS_NODE_PORT:
-        _drop_unchanged(spec, old, "externalTrafficPolicy", "healthCheckNodePort", "allocateLoadBalancerNodePorts")
-    elif spec.get("type") != "LoadBalancer" and old.get("type") == "LoadBalancer":
+        _drop_unchanged(spec, old, "externalTrafficPolicy")
+    if old.get("type") != "LoadBalancer":
+        return
+    if spec.get("type") != "LoadBalancer":
         _drop_unchanged(spec, old, "allocateLoadBalancerNodePorts", "healthCheckNodePort", "loadBalancerClass")
-    elif (
-        spec.get("type") == old.get("type") == "LoadBalancer"
-        and not spec.get("healthCheckNodePort")
-        and old.get("healthCheckNodePort")
-    ):
-        if spec.get("externalTrafficPolicy") == "Local":
-            spec["healthCheckNodePort"] = old["healthCheckNodePort"]
+    elif spec.get("externalTrafficPolicy") != "Local":
+        _drop_unchanged(spec, old, "healthCheckNodePort")
+    elif not spec.get("healthCheckNodePort") and old.get("healthCheckNodePort"):
+        spec["healthCheckNodePort"] = old["healthCheckNodePort"]
 
 
 def _drop_unchanged(spec: k8s.ServiceSpec, old: k8s.ServiceSpec, *names: str) -> None:
