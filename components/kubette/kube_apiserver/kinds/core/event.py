@@ -59,8 +59,7 @@ class EventStrategy(Strategy[k8s.Event]):
         series = obj.get("series")
         if series:
             last = cells.since(series.get("lastObservedTime"), now)
-            # The event that began the series is not counted in it.
-            count = int(series.get("count") or 0) + 1
+            count = int(series.get("count") or 0)
         regarding = obj.get("involvedObject") or {}
         kind = (regarding.get("kind") or "").lower()
         target = f"{kind}/{regarding['name']}" if regarding.get("name") else kind
