@@ -3,7 +3,7 @@
 import base64
 import itertools
 import json
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -14,7 +14,18 @@ from harness.etcd import etcd_processes
 from harness.etcd.etcd_processes import OURS
 from harness.kube_api import apiserver, guarded
 from harness.kube_api.api_in_process import Answer
-from harness.kube_api.custom_resources import APPLY, CRDS, MERGE, converting, definition, read, version, widget, widgets
+from harness.kube_api.custom_resources import (
+    APPLY,
+    CRDS,
+    MERGE,
+    SPOILED,
+    converting,
+    definition,
+    read,
+    version,
+    widget,
+    widgets,
+)
 from harness.kube_api.guarded import Guarded
 from harness.processes.eventually import eventually
 from harness.session import isolation
@@ -291,23 +302,6 @@ def test_a_definition_that_is_being_deleted_takes_no_new_objects(api: Guarded) -
     body = widget(f"{kind.group}/v1", "b")
     for answer in (api("POST", path, body), api("PATCH", f"{path}/b?fieldManager=x", body, content_type=APPLY)):
         assert "create not allowed while custom resource definition is terminating" in answer.body["message"]
-
-
-def first_object(change: Object) -> Callable[[Object], object]:
-    return lambda response: response["convertedObjects"][0].update(change)
-
-
-SPOILED = {
-    "expected response.uid=": lambda response: response.update(uid="other"),
-    "response.result.status was 'Failure', not 'Success'": lambda response: response.update(
-        result={"status": "Failure"}
-    ),
-    "returned 0 objects, expected 1": lambda response: response.update(convertedObjects=[]),
-    "invalid groupVersion": first_object({"apiVersion": "other.test/v1"}),
-    "invalid kind": first_object({"kind": "Other"}),
-    "must have the same name": first_object({"metadata": {"name": "other"}}),
-    "must have the same UID": first_object({"metadata": {"name": "a", "namespace": "default"}}),
-}
 
 
 def test_wrong_responses_of_a_conversion_webhook_are_refused(api: Guarded, tmp_path: Path) -> None:

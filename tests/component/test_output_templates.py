@@ -33,6 +33,7 @@ JSONPATH = (
     "{.nothing}{.nothing[7].name}",
     "{.metadata}",
     ".kind",
+    f"{{.metadata.labels.*}} {{{CONTAINERS}[-2].name}}",
 )
 GO_TEMPLATES = (
     "{{.metadata.name}} {{.spec.replicas}} {{.nothing}}",
@@ -45,6 +46,7 @@ GO_TEMPLATES = (
     "{{$x := .metadata.name}}{{$x}}",
     f'{{{{(index {CONTAINERS} 0).name}}}} {{{{index .metadata.labels "app"}}}} {{{{len {CONTAINERS}}}}}',
     '{{ .metadata.name | printf "%v-%q-%s" .spec.replicas "x" }}',
+    '{{true}} {{false}} {{printf "%03d%%" 7}} {{exists .nothing "a"}} {{if .kind}}{{.kind}}{{end}}',
     "a   {{- /* nothing */ -}}   b",
     '{{eq .kind "a" "Deployment"}} {{ne .kind "a"}} {{if and (eq .kind "Deployment") (gt .spec.replicas 3)}}y{{end}}',
     "{{and .kind .nothing}} {{or .nothing .kind}} {{not .kind}}",
@@ -99,7 +101,7 @@ def test_kyaml_is_kubectls(tmp_path: Path) -> None:
     assert kyaml.dump(json.loads(in_forms[0])) == in_forms[1]
 
 
-@pytest.mark.parametrize("template", ["{.a", "{.a[x]}", "{.a[7]}"])
+@pytest.mark.parametrize("template", ["{.a", "{.a[x]}", "{.a[1]}"])
 def test_what_is_no_jsonpath_is_refused(template: str) -> None:
     with pytest.raises(jsonpath.JsonPathError):
         jsonpath.render(template, {"a": [1]})
@@ -107,7 +109,19 @@ def test_what_is_no_jsonpath_is_refused(template: str) -> None:
 
 @pytest.mark.parametrize(
     "template",
-    ["{{.a", "{{end}}", "{{if .a}}", "{{nope}}", "{{.a.b}}", "{{$x}}", '{{index .a "b"}}', "{{(len .a}}", "{{}}"],
+    [
+        "{{.a",
+        "{{end}}",
+        "{{if .a}}",
+        "{{nope}}",
+        "{{.a.b}}",
+        "{{$x}}",
+        '{{index .a "b"}}',
+        "{{(len .a}}",
+        "{{}}",
+        "{{.a)}}",
+        "{{1 2}}",
+    ],
 )
 def test_what_is_no_go_template_is_refused(template: str) -> None:
     with pytest.raises(go_template.GoTemplateError):

@@ -63,6 +63,10 @@ def differences(cases: list[Case], answers: list[Any]) -> str:
     )
 
 
+def needs_a_server(case: Case) -> bool:
+    return re.search(r"request|authorizer|namespaceObject|variables|object\.metadata", case["cel"]) is not None
+
+
 async def create(api: Api, path: str, obj: Case) -> None:
     answer = await api("POST", path, obj)
     assert answer.status in (201, 409), answer.body

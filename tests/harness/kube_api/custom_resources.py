@@ -87,6 +87,34 @@ class Converter:
         return {"apiVersion": review["apiVersion"], "kind": review["kind"], "response": response}
 
 
+def _first_object(change: Object) -> Callable[[Object], object]:
+    return lambda response: response["convertedObjects"][0].update(change)
+
+
+def _labelled(labels: object) -> Callable[[Object], object]:
+    def spoil(response: Object) -> None:
+        response["convertedObjects"][0]["metadata"]["labels"] = labels
+
+    return spoil
+
+
+# Values for `Converter.spoil`, each with words of the refusal that it causes.
+SPOILED = {
+    "invalid metadata.labels of type": _labelled("a"),
+    "metadata.labels[a] must be a string": _labelled({"a": 1}),
+    'metadata.labels: Invalid value: "_"': _labelled({"_": "a"}),
+    "expected response.uid=": lambda response: response.update(uid="other"),
+    "response.result.status was 'Failure', not 'Success'": lambda response: response.update(
+        result={"status": "Failure"}
+    ),
+    "returned 0 objects, expected 1": lambda response: response.update(convertedObjects=[]),
+    "invalid groupVersion": _first_object({"apiVersion": "other.test/v1"}),
+    "invalid kind": _first_object({"kind": "Other"}),
+    "must have the same name": _first_object({"metadata": {"name": "other"}}),
+    "must have the same UID": _first_object({"metadata": {"name": "a", "namespace": "default"}}),
+}
+
+
 @contextlib.contextmanager
 def converting(directory: Path) -> Iterator[Converter]:
     converter = Converter()

@@ -3,15 +3,17 @@
 A table begins with `apps/v1 Deployment: its subject`, and starts from the smallest object of that kind. Each row is a
 word and a change in YAML, which is merged into the object:
 
-    at spec.ports.0   Later changes apply to this place. Responses show fields relative to it.
+    at spec.ports.0   Later changes apply to this place. Responses show it as `~`.
     with CHANGE       Later rows start from the changed object.
     create CHANGE     Creates the object in a dry run.
     store CHANGE      Creates the object, in place of the one that was stored before.
     patch CHANGE      Patches the stored object in a dry run. So does the name of a subresource, such as `status`.
     apply:NAME CHANGE Applies the object as this manager in a dry run.
+    strategic PATCH   Sends a strategic merge patch in a dry run. So does `json` with a JSON patch.
     patch! CHANGE     With `!`, a write is no dry run.
     print create ...  Asks for the response as a table.
     select a=b        Counts the objects that match a field selector.
+    owners            Shows the managed fields of the stored object.
     delete            Deletes the stored object, which a finalizer may hold.
     define VERSIONS   Defines or redefines the kind `Widget`. Each item has the arguments of `custom_resources.version`.
     in v2             Later requests use this version of `Widget`.
@@ -33,7 +35,6 @@ from typing import Any
 
 from harness.kube_api import api_answers, apiserver, custom_resources
 from harness.kube_api.api_answers import Server, beyond, steady
-from harness.kube_api.api_in_process import Answer
 from harness.kube_api.custom_resources import APPLY, CRDS, MERGE
 from harness.processes.eventually import eventually_async
 from kubette.apimachinery.codec import clone
@@ -41,9 +42,13 @@ from kubette.apimachinery.objects import Object
 from kubette.apimachinery.patch import merge_patch
 
 FOLDER = Path(__file__).parents[2] / "unit" / "kube_apiserver" / "request_tables"
-FLAGS = [api_answers.GATES]
+FLAGS = [
+    f"{api_answers.GATES},ClusterTrustBundleProjection=true,ContainerRestartRules=true,"
+    "ContainerStopSignals=true,EnvFiles=true,HostnameOverride=true,MaxUnavailableStatefulSet=true"
+]
 Rows = list[tuple[str, list[str]]]  # Each row comes with the lines of its response.
 
+_PATCHES = {"json": "application/json-patch+json", "strategic": "application/strategic-merge-patch+json"}
 _AS_TABLE = "application/json;as=Table;v=v1;g=meta.k8s.io"
 _VARYING_COLUMNS = ("Age", "Created At", "First Seen", "Last Seen", "Cluster-IP")
 # Times in the tables are in 2001, so every other time is the server's.
@@ -93,7 +98,7 @@ async def rewrite(upstream: Server, kubette: Server, file: Path) -> None:
         for (row, _), theirs, ours in zip(rows, *responses, strict=True):
             lines.append(row)
             for mark, part in (("", theirs & ours), ("? upstream: ", theirs - ours), ("? kubette: ", ours - theirs)):
-                lines += [f"  {mark}{line}" for line in sorted(part)]
+                lines += [f"  {mark}{line}" for line in sorted(part, key=lambda line: (not line.isdigit(), line))]
         lines.append("")
     file.write_text("\n".join(lines))
 
@@ -136,6 +141,9 @@ class _Player:
             case "delete":
                 await self._server("DELETE", self._path)
                 self._stored = (await self._server("GET", self._path)).body
+            case "owners":
+                entries = (self._stored or {})["metadata"].get("managedFields", ())
+                return [f"{one['manager']} {json.dumps(one['fieldsV1'], sort_keys=True)}" for one in entries]
             case "select":
                 answer = await self._server("GET", self._collection, query={"fieldSelector": text})
                 return [answer.body.get("message") or f"{len(answer.body['items'])} found"]
@@ -175,7 +183,7 @@ class _Player:
         if answer.status == 201:
             # Upstream holds back every POST for two seconds while a definition is new.
             aged = {"op": "replace", "path": "/status/conditions/1/lastTransitionTime", "value": "2001-01-01T00:00:00Z"}
-            await self._server("PATCH", f"{path}/status", [aged], content_type="application/json-patch+json")
+            await self._server("PATCH", f"{path}/status", [aged], content_type=_PATCHES["json"])
 
     async def _write(self, word: str, change: Any, is_printed: bool) -> list[str]:
         lasts = word == "store" or word.endswith("!")
@@ -191,13 +199,18 @@ class _Player:
                 answer = await send("PATCH", self._path, sent, content_type=APPLY)
             else:
                 answer = await send("POST", self._collection, sent)
+        elif way in _PATCHES:
+            expected = self._stored
+            sent = change if way == "json" else _changed({}, self._place, change)
+            answer = await send("PATCH", self._path, sent, content_type=_PATCHES[way])
         else:
             before = {} if way == "scale" else self._stored or {}
             expected = _changed(before, self._place, change)
             path = self._path if way == "patch" else f"{self._path}/{way}"
             answer = await send("PATCH", path, beyond(expected, before), content_type=MERGE)
         if answer.status >= 400:
-            return [str(answer.status), *map(self._shortened, _causes(answer))]
+            causes = [self._shortened(_cause(one)) for one in answer.body.get("details", {}).get("causes", ())]
+            return [str(answer.status), *(causes or answer.body["message"].splitlines())]
         if lasts:
             self._stored = answer.body
         if is_printed:
@@ -217,8 +230,8 @@ class _Player:
 
     def _relative(self, line: str) -> str:
         place = re.sub(r"\.(\d+)", r"[\1]", ".".join(self._place))
-        line = line.replace("spec.validation.openAPIV3Schema", "~").replace("x-kubernetes-", "x-")
-        return line.replace(place, "~") if place else line
+        line = line.replace("spec.validation.openAPIV3Schema", "SCHEMA").replace("x-kubernetes-", "x-")
+        return re.sub(rf"(?<![\w.]){re.escape(place)}(?!\w)", "~", line) if place else line
 
     def _shortened(self, line: str) -> str:
         words = self._relative(line).partition("\n")[0].split()
@@ -254,15 +267,12 @@ def _made(got: Any, sent: Any, path: str) -> Iterator[str]:
     elif isinstance(got, list) and isinstance(sent, list) and len(got) == len(sent):
         for index, pair in enumerate(zip(got, sent, strict=True)):
             yield from _made(*pair, f"{path}[{index}]")
-    else:
+    elif _VARYING.sub("", repr(got)) != _VARYING.sub("", repr(sent)):
         yield f"{path[1:]} = {json.dumps(got, ensure_ascii=False)}"
 
 
-def _causes(answer: Answer) -> list[str]:
-    causes = answer.body.get("details", {}).get("causes")
-    if not causes:
-        return [answer.body["message"]]
-    return [f"{one.get('field', '')}: {_without_large_value(one['message'])}" for one in causes]
+def _cause(cause: Object) -> str:
+    return f"{cause.get('field', '')}: {_without_large_value(cause['message'])}"
 
 
 def _without_large_value(message: str) -> str:

@@ -91,8 +91,11 @@ def _full(schema: Schema, above: tuple[str, ...] = ()) -> Any:
     return _SAMPLES.get(schema.type, {})
 
 
-@pytest.mark.parametrize("minor", range(releases.OLDEST_MINOR, releases.NEWEST_MINOR + 1))
-@pytest.mark.more
+OLDER = [pytest.param(minor, marks=pytest.mark.more) for minor in range(releases.OLDEST_MINOR, releases.NEWEST_MINOR)]
+
+
+@pytest.mark.parametrize("minor", [*OLDER, releases.NEWEST_MINOR])
+@pytest.mark.slow
 def test_every_field_of_every_kind_is_written_and_read(minor: int) -> None:
     """A new release or version that fails here needs a new table: see protobuf_table."""
     schemas = Schemas.load(f"v1.{minor}")

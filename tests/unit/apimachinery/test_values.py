@@ -125,3 +125,34 @@ def test_field_selectors_unescape() -> None:
     selector = selectors.parse_field_selector(r"metadata.name=a\,b,status.phase!=Running")
     assert selector.matches({"metadata.name": "a,b", "status.phase": "Pending"})
     assert selector.required_value("metadata.name") == "a,b"
+
+
+def test_selectors_are_printed_as_they_are_written() -> None:
+    labels = "a,!b,c in (,x),d notin (x,y),e>1,f<2,g!=x"
+    fields = r"a=x\,y,b!=z"
+    assert str(selectors.parse_label_selector(labels)) == labels
+    assert str(selectors.parse_field_selector(fields)) == fields
+
+
+def test_a_comparison_selects_only_numbers_strictly_beyond_its_bound() -> None:
+    selector = selectors.parse_label_selector("a>1,a<3")
+    assert [value for value in "123x" if selector.matches({"a": value})] == ["2"]
+
+
+def test_selectors_with_impossible_values_are_refused() -> None:
+    for text in ("a=_", "a>x", "!("):
+        with pytest.raises(selectors.SelectorError):
+            selectors.parse_label_selector(text)
+    for text in (r"a=\x", "a=b=c"):
+        with pytest.raises(selectors.SelectorError):
+            selectors.parse_field_selector(text)
+    for expression in ({"operator": "Odd"}, {"operator": "In"}, {"operator": "Exists", "values": ["a"]}):
+        assert selectors.format_label_selector({"matchExpressions": [{"key": "a"} | expression]}) == "<error>"
+
+
+def test_an_age_changes_its_units_at_each_limit() -> None:
+    hour = 3600
+    day = 24 * hour
+    ages = {-2: "<invalid>", -1: "0s", 119: "119s", 120: "2m", 599: "9m59s", 601: "10m", 3 * hour: "3h"}
+    ages |= {8 * hour + 60: "8h", 2 * day: "2d", 8 * day + hour: "8d", 730 * day: "2y", 731 * day: "2y1d"}
+    assert {seconds: timestamps.human_duration(seconds) for seconds in ages} == ages

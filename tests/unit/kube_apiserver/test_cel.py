@@ -17,9 +17,14 @@ from kubette.kube_apiserver.expressions.schema_rules import Rules
 
 pytestmark = pytest.mark.slow
 
+# unit/api/test_cel_recorded.py checks these cases without a server.
+COSTLY = (cel_questions.expressions, cel_questions.costs)
 
-@pytest.mark.parametrize("ask", cel_questions.OF_THE_SERVER_ALONE)
-@pytest.mark.more
+
+@pytest.mark.parametrize(
+    "ask",
+    [pytest.param(ask, marks=[pytest.mark.more] if ask in COSTLY else []) for ask in cel_questions.OF_THE_SERVER_ALONE],
+)
 async def test_the_answers_are_upstreams(ask: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     if ask is not cel_questions.mutating:  # a beta in that release
         monkeypatch.setenv("KUBETTE_KUBERNETES_VERSION", apiserver.REAL_RELEASE)
@@ -28,6 +33,13 @@ async def test_the_answers_are_upstreams(ask: Any, tmp_path: Path, monkeypatch: 
         answers = await ask(api, cases)
     if found := cel_questions.differences(cases, answers):
         pytest.fail(found, pytrace=False)
+
+
+async def test_an_expression_sees_the_request_as_upstream(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("KUBETTE_KUBERNETES_VERSION", apiserver.REAL_RELEASE)
+    cases = list(filter(cel_questions.needs_a_server, cel_questions.load("expressions")))
+    async with api_in_process.serving(tmp_path) as api:
+        assert cel_questions.differences(cases, await cel_questions.expressions(api, cases)) == ""
 
 
 async def test_a_policy_follows_its_changes_and_ends_with_its_binding(tmp_path: Path) -> None:

@@ -13,11 +13,23 @@ import pytest
 
 from harness.kube_api import api_in_process
 from harness.kube_api.api_in_process import Api
-from harness.kube_api.custom_resources import APPLY, CRDS, MERGE, converting, definition, version, widget, widgets
+from harness.kube_api.custom_resources import (
+    APPLY,
+    CRDS,
+    MERGE,
+    SPOILED,
+    converting,
+    definition,
+    read,
+    version,
+    widget,
+    widgets,
+)
 from kubette.apimachinery import meta
 from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.catalogue import openapi_protobuf
 from kubette.kube_apiserver.catalogue.remote import RemoteAPI
+from kubette.kube_apiserver.kinds.apiextensions import v1beta1
 from kubette.kube_apiserver.storage.store import Store
 
 pytestmark = pytest.mark.slow
@@ -215,3 +227,82 @@ async def test_what_is_nested_too_deeply_is_refused_and_what_is_taken_can_be_cha
     ):
         refused = await api(method, widgets(V1) + rest, widget(V1, spec=nested(600)), content_type=media_type)
         assert (refused.status, "depth" in refused.body["message"]) == (400, True)
+
+
+async def test_a_conversion_webhook_may_change_labels_and_no_other_metadata(api: Api, tmp_path: Path) -> None:
+    with converting(tmp_path) as converter:
+        await define(api, definition(GROUP, version(), version("v2"), conversion=converter.conversion))
+        stored = await done(api, "POST", widgets(V1), widget(V1, spec={"size": 1}))
+        for words, converter.spoil in SPOILED.items():
+            assert words in (await api("GET", f"{widgets(V2)}/a")).body.get("message", "")
+        changes = {"labels": {"a": "b"}, "finalizers": ["a.b/c"]}
+        converter.spoil = lambda response: response["convertedObjects"][0]["metadata"].update(changes)
+        converted = await done(api, "GET", f"{widgets(V2)}/a")
+    assert converted["metadata"] == stored["metadata"] | {"labels": {"a": "b"}}
+
+
+async def test_a_definition_waits_for_its_kind_until_the_holder_is_deleted(api: Api) -> None:
+    await define(api, definition(GROUP))
+    names = {"plural": "others", "singular": "other", "kind": "Widget", "listKind": "Others"}
+    await define(api, definition(GROUP, names=names))
+    status = (await done(api, "GET", f"{CRDS}/others.{GROUP}"))["status"]
+    assert status["acceptedNames"] == names | {"kind": ""}
+    assert {one["reason"]: one["status"] for one in status["conditions"]} == {
+        "KindConflict": "False",
+        "NotAccepted": "False",
+    }
+    await done(api, "DELETE", CRD)
+    crd = await until(store_of(api), f"others.{GROUP}", lambda crd: meta.is_condition_true(crd, "Established"))
+    assert crd["status"]["acceptedNames"] == names
+
+
+async def test_an_established_definition_keeps_its_scope_and_its_stored_versions(api: Api) -> None:
+    await define(api, definition(GROUP))
+    for path, change, words in (
+        (CRD, {"spec": {"scope": "Cluster"}}, "field is immutable"),
+        (CRD, {"spec": {"names": {"plural": "others"}}}, "field is immutable"),
+        (CRD, {"spec": {"versions": [version("v2", storage=True)]}}, "v1 was previously a storage version"),
+    ):
+        assert words in (await api("PATCH", path, change, content_type=MERGE)).body.get("message", "")
+
+
+async def test_a_deprecated_version_recommends_only_a_better_one_that_is_served(api: Api) -> None:
+    deprecated = [version(name, deprecated=True) for name in ("v1beta1", "v2")]
+    await define(api, definition(GROUP, version(), version("v3", served=False), *deprecated))
+    assert [(await api("GET", widgets(f"{GROUP}/{name}"))).warnings for name in ("v1beta1", "v1", "v2")] == [
+        [f"{GROUP}/v1beta1 Widget is deprecated; use {V1} Widget"],
+        [],
+        [f"{V2} Widget is deprecated"],
+    ]
+
+
+async def test_openapi_spells_out_what_the_extensions_of_a_schema_mean(api: Api) -> None:
+    embedded = "{type: object, x-embedded-resource: true, x-preserve-unknown-fields: true}"
+    await define(api, definition(GROUP, version(spec="{x-int-or-string: true, example: 1}", status=embedded)))
+    await done(api, "GET", widgets(V1))
+    document = await done(api, "GET", f"/openapi/v3/apis/{V1}")
+    fields = document["components"]["schemas"]["example.a.v1.Widget"]["properties"]
+    assert fields["spec"] == read("{x-int-or-string: true, anyOf: [{type: integer}, {type: string}]}")
+    assert fields["status"]["required"] == ["kind", "apiVersion"]
+    assert fields["status"]["properties"].keys() == {"kind", "apiVersion", "metadata"}
+
+
+def test_a_definition_that_upstream_stored_as_v1beta1_is_read_as_v1() -> None:
+    same = read("{group: a.example, scope: Cluster, names: {plural: as, kind: A}}")
+    old = read("""
+        version: v1
+        validation: {openAPIV3Schema: {type: object}}
+        additionalPrinterColumns: [{JSONPath: .a}]
+        conversion: {strategy: Webhook, webhookClientConfig: {url: a}}
+    """)
+    new = read("""
+        versions:
+        - name: v1
+          served: true
+          storage: true
+          schema: {openAPIV3Schema: {type: object}}
+          additionalPrinterColumns: [{jsonPath: .a}]
+        conversion: {strategy: Webhook, webhook: {clientConfig: {url: a}, conversionReviewVersions: [v1beta1]}}
+        preserveUnknownFields: true
+    """)
+    assert v1beta1.to_v1({"spec": same | old}) == {"apiVersion": "apiextensions.k8s.io/v1", "spec": same | new}

@@ -89,6 +89,8 @@ async def test_every_stored_kind_has_its_file() -> None:
         ("ClusterTrustBundle", {"trustBundle": ANCHOR * 2}, "duplicate trust anchor (indices [0 1])"),
         ("ClusterTrustBundle", {"trustBundle": ANCHOR + leaf()}, "entry 1 does not have the CA bit set"),
         ("ClusterTrustBundle", {"signerName": "example.com/a"}, "must be named with prefix example.com:a:"),
+        ("ClusterTrustBundle", {"trustBundle": ANCHOR.replace("CERTIFICATE", "KEY")}, "has bad block type: KEY"),
+        ("ClusterTrustBundle", {"trustBundle": ANCHOR.replace("MIHZ", "AAAA")}, "does not parse as X.509"),
         ("PodCertificateRequest", {"stubPKCS10Request": "AAAA"}, "must be a valid PKCS#10 CSR"),
         ("PodCertificateRequest", {"maxExpirationSeconds": 60}, "must be in the range [3600, 7862400]"),
         ("DeviceTaintRule", {"taint": {"effect": None}}, "spec.taint.effect: Required value"),
@@ -137,8 +139,55 @@ async def test_a_pods_certificate_is_issued_once_by_its_signer_for_its_key(api: 
     assert 'not permitted to "sign"' in await refusal(
         issued, **await user_who_may(api, "writer", ("patch", "podcertificaterequests/status"))
     )
-    assert await refusal(issued) == ""
+    assert "immutable unless transitioning" in await refusal({"notBefore": BEGIN})
+    assert "must be empty when denying" in await refusal(issued | conditions("Denied"))
+    assert "chain must contain" in await refusal(issued | {"certificateChain": "text"})
+    assert await refusal(issued | {"beginRefreshAt": "2026-01-01T00:10:00Z"}) == ""
     assert "immutable after" in await refusal(conditions("Denied"))
+
+
+async def test_a_taint_gets_a_new_time_only_with_a_new_effect(api: Api) -> None:
+    await create(api, "DeviceTaintRule", {"spec": {"taint": {"timeAdded": BEGIN}}})
+
+    async def time_after(**taint: str) -> str:
+        answer = await OF["DeviceTaintRule"].ask(api, "merge", {"spec": {"taint": taint}})
+        assert answer.body["metadata"]["generation"] == 2
+        return answer.body["spec"]["taint"]["timeAdded"]
+
+    assert await time_after(value="b") == BEGIN
+    assert await time_after(effect="NoExecute", timeAdded=NOON) == NOON
+    assert await time_after(effect="NoExecute") != BEGIN
+
+
+@pytest.mark.parametrize(
+    ("cidr", "why"),
+    [
+        ("10.0.0.0/8", ""),
+        ("10.0.0.0/08", "must not have leading 0s in IP or prefix length"),
+        ("010.0.0.0/8", "must not have leading 0s in IP or prefix length"),
+        ("::ffff:10.0.0.0/104", "must not have an IPv4-mapped IPv6 address"),
+    ],
+)
+async def test_an_ambiguous_cidr_is_refused(api: Api, cidr: str, why: str) -> None:
+    policy = OF["NetworkPolicy"].obj | {"spec": {"egress": [{"to": [{"ipBlock": {"cidr": cidr}}]}]}}
+    answer = await OF["NetworkPolicy"].ask(api, "create", policy)
+    assert answer.body.get("message", "").rpartition(": ")[2] == why
+
+
+async def test_an_init_container_and_the_pod_itself_are_resized_within_the_rules(api: Api) -> None:
+    def initializing(**requests: str) -> dict[str, Any]:
+        return {"initContainers": [{"name": "i", "image": "a", "resources": {"requests": requests}}]}
+
+    async def refusal(spec: dict[str, Any]) -> str:
+        path = f"{OF['Pod'].collection}/b/resize?dryRun=All"
+        return (await api("PATCH", path, {"spec": spec}, content_type=MERGE)).body.get("message", "")
+
+    spec = initializing(cpu="1") | {"resources": {"requests": {"cpu": "2"}}}
+    await create(api, "Pod", {"metadata": {"name": "b"}, "spec": spec})
+    assert await refusal(initializing(cpu="2")) == ""
+    assert "only cpu and memory" in await refusal(initializing(cpu="1", **{"ephemeral-storage": "1"}))
+    assert await refusal({"resources": {"requests": {"cpu": "3"}}}) == ""
+    assert "cannot be removed" in await refusal({"resources": None})
 
 
 async def test_a_migration_has_one_end(api: Api) -> None:
