@@ -231,3 +231,14 @@ def test_invalid_lists_its_errors_as_kubectl_prints_them() -> None:
         "field": "spec.a",
     }
     assert status.from_status(error.to_status()).to_status() == error.to_status()
+
+
+def test_a_json_patch_is_limited_in_its_operations_and_in_what_it_copies() -> None:
+    operations = [{"op": "copy", "from": "/a", "path": "/b"}] * 10_001
+    patch.check_operations(operations[1:])
+    with pytest.raises(patch.PatchTooLarge):
+        patch.check_operations(operations)
+    text = "a" * (1024 * 1024 - 2)
+    assert patch.json_patch({"a": text}, operations[:3]).keys() == {"a", "b"}
+    with pytest.raises(patch.PatchError, match="exceeding the limit"):
+        patch.json_patch({"a": text}, operations[:4])

@@ -249,3 +249,24 @@ async def test_field_validation_decides_about_a_repeated_key_of_yaml(
     ]
     assert (strict.status, strict.body["message"][-len(told) :]) == (400, told)
     assert [(one.body["data"], one.warnings) for one in (warned, silent)] == [({"a": "c"}, [told]), ({"a": "c"}, [])]
+
+
+@pytest.mark.parametrize(
+    ("source", "why"),
+    [
+        ({"keyPath": "a", "certificateChainPath": "b", "maxExpirationSeconds": 3600}, ""),
+        ({"keyPath": "a", "maxExpirationSeconds": 7862400}, ""),
+        ({"keyPath": "a", "maxExpirationSeconds": 7862401}, "must be <= 7862400"),
+        ({"keyPath": "a", "certificateChainPath": "a"}, "conflicting duplicate paths"),
+        ({}, "specify at least one of"),
+    ],
+)
+async def test_a_projected_certificate_needs_a_file_and_a_limited_life(
+    api: Api, source: dict[str, Any], why: str
+) -> None:
+    certificate = {"signerName": "example.com/a", "keyType": "ED25519"} | source
+    volume = {"name": "v", "projected": {"sources": [{"podCertificate": certificate}]}}
+    template = merge_patch(OF["PodTemplate"].obj, {"template": {"spec": {"volumes": [volume]}}})
+    answer = await OF["PodTemplate"].ask(api, "create", template)
+    assert answer.status == (422 if why else 201)
+    assert why in answer.body.get("message", "")
