@@ -38,9 +38,14 @@ def siblings(pod: dict[str, Any]) -> selectors.Selector:
 
 
 @pytest.mark.parametrize(
-    "seeds", [range(12), pytest.param(range(12, 300), marks=pytest.mark.long)], ids=["few", "many"]
+    "seeds",
+    [
+        range(3),
+        pytest.param(range(3, 12), marks=pytest.mark.more),
+        pytest.param(range(12, 300), marks=pytest.mark.long),
+    ],
+    ids=["few", "some", "many"],
 )
-@pytest.mark.more
 def test_arrays_agree_with_their_naive_twin(seeds: range, monkeypatch: pytest.MonkeyPatch) -> None:
     refusers = set()
     for seed in seeds:

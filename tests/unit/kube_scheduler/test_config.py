@@ -15,7 +15,16 @@ from kubette.program_options.kube_scheduler import options
 from unit.kube_scheduler.test_decisions import PROFILE, node, pod
 
 HEAD = "apiVersion: kubescheduler.config.k8s.io/v1\nkind: KubeSchedulerConfiguration\n"
+ARGUMENTS = "profiles: [{pluginConfig: [{name: %s, args: {%s}}]}]"
+SHAPE = "scoringStrategy: {type: RequestedToCapacityRatio, requestedToCapacityRatio: {shape: [%s]}}"
+CONSTRAINTS = "defaultConstraints: [{topologyKey: k, maxSkew: 1, whenUnsatisfiable: DoNotSchedule}]"
 MISTAKES = {
+    ARGUMENTS % ("NodeResourcesFit", SHAPE % ""): "at least one point must be specified",
+    ARGUMENTS % ("NodeResourcesFit", SHAPE % "{utilization: 5}, {utilization: 5}"): "sorted in increasing order",
+    ARGUMENTS % ("PodTopologySpread", CONSTRAINTS): "when .defaultConstraints are not empty",
+    "profiles: [{pluginConfig: [{name: A}, {name: A}]}]": 'pluginConfig[1]: Duplicate value: "A"',
+    "profiles: [{plugins: {queueSort: {disabled: [{name: '*'}]}}}]": "only one queue sort plugin required",
+    "extenders: [{urlPrefix: a, bindVerb: b}, {urlPrefix: b, bindVerb: b}]": "only one extender can implement bind",
     "paralelism: 2": 'strict decoding error: unknown field "paralelism"',
     "profiles: [{plugins: {scores: {}}}]": 'unknown field "profiles[0].plugins.scores"',
     "percentageOfNodesToScore: 101": "percentageOfNodesToScore: Invalid value: 101: not in valid range",

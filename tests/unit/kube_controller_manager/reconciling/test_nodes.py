@@ -1,0 +1,143 @@
+"""The health and the subnets of nodes, and the pods of nodes that are tainted or gone."""
+
+import pytest
+
+from harness.kube_api.control_plane import at
+from kubette.apimachinery import meta
+from kubette.kube_controller_manager.startup import FatalError
+
+TAINT = {"key": "k", "effect": "NoExecute"}
+
+
+def evicting(plane):
+    """Return the nodes that have a NoExecute taint."""
+    return [meta.name(node) for node in plane.all("no") if "NoExecute" in str(node["spec"])]
+
+
+def test_a_silent_node_is_marked_with_its_pods_until_it_reports_again(plane):
+    plane.create("ns", "kube-node-lease")
+    plane.create("leases", "kube-node-lease/alive")
+    plane.add_node("alive")
+    plane.add_node("lost")
+    plane.add_pod("pending", nodeName="lost")
+    plane.add_pod(nodeName="lost")
+    plane.make_ready("web")
+    plane.start("nodelifecycle", "--node-monitor-grace-period=12s")
+    plane.advance_to(14)
+    plane.change("leases", "kube-node-lease/alive", renewTime=at(14).replace("Z", ".000000Z"))
+    assert plane.reasons() == ["RegisteredNode"] * 2
+    plane.advance_to(16)
+    assert plane.reasons() == ["NodeNotReady", "Warning NodeNotReady"]
+    assert plane.conditions("no", "lost")["Ready"] == "Unknown NodeStatusUnknown"
+    assert (plane.conditions("po"), plane.conditions("po", "pending")) == ({"Ready": "False"}, {})
+    taint = {"key": "node.kubernetes.io/unreachable", "timeAdded": at(15)}
+    assert plane.get("no", "lost")["spec"]["taints"] == [taint | {"effect": one} for one in ("NoExecute", "NoSchedule")]
+    plane.writes.clear()
+    plane.advance_to(21)
+    assert plane.writes == plane.events() == []
+    expected = {
+        "zone_health{zone=}": 50,
+        "zone_size{zone=}": 2,
+        "unhealthy_nodes_in_zone{zone=}": 1,
+        "evictions_total{zone=}": 1,
+        "update_all_nodes_health_duration_seconds_count": 5,
+    }
+    assert plane.metrics("node_collector_").items() >= expected.items()
+    plane.make_ready("web")
+    plane.start("nodelifecycle")
+    assert plane.conditions("po") == {"Ready": "False"}
+    plane.report("no", "lost", conditions=[{"type": "Ready", "status": "True"}])
+    assert evicting(plane) == []
+    plane.delete("no", "lost")
+    assert plane.reasons()[-1] == "RemovingNode"
+
+
+def test_nodes_are_evicted_one_by_one_and_not_while_too_many_are_down(plane):
+    for name in "abc":
+        plane.add_node(name, ready="False")
+    plane.add_node("ignored", {"node.kubernetes.io/exclude-disruption": ""})
+    plane.start("nodelifecycle")
+    plane.add_node("d")
+    assert plane.reasons() == ["RegisteredNode"] * 5
+    plane.advance_to(6)
+    assert plane.reasons() == ["Warning NodeEvictionStopped"] * 3
+    plane.advance_to(11)
+    assert plane.events() == evicting(plane) == []
+    plane.delete("no", "c")
+    plane.advance_to(24)
+    assert len(evicting(plane)) == 1
+    plane.advance_to(26)
+    assert evicting(plane) == ["a", "b"]
+
+
+def test_a_toleration_runs_out_unless_the_taint_goes_first(plane):
+    plane.start("taint-eviction-controller")
+    plane.add_pod(nodeName="a", tolerations=[TAINT | {"tolerationSeconds": 10}])
+    plane.add_node("a", taints=[TAINT])
+    plane.advance(9)
+    plane.change("no", "a", taints=None)
+    assert plane.events() == ["TaintManagerEviction: Cancelling deletion of Pod default/web"]
+    plane.change("no", "a", taints=[TAINT])
+    plane.advance(9)
+    plane.make_ready()
+    assert plane.events() == []
+    plane.refused["DELETE"] = 500
+    plane.advance(1)
+    plane.recover()
+    assert plane.events() == ["TaintManagerEviction: Marking for deletion Pod default/web"]
+    assert plane.conditions("po")["DisruptionTarget"] == "True DeletionByTaintManager"
+    assert plane.metrics("taint_eviction_controller_pod_deletions_total")
+    plane.add_pod("late", nodeName="a")
+    assert plane.terminating() == ["late", "web"]
+
+
+def test_pods_of_missing_nodes_and_of_nodes_out_of_service_are_collected(plane):
+    for name, ready in [("up", "True"), ("down", "False")]:
+        plane.add_node(name, ready=ready, taints=[TAINT | {"key": "node.kubernetes.io/out-of-service"}])
+        plane.add_pod(name, nodeName=name)
+        plane.delete("po", name)
+    plane.add_pod("staying", nodeName="down")
+    plane.add_pod(nodeName="missing")
+    plane.start("podgc")
+    plane.advance(39)
+    assert plane.names("po") == ["staying", "up", "web"]
+    plane.refused["DELETE"] = 500
+    plane.advance(2)
+    assert plane.conditions("po") == {"DisruptionTarget": "True DeletionByPodGC"}
+    plane.recover(20)
+    assert plane.names("po") == ["staying", "up"]
+    assert plane.metrics("pod_gc_collector_force_delete_") == {
+        "pods_total{namespace=default,reason=out-of-service}": 1,
+        "pods_total{namespace=default,reason=orphaned}": 2,
+        "pod_errors_total{namespace=default,reason=orphaned}": 1,
+    }
+
+
+def test_a_node_gets_a_free_subnet_or_waits_for_one(plane):
+    first = ["10.0.0.0/25", "fd00::/80"]
+    plane.add_node("a", podCIDR=first[0], podCIDRs=first)
+    plane.start(
+        "nodeipam",
+        "ttl",
+        "--cluster-cidr=10.0.0.0/24,fd00::/79",
+        "--node-cidr-mask-size-ipv4=25",
+        "--node-cidr-mask-size-ipv6=80",
+    )
+    plane.refused["PATCH /api/v1/nodes/b"] = 403
+    plane.add_node("b")
+    plane.add_node("c")
+    plane.recover()
+    assert plane.get("no", "c")["spec"]["podCIDRs"] == ["10.0.0.128/25", "fd00::1:0:0:0/80"]
+    assert plane.events() == ["CIDRNotAvailable: Node b status is now: CIDRNotAvailable"]
+    plane.delete("no", "a")
+    plane.advance(3)
+    assert plane.get("no", "b")["spec"]["podCIDRs"] == first
+    assert meta.annotations(plane.get("no", "b")) == {"node.alpha.kubernetes.io/ttl": "0"}
+    for ranges, message in [
+        ("10.1.0.0/16", "out the range"),
+        ("", "at least one"),
+        ("10.0.0.0/8", "too big"),
+        ("10.0.0.0/24,10.1.0.0/24", "each family"),
+    ]:
+        with pytest.RaisesGroup(pytest.RaisesExc(FatalError, match=message), allow_unwrapped=True):
+            plane.start("nodeipam", f"--cluster-cidr={ranges}", "--node-cidr-mask-size=25")

@@ -1,0 +1,269 @@
+"""The scheduler's loop: when a pod is tried again, preemption, extenders, and the binding of volumes and devices."""
+
+import pytest
+
+from harness.kube_api.control_plane import LABELS, SERVER, at, claim_spec, mounts, owned_by, volume_spec, workload
+from kubette.apimachinery import meta
+from kubette.client.informer import InformerFactory
+from kubette.kube_scheduler import why
+from kubette.kube_scheduler.decider import Decider
+from kubette.stdx.tasks import Scope
+
+HOSTNAME = "kubernetes.io/hostname"
+BACKOFF_S = 10.1
+CLAIMS = "resourceclaims"
+
+
+def outcome(plane, name="web"):
+    """Return the pod's node, or why it has none."""
+    return plane.get("po", name)["spec"].get("nodeName") or plane.conditions("po", name, "message").get("PodScheduled")
+
+
+def test_a_waiting_pod_is_tried_again_after_each_change_that_could_help_it(plane):
+    plane.start_scheduler(podMaxBackoffSeconds=1)
+    plane.add_pod("foreign", schedulerName="other")
+    plane.add_pod("big", {"labels": {}}, cpu="4", nodeName="a")
+    near = {
+        "requiredDuringSchedulingIgnoredDuringExecution": [
+            {"topologyKey": HOSTNAME, "labelSelector": {"matchLabels": {"app": "db"}}}
+        ]
+    }
+    plane.add_pod(cpu="1", schedulingGates=[{"name": "g"}], affinity={"podAffinity": near})
+    assert plane.metrics("scheduler_pending_pods") == {"{queue=gated}": 1}
+    for change, expected in [
+        (lambda: plane.change("po", schedulingGates=None), "no nodes available"),
+        (lambda: plane.add_node("a", {HOSTNAME: "a"}, unschedulable=True), "were unschedulable"),
+        (lambda: plane.change("no", "a", unschedulable=False, taints=[{"key": "k", "effect": "NoSchedule"}]), "taint"),
+        (lambda: plane.change("po", tolerations=[{"operator": "Exists"}]), "Insufficient cpu"),
+        (lambda: plane.report("po", "big", phase="Succeeded"), "pod affinity"),
+    ]:
+        change()
+        assert expected in outcome(plane)
+        assert plane.reasons() == ["Warning FailedScheduling"]
+        plane.advance(2)
+    plane.report("no", "a", conditions=[])
+    assert plane.events() == []
+    plane.refused["binding"] = 500
+    plane.add_pod("db", {"labels": {"app": "db"}}, cpu="3", nodeName="a")
+    assert plane.conditions("po") == {"PodScheduled": "False SchedulerError"}
+    plane.recover()
+    assert plane.events() == [
+        "Warning FailedScheduling: binding rejected: refused",
+        "Scheduled: Successfully assigned default/web to a",
+    ]
+    attempts = {"unschedulable": 5, "error": 1, "scheduled": 1}
+    assert plane.metrics("scheduler_schedule_attempts_total") == {
+        f"{{result={result},profile=default-scheduler}}": count for result, count in attempts.items()
+    }
+    assert plane.metrics("scheduler_pod_scheduling_sli_duration_seconds_sum") == {
+        "{attempts=7}": pytest.approx(11, abs=0.5)
+    }
+    for name in ("attempt", "algorithm"):
+        assert sum(plane.metrics(f"scheduler_scheduling_{name}_duration_seconds_sum").values()) < 1
+        assert plane.metrics(f"scheduler_scheduling_{name}_duration_seconds_count")
+    plane.delete("no", "a")
+    plane.add_pod("late")
+    assert "no nodes available" in outcome(plane, "late")
+    plane.remove_pod("late")
+    assert plane.metrics("scheduler_pending_pods") == {}
+    assert outcome(plane, "foreign") is None
+
+
+def test_the_room_of_a_victim_is_kept_for_the_most_important_preemptor(plane):
+    plane.add_node("a")
+    plane.add_pod("victim", cpu="3", nodeName="a")
+    plane.start_scheduler()
+    plane.add_pod(cpu="4", priority=1)
+    assert plane.reasons() == ["Preempted", "Warning FailedScheduling"]
+    assert plane.conditions("po", "victim") == {"DisruptionTarget": "True PreemptionByScheduler"}
+    assert plane.status("po")["nominatedNodeName"] == "a"
+    assert plane.metrics("scheduler_preemption_victims_sum") == {"": 1}
+    plane.add_pod("small", cpu="1")
+    plane.add_pod("vip", cpu="4", priority=2)
+    assert "nominatedNodeName" not in plane.status("po")
+    plane.remove_pod("victim")
+    plane.advance(BACKOFF_S)
+    assert [meta.name(pod) for pod in plane.all("po") if "nodeName" in pod["spec"]] == ["vip"]
+
+
+@pytest.mark.parametrize("knows_nodes", [False, True])
+def test_an_extender_has_a_say_at_each_step(plane, knows_nodes):
+    def filtered(asked):
+        kept = (
+            {"nodenames": asked["NodeNames"][:-1]}
+            if knows_nodes
+            else {"Nodes": {"items": asked["Nodes"]["items"][:-1]}}
+        )
+        return {"FailedAndUnresolvableNodes": {"c": "is reserved"}, **kept}
+
+    def preempted(asked):
+        victims = asked["NodeNameToMetaVictims" if knows_nodes else "NodeNameToVictims"]["b"]["Pods"]
+        return {
+            "NodeNameToMetaVictims": {
+                "a": {},
+                "b": {"Pods": [{"UID": one.get("UID") or meta.uid(one)} for one in victims]},
+            }
+        }
+
+    for name, cpu in [("a", "4"), ("b", "3"), ("c", "9")]:
+        plane.add_node(name, cpu=cpu)
+        plane.add_pod(name, cpu="2", nodeName=name)
+    verbs = {f"{verb}Verb": verb for verb in ("filter", "prioritize", "preempt", "bind")}
+    absent = {"urlPrefix": f"{SERVER}/absent", "filterVerb": "filter"}
+    plane.refused["/absent"] = 404
+    plane.start_scheduler(
+        extenders=[
+            absent | {"ignorable": True},
+            {"urlPrefix": f"{SERVER}/own/", "weight": 1, "nodeCacheCapable": knows_nodes, **verbs},
+            absent | {"managedResources": [{"name": "a.test/gpu", "ignoredByScheduler": True}]},
+        ]
+    )
+    plane.canned = {
+        "own/filter": filtered,
+        "own/prioritize": [{"Host": "b", "Score": 10}],
+        "own/preempt": preempted,
+        "own/bind": lambda asked: {"Error": f"{asked['PodName']} on {asked['Node']}"},
+    }
+    plane.add_pod(cpu="1")
+    assert outcome(plane) == "False web on b"
+    plane.add_pod("gpu", containers=[{"name": "c", "image": "x", "resources": {"limits": {"a.test/gpu": "1"}}}])
+    assert outcome(plane, "gpu").endswith("/absent/filter, code 404")
+    plane.add_pod("vip", cpu="3", priority=1)
+    assert "1 is reserved, 2 Insufficient cpu" in outcome(plane, "vip")
+    assert plane.terminating() == ["b"]
+    plane.canned["own/filter"] = ["nonsense"]
+    plane.add_pod("confused")
+    assert "cannot read its answer" in outcome(plane, "confused")
+
+
+def test_a_pod_is_bound_only_after_its_volumes(plane):
+    selected = "volume.kubernetes.io/selected-node"
+    plane.add_node("a")
+    plane.create("sc", provisioner="disk.test", volumeBindingMode="WaitForFirstConsumer")
+    plane.create("pv", spec=volume_spec(storageClassName="web"))
+    plane.report("pv", phase="Available")
+    plane.start_scheduler(profiles=[{"pluginConfig": [{"name": "VolumeBinding", "args": {"bindTimeoutSeconds": 20}}]}])
+    plane.add_pod(volumes=mounts("small", "large"))
+    plane.create("pvc", "small", spec=claim_spec(storageClassName="web"))
+    plane.create("pvc", "large", spec=claim_spec("2Gi", storageClassName="web"))
+    plane.advance(2)
+    assert plane.get("pv")["spec"]["claimRef"]["name"] == "small"
+    assert meta.annotations(plane.get("pvc", "large")) == {selected: "a"}
+    plane.patch("pvc", "large", metadata={"annotations": None})
+    assert outcome(plane).endswith('binding volumes: provisioning failed for PVC "large"')
+    plane.advance(30)
+    for name in ("small", "large"):
+        assert outcome(plane).endswith("binding volumes: context deadline exceeded")
+        plane.patch("pvc", name, metadata={"annotations": {"pv.kubernetes.io/bind-completed": "yes"}})
+    assert outcome(plane) == "a"
+
+
+def offer_device(plane, **fields):
+    plane.add_node("a")
+    plane.create("deviceclasses", "gpu", spec={})
+    pool = {"name": "a", "generation": 1, "resourceSliceCount": 1}
+    plane.create(
+        "resourceslices",
+        spec={"driver": "gpu.test", "nodeName": "a", "pool": pool, "devices": [{"name": "d", **fields}]},
+    )
+
+
+def device_claim(**fields):
+    return {"devices": {"requests": [{"name": "r", "exactly": {"deviceClassName": "gpu", **fields}}]}}
+
+
+def test_pods_share_a_claim_until_its_device_is_tainted_and_the_last_has_gone(plane):
+    def consumers():
+        return [one["name"] for one in plane.status(CLAIMS)["reservedFor"]]
+
+    offer_device(plane)
+    taint = {"key": "hot", "effect": "NoExecute"}
+    plane.create(CLAIMS, spec=device_claim(tolerations=[taint | {"tolerationSeconds": 30}]))
+    plane.start("resourceclaim-controller", "device-taint-eviction-controller")
+    plane.start_scheduler()
+    claims = [{"name": "c", "resourceClaimName": "web"}]
+    plane.refused["PUT"] = 409
+    plane.add_pod(resourceClaims=claims)
+    assert outcome(plane).endswith("others keep changing it")
+    plane.refused["PUT"] = 403
+    plane.advance(1)
+    assert outcome(plane).endswith("add reservation to claim default/web: refused")
+    plane.recover(3)
+    plane.add_pod("second", resourceClaims=claims)
+    plane.add_pod("placed", resourceClaims=claims, nodeName="a")
+    assert consumers() == ["web", "second", "placed"]
+    plane.remove_pod("second")
+    assert consumers() == ["web", "placed"]
+    plane.change(
+        "resourceslices",
+        devices=[{"name": "d", "taints": [taint | {"timeAdded": at(0)}, {"key": "k", "effect": "NoSchedule"}]}],
+    )
+    plane.advance_to(29.9)
+    assert plane.terminating() == []
+    plane.advance_to(30.1)
+    assert plane.terminating() == ["placed", "web"]
+    assert plane.reasons()[-1] == "DeviceTaintManagerEviction"
+    assert plane.conditions("po")["DisruptionTarget"] == "True DeletionByDeviceTaintManager"
+    counted = plane.metrics("device_taint_eviction_controller_pod_")
+    assert counted["deletions_total"] == counted["deletion_duration_seconds_bucket{le=1}"]
+    plane.remove_pod("placed")
+    plane.remove_pod()
+    assert plane.status(CLAIMS) == {}
+    assert not meta.finalizers(plane.get(CLAIMS))
+
+
+def test_a_pod_gets_one_claim_from_its_template_and_waits_for_the_device_to_attach(plane):
+    offer_device(plane, bindingConditions=["Attached"], bindingFailureConditions=["Broken"])
+    plane.create("resourceclaimtemplates", spec={"metadata": {"labels": LABELS}, "spec": device_claim()})
+    plane.start("resourceclaim-controller")
+    plane.refused["POST"] = 403
+    plane.add_pod(resourceClaims=[{"name": "c" * 60, "resourceClaimTemplateName": "web"}])
+    plane.refused = {"PATCH": 403}
+    plane.advance(0.1)
+    plane.recover()
+    [claim] = plane.all(CLAIMS)
+    assert (claim["metadata"]["generateName"], meta.labels(claim)) == ("we-" + "c" * 52, LABELS)
+    assert plane.metrics("resourceclaim_controller_creates_total")["{admin_access=false,status=failure}"]
+    plane.start_scheduler(
+        profiles=[{"pluginConfig": [{"name": "DynamicResources", "args": {"bindingTimeout": "20s"}}]}]
+    )
+    assert plane.reasons() == ["Warning FailedResourceClaimCreation", "BindingConditionsPending"]
+    plane.advance(20)
+    assert outcome(plane).endswith("device binding timeout")
+    assert "reservedFor" not in plane.status(CLAIMS, meta.name(claim))
+    plane.advance(BACKOFF_S)
+    assert "deallocation of ResourceClaim completed" in outcome(plane)
+    attached = {"type": "Attached", "status": "True", "reason": "Test", "message": "", "lastTransitionTime": at(0)}
+    plane.report(
+        CLAIMS, meta.name(claim), devices=[{"driver": "gpu.test", "pool": "a", "device": "d", "conditions": [attached]}]
+    )
+    assert outcome(plane) == "a"
+    waits = plane.metrics(
+        "scheduler_dra_bindingconditions_wait_duration_seconds_sum{driver=gpu.test,profile=default-scheduler,"
+    )
+    assert waits == pytest.approx({"status=timeout}": 20, "status=success}": 7}, abs=0.5)
+
+
+def test_an_explanation_ranks_the_nodes_or_names_the_victims(plane):
+    async def listed():
+        async with Scope() as scope:
+            factory = InformerFactory(plane.client)
+            decider = Decider(factory)
+            factory.start(scope)
+            await factory.wait_synced()
+            await scope.cancel()
+        return decider
+
+    for name in "abc":
+        plane.add_node(name, {HOSTNAME: name}, unschedulable=name == "c")
+    owner = owned_by(plane.create("rs", spec=workload()))
+    plane.create("svc", spec={"selector": {"app": "other"}, "ports": [{"port": 1}]})
+    plane.add_pod("sibling", owner, cpu="1", nodeName="a")
+    bound = plane.add_pod("web", owner, cpu="1", nodeName="b")
+    vip = plane.add_pod("vip", cpu="4", priority=1, nodeSelector={HOSTNAME: "a"})
+    decider = plane.run(listed())
+    policy = plane.configured().policies["default-scheduler"]
+    *fitting, refused = plane.run(why.explain(decider, policy, bound))["nodes"]
+    assert [(one["name"], one["scores"]["PodTopologySpread"]) for one in fitting] == [("b", 200), ("a", 132)]
+    assert refused == {"name": "c", "refusedBy": "NodeUnschedulable", "reasons": ["node(s) were unschedulable"]}
+    assert plane.run(why.explain(decider, policy, vip))["preemption"] == {"node": "a", "victims": ["default/sibling"]}
