@@ -1,11 +1,14 @@
 """Which devices a claim gets on a node."""
 
+import pytest
+
 from kubette.api.device_claims import ClaimError
 from kubette.kube_scheduler.devices import allocation, capacity, extended_resources
 from kubette.kube_scheduler.devices.demand import Demand, Offer
 from kubette.kube_scheduler.devices.inventory import Inventory
-from kubette.kube_scheduler.framework import SchedulingError
+from kubette.kube_scheduler.framework import SchedulingError, Snapshot, scores_of
 from kubette.kube_scheduler.node_info import NodeInfo
+from kubette.kube_scheduler.plugins.dynamic_resources import DynamicResources
 
 NODE = {"metadata": {"name": "n", "labels": {"rack": "1"}}, "status": {"allocatable": {"a.test/gpu": "2"}}}
 POD = {
@@ -233,3 +236,24 @@ def test_a_node_that_lists_an_extended_resource_gives_it_by_count():
     fitting, *refused = [Demand(pod, stock()).offer(node) for pod in pods]
     assert fitting == Offer()
     assert [one.resolvable for one in refused] == [True, False]
+
+
+def test_a_claim_that_is_full_or_leaving_takes_no_further_pod():
+    def reserved(*uids):
+        return claim() | {"status": {"allocation": {"devices": {}}, "reservedFor": [{"uid": uid} for uid in uids]}}
+
+    others = ["other"] * 255
+    assert offer(stock(), reserved(*others)) == offer(stock(), reserved(*others, "p")) == Offer()
+    full = reserved(*others, "last")
+    with pytest.raises(ClaimError, match="in use"):
+        offer(stock(), full)
+    full["metadata"]["deletionTimestamp"] = "now"
+    with pytest.raises(ClaimError, match="is being deleted"):
+        offer(stock(), full)
+
+
+def test_a_node_with_the_first_choice_scores_higher():
+    inventory = stock(offering(device("a", 0)), offering(device("b", 1), pool="q", nodeName="m"))
+    inventory.update_claim(claim([numa(1), {}]))
+    nodes = [NodeInfo({"metadata": {"name": name}}) for name in "mn"]
+    assert scores_of(DynamicResources(), POD, Snapshot(nodes, devices=inventory), nodes) == {"m": 100, "n": 87}

@@ -91,3 +91,15 @@ def test_a_volume_of_some_zones_is_reached_from_those() -> None:
         False,
         True,
     ]
+
+
+def test_the_file_sets_the_connection_and_whatever_flags_leave_of_the_election(tmp_path: Path) -> None:
+    file = tmp_path / "config.yaml"
+    with pytest.raises(StartupError):
+        load(file)
+    connection = "clientConnection: {kubeconfig: k, qps: 5, burst: 7}\n"
+    file.write_text(HEAD + connection + "leaderElection: {resourceName: file, resourceNamespace: file}")
+    parsed = options.flag_set().parse([f"--config={file}", "--leader-elect-resource-name=flag"])
+    found = config.load(parsed)
+    assert (parsed.kubeconfig, found.writes_per_s, found.writes_burst) == ("k", 5, 7)
+    assert (parsed.leader_elect_resource_name, parsed.leader_elect_resource_namespace) == ("flag", "file")

@@ -27,6 +27,11 @@ def test_garbage_is_what_has_surely_lost_all_its_owners(plane):
     plane.delete("cm", "hen", propagationPolicy="Foreground")
     assert plane.names("cm") == []
 
+    add("held", **HOLD)
+    plane.delete("cm", "held", propagationPolicy="Orphan")
+    assert meta.finalizers(plane.get("cm", "held")) == HOLD["finalizers"]
+    plane.patch("cm", "held", metadata={"finalizers": None})
+
     parent = add("parent")
     add("orphan", add("child", parent, finalizers=["orphan"]))
     plane.create("no", "cluster-scoped", owned_by(parent))

@@ -77,6 +77,7 @@ def test_each_signer_refuses_what_it_is_not_for(plane, ca):
         ask(plane, f"r{number}", *request)
         status = plane.status("csr", f"r{number}")
         assert message in status["conditions"][-1]["message"]
+        assert [one["type"] for one in status["conditions"]] == ["Approved", "Failed"]
         assert "certificate" not in status
 
 

@@ -27,6 +27,7 @@ def test_a_claim_says_what_it_waits_for(plane):
 
 
 def test_a_volume_its_claim_and_their_class_stay_while_they_are_used(plane):
+    plane.release("1.36")
     plane.start(BINDER, "pvc-protection", "pv-protection", "volumeattributesclass-protection-controller")
     plane.create("vac", driverName="disk.test", parameters={"a": "b"})
     plane.create("pvc", spec=claim_spec(volumeAttributesClassName="web"))

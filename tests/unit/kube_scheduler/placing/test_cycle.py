@@ -87,7 +87,7 @@ def test_the_room_of_a_victim_is_kept_for_the_most_important_preemptor(plane):
 
 
 @pytest.mark.parametrize("knows_nodes", [False, True])
-def test_an_extender_has_a_say_at_each_step(plane, knows_nodes):
+def test_an_extender_has_a_say_at_each_step(plane, knows_nodes, monkeypatch):
     def filtered(asked):
         kept = (
             {"nodenames": asked["NodeNames"][:-1]}
@@ -108,6 +108,7 @@ def test_an_extender_has_a_say_at_each_step(plane, knows_nodes):
     for name, cpu in [("a", "4"), ("b", "3"), ("c", "9")]:
         plane.add_node(name, cpu=cpu)
         plane.add_pod(name, cpu="2", nodeName=name)
+    monkeypatch.setattr("kubette.kube_scheduler.decider.ARRAYS_FROM_NODES", 3 if knows_nodes else 4)
     verbs = {f"{verb}Verb": verb for verb in ("filter", "prioritize", "preempt", "bind")}
     absent = {"urlPrefix": f"{SERVER}/absent", "filterVerb": "filter"}
     plane.refused["/absent"] = 404
