@@ -13,6 +13,7 @@ from kubette.kube_controller_manager import objects
 from kubette.kube_controller_manager.absence import get_if_present
 from kubette.kube_controller_manager.context import Context, QueueController
 from kubette.kube_controller_manager.persistent_volumes import measures, plan, recycler
+from kubette.kube_controller_manager.pods import is_terminal
 from kubette.stdx.mappings import get_in
 
 log = logs.logger(__name__)
@@ -199,6 +200,14 @@ class PersistentVolumeBinder(QueueController):
         return str(storage_class.get("provisioner", measures.NO_PLUGIN))
 
     async def _recycle(self, volume: k8s.PersistentVolume) -> None:
+        key = "{namespace}/{name}".format_map(volume["spec"]["claimRef"])
+        users = sorted(meta.key(pod) for pod in self._pods.store.by_index("claim", key) if not is_terminal(pod))
+        # If there is a new claim of that name, the pods are taken to use that one.
+        if users and self._claims.get(key) is None:
+            message = f"Volume is used by pods: {','.join(users)}"
+            self._tell(volume, "PersistentVolume", plan.Told("Normal", "VolumeFailedRecycle", message))
+            self._controller.enqueue_after(_VOLUME + meta.name(volume), self._sync_period_s)
+            return
         outcome = await recycler.step(self._client, volume)
         if outcome == recycler.RUNNING:
             self._controller.enqueue_after(_VOLUME + meta.name(volume), recycler.LOOK_AGAIN_S)

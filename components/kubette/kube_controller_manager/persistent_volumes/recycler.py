@@ -20,7 +20,7 @@ def pod_for(volume: k8s.PersistentVolume) -> k8s.Pod:
     """Build the pod that empties a volume, without I/O. Raises ValueError for a kind that has no recycler."""
     source = volume["spec"].get("hostPath")
     if source is None:
-        raise ValueError("no recyclable volume plugin matched")
+        raise ValueError("No recycler plugin found for the volume!")
     container: k8s.Container = {
         "name": "pv-recycler",
         "image": IMAGE,

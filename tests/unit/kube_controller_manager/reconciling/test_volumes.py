@@ -81,7 +81,7 @@ def test_a_released_volume_is_recycled_by_a_pod(plane):
         plane.advance(1)
         assert plane.reasons() == [reason]
     plane.create("pv", spec=volume_spec(**released))
-    assert plane.status("pv")["message"] == "no recyclable volume plugin matched"
+    assert plane.status("pv")["message"] == "No recycler plugin found for the volume!"
     assert phases(plane, "pv") == {"good": "Available", "bad": "Failed", "web": "Failed"}
 
 
@@ -136,3 +136,15 @@ def test_an_ephemeral_volume_gets_a_claim_of_its_own_which_may_grow(plane):
     assert plane.reasons() == ["ExternalExpanding"]
     plane.patch("pvc", "web-v", metadata={"labels": {"a": "b"}})
     assert plane.events() == []
+
+
+def test_a_volume_is_not_emptied_under_a_pod_that_outlived_its_claim(plane):
+    plane.start(BINDER)
+    plane.add_pod(nodeName="a", volumes=mounts("gone"))
+    spec = volume_spec(csi=None, hostPath={"path": str(plane.directory)}, persistentVolumeReclaimPolicy="Recycle")
+    plane.create("pv", spec=spec | {"claimRef": {"namespace": "default", "name": "gone", "uid": "1"}})
+    assert plane.names("po") == ["web"]
+    assert plane.events() == ["VolumeFailedRecycle: Volume is used by pods: default/web"]
+    plane.report("po", phase="Succeeded")
+    plane.advance(15)
+    assert plane.names("po") == ["recycler-for-web", "web"]
