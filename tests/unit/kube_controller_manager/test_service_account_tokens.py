@@ -1,5 +1,6 @@
 """How a controller gets its own account."""
 
+from types import SimpleNamespace
 from typing import Any
 
 from kubette.apimachinery import status
@@ -35,3 +36,16 @@ async def test_a_new_account_costs_only_two_more_requests() -> None:
 async def test_a_missing_namespace_is_created_too() -> None:
     server = Server()
     assert await ServiceAccountTokens(server, "ttl-controller", SYSTEM_CLOCK).token() == "token of ttl-controller"
+
+
+async def test_a_token_is_renewed_after_four_fifths_of_its_life_or_when_it_is_refused() -> None:
+    server = Server("ttl-controller")
+    clock = SimpleNamespace(now=0, monotonic=lambda: clock.now)
+    tokens = ServiceAccountTokens(server, "ttl-controller", clock)
+    for now, requests in [(0, 1), (2879, 1), (2880, 2)]:
+        clock.now = now
+        await tokens.token()
+        assert server.requests == requests
+    tokens.invalidate()
+    await tokens.token()
+    assert server.requests == 3

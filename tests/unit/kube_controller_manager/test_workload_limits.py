@@ -274,3 +274,12 @@ def test_policies_count_from_the_start_of_their_period():
         outcomes = [behavior.normalize(spec, history, 11, desired, 100, 0) for desired in (1, 50)]
         assert [one.replicas for one in outcomes] == expected
         assert [(one.limited, one.limit[0]) for one in outcomes] == [(True, "ScaleDownLimit"), (True, "ScaleUpLimit")]
+
+
+def test_a_job_starts_only_as_many_pods_as_its_parallelism_and_its_successes_leave():
+    indexed = job(completionMode="Indexed", completions=9, parallelism=3)
+    assert jobs.plan_job(indexed, [worker("1")], True, START).create == [0, 2]
+    assert jobs.plan_job(indexed, [worker("1")], False, START).create == []
+    for phase, created in [("Running", 1), ("Succeeded", 0)]:
+        plan = jobs.plan_job(job(parallelism=3), [worker("a"), worker("b", phase=phase)], True, START)
+        assert (len(plan.create), plan.discard, plan.status.get("conditions")) == (created, [], None)

@@ -4,7 +4,7 @@ import pytest
 
 from kubette.kube_scheduler import preemption
 from kubette.kube_scheduler.devices.inventory import Inventory
-from kubette.kube_scheduler.framework import FitError, Snapshot
+from kubette.kube_scheduler.framework import FitError, Snapshot, unresolvable
 from kubette.kube_scheduler.nominations import Nominations
 from unit.kube_scheduler.test_decisions import PROFILE, fitting, node, pod
 
@@ -56,6 +56,8 @@ def test_nobody_else_has_to_go_while_a_victim_is_leaving() -> None:
         "no new claims to deallocate, preemption: not eligible due to a terminating pod on the nominated node.",
     )
     assert preemption.preempt(PROFILE, vip, snapshot, failure.value, []).candidates
+    cordoned = FitError(1, {"a": unresolvable("node(s) were unschedulable")})
+    assert preemption.preempt(PROFILE, vip, snapshot, cordoned, [], promised="a").is_hopeless
 
 
 def test_a_pod_that_claims_a_device_waits_for_it() -> None:

@@ -1,12 +1,16 @@
 """The scheduler's loop: when a pod is tried again, preemption, extenders, and the binding of volumes and devices."""
 
+import asyncio
+
 import pytest
 
 from harness.kube_api.control_plane import LABELS, SERVER, at, claim_spec, mounts, owned_by, volume_spec, workload
+from kubette.api.device_claims import EXTENDED_RESOURCE_CLAIM
 from kubette.apimachinery import meta
 from kubette.client.informer import InformerFactory
 from kubette.kube_scheduler import why
 from kubette.kube_scheduler.decider import Decider
+from kubette.kube_scheduler.readiness import Readiness
 from kubette.stdx.tasks import Scope
 
 HOSTNAME = "kubernetes.io/hostname"
@@ -268,3 +272,44 @@ def test_an_explanation_ranks_the_nodes_or_names_the_victims(plane):
     assert [(one["name"], one["scores"]["PodTopologySpread"]) for one in fitting] == [("b", 200), ("a", 132)]
     assert refused == {"name": "c", "refusedBy": "NodeUnschedulable", "reasons": ["node(s) were unschedulable"]}
     assert plane.run(why.explain(decider, policy, vip))["preemption"] == {"node": "a", "victims": ["default/sibling"]}
+
+
+def test_an_extended_resource_waits_for_an_untainted_device_and_a_fresh_claim(plane):
+    offer_device(plane)
+    plane.create("devicetaintrules", spec={"deviceSelector": {}, "taint": {"key": "k", "effect": "NoSchedule"}})
+    limits = {"deviceclass.resource.kubernetes.io/gpu": "1"}
+    pod = plane.add_pod(containers=[{"name": "c", "image": "x", "resources": {"limits": limits}}])
+    plane.create(
+        CLAIMS, "leftover", {"annotations": {EXTENDED_RESOURCE_CLAIM: "true"}, **owned_by(pod)}, spec=device_claim()
+    )
+    plane.start_scheduler(podMaxBackoffSeconds=1)
+    assert plane.names(CLAIMS) == []
+    plane.advance(3)
+    assert "cannot allocate all claims" in outcome(plane)
+    plane.refused["POST"] = 403
+    plane.delete("devicetaintrules")
+    assert outcome(plane).endswith("create claim for extended resources default/web: refused")
+    plane.recover()
+    assert outcome(plane) == "a"
+    assert plane.metrics("scheduler_resourceclaim_creates_total") == {"{status=failure}": 1, "{status=success}": 1}
+
+
+def test_bindings_keep_to_the_configured_rate(plane):
+    plane.add_node("a")
+    for name in "xyz":
+        plane.add_pod(name)
+    plane.start_scheduler(clientConnection={"qps": 1, "burst": 2})
+    assert plane.reasons() == ["Scheduled"] * 2
+    plane.advance(1.5)
+    assert plane.reasons() == ["Scheduled"]
+
+
+def test_the_scheduler_is_ready_once_it_may_list_the_nodes(plane):
+    readiness = Readiness()
+    plane.refused["nodes"] = 403
+    with pytest.raises(TimeoutError):
+        plane.run(asyncio.wait_for(readiness.run(plane.client), 3))
+    assert plane.run(readiness.check()) == "waiting for handlers to sync"
+    plane.recover()
+    plane.run(readiness.run(plane.client))
+    assert plane.run(readiness.check()) is None
