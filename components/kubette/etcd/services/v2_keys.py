@@ -41,7 +41,7 @@ class V2Keys:
     def __init__(self, server: Server, registry: Registry, users: V2Users) -> None:
         self._server = server
         self._users = users
-        received = "Requests for v2 keys that were valid and permitted."
+        received = "Requests for v2 keys that were valid and permitted, except watches."
         failed = "Requests for v2 keys that ended in an error."
         took = (
             "Bucketed histogram of processing time (s) of successfully handled requests (non-watches), by "
@@ -74,9 +74,9 @@ class V2Keys:
         if not await self._users.may_use(request, _key(request), message.Recursive):
             raise V2Error(UNAUTHORIZED, "Insufficient credentials")
         method = "QGET" if message.Method == "GET" and message.Quorum else message.Method
-        self._received.inc(method)
         if message.Wait:
             return self._watch(message)
+        self._received.inc(method)
         began = self._server.clock.monotonic()
         try:
             message.Method = method  # A quorum read has its own method in the log.
