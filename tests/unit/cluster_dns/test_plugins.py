@@ -185,3 +185,23 @@ async def test_the_clusters_names_are_authoritative_and_offer_no_recursion() -> 
     query.header.ad = 1
     header = (await Server().send(query)).header
     assert (header.aa, header.ra, header.ad) == (1, 0, 0)
+
+
+async def test_an_address_points_to_the_service_that_has_it_now() -> None:
+    server = Server()
+    server.add_service("heir", "10.96.0.5")
+    server.add_service("web", "10.96.0.6")
+    assert await server.ask("5.0.96.10.in-addr.arpa", "PTR") == "5 heir.default.svc.cluster.local."
+    server.zone.remove_service({"metadata": {"name": "web", "namespace": "default"}})
+    assert await server.ask("6.0.96.10.in-addr.arpa", "PTR") == "NXDOMAIN"
+    assert await server.ask(WEB) == "NXDOMAIN"
+
+
+async def test_a_pod_that_is_being_deleted_loses_its_name_and_others_keep_theirs() -> None:
+    server = Server("pods verified")
+    pod = {"metadata": {"name": "other", "namespace": "default"}, "status": {"podIP": "10.244.1.3"}}
+    server.zone.directory.set_pod(pod)
+    pod["metadata"]["deletionTimestamp"] = "2026-01-01T00:00:00Z"
+    server.zone.directory.set_pod(pod)
+    assert await server.ask("10-244-1-3.default.pod.cluster.local") == "NXDOMAIN"
+    assert await server.ask("10-244-1-2.default.pod.cluster.local") == "5 10.244.1.2"
