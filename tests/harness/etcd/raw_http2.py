@@ -8,6 +8,39 @@ from kubette.etcd.serving import hpack, http2
 WAIT_S = 30.0
 
 
+class Wire(asyncio.Transport):
+    """Collects what the server writes."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.data = bytearray()
+        self.closing = False
+
+    def write(self, data: bytes | bytearray | memoryview) -> None:  # type: ignore[override]
+        self.data += data
+
+    def get_write_buffer_size(self) -> int:
+        return 0
+
+    def close(self) -> None:
+        self.closing = True
+
+    def abort(self) -> None:
+        self.closing = True
+
+    def is_closing(self) -> bool:
+        return self.closing
+
+    def frames(self) -> list[tuple[int, int, int, bytes]]:
+        found, at = [], 0
+        while at < len(self.data):
+            high, low, kind, flags, stream = struct.unpack_from(">BHBBI", self.data, at)
+            length = high << 16 | low
+            found.append((kind, flags, stream, bytes(self.data[at + 9 : at + 9 + length])))
+            at += 9 + length
+        return found
+
+
 class RawClient:
     """A client of HTTP/2 that answers nothing by itself."""
 

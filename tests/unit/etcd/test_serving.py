@@ -10,6 +10,7 @@ from hpack import Encoder
 from hypothesis import given
 from hypothesis import strategies as st
 
+from harness.etcd.raw_http2 import Wire
 from kubette.etcd.serving import hpack, http2
 from kubette.etcd.serving.grpc import Call, GrpcHandler, MessageStream, Method
 from kubette.etcd_api import errors
@@ -46,36 +47,6 @@ def test_random_header_blocks_are_refused_or_decoded(block: bytes) -> None:
         hpack.Decoder().decode(block)
     except hpack.HpackError:
         pass
-
-
-class Wire(asyncio.Transport):
-    """Collects what the server writes."""
-
-    def __init__(self) -> None:
-        super().__init__()
-        self.data = bytearray()
-        self.closing = False
-
-    def write(self, data: bytes | bytearray | memoryview) -> None:  # type: ignore[override]
-        self.data += data
-
-    def get_write_buffer_size(self) -> int:
-        return 0
-
-    def close(self) -> None:
-        self.closing = True
-
-    def is_closing(self) -> bool:
-        return self.closing
-
-    def frames(self) -> list[tuple[int, int, int, bytes]]:
-        found, at = [], 0
-        while at < len(self.data):
-            high, low, kind, flags, stream = struct.unpack_from(">BHBBI", self.data, at)
-            length = high << 16 | low
-            found.append((kind, flags, stream, bytes(self.data[at + 9 : at + 9 + length])))
-            at += 9 + length
-        return found
 
 
 def request(stream: int, path: bytes, message: bytes) -> bytes:

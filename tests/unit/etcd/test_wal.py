@@ -12,6 +12,11 @@ from kubette.raft.messages import Entry, HardState
 METADATA = b"\x08\x01\x10\x02"
 
 
+@pytest.fixture(autouse=True)
+def small_segments(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(wal, "SEGMENT_BYTES", 1 << 18)
+
+
 def written(directory: Path, count: int = 12) -> tuple[Path, list[int]]:
     """A log of `count` entries, each synced alone; returns the file and the offset after each."""
     log = wal.Wal.create(directory, METADATA)
