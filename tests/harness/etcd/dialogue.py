@@ -38,11 +38,12 @@ _SERVICES = {
 }
 # These responses have no revision in some releases.
 _WITHOUT_REVISION = re.compile("Member|Alarm|Defragment|MoveLeader|Snapshot")
-# What differs from run to run.
+# What differs between runs or releases.
 _MASKS = (
     (r'"(cluster_id|member_id)":\s?"?[$\w]+"?,\s?|,\s?"raft_term":\s?"?\d+"?', ""),
     (r'"(expiration|startTime|uptime)":"[^"]*"', r'"\1":TIME'),
     (r'("ttl":|\bTTL: )(49\d\d|50[0-5]\d)\b', r"\g<1>5000"),
+    (r" hash_revision: \d+", ""),
     (r'token: "[^"]+"', "token: TOKEN"),
     (r"\b(dbSize|dbSizeInUse|raftIndex|raftTerm|raftAppliedIndex): \d+", r"\1: N"),
 )

@@ -13,7 +13,7 @@ from kubette.etcd import app, offline
 from kubette.etcd.member import departure
 from kubette.etcd.member.server import Server
 from kubette.etcd.peers import corruption, transport, version_monitor
-from kubette.etcd.peers.snapshot_transfer import OFFSET_HEADER, TRANSFER_HEADER
+from kubette.etcd.peers.snapshot_transfer import OFFSET_HEADER, TRANSFER_HEADER, Outgoing
 from kubette.etcd.state import reconfiguration
 from kubette.etcd.storage import snapshot_files
 
@@ -82,6 +82,31 @@ async def test_a_learner_catches_up_by_snapshot_and_serves_only_stale_reads(pair
     with pytest.raises(app.MemberFailure, match="permanently removed"):
         await learner.wait_end()
     assert await leader.say("metrics etcd_network_known_peers") == ""
+
+
+async def test_a_snapshot_that_was_cut_off_is_resumed(pair, monkeypatch):
+    leader, learner = pair
+    chunks = Outgoing.chunks
+    attempts = []
+
+    def cut_once(outgoing, offset):
+        attempts.append(outgoing)
+        if len(attempts) == 1:
+            yield next(iter(chunks(outgoing, offset)))[:5000]
+            raise ConnectionResetError
+        yield from chunks(outgoing, offset)
+
+    monkeypatch.setattr(Outgoing, "chunks", cut_once)
+    await leader.start(*STEADY, "--snapshot-count=2", "--snapshot-catchup-entries=1")
+    await leader.say('KV/Put key: "k" value: "<x*9000>"')
+    await eventually_async(lambda: list(leader.data_dir.glob("member/snap/*.snap")))
+    await leader.stop()
+    await leader.start(*STEADY)
+    await join(leader, learner)
+    assert "<x*9000>" in await learner.say('KV/Range key: "k" serializable: true')
+    assert attempts[1] is attempts[0]
+    assert await leader.say("metrics etcd_network_snapshot_send_failures")
+    await eventually_async(lambda: attempts[0].file.closed)
 
 
 async def test_a_follower_passes_requests_on_and_takes_over_from_a_leader_that_stops(pair):

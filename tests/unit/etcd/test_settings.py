@@ -10,7 +10,7 @@ import pytest
 
 from kubette.component_base import logs, run
 from kubette.component_base.cli.flags import FlagError
-from kubette.etcd import app, compactor, zap_log
+from kubette.etcd import app, bootstrap, compactor, zap_log
 from kubette.etcd.__main__ import FLAGS, main
 from kubette.etcd.options import config, config_sources
 from kubette.etcd_api import rpc_pb2
@@ -180,6 +180,25 @@ def test_a_mistake_starts_no_member(served, monkeypatch, tmp_path, capsys, word,
         monkeypatch.setenv(name, value)
     assert (main([word]), served) == (code, [])
     assert message in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(
+    ("error", "code", "message"),
+    [
+        (run.StartupError("no"), 1, "discovery failed"),
+        (app.MemberFailure("removed"), 1, "removed"),
+        (bootstrap.InvalidDowngrade("3.5.1", "3.6.0"), 2, "invalid downgrade"),
+    ],
+)
+def test_a_member_that_fails_ends_the_program(served, monkeypatch, capsys, error, code, message):
+    async def fail(settings, version):
+        raise error
+
+    monkeypatch.setattr(app, "serve", fail)
+    assert main(["--backend-batch-limit=1"]) == code
+    notice, last_words = capsys.readouterr().err.splitlines()
+    assert "--backend-batch-limit" in notice
+    assert message in last_words
 
 
 def test_the_log_has_its_level_its_format_and_its_outputs(tmp_path, capsys):

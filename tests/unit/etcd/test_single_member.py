@@ -82,6 +82,9 @@ async def test_an_automatic_certificate_is_made_once_and_its_key_is_private(solo
     await solo.start("--auto-tls", f"--listen-metrics-urls={url}")
     assert await status_at(url, "/health", old_client) == 200
     assert key.stat().st_mode & 0o077 == solo.data_dir.stat().st_mode & 0o077 == 0
+    trusting = ssl.create_default_context(cafile=key.with_name("cert.pem"))
+    trusting.verify_flags &= ~ssl.VERIFY_X509_STRICT
+    assert await status_at(url, "/health", trusting) == 200
     made = key.read_bytes()
     await solo.stop()
     await solo.start("--auto-tls", f"--listen-metrics-urls={url}", "--tls-min-version=TLS1.3")
