@@ -3,7 +3,9 @@
 The expected values are CoreDNS's.
 """
 
+import socket
 from collections.abc import Callable
+from types import SimpleNamespace
 from typing import Any
 
 import dnslib
@@ -205,3 +207,22 @@ async def test_a_pod_that_is_being_deleted_loses_its_name_and_others_keep_theirs
     server.zone.directory.set_pod(pod)
     assert await server.ask("10-244-1-3.default.pod.cluster.local") == "NXDOMAIN"
     assert await server.ask("10-244-1-2.default.pod.cluster.local") == "5 10.244.1.2"
+
+
+async def test_a_namespace_has_a_name_for_as_long_as_it_exists() -> None:
+    server = Server()
+    server.zone.set_namespace({"metadata": {"name": "shop"}})
+    assert await server.ask("shop.svc.cluster.local") == "NOERROR"
+    server.zone.remove_namespace({"metadata": {"name": "shop"}})
+    assert await server.ask("shop.svc.cluster.local") == "NXDOMAIN"
+
+
+async def test_the_name_server_has_the_address_at_which_pods_reach_it(monkeypatch: pytest.MonkeyPatch) -> None:
+    families = {"127.0.0.1": socket.AF_INET, "10.244.0.2": socket.AF_INET, "fe80::1": socket.AF_INET6}
+    addresses = [SimpleNamespace(address=address, family=family) for address, family in families.items()]
+    monkeypatch.setattr("psutil.net_if_addrs", lambda: {"eth0": addresses})
+    assert await Server().ask("ns.dns.cluster.local") == "5 10.244.0.2"
+
+
+async def test_the_clusters_zone_is_not_transferred() -> None:
+    assert await Server().ask("cluster.local", "AXFR") == "REFUSED"

@@ -349,7 +349,8 @@ async def test_a_directory_that_was_copied_while_in_use_goes_on_from_its_databas
     await solo.say('KV/Put key: "k"')
     await solo.stop()
     shutil.rmtree(log)
-    with pytest.raises(offline.OfflineError, match="wal"):
+    log.mkdir()
+    with pytest.raises(offline.OfflineError, match="^wal: file not found$"):
         offline.recover(solo.data_dir, log)
     (tmp_path / "early").rename(log)
     for revision in (3, 4):
