@@ -19,6 +19,13 @@ import coverage
 
 ADDRESS = os.path.join(sys.prefix, "coverage.sock")
 _INTERVAL_S = 1.0
+_reporters: list[Callable[[], None]] = []
+
+
+def report() -> None:
+    """Send the results so far. A process without an event loop calls this if it expects to be killed."""
+    for send in _reporters:
+        send()
 
 
 def start(source: str) -> None:
@@ -37,15 +44,17 @@ def start(source: str) -> None:
                 collector.sendall(data.dumps(), socket.MSG_NOSIGNAL)
                 data.erase()
 
-    def send_regularly(loop: asyncio.AbstractEventLoop) -> None:
+    def send_regularly(loop: asyncio.AbstractEventLoop, pause_s: float = 0.05) -> None:
         send()
-        loop.call_later(_INTERVAL_S, send_regularly, loop)
+        # The pauses begin short, because many servers of the tests live for less than a second.
+        loop.call_later(pause_s, send_regularly, loop, min(pause_s * 1.2, _INTERVAL_S))
 
     def follow(runner: asyncio.Runner, *_: object) -> None:
         # A timer would keep the compressed time of a test running for ever.
         if "looptime" not in sys.modules:
             send_regularly(runner.get_loop())
 
+    _reporters.append(send)
     atexit.register(send)
     # A thread cannot do the sending, because a process with threads cannot enter a user namespace.
     _call_before(asyncio.Runner, "run", follow)

@@ -92,7 +92,10 @@ def _serve_commands() -> None:
             else:
                 program = importlib.import_module(f"kubette.init.commands.{name}").main
                 arguments = [words[0], words[1:]] if name == "power_commands" else [words]
-                os.write(codes, b"%d\n" % _run(program, *arguments))
+                code = _run(program, *arguments)
+                if probe := sys.modules.get("coverage_probe"):  # scripts/test-coverage has loaded it.
+                    probe.report()
+                os.write(codes, b"%d\n" % code)
             forking.set_streams(null, null, null)
 
 
