@@ -77,7 +77,9 @@ class ExtendedResourceToleration(OnPodCreate):
             if _is_extended(name)
         }
         given: list[k8s.Toleration] = spec.get("tolerations") or []
-        more: list[k8s.Toleration] = [{"key": name, "operator": "Exists"} for name in sorted(asked)]
+        more: list[k8s.Toleration] = [
+            {"key": name, "operator": "Exists", "effect": "NoSchedule"} for name in sorted(asked)
+        ]
         more = [one for one in more if one not in given]
         if more:
             spec["tolerations"] = [*given, *more]

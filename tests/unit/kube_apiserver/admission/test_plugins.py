@@ -292,7 +292,7 @@ async def test_optional_plugins_change_pods() -> None:
     assert attrs.object is not None
     spec = attrs.object["spec"]
     assert spec["containers"][0]["imagePullPolicy"] == "Always"
-    assert spec["tolerations"] == [{"key": "example.com/gpu", "operator": "Exists"}]
+    assert spec["tolerations"] == [{"key": "example.com/gpu", "operator": "Exists", "effect": "NoSchedule"}]
     assert spec["nodeSelector"] == {"env": "test"}
     with pytest.raises(ApiError, match="pod node label selector conflicts with its namespace node label selector"):
         await optional.PodNodeSelector(Objects(namespace), None).admit(
