@@ -114,7 +114,8 @@ def as_json(body: bytes, omit_managed_fields: bool) -> Any:
             orjson.loads(body)
         except orjson.JSONDecodeError:
             return None
-        return orjson.Fragment(body)
+        # An event is one line of the log. Valid JSON has line breaks only between its tokens.
+        return orjson.Fragment(body.translate(None, b"\r\n"))
     try:
         return without_managed_fields(orjson.loads(body))
     except orjson.JSONDecodeError:

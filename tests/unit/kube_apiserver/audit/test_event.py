@@ -110,6 +110,11 @@ def test_an_answer_in_protobuf_is_recorded_as_json() -> None:
     assert event.as_json(body, omit_managed_fields=True) == done
 
 
+def test_a_body_of_several_lines_is_recorded_on_one() -> None:
+    shown = event.as_json(b'{\r\n"a":"b\\nc"\n}\n', omit_managed_fields=False)
+    assert orjson.dumps(shown) == b'{"a":"b\\nc"}'
+
+
 def test_the_legacy_line() -> None:
     record = event.head(
         Level.METADATA, "an-id", "/api/v1/pods", AuthzAttributes(ANN, "list", "", "v1", "pods"), 1_700_000_000.0
