@@ -24,7 +24,7 @@ class LimitRanger(ListerPlugin):
         return [
             item
             for each in await self._lister.list("", "limitranges", namespace)
-            for item in each["spec"].get("limits") or ()
+            for item in each.get("spec", {}).get("limits") or ()
         ]
 
     async def admit(self, attrs: AdmissionAttributes[k8s.Pod]) -> None:
