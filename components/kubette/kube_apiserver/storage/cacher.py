@@ -253,6 +253,7 @@ class Cacher:
         """Make the cache at least as new as every write acknowledged before this call; returns its revision."""
         await self.wait_ready()
         await self._feed.consistent()
+        await self.wait_ready()  # A reset during the wait leaves `items` behind the revision.
         return self.revision
 
     def statistics(self) -> dict[str, int]:
