@@ -79,10 +79,48 @@ def authorization(old: str, new: str, line: int, message: str) -> Mistake:
     return Mistake("--authorization-config=DIR/file", message, AUTHORIZATION.replace(old, new), line)
 
 
+def admission(plugin: str, configuration: str, message: str) -> Mistake:
+    head = "apiVersion: apiserver.config.k8s.io/v1\nkind: AdmissionConfiguration\n"
+    content = f"{head}plugins: [{{name: {plugin}, configuration: {{{configuration}}}}}]"
+    return Mistake(f"--enable-admission-plugins={plugin} --admission-control-config-file=DIR/file", message, content)
+
+
+def with_many_faults() -> Iterator[Mistake]:
+    """Each paragraph of the file has a configuration, and below `---` all of its faults."""
+    for paragraph in Path(__file__).with_name("faulty_configurations.txt").read_text().split("\n\n"):
+        content, faults = paragraph.split("---\n")
+        flag = "authentication" if "AuthenticationConfiguration" in content else "authorization"
+        message = f"[{', '.join(faults.splitlines())}]"
+        yield Mistake(f"--{flag}-config=DIR/file", message, f"apiVersion: apiserver.config.k8s.io/v1\n{content}")
+
+
 BY_CLAIM = 'claim: sub\n      prefix: ""'
 END = 'prefix: ""\n'
 CONDITION = "Deny\n    matchConditionSubjectAccessReviewVersion: v1\n    matchConditions:\n    - expression: "
+ABAC = "--authorization-mode=ABAC --authorization-policy-file=DIR/file"
+OF_KIND = "apiVersion: apiserver.config.k8s.io/v1, kind:"
+LIMITS = "apiVersion: eventratelimit.admission.k8s.io/v1alpha1, kind: Configuration, limits:"
 MISTAKES = [
+    admission("EventRateLimit", "limits: []", "Object 'Kind' is missing"),
+    admission("EventRateLimit", f"{OF_KIND} Configuration", 'no kind "Configuration" is registered'),
+    admission("EventRateLimit", LIMITS + " [{type: Odd, qps: 1, burst: 1}]", 'type: Unsupported value: "Odd"'),
+    admission("EventRateLimit", LIMITS + " [{type: User, qps: 1, burst: 1, cacheSize: -1}]", "must not be negative"),
+    admission("ResourceQuota", OF_KIND + " ResourceQuotaConfiguration, limitedResources: [{}]", "resource: Required"),
+    admission("ResourceQuota", OF_KIND + " ResourceQuotaConfiguration, limitedResources: 1", "cannot unmarshal number"),
+    admission(
+        "MutatingAdmissionWebhook", OF_KIND + " WebhookAdmissionConfiguration, kubeConfigFile: a", "absolute file"
+    ),
+    Mistake("--enable-admission-plugins=Priority --disable-admission-plugins=Priority", "overlapped"),
+    Mistake("--admission-control=Priority --disable-admission-plugins=Priority", "flags are mutually exclusive"),
+    Mistake(ABAC, "couldn't get version/kind", "[]"),
+    Mistake(ABAC, "json: cannot unmarshal", '{"user": 1}'),
+    Mistake("--service-account-issuer=a --service-account-key-file=DIR/file", "valid RSA or ECDSA public keys", "text"),
+    Mistake("--audit-policy-file=DIR/none", "loading audit policy file: failed to read file path"),
+    *with_many_faults(),
+    authentication("jwt:\n", "jwt:\n" + 64 * "- {}\n", 3, "jwt: Too many: 65: must have at most 64 items"),
+    authentication("[cli]", "[cli]\n    egressSelectorType: cluster", 7, "egress lookup required with egress selector"),
+    authorization("Deny", CONDITION + "a" + 64 * "\n    - {}", 13, "matchConditions: Too many: 65"),
+    Mistake("--authorization-config=DIR/file", "at least one authorization mode must be defined"),
     Mistake("--oidc-client-id=cli", "oidc-issuer-url and oidc-client-id must be specified together when any oidc-*"),
     Mistake(f"{OIDC} --oidc-signing-algs=HS256", 'oidc: unsupported signing alg: "HS256"'),
     Mistake(f"{OIDC} --oidc-ca-file=DIR/none", "open DIR/none: no such file or directory"),
@@ -194,4 +232,4 @@ def test_upstream_says_the_same(tmp_path: Path, etcd: str, mistake: Mistake) -> 
     with contextlib.ExitStack() as stack:
         stack.callback(server.process.kill)
         assert server.process.wait(60) != 0
-    mistake.assert_told(server.log().replace('\\"', '"'), tmp_path)
+    mistake.assert_told(server.log().replace('\\"', '"').replace("\\\\", "\\"), tmp_path)

@@ -20,6 +20,9 @@ from multidict import CIMultiDict, CIMultiDictProxy
 from yarl import URL
 
 from harness.kube_api.memory_etcd import MemoryEtcd
+from harness.processes.eventually import eventually_async
+from harness.processes.ports import free_port
+from harness.tls import pki
 from kubette.apimachinery.schema import Schemas
 from kubette.kube_apiserver import app, config
 from kubette.program_options.kube_apiserver import options as apiserver_options
@@ -72,6 +75,7 @@ class Api:
 
     def __init__(self, built: app.App) -> None:
         self.app = built
+        self.url = f"https://127.0.0.1:{built.config.options.secure_port}"
 
     async def __call__(
         self,
@@ -96,11 +100,7 @@ class Api:
             return Answer(response.status, data.decode(), response.headers)
 
 
-@contextlib.asynccontextmanager
-async def serving(directory: Path, flags: Sequence[str] = ()) -> AsyncIterator[Api]:
-    """A server of the newest release, without its post-start hooks: the cluster is empty but for the namespace
-    `default` and its service account.
-    """
+def _build(directory: Path, flags: Sequence[str], etcd: MemoryEtcd) -> app.App:
     tokens = directory / "tokens.csv"
     tokens.write_text(f'{TOKEN},admin,admin,"system:masters"\n')
     own = [
@@ -113,13 +113,47 @@ async def serving(directory: Path, flags: Sequence[str] = ()) -> AsyncIterator[A
     options = apiserver_options.flag_set().parse(
         [*own, "--service-cluster-ip-range=10.96.0.0/16", "--allow-privileged=true", *flags]
     )
-    etcd = MemoryEtcd()
     with patch.object(app, "Client", lambda *_, **__: etcd), patch.object(Schemas, "load", _shared_schemas):
-        built = app.App(config.load(options))
+        return app.App(config.load(options))
+
+
+@contextlib.asynccontextmanager
+async def running(directory: Path, flags: Sequence[str] = (), etcd: MemoryEtcd | None = None) -> AsyncIterator[Api]:
+    """A ready server with all that its process would run. It also listens at `Api.url`, for watches and streams."""
+    issued = pki.Authority(directory, "serving").issue("kube-apiserver", addresses=["127.0.0.1"])
+    own = [
+        "--bind-address=127.0.0.1",
+        f"--secure-port={free_port()}",
+        f"--tls-cert-file={issued.cert}",
+        f"--tls-private-key-file={issued.key}",
+        "--service-account-issuer=https://kubernetes.default.svc.cluster.local",
+        f"--service-account-signing-key-file={issued.key}",
+        "--etcd-compaction-interval=0",
+    ]
+    api = Api(_build(directory, [*own, *flags], etcd or MemoryEtcd()))
+    task = asyncio.create_task(api.app.run())
+    try:
+        async with asyncio.timeout(60):
+            await api.app.post_start.hold()
+        await eventually_async(lambda: api("GET", "/readyz"), lambda answer: answer.status == 200)
+        yield api
+    finally:
+        task.cancel()
+        with contextlib.suppress(asyncio.CancelledError):
+            await task
+        await api.app.webhooks.connections.close()
+
+
+@contextlib.asynccontextmanager
+async def serving(directory: Path, flags: Sequence[str] = (), etcd: MemoryEtcd | None = None) -> AsyncIterator[Api]:
+    """A server of the newest release, without its post-start hooks: the cluster is empty but for the namespace
+    `default` and its service account.
+    """
+    built = _build(directory, flags, etcd or MemoryEtcd())
     await built.feed.start()
     following = [
         asyncio.create_task(part.run())
-        for part in (built.feed, built.custom_resources, built.identity, built.core.auditor)
+        for part in (built.feed, built.custom_resources, built.identity, built.core.auditor, built.at_rest)
         if part is not None
     ]
     api = Api(built)
@@ -129,7 +163,7 @@ async def serving(directory: Path, flags: Sequence[str] = ()) -> AsyncIterator[A
             ("/api/v1/namespaces/default/serviceaccounts", "ServiceAccount"),
         ):
             made = await api("POST", path, {"apiVersion": "v1", "kind": kind, "metadata": {"name": "default"}})
-            assert made.status == 201, made.body
+            assert made.status in (201, 409), made.body
         yield api
     finally:
         for task in following:

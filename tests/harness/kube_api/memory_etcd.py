@@ -1,6 +1,6 @@
 """What the API server asks of etcd, answered from a dict: for tests of the server in one process.
 
-It reads the present only and grants leases that never end.
+Its leases never end.
 """
 
 import asyncio
@@ -9,6 +9,8 @@ from typing import Any
 
 from kubette.etcd_api import kv_pb2
 from kubette.etcd_api import rpc_pb2 as pb
+from kubette.etcd_api.errors import FUTURE_REV
+from kubette.etcd_client.errors import CompactedError, EtcdError
 
 Response = pb.WatchResponse
 
@@ -18,24 +20,50 @@ class MemoryEtcd:
 
     def __init__(self, *_: Any, **__: Any) -> None:
         self.revision = 1
+        self.cluster_id = 1
+        self.compacted = 0
+        self.failure: EtcdError | None = None  # Every call raises it.
         self._pairs: dict[bytes, kv_pb2.KeyValue] = {}
         self._responses: list[Response] = []  # one for each revision
         self._watchers: list[_Watcher] = []
 
     async def close(self) -> None: ...
 
-    def _header(self) -> pb.ResponseHeader:
-        return pb.ResponseHeader(cluster_id=1, revision=self.revision)
+    def limit_patience(self, patience_s: float) -> None: ...
 
-    async def range(self, key: bytes, range_end: bytes = b"", *, limit: int = 0, **_: Any) -> pb.RangeResponse:
+    def restore(self, revision: int) -> None:
+        """Go back to a backup. The watches stay silent until `reconnect`."""
+        self._pairs = self._pairs_at(revision)
+        self._responses = [one for one in self._responses if one.header.revision <= revision]
+        self.revision = revision
+        for watcher in self._watchers:
+            watcher.is_open = False
+
+    def reconnect(self) -> None:
+        for watcher in self._watchers:
+            watcher.responses.put_nowait(pb.WatchResponse(header=self._header(), created=True))
+
+    def _pairs_at(self, revision: int) -> dict[bytes, kv_pb2.KeyValue]:
+        if revision < self.compacted:
+            raise CompactedError(self.compacted)
+        if revision > self.revision:
+            raise EtcdError(*FUTURE_REV, definite=True)
+        last = {one.events[0].kv.key: one.events[0] for one in self._responses if one.header.revision <= revision}
+        return {key: event.kv for key, event in last.items() if event.type == kv_pb2.Event.PUT}
+
+    def _header(self) -> pb.ResponseHeader:
+        if self.failure is not None:
+            raise self.failure
+        return pb.ResponseHeader(cluster_id=self.cluster_id, revision=self.revision)
+
+    async def range(
+        self, key: bytes, range_end: bytes = b"", *, limit: int = 0, revision: int = 0, **_: Any
+    ) -> pb.RangeResponse:
+        pairs = self._pairs_at(revision) if revision else self._pairs
         if not range_end:
-            found = [self._pairs[key]] if key in self._pairs else []
+            found = [pairs[key]] if key in pairs else []
         else:
-            found = [
-                self._pairs[one]
-                for one in sorted(self._pairs)
-                if one >= key and (range_end == b"\0" or one < range_end)
-            ]
+            found = [pairs[one] for one in sorted(pairs) if one >= key and (range_end == b"\0" or one < range_end)]
         shown = found[:limit] if limit else found
         return pb.RangeResponse(header=self._header(), kvs=shown, count=len(found), more=len(shown) < len(found))
 
@@ -66,6 +94,8 @@ class MemoryEtcd:
         return pb.TxnResponse(header=self._header(), succeeded=False, responses=[pb.ResponseOp(response_range=found)])
 
     def _write(self, key: bytes, value: bytes | None) -> None:
+        if self.failure is not None:
+            raise self.failure
         self.revision += 1
         event = kv_pb2.Event(type=kv_pb2.Event.DELETE if value is None else kv_pb2.Event.PUT)
         event.kv.key, event.kv.mod_revision = key, self.revision
@@ -76,7 +106,8 @@ class MemoryEtcd:
             self._pairs[key] = event.kv
         self._responses.append(pb.WatchResponse(header=self._header(), events=[event]))
         for watcher in self._watchers:
-            watcher.responses.put_nowait(self._responses[-1])
+            if watcher.is_open:
+                watcher.responses.put_nowait(self._responses[-1])
 
     def watch(
         self, *_: Any, start_revision: int, on_created: Callable[[Response], Awaitable[None]], **__: Any
@@ -106,4 +137,7 @@ class _Watcher:
         return self
 
     async def __anext__(self) -> Response:
-        return await self.responses.get()
+        while (response := await self.responses.get()).created:
+            await self._on_created(response)
+            self.is_open = True
+        return response

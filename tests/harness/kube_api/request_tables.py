@@ -239,11 +239,17 @@ class _Player:
 
 
 def _read(text: str) -> Any:
+    return custom_resources.read(expanded(text) or "{}")
+
+
+def expanded(text: str) -> str:
+    """Write out the repetitions in angle brackets."""
+
     def items(found: re.Match[str]) -> str:
         return ", ".join(found[2].replace("#", str(number + 1)) for number in range(int(found[1])))
 
     text = re.sub(r"<(\d+)\*([^<>]+)>", lambda found: int(found[1]) * found[2], text)
-    return custom_resources.read(re.sub(r"<(\d+) of ([^<>]+)>", items, text) or "{}")
+    return re.sub(r"<(\d+) of ([^<>]+)>", items, text)
 
 
 def _changed(value: Any, place: list[str], change: Any) -> Any:

@@ -34,6 +34,35 @@ def test_faults_are_named(argv: list[str], text: str) -> None:
         load(*argv)
 
 
+@pytest.mark.parametrize(
+    ("flag", "good", "bad"),
+    [
+        ("secure-port", "65535", "65536"),
+        ("endpoint-reconciler-type", "none", "odd"),
+        ("kubelet-client-key", "", "key"),
+        ("proxy-client-key-file", "", "key"),
+        ("kubelet-preferred-address-types", "Hostname", "Odd"),
+        ("max-requests-inflight", "0", "-1"),
+        ("max-mutating-requests-inflight", "0", "-1"),
+        ("request-timeout", "0s", "-1s"),
+        ("event-ttl", "1s", "-1s"),
+        ("kubernetes-service-node-port", "32767", "32768"),
+        ("service-node-port-range", "65535-65535", "65535-65536"),
+        ("service-cluster-ip-range", "10.0.0.0/29", "10.0.0.0/30"),
+        ("service-cluster-ip-range", "10.0.0.0/24,fd00::/112", "10.0.0.0/24,10.1.0.0/24"),
+        ("service-cluster-ip-range", "fd00::/112,10.0.0.0/24", "fd00::/112,10.0.0.0/24,10.1.0.0/24"),
+        ("advertise-address", "192.0.2.1", "2001:db8::1"),
+        ("cors-allowed-origins", "//a$", "//a"),
+        ("cors-allowed-origins", "^a$", "^(a$"),
+        ("strict-transport-security-directives", "preload", "odd"),
+    ],
+)
+def test_a_flag_is_taken_only_within_its_limits(flag: str, good: str, bad: str) -> None:
+    assert load("--bind-address=192.0.2.1", f"--{flag}={good}").advertise_address == "192.0.2.1"
+    with pytest.raises(StartupError):
+        load(f"--{flag}={bad}")
+
+
 def test_a_flag_that_is_not_implemented_is_refused() -> None:
     with pytest.raises(flags.FlagError, match="not supported by kubette: there is no tracing"):
         load("--tracing-config-file=x")

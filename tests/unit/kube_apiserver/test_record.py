@@ -1,9 +1,11 @@
 """The spliced bytes are the object with its revision."""
 
 import orjson
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from kubette.apimachinery import protobuf_encoding
 from kubette.kube_apiserver.storage import record
 from kubette.kube_apiserver.storage.record import Record
 
@@ -37,3 +39,13 @@ def test_a_deletion_shows_the_last_state_under_its_own_revision() -> None:
     last = Record("d/a", 5, record.with_revision(HEAD, value, 5)).at_revision(9)
     assert last.object()["metadata"]["resourceVersion"] == "9"
     assert last.object()["data"] == {"k": '"resourceVersion":"5"'}
+
+
+def test_protobuf_of_upstream_is_read_with_defaults() -> None:
+    secret = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "a"}}
+    value = protobuf_encoding.encode(secret)
+    shown = orjson.loads(record.with_revision(record.head_of("v1", "Secret"), value, 5))
+    assert shown == secret | {"metadata": {"name": "a", "resourceVersion": "5"}, "type": "Opaque"}
+    for unreadable, why in ((value, "unknown conversion"), (b"[]", "cannot unmarshal"), (b"k8s:enc:a", "encrypted")):
+        with pytest.raises(record.Unreadable, match=why):
+            record.with_revision(HEAD, unreadable, 5)

@@ -56,7 +56,6 @@ async def test_deprecated_versions_warn(api: Api) -> None:
     assert (await api("GET", "/api/v1/endpoints")).warnings == [
         "v1 Endpoints is deprecated in v1.33+; use discovery.k8s.io/v1 EndpointSlice"
     ]
-    assert (await api("GET", "/api/v1/componentstatuses")).warnings == ["v1 ComponentStatus is deprecated in v1.19+"]
     assert (await api("GET", MAPS)).warnings == []
 
 

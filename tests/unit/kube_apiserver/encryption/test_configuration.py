@@ -161,3 +161,20 @@ def test_two_plugins_of_one_name_are_refused() -> None:
         "names must be unique"
     )
     assert refusal(document(providers=[{"kms": PLUGIN}, {"kms": PLUGIN}])) == text
+
+
+def test_a_refusal_names_the_field_at_fault() -> None:
+    for resource in ("events.events.k8s.io", "a.extensions", "serviceipallocations"):
+        assert refusal(document([resource])).startswith(f'resources[0].resources[0]: Invalid value: "{resource}"')
+    for provider, fault in (
+        ({}, ": Invalid value"),
+        ({"aescbc": {"keys": [KEY | {"name": ""}]}}, ".aescbc.keys[0].name: Required value"),
+        ({"kms": PLUGIN | {"name": ""}}, ".kms.name: Required value"),
+        ({"kms": PLUGIN | {"name": "a:b"}}, ".kms.name: Invalid value"),
+        ({"kms": PLUGIN | {"timeout": "0s"}}, ".kms.timeout: Invalid value"),
+        ({"kms": PLUGIN | {"endpoint": ""}}, ".kms.endpoint: Invalid value"),
+        ({"kms": PLUGIN | {"cachesize": 1}}, ".kms.cachesize: Invalid value"),
+        ({"kms": PLUGIN | {"apiVersion": "v1", "cachesize": 0}}, ".kms.cachesize: Invalid value"),
+        ({"kms": PLUGIN | {"apiVersion": "v3"}}, ".kms.apiVersion: Invalid value"),
+    ):
+        assert FIRST + fault in refusal(document(providers=[provider]))
