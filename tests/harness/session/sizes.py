@@ -11,6 +11,7 @@ IN_PROCESS = ("tests/unit/", "tests/simulation/")
 # The mission on real clusters, and a short test of each program. An entry is a file, or one test with its parameters.
 LISTED = (
     "tests/e2e/test_mission.py",
+    "tests/component/auth/test_bad_configuration.py",
     "tests/component/auth/test_by_files.py",
     "tests/component/guards/test_verdicts.py",
     "tests/component/test_controllers.py::test_a_deployment_rolls_out_and_its_service_finds_the_pods",
