@@ -3,6 +3,7 @@
 import asyncio
 from collections.abc import Iterable
 from pathlib import Path
+from urllib.parse import urlsplit
 
 from kubette.client import resources
 from kubette.client.rest import FAILURES, Client
@@ -87,7 +88,7 @@ async def join(context: Context, client: Client) -> None:
     """Add this machine as a learner, start its etcd, promote it once it has caught up. Raises PhaseError."""
     deadline = patience.Deadline(context.timeouts["etcdAPICall"])
     address = context.local.advertise_address
-    urls = [url for url in await endpoints(client) if address not in url]
+    urls = [url for url in await endpoints(client) if urlsplit(url).hostname != address]
     if not urls:
         raise PhaseError(
             "etcd-join", "could not find any etcd endpoints: no etcd Pod carries the annotation of its client URL"
