@@ -171,6 +171,10 @@ async def _kubelet_wait_bootstrap(context: Context, _: Sequence[str]) -> None:
 
 
 async def _etcd_join(context: Context, _: Sequence[str]) -> None:
+    if context.control_plane and not context.bootstrap and not context.dry_run:
+        # No earlier phase has read the configuration, and the token may have expired by now.
+        async with cluster_api.connect(context.admin_conf) as client:
+            await _read_configuration(context, client)
     if context.control_plane and context.cluster.etcd_external:
         context.say("[control-plane-join] Using external etcd - no local stacked instance added")
     elif context.control_plane and context.dry_run:
