@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 from kubette.component_base import logs, version
 from kubette.component_base.cli.flags import FlagSet
-from kubette.kubeadm.cli import command_line
+from kubette.kubeadm.cli import command_line, phase_flags
 from kubette.kubeadm.cli import config as config_commands
 from kubette.kubeadm.cli.command_line import say
 from kubette.kubeadm.cli.options import Options
@@ -333,6 +333,9 @@ def _join_context(flag_set: FlagSet, words: list[str], phase: Sequence[str] = ()
     from kubette.kubeadm.phases.context import Context
 
     loaded = config_commands.load_beside(options, _BESIDE_CONFIG, "JoinConfiguration")
+    if phase and "discovery-file" not in phase_flags.of("join", phase):
+        options.discovery_file = f"{config.KUBERNETES_DIR}/admin.conf"
+        options.args = []
     document = loaded.by_kind["JoinConfiguration"] if loaded else _join_document(options)
     discovery, bootstrap_token = joining.discovery(document)
     control_plane = document.get("controlPlane")
