@@ -29,7 +29,7 @@ def machine(tmp_path_factory: pytest.TempPathFactory) -> Path:
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(config, "KUBERNETES_DIR", str(root))
         context = Context(
-            Cluster("v1.37.0", certificates_dir=str(root / "pki")),
+            Cluster("v1.37.0", certificates_dir=str(root / "pki"), encryption_algorithm="ECDSA-P256"),
             Local("controlplane", "192.168.56.11"),
             lambda _: None,
         )

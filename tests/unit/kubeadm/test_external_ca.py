@@ -18,7 +18,9 @@ NOW = datetime.datetime(2026, 11, 22, tzinfo=datetime.UTC)
 
 def context(directory: Path, lines: list[str]) -> Context:
     return Context(
-        Cluster("v1.37.1", certificates_dir=str(directory)), Local("controlplane", "192.168.56.11"), lines.append
+        Cluster("v1.37.1", certificates_dir=str(directory), encryption_algorithm="ECDSA-P256"),
+        Local("controlplane", "192.168.56.11"),
+        lines.append,
     )
 
 

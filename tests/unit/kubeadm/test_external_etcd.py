@@ -71,7 +71,9 @@ def test_the_api_server_goes_there_with_its_files() -> None:
 @pytest.mark.slow
 def test_none_of_its_certificates_is_made_and_no_member(tmp_path: Path) -> None:
     lines: list[str] = []
-    cluster = Cluster("v1.37.0", certificates_dir=str(tmp_path / "pki"), etcd_external=EXTERNAL)
+    cluster = Cluster(
+        "v1.37.0", certificates_dir=str(tmp_path / "pki"), etcd_external=EXTERNAL, encryption_algorithm="ECDSA-P256"
+    )
     context = Context(cluster, LOCAL, lines.append, dry_run_directory=tmp_path / "pki")
     certs.run(context, datetime.datetime(2026, 11, 22, tzinfo=datetime.UTC))
     assert not list((tmp_path / "pki").rglob("*etcd*"))

@@ -81,9 +81,9 @@ def test_openssl_verifies_every_leaf_for_its_purpose(tmp_path: Path, fields: dic
 
 @pytest.mark.slow
 def test_running_the_phase_again_keeps_every_file(tmp_path: Path) -> None:
-    make(tmp_path)
+    make(tmp_path, encryption_algorithm="ECDSA-P256")
     before = {path: path.read_bytes() for path in tmp_path.rglob("*") if path.is_file()}
-    lines = make(tmp_path)
+    lines = make(tmp_path, encryption_algorithm="ECDSA-P256")
     assert before == {path: path.read_bytes() for path in tmp_path.rglob("*") if path.is_file()}
     assert '[certs] Using the existing "sa" key' in lines
     assert {oct(path.stat().st_mode & 0o777) for path in tmp_path.rglob("*.key")} == {"0o600"}
@@ -91,7 +91,7 @@ def test_running_the_phase_again_keeps_every_file(tmp_path: Path) -> None:
 
 @pytest.mark.slow
 def test_shared_certificates_survive_encryption_and_refuse_a_wrong_key(tmp_path: Path) -> None:
-    make(tmp_path / "first")
+    make(tmp_path / "first", encryption_algorithm="ECDSA-P256")
     key = shared_certs.new_key()
     first, second, third = (
         shared_certs.files_of(Cluster("v1.37.0"), tmp_path / name) for name in ("first", "second", "third")
@@ -108,7 +108,7 @@ def test_shared_certificates_survive_encryption_and_refuse_a_wrong_key(tmp_path:
 @pytest.mark.slow
 @pytest.mark.needs("openssl")
 def test_pin_is_openssls_hash_of_the_public_key(tmp_path: Path) -> None:
-    make(tmp_path)
+    make(tmp_path, encryption_algorithm="ECDSA-P256")
     pipeline = (
         f"openssl x509 -pubkey -in {tmp_path / 'ca.crt'} | openssl pkey -pubin -outform der | openssl dgst -sha256 -hex"
     )
@@ -124,3 +124,11 @@ def test_etcd_flags_follow_the_release() -> None:
     assert "initial-cluster-state" not in old
     assert new["feature-gates"] == "InitialCorruptCheck=true"
     assert new["initial-cluster-state"] == "existing"
+
+
+def test_a_spare_key_is_used_once_and_only_for_the_default_algorithm() -> None:
+    spare = [pki.key_pem(key) for key in pki.new_keys(3, "ECDSA-P256")]
+    with pki.spare_keys(spare):
+        assert [key.key_size for key in pki.new_keys(1, "ECDSA-P384")] == [384]
+        assert [pki.key_pem(key) for key in pki.new_keys(2)] == [spare[2], spare[1]]
+    assert [key.key_size for key in pki.new_keys(1)] == [2048]
