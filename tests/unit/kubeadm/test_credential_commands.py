@@ -146,3 +146,13 @@ def test_signing_requests_follow_the_configuration(blank):
         "127.0.0.1",
         "::1",
     ]
+
+
+def test_migrate_keeps_a_given_token_and_makes_up_a_missing_one(blank):
+    blank.configure(
+        Init={"bootstrapTokens": [{"token": OTHER, "expires": "2030-02-01T00:00:00Z"}, {"description": "a"}]}
+    )
+    given, made = next(yaml.safe_load_all(blank.ok("config migrate --old-config /config.yaml")))["bootstrapTokens"]
+    assert (given["token"], given.get("ttl"), made["ttl"]) == (OTHER, None, "24h0m0s")
+    assert re.fullmatch(r"\w{6}\.\w{16}", made["token"])
+    assert made["token"] != TOKEN

@@ -6,6 +6,10 @@ from kubette.kubeadm.configuration.config import ConfigError
 MANAGER = "networking: {podSubnet: 10.0.0.0/25}\ncontrollerManager: {extraArgs: [{name: %s}]}"
 # Each row has a document, a good and a bad value for it, and the complaint.
 CLUSTER = [
+    ("networking: {dnsDomain: %s}", "a.test", "a_", "networking.dnsDomain"),
+    ("certificatesDir: %s", "/a", "a", "not absolute"),
+    ("etcd: {local: {dataDir: %s}}", "/a", "a", "not absolute"),
+    ("imageRepository: %s", "a/b", "a//b", "invalid image repository"),
     ("controlPlaneEndpoint: a:%s", 65535, 65536, "must be a valid number"),
     ("controlPlaneEndpoint: a:%s", 1, 0, "must be a valid number"),
     ("controlPlaneEndpoint: '%s'", "[2001:db8::1]:1", "a_b", "valid IP address"),

@@ -367,3 +367,21 @@ def test_diff_shows_only_the_lines_that_would_change(cp):
     changes = re.findall(r"(?m)^([-+]) +image: .*:(.*)", cp.ok("upgrade diff --config /config.yaml"))
     assert changes == [("-", "v1.34.0"), ("+", "v1.35.0")] * 3
     assert tags(cp) == OLD
+
+
+def test_addons_wait_for_this_machine_too(cp):
+    assert "instances [cp] have not been upgraded" in cp.ok("upgrade apply phase addon all v1.35.0")
+    assert cp.api.writes == []
+
+
+def test_a_kubelet_may_end_up_three_lines_behind(cp):
+    cp.api.put("/api/v1/nodes/old", node("v1.32.0"))
+    cp.ok("upgrade apply phase preflight v1.35.0 -y")
+    cp.api.put("/api/v1/nodes/old", node("v1.31.9"))
+    assert "too old that have these versions [v1.31.9]" in cp.fails(APPLY)
+
+
+def test_a_kubelet_configuration_needs_a_kind_and_a_version(cp):
+    for text in ("[]", "kind: KubeletConfiguration", "apiVersion: kubelet.config.k8s.io/v1beta1"):
+        cp.api.objects[f"{MAPS}/kubelet-config"]["data"]["kubelet"] = text
+        assert "kind and apiVersion is mandatory" in cp.fails(APPLY)
