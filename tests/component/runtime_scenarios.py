@@ -287,7 +287,7 @@ def the_runtime_may_be_killed_and_nothing_is_lost(node: Node) -> None:
     )
     wait = "while [ ! -e /stop/it ]; do sleep 0.05; done"
     done = node.container(node.sandbox("done"), "busybox", "sh", "-c", wait, mounts=[_volume()])
-    pid = _pid(node, container)
+    pid = process_of(node, container)
     begun = node.container(node.sandbox("begun"), "busybox", "sleep", "1000")
     node.process.kill()
     node.process.wait()
@@ -301,7 +301,7 @@ def the_runtime_may_be_killed_and_nothing_is_lost(node: Node) -> None:
     eventually(lambda: not _processes(wait))
     node.process = node.start()
     eventually(node.network_ready)
-    assert _pid(node, container) == pid
+    assert process_of(node, container) == pid
     eventually(lambda: node.status(gone).state == cri.CONTAINER_EXITED)
     assert node.status(gone).exit_code == 9
     eventually(lambda: node.status(done).reason == "Completed")
@@ -367,7 +367,7 @@ def _volume() -> cri.Mount:
     return cri.Mount(container_path="/stop", host_path="/run/volume", readonly=True)
 
 
-def _pid(node: Node, container: str) -> int:
+def process_of(node: Node, container: str) -> int:
     info = node.runtime.ContainerStatus(cri.ContainerStatusRequest(container_id=container, verbose=True)).info["info"]
     return int(json.loads(info)["pid"])
 
@@ -514,7 +514,7 @@ def a_pod_has_a_user_namespace_that_owns_its_other_namespaces(node: Node) -> Non
     container = node.container(sandbox, "nginx", mounts=[_idmapped(str(volume), "/v", options)], security=security)
     assert b"Welcome to nginx!" in eventually(lambda: _get(f"http://{node.address(sandbox[0])}/"))
 
-    pid = _pid(node, container)
+    pid = process_of(node, container)
     assert psutil.Process(pid).uids().real == first
     for kind in ("net", "ipc", "uts", "pid", "mnt"):
         assert _owner_of_namespace(f"/proc/{pid}/ns/{kind}") == os.stat(f"/proc/{pid}/ns/user").st_ino, kind
@@ -699,7 +699,7 @@ def crictl_shows_and_runs(node: Node) -> None:
     assert "docker.io/library/busybox" in crictl("images")
     assert crictl("exec", container[:13], "sh", "-c", "echo $HOSTNAME") == "shown\n"
     assert eventually(lambda: crictl("logs", container[:13])) == "logged\n"
-    assert json.loads(crictl("inspect", container[:13]))["info"]["pid"] == _pid(node, container)
+    assert json.loads(crictl("inspect", container[:13]))["info"]["pid"] == process_of(node, container)
     assert crictl("ps", "-aq", "--name", "^ma.n$", "-pod", sandbox[0][:13]) == f"{container}\n"
     assert crictl("inspect", "-o=go-template", "--template={{.status.state}}", container) == "CONTAINER_RUNNING\n"
     assert crictl("exec", "-it", container, "tty").startswith("/dev/pts/")

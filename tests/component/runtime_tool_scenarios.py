@@ -15,6 +15,7 @@ import tarfile
 import threading
 from pathlib import Path
 
+import component.runtime_isolation_scenarios  # noqa: F401 (It adds its scenarios.)
 from component.runtime_scenarios import DEADLINE_S, SCENARIOS, main, refusal, scenario, typed
 from harness.images import oci_images
 from harness.images.oci_images import directory, file, hardlink, layer, symlink

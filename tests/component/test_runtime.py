@@ -1,5 +1,5 @@
 """The real runtime under the real init, in namespaces made for it: one machine, and one test for each scenario of
-`runtime_scenarios` and `runtime_tool_scenarios`.
+`runtime_scenarios`, `runtime_isolation_scenarios` and `runtime_tool_scenarios`.
 """
 
 import json

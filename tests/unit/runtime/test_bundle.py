@@ -1,10 +1,14 @@
 """The real containerd's bundle gets the mounts of a catalogue image, and none that a foreign image names."""
 
+import io
 import json
+import tarfile
 
 import pytest
 
-from kubette.runtime.for_containerd import bundle
+from kubette.cri import services
+from kubette.runtime.for_containerd import bundle, packing, parts
+from kubette.runtime.image import image_catalogue
 
 
 @pytest.mark.parametrize(
@@ -27,3 +31,27 @@ def test_known_parts_precede_the_volumes(tmp_path, monkeypatch, mark, is_read_on
     config = json.loads((tmp_path / "config.json").read_text())
     assert [mount["destination"] for mount in config["mounts"]] == destinations
     assert config["linux"]["readonlyPaths"] == read_only_paths
+
+
+def test_an_entry_is_divided_between_its_layer_and_parts_that_are_written_once(tmp_path, monkeypatch):
+    monkeypatch.setattr(bundle, "PARTS", str(tmp_path))
+    image = image_catalogue.Image(
+        "a/b", files=(("/usr/page", "1"), ("/etc/own", "2")), programs=(("/app", "app:main"),)
+    )
+    (tmp_path / "a_b/usr/half-written").mkdir(parents=True)
+    parts.write([image])
+    assert [path.name for path in (tmp_path / "a_b/usr").iterdir()] == ["page"]
+    assert (tmp_path / "runc").stat().st_mode == (tmp_path / "a_b/app").stat().st_mode == 0o100755
+    mounts = json.loads((tmp_path / "a_b/mounts.json").read_text())
+    assert (mounts[-1]["destination"], mounts[-1]["source"]) == ("/app", f"{tmp_path}/a_b/app")
+
+    _, configuration, layer = packing.blobs(image, "1", parts.layer_files(image), "amd64")
+    assert services.STAND_IN in json.loads(configuration)["config"]["Labels"]
+    with tarfile.open(fileobj=io.BytesIO(layer)) as archive:
+        members = {f"/{member.name}": (member.type, member.mode, member.linkname) for member in archive}
+    assert not members.keys() & {"/app", "/usr/page"}
+    assert [members[path] for path in ("/etc/passwd", "/tmp", bundle.MARK)] == [
+        (tarfile.REGTYPE, 0o644, ""),
+        (tarfile.DIRTYPE, 0o1777, ""),
+        (tarfile.SYMTYPE, 0o755, "a_b"),
+    ]

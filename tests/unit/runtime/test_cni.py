@@ -6,6 +6,7 @@ import pytest
 from kubette.cri import api_pb2
 from kubette.runtime.cni import invoke, protocol
 from kubette.runtime.cni.protocol import CniError
+from kubette.runtime.config import CNI_PROGRAMS_OF_HOST
 
 
 @pytest.mark.parametrize(
@@ -60,3 +61,16 @@ def test_the_addresses_are_the_first_of_each_family_on_the_pods_own_interface():
 def test_a_result_without_an_address_is_refused(result):
     with pytest.raises(CniError):
         protocol.pod_address(result)
+
+
+def test_a_wrong_name_capability_or_result_is_named(tmp_path):
+    for function, arguments, message in (
+        (protocol.parse_network, ('{"name": "a/b", "type": "c"}', False), "no valid name"),
+        (protocol.parse_network, ('{"name": "a", "plugins": []}', True), "no 'plugins' key"),
+        (protocol.parse_network, ('{"name": "a", "type": "c", "capabilities": 1}', False), "is not an object"),
+        (protocol.parse_result, (b"[]",), "failed to unmarshal"),
+        (invoke.find, ("a/b", [tmp_path]), "path separator"),
+        (invoke.find, ("gone", [tmp_path, *CNI_PROGRAMS_OF_HOST]), rf"in path \[{tmp_path}\]"),
+    ):
+        with pytest.raises(CniError, match=message):
+            function(*arguments)

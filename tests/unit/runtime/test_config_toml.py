@@ -7,6 +7,8 @@ import pytest
 
 from harness.session import judges
 from kubette.component_base.configuration.containerd import document, known
+from kubette.component_base.run import StartupError
+from kubette.runtime import __main__ as containerd
 from kubette.runtime import config_toml
 
 CRI = 'plugins."io.containerd.grpc.v1.cri"'
@@ -78,3 +80,27 @@ def test_an_imported_file_wins_and_a_circle_of_imports_ends(tmp_path):
     (tmp_path / "config.toml").write_bytes(b'\xef\xbb\xbfimports = ["conf.d/*.toml"]\r\noom_score = 1\r\n')
     (tmp_path / "conf.d/more.toml").write_text('imports = ["../config.toml"]\noom_score = 2\n')
     assert config_toml.settings(config_toml.read(tmp_path / "config.toml")).oom_score == 2
+
+
+async def test_containerds_flags_win_over_its_file_and_its_commands_only_print(tmp_path, monkeypatch, capsys):
+
+    async def serve(given):
+        served.append(list(map(str, (given.address, given.state, given.cni_configuration, given.network_namespaces))))
+
+    async def run(*words):
+        await containerd.serve(containerd.FLAGS.parse([f"--config={tmp_path}/config.toml", *words]))
+        return capsys.readouterr().out
+
+    served = []
+    monkeypatch.setattr("kubette.runtime.app.serve", serve)
+    (tmp_path / "config.toml").write_text(
+        f'version = 2\nstate = "/run/b"\ngrpc.address = "/a"\n{CRI}.cni.conf_dir = "/c"'
+    )
+    await run()
+    await run("--address=unix:///1", "--state=/2", "--cni-conf-dir=/3", "--netns-dir=/4")
+    assert "/run/b" in await run("config", "dump")
+    assert await run("config", "default") == document.text(known.DEFAULTS)
+    for word, message in (("dance", "No help topic for 'dance'"), ("--log-level=loud", "not a valid logrus Level")):
+        with pytest.raises(StartupError, match=message):
+            await run(word)
+    assert served == [["/a", "/run/b", "/c", "/run/netns"], ["/1", "/2", "/3", "/4"]]

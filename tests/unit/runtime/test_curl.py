@@ -4,12 +4,14 @@ import http.server
 import shlex
 import signal
 import socket
+import ssl
 import subprocess
 import threading
 
 import pytest
 
-from kubette.runtime.stand_ins import curl
+from harness.tls import pki
+from kubette.runtime.stand_ins import curl, wget
 
 FORM = "application/x-www-form-urlencoded"
 # The arguments, the exit code, the output, and whether an error is shown.
@@ -92,3 +94,22 @@ def test_the_real_curl_agrees(words_of):
     for line, *expected in CASES:
         done = subprocess.run(["curl", "-q", "--noproxy", "*", *words_of(line)], capture_output=True, check=False)
         assert [done.returncode, done.stdout.decode(), bool(done.stderr)] == expected, line
+
+
+@pytest.mark.slow
+def test_curl_checks_a_certificate_unless_it_is_told_not_to_and_wget_never_does(words_of, tmp_path, monkeypatch):
+    authority = pki.Authority(tmp_path, "ca")
+    issued = authority.issue("web", addresses=["127.0.0.1"])
+    monkeypatch.setenv("SSL_CERT_FILE", str(tmp_path / "none"))  # Loading the host's CAs takes long.
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(issued.cert, issued.key)
+    with http.server.HTTPServer(("127.0.0.1", 0), Handler) as server:
+        server.socket = context.wrap_socket(server.socket, server_side=True)
+        threading.Thread(target=server.serve_forever, args=(0.01,)).start()
+        url = f"https://127.0.0.1:{server.server_port}/200"
+        try:
+            codes = [curl.curl(words_of(f"{flag} {url}")) for flag in ("", "-k", f"--cacert {authority.cert}")]
+            assert codes == [60, 0, 0]
+            assert [wget.main(["-O", "page", url.replace("/200", path)]) for path in ("/200", "/000")] == [0, 1]
+        finally:
+            server.shutdown()

@@ -7,7 +7,8 @@ from hypothesis import strategies as st
 from kubette.cri import api_pb2
 from kubette.runtime.errors import CriError
 from kubette.runtime.image import image_catalogue
-from kubette.runtime.launch import accounts, capabilities, launch_spec
+from kubette.runtime.launch import accounts, capabilities, launch_spec, sysctls
+from kubette.runtime.user_namespaces import membership, requests
 
 IMAGE = image_catalogue.Image(
     "x", entrypoint=("/entry",), command=("default",), env=(("PATH", "/bin"), ("A", "image")), user="101"
@@ -125,3 +126,66 @@ def test_user_and_groups_are_looked_up_in_the_image(of_image: str, context: dict
 def test_a_name_that_the_image_does_not_know_is_refused(of_image: str, why: str) -> None:
     with pytest.raises(CriError, match=why):
         launch_spec.process(api_pb2.ContainerConfig(), image_catalogue.Image("x", user=of_image), TABLES)
+
+
+def _spec(config, image=IMAGE, binds=()):
+    places = dict.fromkeys(("layer", "fallback_layer", "rootfs", "shm", "pid_file", "error_file"), "")
+    content = launch_spec.catalogue_content(image, "python", list(binds), {})
+    return launch_spec.container(config, image, "", "web", {}, places | {"etc": {"/etc/hosts": "/pod"}}, content)
+
+
+def test_a_containers_own_settings_replace_the_defaults():
+    plain = _spec(api_pb2.ContainerConfig())
+    assert (plain["masked"], plain["readonly_paths"]) == (launch_spec.MASKED_PATHS, launch_spec.READONLY_PATHS)
+    assert (plain["process"]["oom_score_adj"], plain["process"]["no_new_privs"]) == (None, False)
+    assert plain["root"]["directories"]["/root"] == 0o700
+    linux = {"security_context": {"readonly_paths": ["/a"]}, "resources": {"oom_score_adj": 7}}
+    mounts = [{"container_path": "/etc/hosts", "host_path": "/kubelet"}]
+    own = _spec(api_pb2.ContainerConfig(linux=linux, mounts=mounts), binds=["/root/python"])
+    assert (own["readonly_paths"], own["process"]["oom_score_adj"]) == (["/a"], 7)
+    assert [mount["source"] for mount in own["mounts"]] == ["/kubelet"]
+    assert own["root"]["directories"]["/root"] == 0o711
+
+
+def test_an_entrys_scripts_are_executable_and_its_programs_must_exist():
+    files = launch_spec.image_files(image_catalogue.Image("x/agnhost", files=(("/a", "#!"), ("/b", ""), ("/c/", ""))))
+    assert (files["/a"]["mode"], files["/b"]["mode"], files["/c"]) == (0o755, 0o644, {"directory": True})
+    assert "user-defined-in-image" in files["/etc/passwd"]["content"]
+    with pytest.raises(CriError, match="ours:gone, which is not installed"):
+        launch_spec.program_files(image_catalogue.Image("x", programs=(("/a", "ours:gone"),)), "python", {})
+
+
+def test_a_group_needs_a_user_and_a_user_namespace_one_mapping_from_zero():
+    for context, message in (
+        ({"run_as_group": {"value": 1}}, "run as user is required"),
+        ({"namespace_options": {"userns_options": {"mode": api_pb2.NODE, "uids": [{}]}}}, "takes no mappings"),
+        ({"namespace_options": {"userns_options": {"uids": [{"length": 1}]}}}, "exactly one gid"),
+        ({"namespace_options": {"userns_options": {"uids": [{"length": 1, "container_id": 1}]}}}, "exactly one uid"),
+    ):
+        with pytest.raises(CriError, match=message):
+            launch_spec.check_supported(api_pb2.ContainerConfig(linux={"security_context": context}))
+
+
+def test_a_container_in_a_user_namespace_keeps_to_the_pods_ids():
+    users = api_pb2.UserNamespace(uids=[{"host_id": 1000, "length": 200}], gids=[{"host_id": 2000, "length": 200}])
+    context = {"namespace_options": {"userns_options": users}, "supplemental_groups": [199]}
+    config = api_pb2.ContainerConfig(linux={"security_context": context}, mounts=[{"container_path": "/v"}])
+    requests.check_container(config, users)
+    spec = _spec(config)
+    requests.apply(spec, config, users, "/userns")
+    assert {mount["target"]: mount["idmapped"] for mount in spec["mounts"]} == {"/etc/hosts": True, "/v": False}
+    namespace = membership.of_process(spec["process"])
+    assert (namespace.on_machine(199, 200), namespace.on_machine(200, 199)) == ((1199, 67534), (66534, 2199))
+    config.linux.security_context.supplemental_groups.append(200)
+    with pytest.raises(CriError, match="the group 200 is outside"):
+        requests.apply(_spec(config), config, users, "/userns")
+    config.mounts[0].uidMappings.add(length=5)
+    with pytest.raises(CriError, match='the mount at "/v" differ'):
+        requests.check_container(config, users)
+
+
+def test_a_sysctl_needs_the_namespace_that_isolates_it():
+    names = {"ipc": "fs.mqueue.msg_max", "net": "net/core/somaxconn", "uts": "kernel.domainname"}
+    for kind, allowed in names.items():
+        namespaces = dict.fromkeys(names) | {kind: "new"}
+        assert [name for name in names.values() if not sysctls.refusal(name, namespaces)] == [allowed]
