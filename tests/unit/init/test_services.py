@@ -2,6 +2,8 @@
 
 import asyncio
 import contextlib
+import json
+import signal
 import socket
 import sys
 
@@ -302,3 +304,141 @@ def test_a_socket_drops_clients_beyond_its_limit_and_fails_after_too_many(box):
         failed
         dead
     """)
+
+
+def test_each_step_before_the_program_has_its_exit_status(box):
+    statuses = {"WorkingDirectory=/gone": 200, "Group=gone": 216, "Group=root\nSupplementaryGroups=gone": 216}
+    for number, (setting, status) in enumerate(statuses.items()):
+        with pytest.raises(bus.BusError):
+            start(box, f"step{number}", "Type=exec", SLEEP, setting)
+        assert box.get(f"step{number}.service")["ExecMainStatus"] == status
+
+
+def test_a_pid_file_that_never_comes_fails_the_start(box):
+    with pytest.raises(bus.BusError):
+        start(box, "nameless", "Type=forking", "PIDFile=/run/never", "ExecStart=/bin/true")
+    box.check("""
+        $ journalctl -u nameless -o cat -g 'PID|result'
+        nameless.service: Can't open PID file /run/never (yet?) after start: No such file or directory
+        nameless.service: Failed with result 'protocol'.
+    """)
+
+
+def test_a_start_during_a_stop_follows_it_and_a_restart_needs_its_unit(box):
+    stop = "ExecStop=/bin/cat /run/gate"
+    first = start(box, "slow", SLEEP, stop, "ExecReload=/bin/true", "Restart=always", "RestartSec=0")
+    box.check("""
+        $ mkfifo gate; systemctl stop --no-block slow; systemctl status -n0 slow | grep 'Active\\|Cntrl'
+        Active: deactivating (stop) since …
+        Cntrl PID: …
+        $ systemctl start --no-block slow; : >gate
+    """)
+    assert wait_for(box, "slow", SubState="running")["MainPID"] != first["MainPID"]
+    box.check("""
+        $ rm /etc/systemd/system/slow.service; systemctl daemon-reload; kill -9 $(systemctl show -P MainPID slow)
+        ? journalctl -u slow -o cat -g schedule
+        slow.service: Failed to schedule restart job: Unit slow.service not found.
+    """)
+
+
+def test_targets_timers_and_sockets_log_their_starts_stops_and_refusals(box):
+    box.unit("quiet.target", "[Unit]\nConditionPathExists=/gone\nConditionPathExists=\n")
+    box.unit("quiet.socket", "[Socket]\nListenDatagram=/run/a/b/quiet\nSocketMode=0640\n")
+    box.unit("wrong.socket", "[Socket]\nListenStream=/proc/wrong\nService=quiet.service\n")
+    box.unit("wrong.target", "[Unit]\nAssertPathExists=/gone\n")
+    box.unit("needy.target", "[Unit]\nRequisite=wrong.target\n")
+    for name in ("quiet", "wrong"):
+        box.unit(f"{name}.timer", "[Timer]\nOnActiveSec=1d\n")
+    define(box, "quiet", SLEEP, "ExecReload=/bin/true")
+    for name in ("quiet.target", "quiet.timer", "quiet.socket"):
+        box.call("StartUnit", name=name)
+        box.call("StopUnit", name=name)
+        unit = box.get(name)
+        assert 0 < unit["ActiveEnterTimestamp"] <= unit["ActiveExitTimestamp"], name
+        assert (unit["SubState"], unit["ConditionResult"], unit.get("NextElapseUSecRealtime", 0)) == ("dead", True, 0)
+    for name in ("wrong.target", "wrong.timer", "wrong.socket", "needy.target"):
+        with pytest.raises(bus.BusError):
+            box.call("StartUnit", name=name)
+    box.check("""
+        $ journalctl -o cat -u 'quiet.*' -u 'wrong.*' -u needy.target
+        Reached target quiet.target.
+        Stopped target quiet.target.
+        Started quiet.timer.
+        quiet.timer: Deactivated successfully.
+        Stopped quiet.timer.
+        Listening on quiet.socket.
+        …
+        Closed quiet.socket.
+        wrong.target: Starting requested but asserts failed.
+        Assertion failed for wrong.target.
+        wrong.timer: Refusing to start, unit wrong.service to trigger not loaded.
+        Failed to start wrong.timer.
+        wrong.socket: Failed to create listening socket (/proc/wrong): …
+        wrong.socket: Failed with result 'resources'.
+        Failed to listen on wrong.socket.
+        Dependency failed for needy.target.
+        needy.target: Job needy.target/start failed with result 'dependency'.
+        $ systemctl start quiet.socket; stat -c %a a/b/quiet; systemctl reload quiet
+        640
+        quiet.service is not active, cannot reload.
+        [exit 1]
+    """)
+
+
+def test_status_tells_how_a_unit_was_loaded_and_what_it_is_set_to(box):
+    start(box, "shown", SLEEP, "CPUQuota=100%", "CPUWeight=7", "TimeoutStartSec=infinity", "KillSignal=RTMIN+1")
+    (box.root / "units/other-name.service").symlink_to("shown.service")
+    (box.root / "units/garbled.service").write_bytes(b"[Service]\nExecStart=/bin/true\nUser=\xff\n")
+    expected = {"Id": "shown.service", "CPUQuotaPerSecUSec": "1s", "CPUWeight": 7, "MemoryMax": "infinity"}
+    expected |= {"TasksMax": "infinity", "TimeoutStartUSec": "infinity", "KillSignal": signal.SIGRTMIN + 1}
+    assert expected.items() <= box.get("other-name.service").items()
+    box.check("""
+        $ systemctl status -n0 garbled basic.target | grep Loaded
+        Loaded: error (Reason: Unit garbled.service failed to load properly, …: Invalid argument)
+        Loaded: loaded (built-in; static)
+        $ touch -d @1 /etc/systemd/system/shown.service; systemctl start shown; systemctl cat shown >/dev/null
+        Warning: … changed on disk. …
+        Warning: … changed on disk. …
+        $ journalctl -x -u shown | grep -c Subject:
+        1
+    """)
+
+
+def test_a_malformed_request_gets_an_error_and_the_connection_stays(box):
+    start(box, "target", SLEEP)
+
+    def call(method, **params):
+        return json.dumps({"id": 1, "method": method, "params": params})
+
+    with socket.socket(socket.AF_UNIX) as client, client.makefile() as responses:
+        client.settimeout(TIMEOUT_S)
+        client.connect(box.socket)
+        for line, message in (
+            ("{", "is not JSON"),
+            ("{}", "has no id"),
+            ('{"id": 1, "method": 2}', "Invalid arguments"),
+            (call("Dance"), "Unknown method Dance."),
+            (call("GetUnit"), "missing parameter 'name'"),
+            (call("GetUnit", name="a b"), "is not valid"),
+            (call("SetEnvironment", assignments=["A"]), "Invalid environment assignments"),
+            (call("ResizeUnit", name="target.service", width=1, height=1), "has no terminal"),
+            (call("StartTransientUnit", name="target.service", properties={}), "was already loaded"),
+            (call("StartTransientUnit", name="empty.service", properties={}), "no ExecStart"),
+        ):
+            client.sendall(f"{line}\n".encode())
+            assert message in json.loads(responses.readline())["error"]["message"]
+
+
+async def test_a_shutdown_waits_for_its_inhibitor_and_then_refuses_starts(tmp_path):
+    with contextlib.closing(Box(tmp_path)) as box:
+        box.boot()
+        box.run("mkfifo", "/run/gate")
+        start(box, "last", SLEEP, "ExecStop=/bin/cat /run/gate")
+        async with asyncio.timeout(TIMEOUT_S), init_client.connect(box.socket) as init:
+            await init.call("Inhibit", who="test", delay=1000)
+            box.run("systemctl", "poweroff")
+            assert (await anext(init.events()))[0] == "PrepareForShutdown"
+            assert box.get("last.service")["SubState"] == "running"
+        await asyncio.to_thread(wait_for, box, "last", SubState="stop")
+        with pytest.raises(bus.BusError, match="going down"):
+            box.call("StartUnit", name="last.service")

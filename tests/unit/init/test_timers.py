@@ -1,13 +1,16 @@
 """Timers: when calendar events and spans are due. systemd-analyze is the judge of the first."""
 
+import asyncio
 import datetime
 import subprocess
+from types import SimpleNamespace
 
 import pytest
 
 from harness.session import judges
 from kubette.init.unit_files import calendar_events, timer_spec, unit_file
 from kubette.init.unit_files.timer_spec import Past, TimerSpec
+from kubette.init.units import timers
 
 NOW = datetime.datetime(2026, 12, 24, 22, 30, 15, tzinfo=datetime.UTC)  # a Thursday
 EVENTS = {
@@ -72,3 +75,23 @@ def test_what_a_timer_starts_and_what_is_no_timer() -> None:
     )
     with pytest.raises(unit_file.UnitFileError, match="Timer unit lacks value setting. Refusing."):
         timer("Persistent=yes")
+
+
+async def test_a_persistent_timer_catches_up_once_with_what_it_missed_after_its_first_start(tmp_path, monkeypatch):
+    monkeypatch.setattr(timers, "STAMPS", f"{tmp_path}/systemd/timers")
+    spec = timer_spec.read("a.timer", unit_file.parse("[Timer]\nOnCalendar=*-*-* 00:00 UTC\nPersistent=yes"), {})
+    started = asyncio.Queue()
+
+    def boot(day):
+        clock = SimpleNamespace(wall=lambda: day * 86400)
+        timer = timers.Timer("a.timer", spec, clock, 1, started.put_nowait, lambda _: (0, 0, False))
+        timer.start()
+        return timer
+
+    assert boot(1.5).next == 2 * 86400
+    late = boot(5.5)
+    assert (late.next, late.sub_state) == (2 * 86400, "waiting")
+    async with asyncio.timeout(60):
+        assert await started.get() == "a.service"
+    assert late.sub_state == "elapsed"
+    assert boot(5.6).next == 6 * 86400

@@ -1,9 +1,12 @@
 """The life of a service, as stories: what happens, and what the machine wants done."""
 
+from types import SimpleNamespace
+
 import pytest
 
 from kubette.init.unit_files import service_spec, unit_file
 from kubette.init.units import unit_events, unit_state
+from kubette.init.units.unit import Timestamps, Unit
 from kubette.init.units.unit_events import (
     CONTROL,
     MAIN,
@@ -226,3 +229,96 @@ def test_a_condition_that_does_not_hold_skips_the_run_without_a_failure() -> Non
             == f"{state}: Release"
         )
         assert service.result == ("exec-condition" if status == 1 else "exit-code")
+
+
+EVENTS = {
+    "start": StartRequested(),
+    "stop": StopRequested(),
+    "reload": unit_events.ReloadRequested(),
+    "ok": Exited(CONTROL, "exited", 0),
+    "fails": Exited(CONTROL, "exited", 1),
+    "ends": Exited(MAIN, "exited", 0),
+    "crashes": Exited(MAIN, "exited", 3),
+    "unspawned": unit_events.SpawnFailed(MAIN, "no PID"),
+    "late": Timeout(),
+    "gone": Gone(),
+}
+
+
+def test_rare_orders_of_events_lead_to_the_right_state_and_result():
+    for settings, events, outcome in (
+        ("ExecStartPost=/p", "crashes", "start-post success"),
+        ("ExecStartPost=/p ExecStop=/s", "crashes ok", "stop-sigterm exit-code"),
+        ("ExecStartPost=/p ExecStop=/s", "ends ok", "stop success"),
+        ("ExecStartPost=/p ExecStartPost=-/q", "ok fails", "running success"),
+        ("ExecCondition=/c ExecCondition=/d", "ok ok", "running success"),
+        ("Type=exec RemainAfterExit=yes", "ends", "exited success"),
+        ("Type=oneshot ExecStart=-/n RemainAfterExit=yes", "ends crashes", "exited success"),
+        ("Type=forking", "unspawned", "stop-sigterm protocol"),
+        ("Type=notify", "unspawned", "stop-sigterm resources"),
+        ("RuntimeMaxSec=1", "late", "stop-sigterm timeout"),
+        ("RestartForceExitStatus=NOTIMPLEMENTED", "crashes gone gone", "auto-restart exit-code"),
+        ("Restart=always", "ends stop gone gone", "dead success"),
+        ("Restart=always ExecStartPre=/p", "stop gone gone", "dead success"),
+        ("Restart=always", "ends gone gone unspawned", "failed resources"),
+        ("Restart=always", "stop gone gone start ends gone gone", "auto-restart success"),
+        ("StartLimitBurst=0", "ends gone gone start", "running success"),
+        ("ExecReload=/r ExecReload=/s", "reload ok", "reload success"),
+        ("ExecReload=/r ExecReload=/s", "reload ok ok", "running success"),
+        ("ExecReload=/r", "reload late", "running success"),
+        ("ExecReload=/r", "reload crashes", "stop-sigterm exit-code"),
+        ("ExecStop=/s ExecStop=/t", "stop ok crashes", "stop exit-code"),
+        ("ExecStop=/s ExecStop=/t", "stop fails", "stop-sigterm exit-code"),
+        ("ExecStop=/s", "stop late", "stop-sigterm timeout"),
+        ("ExecStopPost=/s SendSIGKILL=no", "stop late", "stop-post timeout"),
+        ("SendSIGKILL=no", "stop late late", "failed timeout"),
+        ("ExecStopPost=/s", "stop late late", "stop-post timeout"),
+        ("", "stop gone late", "final-sigkill timeout"),
+        ("", "stop gone late late", "failed timeout"),
+        ("ExecStopPost=/s ExecStopPost=/t", "stop gone ok crashes", "stop-post exit-code"),
+        ("ExecStopPost=/s ExecStopPost=/t", "stop gone fails", "final-sigterm exit-code"),
+        ("ExecStopPost=/s", "stop gone late", "final-sigterm timeout"),
+        ("ExecStopPost=/s", "stop gone unspawned", "final-sigterm resources"),
+    ):
+        service = machine("\n".join(["ExecStart=/m", *settings.split()]))
+        story(service, StartRequested(), *map(EVENTS.get, events.split()))
+        assert f"{service.state} {service.result}" == outcome, (settings, events)
+
+
+def test_each_kind_of_run_has_its_lines_and_priorities_in_the_journal():
+    """A line is shown by its priority and its first word."""
+    for settings, events, lines in (
+        ("", "stop ends gone gone", "6 Started, 6 Stopping, 6 Deactivated, 6 Stopped"),
+        ("", "crashes gone gone", "6 Started, 5 Main, 4 Failed"),
+        ("", "stop crashes", "6 Started, 6 Stopping, 5 Main"),
+        ("", "unspawned gone gone", "6 Started, 4 no, 4 Failed, 3 Failed"),
+        ("Type=oneshot", "ends gone gone", "6 Starting, 6 Deactivated, 6 Finished"),
+        ("Type=oneshot RemainAfterExit=yes", "ends", "6 Starting, 6 Finished"),
+        ("ExecStartPre=/p", "fails gone gone", "6 Starting, 5 Control, 4 Failed, 3 Failed"),
+        ("ExecStartPre=-/p", "fails", "6 Starting, 6 Started"),
+        ("ExecStartPre=/p", "stop fails", "6 Starting, 6 Stopping"),
+        ("ExecCondition=/c", "fails gone gone", "6 Starting, 6 Skipped, 6 Condition"),
+        (
+            "ExecReload=/r",
+            "reload ok reload fails",
+            "6 Started, 6 Reloading, 6 Reloaded, 6 Reloading, 5 Control, 3 Reload",
+        ),
+    ):
+        service = machine("\n".join(["ExecStart=/m", *settings.split()]))
+        actions = [action for name in ("start", *events.split()) for action in service.step(EVENTS[name], 0)]
+        logs = [action for action in actions if isinstance(action, unit_events.Log)]
+        shown = [f"{log.priority} {log.text.removeprefix('a.service: ').split()[0]}" for log in logs]
+        assert ", ".join(shown) == lines, (settings, events)
+
+
+def test_a_units_timestamps_mark_when_it_entered_and_left_each_state():
+    service = machine("ExecStartPre=/p\nExecStart=/m\nExecReload=/r")
+    unit = Unit("a.service", None, SimpleNamespace(machine=service))
+    changes = []
+    for now, name in enumerate(["start", "ok", "reload", "ok", "crashes", "gone", "gone"], 1):
+        service.step(EVENTS[name], now)
+        changes.append(unit.note_change(now))
+    service.reset_failed()
+    unit.note_change(8)
+    assert changes == [True] * 5 + [False, True]
+    assert unit.times == Timestamps(inactive_exit=1, active_enter=2, active_exit=5, inactive_enter=7, state_change=8)
