@@ -78,3 +78,15 @@ def test_only_a_containers_own_cgroup_counts_for_it(write, tmp_path, monkeypatch
     other = counters("other")
     assert not other.keys() & of_group
     assert all(other[name] > 0 for name in ("processes", "threads", "file_descriptors", "cpu_user_seconds_total"))
+
+
+def test_the_nodes_address_is_that_of_the_default_route_or_else_of_the_first_interface(write, monkeypatch):
+    def address_of(fd, request, name):
+        """ethN has the address 10.0.0.N."""
+        return bytes(20) + bytes([10, 0, 0, int(name[3:4])])
+
+    monkeypatch.setattr("fcntl.ioctl", address_of)
+    monkeypatch.setattr("socket.if_nameindex", lambda: [(1, "lo"), (2, "eth1")])
+    assert machine.default_address() == "10.0.0.1"
+    write("proc/net/route", "Iface\neth2 00000000 0 0 0 0 0 00000080\neth3 00000000 0 0 0 0 0 00000000\n")
+    assert machine.default_address() == "10.0.0.3"

@@ -1,6 +1,7 @@
 """Volumes of every kind, from the API's objects to the files that a container mounts."""
 
 import base64
+import errno
 import json
 import os
 import time
@@ -14,6 +15,7 @@ from harness.nodes.kubelet_in_process import GIB, api_object, container, pod
 from harness.nodes.paper_plugin import PaperPlugin
 from kubette.api import csi
 from kubette.apimachinery import timestamps
+from kubette.kernel import syscalls
 from kubette.kubelet.csi import csi_pb2
 
 pytestmark = pytest.mark.slow
@@ -121,6 +123,7 @@ def test_each_volume_says_why_it_cannot_be_mounted(node):
     cases = {
         "was not created for pod": {"ephemeral": {"volumeClaimTemplate": template}},
         "no volume plugin matched": {"nfs": {"server": "nfs.test", "path": "/"}},
+        "hugepages are not available": {"emptyDir": {"medium": "HugePages"}},
         "failed to fetch PVC from API server": {"persistentVolumeClaim": {"claimName": "none"}},
         "PVC is not bound": bound(node, "web-v0", "Pending", **host),
         "PVC is being deleted": bound(node, "deleted", **host),
@@ -317,3 +320,81 @@ def test_a_shared_block_device_waits_for_its_attachment_and_grows_with_its_claim
     assert driver.size == 2 * GIB
     node.delete()
     assert "volumesInUse" not in node.get("Node", "n1")["status"]
+
+
+@pytest.mark.root
+def test_files_get_the_pods_user_and_group_but_a_shared_volume_keeps_its_group(node):
+    data = node.directory / "data"
+    data.mkdir()
+    volumes = {"disk": {}, "local": bound(node, "c", local={"path": str(data)})}
+    volumes["token"] = {"projected": {"sources": [{"serviceAccountToken": {"path": "a/b"}}]}}
+    node.create(mounting(volumes, securityContext={"runAsUser": 7, "fsGroup": 8}, serviceAccountName="default"))
+    token = node.mounted("/token") / "a/b"
+    paths = (node.mounted("/disk"), node.mounted("/local"), token.parent, token)
+    assert [(path.stat().st_uid, path.stat().st_gid) for path in paths] == [(0, 8), (0, 8), (0, 8), (7, 8)]
+    assert mode(node.mounted("/dev/termination-log")) == 0o666
+    node.create(mounting({"local": volumes["local"]}, "other", securityContext={"fsGroup": 9}))
+    assert node.warnings("other")[0].startswith("AlreadyMountedVolume: The requested fsGroup is 9")
+
+
+def test_a_local_volume_waits_after_a_failed_mount_and_needs_none_where_that_is_forbidden(node, monkeypatch):
+    def fail(*_, **__):
+        raise OSError(number, os.strerror(number))
+
+    number = errno.EIO
+    monkeypatch.setattr(syscalls, "bind", fail)
+    node.create(mounting({"v": bound(node, "c", local={"path": str(node.directory)})}))
+    assert "Input/output error" in node.warnings()[0]
+    assert not list(node.root.glob("pods/*/volumes/*/*"))
+    number = errno.EPERM
+    node.advance(1)
+    assert node.mounted("/v") == node.directory
+    assert not list(node.root.glob("pods/*/volumes/*/*"))
+
+
+def test_a_csi_volume_says_what_is_wrong_with_its_secret_and_a_busy_one_holds_up_the_deletion(node):
+    spec = {"volumeLifecycleModes": ["Ephemeral"], "fsGroupPolicy": "File", "serviceAccountTokenInSecrets": True}
+    node.create(api_object("CSIDriver", "disk.test", spec=spec | {"tokenRequests": [{"audience": "vault"}]}))
+    driver = Disks().install(node)
+    source = {"csi": {"driver": "disk.test", "nodePublishSecretRef": {"name": "s"}}}
+    node.create(mounting({"v": source}, securityContext={"fsGroup": os.getegid()}, serviceAccountName="default"))
+    assert "fetching NodePublishSecretRef default/s failed" in node.warnings()[-1]
+    node.create(api_object("Secret", "s", data={"k": "/w=="}))
+    sync(node)
+    assert node.warnings()[-1].endswith("is not valid UTF-8")
+    node.patch("Secret", "s", data={"k": ""})
+    sync(node)
+    [request] = driver.published.values()
+    assert set(request.secrets) == {"k", "csi.storage.k8s.io/serviceAccount.tokens"}
+    assert mode(node.mounted("/v")) == 0o2770
+    assert json.loads(node.ask("/stats/summary")[1])["pods"][0]["volume"][0]["usedBytes"] == 7
+    driver.failures["NodeUnpublishVolume"] = ("INTERNAL", "busy")
+    node.delete()
+    assert node.events(reason="FailedUnMount")
+    assert "web" in node.phases()
+
+
+def test_a_pod_is_rejected_when_its_node_can_attach_no_more_volumes(node):
+    node.create(api_object("CSIDriver", "disk.test", spec={"nodeAllocatableUpdatePeriodSeconds": 1000}))
+    driver = Disks().install(node)
+    driver.node_info.max_volumes_per_node = 3
+    attachment = csi.attachment_name("disk.test", "h", "n1")
+    spec = {"attacher": "disk.test", "nodeName": "n1", "source": {"persistentVolumeName": "pv-c"}}
+    node.create(api_object("VolumeAttachment", attachment, spec=spec))
+    node.patch("VolumeAttachment", f"{attachment}/status", status={"attachError": {"errorCode": 8}})
+    node.create(mounting({"v": bound(node, "c", csi={"driver": "disk.test", "volumeHandle": "h"})}))
+    node.advance(125)
+    assert node.phases() == {"web": "VolumeAttachmentLimitExceeded"}
+    assert node.events(reason="VolumeAttachmentLimitExceeded")
+    assert list(node.metrics("kubelet_admission").values()) == [1]
+    assert node.get("CSINode", "n1")["spec"]["drivers"][0]["allocatable"] == {"count": 3}
+
+
+def test_an_orphans_directory_stays_while_a_csi_volume_may_have_data_in_it(bare):
+    for uid, name in (("empty", "vol_data.json"), ("full", "data")):
+        directory = bare.root / f"pods/{uid}/volumes/kubernetes.io~csi/v"
+        directory.mkdir(parents=True)
+        (directory / name).touch()
+    bare.start()
+    bare.advance(11)
+    assert os.listdir(bare.root / "pods") == ["full"]
