@@ -489,7 +489,7 @@ def a_pod_sets_the_sysctls_of_its_own_namespaces_and_no_others(node: Node) -> No
     assert "is not allowed in the hosts ipc namespace" in error.details()
 
 
-def _own_users(first: int, pid: Any = cri.CONTAINER) -> cri.NamespaceOption:
+def own_users(first: int, pid: Any = cri.CONTAINER) -> cri.NamespaceOption:
     mappings = [cri.IDMapping(host_id=first, length=65536)]
     return cri.NamespaceOption(pid=pid, userns_options=cri.UserNamespace(mode=cri.POD, uids=mappings, gids=mappings))
 
@@ -502,7 +502,7 @@ def _idmapped(source: str, target: str, options: cri.NamespaceOption) -> cri.Mou
 @scenario
 def a_pod_has_a_user_namespace_that_owns_its_other_namespaces(node: Node) -> None:
     first = 3 * 65536
-    options = _own_users(first)
+    options = own_users(first)
     volume = Path("/var/log/idmapped")
     volume.mkdir(mode=0o700)
     (volume / "theirs").touch()
@@ -541,7 +541,7 @@ def _owner_of_namespace(path: str) -> int:
 
 @scenario
 def a_user_namespace_allows_an_unmasked_proc_and_gives_no_devices(node: Node) -> None:
-    options = _own_users(4 * 65536, cri.POD)
+    options = own_users(4 * 65536, cri.POD)
     script = "tr '\\0' ' ' </proc/1/cmdline; id -u; grep -c ' /proc/' /proc/mounts"
     user = {"run_as_user": cri.Int64Value(value=1000)}
     unmasked = node.container(node.sandbox("unmasked", options), "busybox", "sh", "-c", script, security=user)
@@ -553,13 +553,13 @@ def a_user_namespace_allows_an_unmasked_proc_and_gives_no_devices(node: Node) ->
 
 @scenario
 def what_a_user_namespace_cannot_have_is_refused_with_the_cause(node: Node) -> None:
-    too_high = _own_users(2**32 - 65536)
+    too_high = own_users(2**32 - 65536)
     assert "does not have the uids" in refusal(lambda: node.sandbox("too-high", too_high)).details()
     for mode in ("CONTAINER", "TARGET", "NODE"):
-        wrong = _own_users(5 * 65536)
+        wrong = own_users(5 * 65536)
         wrong.userns_options.mode = cri.NamespaceMode.Value(mode)
         assert f'"{mode}"' in refusal(functools.partial(node.sandbox, "wrong-mode", wrong)).details()
-    options = _own_users(5 * 65536)
+    options = own_users(5 * 65536)
     sandbox = node.sandbox("refused-users", options)
     user = {"run_as_user": cri.Int64Value(value=70000)}
     assert "idsPerPod" in refusal(lambda: node.create(sandbox, "busybox", "true", security=user)).details()

@@ -12,11 +12,12 @@ import socket
 import subprocess
 import sys
 import tarfile
+import termios
 import threading
 from pathlib import Path
 
 import component.runtime_isolation_scenarios  # noqa: F401 (It adds its scenarios.)
-from component.runtime_scenarios import DEADLINE_S, SCENARIOS, main, refusal, scenario, typed
+from component.runtime_scenarios import DEADLINE_S, SCENARIOS, main, own_users, refusal, scenario, typed
 from harness.images import oci_images
 from harness.images.oci_images import directory, file, hardlink, layer, symlink
 from harness.processes import transcripts
@@ -173,6 +174,20 @@ def crictl_takes_a_container_through_its_life(node):
     assert os.listdir("/var/log/pods/life") == []
 
 
+@contextlib.contextmanager
+def _terminal_as_output(rows, columns):
+    before = os.dup(1)
+    ends = os.openpty()
+    termios.tcsetwinsize(ends[1], (rows, columns))
+    os.dup2(ends[1], 1)
+    try:
+        yield
+    finally:
+        os.dup2(before, 1)
+        for fd in (before, *ends):
+            os.close(fd)
+
+
 @scenario
 def crictl_attaches_and_reads_logs(node):
     _write_configs("talk", "tr a-z A-Z", stdin=True, stdin_once=True)
@@ -184,6 +199,9 @@ def crictl_attaches_and_reads_logs(node):
     )
     assert typed(f"crictl logs --reopen {one}") == (0, "INFO[0000] Container logs reopened\n")
     assert typed(f"crictl exec -i {one} wc -c", "a" * 200_000) == (0, "200000\n")
+    with _terminal_as_output(rows=11, columns=22):
+        script = 'until [ "$(stty size)" = "11 22" ]; do sleep 0.01; done; echo $TERM'
+        assert typed(f"crictl exec -it --timeout 60 {one} sh -c '{script}'") == (0, "xterm\r\n")
     assert typed(f"crictl attach -i {one}", "hello\n") == (0, "HELLO\n")
     assert node.output(one) == "HELLO"
     check(f"""
@@ -205,6 +223,8 @@ def a_wrong_command_line_says_what_is_wrong(node):
     mistakes = {
         **{f"crictl {command}": "ID cannot be empty" for command in ("logs", "rm", "rmi", "attach")},
         "crictl stop zz": 'could not find container "zz": not found',
+        "crictl ps --name": "flag needs an argument: -name",
+        "crictl info -o go-template --template {{": "failed to template data: …",
         "crictl pull": "image name cannot be empty",
         "crictl pull --creds a:b --auth c busybox": "both `--creds` and `--auth` are specified",
         "crictl pull UPPER": "code = InvalidArgument desc = failed to parse image reference …",
@@ -304,6 +324,10 @@ def crictl_and_ctr_show_the_runtime_and_its_images(node):
         DEBU[0000] RuntimeConfigRequest:
         DEBU[0000] RuntimeConfigResponse: …
         cgroup driver: SYSTEMD
+        $ crictl --help
+        …
+        GLOBAL OPTIONS:
+        …
         $ crictl -v
         crictl version v…
         $ crictl help img
@@ -383,6 +407,8 @@ def an_imported_image_runs_alike_as_an_overlay_and_as_a_copy(node):
         container = node.container(node.sandbox("overlay"), name, **settings)
         assert node.output(container) == expected
         assert not report.exists()
+        with_users = node.container(node.sandbox("mapped", own_users(6 * 65536)), name, **settings)
+        assert node.output(with_users) == expected
         assert node.status(container).image_id in (Settings().root / store_protocol.IN_USE).read_text()
         volume = cri.Mount(container_path="/v", image=cri.ImageSpec(image=name), image_sub_path="data", readonly=True)
         assert node.run("volume", "cat", "/v/seed", mounts=[volume]) == "seed"
@@ -572,6 +598,21 @@ def the_plugins_of_another_network_are_called_in_order_and_then_in_reverse(node)
     configuration.unlink()
     node.remove(stuck)
     assert os.listdir(Settings().cri_root / "attachments") == []
+
+
+@scenario
+def a_plugin_that_was_appended_to_the_built_in_network_gets_its_result(node):
+    os.unlink("/run/cni-fails")
+    os.unlink("/run/cni-calls")
+    assert typed("crictl update-runtime-config --pod-cidr 10.244.8.0/24")[0] == 0
+    (configuration,) = Path("/etc/cni/net.d").iterdir()
+    network = json.loads(configuration.read_text())
+    network["plugins"].append({"type": "one"})
+    configuration.write_text(json.dumps(network))
+    pod, _ = node.sandbox("meshed")
+    (given,) = json.loads(Path("/run/cni-calls").read_text().removeprefix("ADD one"))["prevResult"]["ips"]
+    assert given == {"address": "10.244.8.2/32", "gateway": "10.244.8.1", "interface": 1}, given
+    node.remove(pod)
 
 
 if __name__ == "__main__":

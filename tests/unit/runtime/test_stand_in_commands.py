@@ -251,3 +251,18 @@ def test_stress_allocates_what_it_is_told_and_refuses_nonsense(box):
         stress: error: argument --vm-bytes: unrecognized number or suffix: 1x
         [exit 2]
     """)
+
+
+def test_the_small_tools_name_their_versions_and_mistakes(box):
+    box.check("""
+        $ stand-in pause.main -v && stand-in web_server.httpd -v
+        pause.c
+        Server version: Apache/…
+        $ stand-in wget.main --post-file gone 127.0.0.1:8000
+        wget: can't open 'gone': No such file or directory
+        [exit 1]
+        $ stand-in nslookup.main -port=x
+        *** Invalid option: port=x
+        …
+        [exit 1]
+    """)

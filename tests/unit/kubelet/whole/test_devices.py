@@ -9,6 +9,8 @@ from harness.nodes.kubelet_in_process import api_object, container, pod
 from harness.nodes.paper_plugin import PaperPlugin
 from kubette.kubelet.devices import device_plugin_pb2 as pb
 from kubette.kubelet.devices import dra_pb2
+from kubette.kubelet.placement import placer
+from kubette.kubelet.placement.topology import Cpu, Topology
 
 pytestmark = pytest.mark.slow
 
@@ -314,3 +316,26 @@ def test_a_claim_serves_an_extended_resource_and_its_successor_waits_until_it_is
     reserve_for_all(bare)
     bare.advance(2)
     assert "old ResourceClaim with same name gpus and different UID" in bare.warnings("next")[-1]
+
+
+def test_cpus_come_from_the_numa_node_of_the_devices_and_a_lost_plugins_devices_expire(bare, monkeypatch):
+    cpus = {number: Cpu(number // 2, number // 2, number // 2, number) for number in range(4)}
+    monkeypatch.setattr(placer, "topology_of", lambda _: Topology(cpus, {0: 1 << 32, 1: 1 << 32}))
+    bare.start(cpuManagerPolicy="static", reservedSystemCPUs="0", topologyManagerPolicy="single-numa-node")
+    plugin = Dongles().install(bare)
+    plugin.failures["PreStartContainer"] = ("UNKNOWN", "cold")
+    bare.create(pod(container(resources={"limits": {"cpu": "1", "memory": "1Gi", DONGLE: "1"}})))
+    assert bare.states()["main"].startswith("CreateContainerConfigError: device plugin")
+    plugin.failures.clear()
+    bare.advance(11)
+    assert (bare.config().linux.resources.cpuset_cpus, plugin.started) == ("2", ["c"])
+    counts = ("device_plugin_alloc_duration_seconds_count", "topology_manager_admission_duration_ms_count")
+    assert list(bare.metrics(*(f"kubelet_{name}" for name in counts)).values()) == [1, 1]
+    assert bare.metrics("kubelet_container_aligned") == {
+        f'kubelet_container_aligned_compute_resources_count{{scope="container",boundary="{boundary}"}}': 1
+        for boundary in ("numa_node", "uncore_cache")
+    }
+    monkeypatch.setattr("kubette.kubelet.devices.device_plugins.GRACE_S", 1)
+    plugin.socket.unlink()
+    bare.advance(2)
+    assert dongles(bare) == [0, 0]
