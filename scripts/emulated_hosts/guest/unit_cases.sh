@@ -60,6 +60,8 @@ try() {
   report
 }
 
+# A simple service counts as started before its process has executed the program.
+await_exec() { until grep -q sleep "/proc/$(systemctl show "$u" -p MainPID --value)/comm"; do sleep 0.1; done; }
 running() { service "$SLEEP" "$@" && systemctl start "$u"; }
 
 SLEEP='ExecStart=/bin/sleep 1000'
@@ -162,7 +164,7 @@ case_no_log_directory() { service "$SLEEP" StandardOutput=append:/gone/log; try 
 case_exit_255() { service 'ExecStart=/bin/sh -c "exit 255"'; try failed; ctl is-failed "$u"; ctl reset-failed "$u"; }
 case_crash_loop() { unit '[Unit]' StartLimitBurst=2 StartLimitIntervalSec=1h '[Service]' ExecStart=/bin/false Restart=always; try failed; ctl start "$u"; }
 case_restarted_too_often() { running StartLimitBurst=1 StartLimitInterval=1h; ctl restart "$u"; report; ctl reset-failed "$u"; ctl start "$u"; }
-case_killed() { running; ctl kill -s KILL --kill-whom=main "$u"; await failed; report; }
+case_killed() { running; await_exec; ctl kill -s KILL --kill-whom=main "$u"; await failed; report; }
 case_pre_fails() { service ExecStartPre=-/bin/false 'ExecStartPre=/bin/sh -c "exit 78"' "$SLEEP" 'ExecStop=/run/say stop' 'ExecStopPost=/run/say $SERVICE_RESULT'; try; }
 case_post_fails() { service "$SLEEP" ExecStartPost=/bin/false 'ExecStop=/run/say stop'; try; }
 case_reload_fails() { running ExecReload=/bin/false; ctl reload "$u"; report; }
@@ -176,7 +178,7 @@ case_no_pid_file() { service Type=forking "$TRUE" PIDFile=/run/gone.pid TimeoutS
 case_ignores_sigterm() {
   service 'ExecStart=/usr/bin/env --ignore-signal=TERM sleep 1000' TimeoutStopSec=1
   ctl start "$u"
-  until grep -q sleep "/proc/$(systemctl show "$u" -p MainPID --value)/comm"; do sleep 0.1; done
+  await_exec
   ctl stop "$u"
   report
 }
