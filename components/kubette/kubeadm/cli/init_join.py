@@ -334,6 +334,7 @@ def _join_context(flag_set: FlagSet, words: list[str], phase: Sequence[str] = ()
 
     loaded = config_commands.load_beside(options, _BESIDE_CONFIG, "JoinConfiguration")
     if phase and "discovery-file" not in phase_flags.of("join", phase):
+        # As upstream, a phase that takes no flags for discovery uses the credentials of an earlier phase.
         options.discovery_file = f"{config.KUBERNETES_DIR}/admin.conf"
         options.args = []
     document = loaded.by_kind["JoinConfiguration"] if loaded else _join_document(options)
