@@ -17,6 +17,7 @@ from typing import Any
 import execnet
 import hypothesis
 import pytest
+from hypothesis.internal.conjecture import providers
 
 from harness.clusters import prepared_states
 from harness.session import isolation, judges, selection
@@ -29,6 +30,9 @@ hypothesis.settings.register_profile(
     "kubette", deadline=None, derandomize=True, suppress_health_check=[hypothesis.HealthCheck.too_slow]
 )
 hypothesis.settings.load_profile("kubette")
+# Hypothesis would also draw the constants of all imported modules, so its examples would depend on the other tests of a
+# run. Parsing those modules takes each worker many seconds in a fresh clone. There is no setting for this.
+providers.is_local_module_file = lambda _: False
 
 
 def parse_undisturbed(*args: Any, parse: Any = ast.parse, **kwargs: Any) -> Any:

@@ -111,7 +111,8 @@ def test_the_saved_help_is_that_of_the_program(tmp_path: Path) -> None:
 
 
 # A namespace takes five seconds to go.
-@pytest.mark.parametrize("deletes_namespace", [False, pytest.param(True, marks=pytest.mark.more)])
+@pytest.mark.more
+@pytest.mark.parametrize("deletes_namespace", [False, True])
 def test_with_garbage_collection_owned_objects_and_deleted_namespaces_go_away(
     tmp_path: Path, deletes_namespace: bool
 ) -> None:

@@ -14,7 +14,6 @@ LISTED = (
     "tests/component/auth/test_bad_configuration.py",
     "tests/component/auth/test_by_files.py",
     "tests/component/guards/test_verdicts.py",
-    "tests/component/test_controllers.py::test_a_deployment_rolls_out_and_its_service_finds_the_pods",
     "tests/component/test_corefile.py",
     "tests/component/test_envtest.py",
     "tests/component/test_etcd.py::test_a_killed_member_comes_back_with_everything_acknowledged",
