@@ -47,17 +47,22 @@ async def join(leader, learner, *flags, **version):
     await learner.start(*STEADY, initial, "--initial-cluster-state=existing", *flags, **version)
 
 
+async def repeat_until_compacted(leader, request):
+    """Write until the second snapshot, by which time the beginning of the log is gone."""
+
+    async def write():
+        await leader.say(request)
+        return list(leader.data_dir.glob("member/snap/*.snap"))
+
+    await eventually_async(write, lambda snapshots: len(snapshots) > 1)
+
+
 async def test_a_learner_catches_up_by_snapshot_and_serves_only_stale_reads(pair):
     leader, learner = pair
     await leader.start(*STEADY, "--snapshot-count=5", "--snapshot-catchup-entries=1")
     await leader.say("PUT /v2/keys/old value=kept")
     await leader.say("Lease/LeaseGrant ID: 1 TTL: 5000")
-
-    async def write():
-        await leader.say('KV/Put key: "k" value: "v" lease: 1')
-        return list(leader.data_dir.glob("member/snap/*.snap"))
-
-    await eventually_async(write, lambda snapshots: len(snapshots) > 1)
+    await repeat_until_compacted(leader, 'KV/Put key: "k" value: "v" lease: 1')
     await join(leader, learner)
     stored = await leader.say('KV/Range key: "k"')
     assert await learner.say('KV/Range key: "k" serializable: true') == stored
@@ -97,11 +102,8 @@ async def test_a_snapshot_that_was_cut_off_is_resumed(pair, monkeypatch):
         yield from chunks(outgoing, offset)
 
     monkeypatch.setattr(Outgoing, "chunks", cut_once)
-    await leader.start(*STEADY, "--snapshot-count=2", "--snapshot-catchup-entries=1")
-    await leader.say('KV/Put key: "k" value: "<x*9000>"')
-    await eventually_async(lambda: list(leader.data_dir.glob("member/snap/*.snap")))
-    await leader.stop()
-    await leader.start(*STEADY)
+    await leader.start(*STEADY, "--snapshot-count=12", "--snapshot-catchup-entries=1")
+    await repeat_until_compacted(leader, 'KV/Put key: "k" value: "<x*9000>"')
     await join(leader, learner)
     assert "<x*9000>" in await learner.say('KV/Range key: "k" serializable: true')
     assert attempts[1] is attempts[0]
