@@ -1,4 +1,7 @@
-"""What kubette is for, on real clusters. scripts/test runs this file, so it needs no root and no judge but kubectl."""
+"""What kubette is for, on a real cluster. scripts/test runs this file, so it needs no root and no judge but kubectl.
+
+main/test_three_control_planes.py covers high availability.
+"""
 
 import re
 import sys
@@ -6,9 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from harness.checks.writer import Writer
 from harness.clusters.cluster import CONTROL_PLANE
-from harness.clusters.etcd_leader import wait_for_leader_among
 from harness.documents import shell
 from harness.processes.eventually import eventually
 
@@ -81,17 +82,3 @@ def test_a_restore_brings_back_the_state_of_the_backup(first, tmp_path):
     # The controllers, the scheduler and the kubelets follow the restored history.
     first.kubectl("scale", "deployment/first", "--replicas=3")
     first.kubectl.wait("jsonpath={.status.readyReplicas}=3", "deployment/first", timeout_s=120)
-
-
-@pytest.mark.batch
-def test_three_control_planes_lose_no_write_with_the_machine_of_etcds_leader(new_cluster):
-    cluster = new_cluster("three")
-    cluster.up("--control-planes=3", "--workers=0")
-    machines = {"controlplane", "controlplane02", "controlplane03"}
-    with Writer(cluster.kubeconfig, "mission") as writer:
-        lost = wait_for_leader_among(cluster, machines)
-        cluster("machine", "kill", lost)
-        wait_for_leader_among(cluster, machines - {lost})
-        writer.goes_on(timeout_s=120)
-    assert eventually(writer.lost, lambda _: True) == set()
-    cluster.remove()

@@ -20,7 +20,7 @@ from kubette.kubelet.cri.cri_client import CriClient
 from kubette.tools.chaos.targets import Site
 from kubette.tools.lab import library
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.more]  # scripts/lint runs this file.
 
 # It runs in a new interpreter, because the order of imports matters: the old name must work when it comes first.
 COMPARE = """

@@ -11,6 +11,7 @@ SOURCE = Path(kubette.__file__).parent
 
 
 @pytest.mark.slow
+@pytest.mark.more  # scripts/lint runs this file.
 def test_no_component_knows_of_faults():
     """What makes them is the command line's, which the layers keep every component from importing."""
     components = [
