@@ -8,7 +8,7 @@ import enum
 from collections.abc import Collection
 
 IN_PROCESS = ("tests/unit/", "tests/simulation/")
-# The mission on a real cluster, and the cheap tests with processes. An entry is a file, or one test with its parameters.
+# The mission on a real cluster, and the cheap tests with processes. An entry is a file, or one test function.
 LISTED = (
     "tests/e2e/test_mission.py",
     "tests/component/auth/test_bad_configuration.py",
