@@ -16,8 +16,10 @@ FILE = Path(__file__).with_name("costs.json")
 # scripts/test has 300 seconds. The rest is for collecting the tests, and for a slower computer.
 SHORT_S_MAX = 220.0
 # .ci/run has 1200 seconds for the installation, the linters, the short tests, the main jobs and one part.
-MAIN_S_MAX = 340.0
-PART_S_MAX = 135.0
+MAIN_S_MAX = 300.0
+PART_S_MAX = 90.0
+# A batch cannot be divided, so one that is too costly for a part gets a part to itself.
+BATCH_S_MAX = 140.0
 # A new file of unit tests counts as this much. It is far above the average, so that recording makes room.
 UNRECORDED_S = 1.0
 

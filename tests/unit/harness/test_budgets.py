@@ -43,7 +43,7 @@ def test_every_file_in_the_directory_of_the_main_jobs_is_listed():
 
 def test_every_other_batch_fits_into_a_part():
     others = {batch: cost_s for batch, cost_s in RECORDED[Size.MORE].items() if not is_main_job(batch)}
-    too_costly = {batch: cost_s for batch, cost_s in others.items() if cost_s > costs.PART_S_MAX}
+    too_costly = {batch: cost_s for batch, cost_s in others.items() if cost_s > costs.BATCH_S_MAX}
     assert too_costly == {}, "divide the file with the marker `batch`, or mark a test `long`"
 
 
