@@ -297,3 +297,9 @@ def test_a_tree_that_runs_in_circles_ends(tmp_path: Path) -> None:
         except (bbolt.BboltError, struct.error, ValueError):
             continue
     assert len(expected) == 2000
+
+
+def test_an_entry_that_is_cut_short_is_refused():
+    whole = raft_codec.entry_bytes(Entry(1, 1, b"data"))
+    with pytest.raises(ValueError, match="cannot decode a raft entry"):
+        raft_codec.entries_of([whole, whole[:-1]])

@@ -141,6 +141,8 @@ def test_old_files_of_the_journal_are_deleted_on_request(tmp_path: Path, capsys:
     assert (
         capsys.readouterr().err.splitlines()[-1] == f"Vacuuming done, freed 2.0K of archived journals from {tmp_path}."
     )
+    assert journalctl.main(["-D", str(tmp_path), "--vacuum-files=2"]) == 0
+    assert len(list(tmp_path.iterdir())) == 2
     assert journalctl.main(["-D", str(tmp_path), "--vacuum-files=1"]) == 0
     assert [path.name for path in tmp_path.iterdir()] == ["system.jsonl"]
 

@@ -84,3 +84,13 @@ def test_listeners_have_the_kind_mode_and_options_of_their_unit(tmp_path, monkey
         assert (listener.type, listener.getsockname()[:8]) == (socket.SOCK_SEQPACKET, b"\0kubette")
         options = (socket.SO_ACCEPTCONN, socket.SO_PASSCRED, socket.SO_KEEPALIVE)
         assert [listener.getsockopt(socket.SOL_SOCKET, option) for option in options] == [1, 1, 0]
+
+
+@pytest.mark.parametrize("kind", STARTS)
+def test_a_unit_runs_between_the_early_boot_and_the_shutdown_unless_it_opts_out(tmp_path, kind):
+    usual = load(tmp_path, kind, "").unit
+    assert (usual.of("Requires"), usual.of("Conflicts")) == (("sysinit.target",), ("shutdown.target",))
+    assert "sysinit.target" in usual.of("After")
+    assert "shutdown.target" in usual.of("Before")
+    early = load(tmp_path, kind, "[Unit]|DefaultDependencies=no").unit
+    assert early.of("Requires") == early.of("Conflicts") == ()

@@ -1,12 +1,13 @@
 """The plans of workloads and autoscalers, on both sides of their limits."""
 
 import itertools
+import json
 
 import pytest
 
 from harness.kube_api.control_plane import START, at, pod_spec, template
 from kubette.apimachinery import meta
-from kubette.kube_controller_manager import objects, pods
+from kubette.kube_controller_manager import objects, pods, revisions
 from kubette.kube_controller_manager.cronjob import plan as cron
 from kubette.kube_controller_manager.daemonset import nodes as daemon_nodes
 from kubette.kube_controller_manager.daemonset import plan as daemons
@@ -283,3 +284,11 @@ def test_a_job_starts_only_as_many_pods_as_its_parallelism_and_its_successes_lea
     for phase, created in [("Running", 1), ("Succeeded", 0)]:
         plan = jobs.plan_job(job(parallelism=3), [worker("a"), worker("b", phase=phase)], True, START)
         assert (len(plan.create), plan.discard, plan.status.get("conditions")) == (created, [], None)
+
+
+def test_a_revision_has_sorted_keys_and_no_empty_creation_time():
+    volumes = [{"volumeClaimTemplate": {"spec": {}}}]
+    template = {"spec": {"volumes": volumes, "os": None}, "metadata": {"creationTimestamp": None}}
+    assert json.dumps(revisions.canonical(template)) == (
+        '{"metadata": {}, "spec": {"os": null, "volumes": [{"volumeClaimTemplate": {"metadata": {}, "spec": {}}}]}}'
+    )

@@ -6,6 +6,7 @@ import socket
 import pytest
 
 from harness.faults import stream_ends
+from harness.processes.eventually import eventually_async
 from harness.processes.ports import free_port
 from kubette.component_base.run import run_loop
 from kubette.kube_proxy import userspace
@@ -56,6 +57,9 @@ def test_datagrams_that_arrive_together_share_one_flow() -> None:
         endpoint.sendto(b"response", source)
         assert await asyncio.to_thread(client.recvfrom, 9) == (b"response", address)
         listener.close()
+        # A deleted Service frees its port.
+        with socket.socket(type=socket.SOCK_DGRAM) as successor:
+            await eventually_async(lambda: successor.bind(address), lambda _: True, timeout_s=10)
 
     with socket.socket(type=socket.SOCK_DGRAM) as client, socket.socket(type=socket.SOCK_DGRAM) as endpoint:
         endpoint.bind(("127.0.0.1", 0))

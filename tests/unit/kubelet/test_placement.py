@@ -14,6 +14,7 @@ from kubette.component_base.monitoring.metrics import Registry
 from kubette.component_base.run import StartupError
 from kubette.cri import api_pb2
 from kubette.kubelet.configuration import config
+from kubette.kubelet.decisions import exclusive
 from kubette.kubelet.devices import device_plugin_pb2
 from kubette.kubelet.devices.assignments import Assignments
 from kubette.kubelet.devices.device_plugins import Device
@@ -230,3 +231,15 @@ async def test_options_align_cpus_to_cores_caches_and_sockets(start):
         placer = start(OPTIONS + option, topology)
         assert await place(placer, "a", container(cpu)) == expected, option
         placer.release("a")
+
+
+def test_only_a_guaranteed_pod_without_resources_of_its_own_gets_exclusive_cpus():
+    limits = {"cpu": "2", "memory": "1Gi"}
+
+    def cpu_count(requests, **spec):
+        container = {"name": "main", "resources": {"requests": requests, "limits": limits}}
+        return exclusive.cpu_count({"spec": {"containers": [container], **spec}}, container)
+
+    assert cpu_count(limits) == 2
+    assert cpu_count({**limits, "memory": "1Mi"}) == 0
+    assert cpu_count(limits, resources={"requests": limits, "limits": limits}) == 0
