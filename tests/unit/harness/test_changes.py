@@ -52,9 +52,9 @@ def test_every_package_has_an_area():
 def test_a_run_has_the_tests_of_the_changed_area(tmp_path):
     commit(tmp_path, "components/kubette/cluster_dns/corefile.py", "2020-03-01T09:00:00Z")
     history = {"GIT_DIR": str(tmp_path / ".git"), "GIT_WORK_TREE": str(tmp_path)}
-    files = ["tests/component/test_corefile.py", "tests/component/test_controllers.py"]
-    command = [sys.executable, "-m", "pytest", "--collect-only", "--changed=60", *files]
+    files = ["tests/component/test_firewall_flush.py", "tests/component/test_controllers.py"]
+    command = [sys.executable, "-m", "pytest", "--collect-only", "--changed=600", *files]
     printed = subprocess.check_output(command, cwd=ROOT, env={**os.environ, **history}, text=True)
     assert "changed areas: network\n" in printed
-    assert "<Module test_corefile.py>" in printed
+    assert "<Module test_firewall_flush.py>" in printed
     assert "<Module test_controllers.py>" not in printed
