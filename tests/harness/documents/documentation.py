@@ -49,7 +49,8 @@ class Step:
 def documents() -> list[str]:
     """Every document, by its path in the checkout."""
     listed = subprocess.run(
-        ["git", "ls-files", "--cached", "--others", "--exclude-standard", "*.md"],
+        # git distrusts a checkout of another user, but this process already runs that checkout's code.
+        ["git", "-c", f"safe.directory={ROOT}", "ls-files", "--cached", "--others", "--exclude-standard", "*.md"],
         cwd=ROOT,
         capture_output=True,
         text=True,
