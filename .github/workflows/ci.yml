@@ -82,7 +82,7 @@ jobs:
           (${{ matrix.command }}) 2>&1 | tee failed-tests/output.log
       - name: Keep the output, and the logs of the failed tests' clusters
         if: failure() || cancelled()
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with:
           name: logs-${{ strategy.job-index }}-${{ github.run_attempt }}
           path: failed-tests
