@@ -30,7 +30,7 @@ from google.protobuf import json_format
 
 from harness.kube_api import api_in_process
 from harness.nodes.closed_loop import ClosedLoop, Context
-from harness.nodes.paper_runtime import PaperRuntime
+from harness.nodes.memory_runtime import MemoryRuntime
 from harness.tls import pki
 from kubette.client.events import Recorder
 from kubette.component_base import version
@@ -112,7 +112,7 @@ class Node:
         self.root = directory / "root"
         self.loop = runner.get_loop()
         self.run = self.loop.run_until_complete
-        self.runtime = PaperRuntime()
+        self.runtime = MemoryRuntime()
         self.authority = pki.Authority(directory, "ca")
         self.machine = MACHINE
         self.signals = {"memory.available": Signal(4 * GIB, 8 * GIB), "pid.available": Signal(900, 1000)}

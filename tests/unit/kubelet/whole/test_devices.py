@@ -6,7 +6,7 @@ import grpc
 import pytest
 
 from harness.nodes.kubelet_in_process import api_object, container, pod
-from harness.nodes.paper_plugin import PaperPlugin
+from harness.nodes.memory_plugin import MemoryPlugin
 from kubette.kubelet.devices import device_plugin_pb2 as pb
 from kubette.kubelet.devices import dra_pb2
 from kubette.kubelet.placement import placer
@@ -17,7 +17,7 @@ pytestmark = pytest.mark.slow
 DONGLE = "a.test/dongle"
 
 
-class Dongles(PaperPlugin):
+class Dongles(MemoryPlugin):
     """It has the devices a, b and c, and prefers the last ones."""
 
     def __init__(self, name=DONGLE, version="v1beta1"):
@@ -54,7 +54,7 @@ class Dongles(PaperPlugin):
         return pb.AllocateResponse(containers=[allocation])
 
 
-class Gpus(PaperPlugin):
+class Gpus(MemoryPlugin):
     """It prepares one device for each of the requests `big` and `small`."""
 
     def __init__(self, name="gpu.test", version="v1.DRAPlugin"):
@@ -189,7 +189,7 @@ def test_an_unusable_plugin_is_told_why(node):
         "failed to get device plugin options": mute,
         'the driver name "a,b" is invalid': Gpus("a,b"),
         "none of services supported by the plugin": Gpus(version="v9"),
-        "no handler registered for plugin type: Other": PaperPlugin("Other", "other", "v1"),
+        "no handler registered for plugin type: Other": MemoryPlugin("Other", "other", "v1"),
     }
     for number, (words, plugin) in enumerate(cases.items()):
         assert words in plugin.install(node, f"below/{number}.sock").verdicts[0]

@@ -12,7 +12,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives import serialization
 
 from harness.nodes.kubelet_in_process import GIB, api_object, container, pod
-from harness.nodes.paper_plugin import PaperPlugin
+from harness.nodes.memory_plugin import MemoryPlugin
 from kubette.api import csi
 from kubette.apimachinery import timestamps
 from kubette.kernel import syscalls
@@ -209,7 +209,7 @@ def test_a_pod_waits_for_its_certificate_and_hears_of_a_denied_refresh(node):
     assert node.metrics("kubelet_podcert") == {}
 
 
-class Disks(PaperPlugin):
+class Disks(MemoryPlugin):
     def __init__(self, node_id="id-1", zone="a"):
         super().__init__("CSIPlugin", "disk.test", "1.0.0")
         self.node_info = csi_pb2.NodeGetInfoResponse(node_id=node_id, accessible_topology={"segments": {"zone": zone}})

@@ -3,7 +3,7 @@
 from kubette.kubelet.plugins import registration_pb2
 
 
-class PaperPlugin:
+class MemoryPlugin:
     def __init__(self, kind, name, version):
         self.info = registration_pb2.PluginInfo(type=kind, name=name, supported_versions=[version])
         self.failures = {}

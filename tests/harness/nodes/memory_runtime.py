@@ -13,7 +13,7 @@ from harness.nodes.fake_cri import FakeRuntime
 from kubette.cri import api_pb2
 
 
-class PaperRuntime(FakeRuntime):
+class MemoryRuntime(FakeRuntime):
     def __init__(self):
         super().__init__()
         self.failures = {}  # the gRPC code and the message, by method
