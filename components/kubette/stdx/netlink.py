@@ -52,7 +52,10 @@ _IFLA_LINKINFO = 18
 _IFLA_NET_NS_FD = 28
 _IFLA_STATS64 = 23
 _IFLA_PROTINFO = 12
+_IFLA_BRPORT_STATE = 1
 _IFLA_BRPORT_MODE = 4
+_BR_STATE_DISABLED = b"\0"
+_BR_STATE_FORWARDING = b"\3"
 _INFO_KIND = 1
 _INFO_DATA = 2
 _VETH_INFO_PEER = 1
@@ -145,10 +148,11 @@ def _route(destination: str, prefix_length: int, table: int, scope: int, kind: i
 
 
 class Netlink:
-    """Configures the network namespace in which it was created. Use it as a context manager."""
+    """Configures the network namespace in which its socket was opened. Use it as a context manager."""
 
-    def __init__(self) -> None:
-        self._socket = netlink_messages.open_socket(socket.NETLINK_ROUTE, _TIMEOUT_S)
+    def __init__(self, opened: socket.socket | None = None) -> None:
+        self._socket = opened or netlink_messages.open_socket(socket.NETLINK_ROUTE, None)
+        self._socket.settimeout(_TIMEOUT_S)
         self._sequence = 0
 
     def __enter__(self) -> "Netlink":
@@ -248,6 +252,14 @@ class Netlink:
         """Bring a link up, enslaved to a bridge when one is given."""
         body = attribute(_IFLA_MASTER, struct.pack("=I", master)) if master else b""
         self._call(_RTM_NEWLINK, 0, _link(index, _IFF_UP, _IFF_UP) + body, "set link up")
+
+    def set_down(self, index: int) -> None:
+        self._call(_RTM_NEWLINK, 0, _link(index, 0, _IFF_UP), "set link down")
+
+    def set_forwarding(self, index: int, forwards: bool) -> None:
+        """Make a bridge pass or drop the frames of one of its ports, in both directions."""
+        state = attribute(_IFLA_BRPORT_STATE, _BR_STATE_FORWARDING if forwards else _BR_STATE_DISABLED)
+        self._call(_RTM_SETLINK, 0, _link(index, family=_AF_BRIDGE) + nested(_IFLA_PROTINFO, state), "set port state")
 
     def disable_arp(self, index: int) -> None:
         self._call(_RTM_NEWLINK, 0, _link(index, _IFF_NOARP, _IFF_NOARP), "disable ARP")

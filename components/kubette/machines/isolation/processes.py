@@ -41,7 +41,7 @@ def of_machine(init_pid: int) -> list[int]:
 
 
 def signal_all(init_pid: int, which: signal.Signals, spared: Iterable[int] = ()) -> None:
-    """Send SIGSTOP or SIGCONT to every process that is not spared, again until a sweep finds nothing new."""
+    """Send a signal to every process that is not spared, again until a sweep finds nothing new."""
     done = set(spared)
     for _ in range(SWEEPS_MAX):
         fresh = [pid for pid in of_machine(init_pid) if pid not in done]

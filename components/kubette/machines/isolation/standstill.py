@@ -26,7 +26,8 @@ def of_cluster(control: client.Control) -> Iterator[set[int]]:
         for machine in machines:
             if machine["state"] not in ("paused", "off"):
                 afterwards.callback(_resume, control, machine["name"])
-                control.call("PauseMachine", name=machine["name"])
+                # A copy is no fault. Lost packets would leave the connections in TCP's back-off afterwards.
+                control.call("PauseMachine", name=machine["name"], keepsNetwork=True)
         mapped: set[int] = set()
         for machine in machines:
             if machine["pid"]:

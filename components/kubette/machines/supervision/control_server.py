@@ -23,6 +23,8 @@ CONNECTIONS_MAX = 64
 
 class Params(TypedDict, total=False):
     name: str
+    together: list[str]
+    keepsNetwork: bool
     timeout: float
     directory: str
 

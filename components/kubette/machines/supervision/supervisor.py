@@ -6,6 +6,9 @@ holds the switch's network namespace, the host's API socket and the machines' PI
 Methods: `Status`, `StartMachine`, `StopMachine`, `RebootMachine`, `KillMachine`, `PauseMachine`, `ResumeMachine` (each
 `{"name", …}`), `ReloadGateway`, `ReloadMachines`, `RefillKeys {"directory"}`, `Shutdown {"timeout"}`. A method that
 changes a machine's power responds when the change is complete.
+
+`KillMachine`, `PauseMachine` and `ResumeMachine` also take `together`, the names of more machines to change at the same
+moment. They change either all or none. The response is about `name`, and `WaitMachine` awaits each of the others.
 """
 
 import contextlib
@@ -13,7 +16,7 @@ import os
 import signal
 import socket
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -22,7 +25,7 @@ from kubette.component_base.installation.programs import PROGRAMS
 from kubette.machines import layout, observed, os_errors, spec
 from kubette.machines.disk import clock_errors, damage, programs, root_tree, usr_layers
 from kubette.machines.errors import ControlError
-from kubette.machines.isolation import cgroups, kept_stopped, namespaces, network, processes
+from kubette.machines.isolation import cgroups, kept_stopped, namespaces, processes
 from kubette.machines.packages import host_packages
 from kubette.machines.statuses import MachineStatus, SupervisorStatus
 from kubette.machines.supervision import (
@@ -39,7 +42,8 @@ from kubette.machines.supervision.control_server import CONNECTIONS_MAX, Call, C
 from kubette.machines.supervision.event_loop import EventLoop, Timer
 from kubette.machines.supervision.gateway_process import GatewayProcess
 from kubette.machines.supervision.power import State
-from kubette.stdx import forking, package
+from kubette.machines.supervision.switch import Switch
+from kubette.stdx import package
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 log = logs.logger(__name__)
@@ -96,7 +100,6 @@ class Supervisor:
         self._init = init or PROGRAMS[INIT]
         self._loop = EventLoop(SYSTEM_CLOCK)
         self._slots = {m.name: Slot(m) for m in cluster.machines}
-        self._switch_fd = -1
         self._cgroup: Path | None = None
         self._gateway = GatewayProcess(self._loop, self._observe_machines)
         self._refill_pid = 0
@@ -137,7 +140,7 @@ class Supervisor:
         self._cgroup = (cgroups.make_with_controllers if self._cluster.has_containerd else cgroups.make)(
             self._cluster.name
         )
-        self._switch_fd = _make_switch(self._cluster)
+        self._switch = Switch(self._cluster)
         for which in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
             self._loop.on_signal(which, lambda: self._close_down(power.DOWN_TIMEOUT_S))
         # This comes before the first fork, so that no exit is missed.
@@ -220,6 +223,13 @@ class Supervisor:
             raise ControlError(f'machine "{name}" not found')
         return self._slots[name]
 
+    def _slots_for(self, command: str, params: Params) -> list[Slot]:
+        """Return the machine `name` and those in `together`. Raises ControlError unless all can take the command."""
+        slots = [self._slot(params), *(self._slot({"name": name}) for name in params.get("together", ()))]
+        for slot in slots:
+            power.check(command, slot.machine.name, slot.state)
+        return slots
+
     def _status(self, call: Call, params: Params) -> None:
         status: SupervisorStatus = {
             "name": self._cluster.name,
@@ -259,7 +269,7 @@ class Supervisor:
         power.check("reboot", slot.machine.name, slot.state)
         # A frozen init could not act on the signal.
         if slot.state is State.PAUSED:
-            self._set_frozen(slot, False)
+            self._resume([slot])
         slot.reboot_asked = True
         slot.reboots.clear()
         slot.waiters.append((call, State.RUNNING))
@@ -269,29 +279,35 @@ class Supervisor:
         self._tell_gateway()
 
     def _kill_machine(self, call: Call, params: Params) -> None:
-        slot = self._slot(params)
-        power.check("kill", slot.machine.name, slot.state)
-        # The exit code alone would not tell this from a crash of init.
-        slot.killed = True
-        slot.waiters.append((call, State.OFF))
-        self._kill(slot)
+        slots = self._slots_for("kill", params)
+        self._cut_power(slots)
+        for slot in slots:
+            # The exit code alone would not tell this from a crash of init.
+            slot.killed = True
+        slots[0].waiters.append((call, State.OFF))
 
     def _pause_machine(self, call: Call, params: Params) -> None:
-        slot = self._slot(params)
-        power.check("pause", slot.machine.name, slot.state)
-        self._set_frozen(slot, True)
-        slot.state = State.PAUSED
-        log.info("Paused machine", machine=slot.machine.name)
-        call.answer(slot.status())
+        slots = self._slots_for("pause", params)
+        if not params.get("keepsNetwork"):
+            self._switch.set_forwarding([slot.machine for slot in slots], False)
+        for slot in slots:
+            self._set_frozen(slot, True)
+            slot.state = State.PAUSED
+            log.info("Paused machine", machine=slot.machine.name)
+        call.answer(slots[0].status())
 
     def _resume_machine(self, call: Call, params: Params) -> None:
-        slot = self._slot(params)
-        power.check("resume", slot.machine.name, slot.state)
-        self._set_frozen(slot, False)
-        slot.state = State.RUNNING
-        log.info("Resumed machine", machine=slot.machine.name)
+        slots = self._slots_for("resume", params)
+        self._resume(slots)
         self._tell_gateway()
-        call.answer(slot.status())
+        call.answer(slots[0].status())
+
+    def _resume(self, slots: Sequence[Slot]) -> None:
+        self._switch.set_forwarding([slot.machine for slot in slots], True)
+        for slot in slots:
+            self._set_frozen(slot, False)
+            slot.state = State.RUNNING
+            log.info("Resumed machine", machine=slot.machine.name)
 
     def _reload_gateway(self, call: Call, params: Params) -> None:
         self._gateway.send({"reload": True})
@@ -333,7 +349,7 @@ class Supervisor:
             machine=slot.machine,
             cluster=self._cluster,
             layout=self._layout,
-            switch_fd=self._switch_fd,
+            switch_fd=self._switch.namespace_fd,
             cgroup=None if self._cgroup is None else self._cgroup / slot.machine.name,
             init=self._init,
         )
@@ -434,6 +450,9 @@ class Supervisor:
             slot.reason = os_errors.describe(unusable, self._layout.root)
         if self._cgroup is not None:
             cgroups.remove(self._cgroup, slot.machine.name)
+        # Each removal takes a moment, and the whole switch goes with the cluster.
+        if not self._is_closing:
+            self._switch.unplug(slot.machine)
         log.info("Machine went off", machine=slot.machine.name, reason=slot.reason)
         # Those who wait for a reboot go on waiting, and are told when the machine is up again.
         if outcome.reboots and not failed_boot and not self._is_closing and self._may_reboot(slot):
@@ -468,29 +487,34 @@ class Supervisor:
             with contextlib.suppress(ProcessLookupError):
                 os.kill(slot.pid, which)
 
-    def _kill(self, slot: Slot) -> None:
-        if slot.pid:
-            self._signal(slot, signal.SIGKILL)
+    def _cut_power(self, slots: Sequence[Slot]) -> None:
+        # All are silent before any dies, because the kernel closes the connections of a process that is killed.
+        self._switch.silence([slot.machine for slot in slots])
+        for slot in slots:
+            if pid := slot.pid or slot.builder:
+                with contextlib.suppress(ProcessLookupError):
+                    os.kill(pid, signal.SIGKILL)
+        for slot in slots:
             if slot.state is State.PAUSED:
-                # A killed process exits even if cgroup v2 has frozen it or a signal has stopped it. This covers the
-                # other cases.
+                # PID 1 ends only when `kubette ssh`, which is frozen too, has reaped its command. The machine's own
+                # processes are killed first, so that none runs again.
+                processes.signal_all(slot.pid, signal.SIGKILL)
                 self._set_frozen(slot, False)
-        elif slot.builder:
-            with contextlib.suppress(ProcessLookupError):
-                os.kill(slot.builder, signal.SIGKILL)
+            if slot.state is not State.STARTING:
+                slot.state = State.STOPPING
 
     def _kill_after(self, slot: Slot, timeout_s: float) -> None:
         if slot.timer is not None:
             slot.timer.cancel()
-        slot.timer = self._loop.call_later(timeout_s, lambda: self._kill(slot))
+        slot.timer = self._loop.call_later(timeout_s, lambda: self._cut_power([slot]))
 
     def _power_off(self, slot: Slot, timeout_s: float) -> None:
         # A machine that is still starting has no init that would handle the signal.
         if slot.state is State.STARTING or timeout_s <= 0:
-            self._kill(slot)
+            self._cut_power([slot])
             return
         if slot.state is State.PAUSED:
-            self._set_frozen(slot, False)
+            self._resume([slot])
         slot.reboot_asked = False
         slot.state = State.STOPPING
         self._tell_gateway()
@@ -507,7 +531,7 @@ class Supervisor:
             processes.signal_all(slot.pid, signal.SIGCONT, spared=kept_stopped.read(self._layout))
 
     def _start_gateway(self) -> None:
-        self._gateway.start(self._layout, self._cluster, self._switch_fd, self._api_socket)
+        self._gateway.start(self._layout, self._cluster, self._switch.namespace_fd, self._api_socket)
         self._tell_gateway()
 
     def _observe_machines(self) -> None:
@@ -553,36 +577,3 @@ class Supervisor:
         for call in self._closing:
             call.answer({})
         self._loop.stop()
-
-
-def _make_switch(cluster: spec.Cluster) -> int:
-    """Build the switch's network namespace, and return the descriptor that keeps it alive.
-
-    A child does the work, because an ordinary user's process could not return to the host's network.
-    """
-    ready_read, ready_write = os.pipe()
-    done_read, done_write = os.pipe()
-
-    def build() -> None:
-        try:
-            os.close(ready_read)
-            os.close(done_write)
-            namespaces.unshare(namespaces.CLONE_NEWNET)
-            network.build_switch(cluster)
-            os.write(ready_write, b"ok")
-            os.read(done_read, 1)
-        except BaseException as error:
-            os.write(ready_write, f"cannot build the switch: {error}".encode())
-
-    child = forking.start(build)
-    os.close(ready_write)
-    os.close(done_read)
-    try:
-        answer = os.read(ready_read, 4096).decode()
-        if answer != "ok":
-            raise OSError(answer or "cannot build the switch")
-        return os.open(f"/proc/{child}/ns/net", os.O_RDONLY | os.O_CLOEXEC)
-    finally:
-        os.close(done_write)
-        os.close(ready_read)
-        os.waitpid(child, 0)

@@ -207,11 +207,19 @@ class Power(Fault):
     def hit(self) -> str:
         method, state, _ = self.SWITCHES[self.request.verb]
         self.mark_time()
+        self._switch(method, self.machines)
         for name in self.machines:
-            after = self.site.call(method, name=name)
+            after = self.site.call("WaitMachine", name=name)
             if after["state"] != state or (state == "running" and after["pid"] == self._before[name]):
                 raise names.ChaosError(f'machine "{name}" is {after["state"]}')
         return f"{', '.join(self.machines)} {'has booted anew' if state == 'running' else f'is {state}'}"
+
+    def _switch(self, method: str, machines: Sequence[str]) -> None:
+        if method in ("StartMachine", "RebootMachine"):
+            for name in machines:
+                self.site.call(method, name=name)
+        elif machines:
+            self.site.call(method, name=machines[0], together=machines[1:])
 
     def _away(self) -> list[str]:
         _, state, back = self.SWITCHES[self.request.verb]
@@ -222,8 +230,7 @@ class Power(Fault):
         ]
 
     def undo(self) -> str:
-        for name in self._away():
-            self.site.call(self.SWITCHES[self.request.verb][2], name=name)
+        self._switch(self.SWITCHES[self.request.verb][2], self._away())
         states = self.site.machines()
         return ", ".join(f"{name} is {states[name]['state']}" for name in self.machines if name in states)
 
