@@ -35,6 +35,13 @@ type faultRecord struct {
 //	c.Chaos(t, "kill", "etcd", "--leader")
 //	c.Chaos(t, "partition", "node01", "--for=20s")
 //	c.Chaos(t, "delay", op.Target, "--resource=secrets", "--delay=2s")
+//
+// A power cut loses unsynced data if you ask for that before the data is written:
+//
+//	loss := c.Chaos(t, "disk", "node01,node02", "lose-unsynced")
+//	// Write to the application here.
+//	c.Chaos(t, "kill", "node01,node02").Heal(t)
+//	t.Log(loss.Wait(t))
 func (c *Cluster) Chaos(t T, words ...string) *Fault {
 	t.Helper()
 	var record faultRecord

@@ -9,7 +9,7 @@ import re
 import signal
 import struct
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Container
 from pathlib import Path
 from typing import NamedTuple
 
@@ -32,6 +32,8 @@ _MARK_CALLS = 1
 _FOLLOW_CHILDREN = 2 | 4 | 8  # fork, vfork and clone
 _STOP_AT_EXEC = 0x10
 _AT_CALL = signal.SIGTRAP | 0x80
+_STOPPED = 0x7F  # in a status from waitpid
+_STOPPED_AT_CALL = _AT_CALL << 8 | _STOPPED
 _EVENT_EXEC = 4
 _EVENT_STOP = 128
 _ENTRY = 1
@@ -42,6 +44,11 @@ _ORIG_RAX = 120
 _NT_PRSTATUS = 1
 _NT_ARM_SYSTEM_CALL = 0x404
 _INFO = struct.Struct("=B3xI16xQ6Q")  # struct ptrace_syscall_info
+_INFO_HEAD = struct.Struct("=B3xI16xQ")
+_INFO_SIZE = ctypes.c_long(_INFO.size)
+_STOPS_NOWAIT = os.WSTOPPED | os.WNOHANG | WAIT_ALL | _WAIT_OWN
+_POLLS_MAX = 20
+_ROUNDS_MAX = 64  # A fast lane then lets its caller look for tasks that have ended.
 _InfoBuffer = ctypes.c_char * _INFO.size
 
 
@@ -77,7 +84,7 @@ _REGISTERS = {"x86_64": _Registers(27, 15, 14, 10, 16, 2), "aarch64": _Registers
 def _function() -> Callable[..., int]:
     """Return the C function `ptrace`, to be called directly.
 
-    A disk fault calls it four times for each system call of a machine, and `libc.call` would double that cost.
+    A disk fault calls it several times for each write of a machine, and `libc.call` would double that cost.
     """
     signature = ctypes.CFUNCTYPE(
         ctypes.c_long, ctypes.c_long, ctypes.c_long, ctypes.c_long, ctypes.c_void_p, use_errno=True
@@ -165,11 +172,67 @@ def take_events(spared: int) -> list[tuple[int, int]]:
     peek = os.WEXITED | os.WSTOPPED | os.WNOWAIT | options
     while event := os.waitid(os.P_ALL, 0, peek | os.WNOHANG if events else peek):
         if event.si_pid == spared and event.si_code not in (os.CLD_TRAPPED, os.CLD_STOPPED):
-            return [*events, (spared, 0)]
+            return [*events, (spared, event.si_status << 8 if event.si_code == os.CLD_EXITED else event.si_status)]
         task, status = os.waitpid(event.si_pid, os.WNOHANG | os.WUNTRACED | options)
         if task:
             events.append((task, status))
     return events
+
+
+class FastLane:
+    """Passes on the system calls that the tracer need not see, in as few steps as Python allows.
+
+    Those are nearly all calls, and a task waits for us at both ends of each. So this decides how much a disk fault
+    slows a machine down. The lane serves the `tasks` that were put into it, and each leaves it with its next event.
+    """
+
+    def __init__(self, architecture: int, wanted: Container[int]) -> None:
+        self.tasks: dict[int, bool] = {}  # True if the task is known to be inside a call that we have passed on
+        self._architecture = architecture
+        self._wanted = wanted
+        self._info = _InfoBuffer()
+        # Without a prototype and without releasing the interpreter's lock, a call takes a third of the time.
+        self._ptrace = ctypes.PyDLL(None).ptrace
+        self._rounds_left = 0
+
+    def take_events(self, spared: int) -> list[tuple[int, int]]:
+        """Do what the function `take_events` does, but leave out the stops that this lane has passed on."""
+        events: list[tuple[int, int]] = []
+        while not events:
+            for task, status in self._poll_stops() or take_events(spared):
+                if status != _STOPPED_AT_CALL or not self._maybe_pass(task):
+                    self.tasks.pop(task, None)
+                    events.append((task, status))
+        return events
+
+    def _poll_stops(self) -> list[tuple[int, int]]:
+        """Return the tasks that stop within a moment. Going to sleep and being woken would take longer."""
+        stops = []
+        self._rounds_left = (self._rounds_left - 1) % _ROUNDS_MAX
+        for _ in range(_POLLS_MAX if self._rounds_left else 0):
+            while stop := os.waitid(os.P_ALL, 0, _STOPS_NOWAIT):
+                stops.append((stop.si_pid, stop.si_status << 8 | _STOPPED))
+            if stops:
+                break
+            os.sched_yield()
+        return stops
+
+    def _maybe_pass(self, task: int) -> bool:
+        is_inside = self.tasks.get(task)
+        if is_inside is None:
+            return False
+        if is_inside:
+            self._ptrace(_SYSCALL, task, None, None)
+            self.tasks[task] = False
+            return True
+        # These requests fail only for a task that was killed, whose end is then its next event.
+        self._ptrace(_GET_SYSCALL_INFO, task, _INFO_SIZE, self._info)
+        operation, architecture, number = _INFO_HEAD.unpack_from(self._info)
+        if operation == _ENTRY and (number in self._wanted or architecture != self._architecture):
+            return False
+        self._ptrace(_SYSCALL, task, None, None)
+        self.tasks[task] = operation == _ENTRY
+        return True
 
 
 def former_thread(pid: int) -> int:

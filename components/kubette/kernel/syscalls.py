@@ -43,6 +43,7 @@ _AT_RECURSIVE = 0x8000
 _OPEN_TREE_CLONE = 1
 _FROM_DESCRIPTOR = 4
 _RENAME_NOREPLACE = 1
+_RENAME_EXCHANGE = 2
 
 PR_SET_PDEATHSIG = 1
 PR_SET_DUMPABLE = 4
@@ -219,6 +220,12 @@ def rename_without_replacing(source: AnyPath, target: AnyPath) -> None:
     """Rename a file unless the target exists. Some file systems and C libraries cannot do this."""
     with errors_about(target):
         libc.call("renameat2", _AT_FDCWD, os.fsencode(source), _AT_FDCWD, os.fsencode(target), _RENAME_NOREPLACE)
+
+
+def exchange(one: AnyPath, other: AnyPath) -> None:
+    """Swap the names of two files in one step."""
+    with errors_about(other):
+        libc.call("renameat2", _AT_FDCWD, os.fsencode(one), _AT_FDCWD, os.fsencode(other), _RENAME_EXCHANGE)
 
 
 @contextmanager

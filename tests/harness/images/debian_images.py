@@ -152,6 +152,11 @@ def etcd(layout: Layout) -> str:
     return layout.add("etcd", [base(), layer(*programs)], Cmd=["etcd"])
 
 
+def nats(layout: Layout) -> str:
+    programs = with_libraries(find("usr/sbin/nats-server"))
+    return layout.add("nats", [layer(*programs)], Entrypoint=["/usr/sbin/nats-server"])
+
+
 def postgres_layers() -> list[bytes]:
     server = find("usr/lib/postgresql/*/bin/postgres")
     home = server.parents[1]

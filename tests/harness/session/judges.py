@@ -42,6 +42,7 @@ PACKAGES = {
     "faketime": "faketime",
     "go": "golang-go",
     "make": "make",
+    "mkfs.ext4": "e2fsprogs",
     "ss": "iproute2",
     "strace": "strace",
 }

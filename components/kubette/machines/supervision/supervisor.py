@@ -23,7 +23,7 @@ from pathlib import Path
 from kubette.component_base import logs
 from kubette.component_base.installation.programs import PROGRAMS
 from kubette.machines import layout, observed, os_errors, spec
-from kubette.machines.disk import clock_errors, damage, programs, root_tree, usr_layers
+from kubette.machines.disk import clock_errors, damage, lost_writes, programs, root_tree, usr_layers
 from kubette.machines.errors import ControlError
 from kubette.machines.isolation import cgroups, kept_stopped, namespaces, processes
 from kubette.machines.packages import host_packages
@@ -129,6 +129,7 @@ class Supervisor:
         # No fault outlasts the cluster's power, even if its daemon had no time to heal it.
         damage.repair_leftovers(self._layout)
         clock_errors.remove_all(self._layout)
+        lost_writes.remove_leftovers(self._layout)
         # These layers are written at every start, because kubette may have been upgraded or moved.
         programs.write_layer(
             self._layout.programs, hosts_own=["containerd", "ctr"] if self._cluster.has_containerd else []
@@ -561,6 +562,8 @@ class Supervisor:
         if not self._is_closing:
             log.info("Went down", cluster=self._cluster.name)
         self._is_closing = True
+        # A machine that is slow to stop has its power cut, but nobody has asked for a loss of data.
+        lost_writes.disarm_all(self._layout)
         for slot in self._slots.values():
             if slot.state is not State.OFF:
                 self._power_off(slot, timeout_s)

@@ -5,6 +5,7 @@ crashed is replaced.
 """
 
 import contextlib
+import functools
 import os
 import signal
 import socket
@@ -12,7 +13,7 @@ import socket
 from kubette.component_base import logs
 from kubette.kernel import process_title
 from kubette.machines import layout
-from kubette.machines.disk import clocks
+from kubette.machines.disk import clocks, lost_writes
 from kubette.machines.isolation import namespaces, processes
 from kubette.machines.supervision.event_loop import EventLoop, Timer
 from kubette.stdx import clock, forking
@@ -87,7 +88,8 @@ def _trace(listener: socket.socket, cluster_dir: layout.Layout, machine: str, in
     forking.reset({listener.fileno()})
     namespaces.die_with_parent(signal.SIGKILL)
     process_title.set_command_line([f"kubette: tracer of {machine}"], os.environ, "kubette")
-    tracer = Tracer(listener, lambda: clocks.read_for_follower(cluster_dir, machine), processes.of_machine, init_pid)
+    read_setting = functools.partial(clocks.read_for_follower, cluster_dir, machine)
+    tracer = Tracer(listener, read_setting, processes.of_machine, init_pid, lost_writes.paths(cluster_dir, machine))
     try:
         tracer.serve()
     except Exception as error:  # A forked child would otherwise exit silently.

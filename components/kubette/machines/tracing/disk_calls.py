@@ -26,6 +26,8 @@ class Does(Enum):
     CHANGE = auto()  # needs no room
     RENAME = auto()
     MEASURE = auto()
+    MAP = auto()
+    QUEUE = auto()  # hands the kernel requests that no tracer sees
 
 
 class File(NamedTuple):
@@ -117,6 +119,9 @@ _CALLS: dict[str, tuple[int, int | None, Call]] = {
     "fremovexattr": (199, 16, Call(Does.CHANGE, _FD)),
     "statfs": (137, 43, Call(Does.MEASURE, _PATH, detail=1)),
     "fstatfs": (138, 44, Call(Does.MEASURE, _FD, detail=1)),
+    "mmap": (9, 222, Call(Does.MAP, (File(fd=4),), detail=3)),
+    "io_submit": (209, 2, Call(Does.QUEUE)),
+    "io_uring_enter": (426, 426, Call(Does.QUEUE)),
 }
 # These are mount, umount2, pivot_root and move_mount.
 MOUNTING = {"x86_64": {165, 166, 155, 429}, "aarch64": {40, 39, 41, 429}}
@@ -133,18 +138,23 @@ _CONCERNS = {
 
 def concerned(mode: str, architecture: str) -> dict[int, Call]:
     """Return the system calls that this mode may affect, by number."""
+    return {number: call for number, (_, call) in by_number(architecture).items() if call.does in _CONCERNS[mode]}
+
+
+def by_number(architecture: str) -> dict[int, tuple[str, Call]]:
+    """Return all the calls of an architecture, with their names."""
     calls = {}
-    for on_x86, on_arm, call in _CALLS.values():
+    for name, (on_x86, on_arm, call) in _CALLS.items():
         number = on_x86 if architecture == "x86_64" else on_arm
-        if number is not None and call.does in _CONCERNS[mode]:
-            calls[number] = call
+        if number is not None:
+            calls[number] = (name, call)
     return calls
 
 
 def is_harmless(mode: str, call: Call, flags: int) -> bool:
     """Return whether the flags alone show that the call is not affected, so that its file need not be looked up."""
     if call.does is Does.OPEN:
-        return not _flags_of_open(call, flags) & (_O_WRITABLE | _O_TRUNC | _O_CREAT)
+        return not flags_of_open(call, flags) & (_O_WRITABLE | _O_TRUNC | _O_CREAT)
     if call.does is Does.SYNC_MAPPING:
         return not flags & _MS_SYNC
     return call.does is Does.ALLOCATE and mode == "full" and bool(flags & _FALLOC_FL_PUNCH_HOLE)
@@ -155,14 +165,18 @@ def is_hit(mode: str, call: Call, flags: int, found: Found) -> bool:
     if call.does in (Does.WRITE, Does.ALLOCATE) and not found.open_flags & _O_WRITABLE:
         return False
     if call.does is Does.WRITE and mode in ("slow", "fsync-fails"):
-        return bool(found.open_flags & _O_DSYNC or flags & _RWF_DSYNC_OR_SYNC)
+        return is_synced_write(flags, found.open_flags)
     if call.does is Does.OPEN:
-        return bool(_flags_of_open(call, flags) & (_O_WRITABLE | _O_TRUNC if found.exists else _O_CREAT))
+        return bool(flags_of_open(call, flags) & (_O_WRITABLE | _O_TRUNC if found.exists else _O_CREAT))
     if call.does is Does.MAKE:
         return not found.exists
     return found.exists or call.does is Does.RENAME
 
 
-def _flags_of_open(call: Call, flags: int) -> int:
+def is_synced_write(flags: int, open_flags: int) -> bool:
+    return bool(open_flags & _O_DSYNC or flags & _RWF_DSYNC_OR_SYNC)
+
+
+def flags_of_open(call: Call, flags: int) -> int:
     """Return the flags of an open call. `creat` has no argument for them."""
     return _O_CREAT | _O_TRUNC if call.detail is None else flags

@@ -17,6 +17,8 @@ _IN_MEMORY = {
     "tracefs",
 }  # fmt: skip
 _REMOTE = {"fuse", "fuseblk", "nfs", "nfs4", "cifs", "ceph"}
+# A machine's own overlays are mounted here. Each keeps its changes at the same path of the machine's disk.
+_OWN_OVERLAYS = ("/usr", "/var/lib/dpkg")
 
 
 class Place(NamedTuple):
@@ -75,6 +77,8 @@ class Area:
         self._mounts = mounts
         root = mount_at(mounts, "/")
         self._root_device = root.device if root else ""
+        self._root = root.root.rstrip("/") if root else ""
+        self._own_overlays = {mount.device: mount.point for mount in reversed(mounts) if _is_own_overlay(mount)}
         self._covered = self._places_from(folder)
         self._spared = [] if is_below(folder, LOGS) else self._places_from(LOGS)
 
@@ -93,6 +97,18 @@ class Area:
             places.append(upper.place_of(mount.upper + places[0].path))
         return _contain_any(self._covered, places) and not _contain_any(self._spared, places)
 
+    def own_path(self, mount: Mount, path: str) -> str:
+        """Return where a process's file is stored below the machine's directory on the host.
+
+        Return an empty string for any other file, such as one that is mounted from the host or a container's own.
+        """
+        place = mount.place_of(path)
+        if place.device in self._own_overlays:
+            return self._own_overlays[place.device] + place.path.rstrip("/")
+        if place.device == self._root_device and is_below(place.path, self._root):
+            return place.path.removeprefix(self._root) or "/"
+        return ""
+
     def _places_from(self, folder: str) -> list[Place]:
         """Return the place of a directory, and those of the disks that are mounted below it."""
         places = []
@@ -105,6 +121,10 @@ class Area:
             elif is_below(mount.point, folder):
                 places.append(Place(mount.device, mount.root))
         return places
+
+
+def _is_own_overlay(mount: Mount) -> bool:
+    return bool(mount.upper) and mount.root == "/" and any(is_below(mount.point, each) for each in _OWN_OVERLAYS)
 
 
 def _contain_any(folders: Iterable[Place], places: Sequence[Place]) -> bool:

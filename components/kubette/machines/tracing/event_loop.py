@@ -62,6 +62,7 @@ class EventLoop:
     """
 
     def __init__(self, on_tracee: Callable[[int, int], None], spared: Callable[[], int]) -> None:
+        self.fast_lane: ptrace.FastLane | None = None
         self._on_tracee = on_tracee
         self._spared = spared
         self._files = select.epoll()
@@ -115,7 +116,8 @@ class EventLoop:
         self._has_rung = False
         self._timeouts.put(self._timeout_s())
         while not self._has_rung and not self._is_stopped:
-            for task, status in ptrace.take_events(self._spared()):
+            take_events = self.fast_lane.take_events if self.fast_lane else ptrace.take_events
+            for task, status in take_events(self._spared()):
                 assert self._bell is not None
                 if task != self._bell.pid:
                     self._on_tracee(task, status)

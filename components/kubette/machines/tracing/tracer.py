@@ -4,7 +4,7 @@ What it traces follows from what is needed at the moment:
 
 | need | threads | stops |
 |---|---|---|
-| a bad disk | all | at every system call |
+| a disk fault | all | at every system call |
 | a clock that has moved | all, unless a debugger runs | at forks, new programs and a Go program's first calls |
 | a switch of user | those of one process | at its next system call |
 
@@ -12,22 +12,26 @@ A thread that is no longer needed is released at its next stop. Nothing here may
 a client, because that process may be waiting for us.
 """
 
+import collections
 import contextlib
 import errno
 import json
 import os
 import re
 import select
+import signal
 import socket
 from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import Any
 
 from kubette.kernel import descriptors, ptrace
+from kubette.machines.disk import lost_writes
 from kubette.machines.go_clock.following import Following
-from kubette.machines.tracing import tracees
+from kubette.machines.tracing import disk_calls, tracees
 from kubette.machines.tracing.bad_disk import BadDisk, Verdict
 from kubette.machines.tracing.event_loop import EventLoop
+from kubette.machines.tracing.unsynced.losing_disk import LosingDisk
 from kubette.machines.tracing.user_switch import UserSwitch
 from kubette.stdx import peers, system_errors, tracer_client
 from kubette.stdx.clock_setting import Setting
@@ -36,6 +40,7 @@ TICK_S = 0.1  # A fast or drifting clock reaches the programs in steps of this l
 SEARCH_EVERY_S = 1.0
 SWEEP_EVERY_S = 10.0  # It reads all of /proc, and every system call of the machine waits meanwhile.
 SECOND_WAKE_AFTER_S = 0.02
+QUEUE_EVERY_S = 1.0  # The call for which the others wait may never end.
 RELEASE_S = 0.1  # A new debugger waits this long for the other threads to be released.
 DEBUGGERS = ("dlv", "gdb", "gdbserver", "lldb-server", "ltrace", "strace")
 
@@ -44,6 +49,7 @@ class Tracer:
     """Responds at `listener`. `family` returns the processes that belong to a root.
 
     `root` may be 0 for a process that is about to start. The first one that asks to be traced is then the root.
+    Only a machine has `loss_paths`, without which it cannot lose unsynced data.
     """
 
     def __init__(
@@ -52,20 +58,23 @@ class Tracer:
         read_setting: Callable[[], Setting],
         family: Callable[[int], Iterable[int]],
         root: int = 0,
+        loss_paths: lost_writes.Paths | None = None,
     ) -> None:
         self.root = root
         self._listener = listener
         self._read_setting = read_setting
         self._family = family
-        self._loop = EventLoop(self._attend, spared=lambda: self.root)
+        self._loss_paths = loss_paths
+        self._loop = EventLoop(self._on_tracee, spared=lambda: self.root)
         self._tracees = tracees.Tracees(self._loop.expect_tracees)
         self._clients: set[socket.socket] = set()
         self._clocks = Following()
         self._debuggers: set[int] = set()  # Each descriptor becomes readable when its debugger has ended.
-        self._disk: BadDisk | None = None
+        self._disk: BadDisk | LosingDisk | None = None
         self._disk_owner: socket.socket | None = None  # The fault ends when this client hangs up.
         self._verdicts: dict[int, Verdict] = {}  # of the calls that are under way
         self._held: dict[int, Callable[[], None]] = {}  # the stopped threads that wait, each with its release
+        self._queue: dict[int, int] = {}  # the threads whose calls must wait for another call, each with its status
         self._switches: dict[int, UserSwitch] = {}
         self._repeating: set[str] = set()
 
@@ -128,9 +137,9 @@ class Tracer:
             case tracer_client.CHECK_DISK:
                 _respond(client, refusals=self._seize_family()[:1] if self._disk else [])
             case tracer_client.HEAL_DISK if self._disk and client is self._disk_owner:
-                hits = dict(self._disk.hits.most_common(tracer_client.PROGRAMS_MAX))
+                hits = self._disk.hits if isinstance(self._disk, BadDisk) else collections.Counter()
                 self._heal_disk()
-                _respond(client, hits=hits)
+                _respond(client, hits=dict(hits.most_common(tracer_client.PROGRAMS_MAX)))
             case _:
                 raise ValueError(verb)
 
@@ -175,6 +184,8 @@ class Tracer:
 
         for thread in threads:
             self._tracees.seize(thread)
+        if self._loop.fast_lane:
+            self._loop.fast_lane.tasks.clear()
         self._switches[pid] = UserSwitch(threads, int(uid), int(gid), awaits_exec, finished)
         if awaits_exec:
             _respond(client)
@@ -184,24 +195,35 @@ class Tracer:
     def _break_disk(self, client: socket.socket, mode: str, folder: str, delay_s: float) -> None:
         if self._disk:
             raise OSError(errno.EBUSY, "the machine's disk already has a fault")
-        disk = BadDisk(self.root, mode, folder, float(delay_s))
+        disk: BadDisk | LosingDisk
+        if mode == lost_writes.MODE and self._loss_paths:
+            disk = LosingDisk(self.root, folder, self._loss_paths)
+        else:
+            disk = BadDisk(self.root, mode, folder, float(delay_s))
         # The marker comes first. A process that enters the machine then either sees it, or is found by the search.
         os.close(os.open(self._disk_marker(), os.O_CREAT | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC, 0o600))
         self._disk = disk
         self._disk_owner = client
+        self._loop.fast_lane = ptrace.FastLane(disk_calls.ARCHITECTURES[os.uname().machine], disk.numbers)
         self._tracees.interrupt(self._tracees.threads)
         if refusals := self._seize_family():
             self._heal_disk()
             raise OSError(errno.EPERM, refusals[0])
+        if isinstance(disk, LosingDisk):
+            disk.note_mappings(self._family(self.root))
         self._keep_searching()
 
     def _heal_disk(self) -> None:
+        if isinstance(self._disk, LosingDisk):
+            self._disk.close()
         self._disk = None
         self._disk_owner = None
+        self._loop.fast_lane = None
         with contextlib.suppress(OSError):  # The machine has lost power.
             self._disk_marker().unlink()
         for release in list(self._held.values()):
             release()
+        self._serve_queue()
         self._catch_up()
 
     def _disk_marker(self) -> Path:
@@ -252,9 +274,19 @@ class Tracer:
             self._repeating.add(name)
             self._loop.call_later(interval_s, once)
 
+    def _on_tracee(self, task: int, status: int) -> None:
+        had_verdict = task in self._verdicts
+        self._attend(task, status)
+        if had_verdict:
+            self._serve_queue()
+
+    def _serve_queue(self) -> None:
+        for task in list(self._queue):
+            self._attend(task, self._queue.pop(task))
+
     def _attend(self, task: int, status: int) -> None:
         if not os.WIFSTOPPED(status):
-            self._ended(task)
+            self._ended(task, status)
             return
         self._tracees.threads.add(task)  # A new child is known only from its first stop.
         try:
@@ -265,21 +297,29 @@ class Tracer:
             elif ptrace.is_continued(status):
                 # A thread that was stopped just before its wait has missed both signals of a step.
                 self._loop.call_later(SECOND_WAKE_AFTER_S, self._clocks.wake)
-            if task not in self._held:
+            if task not in self._held and task not in self._queue:
                 self._resume(task, status)
         except ProcessLookupError:  # It was killed meanwhile, which is its next event.
             pass
 
-    def _ended(self, task: int) -> None:
+    def _ended(self, task: int, status: int) -> None:
         self._forget(task)
         self._tracees.threads.discard(task)
         if switch := self._switches.pop(task, None):
             switch.finished(False)
         if task == self.root:
+            # PID 1 ends after all other processes. Its parent learns of that only when we end, so the machine cannot
+            # boot while its files are being changed here.
+            if isinstance(self._disk, LosingDisk):
+                self._disk.close(has_lost_power=os.waitstatus_to_exitcode(status) == -signal.SIGKILL)
+                self._disk = None
             self._loop.stop()
 
     def _forget(self, task: int) -> None:
-        self._verdicts.pop(task, None)
+        verdict = self._verdicts.pop(task, None)
+        if verdict and verdict.afterwards:  # A call can have its effect although the task is killed in it.
+            verdict.afterwards()
+        self._queue.pop(task, None)
         self._held.pop(task, None)
         self._clocks.forget(task)
 
@@ -325,7 +365,10 @@ class Tracer:
                     verdict.finish(task)
         elif self._disk and (verdict := self._disk.judge(task, entry)):
             verdict.begin(task)
-            if verdict.delay_s:
+            if verdict.must_wait:
+                self._queue[task] = status
+                self._repeat("queue", QUEUE_EVERY_S, lambda: bool(self._queue), self._serve_queue)
+            elif verdict.delay_s:
                 self._hold(task, status, verdict.delay_s)
             else:
                 self._verdicts[task] = verdict
@@ -342,12 +385,11 @@ class Tracer:
 
     def _resume(self, task: int, status: int) -> None:
         switch = self._switches.get(task)
-        needs_calls = (
-            self._disk is not None
-            or task in self._verdicts
-            or self._clocks.is_starting(task)
-            or (switch is not None and not switch.awaits_exec)
-        )
+        is_switching = switch is not None and not switch.awaits_exec
+        needs_next_stop = task in self._verdicts or self._clocks.is_starting(task) or is_switching
+        needs_calls = needs_next_stop or self._disk is not None
+        if self._loop.fast_lane and not needs_next_stop:
+            self._loop.fast_lane.tasks[task] = False
         if needs_calls or self._needs_family() or any(task in each.threads for each in self._switches.values()):
             is_traced = ptrace.pass_on(task, status, stops_at_calls=needs_calls)
         else:

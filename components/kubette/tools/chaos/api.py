@@ -29,8 +29,8 @@ Target = str | _Spawned
 class Fault:
     """A fault that is in force. As a context manager, it is healed at the end of the block.
 
-    A fault on a client's requests is only armed at first. If it has not hit by the end of its block, that raises
-    `ChaosError`.
+    A fault on a client's requests is only armed at first, and so is the disk fault `lose-unsynced`. If it has not hit
+    by the end of its block, that raises `ChaosError`.
 
     `id` is its number, `time` the Unix time of the hit, `machines` and `component` say what it hit, and `proof`
     says how the hit was verified. `record` is its line in the fault journal.
@@ -323,7 +323,7 @@ class Chaos:
 
     def disk(
         self,
-        machine: str,
+        machine: Machines,
         fault: str,
         *,
         path: str | None = None,
@@ -337,11 +337,14 @@ class Chaos:
 
         `path` limits the fault to a directory, or names the file. `delay` is for `slow`, `offset` and `seed` are for
         `flip`, and `bytes` is for `cut`.
+
+        `lose-unsynced` takes one or more machines, and is armed until `kill` cuts their power. They then lose whatever
+        was written since this call and not synced.
         """
         return self.inject(
             [
                 "disk",
-                machine,
+                _joined(machine),
                 fault,
                 *_flags(path=path, delay=_time(delay), offset=offset, bytes=bytes, seed=seed, for_=_time(for_)),
             ]

@@ -27,6 +27,7 @@ from kubette.cluster.fault_journal import Record
 from kubette.component_base.cli.flags import FlagError
 from kubette.kernel import descriptors, process_title
 from kubette.machines import client, layout, os_errors, spec
+from kubette.machines.disk import lost_writes
 from kubette.machines.isolation import namespaces
 from kubette.machines.supervision import daemon_log
 from kubette.stdx import forking, polling, system_errors
@@ -39,6 +40,7 @@ from kubette.tools.chaos import (
     disk_faults,
     dns_faults,
     limit_faults,
+    loss_faults,
     names,
     network_faults,
     node_sockets,
@@ -121,7 +123,7 @@ class Daemon:
         with self._lock:
             for held in self._in_force.values():
                 fault = held.fault
-                if isinstance(fault, client_faults.ClientFault) and fault.proof and _is_armed(held):
+                if fault.proof and _is_armed(held):
                     held.record.update(
                         event=fault_journal.HIT, time=fault.time, proof=fault.proof, machines=fault.machines
                     )
@@ -149,6 +151,8 @@ class Daemon:
     def _make(self, asked: request.Request) -> Fault:
         if asked.is_on_requests:
             return client_faults.ClientFault(self._site, asked, self._clients, self._note_hits)
+        if asked.mode == lost_writes.MODE:
+            return loss_faults.LoseUnsynced(self._site, asked, self._note_hits)
         is_power = asked.verb in process_faults.Power.SWITCHES and aiming.is_machine(self._site, asked)
         return (process_faults.Power if is_power else KINDS.get(asked.mode) or KINDS[asked.verb])(self._site, asked)
 
@@ -167,7 +171,7 @@ class Daemon:
             except BaseException:
                 fault.over.set()  # It may have begun to watch the cluster.
                 raise
-            if not asked.is_on_requests and not self._disturbs_components():
+            if not asked.is_armed_first and not self._disturbs_components():
                 self._before = recovery.census(self._site)
             try:
                 proof = fault.hit()
@@ -181,7 +185,7 @@ class Daemon:
             record: Record = {
                 "id": self._last_id,
                 "time": fault.time,
-                "event": fault_journal.ARMED if asked.is_on_requests else fault_journal.HIT,
+                "event": fault_journal.ARMED if asked.is_armed_first else fault_journal.HIT,
                 "fault": asked.verb,
                 "machines": fault.machines,
                 "component": fault.component,
@@ -218,7 +222,7 @@ class Daemon:
         return found
 
     def _disturbs_components(self) -> bool:
-        return any(not held.fault.request.is_on_requests for held in list(self._in_force.values()))
+        return any(not held.fault.request.is_armed_first for held in list(self._in_force.values()))
 
     def _paused(self, asked: request.Request) -> list[int]:
         is_machine = aiming.is_machine(self._site, asked)

@@ -4,17 +4,12 @@ A machine's tracer carries out the first four (`machines/tracing/`).
 """
 
 import contextlib
-import errno
 import json
 import os
-import platform
 import posixpath
 import random
-import select
-import socket
 import subprocess
 import sys
-import threading
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -22,14 +17,12 @@ from typing import Any
 from kubette.cluster import fault_journal
 from kubette.cluster.errors import CommandError
 from kubette.component_base.cli.flags import format_duration
-from kubette.machines import layout
-from kubette.machines.disk import clocks, damage
+from kubette.machines.disk import damage
 from kubette.machines.tracing import disk_calls
-from kubette.stdx import system_errors, tracer_client
+from kubette.stdx import system_errors
 from kubette.tools.chaos import disk_probe, names
 from kubette.tools.chaos.fault import Fault
-from kubette.tools.chaos.request import Request
-from kubette.tools.chaos.targets import Process, Site, started_at
+from kubette.tools.chaos.tracer_link import TracerLink
 from kubette.tools.doctor import machine_files
 from kubette.tools.snapshots import reading
 
@@ -57,30 +50,21 @@ class DiskFault(Fault):
 class BadDisk(DiskFault):
     """A disk fault. It lasts as long as its connection to the tracer, so it ends with the daemon or the machine."""
 
-    def __init__(self, site: Site, request: Request) -> None:
-        super().__init__(site, request)
-        self._tracer: socket.socket | None = None
-        self._asking = threading.Lock()  # A listing and a healing may come at the same time.
+    _tracer: TracerLink | None = None  # The daemon that heals its predecessor's fault has none.
 
     def aim(self) -> None:
         super().aim()
-        if platform.machine() not in disk_calls.ARCHITECTURES:
-            raise names.ChaosError(
-                f"the system calls of {platform.machine()} are not known, only those of "
-                f"{', '.join(disk_calls.ARCHITECTURES)}"
-            )
-        pid = self.site.init_pid(self.machines[0])
-        self._init = Process(self.machines[0], "init", pid, started_at(pid), 1)
+        self._tracer = TracerLink(self.site, self.machines[0])
         self._folder = posixpath.normpath(self.request.path or "/")
 
     def hit(self) -> str:
         machine = self.machines[0]
         mode = self.request.mode
         delay_s = self.request.delay or SLOW_S
-        self._tracer = self._connect()
+        assert self._tracer is not None
         self.mark_time()
-        self._ask(tracer_client.BREAK_DISK, {"mode": mode, "folder": self._folder, "delay_s": delay_s})
-        probe = self._probe()
+        self._tracer.begin(mode, self._folder, delay_s)
+        probe = self._probe(self._tracer.init.pid)
         if probe["error"]:
             outcome = f"failed: {system_errors.of_number(probe['error'])}"
         else:
@@ -90,18 +74,8 @@ class BadDisk(DiskFault):
             raise names.ChaosError(f"{told}, which is not the effect of this fault")
         return told
 
-    def _connect(self) -> socket.socket:
-        with layout.in_directory_of(clocks.follower_socket(self.site.cluster_dir, self.machines[0])) as name:
-            return tracer_client.connect(name)
-
-    def _ask(self, verb: str, argument: object = None) -> dict[str, Any]:
-        with self._asking:
-            if self._tracer is None:
-                raise OSError(errno.ENOTCONN, "the fault has ended")
-            return tracer_client.ask(self._tracer, verb, argument)
-
-    def _probe(self) -> dict[str, Any]:
-        command = [sys.executable, "-P", "-m", disk_probe.__name__, str(self._init.pid), self._folder]
+    def _probe(self, init_pid: int) -> dict[str, Any]:
+        command = [sys.executable, "-P", "-m", disk_probe.__name__, str(init_pid), self._folder]
         try:
             done = subprocess.run(command, capture_output=True, text=True, timeout=PROBE_TIMEOUT_S, check=False)
         except subprocess.TimeoutExpired:
@@ -112,15 +86,9 @@ class BadDisk(DiskFault):
         return dict(json.loads(done.stdout))
 
     def undo(self) -> str:
-        try:
-            hits: dict[str, int] = self._ask(tracer_client.HEAL_DISK)["hits"]
-        except OSError:  # The tracer has ended or has refused the fault. If it only hangs, it will see us hang up.
+        hits = self._tracer.end() if self._tracer else None
+        if hits is None:
             return "the disk works again"
-        finally:
-            with self._asking:
-                if self._tracer is not None:
-                    self._tracer.close()
-                    self._tracer = None
         hits.pop(disk_probe.NAME, None)
         effect = "delayed" if self.request.mode == "slow" else "failed"
         if not hits:
@@ -128,23 +96,11 @@ class BadDisk(DiskFault):
         counted = ", ".join(f"{count} of {name}" for name, count in hits.items())
         return f"the disk works again; the fault has {effect} these calls: {counted}"
 
-    def _is_tracer_gone(self) -> bool:
-        with self._asking:
-            if self._tracer is None:
-                return False
-            hung_up = select.poll()
-            hung_up.register(self._tracer, select.POLLHUP)
-            return bool(hung_up.poll(0))
-
     def ended(self) -> str:
-        return "it ended when the machine lost power" if self._is_tracer_gone() and not self._init.state else ""
+        return "it ended when the machine lost power" if self._tracer and self._tracer.is_machine_off() else ""
 
     def lapse(self) -> str:
-        if self._is_tracer_gone():
-            return self.ended() or f"the tracer of {self.machines[0]} has died, so the disk works again"
-        with self._connect() as tracer:
-            refusals = tracer_client.ask(tracer, tracer_client.CHECK_DISK)["refusals"]
-        return f"a process on {self.machines[0]} escapes the fault: {refusals[0]}" if refusals else ""
+        return self.ended() or (self._tracer.lapse("the disk works again") if self._tracer else "")
 
 
 def written_bytes(fd: int) -> int:

@@ -20,6 +20,7 @@ class Fault(abc.ABC):
         self.component = ""
         self.memo: dict[str, Any] = {}
         self.time = 0.0
+        self.proof = ""  # A fault that is armed first sets it when it hits.
         self.over = threading.Event()  # It is set before `undo`, to stop the fault's threads.
 
     @abc.abstractmethod

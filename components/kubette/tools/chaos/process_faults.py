@@ -5,6 +5,7 @@ import itertools
 import signal
 from collections.abc import Sequence
 
+from kubette.machines.disk import lost_writes
 from kubette.stdx import polling
 from kubette.tools.chaos import aiming, names, programs, recovery, targets
 from kubette.tools.chaos.fault import Fault
@@ -123,9 +124,9 @@ def posts_of(fault: Fault) -> list[recovery.Post]:
 def keeps_away(other: Fault, kill: Fault) -> bool:
     """Return whether a killed process may be unable to come back while the other fault lasts."""
     is_on_starter = other.component in (names.MACHINE, "kubelet", "containerd") and not isinstance(other, Kill)
-    return (is_on_starter or other.request.verb == "disk" or bool(other.request.memory)) and not set(
-        other.machines
-    ).isdisjoint(kill.machines)
+    is_bad_disk = other.request.verb == "disk" and not other.request.is_armed_first
+    shares_machine = not set(other.machines).isdisjoint(kill.machines)
+    return shares_machine and (is_on_starter or is_bad_disk or bool(other.request.memory))
 
 
 class Pause(ProcessFault):
@@ -212,7 +213,8 @@ class Power(Fault):
             after = self.site.call("WaitMachine", name=name)
             if after["state"] != state or (state == "running" and after["pid"] == self._before[name]):
                 raise names.ChaosError(f'machine "{name}" is {after["state"]}')
-        return f"{', '.join(self.machines)} {'has booted anew' if state == 'running' else f'is {state}'}"
+        switched = f"{', '.join(self.machines)} {'has booted anew' if state == 'running' else f'is {state}'}"
+        return "; ".join([switched, *lost_writes.proofs(self.site.cluster_dir, self._before)])
 
     def _switch(self, method: str, machines: Sequence[str]) -> None:
         if method in ("StartMachine", "RebootMachine"):

@@ -21,11 +21,13 @@ from kubette.tools.chaos import names, pod_groups
 
 EFFECTS = ("loss", "delay", "jitter", "reorder", "duplicate", "corrupt", "reset")
 LIMITS = ("cpu", "memory", "descriptors")
+_LOSE_UNSYNCED = "lose-unsynced"
 DISK_MODES = {
     "full": ("path",),
     "slow": ("path", "delay"),
     "read-only": ("path",),
     "fsync-fails": ("path",),
+    _LOSE_UNSYNCED: ("path",),
     "flip": ("path", "offset", "seed"),
     "cut": ("path", "bytes"),
 }
@@ -120,6 +122,11 @@ class Request:
         return self.verb in ON_CLIENTS or self.mode in _MOMENTS
 
     @property
+    def is_armed_first(self) -> bool:
+        """Return whether the fault waits for something to happen, and disturbs nothing until then."""
+        return self.is_on_requests or self.mode == _LOSE_UNSYNCED
+
+    @property
     def acts_afterwards(self) -> bool:
         """Return whether the request is carried out before the fault hits."""
         return self.mode in ("after-write", "lost-response")
@@ -178,6 +185,7 @@ def flags() -> FlagSet:
         "MACHINES are names with commas between them; cp1 is the first control plane, w1 the first worker.",
         "PODS are a label selector such as app=db, or pod/NAME, service/NAME or a workload such as statefulset/NAME.",
         "A SIDE is MACHINES or PODS.",
+        "After 'disk MACHINES lose-unsynced', their next power cut ('kill MACHINES') loses what was not synced.",
     ]
     made = FlagSet("kubette chaos", "\n".join(lines), positional=True, options_type=Options)
     made.string("name", DEFAULT_NAME, "The cluster's name.")
@@ -428,10 +436,16 @@ def _disk(options: Options) -> dict[str, Any]:
     machine, mode = options.arguments(usage("disk"), 2, 2)
     if mode not in DISK_MODES:
         raise FlagError(f'unknown fault "{mode}" of a disk: there are {", ".join(DISK_MODES)}')
-    _only(options, (*DISK_MODES[mode], "for"), mode)
+    # `--for` counts from a fault's hit, and a power cut both hits and ends this one.
+    _only(options, DISK_MODES[mode] if mode == _LOSE_UNSYNCED else (*DISK_MODES[mode], "for"), mode)
+    machines = _list([machine])
+    if not machines:
+        raise FlagError(f"expected '{usage('disk')}'")
+    if len(machines) > 1 and mode != _LOSE_UNSYNCED:
+        raise FlagError(f"{mode} takes one machine; only {_LOSE_UNSYNCED} takes several")
     if "path" in options.changed and (not options.path.startswith("/") or "\0" in options.path):
         raise FlagError(f'invalid argument "{options.path}" for "--path" flag: must be an absolute path of the machine')
-    return {"machines": (machine,), "mode": mode}
+    return {"machines": machines, "mode": mode}
 
 
 def _clock(options: Options) -> dict[str, Any]:
