@@ -105,6 +105,7 @@ async def serve(config: Config, version: str) -> None:
         SYSTEM_CLOCK,
         config.election_s,
     )
+    server.snapshots.database.fsyncs = config.fsync
     try:
         server.callers.jwt = jwt_tokens.parse(config.auth_token, SYSTEM_CLOCK)
     except FlagError as error:

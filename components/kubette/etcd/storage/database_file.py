@@ -29,6 +29,7 @@ class DatabaseFile:
 
     def __init__(self, path: Path, disk: Disk) -> None:
         self.path = path
+        self.fsyncs = True  # `--unsafe-no-fsync` turns it off.
         self._disk = disk
         self._fd: int | None = None
         self._size = 0  # as this member left the file
@@ -82,7 +83,8 @@ class DatabaseFile:
             while written < len(data):
                 written += self._disk.write_at(fd, memoryview(data)[written:], offset + written)
                 self._size = max(self._size, offset + written)
-            self._disk.sync_data(fd)
+            if self.fsyncs:
+                self._disk.sync_data(fd)
         self._layout = layout
 
     def _check_not_overwritten(self, fd: int) -> None:

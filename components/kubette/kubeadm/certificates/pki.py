@@ -286,8 +286,8 @@ def public_key_hash(certificate: x509.Certificate) -> str:
 def write_pair(directory: Path, stem: str, certificate: x509.Certificate, key: Key) -> None:
     """Write `stem.crt`, which everybody may read, and `stem.key`, which only its owner may read."""
     (directory / stem).parent.mkdir(parents=True, exist_ok=True)
-    files.write_atomic(directory / f"{stem}.crt", pem(certificate))
-    files.write_atomic(directory / f"{stem}.key", key_pem(key), mode=0o600)
+    files.write_atomic(directory / f"{stem}.crt", pem(certificate), durable=True)
+    files.write_atomic(directory / f"{stem}.key", key_pem(key), mode=0o600, durable=True)
 
 
 def is_external(directory: Path, stem: str) -> bool:

@@ -65,7 +65,7 @@ class Place:
         user["client-key-data"] = base64.b64encode(pki.key_pem(key)).decode()
         for cluster in document["clusters"]:
             cluster["cluster"]["certificate-authority-data"] = base64.b64encode(pki.pem(authority)).decode()
-        files.write_atomic(path, go_yaml.dump(document), mode=0o600)
+        files.write_atomic(path, go_yaml.dump(document), mode=0o600, durable=True)
 
     def is_external(self, authority: str) -> bool:
         return pki.is_external(self.certificates, authority)

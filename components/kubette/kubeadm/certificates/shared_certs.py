@@ -109,4 +109,4 @@ def decrypt(shared: Mapping[str, Path], key: str, data: Mapping[str, str]) -> No
                 "error decoding secret data with provided key: cipher: message authentication failed"
             ) from error
         path.parent.mkdir(parents=True, exist_ok=True)
-        files.write_atomic(path, content, mode=0o600 if name.endswith(".key") else 0o644)
+        files.write_atomic(path, content, mode=0o600 if name.endswith(".key") else 0o644, durable=True)

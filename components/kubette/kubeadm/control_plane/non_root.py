@@ -36,8 +36,8 @@ def prepare(component: str, cluster: Cluster) -> None:
     """Make the users that are missing, and give the component what it has to read."""
     login_defs = _LOGIN_DEFS.read_text() if _LOGIN_DEFS.exists() else ""
     passwd, group = system_users.added(_PASSWD.read_text(), _GROUP.read_text(), login_defs)
-    files.write_atomic(_GROUP, group)
-    files.write_atomic(_PASSWD, passwd)
+    files.write_atomic(_GROUP, group, durable=True)
+    files.write_atomic(_PASSWD, passwd, durable=True)
     name, certificates, kubeconfigs = _OWN[component]
     owner = (system_users.ids(passwd)[name], system_users.ids(group)[name])
     pki = Path(cluster.certificates_dir)
@@ -82,4 +82,4 @@ def forget() -> None:
         before = path.read_text()
         after = system_users.removed(before)
         if after != before:
-            files.write_atomic(path, after)
+            files.write_atomic(path, after, durable=True)

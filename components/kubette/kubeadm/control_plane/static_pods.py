@@ -20,7 +20,7 @@ from kubette.kubeadm.control_plane import images, manifests
 from kubette.kubeadm.phases import control_plane
 from kubette.kubeadm.phases.context import Context, PhaseError, write_yaml
 from kubette.kubeadm.upgrade import cluster_state, etcd_policy
-from kubette.stdx import go_yaml, input_files, polling
+from kubette.stdx import files, go_yaml, input_files, polling
 from kubette.stdx.clock import utc_now
 
 _PAUSE_S = 0.2
@@ -219,6 +219,7 @@ async def _upgrade_one(run: Run, component: str) -> None:
     shutil.copy2(current, kept)
     run.replaced.append(component)
     fresh.replace(current)
+    files.fsync_directory(current.parent)
     say(f'[upgrade/staticpods] Moving new manifest to "{current}" and backing up old manifest to "{kept}"')
     say("[upgrade/staticpods] Waiting for the kubelet to restart the component")
     say(f"[upgrade/staticpods] This can take up to {timeouts.text(run.timeout_s)}")
@@ -276,6 +277,7 @@ def _roll_back(run: Run) -> None:
         restored = run.fresh / f"restored-{component}.yaml"
         shutil.copy2(run.backup / f"{component}.yaml", restored)
         restored.replace(manifest_path(component))
+        files.fsync_directory(manifest_path(component).parent)
         run.context.say(
             f'[upgrade/staticpods] Rolled back "{manifest_path(component)}" from "{run.backup / f"{component}.yaml"}"'
         )

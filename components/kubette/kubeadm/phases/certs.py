@@ -80,8 +80,8 @@ def _service_account(directory: Path, key: pki.Key | None, say: Callable[[str], 
         return
     say('[certs] Generating "sa" key and public key')
     directory.mkdir(parents=True, exist_ok=True)
-    files.write_atomic(directory / "sa.key", pki.key_pem(key), mode=0o600)
-    files.write_atomic(directory / "sa.pub", pki.public_key_pem(key), mode=0o600)
+    files.write_atomic(directory / "sa.key", pki.key_pem(key), mode=0o600, durable=True)
+    files.write_atomic(directory / "sa.pub", pki.public_key_pem(key), mode=0o600, durable=True)
 
 
 def _is_address(text: str) -> bool:

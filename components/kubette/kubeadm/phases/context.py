@@ -117,4 +117,4 @@ class Context:
 def write_yaml(path: Path, document: Mapping[str, object], mode: int = 0o600) -> None:
     """Write one YAML document, whole or not at all."""
     path.parent.mkdir(parents=True, exist_ok=True)
-    files.write_atomic(path, go_yaml.dump(document), mode=mode)
+    files.write_atomic(path, go_yaml.dump(document), mode=mode, durable=True)

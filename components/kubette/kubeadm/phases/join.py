@@ -155,7 +155,9 @@ async def _kubelet_start(context: Context, _: Sequence[str]) -> None:
     if not context.control_plane:
         path = context.pki / "ca.crt" if context.dry_run else context.ca_certificate
         path.parent.mkdir(parents=True, exist_ok=True)
-        files.write_atomic(path, base64.b64decode(bootstrap["clusters"][0]["cluster"]["certificate-authority-data"]))
+        files.write_atomic(
+            path, base64.b64decode(bootstrap["clusters"][0]["cluster"]["certificate-authority-data"]), durable=True
+        )
     write_yaml(context.kubernetes_dir / "bootstrap-kubelet.conf", bootstrap)
     context.manifests_dir.mkdir(parents=True, exist_ok=True)
     await kubelet_start.run(context)

@@ -44,7 +44,7 @@ def read_flags(directory: Path) -> str:
 def write_flags(context: Context, environment: str) -> None:
     path = context.kubelet_dir / FLAGS
     context.say(f'[kubelet-start] Writing kubelet environment file with flags to file "{path}"')
-    files.write_atomic(path, environment)
+    files.write_atomic(path, environment, durable=True)
 
 
 def write_instance(context: Context) -> None:

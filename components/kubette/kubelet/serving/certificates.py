@@ -125,6 +125,7 @@ class _Certificates:
         temporary.unlink(missing_ok=True)
         temporary.symlink_to(path)
         os.replace(temporary, self.current)
+        files.fsync_directory(directory)
 
     async def rotate(self, client: Client, renewed: Callable[[], None] = lambda: None) -> None:
         """Keep renewing the certificate. A client rereads the file itself, and `renewed` tells a server."""
@@ -396,4 +397,4 @@ def _make_serving_pair(cert_file: Path, key_file: Path, hostname: str, names: tu
     cert_file.parent.mkdir(parents=True, exist_ok=True)
     key_bytes = key.private_bytes(pem, serialization.PrivateFormat.TraditionalOpenSSL, serialization.NoEncryption())
     files.write_atomic(key_file, key_bytes, mode=0o600, durable=True)
-    files.write_atomic(cert_file, leaf.public_bytes(pem) + ca.public_bytes(pem), mode=0o644)
+    files.write_atomic(cert_file, leaf.public_bytes(pem) + ca.public_bytes(pem), mode=0o644, durable=True)

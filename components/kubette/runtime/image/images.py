@@ -123,7 +123,7 @@ class Images:
             return
         self._saved = saved
         self._played = {}
-        for name in json.loads(saved):
+        for name in json.loads(saved or "[]"):  # A power cut may have left the file empty.
             repository, _, tag = name.rpartition(":")
             if repository in self._catalogue:
                 self._played[name] = _of_catalogue(self._catalogue[repository], repository, tag)

@@ -276,6 +276,8 @@ class Containers:
             status.started_at = self._now_ns()
             status.pid = int((bundle / "pid_file").read_text())
             self.store.save(container)
+            self._sandboxes.store.sync_nowait(sandbox)
+            self.store.sync_nowait(container)
         except (CriError, OSError, asyncio.CancelledError) as error:
             # A process that nobody knows of would live for ever, and keep its ports from its successor.
             await self._init.end(container.unit)
@@ -475,6 +477,7 @@ class Containers:
         status.finished_at = max(at_ns or self._now_ns(), status.started_at)
         status.pid = 0
         self.store.save_observed(container)
+        self.store.sync_nowait(container)
         if launch_spec.cdi_names(container.config):
             from kubette.runtime.launch import cdi
 

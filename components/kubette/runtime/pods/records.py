@@ -4,9 +4,12 @@ Each has a directory with `config` (the kubelet's request, as protobuf) and `sta
 so that a runtime that was killed knows, when it comes back, everything that init does not.
 """
 
+import contextlib
 import json
+import os
 import shutil
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
 from typing import Any, Generic, Protocol, TypeVar
@@ -113,13 +116,16 @@ class Store(Generic[R]):
         self._directory = directory
         self._what = what
         self._records: dict[str, R] = {}
+        self._syncer = ThreadPoolExecutor(max_workers=1, thread_name_prefix="sync-records")
         for path in sorted(directory.iterdir()) if directory.is_dir() else ():
             try:
+                if any(not file.stat().st_size for file in _files_of(path)):
+                    raise ValueError("a file of the record is empty")
                 parsed = config.FromString((path / "config").read_bytes())
                 self._records[path.name] = kind(path.name, parsed, status(**json.loads((path / "status").read_text())))  # type: ignore[call-arg]
             except (OSError, ValueError, TypeError):
                 # The runtime was killed between creating the directory and filling it. The kubelet never learned this
-                # ID.
+                # ID. Or the machine lost power before the record was synced.
                 shutil.rmtree(path, ignore_errors=True)
 
     def __iter__(self) -> Iterator[R]:
@@ -174,6 +180,22 @@ class Store(Generic[R]):
         except OSError as error:
             log.error("Failed to save the status", err=error, kind=self._what, id=record.id[:12])
 
+    def sync_nowait(self, record: R) -> None:
+        """Make the record survive a power cut, as containerd's do. A slow disk must not hold up the other pods."""
+        self._syncer.submit(_sync, self.path(record.id))
+
     def remove(self, record_id: str) -> None:
         self._records.pop(record_id, None)
         shutil.rmtree(self.path(record_id), ignore_errors=True)
+
+
+def _files_of(directory: Path) -> list[Path]:
+    return [directory / name for name in ("config", "spec", "status") if (directory / name).exists()]
+
+
+def _sync(directory: Path) -> None:
+    with contextlib.suppress(OSError):  # The record may be gone. If it is lost instead, the kubelet copes with that.
+        for path in _files_of(directory):
+            with path.open("rb") as file:
+                os.fsync(file.fileno())
+        files.fsync_directory(directory)

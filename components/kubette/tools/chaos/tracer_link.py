@@ -14,7 +14,7 @@ from kubette.tools.chaos.targets import Process, Site, started_at
 
 
 class TracerLink:
-    """One fault on one machine's disk. It lasts as long as its connection, which ends with the daemon or the machine."""
+    """One fault on one machine's disk. It ends with its connection, and so with the daemon or the machine."""
 
     def __init__(self, site: Site, machine: str) -> None:
         if platform.machine() not in disk_calls.ARCHITECTURES:

@@ -10,6 +10,7 @@ import mmap
 import os
 import stat
 from collections.abc import Iterable, Sequence
+from pathlib import Path
 from typing import NamedTuple
 
 from kubette.kernel import ptrace
@@ -18,7 +19,7 @@ from kubette.machines.tracing import disk_calls, disk_places, task_files, tracee
 from kubette.machines.tracing.bad_disk import Verdict
 from kubette.machines.tracing.disk_calls import Call, Does
 from kubette.machines.tracing.task_files import TaskFile
-from kubette.machines.tracing.unsynced import changes, extents
+from kubette.machines.tracing.unsynced import changes, extents, rings
 from kubette.machines.tracing.unsynced.undo_log import UndoLog
 from kubette.stdx import system_errors
 from kubette.stdx.clock import SYSTEM_CLOCK
@@ -99,7 +100,8 @@ class LosingDisk:
 
     def _judge_call(self, task: int, name: str, call: Call, arguments: list[int]) -> Verdict | None:
         if call.does is Does.QUEUE:
-            self._hide(task, "uses Linux AIO" if name == "io_submit" else "uses io_uring")
+            if name == "io_submit" or not _is_ring_harmless(task, arguments):
+                self._hide(task, "uses Linux AIO" if name == "io_submit" else "uses io_uring")
             return None
         flags = task_files.detail(task, call, arguments)
         if _is_harmless(call, flags, arguments):
@@ -272,6 +274,14 @@ def _is_harmless(call: Call, flags: int, arguments: list[int]) -> bool:
     if call.does is Does.MAP:
         return not (flags & mmap.MAP_SHARED and arguments[2] & mmap.PROT_WRITE) or bool(flags & mmap.MAP_ANONYMOUS)
     return disk_calls.is_harmless(lost_writes.MODE, call, flags)
+
+
+def _is_ring_harmless(task: int, arguments: list[int]) -> bool:
+    ring, submitted = map(ptrace.as_int, arguments[:2])
+    try:
+        return rings.is_harmless(Path(f"/proc/{task}/fdinfo/{ring}").read_text(errors="replace"), submitted)
+    except OSError:  # A task that was killed submits nothing. Any other may have registered its ring by a number.
+        return not os.path.exists(f"/proc/{task}/root")
 
 
 def _process_of(task: int) -> int:
