@@ -4,6 +4,7 @@ is left of it.
 Run by root, who makes the user. Where an ordinary user runs the tests, all the others here say the same.
 """
 
+import ast
 import dataclasses
 import json
 import os
@@ -24,6 +25,7 @@ from harness.images.oci_images import Layout, skopeo
 from harness.processes import users
 from harness.processes.eventually import eventually
 from harness.processes.ports import free_port
+from harness.samples import unsynced_cases
 from harness.samples.checkout import copy_checkout
 from harness.session import isolation, judges
 
@@ -254,6 +256,25 @@ def test_the_real_etcd_in_pods_loses_its_leader_to_a_partition_and_recovers(
     assert "the median took" in mine("chaos", "link", "app=store", "/", "app=store", "--delay=10ms")
     mine("chaos", "heal")
     mine.kubectl("delete", "statefulset/store", "service/store", "--cascade=foreground")
+
+
+def test_a_power_cut_loses_unsynced_data_without_rights(mine: Cluster) -> None:
+    def run_cases(action: str) -> list[object]:
+        program = Path(unsynced_cases.__file__).read_text()
+        commands = [
+            ["python3", "-", action, "/usr/local/cases"],
+            ["setpriv", "--reuid=999", "--regid=999", "--clear-groups", "python3", "-", action, "/var/tmp/cases"],
+        ]
+        return [ast.literal_eval(mine("ssh", "node02", "--", *command, stdin=program)) for command in commands]
+
+    run_cases("prepare")
+    mine("chaos", "disk", "w2", "lose-unsynced")
+    run_cases("play")
+    assert "node02 lost" in mine("chaos", "kill", "w2")
+    mine("chaos", "heal")
+    for outcomes in run_cases("outcome"):
+        assert outcomes == {name: left for name, (_, left) in unsynced_cases.CASES.items()}
+    assert mine.typed("node02", "find /var/tmp/cases ! -uid 999") == ""
 
 
 def test_faults_need_no_rights(mine: Cluster) -> None:

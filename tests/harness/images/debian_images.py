@@ -160,7 +160,7 @@ def nats(layout: Layout) -> str:
 def postgres_layers() -> list[bytes]:
     server = find("usr/lib/postgresql/*/bin/postgres")
     home = server.parents[1]
-    parts = ("bin/initdb", "bin/psql", "lib/plpgsql.so", "lib/dict_snowball.so")
+    parts = ("bin/initdb", "bin/psql", "bin/pgbench", "lib/plpgsql.so", "lib/dict_snowball.so")
     programs = with_libraries(
         server, find("usr/sbin/gosu"), find("usr/bin/setpriv"), *(find(_name(home / part)) for part in parts)
     )
