@@ -92,4 +92,4 @@ def play(chaos: Chaos, made: plan.Plan, tell: Callable[[list[Record]], None] = l
         if held and chaos.cluster_dir.is_running():
             heal(list(held))
     for record in healed:
-        chaos.wait(record["id"], timeout=0)  # A fault on requests may have been healed before it could hit.
+        chaos.wait(record["id"], timeout=0)  # An armed fault may have been healed before it could hit.

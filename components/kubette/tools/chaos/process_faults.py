@@ -213,7 +213,11 @@ class Power(Fault):
             after = self.site.call("WaitMachine", name=name)
             if after["state"] != state or (state == "running" and after["pid"] == self._before[name]):
                 raise names.ChaosError(f'machine "{name}" is {after["state"]}')
-        switched = f"{', '.join(self.machines)} {'has booted anew' if state == 'running' else f'is {state}'}"
+        is_one = len(self.machines) == 1
+        if state == "running":
+            switched = f"{', '.join(self.machines)} {'has' if is_one else 'have'} booted anew"
+        else:
+            switched = f"{', '.join(self.machines)} {'is' if is_one else 'are'} {state}"
         return "; ".join([switched, *lost_writes.proofs(self.site.cluster_dir, self._before)])
 
     def _switch(self, method: str, machines: Sequence[str]) -> None:
