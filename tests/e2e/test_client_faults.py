@@ -5,6 +5,7 @@ import json
 import pytest
 
 import kubette
+from harness.faults import watchers
 from harness.processes.eventually import eventually
 from kubette.tools.chaos import programs
 
@@ -158,3 +159,51 @@ def test_pods_are_reached_before_they_start_and_while_they_watch(opened, namespa
     assert '"code":410' in seen
     assert '"hidden"' not in seen
     assert kubectl.jsonpath("{.status.containerStatuses[0].restartCount}", "pod", "old") == "0"
+
+
+def test_every_way_to_watch_meets_every_fault_on_events(opened, client, namespace, kubectl):
+    kubeconfig = programs.file_of(opened.cluster_dir, client.target, "kubeconfig")
+    token = kubectl("create", "token", "operator").strip()
+    account = f"serviceaccount/{namespace}/operator"
+
+    def label(state):
+        kubectl("label", "configmap", "watched", f"state={state}", "--overwrite")
+
+    kubectl("create", "configmap", "watched")
+    label("at-first")
+    past = opened.revision()
+    with watchers.of_every_kind(kubeconfig, token, namespace) as watches:
+        watches.wait_for(b"at-first")
+        with opened.chaos.delay(account, object="watched") as fault:
+            label("delayed")
+            fault.wait()
+            assert not watches.having(b"delayed")
+        watches.wait_for(b"delayed")
+        with opened.chaos.hide(account, object="watched") as fault:
+            label("hidden")
+            fault.wait()
+            assert not watches.having(b"hidden")
+        watches.wait_for(b"too old resource version")
+        assert not watches.having(b"hidden")
+    with opened.chaos.stale(client, past) as fault, watchers.of_every_kind(kubeconfig, token, namespace) as watches:
+        watches.wait_for(b"at-first")
+        assert f"revision {past}" in fault.wait()
+        assert not watches.having(b"delayed")
+        assert len(watches.having(b"initial-events-end")) == 2 * len(watchers.FORMATS)
+        fault.heal()
+        watches.wait_for(b"hidden")
+
+
+def test_a_stale_cache_hits_only_when_it_differs_from_the_present(opened, client, namespace, kubectl):
+    kubeconfig = programs.file_of(opened.cluster_dir, client.target, "kubeconfig")
+    token = kubectl("create", "token", "operator").strip()
+    opened.wait("configmap", "kube-root-ca.crt", namespace=namespace)
+    kubectl("create", "configmap", "watched")
+    fault = opened.chaos.stale(client, opened.revision())
+    with watchers.of_every_kind(kubeconfig, token, namespace) as watches:
+        watches.wait_for(b"watched")
+        with pytest.raises(kubette.ChaosError, match="did not hit"):
+            fault.wait(0.01)
+        kubectl("label", "configmap", "watched", "state=newer")
+        fault.wait()
+        assert not watches.having(b"newer")

@@ -201,7 +201,14 @@ class StaleCache(Injection):
         self.heal()
         if not self.hit_at:  # To use only quorum reads is one way to repair such a bug.
             self.hit_at = restarted_at
-            self.verdict = results.NOT_STALE
+            # If the past was the same as the present, another past may still mislead the client.
+            if not self._has_allowed_stale_read(restarted_at):
+                self.verdict = results.NOT_STALE
+
+    def _has_allowed_stale_read(self, since: float) -> bool:
+        named = [word.removeprefix("--resource=") for word in self._trial.words if word.startswith("--resource=")]
+        reads = [each for each in self._observer.recording.requests if each.may_be_stale and each.at >= since]
+        return any(read.client == self._client and (not named or read.resource in named) for read in reads)
 
 
 class SkippedState(Injection):

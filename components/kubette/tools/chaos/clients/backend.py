@@ -139,6 +139,8 @@ def _headers(call: Call) -> list[tuple[str, str]]:
     for name, value in call.headers:
         if name.lower() == "accept" and call.info.is_resource:
             headers.append((name, calls.preferring_json(value)))
+        elif name.lower() == "sec-websocket-extensions" and call.info.verb == "watch":
+            continue  # The proxy reads these messages, so they must not be compressed.
         elif name.lower() not in _OF_ONE_HOP and not name.lower().startswith("x-remote-"):
             headers.append((name, value))  # The server trusts our X-Remote headers, so a client's are dropped.
     if call.body or call.method != "GET":

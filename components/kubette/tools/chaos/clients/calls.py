@@ -17,6 +17,8 @@ from kubette.tools.chaos import names
 SCENARIO = "scenario"  # the client that stands for the user's test
 _LEADER_ANNOTATION = "control-plane.alpha.kubernetes.io/leader"
 _REVIEW_GROUPS = ("authentication.k8s.io", "authorization.k8s.io")
+_FLAGS = ("watch", "sendInitialEvents", "allowWatchBookmarks")
+_TOKEN_PROTOCOL = "base64url.bearer.authorization.k8s.io."
 _STREAMS = ("exec", "attach", "portforward", "proxy", "log")
 
 
@@ -35,6 +37,14 @@ def decoded(body: bytes) -> Object:
 def revision_of(obj: Object) -> int:
     version = str(meta.resource_version(obj))
     return int(version) if version.isdecimal() else 0
+
+
+def name_of(obj: Object) -> str:
+    """Return the name of a watch event's object, which may be a Table with one row."""
+    if obj.get("kind") != "Table" or not obj.get("rows"):
+        return meta.name(obj)
+    row = obj["rows"][0]
+    return meta.name(row["object"]) if row.get("object") else str(row["cells"][0])
 
 
 def is_lock(obj: Object) -> bool:
@@ -65,7 +75,11 @@ class Call:
 
     @functools.cached_property
     def query(self) -> dict[str, str]:
-        return dict(urllib.parse.parse_qsl(self.target.partition("?")[2]))
+        """Return the parameters as the API server reads them: the first value counts, and an empty flag is true."""
+        first: dict[str, str] = {}
+        for name, value in urllib.parse.parse_qsl(self.target.partition("?")[2], keep_blank_values=True):
+            first.setdefault(name, str(request_info.is_true(value)).lower() if name in _FLAGS else value)
+        return {name: value for name, value in first.items() if value}
 
     @functools.cached_property
     def info(self) -> request_info.RequestInfo:
@@ -137,6 +151,15 @@ def is_match(call: Call, verbs: Sequence[str], resource: str, name: str = "") ->
         return not call.is_routine
     is_named = resource in (call.resource, f"{call.resource}.{call.info.group}")
     return is_named and "dryRun" not in call.query
+
+
+def token_among(protocols: str) -> str:
+    """Return the bearer token among the subprotocols of a WebSocket, or an empty string."""
+    encoded = protocols.partition(_TOKEN_PROTOCOL)[2].partition(",")[0].strip()
+    try:
+        return base64.urlsafe_b64decode(encoded + "==").decode()
+    except ValueError:
+        return ""
 
 
 def senders(authorization: str, user_agent: str) -> tuple[str, ...]:

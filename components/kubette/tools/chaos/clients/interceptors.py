@@ -4,19 +4,17 @@ import asyncio
 import contextlib
 import dataclasses
 import fnmatch
-import json
 from typing import Protocol
 
-from kubette.apimachinery import meta, status
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import status
 from kubette.component_base.cli.flags import format_duration
 from kubette.stdx import polling
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.tools.chaos import names
-from kubette.tools.chaos.clients import backend, calls
+from kubette.tools.chaos.clients import backend, calls, past_reads, watch_formats
 from kubette.tools.chaos.clients.backend import Reply
 from kubette.tools.chaos.clients.calls import Call
-from kubette.tools.chaos.clients.proxy import Event, Interceptor, Proxy, Send, event_line
+from kubette.tools.chaos.clients.proxy import Event, Interceptor, Proxy, Send
 from kubette.tools.chaos.request import Request
 
 TIMEOUT_DELAY_S = 1.0
@@ -156,11 +154,11 @@ class Fail(_Once):
 
 class _OnEvents(OnClient):
     def _concerns(self, watch: Call, event: Event) -> bool:
-        is_named = fnmatch.fnmatchcase(meta.name(event.object), self._asked.object or "*")
+        is_named = fnmatch.fnmatchcase(calls.name_of(event.object), self._asked.object or "*")
         return is_named and event.type not in ("BOOKMARK", "ERROR") and self._is_match(watch, ("watch",))
 
     def _prove(self, watch: Call, event: Event, fate: str) -> None:
-        subject = " ".join(filter(None, (event.type, watch.resource, meta.name(event.object))))
+        subject = " ".join(filter(None, (event.type, watch.resource, calls.name_of(event.object))))
         self._owner.prove(f'the event "{subject}" for {self._asked.client} is {fate}')
 
 
@@ -189,52 +187,65 @@ class Stale(OnClient):
     """The client has restarted, and has reached another API server whose watch cache is behind.
 
     Only the reads that allow it are stale. When the fault is healed, the cache catches up and sends what it missed.
+    The fault has hit once the client sees something other than the present.
     """
+
+    def __init__(self, owner: Owner, proxy: Proxy) -> None:
+        super().__init__(owner, proxy)
+        self._reads: dict[str, Call] = {}  # by their resources
+        self._has_hit = False
 
     async def exchange(self, call: Call, send: Send) -> Reply:
         revision = self._asked.revision
-        is_converted = "as=" in call.header("accept") and call.info.verb != "list"
-        if not self._is_match(call, names.READS) or not calls.may_be_stale(call, revision) or is_converted:
+        if not self._concerns(call) or not calls.may_be_stale(call, revision):
             return await send(call)
         # The process that is about to be killed must not get the stale reads.
         await polling.until(lambda: self._owner.has_stopped() or self.over.is_set())
-        past = await send(_list_at(call, revision))
+        past = await send(past_reads.list_at(call, revision))
         if past.code != 200:
             return await send(call)  # The revision is compacted, or the client may not list.
-        self._owner.prove(f'{self._asked.client} was restarted, and "{call}" showed it revision {revision}')
-        if call.info.verb == "list":
-            return past
-        kind = {"apiVersion": past.object["apiVersion"], "kind": past.object["kind"].removesuffix("List")}
-        items = [{**kind, **item} for item in past.object.get("items") or ()]
+        is_proof = not self._has_hit and await self._has_changed(call, send)
         if call.info.verb == "watch":
-            return await self._watch(call, send, kind, items)
-        if items:
-            return Reply(200, backend.JSON, json.dumps(items[0]).encode())
-        return backend.failure(status.not_found(f"{call.resource}.{call.info.group}".rstrip("."), call.name))
+            reply = await send(past_reads.watch_from(call, revision))
+            if reply.stream is None:
+                return reply
+            reply = dataclasses.replace(reply, body=past_reads.initial_events(call, past.object, revision))
+        else:
+            reply = past if call.info.verb == "list" else _only_item(call, past)
+        self._reads[call.resource] = call
+        if is_proof:
+            self._prove(call)
+        return reply
 
-    async def _watch(self, call: Call, send: Send, kind: Object, items: list[Object]) -> Reply:
-        version = str(self._asked.revision)
-        lines = [event_line("ADDED", item) for item in items]
-        query = {**call.query, "resourceVersion": version}
-        query.pop("resourceVersionMatch", None)
-        if query.pop("sendInitialEvents", ""):
-            metadata = {"resourceVersion": version, "annotations": {"k8s.io/initial-events-end": "true"}}
-            lines.append(event_line("BOOKMARK", {**kind, "metadata": metadata}))
-        reply = await send(call.redirected(call.path, query))
-        return dataclasses.replace(reply, body=b"".join(lines)) if reply.stream else reply
+    def _concerns(self, read: Call) -> bool:
+        return self._is_match(read, names.READS) and watch_formats.of(read).is_readable
+
+    async def _has_changed(self, read: Call, send: Send) -> bool:
+        past = await send(past_reads.metadata_at(read, self._asked.revision))
+        present = await send(past_reads.metadata_at(read, 0))
+        return past.code == present.code == 200 and past_reads.differ(past.object, present.object)
+
+    def _prove(self, read: Call) -> None:
+        self._has_hit = True
+        self._owner.prove(f'{self._asked.client} was restarted, and "{read}" showed it revision {self._asked.revision}')
+
+    def _is_behind(self, watch: Call) -> bool:
+        version = watch.query.get("resourceVersion", "")
+        return self._concerns(watch) and version.isdecimal() and int(version) <= self._asked.revision
+
+    def notice(self, watch: Call, event: Event) -> None:
+        if watch.resource in self._reads and event.type not in ("BOOKMARK", "ERROR") and self._is_behind(watch):
+            self._prove(self._reads[watch.resource])
 
     async def admit(self, watch: Call, event: Event) -> None:
-        version = watch.query.get("resourceVersion", "")
-        if self._is_match(watch, ("watch",)) and version.isdecimal() and int(version) <= self._asked.revision:
+        if self._is_behind(watch):
             await self.over.wait()
 
 
-def _list_at(read: Call, revision: int) -> Call:
-    query = {name: value for name, value in read.query.items() if name in ("labelSelector", "fieldSelector")}
-    query |= {"resourceVersion": str(revision), "resourceVersionMatch": "Exact"}
-    if read.info.name:
-        return read.redirected(read.path.rpartition("/")[0], {**query, "fieldSelector": f"metadata.name={read.name}"})
-    return read.redirected(read.path, query)
+def _only_item(read: Call, listed: Reply) -> Reply:
+    if items := past_reads.items(listed.object):
+        return Reply(200, listed.headers, watch_formats.of(read).body(items[0]))
+    return backend.failure(status.not_found(f"{read.resource}.{read.info.group}".rstrip("."), read.name))
 
 
 KINDS: dict[str, type[OnClient]] = {

@@ -16,7 +16,7 @@ from kubette.component_base.http import http1, tunnel
 from kubette.etcd_client import EtcdError
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.tasks import Scope
-from kubette.tools.chaos.clients import calls, embedded
+from kubette.tools.chaos.clients import calls, embedded, watch_formats, watch_streams
 from kubette.tools.chaos.clients.backend import Backend, Reply
 from kubette.tools.chaos.clients.calls import Call
 from kubette.tools.chaos.clients.embedded import Attribution
@@ -31,7 +31,7 @@ Send = Callable[[Call], Awaitable[Reply]]
 
 
 class Event(NamedTuple):
-    """A watch event. For a client that accepts only Protobuf, it is any piece of the stream and has no object."""
+    """A watch event. For a client that accepts only CBOR, it is any piece of the stream and has no object."""
 
     data: bytes
     type: str
@@ -48,6 +48,9 @@ class Interceptor:
     async def exchange(self, call: Call, send: Send) -> Reply:
         """Return the response to a request. An OSError breaks the client's connection."""
         return await send(call)
+
+    def notice(self, watch: Call, event: Event) -> None:
+        """See an event as it arrives from the API server, even if an earlier one is still held."""
 
     async def admit(self, watch: Call, event: Event) -> None:
         """Return when the event may reach the client. Later events wait behind it. An ApiError ends the watch."""
@@ -97,7 +100,8 @@ class Proxy:
         certificate = request.get_extra_info("peercert") or {}
         subject = [attribute for part in certificate.get("subject", ()) for attribute in part]
         user_agent = "" if owner else request.headers.get("User-Agent", "")
-        senders = calls.senders(request.headers.get("Authorization", ""), user_agent)
+        protocols = ",".join(request.headers.getall("Sec-WebSocket-Protocol", ()))
+        senders = calls.senders(request.headers.get("Authorization") or calls.token_among(protocols), user_agent)
         return Call(
             request.method,
             request.raw_path,
@@ -114,59 +118,52 @@ class Proxy:
             if call.info.is_resource:
                 self.notice(calls.revision_of(reply.object))
             return web.Response(status=reply.code, headers=reply.headers, body=reply.body)
+        if call.info.verb == "watch":
+            async with watch_streams.responding(request, reply, watch_formats.of(call)) as (response, write):
+                await self._relay_events(call, reply, write)
+            return response
         if reply.upgrade is not None:
             await tunnel.join(request, reply.stream, reply.upgrade, TUNNEL_TIMEOUT_S)
         response = web.StreamResponse(status=reply.code, headers=reply.headers)
         await response.prepare(request)
-        await response.write(reply.body)
-        if call.info.verb == "watch":
-            await self._relay_events(call, reply.stream, response)
-        else:
-            while piece := await reply.stream.read():
-                await response.write(piece)
+        while piece := await reply.stream.read():
+            await response.write(piece)
         return response
 
     def notice(self, revision: int) -> None:
         self.revision = max(self.revision, revision)
 
-    async def _relay_events(self, watch: Call, stream: http1.Asking, response: web.StreamResponse) -> None:
-        is_json = "json" in response.content_type
+    async def _relay_events(self, watch: Call, reply: Reply, write: watch_streams.Write) -> None:
+        form = watch_formats.of(watch)
         waiting = asyncio.Queue[Event | None](HELD_EVENTS_MAX)
         self.watches.append(watch)
         try:
+            for message in form.split(reply.body)[0]:
+                await write(message)
             async with Scope() as scope:
-                scope.start(self._read_events(stream, is_json, waiting))
+                scope.start(self._read_events(watch, reply, waiting))
                 while event := await waiting.get():
                     for interceptor in list(self.interceptors):
                         await interceptor.admit(watch, event)
-                    await response.write(self._line(watch, event))
+                    await write(self._message(watch, event, form))
         except ApiError as error:
-            await response.write(event_line("ERROR", error.to_status()))
+            await write(form.encode("ERROR", error.to_status()))
         finally:
             self.watches.remove(watch)
 
-    def _line(self, watch: Call, event: Event) -> bytes:
+    def _message(self, watch: Call, event: Event, form: watch_formats.Format) -> bytes:
         if event.type not in ("ADDED", "MODIFIED") or not self.attribution.marks(watch):
             return event.data
         self.attribution.notice(watch, event.object)
-        return event_line(event.type, embedded.marked(event.object))
+        return form.encode(event.type, embedded.marked(event.object))
 
-    async def _read_events(self, stream: http1.Asking, is_json: bool, waiting: asyncio.Queue[Event | None]) -> None:
+    async def _read_events(self, watch: Call, reply: Reply, waiting: asyncio.Queue[Event | None]) -> None:
         """Read ahead of the client, so that each event is delayed from its own arrival and delays do not add up."""
-        rest = b""
-        while piece := await stream.read():
-            now = SYSTEM_CLOCK.monotonic()
-            if not is_json:
-                await waiting.put(Event(piece, "", {}, now))
-                continue
-            *lines, rest = (rest + piece).split(b"\n")
-            for line in lines:
-                content = calls.decoded(line)
-                event = Event(line + b"\n", content.get("type", ""), content.get("object") or {}, now)
-                self.notice(calls.revision_of(event.object))
-                await waiting.put(event)
+        form = watch_formats.of(watch)
+        async for message in watch_streams.messages(reply, form):
+            event = Event(message, *form.decode(message), SYSTEM_CLOCK.monotonic())
+            self.notice(calls.revision_of(event.object))
+            for interceptor in self.interceptors:
+                interceptor.notice(watch, event)
+            await waiting.put(event)
         await waiting.put(None)
-
-
-def event_line(kind: str, obj: Object) -> bytes:
-    return json.dumps({"type": kind, "object": obj}, separators=(",", ":")).encode() + b"\n"
