@@ -3,9 +3,11 @@
 import json
 import re
 import subprocess
+from pathlib import Path
 
 import pytest
 
+from harness.faults import frame_station
 from harness.processes.eventually import eventually
 from kubette.machines import layout
 from kubette.tools.chaos.api import Chaos, ChaosError
@@ -206,3 +208,43 @@ def test_failing_lookups_reach_open_sockets_and_tcp_and_end_for_all_of_them(clus
             assert ask("udp-before", "udp-during", "tcp-during") == ["SERVFAIL"] * 3
             assert ask("tcp-before") == ["closed"]
         assert ask("udp-before", "udp-during", "tcp-after", "tcp-during") == ["answered"] * 3 + ["closed"]
+
+
+@pytest.mark.needs("ip")
+def test_a_fault_on_pods_holds_for_direct_frames_and_for_added_addresses(cluster, kubectl, chaos):
+    station = ("python3", "-c", Path(frame_station.__file__).read_text())
+    for name in ("sender", "receiver", "third"):
+        made = pod(name, "node01", name, *station, "listen")
+        made["spec"]["containers"][0] |= {"image": "python", "securityContext": {"privileged": True}}
+        kubectl.apply(made)
+    for name in ("sender", "receiver", "third"):
+        eventually(lambda name=name: kubectl.run("logs", name).stdout, lambda text: "listening" in text)
+    where = {"namespace": kubectl.jsonpath("{.metadata.namespace}", "pod", "sender")}
+    added = kubectl.jsonpath("{.status.podIP}", "pod", "receiver").rpartition(".")[0] + ".250"
+    kubectl("exec", "receiver", "--", "ip", "address", "add", added, "dev", "eth0")
+    direct = [frame_station.GROUP, "255.255.255.255", *frame_station.FRAMES]
+
+    def delays(name, text):
+        return [float(line.split()[2]) for line in kubectl("logs", name).splitlines() if line.startswith(text)]
+
+    def send(text):
+        kubectl("exec", "sender", "--", *station, "send", text, added, *direct)
+        eventually(lambda: delays("third", text), lambda found: len(found) == len(direct))
+
+    with chaos.partition("pod/sender", "pod/receiver", **where):
+        send("cut")
+    with chaos.link("pod/sender", "pod/receiver", delay=0.2, **where):
+        send("late")
+        assert min(eventually(lambda: delays("receiver", "late"), lambda found: len(found) == len(direct) + 1)) >= 0.2
+    assert not delays("receiver", "cut")
+
+    def call_virtual():
+        return kubectl.run("exec", "sender", "--", "curl", "-sm1", "192.168.56.200:9").returncode
+
+    try:
+        with chaos.partition("pod/sender", "w2", **where):
+            cluster.typed("node02", "ip address add 192.168.56.200/32 dev eth0")
+            eventually(call_virtual, lambda code: code == TIMED_OUT)
+        assert call_virtual() != TIMED_OUT
+    finally:
+        cluster.typed("node02", "ip address delete 192.168.56.200/32 dev eth0")

@@ -69,6 +69,25 @@ def drop(
     in_switch(fault, write)
 
 
+def drop_leaving(tables: packet_filter.Tables, directions: packet_filter.Directions) -> None:
+    """Drop what the switch itself sends or routes."""
+    with tables._table(nft.INET, "CONFIG_NF_TABLES_INET") as table:
+        for _, match in packet_filter._matches(table, directions, nft.is_of_family):
+            table.rule(packet_filter._RULES, match, packet_filter._DROP)
+        table.hooked_chain("leaving", nft.POSTROUTING, packet_filter._AFTER_SOURCE_NAT)
+        table.rule("leaving", nft.jump(packet_filter._RULES))
+
+
+def wires_between_machines(
+    directions: Sequence[sides.Direction], nodes: Mapping[str, placement.Node], gateway: sides.Ranges
+) -> placement.Plan:
+    """Plan where wires capture incoming frames. The gateway's frames never enter the switch, only a machine."""
+    plan = {placement.SWITCH: tuple(directions)}
+    for name, node in nodes.items():
+        plan[name] = placement._narrowed(directions, gateway, sides.union(node.own, node.pods))
+    return {place: taken for place, taken in plan.items() if taken}
+
+
 def _rows_of(exercise: Exercise) -> tuple[str, ...]:
     if exercise.given_rows:
         return exercise.given_rows

@@ -9,7 +9,8 @@ import contextlib
 import errno
 import socket
 import struct
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
 from types import TracebackType
 
 from kubette.stdx import ip_family, netlink_messages, system_errors
@@ -35,6 +36,8 @@ _RTM_NEWROUTE = 24
 _RTM_DELROUTE = 25
 _RTM_SETLINK = 19
 _RTM_GETADDR = 22
+_RTM_NEWNEIGH = 28
+_RTM_DELNEIGH = 29
 _RTM_GETNEIGH = 30
 _RTM_NEWQDISC = 36
 _RTM_DELQDISC = 37
@@ -47,6 +50,7 @@ _IFF_UP = 1
 _IFF_NOARP = 0x80
 _IFLA_ADDRESS = 1
 _IFLA_IFNAME = 3
+_IFLA_LINK = 5
 _IFLA_MASTER = 10
 _IFLA_LINKINFO = 18
 _IFLA_NET_NS_FD = 28
@@ -59,6 +63,7 @@ _BR_STATE_FORWARDING = b"\3"
 _INFO_KIND = 1
 _INFO_DATA = 2
 _VETH_INFO_PEER = 1
+_IFLA_BR_AGEING_TIME = 4
 _IFA_ADDRESS = 1
 _IFA_LOCAL = 2
 _IFA_BROADCAST = 4
@@ -88,15 +93,26 @@ _SCOPE_UNIVERSE = 0
 _SCOPE_LINK = 253
 _SCOPE_HOST = 254
 _SCOPE_ANY = 255
+_NDA_DST = 1
 _NDA_LLADDR = 2
+_NUD_REACHABLE = 2
+_NUD_NOARP = 0x40  # In a bridge's table, this is a static entry.
+_NUD_PERMANENT = 0x80
+_NTF_MASTER = 4
 _TCA_KIND = 1
 _TCA_OPTIONS = 2
 _TCA_BPF_ACT = 1
 _TCA_BPF_OPS_LEN = 4
 _TCA_BPF_OPS = 5
+_TCA_BPF_FLAGS = 8
+_TCA_BPF_FLAG_ACT_DIRECT = 1
+_BPF_RETURN = 0x06
 _TCA_MIRRED_PARMS = 2
+_TC_ACT_UNSPEC = 0xFFFFFFFF
+_TC_ACT_SHOT = 2
 _TC_ACT_STOLEN = 4
 _TCA_EGRESS_REDIR = 1
+_TCA_INGRESS_REDIR = 3
 _CLSACT_HANDLE = 0xFFFF0000
 _CLSACT = 0xFFFFFFF1
 _CLSACT_INGRESS = 0xFFFFFFF2
@@ -145,6 +161,28 @@ def _route(destination: str, prefix_length: int, table: int, scope: int, kind: i
     if prefix_length:
         body += attribute(_RTA_DST, ip_family.packed(destination))
     return body
+
+
+_Program = Sequence[tuple[int, int, int, int]]  # Classic BPF, which returns 0 for a frame that it does not select.
+
+
+@dataclass(frozen=True, slots=True)
+class TrafficFilter:
+    """Identifies a filter of the frames that leave or enter a link. A lower priority comes first."""
+
+    index: int
+    priority: int
+    handle: int = 1
+    is_ingress: bool = False
+
+    @property
+    def _parent(self) -> int:
+        return _CLSACT_INGRESS if self.is_ingress else _CLSACT_EGRESS
+
+    @property
+    def _header(self) -> bytes:
+        header = _TRAFFIC_HEADER.pack(self.index, self.handle, self._parent, self.priority << 16 | _EVERY_PROTOCOL)
+        return header + attribute(_TCA_KIND, b"bpf\0")
 
 
 class Netlink:
@@ -372,33 +410,108 @@ class Netlink:
 
     def redirect_marked(self, index: int, mark: int, target: int, priority: int) -> None:
         """Send the frames that leave a link with this mark through the link `target` instead, as tc's mirred does."""
-        queue = _TRAFFIC_HEADER.pack(index, _CLSACT_HANDLE, _CLSACT, 0) + attribute(_TCA_KIND, b"clsact\0")
-        with contextlib.suppress(FileExistsError):
-            self._call(_RTM_NEWQDISC, CREATE | EXCL, queue, "add the queueing discipline clsact")
         # Classic BPF: load the mark, compare it, and return "match" or "no match".
         program = [(0x20, 0, 0, 0xFFFFF014), (0x15, 0, 1, mark), (0x06, 0, 0, 0xFFFFFFFF), (0x06, 0, 0, 0)]
-        redirect = struct.pack("=IIiiiiI", 0, 0, _TC_ACT_STOLEN, 0, 0, _TCA_EGRESS_REDIR, target)
-        action = attribute(_TCA_KIND, b"mirred\0")
-        action += nested(_TCA_OPTIONS, attribute(_TCA_MIRRED_PARMS, redirect))
-        options = attribute(_TCA_BPF_OPS_LEN, struct.pack("=H", len(program)))
-        options += attribute(_TCA_BPF_OPS, b"".join(struct.pack("=HBBI", *line) for line in program))
-        options += attribute(_TCA_BPF_ACT, attribute(1, action))
-        body = _TRAFFIC_HEADER.pack(index, 1, _CLSACT_EGRESS, priority << 16 | _EVERY_PROTOCOL)
-        body += attribute(_TCA_KIND, b"bpf\0") + attribute(_TCA_OPTIONS, options)
-        with contextlib.suppress(FileExistsError):
-            self._call(_RTM_NEWTFILTER, CREATE | EXCL, body, "add a traffic filter")
+        self.redirect_frames(TrafficFilter(index, priority), program, target)
 
     def stop_redirecting_marked(self, index: int, priority: int) -> None:
-        """Undo `redirect_marked`, if it was done. The queueing discipline goes with its last filter."""
-        if priority not in self._filter_priorities(index, _CLSACT_EGRESS):
+        """Undo `redirect_marked`, if it was done."""
+        self.delete_filter(TrafficFilter(index, priority))
+
+    def redirect_frames(self, where: TrafficFilter, program: _Program, target: int, is_received: bool = False) -> None:
+        """Make the link `target` send, or else receive, the frames that a program selects."""
+        way = _TCA_INGRESS_REDIR if is_received else _TCA_EGRESS_REDIR
+        redirect = struct.pack("=IIiiiiI", 0, 0, _TC_ACT_STOLEN, 0, 0, way, target)
+        action = attribute(_TCA_KIND, b"mirred\0")
+        action += nested(_TCA_OPTIONS, attribute(_TCA_MIRRED_PARMS, redirect))
+        self._replace_filter(where, program, attribute(_TCA_BPF_ACT, attribute(1, action)))
+
+    def drop_frames(self, where: TrafficFilter, program: _Program) -> None:
+        """Drop the frames that a program selects. It returns the verdict itself, since some kernels lack act_gact."""
+        deciding = []
+        for line in program:
+            verdict = _TC_ACT_SHOT if line[3] else _TC_ACT_UNSPEC
+            deciding.append((_BPF_RETURN, 0, 0, verdict) if line[0] == _BPF_RETURN else line)
+        self._replace_filter(where, deciding, attribute(_TCA_BPF_FLAGS, struct.pack("=I", _TCA_BPF_FLAG_ACT_DIRECT)))
+
+    def _replace_filter(self, where: TrafficFilter, program: _Program, options: bytes) -> None:
+        queue = _TRAFFIC_HEADER.pack(where.index, _CLSACT_HANDLE, _CLSACT, 0) + attribute(_TCA_KIND, b"clsact\0")
+        with contextlib.suppress(FileExistsError):
+            self._call(_RTM_NEWQDISC, CREATE | EXCL, queue, "add the queueing discipline clsact")
+        options += attribute(_TCA_BPF_OPS_LEN, struct.pack("=H", len(program)))
+        options += attribute(_TCA_BPF_OPS, b"".join(struct.pack("=HBBI", *line) for line in program))
+        body = where._header + attribute(_TCA_OPTIONS, options)
+        self._call(_RTM_NEWTFILTER, CREATE | REPLACE, body, "add a traffic filter")
+
+    def delete_filter(self, where: TrafficFilter) -> None:
+        """Delete a filter, if it exists. The queueing discipline goes with its last filter."""
+        if (where.priority, where.handle) not in self._filters(where.index, where._parent):
             return
-        body = _TRAFFIC_HEADER.pack(index, 0, _CLSACT_EGRESS, priority << 16 | _EVERY_PROTOCOL)
-        self._call(_RTM_DELTFILTER, 0, body, "delete a traffic filter")
-        if not self._filter_priorities(index, _CLSACT_EGRESS) and not self._filter_priorities(index, _CLSACT_INGRESS):
-            queue = _TRAFFIC_HEADER.pack(index, _CLSACT_HANDLE, _CLSACT, 0)
+        self._call(_RTM_DELTFILTER, 0, where._header, "delete a traffic filter")
+        if not self._filters(where.index, _CLSACT_EGRESS) and not self._filters(where.index, _CLSACT_INGRESS):
+            queue = _TRAFFIC_HEADER.pack(where.index, _CLSACT_HANDLE, _CLSACT, 0)
             self._call(_RTM_DELQDISC, 0, queue, "delete the queueing discipline clsact")
 
-    def _filter_priorities(self, index: int, parent: int) -> set[int]:
+    def has_filter(self, index: int, priority: int) -> bool:
+        """Return whether a filter of this priority sees the frames that leave a link."""
+        return any(found == priority for found, _ in self._filters(index, _CLSACT_EGRESS))
+
+    def _filters(self, index: int, parent: int) -> set[tuple[int, int]]:
+        """Return the priority and the handle of each filter."""
         asked = _TRAFFIC_HEADER.pack(index, 0, parent, 0)
         messages = self._exchange(_RTM_GETTFILTER, DUMP, asked, "list the traffic filters")
-        return {_TRAFFIC_HEADER.unpack_from(message)[3] >> 16 for message in messages}
+        return {(info >> 16, handle) for _, handle, _, info in map(_TRAFFIC_HEADER.unpack_from, messages)}
+
+    def peer_index(self, name: str) -> int:
+        """Return the index that the other end of a veth pair has in its own namespace, or 0."""
+        answer = self._call(_RTM_GETLINK, 0, _link() + _name(name), f"find link {name}")
+        return int(struct.unpack("=I", attributes(answer[_LINK_HEADER.size :]).get(_IFLA_LINK, bytes(4)))[0])
+
+    def bridge_addresses(self) -> dict[int, bytes]:
+        """Return the hardware address of its bridge for each link that is a port, by the port's index."""
+        links = {header[2]: link for header, link in self.dump(_RTM_GETLINK, _LINK_HEADER)}
+        found = {}
+        for index, link in links.items():
+            (master,) = struct.unpack("=I", link.get(_IFLA_MASTER, bytes(4)))
+            if master in links:
+                found[index] = links[master][_IFLA_ADDRESS]
+        return found
+
+    def set_ageing(self, bridge: int, seconds: int) -> None:
+        """Set how long a bridge remembers the port of a hardware address."""
+        data = attribute(_INFO_DATA, attribute(_IFLA_BR_AGEING_TIME, struct.pack("=I", 100 * seconds)))
+        info = attribute(_IFLA_LINKINFO, attribute(_INFO_KIND, b"bridge") + data)
+        self._call(_RTM_NEWLINK, 0, _link(bridge) + info, "set the bridge's ageing time")
+
+    def pin_to_port(self, port: int, mac_address: bytes) -> None:
+        """Add a static entry to the table of a port's bridge."""
+        body = _NEIGHBOUR_HEADER.pack(_AF_BRIDGE, port, _NUD_NOARP, _NTF_MASTER, 0)
+        self._call(_RTM_NEWNEIGH, CREATE | REPLACE, body + attribute(_NDA_LLADDR, mac_address), "add a bridge's entry")
+
+    def unpin_from_ports(self) -> None:
+        """Delete the static entries of all bridges."""
+        asked = _NEIGHBOUR_HEADER.pack(_AF_BRIDGE, 0, 0, 0, 0)
+        for message in list(self._exchange(_RTM_GETNEIGH, DUMP, asked, "read the bridges' entries")):
+            _, port, state, _, _ = _NEIGHBOUR_HEADER.unpack_from(message)
+            if state == _NUD_NOARP:
+                address = attributes(message[_NEIGHBOUR_HEADER.size :])[_NDA_LLADDR]
+                self._delete_neighbour(_AF_BRIDGE, port, attribute(_NDA_LLADDR, address))
+
+    def confirm_neighbour(self, index: int, address: str, mac_address: bytes) -> None:
+        """Record a neighbour as if it had just responded. The entry ages as usual."""
+        body = _NEIGHBOUR_HEADER.pack(ip_family.of(address).number, index, _NUD_REACHABLE, 0, 0)
+        body += attribute(_NDA_DST, ip_family.packed(address)) + attribute(_NDA_LLADDR, mac_address)
+        self._call(_RTM_NEWNEIGH, CREATE | REPLACE, body, f"add neighbour {address}")
+
+    def flush_neighbours(self) -> None:
+        """Forget what ARP and neighbour discovery have found, and what they have failed to find."""
+        for (family, index, state, _, _), entry in self.dump(_RTM_GETNEIGH, _NEIGHBOUR_HEADER):
+            if not state & (_NUD_NOARP | _NUD_PERMANENT):
+                self._delete_neighbour(family, index, attribute(_NDA_DST, entry[_NDA_DST]))
+
+    def _delete_neighbour(self, family: int, index: int, key: bytes) -> None:
+        try:
+            self._call(_RTM_DELNEIGH, 0, _NEIGHBOUR_HEADER.pack(family, index, 0, 0, 0) + key, "delete a neighbour")
+        except OSError as error:
+            if error.errno not in (errno.ENOENT, errno.ENODEV):
+                raise

@@ -126,6 +126,10 @@ def frame_type() -> Expression:
     return _payload(0, 12, 2)
 
 
+def frame_destination() -> Expression:
+    return _payload(0, 0, 6)
+
+
 def frame_source() -> Expression:
     return _payload(0, 6, 6)
 

@@ -45,6 +45,7 @@ PACKAGES = {
     "mkfs.ext4": "e2fsprogs",
     "ss": "iproute2",
     "strace": "strace",
+    "keepalived": "keepalived",
 }
 
 

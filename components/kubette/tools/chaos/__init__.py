@@ -4,9 +4,9 @@
 fault from outside the components, proves that it hit, records it and heals it. The kinds of fault are in `*_faults`.
 `plan` and `storm` schedule them.
 
-- A partition is a table of nf_tables rules: in the switch for machines, and in the machines for pods
-  (`packet_filter.py`). A thread rewrites the rules as pods and devices come and go.
-- A degraded link is a packet socket in the same places, which forwards the packets that the filter takes out of the
+- A partition between machines is a filter on the switch's ports (`port_filter.py`). Between pods, it is a table of
+  nf_tables rules in the machines (`packet_filter.py`). A thread rewrites both as pods and devices come and go.
+- A degraded link is a packet socket in the same places, which forwards the frames that the filters take out of the
   network (`wire.py`). Not every kernel has netem.
 - A disk fault uses ptrace on the machine's processes. That needs no device or mount, and affects files that are already
   open. A process that enters the machine meanwhile asks at `/run/kubette/tracer.sock` to be traced too.

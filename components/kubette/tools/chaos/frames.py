@@ -1,4 +1,4 @@
-"""Pure: IP packets as a packet socket with PACKET_VNET_HDR hands them over, and what a bad link does to them.
+"""Pure: frames as a packet socket with PACKET_VNET_HDR hands them over, and what a bad link does to them.
 
 A virtio header precedes the Ethernet header. It says which work the sender has offloaded to the network card: the
 checksum and segmentation. Between veth devices neither is ever done, and the receiver checks nothing.
@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from kubette.stdx.ip_family import IPV4, IPV6
 from kubette.tools.chaos.request import Request
 
+_VIRTIO = struct.Struct("=BBHHHH")
 # where these headers begin
 _ETHERNET = 10
 _IP = 24
@@ -37,10 +38,12 @@ class Frame:
 
     @property
     def _protocol(self) -> int:
-        """Return the protocol number.
+        """Return the protocol number, or 0 if this is no IP packet.
 
         In IPv6, a fragment or another extension header counts as a protocol of its own.
         """
+        if self.data[_IP - 2 : _IP] not in TYPES.values():
+            return 0
         at = _IP + (6 if self._is_ipv6 else 9)
         return int.from_bytes(self.data[at : at + 1])
 
@@ -77,6 +80,19 @@ class Frame:
     def destination_port(self) -> int:
         """Return the destination port, or 0 for a fragment and for protocols other than TCP and UDP."""
         return int.from_bytes(self.data[self._transport + 2 : self._transport + 4]) if self.payload.start else 0
+
+    @property
+    def ether_type(self) -> int:
+        return int.from_bytes(self.data[_IP - 2 : _IP])
+
+    def tagged(self, tag_type: int, tag: int) -> "Frame":
+        """Insert a VLAN tag. The offsets in the virtio header move with the packet."""
+        inserted = struct.pack("!HH", tag_type, tag)
+        flags, kind, headers_end, segment, checksum_start, checksum_offset = _VIRTIO.unpack_from(self.data)
+        headers_end += len(inserted) if headers_end else 0
+        checksum_start += len(inserted) if flags & _NEEDS_CHECKSUM else 0
+        virtio = _VIRTIO.pack(flags, kind, headers_end, segment, checksum_start, checksum_offset)
+        return Frame(virtio + self.data[_ETHERNET : _IP - 2] + inserted + self.data[_IP - 2 :])
 
     def sent_by(self, mac_address: bytes) -> bytes:
         return self.data[: _ETHERNET + 6] + mac_address + self.data[_ETHERNET + 12 :]

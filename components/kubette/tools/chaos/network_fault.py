@@ -20,7 +20,7 @@ from kubette.apimachinery import meta
 from kubette.cluster.errors import ClusterError
 from kubette.machines import client
 from kubette.stdx import netlink_messages
-from kubette.tools.chaos import aiming, names, packet_filter, placement, pod_groups, probes, sides, targets
+from kubette.tools.chaos import aiming, names, packet_filter, placement, pod_groups, pod_ports, probes, sides, targets
 from kubette.tools.chaos.fault import Fault
 from kubette.tools.chaos.placement import SWITCH, Plan
 from kubette.tools.chaos.pod_groups import Choice, Snapshot
@@ -66,6 +66,8 @@ class NetworkFault(Fault):
         self.left = self.right = Side()
         self.nodes: dict[str, placement.Node] = {}
         self.written: dict[Place, object] = {}
+        self._paused: set[str] = set()
+        self._pod_addresses: dict[str, sides.Ranges] = {}
         self._routes: dict[str, str] = {}
         self._networks: dict[str, str] = {}
         self._snapshot: Callable[[], Snapshot] = Snapshot
@@ -128,23 +130,40 @@ class NetworkFault(Fault):
         status = self.site.call("Status")
         self._routes |= status["gateway"].get("routes", {})  # A gateway that is down has none.
         pids = {each["name"]: each["pid"] for each in status["machines"] if each["state"] in ("running", "paused")}
+        self._paused = {each["name"] for each in status["machines"] if each["state"] == "paused"}
         if not pids.keys() <= {machine.name for machine in self.cluster.machines}:
             self.cluster = self.site.cluster
-        self._networks = {SWITCH: self._networks[SWITCH]}
-        nodes = {}
-        for name, pid in pids.items():
-            own = self.cluster.machine(name).addresses
-            pod_networks = [network for network, address in self._routes.items() if address in own]
-            nodes[name] = placement.Node(sides.ranges(own), sides.ranges(pod_networks))
-            self._networks[name] = targets.network_of(pid)
-        self.nodes = nodes
+        networks = {name: targets.network_of(pid) for name, pid in pids.items()}
+        self._networks = {SWITCH: self._networks[SWITCH], **networks}
+        self.nodes = {name: self._node(name) for name in pids}
+
+    def _look_at_pods(self) -> None:
+        members = self.snapshot.members([*self.left.choices, *self.right.choices])
+        reachable = sides.union(*(node.pods for node in self.nodes.values()))
+        present = pod_ports.present_addresses(self.site, members)
+        self._pod_addresses = {uid: sides.shared(own, reachable) for uid, own in present.items()}
+
+    def _node(self, name: str) -> placement.Node:
+        own = self.cluster.machine(name).addresses
+        pod_networks = [network for network, address in self._routes.items() if address in own]
+        present: sides.Ranges = ()
+        if self.is_on_pods:  # The switch goes by ports, and needs no addresses.
+            with contextlib.suppress(OSError):
+                present = targets.in_network(self._networks[name], packet_filter.own_addresses)
+        reachable = sides.shared(present, sides.ranges(map(str, self.cluster.networks)))
+        virtual = sides.without(reachable, sides.ranges(own))
+        return placement.Node(sides.union(sides.ranges(own), virtual), sides.ranges(pod_networks), virtual)
 
     def addresses(self, side: Side, other: Side) -> sides.Ranges:
         if side.choices:
-            return placement.of_pods(side.choices, self.snapshot, self.nodes)
-        if side.machines:
-            return sides.addresses(self.cluster, self._routes, self._present(side), self._present(other))
-        return sides.EVERYWHERE
+            found = placement.of_pods(side.choices, self.snapshot, self.nodes)
+            added = [self._pod_addresses.get(meta.uid(pod), ()) for pod in self.snapshot.members(side.choices)]
+            found = sides.union(found, *added)
+        elif side.machines:
+            found = sides.addresses(self.cluster, self._routes, self._present(side), self._present(other))
+        else:
+            found = sides.EVERYWHERE
+        return placement.with_virtual_addresses(found, self.nodes)
 
     def _present(self, side: Side) -> list[str]:
         """Return a side's machines as the cluster is now. "All the others" include a machine that was added since."""
@@ -221,15 +240,19 @@ class NetworkFault(Fault):
     def _follow(self, events: socket.socket, woken: socket.socket) -> None:
         with events, woken:
             while not self.over.is_set():
-                for source in select.select([events, woken], [], [], LOOK_S)[0]:
+                ready = select.select([events, woken], [], [], LOOK_S)[0]
+                for source in ready:
                     with contextlib.suppress(OSError):
                         source.recv(1 << 16)
                 with self._writing, contextlib.suppress(*_PASSING):
                     if not self.over.is_set():
+                        if events in ready and not self.is_on_pods:
+                            self._write(is_strict=False)  # A new port cannot wait for the supervisor's response.
                         self._look_at_machines()
                         self._write(is_strict=False)
 
     def _write(self, is_strict: bool) -> None:
+        self._look_at_pods()
         plan = self.plan()
         places = [Place(name, self._networks[name]) for name in plan]
         for place in self.written.keys() - set(places):

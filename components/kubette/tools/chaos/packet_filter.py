@@ -1,19 +1,20 @@
 """The nf_tables that network faults write into the switch and into machines. Call these in that network namespace.
 
-Every table matches packets by the same sets of addresses. Frames that cross the switch's bridge, and those that a wire
-takes, are dropped as they enter a device, in the netdev family. Packets that are routed are dropped in the inet
+In the switch, they only mark each frame with its port. In a machine, they match the pods' packets by sets of addresses.
+Frames that a wire takes are dropped as they enter a device, in the netdev family, and routed packets in the inet
 family. The rules use neither the bridge family, which WSL 2's kernel lacks, nor `fib`, which Docker Desktop's lacks.
 """
 
 import contextlib
 import errno
 import socket
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 
+from kubette.machines.gateway.egress import uplink
 from kubette.stdx import ip_family, netlink, nftables_reading
 from kubette.stdx import nftables as nft
 from kubette.stdx.ip_family import Family
-from kubette.tools.chaos import frames, names, placement, sides
+from kubette.tools.chaos import frames, names, placement, port_filter, sides
 
 Directions = Sequence[sides.Direction]
 
@@ -37,6 +38,7 @@ class Tables:
 
     def __init__(self, number: int) -> None:
         self._name = f"kubette-chaos-{number}"
+        self._name_of_marks = f"{self._name}-ports"
 
     def drop_entering(self, directions: Directions, devices: Sequence[str], spared_sender: bytes = b"") -> None:
         """Drop frames as they enter these devices, unless their sender's hardware address begins as given."""
@@ -49,13 +51,28 @@ class Tables:
                 table.hooked_chain(f"from-{device}", nft.INGRESS, nft.FILTER, device=device)
                 table.rule(f"from-{device}", nft.jump(_RULES))
 
-    def drop_leaving(self, directions: Directions) -> None:
-        """Drop what the switch itself sends or routes."""
+    def mark_senders(self, ports: Collection[int]) -> None:
+        """Mark each frame that enters the switch with its port."""
+        # This table comes first, because the relay to the outside takes a SYN with any mark for one of its own.
         with self._table(nft.INET, "CONFIG_NF_TABLES_INET") as table:
-            for _, match in _matches(table, directions, nft.is_of_family):
-                table.rule(_RULES, match, _DROP)
             table.hooked_chain("leaving", nft.POSTROUTING, _AFTER_SOURCE_NAT)
-            table.rule("leaving", nft.jump(_RULES))
+            unmark = nft.mark() + nft.masked(port_filter.OTHER_MARKS) + nft.set_mark()
+            table.rule("leaving", nft.leaves_by(uplink.DEVICE), unmark)
+        self._mark_entering(dict.fromkeys(ports, b""))
+
+    def mark_bridged(self, ports: Collection[int]) -> None:
+        """Mark the frames from these pods with their ports, unless they go to the machine, which routes them."""
+        with netlink.Netlink() as kernel:
+            bridges = kernel.bridge_addresses()
+        routers = {port: bridges[port] for port in ports if port in bridges}
+        self._mark_entering({port: nft.frame_destination() + nft.differs(own) for port, own in routers.items()})
+
+    def _mark_entering(self, conditions: Mapping[int, nft.Expression]) -> None:
+        with self._table(nft.NETDEV, "CONFIG_NF_TABLES_NETDEV", self._name_of_marks) as table:
+            for port, device in socket.if_nameindex():
+                if port in conditions:
+                    table.hooked_chain(device, nft.INGRESS, nft.FILTER, device=device)
+                    table.rule(device, conditions[port], nft.number(port_filter.mark_of(port)), nft.set_mark())
 
     def drop_of_pods(self, directions: Directions, only_lookups: bool = False) -> None:
         """Drop pods' packets in a machine. At these hooks, a Service's address has been replaced by its endpoint's."""
@@ -78,6 +95,8 @@ class Tables:
             # Connections that the machine opens are spared here, or the kubelet's probes would suffer.
             for is_from_machine in _opened_by_machine(table):
                 table.rule(_RULES, is_from_machine, _ACCEPT)
+            # With br_netfilter, bridged frames come by here too. They are taken at their ports.
+            table.rule(_RULES, nft.mark(), nft.masked(port_filter.OF_PORT), nft.differs(bytes(4)), _ACCEPT)
             set_mark = nft.counter() + nft.number(mark) + nft.set_mark()
             for number, packets in enumerate(chosen):
                 for match in _matches_of_connections(table, number, packets):
@@ -98,12 +117,15 @@ class Tables:
         return sum(nftables_reading.read_packets(self._name, family) for family in (nft.NETDEV, nft.INET))
 
     def count_rules(self) -> int:
-        return sum(nftables_reading.count_rules(self._name, family) for family in (nft.NETDEV, nft.INET))
+        return sum(nftables_reading.count_rules(name, family) for name, family in self._all())
+
+    def _all(self) -> list[tuple[str, int]]:
+        return [(self._name_of_marks, nft.NETDEV), (self._name, nft.NETDEV), (self._name, nft.INET)]
 
     def remove(self) -> None:
         # An earlier release used the bridge family, and its daemon may have left a table.
-        for family in (nft.NETDEV, nft.INET, nft.BRIDGE):
-            table = nft.Batch(self._name, family)
+        for name, family in (*self._all(), (self._name, nft.BRIDGE)):
+            table = nft.Batch(name, family)
             table.delete_table()
             try:
                 table.commit()
@@ -112,11 +134,11 @@ class Tables:
                     raise
 
     @contextlib.contextmanager
-    def _table(self, family: int, option: str) -> Iterator[nft.Batch]:
-        table = nft.Batch(self._name, family)
+    def _table(self, family: int, option: str, name: str = "") -> Iterator[nft.Batch]:
+        table = nft.Batch(name or self._name, family)
         table.replace_table()
         table.chain(_RULES)
-        table.rule(_RULES, nft.discovers_neighbours(), _ACCEPT)  # Like ARP, neighbour discovery is exempt from faults.
+        table.rule(_RULES, nft.discovers_neighbours(), _ACCEPT)  # A pod must still find its machine.
         yield table
         try:
             table.commit()

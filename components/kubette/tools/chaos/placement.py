@@ -20,10 +20,14 @@ Plan = dict[str, tuple[Direction, ...]]
 
 @dataclass(frozen=True, slots=True)
 class Node:
-    """The addresses of a machine that has power, and those that it gives to its pods."""
+    """The addresses of a machine that has power, and those that it gives to its pods.
+
+    Its own addresses include the `virtual` ones, which a program such as keepalived has added.
+    """
 
     own: Ranges
     pods: Ranges
+    virtual: Ranges = ()
 
 
 class Nat(enum.Enum):
@@ -87,13 +91,10 @@ def _is_address(text: str) -> bool:
         return False
 
 
-def wires_between_machines(directions: Sequence[Direction], nodes: Mapping[str, Node], gateway: Ranges) -> Plan:
-    """Plan where wires capture incoming frames. The gateway's frames never enter the switch, only a machine."""
-    plan = {SWITCH: tuple(directions)}
-    for name, node in nodes.items():
-        everything = sides.union(node.own, node.pods)
-        plan[name] = _narrowed(directions, gateway, everything)
-    return {place: taken for place, taken in plan.items() if taken}
+def with_virtual_addresses(addresses: Ranges, nodes: Mapping[str, Node]) -> Ranges:
+    """Add the virtual addresses of the machines whose own addresses are among these."""
+    found = [node.virtual for node in nodes.values() if sides.shared(addresses, sides.without(node.own, node.virtual))]
+    return sides.union(addresses, *found)
 
 
 def to_own_machine(directions: Sequence[Direction], node: Node, snapshot: Snapshot) -> tuple[Direction, ...]:

@@ -11,15 +11,19 @@ import struct
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 
+from kubette.machines.isolation.network import BRIDGE
 from kubette.stdx import conntrack, ip_family
 from kubette.stdx.clock import SYSTEM_CLOCK
-from kubette.tools.chaos import targets, wire
+from kubette.tools.chaos import names, targets, wire
 
 BURST = 20
 SILENCE_S = 0.1  # The switch's links deliver a packet before the send call returns.
 _PORTS = range(20000, wire.FIRST_SPARED_PORT)
 _BINDS_MAX = 20
 _ADMITTED_S = 30
+_EXPERIMENTAL = 0x88B5  # IEEE 802 reserves this EtherType for local use.
+_FRAME_HEADER = bytes.fromhex("ffffffffffff 026b0d000001") + _EXPERIMENTAL.to_bytes(2)
+_FRAME_BYTES = 46
 _STAMP = struct.Struct("!Id")
 
 
@@ -36,6 +40,10 @@ class End:
     machine: str = ""
     pid: int = 0
     machine_network: str = ""
+
+    @property
+    def device(self) -> str:
+        return BRIDGE if self.name == names.GATEWAY else "eth0"
 
     def open(self, kind: socket.SocketKind) -> socket.socket:
         made = targets.in_network(self.network, lambda: socket.socket(ip_family.of(self.address).number, kind))
@@ -129,6 +137,29 @@ def open_ways(ways: Sequence[tuple[End, End]], patience_s: float) -> list[str]:
             probe.send(BURST)
         listen(probes, patience_s, lambda: all(probe.arrived for probe in probes))
         return [probe.way for probe in probes if probe.arrived]
+
+
+def ways_open_to_frames(ways: Sequence[tuple[End, End]]) -> list[str]:
+    """Return the ways between machines on which a broadcast arrives that has none of its sender's addresses."""
+    ends = set(itertools.chain.from_iterable(ways))
+    sent = {end: _FRAME_HEADER + random.randbytes(_FRAME_BYTES) for end in ends}
+    heard: set[tuple[bytes, End]] = set()
+    with contextlib.ExitStack() as stack:
+        sockets = {end: stack.enter_context(targets.in_network(end.network, _frame_socket)) for end in ends}
+        for end, each in sockets.items():
+            with contextlib.suppress(OSError):  # Its link may be down.
+                each.sendto(sent[end], (end.device, _EXPERIMENTAL))
+        for end, each in sockets.items():
+            with contextlib.suppress(BlockingIOError):
+                while True:
+                    data, (device, *_) = each.recvfrom(len(sent[end]))
+                    if device == end.device:
+                        heard.add((data, end))
+    return [f"{sender.name} to {receiver.name}" for sender, receiver in ways if (sent[sender], receiver) in heard]
+
+
+def _frame_socket() -> socket.socket:
+    return socket.socket(socket.AF_PACKET, socket.SOCK_RAW | socket.SOCK_NONBLOCK, socket.htons(_EXPERIMENTAL))
 
 
 @contextlib.contextmanager

@@ -1,26 +1,29 @@
 """A bad link in user space, since not every kernel has netem.
 
 A wire gets the link's frames, and passes on what becomes of each (`frames.compute_fate`). Connections that exist are
-hit like new ones, of any protocol, and both ends see each other's true addresses. It gets a frame in one of two ways:
+hit like new ones, of any protocol, and both ends see each other's true addresses. `bridge_ports.py` has the wire
+between machines. The one here is for the packets of pods, which it gets in one of two ways:
 
 - As the frame comes in. A packet socket sees it before the packet filter drops it. It goes back through a cable of the
-  link's own, under a hardware address that the filter lets pass. This is before any NAT, and serves links between
-  machines, which go by the addresses on the network.
+  link's own, under a hardware address that the filter lets pass. This is before any NAT, and serves for what a pod
+  sends to its own machine.
 - As the frame leaves a machine. The packet filter has marked it, and a traffic filter redirects it into the cable. It
   goes on through the device that it was about to leave by. This is after all NAT, so it does not matter whether a pod
   was reached by its address, a Service, a node port or a load balancer.
 """
 
+import abc
 import collections
 import contextlib
 import errno
 import heapq
 import itertools
 import random
+import re
 import select
 import socket
 import threading
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from pathlib import Path
 
 from kubette.kernel import bpf
@@ -40,13 +43,13 @@ IDLE_S = 0.1
 # From here on, a machine's ports are node ports, or those of the connections that it has opened itself.
 FIRST_SPARED_PORT = 30000
 _ETH_P_ALL = 3
-_SOL_PACKET = 263
+SOL_PACKET = 263
 _PACKET_VNET_HDR = 15
 
 
-def _packet_socket() -> socket.socket:
+def packet_socket() -> socket.socket:
     made = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, 0)
-    made.setsockopt(_SOL_PACKET, _PACKET_VNET_HDR, 1)
+    made.setsockopt(SOL_PACKET, _PACKET_VNET_HDR, 1)
     for option in (socket.SO_RCVBUF, socket.SO_SNDBUF):
         made.setsockopt(socket.SOL_SOCKET, option, SOCKET_BYTES)
     made.setblocking(False)
@@ -97,7 +100,7 @@ def ports(devices: Sequence[str]) -> list[str]:
 
 
 def _is_cable(device: str) -> bool:
-    return device[:4] in ("wire", "plug") and device[4:].isdecimal()
+    return bool(re.fullmatch(r"(wire|plug)[0-9a-f.]+", device))
 
 
 def redirect_marked(number: int) -> None:
@@ -107,67 +110,40 @@ def redirect_marked(number: int) -> None:
         for index, device in socket.if_nameindex():
             if index == LOOPBACK or _is_cable(device):
                 continue
-            try:
+            with filtering():
                 netlink.redirect_marked(index, mark_of(number), plug, _priority(number))
-            except OSError as error:
-                if error.errno in (errno.ENOENT, errno.EOPNOTSUPP):
-                    options = "CONFIG_NET_SCH_INGRESS, CONFIG_NET_CLS_BPF or CONFIG_NET_ACT_MIRRED"
-                    raise names.ChaosError(f"this kernel lacks {options}: {error.strerror}") from error
-                if error.errno != errno.ENODEV:  # The device of a pod may just have gone.
-                    raise
 
 
 def stop_redirecting(number: int) -> None:
     with Netlink() as netlink:
         for index, _ in socket.if_nameindex():
-            try:
+            with filtering():
                 netlink.stop_redirecting_marked(index, _priority(number))
-            except OSError as error:
-                if error.errno != errno.ENODEV:
-                    raise
 
 
-class Wire:
-    """A wire in the present network namespace. `counts` has the packets, and how often each effect took place.
+@contextlib.contextmanager
+def filtering() -> Iterator[None]:
+    """Handle the errors of writing a traffic filter."""
+    try:
+        yield
+    except OSError as error:
+        if error.errno in (errno.ENOENT, errno.EOPNOTSUPP):
+            options = "CONFIG_NET_SCH_INGRESS, CONFIG_NET_CLS_BPF or CONFIG_NET_ACT_MIRRED"
+            raise names.ChaosError(f"this kernel lacks {options}: {error.strerror}") from error
+        if error.errno != errno.ENODEV:  # The device of a machine or a pod may just have gone.
+            raise
 
-    In the switch, its cable ends in the bridge. In a machine it `is_routed`, and the frames are addressed to that.
-    A wire that `is_for_pods` also takes the frames that `redirect_marked` leads to it.
-    """
 
-    def __init__(
-        self,
-        number: int,
-        link: Request,
-        directions: Sequence[sides.Direction],
-        dice: random.Random,
-        *,
-        is_routed: bool = False,
-        is_for_pods: bool = False,
-    ) -> None:
+class Carrier(abc.ABC):
+    """The thread of a wire. `counts` has the packets, and how often each effect took place."""
+
+    def __init__(self, link: Request, dice: random.Random, sources: Sequence[socket.socket]) -> None:
+        self._sources = sources
         self._link = link
         self._dice = dice
-        self._mac_address = MAC_PREFIX + number.to_bytes(3)
-        self._router = _PLUG_PREFIX + number.to_bytes(3) if is_routed else b""
-        self._is_for_pods = is_for_pods
-        self._ports: Collection[str] | None = None
-        self._exits: dict[bytes, str] = {}  # maps each hardware address to its device
         self._over = threading.Event()
         self._carrier = threading.Thread(target=self.carry, args=[self._over], daemon=True)
         self.counts: collections.Counter[str] = collections.Counter()
-        _lay_cable(number, self._router)
-        self._cable = _packet_socket()
-        self._cable.bind((f"wire{number}", _ETH_P_ALL if is_for_pods else 0))
-        self._tap = _packet_socket()
-        self.take(directions)
-        try:
-            bpf.bind_to_all_devices(self._tap)  # A machine that reboots gets a new device, and so does a new pod.
-        except OSError as error:
-            raise OSError(error.errno, "cannot listen to the network's frames") from error
-
-    def take(self, directions: Sequence[sides.Direction], ports: Collection[str] | None = None) -> None:
-        """Take the frames of these directions from now on, as they come in by these devices or by any."""
-        self._ports = ports
-        bpf.filter_packets(self._tap, wire_filter.program(directions, MAC_PREFIX))
 
     def start(self) -> None:
         self._carrier.start()
@@ -185,20 +161,74 @@ class Wire:
         held: list[tuple[float, int, frames.Frame, str]] = []
         order = itertools.count()
         held_bytes = 0
-        with self._tap, self._cable:
+        with contextlib.ExitStack() as stack:
+            for source in self._sources:
+                stack.enter_context(source)
             while not over.is_set():
                 now = SYSTEM_CLOCK.monotonic()
                 while held and held[0][0] <= now:
                     _, _, frame, device = heapq.heappop(held)
                     held_bytes -= self._send(frame, device)
                 patience_s = min(held[0][0] - now, IDLE_S) if held else IDLE_S
-                for source in select.select([self._tap, self._cable], [], [], patience_s)[0]:
+                for source in select.select(self._sources, [], [], patience_s)[0]:
                     for delay_s, frame, device in self._receive(source):
                         if held_bytes < HELD_BYTES_MAX:
                             heapq.heappush(held, (SYSTEM_CLOCK.monotonic() + delay_s, next(order), frame, device))
                             held_bytes += len(frame.data)
             for _, _, frame, device in sorted(held):
                 self._send(frame, device)
+
+    def _degrade(self, frame: frames.Frame) -> list[tuple[float, frames.Frame]]:
+        arrivals, effects = frames.compute_fate(frame, self._link, self._dice)
+        self.counts.update(["packets", *effects])
+        return arrivals
+
+    @abc.abstractmethod
+    def _receive(self, source: socket.socket) -> list[tuple[float, frames.Frame, str]]:
+        """Read a frame, and return those that arrive instead, each with its delay and its device."""
+
+    @abc.abstractmethod
+    def _send(self, frame: frames.Frame, device: str) -> int:
+        """Send a frame, and return its size."""
+
+
+class Wire(Carrier):
+    """A wire in the present network namespace that selects packets by their addresses.
+
+    In the switch, its cable ends in the bridge. In a machine it `is_routed`, and the frames are addressed to that.
+    A wire that `is_for_pods` also takes the frames that `redirect_marked` leads to it.
+    """
+
+    def __init__(
+        self,
+        number: int,
+        link: Request,
+        directions: Sequence[sides.Direction],
+        dice: random.Random,
+        *,
+        is_routed: bool = False,
+        is_for_pods: bool = False,
+    ) -> None:
+        self._mac_address = MAC_PREFIX + number.to_bytes(3)
+        self._router = _PLUG_PREFIX + number.to_bytes(3) if is_routed else b""
+        self._is_for_pods = is_for_pods
+        self._ports: Collection[str] | None = None
+        self._exits: dict[bytes, str] = {}  # maps each hardware address to its device
+        _lay_cable(number, self._router)
+        self._cable = packet_socket()
+        self._cable.bind((f"wire{number}", _ETH_P_ALL if is_for_pods else 0))
+        self._tap = packet_socket()
+        super().__init__(link, dice, [self._tap, self._cable])
+        self.take(directions)
+        try:
+            bpf.bind_to_all_devices(self._tap)  # A machine that reboots gets a new device, and so does a new pod.
+        except OSError as error:
+            raise OSError(error.errno, "cannot listen to the network's frames") from error
+
+    def take(self, directions: Sequence[sides.Direction], ports: Collection[str] | None = None) -> None:
+        """Take the frames of these directions from now on, as they come in by these devices or by any."""
+        self._ports = ports
+        bpf.filter_packets(self._tap, wire_filter.program(directions, MAC_PREFIX))
 
     def _receive(self, source: socket.socket) -> list[tuple[float, frames.Frame, str]]:
         """Read a frame, and return those that arrive instead. Each has a delay, and a device unless it is the cable."""
@@ -216,8 +246,7 @@ class Wire:
             return []
         elif self._is_for_pods and frame.destination_port >= FIRST_SPARED_PORT:
             return [(0.0, frame, "")]
-        arrivals, effects = frames.compute_fate(frame, self._link, self._dice)
-        self.counts.update(["packets", *effects])
+        arrivals = self._degrade(frame)
         # A reset for the sender must come in again, so that the machine translates its addresses back.
         return [(delay_s, each, device if each.receiver == frame.receiver else "") for delay_s, each in arrivals]
 

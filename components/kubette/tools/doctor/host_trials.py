@@ -83,17 +83,19 @@ def device_filter() -> str:
 
 
 def _write_network_faults() -> str:
-    from kubette.tools.chaos import names, packet_filter, placement, sides, wire
+    from kubette.tools.chaos import bridge_ports, names, packet_filter, placement, port_filter, sides, wire
 
     directions = sides.directions(sides.EVERYWHERE, sides.EVERYWHERE, one_way=True)
     tables = packet_filter.Tables(0)
     with Netlink() as netlink:
         netlink.add_veth("wire0", "plug0")
         netlink.add_veth("veth0", "peer0")
+        port = netlink.existing_index("veth0")
     steps: list[tuple[str, Callable[[], None]]] = [
-        ("partitions and links", lambda: tables.drop_entering(directions, ["veth0"])),
+        ("partitions and links", lambda: tables.mark_senders([port])),
+        ("partitions and links", lambda: bridge_ports.drop(0, {port: port_filter.everything()})),
         ("partitions", lambda: tables.drop_of_pods(directions)),
-        ("links between pods", lambda: wire.redirect_marked(0)),
+        ("links", lambda: wire.redirect_marked(0)),
         ("links between pods", lambda: tables.mark_leaving([placement.Packets((), (), False)], 1)),
         ("failing lookups", lambda: tables.divert_lookups(directions, {IPV4: (IPV4.loopback, 1)})),
         ("failing lookups", lambda: conntrack.delete_flows(lambda _: False, IPV4)),
