@@ -186,3 +186,18 @@ def test_nothing_leaves_a_cluster_that_is_offline_not_even_a_name(world: World) 
         assert [call(machine, "tcp", host, ECHO_PORT) for host in (SERVER, NAME)] == ["ENETUNREACH", "no such name"]
         assert "query[" not in world.queries.read_text()
         assert "Network: offline" in cluster("status")
+
+
+def test_only_a_lone_side_loses_the_outside(world: World) -> None:
+    with started(world, "root", "--machines-only", "--workers=2", "--egress=relay") as cluster:
+        pids = {machine["name"]: machine["pid"] for machine in cluster.status()["machines"]}
+        eventually(lambda: call(pids["node01"], "tcp", SERVER, ECHO_PORT), lambda said: said == "echo")
+        for fault in ("partition w1 / w2", "partition w1 / gateway", "link w1 --delay=5ms"):
+            cluster("chaos", *fault.split())
+            assert call(pids["node01"], "tcp", SERVER, ECHO_PORT, 1 << 20) == "echo"
+            cluster("chaos", "heal")
+        for side in ("w1", "w1,w2"):
+            cluster("chaos", "partition", side)
+            cluster.refused("node01", f"timeout 1 bash -c ': </dev/tcp/{SERVER}/{ECHO_PORT}'")
+            assert call(pids["controlplane"], "tcp", SERVER, ECHO_PORT) == "echo"
+            cluster("chaos", "heal")

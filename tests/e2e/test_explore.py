@@ -1,4 +1,4 @@
-"""The explorer finds a planted bug of each kind in two operators, and passes them when they are repaired."""
+"""The explorer finds a planted bug of each kind in several operators, and passes them when they are repaired."""
 
 import json
 import os
@@ -60,7 +60,7 @@ def mark(project, settings):
 
 @pytest.mark.batch
 @pytest.mark.timeout(1800)
-@pytest.mark.parametrize("operator", OPERATORS)
+@pytest.mark.parametrize("operator", [*OPERATORS, pytest.param("with_websockets.py", marks=pytest.mark.long)])
 def test_each_planted_bug_is_found_and_its_replay_passes_after_the_repair(tmp_path, home, operator):
     shutil.copytree(PLANTED, tmp_path, dirs_exist_ok=True)
     quick = {"settle": 2, "patience": 5, "max_findings": 1, "jobs": 1}

@@ -1,4 +1,4 @@
-"""The work of both operators. A Database has two Secrets, an optional backup, and an entry in another namespace.
+"""The work of the operators. A Database has two Secrets, an optional backup, and an entry in another namespace.
 
 The variable BUGS plants any of the bugs `crash`, `stale` and `missed`. Without it, the operators are correct.
 """

@@ -2,6 +2,7 @@
 
 import collections
 import contextlib
+import os
 import random
 import socket
 from collections.abc import Callable, Sequence
@@ -108,12 +109,13 @@ class _Probed(NetworkFault):
             for end in self._machine_ends(self._present(self.right)):
                 neighbour_caches.confirm(end, senders)
 
-    def clean_up(self) -> None:
+    def forget(self, place: Place) -> None:
         # The filters go before the marks, because they would take a frame without a mark for the gateway's.
+        if not os.path.exists(place.network):
+            return
         with self.site.wiring:
-            bridge_ports.remove_filters(self.memo["number"])
-            bridge_ports.resume_learning()
-        super().clean_up()
+            place.run(lambda: bridge_ports.remove_filters(self.memo["number"]))
+            place.run(bridge_ports.resume_learning)
 
     def undo(self) -> str:
         said = super().undo()
@@ -226,8 +228,9 @@ class Link(_Probed):
 
     def forget(self, place: Place) -> None:
         # The rules go first, so that a wire loses no packet while it delivers those that it holds.
+        super().forget(place)
         with contextlib.suppress(OSError):
-            place.run(super().clean_up)
+            place.run(self.tables.remove)
         for each in (self._wires.pop(place, None), self._port_wires.pop(place, None)):
             if each is not None:
                 self._counts += each.stop()
