@@ -7,9 +7,9 @@ import contextlib
 import functools
 from collections.abc import AsyncIterator, Awaitable, Callable
 
-import wsproto
 from aiohttp import WSMsgType, web
 from wsproto import events
+from wsproto.connection import Connection, ConnectionType
 
 from kubette.component_base.http import http1
 from kubette.stdx.tasks import Scope
@@ -34,7 +34,7 @@ async def _of_response(stream: http1.Asking, form: Format) -> AsyncIterator[byte
 
 
 async def _of_websocket(stream: http1.Asking, handshake: http1.AnswerHead) -> AsyncIterator[bytes]:
-    connection = wsproto.Connection(wsproto.ConnectionType.CLIENT)
+    connection = Connection(ConnectionType.CLIENT)
     connection.receive_data(handshake.received.partition(b"\r\n\r\n")[2])
     message = bytearray()
     while True:
