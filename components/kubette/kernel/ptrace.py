@@ -47,7 +47,7 @@ _INFO = struct.Struct("=B3xI16xQ6Q")  # struct ptrace_syscall_info
 _INFO_HEAD = struct.Struct("=B3xI16xQ")
 _INFO_SIZE = ctypes.c_long(_INFO.size)
 _STOPS_NOWAIT = os.WSTOPPED | os.WNOHANG | WAIT_ALL | _WAIT_OWN
-_POLLS_MAX = 20
+_POLLS_MAX = 1
 _ROUNDS_MAX = 64  # A fast lane then lets its caller look for tasks that have ended.
 _InfoBuffer = ctypes.c_char * _INFO.size
 
@@ -214,7 +214,6 @@ class FastLane:
                 stops.append((stop.si_pid, stop.si_status << 8 | _STOPPED))
             if stops:
                 break
-            os.sched_yield()
         return stops
 
     def _maybe_pass(self, task: int) -> bool:
