@@ -31,7 +31,7 @@ from kubette.component_base import logs
 from kubette.component_base.configuration import config_shape
 from kubette.component_base.node.init_client import LINE_BYTES_MAX, SOCKET_PATH
 from kubette.init import exit_status, priorities, properties
-from kubette.init.execution import processes, service_directories
+from kubette.init.execution import link, processes, service_directories
 from kubette.init.manager import Inhibitor, Manager
 from kubette.init.method_error import MethodError
 from kubette.init.output.streams import CHUNK_BYTES
@@ -65,6 +65,7 @@ class Params(TypedDict, total=False):
     mode: str
     wait: bool
     force: bool
+    silent: bool
     runtime: bool
     properties: dict[str, object]
     assignments: list[str]
@@ -83,7 +84,7 @@ class Params(TypedDict, total=False):
 _PARAMS_SHAPE = {
     **dict.fromkeys(("name", "mode", "whom", "who", "data"), str),
     **{key: [str] for key in ("names", "patterns", "assignments", "mask")},
-    **dict.fromkeys(("wait", "force", "runtime", "eof"), bool),
+    **dict.fromkeys(("wait", "force", "silent", "runtime", "eof"), bool),
     **dict.fromkeys(("width", "height"), config_shape.Between(0, 0xFFFF)),
     "properties": dict,
     "pid": int,
@@ -570,6 +571,8 @@ async def _environment(connection: Connection, params: Params) -> object:
 
 def _power(verb: str) -> Callable[[Connection, Params], Awaitable[object]]:
     async def go_down(connection: Connection, params: Params) -> object:
+        if params.get("silent"):
+            link.take_down()
         connection.manager.begin_shutdown(verb, force=bool(params.get("force")))
         return {}
 

@@ -78,7 +78,8 @@ def _now(name: str, argv: Sequence[str]) -> int:
     if words:
         raise UsageError("Too many arguments.")
     verb = next((verb for verb in _METHODS if verb in given), "poweroff" if "p" in given else name)
-    Bus().call(_METHODS[verb], force=bool(given & {"f", "force"}))
+    is_forced = bool(given & {"f", "force"})
+    Bus().call(_METHODS[verb], force=is_forced, silent=is_forced)
     return 0
 
 

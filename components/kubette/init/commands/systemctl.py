@@ -508,7 +508,8 @@ def _list_dependencies(bus: Bus, names: list[str], options: Options) -> int:
 
 def _power(method: str) -> Callable[[Bus, list[str], Options], int]:
     def run(bus: Bus, names: list[str], options: Options) -> int:
-        bus.call(method, force=options.has("force"))
+        # With one --force, systemd still kills the processes, which closes their connections.
+        bus.call(method, force=options.has("force"), silent=len(options.values.get("force", ())) > 1)
         return 0
 
     return run
