@@ -117,6 +117,7 @@ class LeaderElector:
         self._config = config
         self._clock = clock
         self._rng = rng or random.Random()
+        self._timeout = format_duration(max(1.0, config.renew_deadline_s / 2))  # This leaves time for a second try.
         self._observed = Observation()
         self._lease: k8s.Lease | None = None
         self._errors = 0  # errors since the API server's last usable response
@@ -205,7 +206,9 @@ class LeaderElector:
                     "spec": next_spec(None, config, self._clock.wall()),
                 }
                 with self._logging("Error initially creating lease lock"):
-                    self._saw(await self._client.create(resources.LEASES, config.namespace, body))
+                    self._saw(
+                        await self._client.create(resources.LEASES, config.namespace, body, timeout=self._timeout)
+                    )
                 return True
             self._saw(lease)
         if not self._observed.may_take(config.identity, self._clock.monotonic()):
@@ -215,13 +218,14 @@ class LeaderElector:
         old = lease.get("spec") or {}
         spec = old | next_spec(old, config, self._clock.wall())
         with self._logging("Failed to update lease"):
-            self._saw(await self._client.update(resources.LEASES, {**lease, "spec": spec}))
+            self._saw(await self._client.update(resources.LEASES, {**lease, "spec": spec}, timeout=self._timeout))
         return True
 
     async def _read(self) -> k8s.Lease | None:
-        timeout = format_duration(max(1.0, self._config.renew_deadline_s / 2))  # This leaves time for a second try.
         try:
-            return await self._client.get(resources.LEASES, self._config.namespace, self._config.name, timeout=timeout)
+            return await self._client.get(
+                resources.LEASES, self._config.namespace, self._config.name, timeout=self._timeout
+            )
         except status.ApiError as error:
             if not status.is_not_found(error):
                 raise

@@ -26,6 +26,7 @@ from kubette.client.kubeconfig import ClientConfig
 from kubette.client.request_metrics import RequestMetrics
 from kubette.client.resources import Resource
 from kubette.client.transport import MAX_CONNECTIONS, Transport, TransportError
+from kubette.stdx import go_durations
 
 REQUEST_TIMEOUT_S = 30.0
 RETRIES_MAX = 10  # for requests that the server asks to retry (client-go's withRetry)
@@ -340,6 +341,9 @@ class Client:
         accept: str = "",
     ) -> bytes:
         """Return the body of the response as it came (`/healthz`, `/metrics`, logs)."""
+        # As in client-go, the client keeps to the timeout that it asks of the server, which may be dead.
+        if not timeout_s and params and "timeout" in params:
+            timeout_s = go_durations.parse(params["timeout"]) / go_durations.SECOND
         data = (
             None
             if body is None

@@ -23,13 +23,14 @@ from kubette.component_base.crypto import tls, tls_resumption
 from kubette.component_base.http import http_client
 from kubette.component_base.run import StartupError
 from kubette.kernel import descriptors
-from kubette.stdx import input_files, saved_text
+from kubette.stdx import input_files, saved_text, tcp_keepalive
 from kubette.stdx.clock import SYSTEM_CLOCK
 
-# A dead peer (machine without power) is noticed after 15 + 3 * 5 s, as by upstream's HTTP/2 pings.
-KEEPALIVE_IDLE_S = 15
-KEEPALIVE_INTERVAL_S = 5
-KEEPALIVE_PROBES = 3
+# A silent server is given up after 20 s. A request that is sent just before then starts that time again, so the worst
+# case is 40 s. client-go's HTTP/2 pings take up to 45 s.
+KEEPALIVE_IDLE_S = 4
+KEEPALIVE_INTERVAL_S = 2
+KEEPALIVE_PROBES = 8
 CONNECT_TIMEOUT_S = 10.0
 MAX_CONNECTIONS = 512  # watches hold one each; more requests than this wait for a free one
 _RESENT_WRITES = frozenset({"PUT", "DELETE"})  # aiohttp considers these safe to resend, but Go's client does not.
@@ -149,12 +150,8 @@ def _open_socket(address: aiohttp.AddrInfoType) -> socket.socket:
     """Return a TCP socket that detects a dead peer."""
     family, kind, protocol, _, _ = address
     sock = socket.socket(family, kind, protocol)
-    sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
-    sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPIDLE, KEEPALIVE_IDLE_S)
-    sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPINTVL, KEEPALIVE_INTERVAL_S)
-    sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPCNT, KEEPALIVE_PROBES)
-    unacknowledged_ms = (KEEPALIVE_IDLE_S + KEEPALIVE_INTERVAL_S * KEEPALIVE_PROBES) * 1000
-    sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, unacknowledged_ms)
+    tcp_keepalive.enable(sock, KEEPALIVE_IDLE_S, KEEPALIVE_INTERVAL_S, KEEPALIVE_PROBES)
+    tcp_keepalive.limit_unacknowledged(sock, KEEPALIVE_IDLE_S + KEEPALIVE_INTERVAL_S * KEEPALIVE_PROBES)
     return sock
 
 

@@ -4,6 +4,7 @@ Bodies are raw bytes: messages are made by the callers.
 """
 
 import asyncio
+import contextlib
 import functools
 import math
 import ssl
@@ -17,11 +18,13 @@ from kubette.etcd_client.connection import Call, Connection
 from kubette.etcd_client.errors import EtcdError
 from kubette.stdx import system_errors
 from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.stdx.tasks import Scope
 
 log = logs.logger(__name__)
 
 LOG_PERIOD_S = 3.0
 DIAL_TIMEOUT_S = 3.0
+_HEAD_START_S = 0.5  # An endpoint that has not responded by then is dialled beside the next one.
 REDIAL_S = 0.1  # For this long after a failed dial, every caller gets the same error.
 
 
@@ -50,6 +53,37 @@ class Channels:
         """Switch from the failed endpoint `at` to the next one, unless another caller has already done so."""
         if self.current == at:
             self.current = (at + 1) % len(self._channels)
+
+    async def choose(self, timeout_s: float = DIAL_TIMEOUT_S) -> int:
+        """Return the endpoint for the next call, and pass over those whose machines are silent.
+
+        Upstream's client dials all endpoints and takes turns among them, so one dead member never holds up all calls.
+        """
+        count = len(self._channels)
+        if count == 1:
+            return 0
+        in_turn = [(self.current + step) % count for step in range(count)]
+        usable = [at for at in in_turn if not self._channels[at].is_stalled()] or in_turn
+        if self._channels[usable[0]].is_open():
+            self.current = usable[0]
+        else:
+            self.current = await self._first_to_respond(usable, min(timeout_s, DIAL_TIMEOUT_S))
+        return self.current
+
+    async def _first_to_respond(self, endpoints: Sequence[int], timeout_s: float) -> int:
+        """Return the endpoint whose dial ends first. If that dial has failed, the call gets its error at once."""
+        ended: asyncio.Queue[int] = asyncio.Queue()
+
+        async def dial(at: int, delay_s: float) -> None:
+            await asyncio.sleep(delay_s)
+            with contextlib.suppress(EtcdError):
+                await self._channels[at].connected(timeout_s)
+            ended.put_nowait(at)
+
+        async with Scope() as scope:
+            for place, at in enumerate(endpoints):
+                scope.start(dial(at, place * _HEAD_START_S))
+            return await ended.get()
 
     async def unary(self, at: int, method: str, request: bytes, timeout_s: float) -> bytes:
         """Make one call at one endpoint. Raises EtcdError."""
@@ -89,6 +123,12 @@ class _Channel:
         self._failure = ""
         self._failed_at = -math.inf
         self._next_log_at = SYSTEM_CLOCK.monotonic() + LOG_PERIOD_S if logs_outages else math.inf
+
+    def is_open(self) -> bool:
+        return self._connection is not None and not self._connection.refusal
+
+    def is_stalled(self) -> bool:
+        return self._connection is not None and self._connection.is_stalled()
 
     async def connected(self, timeout_s: float) -> Connection:
         """Return the connection, and dial first if there is none. Raises a definite EtcdError."""

@@ -72,7 +72,7 @@ class Client:
         failures = 0
         failing_since = 0.0
         while True:
-            at = self._channels.current
+            at = await self._channels.choose(self._timeout_s)
             try:
                 answer: Answer = response.FromString(await self._channels.unary(at, method, body, self._timeout_s))
                 return answer

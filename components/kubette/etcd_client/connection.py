@@ -6,6 +6,7 @@ in one write.
 """
 
 import asyncio
+import socket
 import struct
 from collections.abc import Mapping
 from typing import cast
@@ -17,6 +18,7 @@ from kubette.component_base import error_text
 from kubette.etcd_api.errors import Code
 from kubette.etcd_client import header_blocks
 from kubette.etcd_client.errors import EtcdError, from_status
+from kubette.stdx import tcp_keepalive
 
 DATA, HEADERS, PRIORITY, RST_STREAM, SETTINGS, PUSH_PROMISE, PING, GOAWAY, WINDOW_UPDATE, CONTINUATION = range(10)
 ACK = 1
@@ -113,6 +115,9 @@ class Connection(asyncio.Protocol):
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = cast(asyncio.Transport, transport)
+        if (sock := self._tcp_socket()) is not None:
+            # grpc-go does this too, so a request finds a dead member sooner than a ping would.
+            tcp_keepalive.limit_unacknowledged(sock, KEEPALIVE_TIMEOUT_S)
         self._send(
             SETTINGS,
             0,
@@ -124,6 +129,15 @@ class Connection(asyncio.Protocol):
         self.acknowledge(0, WINDOW)
         self._flush()
         self._keepalive = self._loop.call_later(KEEPALIVE_S, self._check_silence, False)
+
+    def _tcp_socket(self) -> socket.socket | None:
+        sock: socket.socket | None = self._transport.get_extra_info("socket")
+        return None if sock is None or sock.family == socket.AF_UNIX or sock.fileno() < 0 else sock
+
+    def is_stalled(self) -> bool:
+        """Return whether the connection is open, but the member's machine does not acknowledge what is sent."""
+        sock = None if self.refusal else self._tcp_socket()
+        return sock is not None and tcp_keepalive.is_retransmitting(sock)
 
     def connection_lost(self, exc: Exception | None) -> None:
         self.close(f"error reading from server: {error_text.describe(exc) if exc else 'EOF'}")

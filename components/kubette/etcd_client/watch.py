@@ -102,7 +102,7 @@ class Watcher:
             return response
 
     async def _open(self) -> Call:
-        self._endpoint = self._channels.current
+        self._endpoint = await self._channels.choose()
         return await self._channels.stream(
             self._endpoint, _METHOD, pb.WatchRequest(create_request=self._request).SerializeToString()
         )

@@ -29,10 +29,10 @@ class ApiServer:
             raise status.not_found("leases.coordination.k8s.io", name)
         return self.lease
 
-    async def create(self, _: Any, namespace: str, lease: dict[str, Any]) -> dict[str, Any]:
+    async def create(self, _: Any, namespace: str, lease: dict[str, Any], **params: str) -> dict[str, Any]:
         return self._write(lease)
 
-    async def update(self, _: Any, lease: dict[str, Any]) -> dict[str, Any]:
+    async def update(self, _: Any, lease: dict[str, Any], **params: str) -> dict[str, Any]:
         if self.fails != "refuses":
             if lease["metadata"]["resourceVersion"] != self.lease["metadata"]["resourceVersion"]:
                 raise status.conflict("leases.coordination.k8s.io", lease["metadata"]["name"])

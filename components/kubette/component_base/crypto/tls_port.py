@@ -13,7 +13,7 @@ import ssl
 from collections.abc import AsyncIterator, Callable, Coroutine
 
 from kubette.component_base import logs
-from kubette.stdx import ip_family, own_addresses
+from kubette.stdx import ip_family, own_addresses, tcp_keepalive
 from kubette.stdx.tasks import Scope
 
 log = logs.logger(__name__)
@@ -83,6 +83,7 @@ async def listening(new_protocol: NewProtocol, host: str, port: int, context: Cu
         for address in own_addresses.listen_hosts(host):
             listener = socket.create_server((address, port), family=ip_family.of(address).number, backlog=BACKLOG)
             port = stack.enter_context(listener).getsockname()[1]
+            tcp_keepalive.enable(listener)
             await stack.enter_async_context(accepting(listener, new_protocol, context))
         yield port
 

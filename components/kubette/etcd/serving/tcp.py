@@ -2,6 +2,8 @@
 
 import socket
 
+from kubette.stdx import tcp_keepalive
+
 KEEPALIVE_S = 30  # upstream's
 
 
@@ -10,6 +12,4 @@ def keep_alive(connection: socket.socket) -> None:
 
     Accepted connections inherit the setting from their listener.
     """
-    connection.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
-    for option in (socket.TCP_KEEPIDLE, socket.TCP_KEEPINTVL):
-        connection.setsockopt(socket.IPPROTO_TCP, option, KEEPALIVE_S)
+    tcp_keepalive.enable(connection, KEEPALIVE_S, KEEPALIVE_S)

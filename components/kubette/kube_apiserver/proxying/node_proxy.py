@@ -29,7 +29,7 @@ from kubette.kube_apiserver.filters.answer import Answer
 from kubette.kube_apiserver.proxying import websocket_log
 from kubette.kube_apiserver.proxying.kubelet_location import Location, is_proxyable
 from kubette.program_options.kube_apiserver.options import Options
-from kubette.stdx import ip_family, system_errors, transports
+from kubette.stdx import ip_family, system_errors, tcp_keepalive, transports
 
 DIAL_TIMEOUT_S = 10.0
 IDLE_TIMEOUT_S = 4 * 3600.0  # upstream's streaming-connection-idle-timeout
@@ -117,6 +117,8 @@ async def connect(
     except OSError as error:
         raise DialError(location, error) from error
     transports.keep_last_data(writer.transport)
+    if not writer.is_closing() and (sock := writer.get_extra_info("socket")) is not None:
+        tcp_keepalive.limit_silence(sock, tcp_keepalive.CLIENT_GO_S)
     return reader, writer
 
 

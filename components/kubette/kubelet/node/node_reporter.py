@@ -35,6 +35,8 @@ class NodeReporter:
         self._recorder = recorder
         self._clock = clock
         self.lease_period_s = config.lease_duration_s * 0.25
+        # A heartbeat to a dead server must end in time for another try before the lease expires.
+        self._timeout = format_duration(min(config.status_update_s, config.lease_duration_s))
         self._reported_at = float("-inf")
         self._told: dict[str, str] = {}
         self._has_told_reboot = False
@@ -91,7 +93,7 @@ class NodeReporter:
         """Patch the node's status if it changed or is due. `shown` is the cached node. Raises the client's errors."""
         now = self._clock.monotonic()
         if shown is None:
-            shown = await self._client.get(resources.NODES, "", self._config.node_name)
+            shown = await self._client.get(resources.NODES, "", self._config.node_name, timeout=self._timeout)
         old = shown.get("status") or {}
         new = node_status.compute_status(facts, old, self._clock.wall())
         self._tell_reboot(old, new["nodeInfo"]["bootID"])
@@ -100,7 +102,9 @@ class NodeReporter:
         if not changed and now - self._reported_at < self._config.status_report_s:
             return
         patch = {"status": node_status.status_patch(old, new)}
-        await self._client.patch(resources.NODES, "", self._config.node_name, patch, PatchType.STRATEGIC, "status")
+        await self._client.patch(
+            resources.NODES, "", self._config.node_name, patch, PatchType.STRATEGIC, "status", timeout=self._timeout
+        )
         self._reported_at = now
         self._tell(new["conditions"])
 
@@ -136,10 +140,7 @@ class NodeReporter:
         }
         if lease is None:
             try:
-                timeout_s = min(self._config.status_update_s, self._config.lease_duration_s)
-                lease = await self._client.get(
-                    resources.LEASES, LEASE_NAMESPACE, name, timeout=format_duration(timeout_s)
-                )
+                lease = await self._client.get(resources.LEASES, LEASE_NAMESPACE, name, timeout=self._timeout)
             except ApiError as error:
                 if not api_status.is_not_found(error):
                     raise
@@ -149,11 +150,13 @@ class NodeReporter:
                     "ownerReferences": [await self._owner()],
                 }
                 return await self._client.create(
-                    resources.LEASES, LEASE_NAMESPACE, {"metadata": metadata, "spec": spec}
+                    resources.LEASES, LEASE_NAMESPACE, {"metadata": metadata, "spec": spec}, timeout=self._timeout
                 )
         if not lease["metadata"].get("ownerReferences"):
             lease = {**lease, "metadata": {**lease["metadata"], "ownerReferences": [await self._owner()]}}
-        return await self._client.update(resources.LEASES, {**lease, "spec": lease["spec"] | spec})
+        return await self._client.update(
+            resources.LEASES, {**lease, "spec": lease["spec"] | spec}, timeout=self._timeout
+        )
 
     async def _owner(self) -> k8s.OwnerReference:
         """Return the lease's owner reference. A missing node gets no lease, because that would never be deleted."""
