@@ -231,3 +231,9 @@ def service_environment(present: Present, /, *args: Any, **kwargs: Any) -> Any:
     if len(args) + len(kwargs) == 4:
         return former(*args, **kwargs)
     return present(*args, **kwargs)
+
+
+def balancer_backend(present: Present, backend: Any, /, machine: Any, *args: Any, **kwargs: Any) -> None:
+    """Ignore `has_power`, which is the only boolean."""
+    kwargs.pop("has_power", None)
+    present(backend, machine, *(each for each in args if not isinstance(each, bool)), **kwargs)

@@ -52,3 +52,10 @@ def open_netlink() -> Any:
     """Return pyroute2's client for the current network namespace."""
 
     return IPRoute()
+
+
+def set_power(balancer: Any, on: set[str]) -> None:
+    """Count the control planes that are not `on` as down. The balancer itself goes only by its health checks."""
+    for backend in balancer.backends:
+        while backend.is_up and backend.machine.name not in on:
+            balancer.note(backend, is_well=False)

@@ -3,7 +3,7 @@
 It runs a load balancer for the API (on the switch, and on the host's loopback), the cloud's route controller
 (`pod_routes`), the ports of the host that lead into the cluster (`host_bindings`), `service_balancers/`, `egress/`, the
 cluster's storage (`local_path/`) and its `resource_metrics/`. All of it follows watches and the supervisor's messages;
-nothing is polled but the health of several control planes, and what users change on the machines (`observed`).
+nothing is polled but the health of the machines, and what users change on them (`observed`).
 
 The process is in two networks. One thread stays in the host's network namespace and opens sockets there. All others are
 in the switch's.
@@ -29,11 +29,12 @@ from kubette.machines.disk import clocks, outside_view
 from kubette.machines.gateway import forwarding, host_bindings, node_ports, pod_routes
 from kubette.machines.gateway.egress import backends, host_ports, names, sockets
 from kubette.machines.gateway.host_listeners import LISTEN_BACKLOG, HostListeners
-from kubette.machines.gateway.load_balancer import LoadBalancer
+from kubette.machines.gateway.load_balancer import CHECK_INTERVAL_S, LoadBalancer
+from kubette.machines.gateway.node_health import NodeHealth
 from kubette.machines.gateway.service_balancers import bindings
 from kubette.machines.isolation import namespaces
 from kubette.machines.statuses import GatewayStatus, PortStatus
-from kubette.stdx import nftables, tasks
+from kubette.stdx import nftables, tasks, tcp_keepalive
 
 if TYPE_CHECKING:
     from kubette.machines.gateway.api_session import ApiSession
@@ -93,7 +94,6 @@ class Gateway:
         self._channel = channel
         self._host_side = host_side
         self._balancer = LoadBalancer(cluster.control_planes, self._cut)
-        self._on: set[str] = set()
         self._init_pids: dict[str, int] = {}
         self._forwarders: list[forwarding.TcpForwarder] = []
         self._routes: dict[str, str] = {}
@@ -117,6 +117,7 @@ class Gateway:
         async with tasks.Scope() as scope:
             self._scope = scope
             self._listeners = HostListeners(scope, self._host_side, self._candidates)
+            self._node_health = NodeHealth(self._listeners.cut)
             self._wake.set()  # The configured ports do not wait for the API.
             await self._open_api()
             # The machines have the same kernel and the same privileges. So if a policy cannot be enforced here, they
@@ -126,6 +127,7 @@ class Gateway:
             scope.start(self._listen_to_supervisor(reader, stop), "supervisor")
             self._open_egress()
             scope.start(self._balancer.check_for_ever(), "health")
+            scope.start(self._check_nodes(), "node health")
             scope.start(self._follow_api(), "api")
             scope.start(self._watch_machines(), "machines")
             scope.start(self._synchronize(), "synchronize")
@@ -156,27 +158,30 @@ class Gateway:
         # The host's kubeconfig must also work for a program that `kubette network run` has put on the switch.
         listeners.append(socket.create_server((HOST_ADDRESS, cluster.api_port), backlog=LISTEN_BACKLOG))
         for sock in listeners if self._api_socket is None else [*listeners, self._api_socket]:
-            forwarder = forwarding.TcpForwarder(self._scope, self._balancer.candidates, half_close=False)
+            # A client's own TCP keepalive reaches only as far as the gateway.
+            forwarder = forwarding.TcpForwarder(
+                self._scope, self._balancer.candidates, half_close=False, silence_s_max=tcp_keepalive.CLIENT_GO_S
+            )
             await forwarder.start(sock)
             self._forwarders.append(forwarder)
 
     def _cut(self, machine: str) -> None:
         for forwarder in self._forwarders:
             forwarder.cut(machine)
-        self._listeners.cut(machine)
+
+    async def _check_nodes(self) -> None:
+        """Check the machines while any port of the host leads to them."""
+        while True:
+            machines = self._cluster.machines if self._listeners.all() else ()
+            await asyncio.gather(asyncio.sleep(CHECK_INTERVAL_S), self._node_health.check(machines))
 
     async def _listen_to_supervisor(self, reader: asyncio.StreamReader, stop: asyncio.Event) -> None:
         while line := await reader.readline():
             message = json.loads(line)
             if "cluster" in message:
                 self._set_cluster(observed.cluster(spec.from_json(message["cluster"]), self._layout.machine_root))
-            if "machinesOn" in message:
-                on = set(message["machinesOn"])
-                for name in self._on - on:
-                    self._cut(name)
-                self._on = on
-                self._init_pids = message.get("pids", {})
-                self._balancer.set_power(on)
+            if "pids" in message:
+                self._init_pids = message["pids"]
             if message.get("reload"):
                 self._reload.set()
         stop.set()
@@ -187,7 +192,6 @@ class Gateway:
         former_endpoint = self._cluster.endpoint
         self._cluster = cluster
         self._balancer.set_machines(cluster.control_planes)
-        self._balancer.set_power(self._on)
         if self._session is not None:
             self._session.provisioner.set_cluster(cluster)
         if self._admin != former_admin or cluster.endpoint != former_endpoint:
@@ -271,7 +275,8 @@ class Gateway:
 
     def _candidates(self, destination: host_bindings.Destination) -> Sequence[forwarding.Candidate]:
         self._turn += 1
-        return host_bindings.candidates(destination, self._cluster, self._on, self._turn)
+        silent = {each.name for each in self._cluster.machines if self._node_health.is_silent(each.name)}
+        return host_bindings.candidates_by_health(destination, self._cluster, silent, self._turn)
 
     def _report(self) -> None:
         status: GatewayStatus = {

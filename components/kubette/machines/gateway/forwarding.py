@@ -1,7 +1,7 @@
 """Forwards TCP connections and UDP datagrams to machines, with one forwarder for each listening socket.
 
-Each connection fails over separately: the candidates are tried in order until one accepts. A connection belongs to the
-machine it was forwarded to and is cut when that machine loses power, as no packet from it would say so.
+Each connection fails over separately: the candidates are tried in order until one accepts. If its machine later goes
+silent, so does the connection.
 """
 
 import asyncio
@@ -9,7 +9,7 @@ import socket
 from collections.abc import Callable, Sequence
 from typing import cast
 
-from kubette.stdx import tasks, transports
+from kubette.stdx import tasks, tcp_keepalive, transports
 
 CONNECT_TIMEOUT_S = 1.0
 CONNECTIONS_MAX = 4096  # The limit for each forwarder. Further connections are refused.
@@ -150,11 +150,20 @@ class _Inbound(_End):
 
 
 class TcpForwarder:
-    """Accepts on one listening socket and forwards each connection to the first candidate that takes it."""
+    """Accepts on one listening socket and forwards each connection to the first candidate that takes it.
+
+    With `silence_s_max`, an idle connection ends when its machine has been silent for that long, or has rebooted.
+    """
 
     def __init__(
-        self, scope: tasks.Scope, candidates: Candidates, half_close: bool = True, admits: Admits = _everyone
+        self,
+        scope: tasks.Scope,
+        candidates: Candidates,
+        half_close: bool = True,
+        admits: Admits = _everyone,
+        silence_s_max: int = 0,
     ) -> None:
+        self._silence_s_max = silence_s_max
         self._admits = admits
         self._scope = scope
         self._candidates = candidates
@@ -191,6 +200,8 @@ class TcpForwarder:
                 return
             if outbound.transport is None or outbound.transport.is_closing():
                 break  # it accepted and hung up
+            if self._silence_s_max:
+                tcp_keepalive.limit_silence(outbound.transport.get_extra_info("socket"), self._silence_s_max)
             inbound.link(machine, outbound)
             return
         if inbound.transport is not None:

@@ -166,6 +166,16 @@ def candidates(
     return _rotated(workers, turn) + others
 
 
+def candidates_by_health(
+    destination: Destination, cluster: spec.Cluster, silent: Collection[str], turn: int
+) -> list[tuple[str, str, int]]:
+    """Return the candidates with the silent machines last. They are still tried, because one may just have returned."""
+    responding = {machine.name for machine in cluster.machines if machine.name not in silent}
+    first = [each for each in candidates(destination, cluster, responding, turn) if each[0] not in silent]
+    last = [each for each in candidates(destination, cluster, silent, turn) if each[0] in silent]
+    return first + last
+
+
 def _rotated(items: list[tuple[str, str, int]], turn: int) -> list[tuple[str, str, int]]:
     start = turn % len(items) if items else 0
     return items[start:] + items[:start]

@@ -59,9 +59,9 @@ class HostListeners:
         return [self._listeners[binding] for binding in sorted(self._listeners)]
 
     def cut(self, machine: str) -> None:
-        """End the connections that go to a machine."""
+        """End the UDP sessions with a machine, so that they move. A TCP connection cannot move, and may yet go on."""
         for listener in self._listeners.values():
-            if listener.forwarder is not None:
+            if isinstance(listener.forwarder, forwarding.UdpForwarder):
                 listener.forwarder.cut(machine)
 
     async def close(self) -> None:

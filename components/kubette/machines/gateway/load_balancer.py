@@ -1,8 +1,8 @@
 """Health-checks the control planes for the API load balancer, as in kubeadm's HA guide.
 
 A single control plane is not checked, because there is no other choice. With several, each one's `/readyz` is requested
-every two seconds. Only a response counts, because the kernel of a paused or partitioned machine still accepts TCP
-connections.
+every two seconds. Like a real balancer, this one is not told when a machine loses power. It ends the connections to a
+server that has failed its checks, as HAProxy does with `on-marked-down shutdown-sessions`.
 """
 
 import asyncio
@@ -21,20 +21,19 @@ log = logs.logger(__name__)
 
 CHECK_INTERVAL_S = 2.0
 CHECK_TIMEOUT_S = 2.0  # a server that is only busy keeps its connections
-RECHECK_INTERVAL_S = 0.5  # after a first failure, so that a frozen machine is left within some six seconds
+RECHECK_INTERVAL_S = 0.5  # after a first failure, so that a silent machine is left within some six seconds
 FALL = 2  # failures in a row until a backend is down; one success brings it back
 
 
 @dataclass(slots=True)
 class Backend:
     machine: spec.Machine
-    has_power: bool = False
     failures: int = FALL  # A backend is down until its first response.
     line: HealthLine = field(default_factory=HealthLine)
 
     @property
     def is_up(self) -> bool:
-        return self.has_power and self.failures < FALL
+        return self.failures < FALL
 
 
 class LoadBalancer:
@@ -46,29 +45,19 @@ class LoadBalancer:
         self._turn = 0
 
     def set_machines(self, machines: Sequence[spec.Machine]) -> None:
-        """Follow a change of the control planes. Call `set_power` afterwards."""
+        """Follow a change of the control planes."""
         before = {(backend.machine.name, backend.machine.api_endpoint): backend for backend in self.backends}
         self.backends = [before.pop((each.name, each.api_endpoint), Backend(each)) for each in machines]
         for removed in before.values():
             removed.line.close()
             self._on_down(removed.machine.name)
 
-    def set_power(self, on: set[str]) -> None:
-        for backend in self.backends:
-            had = backend.has_power
-            backend.has_power = backend.machine.name in on
-            if had and not backend.has_power:
-                backend.failures = FALL
-                backend.line.close()
-                self._on_down(backend.machine.name)
-
     def candidates(self) -> list[Candidate]:
-        """Return the powered machines in round-robin order, with the healthy ones first."""
+        """Return the machines in round-robin order, with the healthy ones first."""
         self._turn += 1
         rotated = self.backends[self._turn % len(self.backends) :] + self.backends[: self._turn % len(self.backends)]
-        powered = [b for b in rotated if b.has_power]
-        up = [b for b in powered if b.is_up]
-        down = [b for b in powered if not b.is_up]
+        up = [b for b in rotated if b.is_up]
+        down = [b for b in rotated if not b.is_up]
         return [(b.machine.name, b.machine.address, b.machine.found.api_port) for b in up + down]
 
     async def check_for_ever(self) -> None:
@@ -80,12 +69,14 @@ class LoadBalancer:
             if len(self.backends) < 2:
                 await asyncio.sleep(CHECK_INTERVAL_S)  # A control plane may be added.
                 continue
-            await asyncio.gather(*(self._check(b, context) for b in self.backends if b.has_power))
-            in_doubt = any(b.has_power and 0 < b.failures < FALL for b in self.backends)
-            await asyncio.sleep(RECHECK_INTERVAL_S if in_doubt else CHECK_INTERVAL_S)
+            # The interval runs beside the checks, so that a silent machine does not make those of the others rarer.
+            await asyncio.gather(asyncio.sleep(CHECK_INTERVAL_S), *(self._check(b, context) for b in self.backends))
 
     async def _check(self, backend: Backend, context: ssl.SSLContext) -> None:
         self.note(backend, await _answers(backend, context))
+        while 0 < backend.failures < FALL:
+            await asyncio.sleep(RECHECK_INTERVAL_S)
+            self.note(backend, await _answers(backend, context))
 
     def note(self, backend: Backend, is_well: bool) -> None:
         """Record a health check. A failing server loses its connections only if another server is up."""
@@ -99,7 +90,7 @@ class LoadBalancer:
             log.info("Control plane came up", machine=backend.machine.name)
         if any(each.is_up for each in self.backends):
             for each in self.backends:
-                if each.has_power and not each.is_up:
+                if not each.is_up:
                     self._on_down(each.machine.name)
 
 

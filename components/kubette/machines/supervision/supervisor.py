@@ -548,15 +548,9 @@ class Supervisor:
         self._loop.call_later(GATEWAY_PAUSE_S, lambda: None if self._is_closing else self._start_gateway())
 
     def _tell_gateway(self) -> None:
-        """Tell the gateway which machines have power, so that it cuts the connections to the others."""
-        on = []
-        pids = {}
-        for name, slot in self._slots.items():
-            if slot.state is not State.OFF:
-                on.append(name)
-            if slot.state is State.RUNNING:
-                pids[name] = slot.pid
-        self._gateway.send({"machinesOn": on, "pids": pids})
+        """Tell the gateway where it can read the machines' addresses. Its load balancers do not use this."""
+        pids = {name: slot.pid for name, slot in self._slots.items() if slot.state is State.RUNNING}
+        self._gateway.send({"pids": pids})
 
     def _close_down(self, timeout_s: float) -> None:
         if not self._is_closing:

@@ -78,7 +78,7 @@ async def test_a_refusing_machine_is_passed_over_and_nobody_left_is_a_reset() ->
 
 
 @on_uvloop
-async def test_connections_of_a_machine_without_power_are_cut() -> None:
+async def test_a_cut_ends_the_connections_of_one_machine() -> None:
     server = await asyncio.start_server(upper_case, "127.0.0.1", 0)
     target = server.sockets[0].getsockname()[1]
     entrance = listener()

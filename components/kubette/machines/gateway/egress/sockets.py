@@ -7,13 +7,14 @@ import socket
 from collections.abc import Awaitable, Callable
 
 from kubette.machines.gateway.egress.packets import Address
-from kubette.stdx import ip_family, tasks, transports
+from kubette.stdx import ip_family, tasks, tcp_keepalive, transports
 
 CHUNK_BYTES = 1 << 16  # more than any datagram
 CONNECTIONS_MAX = 4096  # The limit for each listener. Further connections are closed.
 FLOWS_MAX = 1024  # The limit on UDP flows for each listener. The flow that was idle longest is evicted.
 FLOW_IDLE_S = 120.0  # as the kernel's connection tracking
 KEEP_ALIVE_S = 120  # A machine that loses power does not close its connections.
+_KEEP_ALIVE_INTERVAL_S = 75  # Linux's default
 ACCEPT_PAUSE_S = 0.1
 
 
@@ -93,8 +94,7 @@ async def accept_each(listener: socket.socket, serve: Callable[[socket.socket], 
 
 async def splice(inside: socket.socket, outside: socket.socket) -> None:
     """Copy both ways until both end. A reset is passed on, so that half a response does not look complete."""
-    inside.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
-    inside.setsockopt(socket.SOL_TCP, socket.TCP_KEEPIDLE, KEEP_ALIVE_S)
+    tcp_keepalive.enable(inside, KEEP_ALIVE_S, _KEEP_ALIVE_INTERVAL_S)
     try:
         async with asyncio.TaskGroup() as group:
             group.create_task(_copy(inside, outside))
