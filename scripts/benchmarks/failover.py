@@ -1,5 +1,5 @@
 """How long clients notice the death of etcd's leader, of an API server, of a leading manager and of a whole control
-plane; with the checker beside it.
+plane; with the checker beside it. A killed process closes its connections, but a machine without power is silent.
 
 Writes are sent at a steady rate, whether earlier ones are answered or not: the figures are the cluster's, not those of
 a client's timeout. A round has one kill of each kind, so that a run which is ended early has them all. The next kill
@@ -31,6 +31,7 @@ from kubette.tools.check.etcd_server import EtcdServer
 from kubette.tools.check.servers import NoAnswer, Server
 
 WRITE_EVERY_S = 0.05
+SILENT_AFTER_S = 0.2  # A write that is sent sooner after a fault began may still have reached the machine.
 API_CLIENTS = 6  # each with its own connections, which the load balancer spreads
 STEADY_WRITES = 20  # The cluster counts as healthy after this many acknowledged writes in a row.
 MANAGERS = ("kube-controller-manager", "kube-scheduler")
@@ -48,7 +49,14 @@ FIGURES = {
     "api": "API server killed: error window",
     "manager": "leading manager or scheduler killed: work goes on",
     "machine": "machine of etcd's leader killed: write gap",
+    "manager-machine": "machine of the leading manager or scheduler killed: work goes on",
 }
+# The kind "machine" yields these figures too.
+MORE_FIGURES = {
+    "machine-errors": "machine of etcd's leader killed: error window",
+    "machine-etcd": "machine of etcd's leader killed: next write that etcd acknowledges",
+}
+Figures = dict[str, float]
 
 
 @dataclass(slots=True)
@@ -124,43 +132,53 @@ async def writing(clients: Sequence[Server]) -> AsyncIterator[list[Write]]:
 
 
 class Killer:
-    """Runs on the cluster's switch. Each figure has a method, which kills once and returns the seconds."""
+    """Runs on the cluster's switch. Each kind has a method, which kills once and returns the seconds."""
 
     def __init__(self, where: site.Site, api: rest.Client) -> None:
         self._site, self._api, self._chaos = where, api, Chaos(where.cluster_dir)
         self._revision = 0
 
-    async def etcd(self, _: int) -> float:
-        everywhere = self._site.etcd._replace(
-            urls=tuple(random.sample(self._site.etcd.urls, len(self._site.etcd.urls)))
-        )
-        async with (
-            writing([EtcdServer("", everywhere, "failover")]) as writes,
-            self._killed("etcd", leader=True) as killed,
-        ):
+    async def etcd(self, _: int) -> Figures:
+        async with writing([self._etcd_client()]) as writes, self._killed("etcd", leader=True) as killed:
             await steady(writes, killed)
-        return next_acknowledged_s(writes, killed)
+        return {"etcd": next_acknowledged_s(writes, killed)}
 
-    async def api(self, turn: int) -> float:
+    async def api(self, turn: int) -> Figures:
         machine = list(self._site.servers)[turn % len(self._site.servers)]
         async with writing(self._api_clients()) as writes:
             async with self._killed("kube-apiserver", machine=machine) as killed:
                 await steady(writes, killed)
             await steady(writes, time.time())  # its return must go unnoticed too
-        return error_window_s(writes, killed)
+        return {"api": error_window_s(writes, killed)}
 
-    async def machine(self, _: int) -> float:
+    async def machine(self, _: int) -> Figures:
         machine = await asyncio.to_thread(self._chaos.leader, "etcd")
-        async with writing(self._api_clients()) as writes, self._killed("machine", machine=machine) as killed:
+        async with (
+            writing(self._api_clients()) as writes,
+            writing([self._etcd_client()]) as etcd_writes,
+            self._killed("machine", machine=machine) as killed,
+        ):
             await steady(writes, killed)
-        return gap_s(writes, killed)
+            await steady(etcd_writes, killed)
+            return {
+                "machine": gap_s(writes, killed),
+                "machine-errors": error_window_s(writes, killed),
+                "machine-etcd": next_acknowledged_s(etcd_writes, killed + SILENT_AFTER_S) + SILENT_AFTER_S,
+            }
 
-    async def manager(self, turn: int) -> float:
+    async def manager(self, turn: int) -> Figures:
+        return {"manager": await self._takeover_s(turn, self._killed(MANAGERS[turn % 2], leader=True))}
+
+    async def manager_machine(self, turn: int) -> Figures:
+        machine = await asyncio.to_thread(self._chaos.leader, MANAGERS[turn % 2])
+        return {"manager-machine": await self._takeover_s(turn, self._killed("machine", machine=machine))}
+
+    async def _takeover_s(self, turn: int, kill: contextlib.AbstractAsyncContextManager[float]) -> float:
         """Kill a leading manager, and return the seconds until its successor does some work.
 
         The work is to write the status of a Deployment without pods, or to report a pod as unschedulable.
         """
-        component, name = MANAGERS[turn % 2], f"work-{turn}"
+        component, name = MANAGERS[turn % 2], f"work-{time.time_ns()}"
         work = hurt_cluster.deployment(name, 0, nodeSelector={"nowhere": "true"})
         resource, body = (
             (resources.PODS, {**work, "spec": work["spec"]["template"]["spec"]})
@@ -168,16 +186,26 @@ class Killer:
             else (resources.DEPLOYMENTS, work)
         )
 
-        async def is_done() -> object:
-            return (await self._api.get(resource, "default", name)).get("status", {}).get("conditions")
+        # The short timeouts keep our own connection to a dead machine out of the figure.
+        async def is_taken() -> object:
+            with contextlib.suppress(TimeoutError):
+                return await asyncio.wait_for(self._api.apply(resource, body), 1.0)
+            return None
 
-        async with self._killed(component, leader=True) as killed:
-            await until(lambda: self._api.apply(resource, body), "work is taken")
+        async def is_done() -> object:
+            return (await self._api.get(resource, "default", name, timeout="1s")).get("status", {}).get("conditions")
+
+        async with kill as killed:
+            await until(is_taken, "work is taken")
             await until(is_done, f"another {component} works")
             taken_s = time.time() - killed
         with contextlib.suppress(*rest.FAILURES):
             await self._api.delete(resource, "default", name)
         return taken_s
+
+    def _etcd_client(self) -> Server:
+        urls = self._site.etcd.urls
+        return EtcdServer("", self._site.etcd._replace(urls=tuple(random.sample(urls, len(urls)))), "failover")
 
     def _api_clients(self) -> list[Server]:
         return [ApiServer("", self._site.balanced, "default") for _ in range(API_CLIENTS)]
@@ -284,11 +312,11 @@ def _measure_cluster(kills: int, only: Sequence[str], limit_s: float, upstream: 
         )
 
         async def work(stop: asyncio.Event, begun: Callable[[], None]) -> None:
-            times: dict[str, list[float]] = {kind: [] for kind in only}
+            times: dict[str, list[float]] = {}
             async with rest.Client(where.balanced, timeout_s=5.0) as api:
                 killer, failure = Killer(where, api), ""
                 await killer.start_bystanders()
-                if "manager" in only:
+                if any(kind.startswith("manager") for kind in only):
                     await killer.shorten_leases()
                 before, began = killer.bystanders(), time.monotonic()
                 try:
@@ -299,7 +327,9 @@ def _measure_cluster(kills: int, only: Sequence[str], limit_s: float, upstream: 
                             await killer.compact()
                         for kind in only:
                             await asyncio.sleep(random.random())  # Avoid running in step with any timer.
-                            times[kind].append(await getattr(killer, kind)(turn))
+                            figures = await getattr(killer, kind.replace("-", "_"))(turn)
+                            for name, seconds in figures.items():
+                                times.setdefault(name, []).append(seconds)
                         said = ", ".join(f"{kind} {each[-1]:.2f} s" for kind, each in times.items())
                         print(
                             f"round {turn + 1} of {kills}, after {time.monotonic() - began:.0f} s: {said}",
@@ -327,17 +357,18 @@ def _measure_cluster(kills: int, only: Sequence[str], limit_s: float, upstream: 
 
 
 def show(runs: Sequence[Run]) -> None:
-    """Print the runs side by side."""
+    """Print the runs side by side, and the ratio of their medians."""
     head = [""]
     for run in runs:
         head += _head(run)
-    lines = [head]
+    lines = [head + ["p50: kubette ÷ upstream"] * len(runs[1:])]
     for kind, values in runs[0].times.items():
-        if not values:
-            continue
-        line = [FIGURES[kind]]
+        line = [(FIGURES | MORE_FIGURES)[kind]]
         for run in runs:
-            line += _cells(run.times[kind])
+            line += _cells(run.times.get(kind, ()))
+        for run in runs[1:]:
+            theirs = run.times.get(kind)
+            line.append(f"{percentile(values, 0.5) / percentile(theirs, 0.5):.2f}" if theirs else "-")
         lines.append(line)
     print()
     table.show(lines)

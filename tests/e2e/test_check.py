@@ -136,6 +136,6 @@ def test_the_bench_prints_its_figures_and_finds_no_violation(which: str, rows: t
     assert "no violation of 13 promises" in done.stdout
     if which == "failover" and judges.find("kube-apiserver"):
         assert re.search(r"kubette: kills .* upstream v1\.34\.\d+.*: kills", done.stdout)
-        assert re.search(r"^\| API server killed[^|]*(\| 2 +(\| [\d.]+ s +){3}){2}\|$", done.stdout, re.MULTILINE), (
-            done.stdout
-        )
+        assert re.search(
+            r"^\| API server killed[^|]*(\| 2 +(\| [\d.]+ s +){3}){2}\| [\d.]+ +\|$", done.stdout, re.MULTILINE
+        ), done.stdout
