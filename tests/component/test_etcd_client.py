@@ -3,6 +3,7 @@
 import asyncio
 import os
 import signal
+import socket
 import subprocess
 from collections.abc import AsyncIterator
 from pathlib import Path
@@ -10,11 +11,14 @@ from pathlib import Path
 import pytest
 
 from harness.kube_api import apiserver
+from harness.processes.eventually import eventually_async
 from harness.processes.ports import free_port
 from harness.tls import pki
-from kubette.etcd_client import Client, EtcdError, connection
+from kubette.etcd_client import Client, EtcdError, channels, connection
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("etcd")]
+
+IP_MINTTL = 21
 
 Member = tuple[Client, subprocess.Popen[bytes]]
 
@@ -91,3 +95,22 @@ async def test_a_server_that_does_not_answer_a_ping_is_left(member: Member, monk
     os.waitpid(process.pid, os.WUNTRACED)  # noqa: ASYNC222
     with pytest.raises(EtcdError, match="keepalive ping failed"):
         await client.put(b"k", b"v")
+
+
+@pytest.mark.parametrize("member", ["real http"], indirect=True)
+async def test_a_silent_member_holds_up_only_the_calls_that_were_sent_to_it(member: Member, monkeypatch) -> None:
+    url = (await member[0].member_list()).members[0].clientURLs[0]
+    monkeypatch.setattr(channels, "DIAL_TIMEOUT_S", 3600)
+    monkeypatch.setattr(connection, "KEEPALIVE_S", 3600)
+    monkeypatch.setattr(connection, "KEEPALIVE_TIMEOUT_S", 2)
+    with socket.create_server(("127.0.0.1", 0)) as mute:
+        endpoints = [f"http://127.0.0.1:{mute.getsockname()[1]}", url, url]
+        async with asyncio.timeout(30), Client(endpoints, timeout_s=3600) as client:
+            await client.put(b"k", b"past the mute one")
+            used = client._channels._channels[client._channels.current]._connection
+            used._tcp_socket().setsockopt(socket.SOL_IP, IP_MINTTL, 255)  # Nothing arrives any more.
+            lost = asyncio.create_task(client.put(b"k", b"lost"))
+            await eventually_async(lambda: used.is_stalled() or lost.done())
+            await client.put(b"k", b"past the dead one")
+            with pytest.raises(EtcdError, match="error reading from server"):
+                await lost

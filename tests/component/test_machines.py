@@ -219,6 +219,22 @@ def test_a_paused_machine_stands_still_and_goes_on(cluster_dir: layout.Layout) -
     ticker.communicate(timeout=30)
 
 
+def test_machines_are_paused_and_killed_together_or_not_at_all(cluster_dir: layout.Layout) -> None:
+    session = enter(cluster_dir, "node01", "echo entered; sleep 1000")
+    assert session.stdout is not None
+    assert session.stdout.readline() == "entered\n"
+    with client.Control(cluster_dir) as control:
+        with pytest.raises(client.ControlError, match='machine "other" not found'):
+            control.call("KillMachine", name="controlplane", together=["other"])
+        control.call("PauseMachine", name="controlplane", together=["node01"])
+        assert set(control.init_pids("paused")) == {"controlplane", "node01"}
+        control.call("KillMachine", name="controlplane", together=["node01"])
+        for name in ("controlplane", "node01"):
+            assert control.call("WaitMachine", name=name)["reason"] == "killed"
+            control.call("StartMachine", name=name)
+    session.communicate(timeout=30)
+
+
 def test_a_killed_supervisor_takes_its_machines_along_and_down_cleans_up(tmp_path: Path) -> None:
     if refusal := namespaces.probe():
         judges.skip_outside_ci(refusal)

@@ -2,10 +2,15 @@
 
 import asyncio
 import contextlib
+import socket
 from collections.abc import AsyncIterator
 from typing import Any
 
+import pytest
+
 from kubette.apimachinery import status
+from kubette.client import resources, rest
+from kubette.client.kubeconfig import ClientConfig
 from kubette.client.leader_election import Config, LeaderElector
 from kubette.client.outage import Outage
 from kubette.client.transport import TransportError
@@ -119,3 +124,11 @@ async def test_a_standby_looks_at_the_lease_about_once_a_retry_period(monkeypatc
     monkeypatch.setattr(asyncio, "sleep", pause)
     async with _leader(server, Config("kcm", "me", retry_period_s=2)):
         assert 2 <= min(pauses) < max(pauses) <= 2.2
+
+
+async def test_a_request_for_a_lease_keeps_its_timeout_when_the_server_is_silent() -> None:
+    with socket.create_server(("127.0.0.1", 0)) as mute:
+        config = ClientConfig(f"http://127.0.0.1:{mute.getsockname()[1]}")
+        async with asyncio.timeout(10), rest.Client(config, timeout_s=3600) as client:
+            with pytest.raises(TransportError, match="context deadline exceeded"):
+                await client.get(resources.LEASES, "kube-system", "kcm", timeout="10ms")

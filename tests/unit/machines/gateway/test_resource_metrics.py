@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from kubette.apimachinery import timestamps
-from kubette.machines.gateway.resource_metrics.scraper import Scraper
+from kubette.machines.gateway.resource_metrics.scraper import TIMEOUT_S, Scraper
 
 pytestmark = pytest.mark.looptime
 
@@ -43,6 +43,7 @@ async def test_those_who_ask_together_share_two_readings_and_a_dead_node_is_left
     scraper = Scraper(kubelets, kubelets)
     first, second = await asyncio.gather(scraper.usage(["node01", "dead"]), scraper.usage(["node01"]))
     assert (first, kubelets.readings) == (second, 2)
+    assert kubelets.monotonic() - kubelets.started < TIMEOUT_S
     assert first["node01"].pods["a", "web"]["containers"] == [{"name": "c", "usage": {"cpu": "250m", "memory": "3Mi"}}]
 
 

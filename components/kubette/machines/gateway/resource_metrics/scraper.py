@@ -9,7 +9,7 @@ from kubette.client.rest import FAILURES, Client
 from kubette.component_base import error_text, logs
 from kubette.machines.gateway.resource_metrics import usage
 from kubette.machines.gateway.resource_metrics.usage import Reading, Usage
-from kubette.stdx import cluster_time
+from kubette.stdx import cluster_time, tasks
 from kubette.stdx.clock import Clock
 
 log = logs.logger(__name__)
@@ -20,6 +20,9 @@ WINDOW_S_MIN = 1.0
 WINDOW_S_MAX = 50.0
 NODES_AT_ONCE = 32  # each costs the API server two connections
 TIMEOUT_S = 5.0
+# metrics-server responds from memory, so a dead node never holds up its clients. Here it does for this long at most,
+# once another node has responded.
+_STRAGGLER_S = 2.5
 
 
 @dataclass(slots=True)
@@ -43,8 +46,10 @@ class Scraper:
         self._nodes = {
             name: node for name, node in self._nodes.items() if node.turn.locked() or node.fresh_until > oldest
         }
-        found = await asyncio.gather(*map(self._usage_of, names))
-        return {name: one for name, one in zip(names, found, strict=True) if one is not None}
+        async with tasks.Scope() as scope:
+            scrapes = {name: scope.start(self._usage_of(name)) for name in names}
+            await _wait_for_most(set(scrapes.values()))
+            return {name: one for name, task in scrapes.items() if task.done() and (one := task.result()) is not None}
 
     async def _usage_of(self, name: str) -> Usage | None:
         node = self._nodes.setdefault(name, _Node())
@@ -74,3 +79,12 @@ class Scraper:
                 "GET", resources.NODES.path("", name, "proxy/stats/summary"), {"only_cpu_and_memory": "true"}
             )
         return Reading(self._clock.monotonic(), summary, cluster_time.lead_s())
+
+
+async def _wait_for_most(pending: set[asyncio.Task[Usage | None]]) -> None:
+    timeout_s = None
+    while pending:
+        done, pending = await asyncio.wait(pending, timeout=timeout_s, return_when=asyncio.FIRST_COMPLETED)
+        if not done:
+            return
+        timeout_s = _STRAGGLER_S
