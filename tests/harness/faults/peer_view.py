@@ -169,7 +169,8 @@ class Peer:
         except ConnectionRefusedError:
             return REFUSED
         except OSError as error:
-            assert error.errno in (None, errno.EHOSTUNREACH), error
+            if error.errno not in (None, errno.EHOSTUNREACH):
+                raise
             return UNREACHABLE
         with sock:
             with contextlib.suppress(ConnectionError):

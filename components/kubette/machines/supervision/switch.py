@@ -44,7 +44,7 @@ class Switch:
         """Let nothing more out of these machines until their next boot."""
         # This takes microseconds, so that all go silent together. Taking a link down takes milliseconds.
         self.set_forwarding(machines, False)
-        # A degraded link takes its frames from the port before the bridge drops them.
+        # The bridge would forward again if a port's carrier changed, as it does during a boot.
         for machine in machines:
             with _unless_unplugged():
                 self._netlink.set_down(self._port(machine))
