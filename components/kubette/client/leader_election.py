@@ -171,6 +171,9 @@ class LeaderElector:
             await asyncio.sleep(config.retry_period_s)
             try:
                 async with asyncio.timeout(config.renew_deadline_s):
+                    if await self._try_acquire_or_renew():
+                        continue
+                    # As in client-go, a failed fast path is followed at once by a try that reads the lease first.
                     async for _ in polling.Attempts(pause=config.retry_period_s):
                         if await self._try_acquire_or_renew():
                             break

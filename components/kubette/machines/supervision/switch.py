@@ -12,7 +12,7 @@ from collections.abc import Iterator, Sequence
 
 from kubette.machines import spec
 from kubette.machines.isolation import namespaces, network
-from kubette.stdx import forking
+from kubette.stdx import forking, netlink_messages
 from kubette.stdx.netlink import Netlink
 
 
@@ -73,7 +73,7 @@ def _build(cluster: spec.Cluster, supervisor: socket.socket) -> None:
         namespaces.unshare(namespaces.CLONE_NEWNET)
         network.build_switch(cluster)
         namespace_fd = os.open("/proc/self/ns/net", os.O_RDONLY)
-        with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, socket.NETLINK_ROUTE) as netlink:
+        with netlink_messages.open_socket(socket.NETLINK_ROUTE, None) as netlink:
             socket.send_fds(supervisor, [b"\n"], [namespace_fd, netlink.fileno()])
     except Exception as error:
         supervisor.sendall(str(error).encode())
