@@ -1,6 +1,5 @@
 """Go programs that were started as `spawn` starts them follow the clock, and are otherwise left as they are."""
 
-import os
 import shutil
 import signal
 import subprocess
@@ -53,8 +52,7 @@ def host(tmp_path):
     made = Host(tmp_path)
     yield made
     for process in made.processes:
-        if process.poll() is None:
-            os.killpg(process.pid, signal.SIGKILL)
+        process.end()
         process.communicate()
     eventually(lambda: not list(made.cluster_dir.root.glob("clock/followers/*")))
 

@@ -9,6 +9,7 @@ import pytest
 import yaml
 
 import kubette
+from harness.processes import escaping
 from harness.processes.eventually import eventually
 from harness.samples import webhook_server
 
@@ -107,6 +108,28 @@ def test_a_rollback_stops_later_programs_and_restarts_those_of_the_checkpoint(ow
     assert not psutil.pid_exists(later["pid"])
 
 
+def test_faults_and_a_stop_reach_all_descendants_of_one_program(own, tmp_path):
+    pids = tmp_path / "pids"
+    spawn(own, "--program=other", "--", *escaping.command(pids))
+    others = escaping.descendants(pids)
+    spawn(own, "--program=target", "--", *escaping.command(pids))
+    family = escaping.descendants(pids)
+
+    own("chaos", "pause", "program/target")
+    assert [pid for pid in family + others if psutil.Process(pid).status() == psutil.STATUS_STOPPED] == family
+    own("chaos", "heal")
+    own("chaos", "limit", "program/target", "--descriptors=20")
+    assert [pid for pid in family + others if psutil.Process(pid).rlimit(psutil.RLIMIT_NOFILE)[0] == 20] == family
+    own("chaos", "heal")
+    for verb in ("kill", "restart"):
+        own("chaos", verb, "program/target")
+        successors = escaping.descendants(pids)
+        assert not escaping.living(family)
+        family = successors
+    own("spawn", "--stop=target")
+    assert escaping.living(family + others) == others
+
+
 def test_a_program_has_the_rights_of_its_service_account_and_its_output_is_reported(own):
     spawn(own, "--service-account=default", "--", "kubectl", "get", "secrets")
 
@@ -176,7 +199,7 @@ def test_webhooks_outlast_a_long_step_and_a_boot_and_programs_end_with_their_clu
     after = labels_of_new_secret(own, "same")
     assert after["pid"] != before["pid"]
 
-    spawner = psutil.Process(int(after["pid"])).parent()
+    spawner = psutil.Process(int(after["pid"])).parent().parent()
     own.stop()
     assert not psutil.pid_exists(int(after["pid"]))
     eventually(lambda: not spawner.is_running() or spawner.status() == psutil.STATUS_ZOMBIE)

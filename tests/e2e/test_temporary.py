@@ -13,6 +13,7 @@ import pytest
 
 from harness.checks import host_leftovers, log_check
 from harness.clusters.cluster import KUBETTE, UP_TIMEOUT_S
+from harness.processes import escaping
 from harness.processes.eventually import eventually
 
 USERS_KUBECONFIG = "apiVersion: v1\nkind: Config\ncurrent-context: production\n"
@@ -43,7 +44,7 @@ def finish(process, code=0):
 
 
 def test_commands_side_by_side_each_get_a_cluster_that_ends_with_them(environment, home):
-    script = "kubectl create configmap mine >&2 && kubette status -o json; exit 7"
+    script = "kubectl create configmap mine >&2 && kubette status -o json; (setsid sleep 1000 &); exit 7"
     both = [start(environment, "kubette", "temporary", "--", "sh", "-c", script) for _ in range(2)]
     first, second = (json.loads(finish(process, code=7)) for process in both)
     assert first["name"] != second["name"]
@@ -53,12 +54,14 @@ def test_commands_side_by_side_each_get_a_cluster_that_ends_with_them(environmen
 
 
 @pytest.mark.parametrize("victim", ["its caller", "itself"])
-def test_nothing_is_left_after_a_sigkill(environment, home, victim):
+def test_nothing_is_left_after_a_sigkill(environment, home, victim, tmp_path):
     with start(environment, "sh", "-c", "kubette temporary -o json & echo $! >&2; exec sleep 1000") as caller:
         try:
             holder = int(caller.stderr.readline())
             cluster = json.loads(caller.stdout.readline())
-            finish(start({**environment, **cluster["env"]}, "kubette", "spawn", "--", "sleep", "1000"))
+            program = escaping.command(tmp_path / "pids")
+            finish(start({**environment, **cluster["env"]}, "kubette", "spawn", "--", *program))
+            descendants = escaping.descendants(tmp_path / "pids")
             assert any("sleep" in each for each in host_leftovers.of(home))
             if victim == "itself":
                 os.kill(holder, signal.SIGKILL)
@@ -66,6 +69,7 @@ def test_nothing_is_left_after_a_sigkill(environment, home, victim):
         finally:
             caller.kill()
     eventually(lambda: host_leftovers.of(home), lambda left: left == [])
+    eventually(lambda: not escaping.living(descendants))
     socket.create_server(("127.0.0.1", urllib.parse.urlsplit(cluster["server"]).port)).close()
 
 

@@ -25,9 +25,9 @@ from kubette.library import programs
 from kubette.library.cluster_programs import HELM_OVERRIDES, own_variables
 from kubette.library.keeper import runs
 from kubette.library.keeper.orders import Orders
+from kubette.library.process_tree import ProcessTree
 from kubette.machines import confinement
 from kubette.machines.host import official_kubectl
-from kubette.machines.isolation import namespaces
 from kubette.stdx import forking
 from kubette.testing import shape, spawner_client
 from kubette.testing.spawner import Served, Spawner
@@ -107,22 +107,21 @@ def _run_command(command: Sequence[str], variables: Mapping[str, str], spawner: 
     """Serve while the command runs, and return its exit code."""
     environment = {name: value for name, value in programs.host_environment().items() if name not in HELM_OVERRIDES}
     try:
-        process = subprocess.Popen(
-            command, env={**environment, **variables}, preexec_fn=lambda: namespaces.die_with_parent(signal.SIGKILL)
-        )
+        process = ProcessTree(command, env={**environment, **variables})
     except OSError as error:
         raise CommandError(f"cannot run {command[0]}: {error.strerror}") from None
     # The terminal sends Ctrl-C to the command too, which may still need the cluster while it cleans up.
     signal.signal(signal.SIGINT, lambda *_: None)
     try:
-        spawner.serve(until=[descriptors.pidfd_open(process.pid)])
-        code = process.wait()
+        spawner.serve(until=[process.pidfd])
+        process.wait()
     except KeyboardInterrupt:
         process.terminate()
         with contextlib.suppress(subprocess.TimeoutExpired):
             process.wait(programs.GRACE_S)
-        process.kill()
-        code = process.wait()
+    finally:
+        process.end()
+    code = process.wait()
     return code if code >= 0 else forking.SIGNALLED - code
 
 

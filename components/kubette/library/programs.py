@@ -15,11 +15,13 @@ from typing import TYPE_CHECKING, Any
 from kubette.cluster.access.machine_commands import tail
 from kubette.cluster.errors import ClusterError, ProgramError
 from kubette.library import followed_process, socket_calls
+from kubette.library.process_tree import ProcessTree
 from kubette.library.timeouts import ProgramTimeoutError
 from kubette.library.webhooks.bind_trap import BindTrap
 from kubette.machines.host import official_kubectl
 from kubette.stdx import polling
 from kubette.stdx.errors import KubetteError
+from kubette.tools.chaos.targets import with_descendants
 
 if TYPE_CHECKING:
     from kubette.library.identity import Identity
@@ -58,24 +60,21 @@ class Program:
         After `timeout` seconds it is killed and `ProgramTimeoutError` is raised.
         """
         command = [str(word) for word in (*self._command, *args)]
-        with Group() as group:
-            try:
-                return subprocess.run(
-                    command,
-                    input=stdin,
-                    capture_output=True,
-                    errors="replace",
-                    timeout=timeout,
-                    env={**host_environment(), **self._variables},
-                    process_group=group.id,
-                    check=False,
-                )
-            except subprocess.TimeoutExpired as error:
-                raise ProgramTimeoutError(error.cmd, error.timeout, error.output, error.stderr) from None
-            except FileNotFoundError:
-                raise ClusterError(f"cannot run {self._name}: it is not installed, or not on the PATH") from None
-            except OSError as error:
-                raise ClusterError(f"cannot run {self._name}: {error.strerror}") from None
+        environment = {**host_environment(), **self._variables}
+        try:
+            return self._run(command, stdin, timeout, env=environment, errors="replace")
+        except subprocess.TimeoutExpired as error:
+            raise ProgramTimeoutError(error.cmd, timeout, error.output, error.stderr) from None
+        except FileNotFoundError:
+            raise ClusterError(f"cannot run {self._name}: it is not installed, or not on the PATH") from None
+        except OSError as error:
+            raise ClusterError(f"cannot run {self._name}: {error.strerror}") from None
+
+    def _run(self, command: list[str], stdin: str, timeout: float, **options: Any) -> subprocess.CompletedProcess[str]:
+        pipe = subprocess.PIPE
+        with ProcessTree(command, stdin=pipe, stdout=pipe, stderr=pipe, process_group=0, **options) as process:
+            output, errors = process.communicate(stdin, timeout)
+            return subprocess.CompletedProcess(command, process.wait(), output, errors)
 
     def __call__(self, *args: Word, stdin: str = "", timeout: float = TIMEOUT_S) -> str:
         """Run the program and return its standard output. An exit code other than 0 raises `ProgramError`."""
@@ -91,6 +90,12 @@ class Kubectl(Program):
 
     def __init__(self, variables: Mapping[str, str]) -> None:
         super().__init__("kubectl", [_kubectl()], variables)
+
+    def _run(self, command: list[str], stdin: str, timeout: float, **options: Any) -> subprocess.CompletedProcess[str]:
+        """Run kubectl without a reaper, whose start would slow every call. Its children stay in its process group."""
+        with Group() as group:
+            options["process_group"] = group.id
+            return subprocess.run(command, input=stdin, capture_output=True, timeout=timeout, check=False, **options)
 
     def json(self, *args: Word) -> Any:
         """Run kubectl with `--output=json` and return the parsed result."""
@@ -123,10 +128,6 @@ class Group:
 
     def __exit__(self, *_: object) -> None:
         self.end()
-
-    def resume(self) -> None:
-        """Undo a SIGSTOP of the watchdog, which could otherwise not end the group."""
-        self._watchdog.send_signal(signal.SIGCONT)
 
     def end(self) -> None:
         if self._watchdog.returncode is None:
@@ -183,9 +184,10 @@ class Started:
         handlers = {"connect": self._on_connect} if self._on_connect else {}
         if self._trap:
             handlers["bind"] = self._trap.answer
-        self._group = Group()
+        process = None
         try:
-            self.process = socket_calls.run(self._execute, handlers) if handlers else self._execute()
+            process = socket_calls.run(self._execute, handlers) if handlers else self._execute()
+            self.process = process
             self._stopped = threading.Event()
             if self._identity:
                 self._identity.register(self.process.pid)
@@ -193,12 +195,13 @@ class Started:
                     target=self._attend, args=(self._identity, self.process, self._stopped), daemon=True
                 ).start()
         except OSError as error:
-            self._group.end()
+            if process:
+                process.end()
             self._release_endpoint()
             raise ClusterError(f"cannot start {self.command[0]}: {error.strerror}") from None
 
-    def _execute(self) -> followed_process.Process:
-        start: Callable[..., followed_process.Process] = followed_process.Process
+    def _execute(self) -> ProcessTree:
+        start: Callable[..., ProcessTree] = ProcessTree
         if self._identity:
             start = functools.partial(followed_process.start, self._identity.cluster_dir)
         with open(self.log, "ab") as out:
@@ -209,7 +212,7 @@ class Started:
                 stderr=out,
                 cwd=self._cwd,
                 env={**host_environment(self._inherited), **self._variables, **self._own_variables},
-                process_group=self._group.id,
+                process_group=0,
             )
 
     def _set_trap(self) -> BindTrap | None:
@@ -240,7 +243,7 @@ class Started:
         problem = f"cannot give {self.command[0]} its webhooks: {cause}"
         raise ClusterError("\n  ".join([problem, *tail(self.log, LAST_LINES)]))
 
-    def _attend(self, identity: "Identity", process: followed_process.Process, stopped: threading.Event) -> None:
+    def _attend(self, identity: "Identity", process: ProcessTree, stopped: threading.Event) -> None:
         """Wait for the end of one process, and replace it if that is due."""
         process.wait_ended(None)
         is_due = not stopped.is_set() and identity.maybe_take_restart()
@@ -248,8 +251,7 @@ class Started:
             is_due = not stopped.wait(CRASH_PAUSE_S)
         with self._lock:
             if is_due and not stopped.is_set():
-                process.wait()
-                self._group.end()
+                process.end()
                 with contextlib.suppress(ClusterError):  # The program stays down, which its exit code shows.
                     self._start()
             elif not stopped.is_set():
@@ -271,21 +273,15 @@ class Started:
         """Return the pids of the program and of its descendants that a signal has stopped."""
         import psutil
 
-        family = []
-        if self.process.poll() is None:
-            with contextlib.suppress(psutil.Error):
-                program = psutil.Process(self.process.pid)
-                family = [program, *program.children(recursive=True)]
         found = set()
-        for process in family:
+        for pid in with_descendants([self.process.pid] if self.process.poll() is None else []):
             with contextlib.suppress(psutil.Error):
-                if process.status() in (psutil.STATUS_STOPPED, psutil.STATUS_TRACING_STOP):
-                    found.add(process.pid)
+                if psutil.Process(pid).status() in (psutil.STATUS_STOPPED, psutil.STATUS_TRACING_STOP):
+                    found.add(pid)
         return found
 
     def _resume(self, but: Collection[int] = ()) -> None:
         """Undo a SIGSTOP of the program, of its descendants or of its whole group."""
-        self._group.resume()
         for pid in self._paused().difference(but):
             with contextlib.suppress(ProcessLookupError, PermissionError):
                 os.kill(pid, signal.SIGCONT)
@@ -304,7 +300,10 @@ class Started:
             self._start()
 
     def stop(self, timeout: float = GRACE_S) -> None:
-        """Send the program SIGTERM, and SIGKILL if it still runs after `timeout` seconds. Its children are killed."""
+        """Send the program SIGTERM, and SIGKILL if it still runs after `timeout` seconds.
+
+        All its descendants are then killed, even those that have left its process group or its session.
+        """
         with self._lock:
             self._end(timeout)
             self._release_endpoint()
@@ -315,7 +314,6 @@ class Started:
         self.process.send_signal(signal.SIGCONT)  # A stopped process would not act on the SIGTERM.
         with contextlib.suppress(subprocess.TimeoutExpired):
             self.process.wait(grace_s)
-        self._group.end()
-        self.process.wait()
+        self.process.end()
         if self._identity:
             self._identity.unregister(self.process.pid)

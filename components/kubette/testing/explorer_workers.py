@@ -21,7 +21,7 @@ from kubette.explorer.running import logs, memory
 from kubette.explorer.running.orders import Job, Outcome
 from kubette.explorer.running.script import last_lines
 from kubette.explorer.running.workers import Worker
-from kubette.library.programs import Group
+from kubette.library.process_tree import ProcessTree
 
 TEARDOWN_S = 120.0
 
@@ -57,12 +57,12 @@ def opened(item: pytest.Item) -> Iterator[Worker]:
     """Start a pytest process that performs runs of this test."""
     config = item.config
     ours, theirs = multiprocessing.Pipe()
-    with tempfile.TemporaryDirectory(prefix="kubette-lane-") as scratch, Group() as group, ours:
+    with tempfile.TemporaryDirectory(prefix="kubette-lane-") as scratch, ours:
         output = Path(scratch, "output.txt")
         arguments = [*config.invocation_params.args, *_own_files(config, scratch)]
         arguments.append(f"--kubette-lane={theirs.fileno()}:{item.nodeid}")
         with theirs, open(output, "wb") as out:
-            process = subprocess.Popen(
+            process = ProcessTree(
                 [sys.executable, *_like_this_process(), "-m", "pytest", *arguments],
                 stdin=subprocess.DEVNULL,
                 stdout=out,
@@ -70,16 +70,14 @@ def opened(item: pytest.Item) -> Iterator[Worker]:
                 cwd=config.invocation_params.dir,
                 env={**os.environ, memory.SALT_VARIABLE: memory.salt()},
                 pass_fds=[theirs.fileno()],
-                process_group=group.id,
+                process_group=0,
             )
         try:
             yield _Process(process, ours, output)
         finally:
             ours.close()
-            with contextlib.suppress(subprocess.TimeoutExpired):
+            with process, contextlib.suppress(subprocess.TimeoutExpired):
                 process.wait(TEARDOWN_S)
-            group.end()
-            process.wait()
 
 
 def _like_this_process() -> list[str]:

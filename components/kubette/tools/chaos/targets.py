@@ -19,6 +19,7 @@ from kubette.cluster.errors import CommandError
 from kubette.machines import client, layout, spec
 from kubette.machines.isolation import kept_stopped, namespaces, processes
 from kubette.machines.statuses import MachineStatus
+from kubette.stdx import reaper
 from kubette.tools import host_view
 from kubette.tools.chaos import names, programs, sides
 from kubette.tools.host_view import read_text
@@ -173,9 +174,22 @@ def new_children(known: Sequence[Process]) -> list[Process]:
 
 
 def with_descendants(pids: Collection[int]) -> Iterator[int]:
+    """Yield each spawned program and then its descendants, including the orphans that its reaper has adopted."""
     for pid in pids:
         with contextlib.suppress(psutil.NoSuchProcess):
-            yield from [pid, *(child.pid for child in psutil.Process(pid).children(recursive=True))]
+            parent = psutil.Process(pid).ppid()
+            others = [each for each in _descendants(parent if reaper.is_reaper(parent) else pid) if each != pid]
+            spared = set()
+            for daemon in filter(reaper.is_own_daemon, others):
+                spared.update([daemon, *_descendants(daemon)])
+            yield from [pid, *(each for each in others if each not in spared)]
+
+
+def _descendants(pid: int) -> list[int]:
+    try:
+        return [child.pid for child in psutil.Process(pid).children(recursive=True)]
+    except psutil.NoSuchProcess:
+        return []
 
 
 def network_of(pid: int) -> str:
