@@ -12,6 +12,7 @@ import pytest
 
 from e2e import test_volumes as volumes
 from e2e import test_workloads as workloads
+from harness.checks import own_boot
 from harness.clusters.cluster import Cluster
 from harness.images import debian_images, oci_images, registries
 from harness.processes.eventually import eventually
@@ -95,6 +96,10 @@ def test_images_come_from_an_archive_and_from_a_registry_of_the_host(
             kubectl("run", name, f"--image={image}", "--restart=Never")
             kubectl.wait("jsonpath={.status.phase}=Succeeded", f"pod/{name}")
             assert kubectl("logs", name) == f"{name}\n"
+
+
+def test_a_machine_and_its_pods_show_the_new_boot(cluster: Cluster) -> None:
+    own_boot.check_reboot(cluster, "node02", "kill")
 
 
 @pytest.mark.long

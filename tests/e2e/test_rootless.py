@@ -18,6 +18,7 @@ import psutil
 import pytest
 import yaml
 
+from harness.checks import own_boot
 from harness.clusters import upstream
 from harness.clusters.cluster import Cluster
 from harness.images import debian_images
@@ -106,6 +107,11 @@ def test_an_ordinary_user_has_a_whole_cluster(mine: Cluster) -> None:
     assert "kube-apiserver" not in listing
     supervisor = mine.status()["pid"]
     assert psutil.Process(supervisor).username() == USER
+
+
+def test_a_machine_has_its_own_boot_and_can_still_nest_containers(mine: Cluster) -> None:
+    own_boot.check_reboot(mine, "node02")
+    assert mine.on("node02", *own_boot.NESTED_PROC) == "1\n"
 
 
 def test_the_units_are_roots_alone_whoever_installed_kubette(mine: Cluster) -> None:

@@ -173,6 +173,6 @@ def test_a_reboot_of_all_machines_brings_the_same_cluster_back(style: str, clust
         lambda page: "nginx" in page,
     )
     # The host's kernel has not rebooted, but the machine has a new boot ID.
-    boot_id = cluster.on("node01", "cat", "/run/kubette-boot-id").strip()
+    boot_id = cluster.on("node01", "cat", "/proc/sys/kernel/random/boot_id").strip()
     reboots = ("get", "events", "--namespace=default", "--field-selector=reason=Rebooted")
     eventually(lambda: f"Node node01 has been rebooted, boot id: {boot_id}" in cluster.kubectl(*reboots))

@@ -13,6 +13,7 @@ import pytest
 from playwright.sync_api import expect
 
 import kubette
+from harness.checks import own_boot
 from harness.clusters import upstream
 from harness.clusters.cluster import CONTROL_PLANE, Cluster
 from harness.clusters.upstream import SWAP_TIMEOUT_S
@@ -176,6 +177,7 @@ def test_with_containerd_the_kubelet_and_kube_proxy_are_upstreams_too(
     fetch = ("exec", "deployment/web", "--", "curl", "-sSm5", "web")
     assert "Welcome" in eventually(lambda: cluster.kubectl(*fetch), timeout_s=PATIENCE_S)
     assert web_containers(cluster) == before
+    own_boot.check_reboot(cluster, "node01", "kill")
     cluster.remove()
 
 

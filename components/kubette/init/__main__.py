@@ -16,7 +16,7 @@ from kubette.component_base import logs
 from kubette.component_base.installation import programs
 from kubette.init import control, manager, notify
 from kubette.init.execution import cgroup, spawn
-from kubette.init.output import syslog
+from kubette.init.output import boot_records, syslog
 from kubette.init.output.journal import DIRECTORY, Journal
 from kubette.init.unit_files.loader import Loader, search_path
 from kubette.stdx import boot_id, cluster_time, tasks
@@ -62,8 +62,11 @@ async def _run(ready: Callable[[], None]) -> int:
     for directory in ("/run/systemd/system", "/run/lock", "/var/log", "/etc/systemd/system"):
         os.makedirs(directory, exist_ok=True)  # /run/systemd/system is what sd_booted(3) looks at
     journal = Journal(DIRECTORY, SYSTEM_CLOCK, os.uname().nodename)
+    is_machine = os.path.exists(boot_id.OF_MACHINE)
+    if is_machine:
+        boot_records.record_boot()
     # Outside a machine, /dev is the host's. A user may also have mounted another socket there.
-    if os.path.exists(boot_id.OF_MACHINE) and not os.path.lexists(syslog.PATH):
+    if is_machine and not os.path.lexists(syslog.PATH):
         syslog.listen(journal)
     init = manager.Manager(SYSTEM_CLOCK, journal, Loader(search_path()), cgroup.find_root(), programs.PROGRAMS)
     init.base_environment = base_environment()
@@ -85,6 +88,8 @@ async def _run(ready: Callable[[], None]) -> int:
         scope.start(init.boot())
         await init.asked_down.wait()
         await init.wait_down()
+    if is_machine:
+        boot_records.record_shutdown()
     return EXIT_REBOOT if init.going_down == "reboot" else EXIT_POWER_OFF
 
 

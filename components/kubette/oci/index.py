@@ -9,6 +9,7 @@ from pathlib import Path
 from kubette.oci import manifests
 from kubette.oci.errors import ImageError
 from kubette.stdx import files
+from kubette.stdx.boot_id import of_host as host_boot_id
 
 FILE = "index.json"
 # This file stays in a layer's directory until the layer is synced to disk. It holds the ID of the boot that wrote it.
@@ -101,7 +102,8 @@ def layer_path(store: Path, name: str) -> Path:
 
 
 def boot_id() -> str:
-    return Path("/proc/sys/kernel/random/boot_id").read_text()
+    """Return the host's boot ID, because the store is on the host's disk even when a machine reads it."""
+    return f"{host_boot_id()}\n"
 
 
 def is_whole(layer: Path) -> bool:

@@ -28,7 +28,7 @@ Options:
   -p --poweroff  Act as the command poweroff
      --reboot    Act as the command reboot
   -f --force     Do not stop the units in order first
-  -d --no-wtmp   Changes nothing, because no logins are recorded
+  -d --no-wtmp   Changes nothing, because init records every shutdown
      --no-wall   Changes nothing, because no users are warned"""
 _SHUTDOWN_HELP = """shutdown [OPTIONS...] [TIME]
 

@@ -88,6 +88,7 @@ def assemble(
         _mount_from_host(root, mount)
     namespaces.pivot_root(root)
     _protect_host()
+    boot_id.show_in_proc("", allows_nesting=not namespaces.is_hosts_root())
     # As under systemd, mounts on the machine reach its containers (mountPropagation).
     with contextlib.suppress(OSError):
         namespaces.mount("none", "/", flags=syscalls.MS_REC | syscalls.MS_SHARED)
@@ -121,6 +122,7 @@ def _fresh_directories(root: Path) -> None:
     namespaces.mount("tmpfs", root / "run", "tmpfs", MS_NOSUID | MS_NODEV, f"mode=755,size={TMPFS_SIZE}")
     namespaces.mount("tmpfs", root / "tmp", "tmpfs", MS_NOSUID | MS_NODEV, f"mode=1777,size={TMPFS_SIZE}")
     files.write_atomic(root / boot_id.OF_MACHINE.lstrip("/"), f"{uuid.uuid4()}\n", 0o444)
+    files.write_atomic(root / boot_id.OF_HOST.lstrip("/"), f"{boot_id.of_host()}\n", 0o444)
     (root / "run/lock").mkdir(mode=0o1777)
     namespaces.mount("proc", root / "proc", "proc", MS_NOSUID | MS_NODEV | MS_NOEXEC)
     try:

@@ -13,6 +13,7 @@ import termios
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 
+from kubette.kernel import syscalls
 from kubette.machines.disk import etc_files
 from kubette.machines.errors import ClusterError
 from kubette.machines.isolation import apparmor, namespaces, terminals
@@ -29,6 +30,7 @@ _ORDER = (
     ("uts", namespaces.CLONE_NEWUTS),
     ("net", namespaces.CLONE_NEWNET),
     ("pid", namespaces.CLONE_NEWPID),
+    ("time", syscalls.CLONE_NEWTIME),
     ("mnt", namespaces.CLONE_NEWNS),
 )
 
@@ -40,13 +42,17 @@ class EnterError(ClusterError):
 
 
 def join(pid: int) -> None:
-    """Move the calling process into the namespaces of `pid`. Its next children are in the machine."""
+    """Move the calling process into the namespaces of `pid`. Its next children are in the machine.
+
+    The process must have a single thread. Its monotonic clock becomes the machine's, so earlier readings are void.
+    """
     fds = []
     try:
         # All are opened before any is entered, because the host's /proc is out of sight afterwards.
         for kind, flag in _ORDER:
             path = f"/proc/{pid}/ns/{kind}"
-            if os.stat(path).st_ino != os.stat(f"/proc/self/ns/{kind}").st_ino:
+            own = f"/proc/self/ns/{kind}"  # A kernel may lack time namespaces.
+            if os.path.lexists(own) and not os.path.samefile(path, own):
                 fds.append((os.open(path, os.O_RDONLY | os.O_CLOEXEC), flag))
         _join_cgroup(pid)
         apparmor.maybe_enter_cluster_profile()

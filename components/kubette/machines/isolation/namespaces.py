@@ -10,6 +10,7 @@ import re
 import shutil
 import socket
 import subprocess
+import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
@@ -57,6 +58,23 @@ def setns(fd: int, kind: int) -> None:
     """Move the calling thread into the namespace that `fd` refers to."""
     with _errors_of("setns"):
         syscalls.setns(fd, kind)
+
+
+def reset_uptime() -> None:
+    """Give our later children a time namespace whose uptime and monotonic clock begin now. Raises OSError."""
+    release = tuple(map(int, re.findall(r"\d+", os.uname().release)[:2]))
+    if release < (5, 11):
+        raise OSError("before Linux 5.11, it would make the times in `ps` wrong")
+    unshare(syscalls.CLONE_NEWTIME)
+    offsets = Path("/proc/self/timens_offsets")
+    lines = []
+    # The host may be in a time namespace itself, and an offset counts from the kernel's own clock.
+    inherited = offsets.read_text().splitlines()
+    for clock, line in zip((time.CLOCK_MONOTONIC, time.CLOCK_BOOTTIME), inherited, strict=False):
+        seconds, nanoseconds = map(int, line.split()[1:])
+        offset_ns = seconds * 10**9 + nanoseconds - time.clock_gettime_ns(clock)
+        lines.append(f"{clock} {offset_ns // 10**9} {offset_ns % 10**9}\n")
+    offsets.write_text("".join(lines))
 
 
 def join_user_namespace(pid: int) -> None:

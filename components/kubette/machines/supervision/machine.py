@@ -9,6 +9,7 @@ own child (it adopts orphans). Both report over one socket, a line each: `pid N`
 then is the supervisor its parent, so that PID 1 can ask to be killed when the supervisor dies.
 """
 
+import contextlib
 import functools
 import importlib
 import os
@@ -90,6 +91,8 @@ def _build(boot: Boot, channel: socket.socket) -> None:
     mount_groups = functools.partial(
         cgroup_controllers.mount_own, hierarchies, bool(kinds & namespaces.CLONE_NEWCGROUP)
     )
+    with contextlib.suppress(OSError):  # The machine then has the host's uptime, which `kubette doctor --host` reports.
+        namespaces.reset_uptime()
     pid = forking.start(lambda: _run_pid_1(boot, channel, mount_groups))
     channel.sendall(f"pid {pid}\n".encode())
 

@@ -1,4 +1,4 @@
-"""Adds the mounts of a catalogue image's `parts` to a bundle before `runc create`, ahead of all other mounts.
+"""Adds the machine's boot ID, and the mounts of a catalogue image's `parts`, to a bundle before `runc create`.
 
 It runs as a script, in the bundle and without `site`, once per container. Any image may carry the mark, so nothing but
 a name is taken from it.
@@ -10,6 +10,9 @@ import sys
 
 MARK = "/.kubette-catalogue"  # a link whose text is the name of the parts
 PARTS = "/run/kubette-catalogue"
+# This is `stdx.boot_id.show_in_proc` as a hook, because runc refuses such mounts in a bundle. $0 is the root.
+_SHOW_BOOT_ID = 'mount -n --bind -o ro /run/kubette-boot-id "$0/proc/sys/kernel/random/boot_id"'
+_ALLOW_NESTING = 'mount -n -t proc -o nosuid,nodev,noexec proc "$0/proc/tty/ldisc"'
 
 
 def complete(bundle: str, usr_lowerdir: str = "/usr") -> None:
@@ -35,5 +38,20 @@ def complete(bundle: str, usr_lowerdir: str = "/usr") -> None:
         json.dump(config, file)
 
 
+def _add_boot_id(bundle: str) -> None:
+    with open(f"{bundle}/config.json") as file:
+        config = json.load(file)
+    is_masked = config["linux"].get("maskedPaths") or config["linux"].get("readonlyPaths")
+    steps = [_SHOW_BOOT_ID] if is_masked else [_ALLOW_NESTING, _SHOW_BOOT_ID]
+    script = "; ".join([*steps, "true"])  # A container that has no /proc must start too.
+    root = os.path.join(bundle, config["root"]["path"])
+    hook = {"path": "/bin/sh", "args": ["sh", "-c", script, root], "env": ["PATH=/usr/bin:/bin"]}
+    config.setdefault("hooks", {}).setdefault("createContainer", []).append(hook)
+    with open(f"{bundle}/config.json", "w") as file:
+        json.dump(config, file)
+
+
 if __name__ == "__main__":
-    complete(os.getcwd(), *sys.argv[1:])
+    if os.path.islink(f"rootfs{MARK}"):
+        complete(os.getcwd(), *sys.argv[1:])
+    _add_boot_id(os.getcwd())

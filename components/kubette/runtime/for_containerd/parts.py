@@ -18,13 +18,13 @@ from kubette.stdx import files, host_paths
 # If the machine's /usr is read-only, these lie in a mount below it, which an overlay of /usr does not show.
 TOOLS = ("/usr/bin/nslookup", "/usr/bin/kubectl")
 RUNC = """#!/bin/sh
-# containerd's runc: a container from the catalogue gets the machine's programs first.
+# containerd's runc: a container first gets the machine's boot ID, and one from the catalogue also its programs.
 bundle= before=
 for word; do
   [ "$before" = --bundle ] && bundle=$word
   before=$word
 done
-if [ -n "$bundle" ] && [ -L "$bundle/rootfs{mark}" ]; then
+if [ -n "$bundle" ]; then
   (cd "$bundle" && exec {complete}) || exit
 fi
 exec runc "$@"
@@ -66,7 +66,7 @@ def write(images: Iterable[image_catalogue.Image]) -> None:
             shutil.rmtree(folder, ignore_errors=True)
             _write(folder, _content(image))
     complete = shlex.join([sys.executable, "-IS", bundle.__file__, host_paths.usr_lowerdir()])
-    files.write_atomic(Path(bundle.PARTS, "runc"), RUNC.format(mark=bundle.MARK, complete=complete), 0o755)
+    files.write_atomic(Path(bundle.PARTS, "runc"), RUNC.format(complete=complete), 0o755)
 
 
 def _write(folder: Path, content: launch_spec.Content) -> None:

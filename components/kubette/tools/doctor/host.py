@@ -68,6 +68,12 @@ FEATURES = (
         "Use Linux 5.11 or later, and put KUBETTE_HOME on a local file system that is not an overlay.",
     ),
     Feature(
+        "uptime",
+        host_trials.uptime,
+        "Machines and pods show this computer's uptime, even after a machine has rebooted.",
+        "Use Linux 5.11 or later with CONFIG_TIME_NS. In a container, root also needs CAP_SYS_TIME.",
+    ),
+    Feature(
         "network policies",
         host_trials.packet_filter,
         "Network policies have no effect, and kube-proxy relays connections in user space.",

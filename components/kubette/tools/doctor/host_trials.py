@@ -38,6 +38,15 @@ def several_users() -> str:
     return namespaces.try_inside(lambda: "" if id_maps.is_mapped(id_maps.NOBODY) else "only one user ID is mapped")
 
 
+def uptime() -> str:
+    def reset() -> str:
+        namespaces.reset_uptime()
+        return ""
+
+    refusal = namespaces.try_inside(reset)
+    return refusal and f"cannot make a time namespace ({refusal})"
+
+
 def resource_limits() -> str:
     if cgroups.hierarchy() is None:
         return "cgroup v2 is not mounted"
