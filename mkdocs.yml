@@ -13,6 +13,7 @@ nav:
 - docs/README.md
 - Guides:
   - docs/learn.md
+  - docs/high-availability.md
   - docs/go-operator.md
   - docs/application.md
 - Getting started:

@@ -29,7 +29,7 @@ pytestmark = [pytest.mark.root, pytest.mark.needs("unshare", "curl", "etcdctl", 
 FIRST_STEPS = ("README.md", "docs/tour.md")
 # A guide begins without a cluster.
 GO_GUIDE = "docs/go-operator.md"
-GUIDES = ("docs/learn.md", GO_GUIDE, "docs/go-tests.md", "docs/application.md")
+GUIDES = ("docs/learn.md", "docs/high-availability.md", GO_GUIDE, "docs/go-tests.md", "docs/application.md")
 READINGS = [FIRST_STEPS, *((one,) for one in documents() if steps(one) and one not in FIRST_STEPS)]
 LESS = (
     (re.compile(r"^scripts/test-coverage\b.*"), "scripts/test-coverage --help"),
