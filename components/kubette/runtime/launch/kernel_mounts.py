@@ -11,7 +11,6 @@ from typing import TYPE_CHECKING
 from kubette.kernel import syscalls
 from kubette.runtime.user_namespaces import membership
 from kubette.runtime.user_namespaces.membership import UserNamespace
-from kubette.stdx import boot_id
 
 if TYPE_CHECKING:
     from kubette.runtime.launch import specs
@@ -36,7 +35,6 @@ def mount_all(root: str, spec: "specs.Spec") -> None:
     for name in ("proc", "sys", "dev"):
         os.makedirs(f"{root}/{name}", exist_ok=True)
     _mount_proc(f"{root}/proc")
-    boot_id.show_in_proc(root, allows_nesting=not spec["masked"] and not spec["readonly_paths"])
     _mount_sys(f"{root}/sys", privileged)
     if CGROUPS not in volumes and os.path.isdir(root + CGROUPS):
         _mount_cgroups(root + CGROUPS, spec["cgroups"], privileged)

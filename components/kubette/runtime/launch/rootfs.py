@@ -21,7 +21,7 @@ from kubette.oci.layers import inside
 from kubette.runtime.launch import image_tree, kernel_mounts
 from kubette.runtime.user_namespaces import idmapped, membership
 from kubette.runtime.user_namespaces.membership import UserNamespace
-from kubette.stdx import beneath, host_paths, system_errors
+from kubette.stdx import beneath, boot_id, host_paths, system_errors
 
 if TYPE_CHECKING:
     from kubette.runtime.launch import specs
@@ -311,6 +311,7 @@ def build(spec: "specs.Spec", mounted: Callable[[], None] | None = None) -> None
         if "content" in mount:
             mount["source"] = _mount_image_volume(mount["content"], f"{layer}/images/{number}", users)
     kernel_mounts.mount_all(root, spec)
+    boot_id.show_in_proc(root, allows_nesting=not spec["masked"] and not spec["readonly_paths"])
     _volumes(root, mounts, shared, users)
     for device in spec.get("devices", ()):
         kernel_mounts.add_device(device["source"], inside(root, device["target"]))
