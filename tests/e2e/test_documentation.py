@@ -38,6 +38,8 @@ LESS = (
     (re.compile(r"^scripts/test(?!-)([^#]*).*"), r"scripts/test \1 --collect-only -q --ignore-glob='*' || test $? = 5"),
     (re.compile(r"^scripts/lint\b.*"), "scripts/lint --help || test $? = 2"),
     (re.compile(r"^scripts/lock\b.*"), "bash -n scripts/lock"),  # It needs a registry.
+    # Its image must be pulled. test_lost_writes_of_databases.py runs it on another image.
+    (re.compile(r"^pytest \S+/test_jetstream.py$"), "false"),
     # These need a user's project. test_explore_existing_suites.py has one of each shape.
     (re.compile(r"^kubette explore (-- make|-- go|--cluster-network) .*"), "kubette explore --help"),
     (re.compile(r"^scripts/bench\b.*"), "scripts/bench --help || test $? = 2"),

@@ -27,6 +27,7 @@ from kubette.library.cluster import Cluster
 from kubette.library.programs import Started
 from kubette.stdx import polling
 from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.tools.chaos.targets import with_descendants
 
 RIGHT_QUIET_S = 0.7  # A state that is right needs only this much quiet.
 WEBHOOK_WAIT_S = 30.0  # An operator's webhook is unavailable while the operator starts.
@@ -93,12 +94,10 @@ class SampleWorker:
         import psutil
 
         found: set[int] = set()
-        for program in self._programs:
+        for pid in with_descendants([program.process.pid for program in self._programs]):
             with contextlib.suppress(psutil.Error):
-                parent = psutil.Process(program.process.pid)
-                for process in (parent, *parent.children(recursive=True)):
-                    sockets = process.net_connections("tcp")
-                    found.update(each.laddr.port for each in sockets if each.status == psutil.CONN_LISTEN)
+                sockets = psutil.Process(pid).net_connections("tcp")
+                found.update(each.laddr.port for each in sockets if each.status == psutil.CONN_LISTEN)
         return found
 
     @contextlib.contextmanager

@@ -32,7 +32,6 @@ class ClientFault(Fault):
         self, site: Site, request: Request, service: Callable[[], Service], on_hit: Callable[[], None]
     ) -> None:
         super().__init__(site, request)
-        self.proof = ""
         self._service = service
         self._on_hit = on_hit
         self._interceptor: Interceptor | None = None
