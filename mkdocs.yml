@@ -36,6 +36,7 @@ nav:
   - docs/explore-sample.md
   - docs/ci.md
   - docs/chaos.md
+  - docs/power-cuts.md
   - docs/check.md
   - docs/clock.md
   - docs/fork.md

@@ -56,7 +56,7 @@ AREAS = {
         unit/init/* unit/machines/* unit/test_kernel component/test_init component/test_machines
         component/test_init_like_systemd e2e/test_shell
         component/test_systemd_units e2e/test_machines e2e/test_other_hosts e2e/test_rootless e2e/test_server_commands
-        e2e/course/test_machines e2e/course/test_units e2e/main/test_units
+        e2e/course/test_machines e2e/course/test_units e2e/main/test_units e2e/test_own_boot
     """,
     "lifecycle": """
         unit/cli/* unit/cluster/* unit/tools/test_snapshots e2e/test_cluster_shape e2e/test_down e2e/test_fork
@@ -67,7 +67,7 @@ AREAS = {
     "library": """
         unit/checkpoints/* unit/library/* unit/testing/* component/test_envtest e2e/test_fork e2e/test_library
         e2e/test_pytest_plugin e2e/test_rollback* e2e/test_go_package e2e/test_go_projects
-        e2e/test_spawn* e2e/test_temporary
+        component/test_process_tree e2e/test_spawn* e2e/test_temporary
     """,
     "explorer": """
         unit/explorer/* unit/tools/chaos/* e2e/test_client_faults e2e/test_explore* e2e/main/test_finding
@@ -76,7 +76,7 @@ AREAS = {
         unit/tools/chaos/* unit/tools/check/* unit/cli/test_clock component/test_check e2e/test_chaos e2e/test_check
         e2e/test_pod_faults component/test_faketime component/test_go_clock e2e/test_go_clock
         e2e/test_client_faults e2e/test_clock e2e/test_ha e2e/test_fault_table component/test_tracer
-        e2e/test_disk_faults e2e/test_lost_writes* component/test_ext4_power_cut e2e/test_every_frame
+        e2e/test_disk_faults e2e/test_lost_writes* component/test_ext4_power_cut e2e/test_every_frame e2e/test_peer_view
     """,
     "tools": """
         unit/tools/addons/* unit/tools/doctor/* unit/tools/trace/* unit/tools/ui/* unit/tools/test_*
