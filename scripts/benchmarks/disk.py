@@ -31,7 +31,7 @@ def start_pods(cluster: Cluster, folder: Path) -> list[str]:
         cluster.kubectl("run", name, "--image=pg:1", placed, "--command", "--", "sh", "-c", script)
     cluster.wait("pod", "client", "Ready")
     address = cluster.wait("pod", "server", "Ready")["status"]["podIP"]
-    pgbench = ["exec", "client", "--", "pgbench", "--username=postgres", f"--host={address}"]
+    pgbench = ["exec", "client", "--", "pgbench", f"postgres://postgres@{address}/postgres"]
     eventually(lambda: cluster.kubectl.run(*pgbench, "--initialize", "--scale=10").returncode == 0)
     return pgbench
 

@@ -34,9 +34,9 @@ def broken_promises(own, cuts):
             wait_for_writes(own)
             for _ in range(cuts):
                 # Members that do not sync must all go back to the same moment, or they would never agree again.
-                own("chaos", "pause", CONTROL_PLANES)
+                own("chaos", "pause", "etcd", "--all")
                 own("chaos", "disk", CONTROL_PLANES, "lose-unsynced")
-                own("chaos", "resume", CONTROL_PLANES)
+                own("chaos", "resume", "etcd")
                 wait_for_writes(own)
                 proof = own("chaos", "kill", CONTROL_PLANES)
                 assert proof.count(" lost ") == 3

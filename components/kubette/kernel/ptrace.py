@@ -47,7 +47,6 @@ _INFO = struct.Struct("=B3xI16xQ6Q")  # struct ptrace_syscall_info
 _INFO_HEAD = struct.Struct("=B3xI16xQ")
 _INFO_SIZE = ctypes.c_long(_INFO.size)
 _STOPS_NOWAIT = os.WSTOPPED | os.WNOHANG | WAIT_ALL | _WAIT_OWN
-_POLLS_MAX = 1
 _ROUNDS_MAX = 64  # A fast lane then lets its caller look for tasks that have ended.
 _InfoBuffer = ctypes.c_char * _INFO.size
 
@@ -191,7 +190,7 @@ class FastLane:
         self._architecture = architecture
         self._wanted = wanted
         self._info = _InfoBuffer()
-        # Without a prototype and without releasing the interpreter's lock, a call takes a third of the time.
+        # A call is quicker without a prototype, and without releasing the interpreter's lock.
         self._ptrace = ctypes.PyDLL(None).ptrace
         self._rounds_left = 0
 
@@ -206,14 +205,11 @@ class FastLane:
         return events
 
     def _poll_stops(self) -> list[tuple[int, int]]:
-        """Return the tasks that stop within a moment. Going to sleep and being woken would take longer."""
+        """Return the tasks that have stopped already. That takes one call for each, and `take_events` takes two."""
         stops = []
         self._rounds_left = (self._rounds_left - 1) % _ROUNDS_MAX
-        for _ in range(_POLLS_MAX if self._rounds_left else 0):
-            while stop := os.waitid(os.P_ALL, 0, _STOPS_NOWAIT):
-                stops.append((stop.si_pid, stop.si_status << 8 | _STOPPED))
-            if stops:
-                break
+        while self._rounds_left and (stop := os.waitid(os.P_ALL, 0, _STOPS_NOWAIT)):
+            stops.append((stop.si_pid, stop.si_status << 8 | _STOPPED))
         return stops
 
     def _maybe_pass(self, task: int) -> bool:
