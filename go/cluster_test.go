@@ -93,6 +93,16 @@ func TestOnARealCluster(t *testing.T) {
 		}
 	})
 
+	t.Run("a power cut loses unsynced data", func(t *testing.T) {
+		loss := c.Chaos(t, "disk", "cp1", "lose-unsynced", "--path=/srv")
+		_, err := output(c.command("ssh", "cp1", "--", "echo some > /srv/note"))
+		must(t, err)
+		c.Chaos(t, "kill", "cp1")
+		if proof := loss.Wait(t); !strings.Contains(proof, "/srv/note (5 bytes") {
+			t.Errorf("the proof is %q", proof)
+		}
+	})
+
 	t.Run("the clock moves only forward", func(t *testing.T) {
 		c.Step(t, 31*24*time.Hour)
 		if days := time.Until(c.Now(t)).Round(24*time.Hour) / (24 * time.Hour); days != 31 {

@@ -13,7 +13,8 @@ const (
 )
 
 // A Fault is healed when its test ends. A fault on a program's requests is only
-// armed at first. If it has not hit by then, the test fails.
+// armed at first, and so is "lose-unsynced". If it has not hit by then, the test
+// fails.
 type Fault struct {
 	ID int // as "kubette chaos list" shows it
 

@@ -112,6 +112,29 @@ def test_a_sync_of_the_whole_disk_keeps_all_before_it(own, command):
     assert own.typed("node01", "cat whole").strip() == command
 
 
+def test_threads_that_write_at_once_keep_what_each_has_synced(own):
+    program = """
+import os, threading
+def work(name):
+    os.mkdir(name)
+    for number in range(30):
+        with open(f"{name}/next", "w") as file:
+            print(number, file=file, flush=True)
+            os.fsync(file.fileno())
+        os.rename(f"{name}/next", f"{name}/state")
+        if number == 20:
+            os.link(f"{name}/state", f"{name}/saved")
+            os.fsync(os.open(name, os.O_RDONLY))
+    open(f"{name}/saved", "w")
+for name in "abcdef":
+    threading.Thread(target=work, args=[f"thread-{name}"]).start()
+"""
+    arm(own, "--path=/root")
+    own.on("node01", "python3", "-c", program)
+    assert "kept" not in cut(own)
+    assert own.typed("node01", "cat thread-*/*").split() == ["29", "20", "28"] * 6
+
+
 def test_a_process_that_could_sync_unseen_keeps_its_changes(own):
     program = "import ctypes, os; f = os.open('ring', os.O_RDWR | os.O_CREAT); os.write(f, b'a'); "
     program += "ctypes.CDLL(None).syscall(426, -1, 0, 0, 0, 0, 0); os.write(f, b'b')"

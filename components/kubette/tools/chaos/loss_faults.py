@@ -3,6 +3,7 @@
 import posixpath
 from collections.abc import Callable
 
+from kubette.machines import client
 from kubette.machines.disk import lost_writes
 from kubette.stdx import system_errors
 from kubette.tools.chaos import names
@@ -55,7 +56,11 @@ class LoseUnsynced(Fault):
 
     def _is_any_stopping(self) -> bool:
         """Machines that are cut at the same moment finish one after the other, and the proof must name them all."""
-        return any(now["state"] == "stopping" for name, now in self.site.machines().items() if name in self._tracers)
+        try:
+            machines = self.site.machines()
+        except (client.ControlError, OSError):  # The whole cluster is going down.
+            return True
+        return any(now["state"] == "stopping" for name, now in machines.items() if name in self._tracers)
 
     def _prove(self) -> str:
         """Return what the machines have lost so far, and report the hit if it is news."""

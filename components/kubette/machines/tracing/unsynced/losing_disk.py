@@ -103,8 +103,7 @@ class LosingDisk:
             if name == "io_submit" or not _is_ring_harmless(task, arguments):
                 self._hide(task, "uses Linux AIO" if name == "io_submit" else "uses io_uring")
             return None
-        flags = task_files.detail(task, call, arguments)
-        if _is_harmless(call, flags, arguments):
+        if _is_harmless(call, task_files.detail(task, call, arguments), arguments):
             return None
         files = self._files.of_call(task, call, arguments)
         paths = [self._own_path(file) for file in files]
@@ -112,6 +111,13 @@ class LosingDisk:
             return None
         if self._must_wait():
             return Verdict(must_wait=True)
+        return self._note(task, name, call, arguments, files, paths)
+
+    def _note(
+        self, task: int, name: str, call: Call, arguments: list[int], files: list[TaskFile], paths: list[str]
+    ) -> Verdict | None:
+        """Tell the log about a call. `paths` are those of its files on the machine's disk."""
+        flags = task_files.detail(task, call, arguments)
         if name == "sync" or (name == "syncfs" and any(map(self._is_on_a_disk, files))):
             self._log.sync_all()
         elif call.does in _SYNCS:
