@@ -76,7 +76,7 @@ def test_the_proof_names_the_files_and_their_bytes_in_the_chosen_directory(own):
     )
     own("machine", "start", "node01")
     assert own.typed("node01", "cat /srv/ab /srv/a/*").split() == ["4", "1", "1", "1"]
-    assert own("chaos", "list") == "No faults in force.\n"
+    eventually(lambda: own("chaos", "list") == "No faults in force.\n")
 
 
 def test_the_hosts_files_in_usr_come_back(own):

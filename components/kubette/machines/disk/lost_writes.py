@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from kubette.machines import layout
-from kubette.stdx import files, tree_removal
+from kubette.stdx import files
 
 MODE = "lose-unsynced"
 _NAMED_MAX = 20  # A proof names this many files of a machine, and this many caveats.
@@ -16,7 +16,7 @@ _ARMED = "armed"
 
 
 class Paths(NamedTuple):
-    """`disk` is a machine's root. `kept` holds links to deleted files, as long as their deletion is not synced."""
+    """The paths for one machine. `kept` holds links to deleted files, as long as their deletion is not synced."""
 
     disk: Path
     kept: Path
@@ -53,7 +53,9 @@ def disarm_all(cluster_dir: layout.Layout) -> None:
 
 def remove_leftovers(cluster_dir: layout.Layout) -> None:
     """Remove the reports, and the links that a killed tracer has kept. Raises OSError."""
-    tree_removal.remove(_folder(cluster_dir))
+    folder = _folder(cluster_dir)
+    for file in [*folder.glob("*/*"), *folder.glob("*.json")]:
+        file.unlink()
 
 
 def write_report(path: Path, init_pid: int, losses: Sequence[Loss], caveats: Sequence[str]) -> None:

@@ -12,7 +12,7 @@ from kubette.machines.disk.lost_writes import Loss, Paths
 from kubette.machines.tracing.unsynced import changes, entries
 from kubette.machines.tracing.unsynced.changes import Change, Remains, Step
 from kubette.machines.tracing.unsynced.contents import PAGE_BYTES, SyncedContent
-from kubette.stdx import system_errors, tree_removal
+from kubette.stdx import system_errors
 
 # Beyond these limits, everything counts as synced, as when a kernel runs short of memory and writes its cache.
 _OVERWRITTEN_BYTES_MAX = 512 << 20  # They are held in memory.
@@ -39,8 +39,8 @@ class UndoLog:
         descriptors_max = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
         resource.setrlimit(resource.RLIMIT_NOFILE, (descriptors_max, descriptors_max))
         self._files_max = min(_FILES_MAX, descriptors_max - _SPARE_DESCRIPTORS)
-        tree_removal.remove(self._kept)
-        self._kept.mkdir(mode=0o700, parents=True)
+        self._kept.mkdir(mode=0o700, parents=True, exist_ok=True)
+        self._remove_links()
 
     def add_caveat(self, sentence: str) -> None:
         if len(self.caveats) < _CAVEATS_MAX:
@@ -126,7 +126,11 @@ class UndoLog:
     def close(self) -> None:
         self.sync_all()
         with contextlib.suppress(OSError):  # The next start of the cluster removes what is left.
-            tree_removal.remove(self._kept)
+            self._remove_links()
+
+    def _remove_links(self) -> None:
+        for link in self._kept.iterdir():
+            link.unlink()
 
     def _undo_contents(self) -> dict[int, Loss]:
         losses = {}
