@@ -16,12 +16,16 @@ WRITES_MIN = 100
 SYNC_NAMES = "find /etc /var/lib /usr/local -xdev -type d -print0 | xargs -0 sync; true"
 
 
+def succeeded(done):
+    return done.returncode == 0
+
+
 def revision(own):
-    return int(json.loads(own.kubectl("get", "--raw=/api/v1/namespaces?limit=1"))["metadata"]["resourceVersion"])
+    listed = eventually(lambda: own.kubectl.run("get", "--raw=/api/v1/namespaces?limit=1"), succeeded, timeout_s=120)
+    return int(json.loads(listed.stdout)["metadata"]["resourceVersion"])
 
 
 def wait_for_writes(own):
-    eventually(lambda: own.kubectl.run("get", "namespaces").returncode == 0, timeout_s=120)
     before = revision(own)
     eventually(lambda: revision(own) > before + WRITES_MIN, timeout_s=120)
 
@@ -95,9 +99,6 @@ def test_a_cluster_that_was_built_just_before_the_cut_comes_back(new_cluster, tm
             eventually(
                 lambda name=name: own.kubectl.run("exec", name, "--", "sh", "-c", script), succeeded, timeout_s=180
             )
-
-    def succeeded(done):
-        return done.returncode == 0
 
     own = new_cluster(f"built-{len(last_command)}")
     own.up("--machines-only", "--workers=1")
