@@ -43,6 +43,7 @@ nav:
   - docs/scale.md
 - Operate a cluster:
   - docs/backup.md
+  - docs/move.md
   - systemd/README.md
   - docs/authentication.md
   - docs/real-components.md

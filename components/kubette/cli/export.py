@@ -5,10 +5,17 @@ from pathlib import Path
 from kubette.cli import common_flags
 from kubette.cluster import lifecycle
 from kubette.cluster.progress import Progress
+from kubette.component_base.cli import option
 from kubette.component_base.cli.flags import FlagSet
 from kubette.tools.export import export
 
 USAGE = "kubette export DIR"
+
+
+class Options(common_flags.ClusterOptions):
+    data: bool = option.boolean(
+        False, "Also export the data of the volumes, and the loaded images. Machines with volumes pause for a moment."
+    )
 
 
 def flags() -> FlagSet:
@@ -16,13 +23,13 @@ def flags() -> FlagSet:
         "Write a snapshot of etcd, the keys and a kubeadm configuration to the new directory DIR. "
         "Print what does not move, and the steps on the new servers. The cluster keeps running."
     )
-    return common_flags.flag_set("export", description, positional=True)
+    return common_flags.flag_set("export", description, positional=True, options=Options)
 
 
-def run(options: common_flags.ClusterOptions) -> int:
+def run(options: Options) -> int:
     lifecycle.interrupt_on_signals()
     (directory,) = common_flags.arguments(options, USAGE, 1, 1)
-    text = export.export(lifecycle.locate(options.name), Path(directory), Progress())
+    text = export.export(lifecycle.locate(options.name), Path(directory), Progress(), options.data)
     print(f'Exported cluster "{options.name}" to {directory}. Keep it private, because it holds every Secret.\n')
     print(text, end="")
     return 0

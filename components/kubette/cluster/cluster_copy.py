@@ -65,7 +65,7 @@ def copy(source: layout.Layout, target: layout.Layout, keeps_identity: bool = Fa
     """
     parent = os.getpid()
     try:
-        child_process.call(lambda: _be_copier(source, target, parent, keeps_identity), _cause)
+        child_process.call(lambda: _be_copier(source, target, parent, keeps_identity), cause_of)
     except CommandError as error:
         raise CommandError(f'cannot copy cluster "{source.root.name}": {error}') from None
     return renamed(source.load(), target)
@@ -82,7 +82,7 @@ def machines_in(cluster_dir: layout.Layout, state: str) -> list[str]:
         return list(control.init_pids(state))
 
 
-def _cause(error: Exception) -> str:
+def cause_of(error: Exception) -> str:
     if isinstance(error, RecursionError):
         return "its directories are nested too deeply"
     return (
@@ -94,7 +94,7 @@ def _cause(error: Exception) -> str:
 
 def _be_copier(source: layout.Layout, target: layout.Layout, parent: int, keeps_identity: bool) -> None:
     with client.Control(source) if source.is_running() else contextlib.nullcontext() as control:
-        _become_owner(control)
+        become_owner(control)
         child_process.follow(parent)
         trees = [TreeCopy(source.root / name, target.root / name) for name in COPIED if (source.root / name).exists()]
         for tree in trees if control else ():
@@ -112,7 +112,7 @@ def _be_copier(source: layout.Layout, target: layout.Layout, parent: int, keeps_
             _tell_apart(target, target.image_store)
 
 
-def _become_owner(control: client.Control | None) -> None:
+def become_owner(control: client.Control | None) -> None:
     """Become root of a user namespace like the cluster's, because only it can copy the files of the pods' users."""
     if os.geteuid() == 0:
         return

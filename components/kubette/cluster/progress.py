@@ -6,6 +6,9 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import TextIO
 
+_TERMINAL_PERIOD_S = 0.1
+_LOG_PERIOD_S = 2.0
+
 
 class Progress:
     """Prints to `out`; on a terminal the running phase is shown too."""
@@ -13,6 +16,8 @@ class Progress:
     def __init__(self, out: TextIO | None = None) -> None:
         self._out = out or sys.stderr
         self._is_terminal = self._out.isatty()
+        self._title = ""
+        self._shown_at = 0.0
 
     def say(self, text: str) -> None:
         print(text, file=self._out, flush=True)
@@ -20,12 +25,23 @@ class Progress:
     def warn(self, text: str) -> None:
         self.say(f"warning: {text}")
 
+    def advance(self, amount: str) -> None:
+        """Show how far the running phase has come. A terminal's line is rewritten, and a log gets a line at times."""
+        now = time.monotonic()
+        if now - self._shown_at < (_TERMINAL_PERIOD_S if self._is_terminal else _LOG_PERIOD_S):
+            return
+        self._shown_at = now
+        line = f" • {self._title} … {amount}"
+        print(f"\r\x1b[K{line}" if self._is_terminal else f"{line}\n", end="", file=self._out, flush=True)
+
     @contextmanager
     def phase(self, title: str) -> Iterator[None]:
         """Show the block as ` ✓ title  1.2s`, or as ` ✗ …` if it raises."""
         if self._is_terminal:
             print(f" • {title} …", end="", file=self._out, flush=True)
         started = time.monotonic()
+        self._title = title
+        self._shown_at = started
         mark = "✗"
         try:
             yield

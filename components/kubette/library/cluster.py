@@ -345,15 +345,15 @@ class Cluster(ClusterObjects):
         job = functools.partial(jobs.load, self.cluster_dir, Path(self._path(archive)), tag)
         return worker.call(job, self._home, self._output)
 
-    def export(self, directory: StrPath) -> str:
+    def export(self, directory: StrPath, *, data: bool = False) -> str:
         """Write what a kubeadm cluster on real servers needs to take over. Return the instructions for it.
 
-        The directory must be new or empty.
+        The directory must be new or empty. With `data`, it also gets the volumes' data and the loaded images.
         """
         __tracebackhide__ = True
         from kubette.library import jobs, worker
 
-        job = functools.partial(jobs.export, self.cluster_dir, Path(directory).absolute())
+        job = functools.partial(jobs.export, self.cluster_dir, Path(directory).absolute(), has_data=data)
         return worker.call(job, self._home, self._output)
 
     @property

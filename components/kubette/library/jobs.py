@@ -132,10 +132,10 @@ def load(cluster_dir: layout.Layout, source: Path, tag: str | None, progress: Pr
     return names
 
 
-def export(cluster_dir: layout.Layout, directory: Path, progress: Progress) -> str:
+def export(cluster_dir: layout.Layout, directory: Path, progress: Progress, has_data: bool = False) -> str:
     from kubette.tools.export import export
 
-    return export.export(cluster_dir, directory, progress)
+    return export.export(cluster_dir, directory, progress, has_data)
 
 
 def add_machine(cluster_dir: layout.Layout, wanted: MachineConfig, progress: Progress) -> str:

@@ -10,7 +10,7 @@ import errno
 import os
 import shutil
 import stat
-from collections.abc import Collection, Iterator
+from collections.abc import Callable, Collection, Iterator
 from pathlib import Path
 
 _CHUNK_BYTES = 256 << 10
@@ -21,9 +21,13 @@ _CHANGED_MEANWHILE = (errno.ENOENT, errno.ENOTDIR, errno.ELOOP, errno.EISDIR, er
 
 
 class TreeCopy:
-    """Copies `source` to `target`, which must not exist. A failure raises OSError with the path."""
+    """Copies `source` to `target`, which must not exist. A failure raises OSError with the path.
 
-    def __init__(self, source: Path, target: Path) -> None:
+    `on_copied` is called with the size of each piece of a file, and may raise to end the copy.
+    """
+
+    def __init__(self, source: Path, target: Path, on_copied: Callable[[int], None] = lambda _: None) -> None:
+        self._on_copied = on_copied
         self._source = source
         self._target = target
         target.mkdir(mode=0o700)
@@ -87,7 +91,7 @@ class TreeCopy:
             if found.st_ino in self._first_names:
                 os.link(self._target / self._first_names[found.st_ino], name, dst_dir_fd=target, follow_symlinks=False)
             elif stat.S_ISREG(found.st_mode):
-                _copy_file(source, target, name)
+                _copy_file(source, target, name, self._on_copied)
             elif stat.S_ISSOCK(found.st_mode):
                 return  # Nobody would listen on the copy of a socket.
             else:
@@ -114,7 +118,7 @@ def _remove(folder: int, name: str) -> None:
         shutil.rmtree(name, dir_fd=folder)
 
 
-def _copy_file(source: int, target: int, name: str) -> None:
+def _copy_file(source: int, target: int, name: str, on_copied: Callable[[int], None]) -> None:
     """Copy a file, and turn zeros into holes. etcd's log has 64 MB of them, which its first fsync would write."""
     with (
         _opened(name, _READ, source) as original,
@@ -124,6 +128,7 @@ def _copy_file(source: int, target: int, name: str) -> None:
         at = 0
         while (at := _next_data(original, at, size)) < size and (chunk := os.pread(original, _CHUNK_BYTES, at)):
             at += len(chunk) if _ZEROS.startswith(chunk) else os.pwrite(copy, chunk, at)
+            on_copied(len(chunk))
         os.ftruncate(copy, size)
         _take_attributes(original, copy)
 

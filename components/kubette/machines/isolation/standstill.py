@@ -6,7 +6,7 @@ that machine stopped.
 
 import contextlib
 import re
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from pathlib import Path
 
 from kubette.machines import client
@@ -19,9 +19,12 @@ _SHARED_MAPPING = re.compile(rb"^\S+ .w.s \S+ \S+ (\d+)", re.MULTILINE)
 
 
 @contextlib.contextmanager
-def of_cluster(control: client.Control) -> Iterator[set[int]]:
-    """Pause the running machines, and yield the inodes that they have mapped for writing. Raises ControlError."""
-    machines = control.status()["machines"]
+def of_cluster(control: client.Control, only: Collection[str] | None = None) -> Iterator[set[int]]:
+    """Pause the running machines, and yield the inodes that they have mapped for writing. Raises ControlError.
+
+    With `only`, the other machines keep running.
+    """
+    machines = [machine for machine in control.status()["machines"] if only is None or machine["name"] in only]
     with contextlib.ExitStack() as afterwards:
         for machine in machines:
             if machine["state"] not in ("paused", "off"):

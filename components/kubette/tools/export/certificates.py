@@ -32,6 +32,14 @@ def collect(facts: Facts, read: Reader) -> dict[str, bytes]:
     return files
 
 
+def shared_paths() -> list[str]:
+    """Return the CAs and keys that all control planes share, also those that the new kubeadm may have to make."""
+    paths = [f"{PKI_DIR}/sa.key", f"{PKI_DIR}/sa.pub"]
+    for stem in ("ca", *_REPLACEABLE_CAS):
+        paths += [f"{PKI_DIR}/{stem}.crt", f"{PKI_DIR}/{stem}.key"]
+    return paths
+
+
 def _required(program: Program, flag: str, read: Reader) -> bytes:
     """Return the contents of all files that the flag names."""
     if not program.value(flag):

@@ -50,6 +50,12 @@ def compute(facts: Facts, read: Reader) -> Configuration:
     return Configuration([document, *_node_documents(facts)], files, notes)
 
 
+def api_version(facts: Facts) -> str:
+    """Return the version of kubeadm's documents. All documents of one file must have the same."""
+    of_release = _OLD_API if facts.release.minor <= 30 else _NEW_API
+    return get_in(facts.stored, "ClusterConfiguration", "apiVersion") or of_release
+
+
 def _cluster(facts: Facts) -> config.Cluster:
     return config.Cluster(
         kubernetes_version=str(facts.release),
@@ -63,7 +69,7 @@ def _cluster(facts: Facts) -> config.Cluster:
 def _cluster_configuration(facts: Facts, cluster: config.Cluster) -> Object:
     """Start from what kubeadm has stored, and leave out what describes the old servers."""
     document = {
-        "apiVersion": _OLD_API if facts.release.minor <= 30 else _NEW_API,
+        "apiVersion": api_version(facts),
         "kind": "ClusterConfiguration",
         **facts.stored.get("ClusterConfiguration", {}),
         "kubernetesVersion": cluster.kubernetes_version,

@@ -65,6 +65,7 @@ class Facts:
     """All that an export is made from.
 
     `objects` has the lists of the API by resource. `stored` has kubeadm's documents by kind, if it made any.
+    `has_data` says whether the export carries volumes and images. `carried_volumes` has each such volume's holders.
     """
 
     cluster: spec.Cluster
@@ -74,6 +75,8 @@ class Facts:
     stored: Mapping[str, Object] = field(default_factory=dict)
     loaded_images: Sequence[str] = ()
     clock_lead_s: float = 0.0
+    has_data: bool = False
+    carried_volumes: Mapping[str, Sequence[str]] = field(default_factory=dict)
 
     def all(self, resource: Resource[Kind]) -> Sequence[Kind]:
         return cast(Sequence[Kind], self.objects[resource.resource])

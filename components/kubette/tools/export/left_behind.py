@@ -3,13 +3,25 @@
 from collections.abc import Iterator
 from dataclasses import dataclass
 
+from kubette.api import hollow_nodes
 from kubette.apimachinery import k8s, meta
 from kubette.client import resources
+from kubette.machines.spec import HOST_NAME
+from kubette.oci import reference
 from kubette.stdx.mappings import get_in
+from kubette.tools.export import volumes, webhooks
 from kubette.tools.export.facts import API_SERVER, CONTROLLER_MANAGER, SCHEDULER, Facts
 
 LOCAL_PATH_PROVISIONER = "rancher.io/local-path"
 _MIRROR = "kubernetes.io/config.mirror"
+_HOSTNAME = "kubernetes.io/hostname"
+_LOCAL_REGISTRIES = ("localhost:", "localhost/", "127.0.0.1:", f"{HOST_NAME}:")
+_SET_BY_KUBERNETES = (
+    "kubernetes.io/",
+    "beta.kubernetes.io/",
+    "node.kubernetes.io/",
+    "node-role.kubernetes.io/control-plane=",
+)
 _CONTROL_PLANE = ("etcd", API_SERVER, CONTROLLER_MANAGER, SCHEDULER)
 
 
@@ -34,25 +46,13 @@ def groups(facts: Facts) -> list[Group]:
         ),
         Group("These static pods are files on their node. Copy their manifests:", list(_static_pods(facts))),
         Group(
-            f"kubette provisions these StorageClasses. Install a provisioner for {LOCAL_PATH_PROVISIONER}:",
-            [
-                meta.key(each)
-                for each in facts.all(resources.STORAGECLASSES)
-                if each["provisioner"] == LOCAL_PATH_PROVISIONER
-            ],
+            "These pods would not use the exported image. Give them a tag, and the imagePullPolicy IfNotPresent:",
+            list(_pulling_pods(facts)),
         ),
-        Group(
-            "kubette gave these Services their addresses. Install a load balancer:",
-            [
-                meta.key(each)
-                for each in facts.all(resources.SERVICES)
-                if get_in(each, "status", "loadBalancer", "ingress")
-            ],
-        ),
-        Group(
-            "These webhooks refuse requests until their pods run again. Delete them if they stop kubeadm:",
-            list(_strict_webhooks(facts)),
-        ),
+        Group("These pods have no controller. Create them again after the move:", list(_bare_pods(facts))),
+        Group("These pods choose their node by its name. Give them a new server's name:", list(_pinned_pods(facts))),
+        Group("These nodes have labels or taints of yours. Give them to the new nodes:", list(_node_marks(facts))),
+        Group("These webhooks run outside the cluster. The new servers must reach them:", list(_webhook_urls(facts))),
     ]
     return [group for group in found if group.items]
 
@@ -62,12 +62,11 @@ def _local_volumes(facts: Facts) -> Iterator[str]:
         spec = volume["spec"]
         source = spec.get("hostPath") or spec.get("local")
         nodes = _nodes_of(volume)
-        if source is None and not ("csi" in spec and nodes):
+        is_on_a_node = source is not None or ("csi" in spec and nodes)
+        if not is_on_a_node or meta.name(volume) in facts.carried_volumes:
             continue
         place = source["path"] if source else f"{spec['csi']['volumeHandle']} of {spec['csi']['driver']}"
-        claim = spec.get("claimRef")
-        owner = f" (claim {claim['namespace']}/{claim['name']})" if claim else ""
-        yield f"{meta.key(volume)}{owner}: {place} on {', '.join(nodes) or 'any node'}"
+        yield f"{volumes.describe(volume)}: {place} on {', '.join(nodes) or 'any node'}"
 
 
 def _nodes_of(volume: k8s.PersistentVolume) -> list[str]:
@@ -99,31 +98,62 @@ def _static_pods(facts: Facts) -> Iterator[str]:
 
 
 def _images(facts: Facts) -> list[str]:
-    images = set(facts.loaded_images)
+    images = set() if facts.has_data else set(facts.loaded_images)
     for pod in facts.all(resources.PODS):
-        for container in (*pod["spec"].get("initContainers", ()), *pod["spec"]["containers"]):
-            if container["image"].startswith(("localhost:", "localhost/", "127.0.0.1:")):
+        for container in _containers(pod):
+            if container["image"].startswith(_LOCAL_REGISTRIES) and not _is_carried(facts, container):
                 images.add(container["image"])
-    if facts.cluster.has_containerd:
-        images.update(_without_registry(facts))
     return sorted(images)
 
 
-def _without_registry(facts: Facts) -> Iterator[str]:
-    """Yield the nodes' images that did not come from a registry.
+def _containers(pod: k8s.Pod) -> list[k8s.Container]:
+    return [*pod["spec"].get("initContainers", ()), *pod["spec"]["containers"]]
 
-    kubette keeps no list of what it loads into containerd, but only a pulled image has a repository digest.
-    """
+
+def _is_carried(facts: Facts, container: k8s.Container) -> bool:
+    """Return whether the export has the tag that a container names."""
+    try:
+        return facts.has_data and str(reference.parse(container["image"].partition("@")[0])) in facts.loaded_images
+    except reference.InvalidReference:
+        return False
+
+
+def _pulling_pods(facts: Facts) -> Iterator[str]:
+    for pod in facts.all(resources.PODS):
+        for container in _containers(pod):
+            needs_registry = container.get("imagePullPolicy") == "Always" or "@" in container["image"]
+            if needs_registry and _is_carried(facts, container):
+                yield f"{meta.key(pod)}: {container['image']}"
+
+
+def _bare_pods(facts: Facts) -> Iterator[str]:
+    for pod in facts.all(resources.PODS):
+        if pod["spec"].get("nodeName") and not pod["metadata"].get("ownerReferences") and not _is_kubeadms(pod):
+            yield meta.key(pod)
+
+
+def _pinned_pods(facts: Facts) -> Iterator[str]:
+    for pod in facts.all(resources.PODS):
+        affinity = get_in(pod, "spec", "affinity", "nodeAffinity", "requiredDuringSchedulingIgnoredDuringExecution")
+        keys = list(pod["spec"].get("nodeSelector") or ())
+        for term in affinity["nodeSelectorTerms"] if affinity else ():
+            keys += [requirement["key"] for requirement in term.get("matchExpressions") or ()]
+        if _HOSTNAME in keys:
+            yield meta.key(pod)
+
+
+def _node_marks(facts: Facts) -> Iterator[str]:
+    """Yield the labels and taints that users have given to nodes."""
     for node in facts.all(resources.NODES):
-        for image in get_in(node, "status", "images") or ():
-            names = image.get("names") or ()
-            digests = [name for name in names if "@" in name and "/import-" not in name]
-            if not digests:
-                yield from (name for name in names if "@" not in name and not name.startswith("registry.k8s.io/"))
+        marks = [f"{key}={value}" for key, value in meta.labels(node).items()]
+        for taint in get_in(node, "spec", "taints") or ():
+            marks.append(f"{taint['key']}={taint.get('value', '')}:{taint['effect']}")
+        own = [mark for mark in marks if not mark.startswith(_SET_BY_KUBERNETES)]
+        if own and hollow_nodes.LABEL not in meta.labels(node):
+            yield f"{meta.name(node)}: {' '.join(own)}"
 
 
-def _strict_webhooks(facts: Facts) -> Iterator[str]:
-    for resource in ("mutatingwebhookconfigurations", "validatingwebhookconfigurations"):
-        for configuration in facts.objects[resource]:
-            if any(webhook["failurePolicy"] == "Fail" for webhook in configuration.get("webhooks", ())):
-                yield f"{resource}/{meta.key(configuration)}"
+def _webhook_urls(facts: Facts) -> Iterator[str]:
+    for configuration, webhook in webhooks.listed(facts):
+        if url := get_in(webhook, "clientConfig", "url"):
+            yield f"{configuration}: {url}"

@@ -15,25 +15,27 @@ from kubette.cluster.access import admin_kubeconfig
 from kubette.cluster.errors import CommandError
 from kubette.machines import layout, spec
 from kubette.machines.disk import clocks
-from kubette.machines.supervision import image_users
-from kubette.oci import index, layers
+from kubette.oci import layers
 from kubette.stdx import go_yaml
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.mappings import get_in
 from kubette.tools import host_view
 from kubette.tools.doctor import machine_files, manifests
 from kubette.tools.doctor.facts import MANIFESTS
+from kubette.tools.export import image_archives
 from kubette.tools.export.facts import API_SERVER, CONTROLLER_MANAGER, SCHEDULER, Facts, Program, Reader, Volume
 from kubette.tools.snapshots import reading
 
 _ADMISSION = "admissionregistration.k8s.io"
 _LISTED: tuple[Resource, ...] = (
+    resources.NAMESPACES,
     resources.NODES,
     resources.PODS,
     resources.SERVICES,
     resources.PERSISTENTVOLUMES,
     resources.STORAGECLASSES,
     resources.APISERVICES,
+    resources.NETWORKPOLICIES,
     Resource(_ADMISSION, "v1", "mutatingwebhookconfigurations", "MutatingWebhookConfiguration", namespaced=False),
     Resource(_ADMISSION, "v1", "validatingwebhookconfigurations", "ValidatingWebhookConfiguration", namespaced=False),
 )
@@ -56,7 +58,7 @@ def read(cluster_dir: layout.Layout) -> tuple[Facts, Reader]:
         programs=programs,
         objects=objects,
         stored=_stored_documents(objects["configmaps"]),
-        loaded_images=_loaded_images(cluster_dir, cluster),
+        loaded_images=image_archives.loaded(cluster_dir, cluster),
         clock_lead_s=clocks.now(cluster_dir) - SYSTEM_CLOCK.wall(),
     )
     # The machine's own view includes the directories that the user has mounted into it.
@@ -135,15 +137,3 @@ def _stored_documents(config_maps: list[Object]) -> dict[str, Object]:
         if isinstance(document, dict) and "kind" in document:
             documents[document["kind"]] = document
     return documents
-
-
-def _loaded_images(cluster_dir: layout.Layout, cluster: spec.Cluster) -> list[str]:
-    """Return the tags of the images that came from an archive, and not from a registry."""
-    contents = index.read(layout.image_store())
-    names: set[str] = set()
-    for machine in cluster.nodes:
-        held = contents.machines.get(image_users.id_of(cluster_dir, machine.name), {})
-        for image_id, known_as in held.items():
-            if contents.images[image_id].loaded:
-                names.update(name for name in known_as if "@" not in name)
-    return sorted(names)
