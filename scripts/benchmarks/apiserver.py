@@ -23,7 +23,7 @@ import uvloop
 
 from benchmarks import table
 from benchmarks.table import Row
-from harness.kube_api import apiserver
+from harness.kube_api import apiserver, current_etcd
 from harness.session import judges
 from kubette.apimachinery.objects import Object
 from kubette.cluster.provision import kubeadm_config
@@ -318,14 +318,12 @@ def measure(quick: bool, other: Path | None) -> None:
             raise SystemExit(f"cannot measure beside {other}: it is no checkout of kubette")
         there = ["env", f"PYTHONPATH={other.resolve() / 'components'}"]
         programs["other"] = ([*there, *apiserver.ours_of_its_release()], [*there, *apiserver.OURS])
-    if not (missing := judges.missing("kube-apiserver", "etcd")):
-        programs["real"] = (apiserver.real(), apiserver.real("etcd"))
+    if not (missing := judges.missing("kube-apiserver", judges.CURRENT_ETCD)):
+        programs["real"] = (apiserver.real(), current_etcd.command())
     sizes = QUICK if quick else Sizes()
+    real = missing or f"{apiserver.REAL_RELEASE}, {current_etcd.title()}"
     print(
-        (
-            f"kube-apiserver, ours beside the real one ({missing or apiserver.REAL_RELEASE}); {psutil.cpu_count()} "
-            f"cores, median of {sizes.rounds}\n"
-        ),
+        f"kube-apiserver, ours beside the real one ({real}); {psutil.cpu_count()} cores, median of {sizes.rounds}\n",
         flush=True,
     )
     table.show_sides(uvloop.run(_measured(programs, sizes)))

@@ -4,7 +4,6 @@ The costs are CPU times, so all servers can idle at the same time. Only one is u
 """
 
 import contextlib
-import shutil
 import time
 from collections.abc import Iterator
 from dataclasses import dataclass, field
@@ -14,6 +13,8 @@ from pathlib import Path
 from benchmarks import checkouts, etcd, grpc_load, table
 from benchmarks.grpc_load import Channel
 from benchmarks.table import Row
+from harness.kube_api import current_etcd
+from harness.session import judges
 
 COMPACT = "/etcdserverpb.KV/Compact"
 KILOBYTE = b"x" * 1024
@@ -134,8 +135,9 @@ def measure(quick: bool, other: Path | None) -> None:
     sides = {}
     for name, directory in zip(("ours", "other"), checkouts.programs(other), strict=False):
         sides[name] = Side([str(directory / "etcd")])
-    if real := shutil.which("etcd", path="/usr/bin:/usr/local/bin"):
-        sides["real"] = Side([real])
+    if not (missing := judges.missing(judges.CURRENT_ETCD)):
+        sides["real"] = Side(current_etcd.command())
+    print(f"etcd's database file, ours beside the real one ({missing or current_etcd.title()})\n", flush=True)
     for keys in sizes.keys:
         _measure_costs(list(sides.values()), keys, sizes)
     for side in sides.values():

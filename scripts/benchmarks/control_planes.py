@@ -16,10 +16,10 @@ import psutil
 from benchmarks import table
 from benchmarks.apiserver import audit_flags
 from benchmarks.table import Row
-from harness.kube_api import apiserver
+from harness.kube_api import apiserver, current_etcd
 from harness.session import judges
 
-PROGRAMS = ("etcd", "kube-apiserver", "kube-scheduler", "kube-controller-manager")
+PROGRAMS = (judges.CURRENT_ETCD, "kube-apiserver", "kube-scheduler", "kube-controller-manager")
 UNLIMITED = ("--kube-api-qps=10000", "--kube-api-burst=10000")
 
 
@@ -45,7 +45,7 @@ class ControlPlane:
 def running(is_real: bool, *flags: str, audits: bool = False) -> Iterator[ControlPlane]:
     """Run etcd and the API server. With `audits`, the server writes the audit log of a default cluster."""
     program, etcd = (
-        (apiserver.real(), apiserver.real("etcd")) if is_real else (apiserver.ours_of_its_release(), apiserver.OURS)
+        (apiserver.real(), current_etcd.command()) if is_real else (apiserver.ours_of_its_release(), apiserver.OURS)
     )
     with contextlib.ExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="kubette-bench-")))
@@ -65,10 +65,10 @@ def compare(
 ) -> None:
     """Print the median of each row, ours beside upstream's."""
     missing = judges.missing(*needs)
-    print(
-        f"{title}; ours beside the real one ({missing or apiserver.REAL_RELEASE}), {psutil.cpu_count()} cores\n",
-        flush=True,
-    )
+    real = missing or apiserver.REAL_RELEASE
+    if judges.CURRENT_ETCD in needs and not missing:
+        real += f", {current_etcd.title()}"
+    print(f"{title}; ours beside the real one ({real}), {psutil.cpu_count()} cores\n", flush=True)
     sides = {"ours": _medians(figures_of(False))}
     if not missing:
         sides["real"] = _medians(figures_of(True))

@@ -12,14 +12,12 @@ from pathlib import Path
 
 from benchmarks import table
 from benchmarks.table import Row
-from harness.kube_api import apiserver
+from harness.kube_api import apiserver, current_etcd
 from harness.session import judges
 
 SUITE = Path(__file__).resolve().parents[2] / "manifests/examples/shop-operator/internal/controller"
 TIME = Row("the suite, with the start and the end of its servers", "s")
 CPU = Row("its CPU time, with that of the servers", "s")
-# Without a default route, upstream's server must be told an address. It only writes this one into Endpoints.
-UPSTREAM_FLAGS = {"etcd": [], "kube-apiserver": ["--advertise-address=192.0.2.1"], "kubectl": []}
 
 
 def built_suite(directory: Path) -> Path:
@@ -40,9 +38,15 @@ def our_assets(directory: Path) -> Path:
 def upstream_assets(directory: Path) -> Path:
     assets = directory / "upstream"
     assets.mkdir()
-    for name, flags in UPSTREAM_FLAGS.items():
+    commands = {
+        "etcd": current_etcd.command(),
+        # Without a default route, upstream's server must be told an address. It only writes this one into Endpoints.
+        "kube-apiserver": [*apiserver.real(), "--advertise-address=192.0.2.1"],
+        "kubectl": apiserver.real("kubectl"),
+    }
+    for name, command in commands.items():
         script = assets / name
-        script.write_text(f'#!/bin/sh\nexec {shlex.join([*apiserver.real(name), *flags])} "$@"\n')
+        script.write_text(f'#!/bin/sh\nexec {shlex.join(command)} "$@"\n')
         script.chmod(0o755)
     return assets
 
@@ -66,10 +70,11 @@ def run_suite(program: Path, assets: Path) -> dict[Row, float]:
 
 
 def measure(quick: bool) -> None:
-    if missing := judges.missing("go", *UPSTREAM_FLAGS):
+    if missing := judges.missing("go", judges.CURRENT_ETCD, "kube-apiserver", "kubectl"):
         sys.exit(missing)
     count = 1 if quick else 9
-    print(f"Kubernetes {apiserver.REAL_RELEASE}, {os.cpu_count()} cores, medians of {count}\n", flush=True)
+    real = f"Kubernetes {apiserver.REAL_RELEASE}, {current_etcd.title()}"
+    print(f"{real}, {os.cpu_count()} cores, medians of {count}\n", flush=True)
     with tempfile.TemporaryDirectory(prefix="kubette-bench-") as name:
         directory = Path(name)
         program = built_suite(directory)

@@ -22,6 +22,8 @@ import psutil
 from benchmarks import grpc_load, table
 from benchmarks.grpc_load import Channel, LoadError
 from benchmarks.table import Row
+from harness.kube_api import current_etcd
+from harness.session import judges
 
 PUT, RANGE, TXN, WATCH = (
     "/etcdserverpb.KV/Put",
@@ -330,8 +332,9 @@ def _measure_single_members(measured: dict[str, Measurement], sizes: Sizes) -> N
 
 def measure(quick: bool, big: bool) -> None:
     sizes = QUICK if quick else Sizes()
-    real = shutil.which("etcd", path="/usr/bin:/usr/local/bin")
-    programs = {"ours": [sys.executable, "-m", "kubette.etcd"], **({"real": [real]} if real else {})}
+    programs = {"ours": [sys.executable, "-m", "kubette.etcd"]}
+    if not (missing := judges.missing(judges.CURRENT_ETCD)):
+        programs["real"] = current_etcd.command()
     measured = {name: Measurement(program, sizes) for name, program in programs.items()}
     _measure_single_members(measured, sizes)
     steps = [
@@ -343,11 +346,7 @@ def measure(quick: bool, big: bool) -> None:
     for step in steps:
         for each in measured.values():  # Measure them close together, so that both see the same load on the host.
             step(each)
-    version = (
-        subprocess.run([real, "--version"], capture_output=True, text=True, check=True).stdout.split("\n")[0]
-        if real
-        else "no real etcd here"
-    )
+    version = missing or current_etcd.title()
     print(
         f"etcd, ours beside the real one ({version}); plain HTTP, {psutil.cpu_count()} cores, both on the same disk\n"
     )

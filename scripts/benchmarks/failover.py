@@ -16,13 +16,16 @@ import sys
 import time
 from collections.abc import AsyncIterator, Callable, Sequence
 from dataclasses import dataclass
+from pathlib import Path
 from typing import Any
 
 from benchmarks import hurt_cluster, table
 from benchmarks.hurt_cluster import until
+from harness.kube_api import current_etcd
 from kubette import Chaos, ChaosError, ClusterError
 from kubette.client import resources, rest
 from kubette.cluster.errors import CommandError
+from kubette.cluster.upstream import source
 from kubette.etcd_client import EtcdError
 from kubette.stdx.tasks import Scope
 from kubette.tools.check import processes, site
@@ -284,6 +287,16 @@ def measure(kills: int, only: Sequence[str], limit_s: float, upstream: str = "")
 
     Return whether our cluster survived: no violation, no restarted pod and no early end.
     """
+    if not upstream or source.is_release(upstream):  # A release is downloaded with its own etcd.
+        return _compare(kills, only, limit_s, upstream)
+    directory = Path(source.normalized(upstream))
+    if not (directory / "kube-apiserver").exists():
+        sys.exit(f"error: cannot find kube-apiserver in {directory}")
+    with current_etcd.added_to(directory) as programs:
+        return _compare(kills, only, limit_s, str(programs))
+
+
+def _compare(kills: int, only: Sequence[str], limit_s: float, upstream: str) -> bool:
     runs = [_measure_cluster(kills, only, limit_s, "")]
     if not upstream:
         print("\nUpstream's programs are not measured; --upstream names a directory with them, or a release.")
@@ -351,8 +364,6 @@ def _measure_cluster(kills: int, only: Sequence[str], limit_s: float, upstream: 
             sys.exit(f"error: {error}")
         cluster = cluster_dir.load()
         title = f"upstream {cluster.kubernetes_version}" if upstream else "kubette"
-        if upstream and "etcd" not in cluster.foreign_programs:
-            title += " over kubette's etcd"
         return Run(title, holds=recording.judge(), is_complete=is_complete, **json.loads(results.read_text()))
 
 

@@ -6,7 +6,7 @@ import time
 from collections.abc import AsyncIterator, Callable, Iterator
 from pathlib import Path
 
-from harness.kube_api import apiserver
+from harness.kube_api import apiserver, current_etcd
 from judging import story
 from judging.played_kubelets import PlayedKubelets
 from kubette.apimachinery import meta
@@ -48,7 +48,9 @@ def running(directory: Path, program: Callable[[str], list[str]]) -> Iterator[ap
     """
     with contextlib.ExitStack() as stack:
         flags = ["--disable-admission-plugins=ServiceAccount"]
-        server = stack.enter_context(apiserver.running(directory, flags, program=program("kube-apiserver")))
+        server = stack.enter_context(
+            apiserver.running(directory, flags, etcd_program=current_etcd.command(), program=program("kube-apiserver"))
+        )
         common = [f"--kubeconfig={server.kubeconfig}", "--leader-elect=false", "--secure-port=0"]
         if program is apiserver.real:
             common += UNTHROTTLED

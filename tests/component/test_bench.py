@@ -3,6 +3,7 @@
 How large they are is not this test's matter.
 """
 
+import os
 import re
 import subprocess
 import sys
@@ -12,7 +13,7 @@ import pytest
 
 ROOT = Path(__file__).parents[2]
 
-pytestmark = [pytest.mark.slow, pytest.mark.needs("etcd")]
+pytestmark = [pytest.mark.slow, pytest.mark.needs("current-etcd")]
 
 TITLES = (
     *("put, one client, p50", "puts, 100 clients, 2 connections", "linearizable gets, 100 clients, 100 connections"),
@@ -48,6 +49,20 @@ def test_bench_etcd_prints_ours_beside_the_real_one_with_ratios() -> None:
         assert number.fullmatch(real), f"{title}: {done.stdout}"
     assert rows["ours"] == ["real", "ours ÷ real"]
     assert re.search(r"The busiest load process used [\d.]+ of a core", done.stdout), done.stdout
+    assert re.search(r"beside the real one \(etcd 3\.\d+\.\d+\)", done.stdout), done.stdout
+
+
+@pytest.mark.parametrize(("which", "version"), [("etcd", "3.4.30"), ("backend", "3.5.12")])
+def test_an_etcd_that_is_too_old_for_upstream_is_refused(tmp_path: Path, which: str, version: str) -> None:
+    etcd = tmp_path / "kubette/current-etcd/bin/etcd"
+    etcd.parent.mkdir(parents=True)
+    etcd.write_text(f"#!/bin/sh\necho 'etcd Version: {version}'\n")
+    etcd.chmod(0o755)
+    command = [sys.executable, ROOT / "scripts" / "bench", which, "--quick"]
+    environment = {**os.environ, "XDG_CACHE_HOME": str(tmp_path)}
+    done = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=300)
+    assert done.returncode == 1
+    assert done.stderr.startswith(f"error: cannot compare with {etcd}: it is etcd {version}, ")
 
 
 @pytest.mark.long

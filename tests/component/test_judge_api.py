@@ -15,7 +15,7 @@ pytestmark = pytest.mark.slow
 
 
 @pytest.mark.root
-@pytest.mark.needs("kube-apiserver", "etcd")
+@pytest.mark.needs("kube-apiserver", "current-etcd")
 def test_both_servers_have_the_same_resources_and_print_the_same() -> None:
     report = subprocess.check_output([sys.executable, ROOT / "scripts/judge-api", "Pod", "--changes=2"], text=True)
     rows = {way: figures for way, _, *figures in map(str.split, report.splitlines()[-8:])}

@@ -11,7 +11,7 @@ pytestmark = pytest.mark.slow
 
 
 @pytest.mark.root
-@pytest.mark.needs("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
+@pytest.mark.needs("current-etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
 def test_a_short_story_of_each_subject_ends_the_same() -> None:
     done = subprocess.run(
         [sys.executable, SCRIPT, "--stories=1", "--steps=2", "--parallel=11"],

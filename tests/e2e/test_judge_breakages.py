@@ -11,7 +11,9 @@ SCRIPT = Path(__file__).parents[2] / "scripts/judge-breakages"
 pytestmark = [
     pytest.mark.long,
     pytest.mark.root,
-    pytest.mark.needs("kubelet", "ctr", "runc", "iptables-restore", "/usr/lib/cni/ptp", "curl", "openssl"),
+    pytest.mark.needs(
+        "current-etcd", "kubelet", "ctr", "runc", "iptables-restore", "/usr/lib/cni/ptp", "curl", "openssl"
+    ),
 ]
 
 

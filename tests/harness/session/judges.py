@@ -19,6 +19,7 @@ _OURS = Path(sys.executable).parent
 UPSTREAM = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "kubette/judges/bin")
 NODE_PACKAGES = UPSTREAM.parents[1] / "node-judges"  # @kubernetes/client-node, by the same command
 NEWEST_PYTHON = "python3.14"  # scripts/test --judges installs it, or links to the computer's own.
+CURRENT_ETCD = "current-etcd"  # The same command unpacks it. The name "etcd" means the computer's own.
 PACKAGES = {
     "etcd": "etcd-server",
     "etcdctl": "etcd-client",
@@ -60,6 +61,8 @@ def find(name: str) -> str | None:
         return shutil.which(name, path=str(_OURS)) or shutil.which(name)
     if name == NEWEST_PYTHON:
         return shutil.which(name, path=UPSTREAM.parents[1] / name / "bin")
+    if name == CURRENT_ETCD:
+        return shutil.which("etcd", path=UPSTREAM.parents[1] / name / "bin")
     folders = [folder for folder in os.get_exec_path() if not _is_ours(folder)]
     return shutil.which(name, path=os.pathsep.join([str(UPSTREAM), *folders, "/usr/sbin", "/sbin"]))
 
