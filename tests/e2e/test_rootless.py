@@ -335,7 +335,7 @@ def test_the_past_a_copy_and_the_clock_need_no_rights(mine: Cluster) -> None:
 @pytest.mark.needs("etcd", *upstream.KUBERNETES)
 def test_upstreams_programs_and_a_swap_need_no_rights(mine: Cluster, home: Path) -> None:
     (home / "bin").mkdir()
-    for name in upstream.KUBERNETES:
+    for name in ("etcd", *upstream.KUBERNETES):
         shutil.copy(str(judges.find(name)), home / "bin")
     theirs = dataclasses.replace(mine, name="theirs", api_port=free_port())
     try:

@@ -1,6 +1,6 @@
 """`kubette up --upstream`: three control planes of upstream's programs, and kubette's tools on them.
 
-The real etcd is the host's, because conda-forge's Kubernetes has none. The other combinations take `--long`.
+The real etcd is Debian's, because conda-forge's Kubernetes has none. The other combinations take `--long`.
 """
 
 import os
@@ -18,12 +18,13 @@ from harness.clusters import upstream
 from harness.clusters.cluster import CONTROL_PLANE, Cluster
 from harness.clusters.upstream import SWAP_TIMEOUT_S
 from harness.documents import page as pages
+from harness.kube_api import current_etcd
 from harness.processes.eventually import eventually
 from harness.session import judges
+from kubette.cluster.upstream import etcd_support, inspection
 
-pytestmark = [pytest.mark.needs("etcd", *upstream.KUBERNETES), pytest.mark.timeout(1200)]
+pytestmark = [pytest.mark.needs("etcd", judges.CURRENT_ETCD, *upstream.KUBERNETES), pytest.mark.timeout(1200)]
 
-FOLDER = f"--upstream={judges.UPSTREAM}"
 SERVERS = ("controlplane", "controlplane02", "controlplane03")
 PATIENCE_S = 600.0
 SUITE = """
@@ -51,7 +52,8 @@ def assert_upstreams(cluster: Cluster, components: tuple[str, ...] = CONTROL_PLA
 @pytest.fixture(scope="module")
 def ha(new_cluster: Callable[..., Cluster]) -> Iterator[Cluster]:
     made = new_cluster("upstream")
-    made.up("--control-planes=3", "--workers=0", FOLDER)
+    with current_etcd.added_to(judges.UPSTREAM) as programs:
+        made.up("--control-planes=3", "--workers=0", f"--upstream={programs}")
     start_web(made)
     yield made
     made.remove()
@@ -59,7 +61,7 @@ def ha(new_cluster: Callable[..., Cluster]) -> Iterator[Cluster]:
 
 def test_the_programs_are_upstreams_and_status_says_so(ha: Cluster) -> None:
     assert '"upstream" (v1.34.3)' in ha.up_output
-    assert "from the PATH, because" in ha.up_output
+    assert "too old" not in ha.up_output
     assert_upstreams(ha)
     assert '"compiler": "gc"' in ha.kubectl("get", "--raw", "/version")
     rows = [line.split()[:3] for line in ha("status").splitlines()]
@@ -100,7 +102,7 @@ def test_faults_and_a_swap_lose_no_write_and_restart_no_pod(ha: Cluster) -> None
     before = web_containers(ha)
     with upstream.checked(ha):
         assert "ended by SIGKILL" in ha("chaos", "kill", "etcd", "--leader", "--for=1s", timeout_s=PATIENCE_S)
-        ha("swap", "etcd", str(judges.find("etcd")), timeout_s=SWAP_TIMEOUT_S)
+        ha("swap", "etcd", *current_etcd.command(), timeout_s=SWAP_TIMEOUT_S)
     assert upstream.owners(ha)["etcd"] == "custom"
     assert web_containers(ha) == before
 
@@ -141,6 +143,43 @@ def test_a_fork_has_the_same_programs_and_outlives_its_original(ha: Cluster) -> 
         copy.run("down", "--purge")
 
 
+def watch_from_zero(cluster: Cluster) -> str:
+    return cluster.kubectl("get", "--raw", "/api/v1/namespaces?watch=true&resourceVersion=0&timeoutSeconds=1")
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("how", ["kubeadm", "systemd"])
+def test_without_etcd_in_the_directory_upstream_accepts_ours(new_cluster: Callable[..., Cluster], how: str) -> None:
+    cluster = new_cluster(f"our-etcd-{how}")
+    assert "etcd is kubette's" in cluster.up(f"--upstream={judges.UPSTREAM}", f"--style={how}", "--workers=0")
+    assert_upstreams(cluster, upstream.KUBERNETES)
+    assert '"ADDED"' in watch_from_zero(cluster)
+    cluster.remove()
+
+
+@pytest.mark.long
+def test_an_old_etcd_is_reported_until_it_is_replaced(new_cluster: Callable[..., Cluster], tmp_path: Path) -> None:
+    for name in CONTROL_PLANE:
+        (tmp_path / name).symlink_to(str(judges.find(name)))
+    version = inspection.upstream(tmp_path / "etcd").version
+    if not etcd_support.is_too_old(version):
+        pytest.skip(f"this computer's etcd {version} is new enough")
+    complaint = f"etcd {version} is too old"
+    cluster = new_cluster("old-etcd")
+    assert complaint in cluster.up(f"--upstream={tmp_path}", "--style=systemd", "--workers=0")
+    assert "RequestWatchProgress is disabled" in watch_from_zero(cluster)
+    cluster("down")
+    assert complaint in cluster.up()
+    eventually(lambda: cluster.run("doctor").stdout, lambda report: complaint in report)
+    assert complaint in cluster.run("swap", "etcd", str(tmp_path / "etcd"), timeout_s=SWAP_TIMEOUT_S).stderr
+    cluster("swap", "etcd", *current_etcd.command(), timeout_s=SWAP_TIMEOUT_S)
+    cluster("down")
+    assert "too old" not in cluster.up()
+    assert '"ADDED"' in watch_from_zero(cluster)
+    assert "too old" not in cluster.run("doctor").stdout
+    cluster.remove()
+
+
 @pytest.mark.long
 def test_a_downloaded_release_runs_as_units_and_comes_back_after_down(
     new_cluster: Callable[..., Cluster], monkeypatch: pytest.MonkeyPatch
@@ -165,9 +204,9 @@ def test_with_containerd_the_kubelet_and_kube_proxy_are_upstreams_too(
     new_cluster: Callable[..., Cluster], how: str
 ) -> None:
     cluster = new_cluster(f"nodes-{how}")
-    assert "NetworkPolicies are not enforced" in cluster.up(
-        FOLDER, "--runtime=containerd", f"--style={how}", "--workers=1"
-    )
+    with current_etcd.added_to(judges.UPSTREAM) as programs:
+        output = cluster.up(f"--upstream={programs}", "--runtime=containerd", f"--style={how}", "--workers=1")
+    assert "NetworkPolicies are not enforced" in output
     start_web(cluster)
     assert_upstreams(cluster, (*CONTROL_PLANE, "kubelet", "kube-proxy"))
     cluster.kubectl("expose", "deployment", "web", "--port=80")

@@ -23,6 +23,7 @@ from kubette.cluster.errors import CommandError, ConfigError
 from kubette.cluster.machine_config import MachineConfig
 from kubette.cluster.operations import report, session
 from kubette.cluster.progress import Progress
+from kubette.cluster.upstream import etcd_support
 from kubette.component_base.cli.flags import parse_bool
 from kubette.machines import client, confinement, layout, observed, spec
 from kubette.machines.disk import own_python, real_node, replacements
@@ -69,7 +70,7 @@ def create(config: ClusterConfig, progress: Progress, *, retain: bool = False, k
         hollow = hollow_nodes.read(cluster_dir, cluster, config.hollow_config)
         with _prepared(cluster_dir, cluster, config.api_port, kubeconfig) as api_socket:
             progress.say(f'Creating cluster "{cluster.name}" ({cluster.kubernetes_version}) ...')
-            for warning in graduated.warnings(cluster):
+            for warning in (*graduated.warnings(cluster), *etcd_support.warnings(cluster)):
                 progress.warn(warning)
             launch = boots.Launch(cluster, api_socket, hollow)
             boot = boots.Create(cluster_dir, progress, launch, kubeconfig, _hollow_config(config), retain=retain)
@@ -172,6 +173,8 @@ def _boot_again(
         )
     with _prepared(cluster_dir, cluster, wanted.api_port, kubeconfig) as api_socket:
         progress.say(f'Starting cluster "{cluster.name}" ({present.kubernetes_version}) ...')
+        for warning in etcd_support.warnings(cluster):
+            progress.warn(warning)
         if not cluster.is_set_up:
             removal = report.typed(cluster_dir, "down --purge")
             progress.say(f"note: this cluster was never set up completely. If it fails again, {removal} removes it.")

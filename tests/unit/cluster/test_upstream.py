@@ -8,12 +8,14 @@ from pathlib import Path
 import pytest
 
 from harness.clusters import upstream
+from kubette.api import releases
 from kubette.cluster import config, config_file, lifecycle
 from kubette.cluster.errors import ConfigError
 from kubette.cluster.progress import Progress
-from kubette.cluster.upstream import choice, report
+from kubette.cluster.upstream import choice, etcd_support, report
 from kubette.component_base.installation import foreign_program
 from kubette.component_base.installation.foreign_program import ForeignProgram
+from kubette.etcd.version import DEFAULT_VERSION
 from kubette.machines import spec
 from kubette.tools.chaos import storm
 
@@ -23,7 +25,7 @@ def planned(directory: Path) -> spec.Cluster:
     return lifecycle.with_upstream_programs(config.plan(wanted), wanted, Progress(io.StringIO()))
 
 
-def test_without_etcd_in_the_directory_the_user_is_told_which_one_runs(
+def test_without_etcd_in_the_directory_ours_runs_whatever_the_path_has(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     etcd = upstream.make_believe(tmp_path / "bin", "v1.35.0-alpha.1.17+0123abc-dirty")["etcd"]
@@ -32,11 +34,30 @@ def test_without_etcd_in_the_directory_the_user_is_told_which_one_runs(
     assert cluster.kubernetes_version == "v1.35.0"
     assert report.notes(cluster) == []
     etcd.rename(tmp_path / "etcd")
-    assert f"etcd 3.6.4 is {tmp_path}/etcd from the PATH" in report.notes(planned(tmp_path / "bin"))[0]
-    upstream.script(tmp_path / "etcd", "echo etcd Version: 3.3.25")
     cluster = planned(tmp_path / "bin")
     assert "etcd" not in cluster.foreign_programs
     assert report.notes(cluster)[0].startswith("etcd is kubette's")
+
+
+def warnings(release: str, versions: dict[str, str]) -> list[str]:
+    programs = {name: ForeignProgram("custom", version, name, "") for name, version in versions.items()}
+    return etcd_support.warnings(dataclasses.replace(spec.plan("mixed", 1, 0, release), swapped=programs))
+
+
+def test_an_etcd_is_too_old_only_for_an_api_server_that_checks_it() -> None:
+    versions = ("", "3.4.30", "3.4.31", "3.5.0", "3.5.12", "3.5.13", "3.6.0")
+    for api_server in ("v1.31.0", "v0.0.0-master", ""):
+        old = [each for each in versions if warnings("v1.31.0", {"etcd": each, "kube-apiserver": api_server})]
+        assert old == ["3.4.30", "3.5.0", "3.5.12"]
+    assert not warnings("v1.34.3", {"etcd": "3.4.23"})
+    assert not warnings("v1.30.0", {"etcd": "3.4.23", "kube-apiserver": "v1.30.14"})
+
+
+def test_upstreams_api_server_accepts_our_etcd_of_the_same_release() -> None:
+    assert not etcd_support.is_too_old(DEFAULT_VERSION)
+    for minor in range(releases.OLDEST_MINOR, releases.NEWEST_MINOR + 1):
+        assert not warnings(f"v1.{minor}.0", {"kube-apiserver": f"v1.{minor}.0"})
+    assert "etcd 3.5.12 is too old" in warnings("v1.30.0", {"kube-apiserver": "v1.31.0"})[0]
 
 
 def test_a_configuration_file_names_a_release_or_a_directory_beside_it(tmp_path: Path) -> None:

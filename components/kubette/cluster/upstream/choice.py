@@ -1,6 +1,5 @@
 """Decides which programs a new cluster with the setting `upstream` runs, and so which release it is of."""
 
-import contextlib
 import os
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -38,8 +37,6 @@ def choose(config: ClusterConfig, offline: bool, progress: Progress) -> Choice:
     else:
         paths = _in_directory(Path(config.upstream), components)
     programs = {name: inspection.upstream(path) for name, path in paths.items()}
-    if "etcd" not in programs and (etcd := _etcd_of_host()):
-        programs["etcd"] = etcd
     _check_fit(programs)
     return Choice(_cluster_version(config, programs[_API_SERVER].version), programs)
 
@@ -56,16 +53,6 @@ def _in_directory(directory: Path, components: Sequence[str]) -> dict[str, Path]
             "upstream's server archive has its programs in kubernetes/server/bin"
         )
     return {name: directory / name for name in ("etcd", *components) if os.path.lexists(directory / name)}
-
-
-def _etcd_of_host() -> ForeignProgram | None:
-    """Return the first real etcd on the PATH that is new enough. Upstream's server archive has none."""
-    for directory in os.get_exec_path():
-        with contextlib.suppress(ConfigError):
-            etcd = inspection.upstream(Path(directory, "etcd").absolute())
-            if etcd.release >= OLDEST_ETCD:
-                return etcd
-    return None
 
 
 def _check_fit(programs: Mapping[str, ForeignProgram]) -> None:

@@ -38,7 +38,7 @@ def notes(cluster: spec.Cluster) -> list[str]:
     found = []
     if cluster.upstream and "etcd" not in running:
         found.append(
-            f"etcd is kubette's: {cluster.upstream} had no etcd, and the PATH had no etcd 3.4 or later. "
+            f"etcd is kubette's: {cluster.upstream} had no etcd. "
             "For the real one, put it into that directory and create the cluster again."
         )
     etcd = running.get("etcd")
@@ -50,4 +50,5 @@ def notes(cluster: spec.Cluster) -> list[str]:
 
 
 def _is_from_the_path(cluster: spec.Cluster, etcd: ForeignProgram) -> bool:
+    """Return whether an earlier kubette took this etcd from the PATH. A new cluster never does that."""
     return os.path.isabs(cluster.upstream) and os.path.dirname(etcd.source) != cluster.upstream

@@ -43,13 +43,18 @@ class ForeignProgram:
     @property
     def release(self) -> tuple[int, ...]:
         """Return the version as three numbers, or an empty tuple if it is unknown."""
-        numbers = re.match(r"v?(\d+)\.(\d+)\.(\d+)", self.version)
-        return tuple(map(int, numbers.groups())) if numbers else ()
+        return release_of(self.version)
 
     def __str__(self) -> str:
         if self.owner == UPSTREAM:
             return f"upstream's {self.version}"
         return f"{self.source} {self.version}".strip()
+
+
+def release_of(version: str) -> tuple[int, ...]:
+    """Return the three numbers with which a version begins, or an empty tuple."""
+    numbers = re.match(r"v?(\d+)\.(\d+)\.(\d+)", version)
+    return tuple(map(int, numbers.groups())) if numbers else ()
 
 
 def describe(program: ForeignProgram | None) -> str:

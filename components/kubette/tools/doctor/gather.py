@@ -17,6 +17,7 @@ from kubette.client import kubeconfig, rest
 from kubette.cluster.access import admin_kubeconfig
 from kubette.cluster.errors import CommandError
 from kubette.cluster.operations import report as operations
+from kubette.cluster.upstream import etcd_support
 from kubette.machines import layout, os_errors, spec
 from kubette.machines.disk import clocks
 from kubette.machines.statuses import GatewayStatus, MachineStatus
@@ -80,6 +81,7 @@ def gather(cluster_dir: layout.Layout, cluster: spec.Cluster) -> Facts:
         disk_fault=f"{cluster_dir.root}: {system_errors.cause(unusable)}" if unusable else "",
         disk_remedy=os_errors.remedy(unusable, cluster_dir.root) if unusable else "",
         moved_installation=next((path for path in installation if not os.path.exists(path)), ""),
+        checks_etcd_version=etcd_support.is_checked(cluster),
     )
     left_s = max(SECOND_ROUND_S_MIN, began + WHOLE_S - SYSTEM_CLOCK.monotonic())
     probes = tuple(_probes(facts, listing, pids, left_s))

@@ -15,7 +15,7 @@ from kubette.cluster.errors import CommandError, PhaseError
 from kubette.cluster.operations import session
 from kubette.cluster.operations.operation import TRANSIENT, Operation, Steps
 from kubette.cluster.progress import Progress
-from kubette.cluster.upstream import inspection, report
+from kubette.cluster.upstream import etcd_support, inspection, report
 from kubette.component_base.installation import replacement
 from kubette.component_base.installation.foreign_program import ForeignProgram, describe
 from kubette.machines import layout, spec
@@ -142,6 +142,8 @@ def swap(
         except PhaseError as error:
             message = f"{error}; {operation.outcome}" if operation.outcome else str(error)
             raise PhaseError(error.component, message, error.tail) from None
+        for warning in etcd_support.warnings(cluster_dir.load()):
+            progress.warn(warning)
 
 
 def _with_swap(cluster: spec.Cluster, component: str, program: ForeignProgram | None) -> spec.Cluster:

@@ -126,6 +126,12 @@ def etcd(count: int, answering: int, **rest: Any) -> Break:
     return on(0, etcd=replace(Etcd(named, statuses), **rest))
 
 
+def old_etcd(facts: Facts) -> Facts:
+    versions = enumerate(("3.5.13", "3.5.12", "3.5.13"))
+    statuses = tuple({"Status": {"header": {"member_id": n}, "version": version}} for n, version in versions)
+    return replace(etcd(3, 3, statuses=statuses)(facts), checks_etcd_version=True)
+
+
 def member(own_id: int, leader: int = 2) -> Etcd:
     """What one of three members says, if it reaches no other."""
     members = tuple({"ID": n, "name": f"m{n}", "clientURLs": [f"https://m{n}:2379"]} for n in (1, 2, 3))
@@ -663,6 +669,7 @@ STORIES: list[tuple[str, Break, str]] = [
         "etcdctl member promote a",
     ),
     ("etcd-members-even", etcd(2, 2), "survive the loss of 0"),
+    ("etcd-too-old", old_etcd, "etcd 3.5.12 is too old"),
     ("etcd-near-quota", flag("etcd", "quota-backend-bytes", "1100000"), "1100000"),
     ("apiserver-unreachable", without_api, "connection refused"),
     (

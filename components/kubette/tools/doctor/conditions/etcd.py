@@ -5,6 +5,7 @@ import re
 from collections.abc import Iterator
 
 from kubette.apimachinery.objects import Object
+from kubette.cluster.upstream import etcd_support
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor.facts import NO_RESPONSE, Etcd, Facts, Machine, Need
 from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Match, Seen
@@ -247,6 +248,14 @@ def near_quota(facts: Facts) -> Iterator[Seen]:
             )
 
 
+def _too_old(facts: Facts) -> Iterator[Seen]:
+    if not facts.checks_etcd_version:
+        return
+    versions = {status.get("version", "") for status in _statuses(facts).values()}
+    for version in sorted(filter(etcd_support.is_too_old, versions)):
+        yield Seen("etcd", f"etcd {version} is too old", etcd_support.CONSEQUENCE, etcd_support.REMEDY)
+
+
 def even(facts: Facts) -> Iterator[Seen]:
     etcd = _told(facts)
     count = len(_voters(etcd)) if etcd and not etcd.read_error else 0
@@ -390,6 +399,7 @@ CONDITIONS = (
     Condition("etcd-member-unstarted", ERROR, "a member was added and never started", unstarted),
     Condition("etcd-learner-not-promoted", WARNING, "a learner waits to be promoted", learner),
     Condition("etcd-members-even", WARNING, "an even number of members", even),
+    Condition("etcd-too-old", WARNING, "etcd is too old for upstream's API server", _too_old),
     Condition("etcd-near-quota", WARNING, "etcd's database is nearly full", near_quota),
     Condition("etcd-data-dir-open", WARNING, "etcd's data directory can be read by everybody", data_dir_open),
 )

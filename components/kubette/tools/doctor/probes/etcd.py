@@ -147,7 +147,13 @@ async def _status(way: _Way) -> Object | str:
     except _FAILURES as error:
         return _describe(error)
     header = {"member_id": status.header.member_id, "cluster_id": status.header.cluster_id}
-    fields = {"header": header, "leader": status.leader, "dbSize": status.dbSize, "errors": list(status.errors)}
+    fields = {
+        "header": header,
+        "version": status.version,
+        "leader": status.leader,
+        "dbSize": status.dbSize,
+        "errors": list(status.errors),
+    }
     return {"Endpoint": way.url, "Status": fields}
 
 
