@@ -1,4 +1,4 @@
-"""The cgroups that hold every process of a set of servers. Ending those processes also ends their mounts and network."""
+"""The cgroups that hold every process of a set of servers. The mounts and the network end with those processes."""
 
 import contextlib
 import os

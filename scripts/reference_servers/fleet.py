@@ -61,7 +61,6 @@ def start(directory: Path, count: int) -> list[str]:
         switch = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True)
     for name in names:
         _wait_for_boot(directory, name, switch)
-    _run_on_each(directory, names, f"ctr --namespace=k8s.io images import /{software.IMAGES}")
     return names
 
 

@@ -60,15 +60,23 @@ switch() {
   wait
 }
 
+# containerd changes only its databases in place, so the other files can be hard links into the cache.
+copy_images() (
+  cd kubernetes
+  cp -a --link var "$1" 2>/dev/null || cp -a var "$1"
+  find var -name '*.db' -exec cp --parents --remove-destination {} "$1" \;
+)
+
 install_server() {
   mkdir "$1" "$1"/{root,upper,work}
   mount -t overlay -o "lowerdir=kubernetes:debian,upperdir=$1/upper,workdir=$1/work" overlay "$1/root"
   # containerd cannot put its own overlays on an overlay.
   cp -a debian/var "$1/var"
+  copy_images "$PWD/$1"
   mount --bind "$1/var" "$1/root/var"
   cp -r guest "$1/root/tmp/setup"
   cp hosts key key.pub host_key known_hosts "$1/root/tmp/setup"
-  env -i PATH=/usr/sbin:/usr/bin unshare --root="$1/root" --mount-proc bash /tmp/setup/install.sh "$1" "$network.1"
+  env -i PATH=/usr/sbin:/usr/bin unshare --root="$1/root" --mount-proc bash /tmp/setup/install.sh "$1" "$(address_of "$1")"
 }
 
 keep_running() {
@@ -77,7 +85,7 @@ keep_running() {
     status=0
     power_on "$1" &
     wait $! || status=$?
-    ip link delete "$1" || true # The kernel removes it too, but takes its time.
+    ip link delete "$1" 2>/dev/null || true # The kernel removes it too, but takes its time.
   done
 }
 

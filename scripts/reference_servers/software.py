@@ -14,14 +14,29 @@ from harness.images.oci_images import Entry, Layout, file, layer, symlink
 CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "kubette/hosts")
 KUBERNETES = CACHE.parent / "judges/bin"
 ENTRYPOINTS = Path(__file__).with_name("entrypoints")
-IMAGES = "usr/share/kubernetes-images.tar"
 COREDNS_VERSION = "1.8.4"
 PACKAGES = (
     *("systemd-sysv", "dbus", "openssh-server", "sudo", "python3", "curl", "ca-certificates", "procps", "kmod"),
     *("iproute2", "iptables", "conntrack", "ethtool", "haproxy"),
     *("containerd", "runc", "containernetworking-plugins", "etcd-server", "etcd-client", "catatonit"),
 )
+# The entry points need the two programs, and conda-forge's builds need the libraries.
+IN_EVERY_IMAGE = ("usr/bin/sh", "usr/bin/sed", *(f"usr/lib/*/lib{name}.so.?" for name in ("dl", "pthread", "resolv")))
 DEBIAN = systems.System("trixie", "3.13", systems.AMD64, PACKAGES, has_kernel=False)
+# Debian's containerd unpacks the images once. Each server starts with a copy of its directory.
+UNPACK_IMAGES = """
+mount --bind -o ro "$1" "$1"
+cd "$1"
+mount --bind "$2" mnt
+mount -t proc proc proc
+mount -t tmpfs run run
+mount -t tmpfs tmp tmp
+printf 'version = 2\ndisabled_plugins = ["io.containerd.grpc.v1.cri"]' >run/config.toml
+chroot . containerd --config /run/config.toml --root /mnt/var/lib/containerd &
+until [ -e run/containerd/containerd.sock ]; do kill -0 $!; sleep 0.1; done
+tar --create --directory mnt/layout . | chroot . ctr --namespace=k8s.io images import -
+kill $! && wait
+"""
 
 
 def build() -> tuple[Path, Path]:
@@ -62,23 +77,16 @@ def _write_kubernetes(root: Path, version: str, debian: Path, coredns: Path) -> 
     for name in ("kubeadm", "kubelet", "kubectl"):
         shutil.copy(KUBERNETES / name, root / "usr/bin")
     programs = {"coredns": coredns, "etcd": debian / "usr/bin/etcd", "pause": debian / "usr/bin/catatonit"}
-    shell = layer(
-        *_with_libraries(
-            debian,
-            "usr/bin/sh",
-            "usr/bin/sed",
-            "usr/lib/*/libresolv.so.2",
-            "usr/lib/*/libpthread.so.0",
-            "usr/lib/*/libdl.so.2",
-        ),
-        symlink("bin", "usr/bin"),
-    )
+    shell = layer(*_with_libraries(debian, *IN_EVERY_IMAGE), symlink("bin", "usr/bin"))
     layout = Layout(root / "layout")
-    for image in run([KUBERNETES / "kubeadm", "config", "images", "list", "--kubernetes-version", version]).split():
+    images = run([KUBERNETES / "kubeadm", "config", "images", "list", "--kubernetes-version", version])
+    (root / "usr/share/kubernetes-images").write_text(images)
+    for image in images.split():
         name = Path(image).name.partition(":")[0]
         own = layer(*_program(name, programs.get(name, KUBERNETES / name)), *_tools(name, debian))
         layout.add(image, [shell, own], Entrypoint=[name], Env=["PATH=/usr/local/bin:/usr/sbin:/usr/bin"])
-    run(["tar", "--create", "--file", root / IMAGES, "--directory", layout.path, "."])
+    unshare = ["unshare", "--mount", "--net", "--pid", "--fork", "--kill-child"]
+    run([*unshare, "env", "-i", "PATH=/usr/sbin:/usr/bin", "sh", "-ec", UNPACK_IMAGES, "sh", debian, root])
     shutil.rmtree(layout.path)
 
 

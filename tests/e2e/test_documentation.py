@@ -61,6 +61,7 @@ LESS = (
     ),
     (re.compile(r"^kubette load --from docker (\S+)$"), r"kubette load --tag \1 ~/built"),
     (re.compile(r"^scripts/hosts\b.*"), "scripts/hosts --list"),
+    (re.compile(r"^(scripts/servers \w+).*"), r"\1 --help"),  # test_reference_servers.py runs it.
     (re.compile(r"^scripts/judge-breakages\b.*"), "scripts/judge-breakages --list"),
     (re.compile(r"^scripts/judge-controllers\b.*"), "scripts/judge-controllers --help"),
     (re.compile(r"^scripts/ui\b.*"), "scripts/ui --help"),  # one needs a registry, and both write into the checkout

@@ -1,10 +1,11 @@
-# Prepares a new server for kubeadm, before its first boot: install.sh NAME NAMESERVER
+# Prepares a new server for kubeadm, before its first boot: install.sh NAME ADDRESS
 set -euo pipefail
 cd "$(dirname "$0")"
 
 echo "$1" >/etc/hostname
 systemd-id128 new >/etc/machine-id
 rm -f /etc/resolv.conf /var/lib/dbus/machine-id
+# Nothing listens there, so the lookup of an outside name fails at once, also in a pod.
 echo "nameserver $2" >/etc/resolv.conf
 echo "127.0.0.1 localhost loadbalancer" | cat - hosts >/etc/hosts
 echo "net.ipv4.ip_forward = 1" >/etc/sysctl.d/kubernetes.conf
@@ -18,7 +19,7 @@ install --mode=600 key.pub /root/.ssh/authorized_keys
 
 mkdir -p /opt/cni /etc/cni/net.d /etc/kubernetes/manifests
 ln -s /usr/lib/cni /opt/cni/bin
-pause=$(tar -xOf /usr/share/kubernetes-images.tar ./index.json | grep -o '[^"]*/pause:[^"]*')
+pause=$(grep /pause: /usr/share/kubernetes-images)
 cat >/etc/containerd/config.toml <<END
 version = 2
 
