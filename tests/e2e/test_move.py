@@ -10,8 +10,15 @@ import pytest
 from harness.clusters import used_cluster
 from harness.kube_api import apiserver
 from harness.processes.eventually import eventually
+from harness.session import isolation
 
-pytestmark = [pytest.mark.root, pytest.mark.long, pytest.mark.timeout(2400), pytest.mark.needs("kubeadm", "openssl")]
+pytestmark = [
+    pytest.mark.long,
+    pytest.mark.root,
+    pytest.mark.online,  # The first run installs the servers' packages.
+    pytest.mark.needs("kubeadm", "debootstrap", "ssh", "micromamba", "openssl", "ctr"),
+    pytest.mark.timeout(2400),
+]
 
 SCRIPT = Path(__file__).parents[2] / "scripts/servers"
 AS_ADMIN = "export KUBECONFIG=/etc/kubernetes/admin.conf"
@@ -32,7 +39,8 @@ class Servers:
         self.names = [f"server{number}" for number in range(1, count + 1)]
 
     def __enter__(self):
-        subprocess.run([SCRIPT, "up", self.directory, "--bare", f"--count={len(self.names)}"], check=True)
+        up = [SCRIPT, "up", self.directory, "--bare", f"--count={len(self.names)}"]
+        subprocess.run([*isolation.outside(), *up], check=True)
         return self
 
     def __exit__(self, *_):

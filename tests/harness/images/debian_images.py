@@ -92,7 +92,7 @@ def base() -> bytes:
     applets = subprocess.run([busybox_program(), "--list"], capture_output=True, text=True, check=True).stdout.split()
     return layer(
         file("bin/busybox", busybox_program().read_bytes(), 0o755),
-        *(hardlink(f"bin/{name}", "bin/busybox") for name in applets if name != "busybox"),
+        *(hardlink(f"bin/{name}", "bin/busybox", 0o755) for name in applets if name != "busybox"),
         *(file("etc/passwd", _PASSWD), file("etc/group", _GROUP)),
         *(
             directory("tmp", 0o1777),
@@ -221,7 +221,7 @@ def layered(layout: Layout) -> str:
         layer(
             directory("t/closed", 0o555),
             file("t/closed/a", "a", 0o400),
-            hardlink("t/b", "t/closed/a"),
+            hardlink("t/b", "t/closed/a", 0o400),
             symlink("t/nowhere", "/no/such"),
         ),
         layer(

@@ -57,8 +57,9 @@ def symlink(name: str, target: str) -> Entry:
     return entry(name, tarfile.SYMTYPE, 0o777, linkname=target)
 
 
-def hardlink(name: str, target: str) -> Entry:
-    return entry(name, tarfile.LNKTYPE, linkname=target)
+def hardlink(name: str, target: str, mode: int = 0o644) -> Entry:
+    """containerd gives the file the mode of the link."""
+    return entry(name, tarfile.LNKTYPE, mode, linkname=target)
 
 
 def layer(*entries: Entry) -> bytes:
