@@ -2,8 +2,8 @@
 `protobuf`.
 
 Objects must already conform to their schema. Absent fields are not written. Upstream writes their zero values, which
-every reader treats the same. Each field's writer is built when its message is first used, so encoding takes one call
-per field.
+every reader treats the same. Each field's writer is built when its message is first used, so encoding looks nothing
+up in the table of messages.
 """
 
 import base64
@@ -14,7 +14,7 @@ from typing import Any
 
 import orjson
 
-from kubette.apimachinery import protobuf, timestamps
+from kubette.apimachinery import protobuf, repeated_parts, timestamps
 from kubette.apimachinery.objects import Object
 from kubette.stdx import varints
 
@@ -25,6 +25,21 @@ _VARINT = 0
 _FIXED64 = 1
 _SIZED = 2
 _GO_ESCAPES = tuple((char.encode(), b"\\u%04x" % ord(char)) for char in "<>&\u2028\u2029")
+_ONE_BYTE = varints.ONE_BYTE
+# A workload's pods share these messages. Their containers and volumes differ, in the name of the token's volume.
+_OFTEN_THE_SAME = frozenset(
+    {
+        "core/v1.Affinity",
+        "core/v1.ContainerPort",
+        "core/v1.EnvVar",
+        "core/v1.Probe",
+        "core/v1.ProjectedVolumeSource",
+        "core/v1.ResourceRequirements",
+        "core/v1.SecurityContext",
+        "core/v1.Toleration",
+        "meta/v1.OwnerReference",
+    }
+)
 
 
 def encode(obj: Object) -> bytes:
@@ -34,11 +49,20 @@ def encode(obj: Object) -> bytes:
 
 def message(obj: Object) -> bytes:
     """Encode an object without its apiVersion and kind, as input for `envelope` or `list_of`."""
-    return _message(protobuf.message_of(obj["apiVersion"], obj["kind"]), obj)
+    return _message(_message_of(obj["apiVersion"], obj["kind"]), obj)
+
+
+_message_of = functools.lru_cache(maxsize=256)(protobuf.message_of)
 
 
 def envelope(api_version: str, kind: str, raw: bytes) -> bytes:
-    return protobuf.MAGIC + _sized(1, _sized(1, api_version.encode()) + _sized(2, kind.encode())) + _sized(2, raw)
+    return _envelope_head(api_version, kind) + varints.encode(len(raw)) + raw
+
+
+@functools.lru_cache(maxsize=256)
+def _envelope_head(api_version: str, kind: str) -> bytes:
+    """Return what an envelope has before the length of its content."""
+    return protobuf.MAGIC + _sized(1, _sized(1, api_version.encode()) + _sized(2, kind.encode())) + _tag(2, _SIZED)
 
 
 def list_of(api_version: str, kind: str, metadata: Object, items: Iterable[bytes]) -> bytes:
@@ -50,7 +74,8 @@ def list_of(api_version: str, kind: str, metadata: Object, items: Iterable[bytes
     tag = _tag(numbers["items"], _SIZED)
     for item in items:
         parts += (tag, varints.encode(len(item)), item)
-    return envelope(api_version, kind, b"".join(parts))
+    # A list can have many megabytes, so it is copied only once.
+    return b"".join([_envelope_head(api_version, kind), varints.encode(sum(map(len, parts))), *parts])
 
 
 def frame(type: str, body: bytes) -> bytes:
@@ -77,68 +102,100 @@ def _integer(number: int, value: int) -> bytes:
 
 
 def _message(name: str, obj: Object) -> bytes:
-    named, inlined = _writers(name)
-    parts = [named[key](value) for key, value in obj.items() if value is not None and key in named]
-    if inlined:
-        parts += [write(obj) for write in inlined]
+    strings, others, inlined = _writers(name)
+    parts: list[bytes] = []
+    for key, value in obj.items():
+        if value is None:
+            continue
+        if key in strings:  # Most fields are strings, so they are written without a call.
+            content = value.encode()
+            size = len(content)
+            parts += (strings[key], _ONE_BYTE[size] if size < 0x80 else varints.encode(size), content)
+        elif key in others:
+            parts.append(others[key](value))
+    for write in inlined:
+        parts.append(write(obj))
     return b"".join(parts)
 
 
 @functools.cache
-def _writers(name: str) -> tuple[dict[str, Writer], list[Writer]]:
-    """Return the writers of the fields by JSON name, and those of inlined messages, which get the whole object."""
-    named: dict[str, Writer] = {}
+def _writers(name: str) -> tuple[dict[str, bytes], dict[str, Writer], list[Writer]]:
+    """Return the tags of a message's strings, the writers of its other fields, and those of its inlined messages.
+
+    The first two are by JSON name. The writer of an inlined message gets the whole object.
+    """
+    strings: dict[str, bytes] = {}
+    others: dict[str, Writer] = {}
     inlined: list[Writer] = []
     for number, (json_name, code, reference, flags) in protobuf.messages().get(name, {}).items():
-        write = _map(number, reference) if code == "M" else _single(number, code, reference)
-        if "r" in flags:
-            write = functools.partial(_repeated, write)
-        if json_name:
-            named.setdefault(json_name, write)
+        if json_name in strings or json_name in others:
+            continue
+        if not json_name:
+            inlined.append(_field(number, code, reference, flags))
+        elif code == "s" and "r" not in flags:
+            strings[json_name] = _tag(number, _SIZED)
         else:
-            inlined.append(write)
-    return named, inlined
+            others[json_name] = _field(number, code, reference, flags)
+    return strings, others, inlined
 
 
-def _repeated(write: Writer, values: list[Any]) -> bytes:
-    return b"".join(map(write, values))
+def _field(number: int, code: str, reference: str, flags: str) -> Writer:
+    write = _map(number, reference) if code == "M" else _single(number, code, reference)
+    if "r" in flags:
+        write = _repeated(write)
+    return repeated_parts.cached(write) if reference in _OFTEN_THE_SAME else write
+
+
+def _repeated(write: Writer) -> Writer:
+    return lambda values: write(values[0]) if len(values) == 1 else b"".join(map(write, values))
 
 
 def _map(number: int, reference: str) -> Writer:
     code, _, below = reference.partition(":")
+    tag = _tag(number, _SIZED)
     write_key = _single(1, "s", "")
     write_value = _single(2, code, below)
-    return lambda entries: b"".join(
-        [_sized(number, write_key(key) + write_value(value)) for key, value in entries.items()]
-    )
+
+    def write(entries: Object) -> bytes:
+        parts: list[bytes] = []
+        for key, value in entries.items():
+            entry = write_key(key) + write_value(value)
+            parts += (tag, varints.encode(len(entry)), entry)
+        return b"".join(parts)
+
+    return write
 
 
 def _single(number: int, code: str, reference: str) -> Writer:
     if code in "ib":
-        return functools.partial(_integer, number)
+        varint_tag = _tag(number, _VARINT)
+        return lambda value: varint_tag + varints.encode(value)
     if code == "d":
         return lambda value: _tag(number, _FIXED64) + struct.pack("<d", value)
     tag = _tag(number, _SIZED)
     content_of = _content(code, reference)
 
     def write(value: Any) -> bytes:
-        content = content_of(value)
+        content = _message(reference, value) if content_of is None else content_of(value)
         size = len(content)
-        return tag + (varints.ONE_BYTE[size] if size < 0x80 else varints.encode(size)) + content
+        return tag + (_ONE_BYTE[size] if size < 0x80 else varints.encode(size)) + content
 
     return write
 
 
-def _content(code: str, reference: str) -> Writer:
+def _content(code: str, reference: str) -> Writer | None:
+    """Return the writer of a sized field's content, or None if that is an ordinary message."""
     if code == "s":
         return str.encode
     if code == "y":
         return base64.b64decode
     if protobuf.wraps_list(reference):
-        return _writers(reference)[1][0]
-    return _OWN_FORMS.get(reference) or functools.partial(_message, reference)
+        _, _, (write_items,) = _writers(reference)
+        return write_items
+    return _OWN_FORMS.get(reference)
 
 
+@functools.lru_cache(maxsize=512)  # Objects that change together share a few timestamps.
 def _time(text: str | None) -> bytes:
     return _integer(1, int(timestamps.parse_time(text) // 1)) if text else b""
 
