@@ -98,7 +98,10 @@ class Kind:
         return GroupVersion(self.stored_group, self.stored_version) if self.stored_version else self.gv
 
     def subresource(self, name: str) -> Subresource | None:
-        return next((one for one in self.subresources if one.name == name), None)
+        for one in self.subresources:
+            if one.name == name:
+                return one
+        return None
 
     def has_status(self) -> bool:
         return self.subresource("status") is not None

@@ -6,7 +6,8 @@ from kubette.apimachinery import k8s
 
 
 def all_containers(spec: k8s.PodSpec) -> Iterator[k8s.Container]:
-    yield from without_ephemeral(spec)
+    yield from spec.get("initContainers") or ()
+    yield from spec.get("containers") or ()
     yield from spec.get("ephemeralContainers") or ()
 
 

@@ -8,7 +8,9 @@ import json
 from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple
 
-from kubette.apimachinery import field_set, status, typed
+import orjson
+
+from kubette.apimachinery import field_set, repeated_parts, status, typed
 from kubette.apimachinery.field_set import Trie
 from kubette.apimachinery.objects import Object
 from kubette.apimachinery.schema import Schema
@@ -201,12 +203,15 @@ def track_update(
     if old is not None and not managed:
         _set_managed(new, {})  # An object without managedFields is not tracked until its first apply.
         return
+    identity = Manager(manager or "unknown", operation, api_version, subresource)
+    if not managed and not reset_fields and (api_version, new.get("kind")) == ("v1", "Pod"):
+        _track_new_pod(new, identity, time, schema)
+        return
     managed = _reconciled(_of_group(managed, api_version), api_version, schema)
     new_seen = _without_managed_fields(new)
     # The lines below work out what this write has changed. Those fields become the writer's, and nobody else's.
     old_seen = _without_managed_fields(old) if old is not None else _empty_object(new_seen, schema)
     comparison = typed.compare(old_seen, new_seen, schema)
-    identity = Manager(manager or "unknown", operation, api_version, subresource)
     if reset_fields:
         ignored = field_set.of_paths(*reset_fields)
         comparison = typed.Comparison(*(field_set.recursive_difference(one, ignored) for one in comparison))
@@ -220,6 +225,23 @@ def track_update(
         # The time says when the set of fields last changed, so a write that gains nothing keeps it.
         managed[identity] = Entry(fields, time if fields != former.fields or not former.time else former.time)
     _set_managed(new, _cap(managed))
+
+
+def _track_new_pod(pod: Object, creator: Manager, time: str, schema: Schema) -> None:
+    """Give the creator all fields of a pod. They are worked out once for replicas, which differ only in their names."""
+    metadata = _without_managed_fields(pod).get("metadata") or {}
+    fields = orjson.loads(_fields_of_new({**pod, "metadata": {**metadata, "name": ""}}, schema))
+    _set_managed(pod, {creator: Entry(time=time)} if fields else {})
+    if fields:
+        pod["metadata"]["managedFields"][0]["fieldsV1"] = fields
+
+
+@repeated_parts.cached
+def _fields_of_new(obj: Object, schema: Schema) -> str:
+    """Return the FieldsV1 of a new object, as JSON."""
+    comparison = typed.compare(_empty_object(obj, schema), obj, schema)
+    changed = field_set.union(comparison.added, comparison.modified)
+    return orjson.dumps(field_set.to_wire(field_set.difference(changed, _STRIPPED))).decode()
 
 
 def _of_group(managed: Managed, api_version: str) -> Managed:

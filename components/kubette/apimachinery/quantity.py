@@ -69,7 +69,7 @@ class Quantity:
         return self if self.nanos % step == 0 else Quantity(self.milli_value * step, self.format)
 
     def __str__(self) -> str:
-        return _canonical(self)
+        return _canonical(self.nanos, self.format)
 
 
 def _round_up(nanos: int, unit: int) -> int:
@@ -81,9 +81,10 @@ def parse(text: object) -> Quantity:
 
     Numbers are read as their decimal text, as upstream's JSON decoder does.
     """
-    if isinstance(text, bool) or not isinstance(text, str | int | float):
-        raise ValueError(FORMAT_ERROR)
-    text = str(text)
+    if not isinstance(text, str):
+        if isinstance(text, bool) or not isinstance(text, int | float):
+            raise ValueError(FORMAT_ERROR)
+        text = str(text)
     if len(text) > _LENGTH_MAX:
         raise ValueError("unable to parse numeric part of quantity")
     return _parse(text)
@@ -121,13 +122,13 @@ def _parse(text: str) -> Quantity:
     return Quantity(-nanos if sign == "-" else nanos, family)
 
 
-def _canonical(quantity: Quantity) -> str:
+@lru_cache(maxsize=1024)
+def _canonical(nanos: int, family: str) -> str:
     """Format a quantity with the largest suffix that needs no fraction. Fractional binary amounts become decimal."""
-    nanos = quantity.nanos
     if nanos == 0:
         return "0"
     sign, size = ("-", -nanos) if nanos < 0 else ("", nanos)
-    if quantity.format == BINARY_SI and size % _NANO == 0 and size >= 1024 * _NANO:
+    if family == BINARY_SI and size % _NANO == 0 and size >= 1024 * _NANO:
         number = size // _NANO
         exponent = 0
         while number % 1024 == 0 and exponent < 60:
@@ -136,10 +137,10 @@ def _canonical(quantity: Quantity) -> str:
         return f"{sign}{number}{_BINARY_SUFFIX[exponent]}"
     number = size
     exponent = -9
-    while number % 1000 == 0 and (exponent < 18 or quantity.format == DECIMAL_EXPONENT):
+    while number % 1000 == 0 and (exponent < 18 or family == DECIMAL_EXPONENT):
         number //= 1000
         exponent += 3
-    if quantity.format == DECIMAL_EXPONENT:
+    if family == DECIMAL_EXPONENT:
         return f"{sign}{number}e{exponent}" if exponent else f"{sign}{number}"
     return f"{sign}{number}{_DECIMAL_SUFFIX[exponent]}"
 

@@ -210,7 +210,7 @@ def _compare(old: Any, new: Any, schema: Schema) -> tuple[Trie, Trie, Trie]:
     removed: Trie = {}
     is_map = _is_map(schema)
     before, after = walked
-    for name in (*before, *(name for name in after if name not in before)):
+    for name in before | after:
         one = before.get(name, _ABSENT)
         other = after.get(name, _ABSENT)
         if one == other:

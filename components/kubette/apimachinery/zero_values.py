@@ -55,6 +55,8 @@ class Layout:
                 obj[name] = None
                 changed = True
         for name, value in obj.items():
+            if type(value) is str:  # Most values are.
+                continue
             if type(value) is dict:
                 if name in self.structs:
                     changed |= self.structs[name].fill(value)

@@ -23,6 +23,8 @@ def set_defaults(pod: k8s.Pod, items: Iterable[k8s.LimitRangeItem]) -> None:
         if item["type"] == "Container":
             defaults["requests"] |= item.get("defaultRequest") or {}
             defaults["limits"] |= item.get("default") or {}
+    if not any(defaults.values()):
+        return
     notes = []
     for field, noun in (("containers", "container"), ("initContainers", "init container")):
         for container in get_in(pod, "spec", field) or ():

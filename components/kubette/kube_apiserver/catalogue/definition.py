@@ -73,7 +73,7 @@ class Definition:
 
     @property
     def is_stored_version(self) -> bool:
-        return self.kind.api_version == self.stored.api_version
+        return self.kind.version == self.stored.version and self.kind.group == self.stored.group
 
     def to_served(self, obj: Object) -> Object:
         return obj if self.is_stored_version else conversions.convert(obj, self.kind.gv)

@@ -34,11 +34,9 @@ def head_of(api_version: str, kind: str) -> bytes:
 
 def encode(obj: Object) -> bytes:
     """Encode an object for etcd, with kind, apiVersion and metadata first, and without resourceVersion."""
-    metadata = {key: value for key, value in obj["metadata"].items() if key != "resourceVersion"}
-    ordered = {"kind": obj["kind"], "apiVersion": obj["apiVersion"], "metadata": metadata}
-    for key, value in obj.items():
-        if key not in ordered:
-            ordered[key] = value
+    ordered = {"kind": obj["kind"], "apiVersion": obj["apiVersion"], "metadata": None, **obj}
+    metadata = ordered["metadata"] = dict(obj["metadata"])
+    metadata.pop("resourceVersion", None)
     return orjson.dumps(ordered)
 
 

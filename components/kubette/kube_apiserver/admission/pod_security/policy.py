@@ -70,6 +70,8 @@ def is_stricter(level: str, than: str) -> bool:
 
 def of_labels(labels: Mapping[str, str], defaults: Policy) -> tuple[Policy, list[FieldError]]:
     """Return the policy of a namespace and the errors in its labels."""
+    if not any(label.startswith(PREFIX) for label in labels):
+        return defaults, []
     errors: list[FieldError] = []
     found: dict[str, Standard] = {}
     for mode, standard in zip(MODES, defaults, strict=True):

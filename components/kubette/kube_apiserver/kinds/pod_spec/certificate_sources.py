@@ -9,9 +9,9 @@ from kubette.kube_apiserver.kinds.shared.walk import Field
 
 
 def validate(projected: Field) -> Errors:
-    sources = [source for source in projected["sources"] if source["podCertificate"].is_set]
-    if not sources:
+    if not any(source and "podCertificate" in source for source in projected["sources"].value or ()):
         return []
+    sources = [source for source in projected["sources"] if source["podCertificate"].is_set]
     errors: Errors = []
     taken = _paths_of_other_sources(projected)
     for source in sources:

@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from typing import Any
 
-from kubette.apimachinery import field_errors, k8s, names
+from kubette.apimachinery import field_errors, k8s, names, repeated_parts
 from kubette.apimachinery.field_errors import Errors, child
 from kubette.kube_apiserver.kinds.pod_spec import (
     environment_validation,
@@ -146,9 +146,12 @@ def _container(container: k8s.Container, volumes: dict[str, k8s.Volume], path: s
         child(path, "terminationMessagePolicy"),
         ("File", "FallbackToLogsOnError"),
     )
-    errors += _ports(container.get("ports") or [], child(path, "ports"))
-    errors += environment_validation.variables(container.get("env") or [], child(path, "env"))
-    errors += environment_validation.sources(container.get("envFrom") or [], child(path, "envFrom"))
+    if container.get("ports"):
+        errors += _ports(container["ports"], child(path, "ports"))
+    if container.get("env"):
+        errors += environment_validation.variables(container["env"], child(path, "env"))
+    if container.get("envFrom"):
+        errors += environment_validation.sources(container["envFrom"], child(path, "envFrom"))
     errors += volume_validation.mounts(container, volumes, path)
     errors += field_checks.one_of(
         container.get("imagePullPolicy"), child(path, "imagePullPolicy"), ("Always", "IfNotPresent", "Never")
@@ -384,6 +387,7 @@ def _handler(handler: Mapping[str, Any], path: str, grace: int | None) -> Errors
     ]
 
 
+@repeated_parts.skips_known_valid
 def _ports(ports: list[k8s.ContainerPort], path: str) -> Errors:
     errors: Errors = []
     seen: set[str] = set()

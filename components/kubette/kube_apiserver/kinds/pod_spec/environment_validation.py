@@ -1,12 +1,13 @@
 """Pure: the variables of a container (upstream's `ValidateEnv`, `ValidateEnvFrom`)."""
 
-from kubette.apimachinery import field_errors, k8s, names
+from kubette.apimachinery import field_errors, k8s, names, repeated_parts
 from kubette.apimachinery.field_errors import Errors, child
 from kubette.kube_apiserver.kinds.pod_spec import downward_references
 from kubette.kube_apiserver.kinds.shared import field_checks
 from kubette.stdx.mappings import get_in
 
 
+@repeated_parts.skips_known_valid
 def variables(variables: list[k8s.EnvVar], path: str) -> Errors:
     errors: Errors = []
     for index, variable in enumerate(variables):

@@ -124,7 +124,9 @@ def _file_variables(spec: k8s.PodSpec) -> Places:
 def _projected(name: str) -> Callable[[k8s.PodSpec], Places]:
     def places(spec: k8s.PodSpec) -> Places:
         for volume in spec.get("volumes") or []:
-            yield from ((source, name) for source in get_in(volume, "projected", "sources") or [])
+            for source in get_in(volume, "projected", "sources") or []:
+                if name in source:
+                    yield source, name
 
     return places
 

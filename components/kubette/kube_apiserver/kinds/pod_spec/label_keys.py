@@ -16,7 +16,7 @@ _IN_BOTH = "exists in both matchLabelKeys and labelSelector"
 def affinity_terms(spec: Field) -> list[Field]:
     """Return the terms of the pod's affinity and anti-affinity to other pods."""
     terms: list[Field] = []
-    if not spec["affinity"]:
+    if not spec.has_any("affinity"):
         return terms
     for affinity in (spec["affinity"]["podAffinity"], spec["affinity"]["podAntiAffinity"]):
         terms += affinity["requiredDuringSchedulingIgnoredDuringExecution"]
@@ -39,6 +39,8 @@ def merge(spec: k8s.PodSpec, labels: dict[str, str], minor: int) -> None:
 
 
 def _merged_terms(spec: Field, minor: int) -> list[Field]:
+    if not spec.has_any("affinity", "topologySpreadConstraints"):
+        return []
     terms = affinity_terms(spec) if minor >= AFFINITY_SINCE_MINOR else []
     if minor >= _SPREAD_MERGE_SINCE_MINOR:
         terms += spec["topologySpreadConstraints"]

@@ -65,11 +65,10 @@ def _warnings(spec: Field, annotations: Field, minor: int) -> list[str]:
     texts = _placement_warnings(spec, minor)
     texts += _annotation_warnings(annotations, spec, containers)
     texts += _volume_warnings(spec["volumes"], minor)
-    texts += _duplicates(spec["hostAliases"], "ip")
-    texts += _duplicates(spec["imagePullSecrets"], "name")
-    for secret in spec["imagePullSecrets"]:
-        if not secret["name"]:
-            texts += secret["name"].warning('invalid empty name ""')
+    if spec.has_any("hostAliases"):
+        texts += _duplicates(spec["hostAliases"], "ip")
+    if spec.has_any("imagePullSecrets"):
+        texts += _pull_secret_warnings(spec["imagePullSecrets"])
     for container in containers:
         texts += _amount_warnings(container["resources"]) + _hidden_variables(container["env"])
     texts += _port_warnings(containers, minor)
@@ -82,6 +81,8 @@ def _warnings(spec: Field, annotations: Field, minor: int) -> list[str]:
 
 
 def _placement_warnings(spec: Field, minor: int) -> list[str]:
+    if not spec.has_any("nodeSelector", "affinity", "topologySpreadConstraints"):
+        return []
     deprecated = _MORE_DEPRECATED_NODE_LABELS if minor >= _MORE_NODE_LABELS_SINCE_MINOR else _DEPRECATED_NODE_LABELS
     texts: list[str] = []
     for label in spec["nodeSelector"].value or ():
@@ -134,6 +135,14 @@ def _volume_warnings(volumes: Field, minor: int) -> list[str]:
     return texts
 
 
+def _pull_secret_warnings(secrets: Field) -> list[str]:
+    texts = _duplicates(secrets, "name")
+    for secret in secrets:
+        if not secret["name"]:
+            texts += secret["name"].warning('invalid empty name ""')
+    return texts
+
+
 def _duplicates(items: Field, name: str) -> list[str]:
     texts: list[str] = []
     seen: set[str] = set()
@@ -151,7 +160,8 @@ def _amount_warnings(resources: Field) -> list[str]:
         return texts
     for name in ("memory", "ephemeral-storage"):
         for side in ("limits", "requests"):
-            texts += field_checks.fractional_bytes(resources[side].entry(name))
+            if name in (resources.value.get(side) or ()):
+                texts += field_checks.fractional_bytes(resources[side].entry(name))
     return texts
 
 
@@ -174,6 +184,8 @@ def _port_warnings(containers: list[Field], minor: int) -> list[str]:
     for container in containers:
         ports += container["ports"]
     texts: list[str] = []
+    if len(ports) == 1 and not ports[0].has_any("hostIP"):
+        return texts
     by_number: dict[str, list[Field]] = {}
     for port in ports:
         if port["hostIP"] and not port["hostPort"]:

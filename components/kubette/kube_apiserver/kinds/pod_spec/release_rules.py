@@ -69,17 +69,21 @@ def images_without_reference(volumes: Field) -> Errors:
 
 
 def containers(spec: Field) -> list[Field]:
+    if not spec.has_any("initContainers", "ephemeralContainers"):
+        return list(spec["containers"])
     return [*spec["initContainers"], *spec["containers"], *spec["ephemeralContainers"]]
 
 
 def ip_addresses(spec: Field) -> list[Field]:
+    if not spec.has_any("dnsConfig", "hostAliases"):
+        return []
     return [*spec["dnsConfig"]["nameservers"], *(alias["ip"] for alias in spec["hostAliases"])]
 
 
 def _container(container: Field, spec: Field, minor: int) -> Errors:
     errors: Errors = []
     for variable in container["env"]:
-        if (reference := variable["valueFrom"]["fileKeyRef"]).is_set:
+        if variable.has_any("valueFrom") and (reference := variable["valueFrom"]["fileKeyRef"]).is_set:
             errors += _file_reference(reference, spec["volumes"])
     if minor < _RELAXED_VARIABLE_NAMES_SINCE_MINOR:
         errors += _strict_variable_names(container)

@@ -4,7 +4,7 @@
 
 from collections.abc import Callable
 
-from kubette.apimachinery import field_errors, k8s, names, quantity
+from kubette.apimachinery import field_errors, k8s, names, quantity, repeated_parts
 from kubette.apimachinery.field_errors import Errors, FieldError, child, key
 from kubette.kube_apiserver.kinds.shared import field_checks
 from kubette.stdx.mappings import get_in
@@ -79,6 +79,7 @@ def _consistency(spec: k8s.PodSpec, resources: k8s.ResourceRequirements, path: s
     return errors
 
 
+@repeated_parts.skips_known_valid
 def _requirements(resources: k8s.ResourceRequirements, path: str, check: Callable[[str, str], Errors]) -> Errors:
     """Check that the names are known, no amount is negative, and the requests are within the limits."""
     errors: Errors = []

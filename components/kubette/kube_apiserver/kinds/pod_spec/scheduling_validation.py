@@ -3,12 +3,13 @@
 from collections.abc import Mapping
 from typing import Any, Final, Literal
 
-from kubette.apimachinery import field_errors, k8s, names, object_meta
+from kubette.apimachinery import field_errors, k8s, names, object_meta, repeated_parts
 from kubette.apimachinery.field_errors import Errors, child
 
 _TAINT_EFFECTS = ("NoSchedule", "PreferNoSchedule", "NoExecute")
 
 
+@repeated_parts.skips_known_valid
 def tolerations(found: list[k8s.Toleration], path: str) -> Errors:
     errors: Errors = []
     for index, toleration in enumerate(found):
@@ -42,6 +43,7 @@ def tolerations(found: list[k8s.Toleration], path: str) -> Errors:
     return errors
 
 
+@repeated_parts.skips_known_valid
 def affinity(affinity: k8s.Affinity, path: str) -> Errors:
     errors: Errors = []
     node = affinity.get("nodeAffinity") or {}

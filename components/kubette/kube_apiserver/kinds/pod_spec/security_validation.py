@@ -47,6 +47,8 @@ def pod_context(spec: k8s.PodSpec, path: str) -> Errors:
 
 
 def container_context(context: k8s.SecurityContext, path: str, *, host_users: bool = True) -> Errors:
+    if not context:
+        return []
     errors: Errors = []
     for name in ("runAsUser", "runAsGroup"):
         if context.get(name) is not None:

@@ -9,7 +9,7 @@ import re
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from kubette.apimachinery import field_errors, k8s, names, object_meta, quantity
+from kubette.apimachinery import field_errors, k8s, names, object_meta, quantity, repeated_parts
 from kubette.apimachinery.field_errors import Errors, child, key
 from kubette.kube_apiserver.kinds.core import persistent_volume_claim
 from kubette.kube_apiserver.kinds.pod_spec import downward_references
@@ -92,6 +92,7 @@ _ORDER = (
         "image",
     ),
 )
+_RANKS = {name: rank for rank, name in enumerate(_ORDER)}
 
 
 def kind(holder: k8s.Volume | k8s.PersistentVolumeSpec) -> str:
@@ -100,7 +101,8 @@ def kind(holder: k8s.Volume | k8s.PersistentVolumeSpec) -> str:
 
 def source(holder: Mapping[str, Any], path: str, *, persistent: bool = False) -> Errors:
     """Validate the volume source of `holder`, which is a pod's volume or the spec of a persistent volume."""
-    kinds = [name for name in _ORDER if holder.get(name) is not None]
+    kinds = [name for name, value in holder.items() if name in _RANKS and value is not None]
+    kinds.sort(key=_RANKS.__getitem__)
     if persistent and len(kinds) > 1 and "flexVolume" in kinds[1:]:
         # Upstream does not count flexVolume as a second source, and validates it along with the other.
         flex = (
@@ -416,6 +418,7 @@ def _local(found: k8s.LocalVolumeSource, path: str) -> Errors:
     return no_backsteps(found.get("path") or "", child(path, "path"))
 
 
+@repeated_parts.skips_known_valid
 def _projected(found: k8s.ProjectedVolumeSource, path: str) -> Errors:
     errors = _mode(found, "defaultMode", path)
     seen: set[str] = set()

@@ -61,7 +61,9 @@ def mounts(container: k8s.Container, known: dict[str, k8s.Volume], path: str) ->
                 )
             )
         errors += _mount_options(mount, container, where, child(path, "volumeMounts"))
-    return errors + _devices(devices, found, known, child(path, "volumeDevices"))
+    if devices:
+        errors += _devices(devices, found, known, child(path, "volumeDevices"))
+    return errors
 
 
 def _mount_options(mount: k8s.VolumeMount, container: k8s.Container, where: str, list_path: str) -> Errors:

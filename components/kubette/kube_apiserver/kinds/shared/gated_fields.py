@@ -84,7 +84,7 @@ def _collect(value: Any, tree: _Tree, places: list[tuple[Object, str]]) -> None:
         for item in value:
             _collect(item, tree, places)
     elif value:
-        if tree.ends:
+        if tree.ends and not tree.ends.isdisjoint(value):
             places += [(value, name) for name in tree.ends if name in value]
         for name, branch in tree.branches.items():
             below = list(value.values()) if name == "*" else value.get(name)

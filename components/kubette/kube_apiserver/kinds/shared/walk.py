@@ -28,7 +28,7 @@ class Field:
     def __iter__(self) -> Iterator["Field"]:
         if not self.value:
             return iter(())
-        return (Field(item, child(self.path, index)) for index, item in enumerate(self.value))
+        return (Field(item, f"{self.path}[{index}]") for index, item in enumerate(self.value))
 
     def __bool__(self) -> bool:
         """Return whether the field is neither absent nor empty."""
@@ -37,6 +37,10 @@ class Field:
     @property
     def is_set(self) -> bool:
         return self.value is not None
+
+    def has_any(self, *names: str) -> bool:
+        """Return whether the struct has any of these fields. That is much cheaper than walking absent ones."""
+        return bool(self.value) and not self.value.keys().isdisjoint(names)
 
     def entry(self, key: str) -> "Field":
         """Return the entry of this map that has the key."""
