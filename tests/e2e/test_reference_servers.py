@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from harness.images import debian_images
-from harness.images.oci_images import Layout
+from harness.images.oci_images import Layout, file, layer, symlink
 from harness.processes.eventually import eventually
 
 pytestmark = [
@@ -51,9 +51,9 @@ def directory(tmp_path: Path) -> Iterator[Path]:
 def start_pods(directory: Path) -> None:
     """Give each server a pod behind a Service, which serves the pod's name."""
     layout = Layout(directory.with_name("image"))
-    layout.add(
-        IMAGE, [debian_images.base()], Cmd=["sh", "-c", "trap exit TERM; httpd -f -h /etc & wait"], Env=["PATH=/bin"]
-    )
+    busybox = file("bin/busybox", debian_images.busybox_program().read_bytes(), 0o755)
+    applets = [symlink(f"bin/{name}", "busybox") for name in ("sh", "httpd", "timeout", "wget")]
+    layout.add(IMAGE, [layer(busybox, *applets)], Cmd=["sh", "-c", "trap exit TERM; httpd -f -h /etc & wait"])
     archive = subprocess.check_output(["tar", "-cC", layout.path, "."])
     for name in NAMES:
         servers("ssh", directory, name, "ctr --namespace=k8s.io images import -", stdin=archive)

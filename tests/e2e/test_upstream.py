@@ -144,7 +144,8 @@ def test_a_fork_has_the_same_programs_and_outlives_its_original(ha: Cluster) -> 
 
 
 def watch_from_zero(cluster: Cluster) -> str:
-    return cluster.kubectl("get", "--raw", "/api/v1/namespaces?watch=true&resourceVersion=0&timeoutSeconds=1")
+    query = "watch=true&resourceVersion=0&allowWatchBookmarks=true&timeoutSeconds=1"
+    return cluster.kubectl("get", "--raw", f"/api/v1/namespaces?{query}")
 
 
 @pytest.mark.long
