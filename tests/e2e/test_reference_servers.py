@@ -13,6 +13,7 @@ import pytest
 from harness.images import debian_images
 from harness.images.oci_images import Layout, file, layer, symlink
 from harness.processes.eventually import eventually
+from harness.session import isolation
 
 pytestmark = [
     pytest.mark.long,
@@ -31,7 +32,7 @@ COUNTERS = re.compile(r"fs\.(\w+-(nr|state)|quota)|kernel\.(ns_last_pid|random|p
 
 
 def servers(*words: str | Path, stdin: bytes = b"", exit_code: int = 0) -> str:
-    done = subprocess.run([*SCRIPT, *words], input=stdin, capture_output=True, check=False)
+    done = subprocess.run([*isolation.outside(), *SCRIPT, *words], input=stdin, capture_output=True, check=False)
     assert done.returncode == exit_code, done.stderr.decode()
     return (done.stderr if exit_code else done.stdout).decode()
 

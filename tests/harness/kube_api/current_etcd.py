@@ -14,7 +14,7 @@ from pathlib import Path
 
 from harness.session import judges
 from kubette.cluster.errors import ConfigError
-from kubette.cluster.upstream import inspection
+from kubette.cluster.upstream import etcd_support, inspection
 from kubette.component_base.installation.foreign_program import ForeignProgram
 
 
@@ -47,7 +47,7 @@ def checked(path: Path) -> ForeignProgram:
         etcd = inspection.upstream(path)
     except ConfigError as error:
         sys.exit(f"error: {error}")
-    if etcd.release < (3, 4, 31) or (3, 5, 0) <= etcd.release < (3, 5, 13):
+    if etcd_support.is_too_old(etcd.version):
         sys.exit(
             f"error: cannot compare with {path}: it is etcd {etcd.version}, and upstream's API server needs at least "
             "3.4.31 or 3.5.13 to serve lists from its cache; remove it, and run scripts/test --judges"
