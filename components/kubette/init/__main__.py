@@ -48,6 +48,7 @@ def main(argv: Sequence[str] | None = None, ready: Callable[[], None] = lambda: 
     if os.getpid() != 1:
         print("kubette-init: this is PID 1 of a machine and cannot run as an ordinary process", file=sys.stderr)
         return 1
+    Path("/proc/self/comm").write_text("systemd")  # keepalived, for one, reports its readiness only to this name.
     with asyncio.Runner() as runner, cluster_time.followed(runner.get_loop()):
         try:
             return runner.run(_run(ready))
@@ -114,5 +115,4 @@ def _report(loop: asyncio.AbstractEventLoop, context: dict[str, object]) -> None
 
 
 if __name__ == "__main__":
-    Path("/proc/self/comm").write_text("init")
     sys.exit(main())

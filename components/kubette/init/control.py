@@ -467,6 +467,12 @@ async def _get_unit(connection: Connection, params: Params) -> object:
     return properties.details(connection.manager, connection.manager.table.unit(_name(params)))
 
 
+async def _get_unit_file_state(connection: Connection, params: Params) -> object:
+    table = connection.manager.table
+    table.unit(_name(params))  # A built-in unit has a state only once it is loaded.
+    return table.unit_file_state(_name(params))
+
+
 async def _get_unit_by_pid(connection: Connection, params: Params) -> object:
     runner = connection.manager.unit_of_pid(int(params["pid"]))
     if runner is None:
@@ -527,6 +533,8 @@ async def _resize(connection: Connection, params: Params) -> object:
 
 async def _system_state(connection: Connection, params: Params) -> object:
     manager = connection.manager
+    if params.get("wait"):
+        await manager.boot_finished.wait()
     failed = sum(1 for unit in manager.table.units.values() if unit.active_state == "failed")
     return {
         "SystemState": manager.system_state(),
@@ -600,6 +608,7 @@ METHODS: dict[str, Callable[[Connection, Params], Awaitable[object]]] = {
     "ListUnits": _list_units,
     "ListUnitFiles": _list_unit_files,
     "GetUnit": _get_unit,
+    "GetUnitFileState": _get_unit_file_state,
     "GetUnitByPID": _get_unit_by_pid,
     "GetSystemState": _system_state,
     "GetEnvironment": _environment,

@@ -55,7 +55,7 @@ class Manager:
         self.loader = loader
         self.listeners: list[Callable[[str, Unit], None]] = []
         self.inhibitors: list[Inhibitor] = []
-        self.booted = False
+        self.boot_finished = asyncio.Event()
         self.asked_down = asyncio.Event()
         self._down = asyncio.Event()
         self._preparing = ""  # This is the verb of a shutdown that waits for the inhibitors.
@@ -76,6 +76,10 @@ class Manager:
         )
         self.table = UnitTable(loader, services, self.activate, self._trigger)
         self._queue = JobQueue(self.table, self._jobs, journal, self.changed)
+
+    @property
+    def booted(self) -> bool:
+        return self.boot_finished.is_set()
 
     @property
     def going_down(self) -> str:
@@ -251,7 +255,7 @@ class Manager:
             await self.run_job(default, START)
         except MethodError as error:
             self.journal.manager(priorities.ERR, f"Failed to start {default}: {error}")
-        self.booted = True
+        self.boot_finished.set()
         self.journal.manager(priorities.INFO, "Startup finished.")
 
     def system_state(self) -> str:

@@ -7,6 +7,7 @@ import os
 
 from kubette.init.execution import cgroup
 from kubette.init.manager import Manager
+from kubette.init.unit_files.loader import LoadedUnit
 from kubette.init.unit_files.service_spec import DEPENDENCY_KEYS
 from kubette.init.units.service_runner import ExecInfo, ServiceRunner
 from kubette.init.units.unit import Unit
@@ -30,7 +31,7 @@ def of_unit(manager: Manager, unit: Unit) -> dict[str, object]:
         "DropInPaths": list(loaded.drop_in_paths),
         "Transient": unit.transient,
         "ConditionResult": unit.condition_result,
-        "LoadError": loaded.error,
+        "LoadError": _load_error(loaded),
         "StateChangeTimestamp": times.state_change,
         "ActiveEnterTimestamp": times.active_enter,
         "ActiveExitTimestamp": times.active_exit,
@@ -75,6 +76,14 @@ def of_unit(manager: Manager, unit: Unit) -> dict[str, object]:
     return properties
 
 
+def _load_error(loaded: LoadedUnit) -> str:
+    """Return why a unit is not loaded. For a broken file, systemd leaves the cause to the journal, and we name it."""
+    if loaded.error or loaded.load_state == "loaded":
+        return loaded.error
+    name, text = loaded.refusal
+    return f'org.freedesktop.systemd1.{name} "{text}"'
+
+
 def details(manager: Manager, unit: Unit) -> dict[str, object]:
     """Return all properties for `GetUnit`, including dependencies, settings and processes."""
     properties = of_unit(manager, unit)
@@ -84,15 +93,19 @@ def details(manager: Manager, unit: Unit) -> dict[str, object]:
     properties["UnitFilePreset"] = "enabled"  # systemd's default without preset files
     properties["NeedDaemonReload"] = not unit.transient and manager.loader.changed_on_disk(unit.loaded)
     properties["Names"] = [unit.name]
+    properties["CanStart"] = unit.loaded.load_state == "loaded" and not spec.refuse_manual_start
+    properties["CanStop"] = not spec.refuse_manual_stop
+    properties["CanReload"] = unit.runner is not None and bool(unit.runner.spec.commands.get("ExecReload"))
     if unit.runner is None:
         if unit.name.endswith(".service"):
-            properties |= {"Result": "success", "ExecMainStatus": 0, "NRestarts": 0}
+            properties |= {"Result": "success", "MainPID": 0, "ExecMainStatus": 0, "NRestarts": 0}
         return properties
     service = unit.runner.spec
     limits = cgroup.limits(service.resources)
     pids = unit.runner.members()[:PROCESSES_MAX] if unit.active_state not in ("inactive", "failed") else []
     properties |= {
         "TriggeredBy": _active_sockets(manager, unit.name),
+        "NotifyAccess": service.notify_access,
         "KillMode": service.kill_mode,
         "KillSignal": service.kill_signal,
         "PIDFile": service.pid_file,

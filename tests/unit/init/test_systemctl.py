@@ -34,7 +34,7 @@ def test_a_mistake_on_the_command_line_is_named(box):
         "systemctl --now=yes": "systemctl: option '--now' doesn't allow an argument",
         "systemctl -- --now": "Unknown command verb --now.",
         "systemctl start --runtime web": "systemctl: option '--runtime' has no meaning for start here",
-        "systemctl start -f web": "systemctl: option '--force' has no meaning for start here",
+        "systemctl --user start web": "Failed to connect to bus: this machine has no service managers for users",
         "systemctl --root=/mnt": "systemctl: option '--root' can only be / here",
         "systemctl --preset-mode=disable-only": "systemctl: option '--preset-mode' can only be …",
         "systemctl status -o poem web": "Unknown output 'poem'.",
@@ -63,7 +63,7 @@ def test_a_mistake_on_the_command_line_is_named(box):
         "power_commands reboot now": "Too many arguments.",
         "power_commands reboot -z": "reboot: invalid option -- 'z'",
         "power_commands halt --soon": "halt: unrecognized option '--soon'",
-        "power_commands shutdown +5 bye": "Too many arguments.",
+        "power_commands shutdown bye": "Failed to parse time specification: bye",
     }
     box.check("".join(f"$ {command}\n{message}\n[exit 1]\n" for command, message in mistakes.items()))
 

@@ -1,7 +1,7 @@
 """Implements `reboot`, `poweroff`, `halt` and `shutdown`, as in systemd's halt(8) and shutdown(8).
 
 A scheduled shutdown is a transient unit that sleeps, so that it outlives the shell it was typed in; `shutdown -c` stops
-it. Machines have no logins, so the only options about wall messages and wtmp records are those that disable them.
+it. Machines keep no list of logins, so a wall message reaches nobody.
 """
 
 import getopt
@@ -15,6 +15,8 @@ from kubette.init.commands.systemctl_options import UsageError
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 SCHEDULED = "scheduled-shutdown.service"
+# A machine can be down within milliseconds. Ansible runs `shutdown -r 0`, and fails if that command is killed.
+_DELAY_S_MIN = 1.0
 _METHODS = {"reboot": "Reboot", "poweroff": "PowerOff", "halt": "Halt"}
 _TITLES = {"reboot": "Reboot", "poweroff": "Shutdown", "halt": "Shutdown"}
 
@@ -30,9 +32,10 @@ Options:
   -f --force     Do not stop the units in order first
   -d --no-wtmp   Changes nothing, because init records every shutdown
      --no-wall   Changes nothing, because no users are warned"""
-_SHUTDOWN_HELP = """shutdown [OPTIONS...] [TIME]
+_SHUTDOWN_HELP = """shutdown [OPTIONS...] [TIME] [MESSAGE...]
 
 Stop this machine of the cluster. TIME is now, +MINUTES or HH:MM, and +1 if you leave it out.
+The message is shown to nobody.
 
 Options:
      --help      Print this text
@@ -41,6 +44,7 @@ Options:
   -r --reboot    Start again afterwards
   -h             Another way to ask for the default
      --no-wall   Changes nothing, because no users are warned
+  -k             Only pretend, and leave the machine running
   -c             Call off a shutdown that is still waiting
      --show      Print when a waiting shutdown is due"""
 
@@ -84,7 +88,7 @@ def _now(name: str, argv: Sequence[str]) -> int:
 
 
 def _shutdown(argv: Sequence[str]) -> int:
-    given, words = _options("shutdown", argv, "HPrhc", ("help", "halt", "poweroff", "reboot", "no-wall", "show"))
+    given, words = _options("shutdown", argv, "HPrhck", ("help", "halt", "poweroff", "reboot", "no-wall", "show"))
     if "help" in given:
         print(_SHUTDOWN_HELP)
         return 0
@@ -99,18 +103,19 @@ def _shutdown(argv: Sequence[str]) -> int:
     if "c" in given:
         _cancel(bus)
         return 0
-    if len(words) > 1:
-        raise UsageError("Too many arguments.")  # Upstream takes the remaining words as a message for logged-in users.
     verb = "reboot" if given & {"r", "reboot"} else "halt" if given & {"H", "halt"} else "poweroff"
     now = datetime.fromtimestamp(SYSTEM_CLOCK.wall(), UTC).astimezone()
-    delay = delay_of(words[0] if words else "+1", now)
+    time = words[0] if words else "+1"
+    delay = delay_of(time, now)
     _cancel(bus)
-    if not delay:
+    if time == "now" and "k" not in given:
         bus.call(_METHODS[verb])
         return 0
     when = (now + delay).strftime("%a %Y-%m-%d %H:%M:%S %Z")
     description = f"{_TITLES[verb]} scheduled for {when}, use 'shutdown -c' to cancel."
-    command = ["/bin/sh", "-c", f"sleep {delay.total_seconds():.0f}; exec systemctl {verb}"]
+    delay_s = max(delay.total_seconds(), _DELAY_S_MIN)
+    action = "true" if "k" in given else f"systemctl {verb}"
+    command = ["/bin/sh", "-c", f"sleep {delay_s:.0f}; exec {action}"]
     bus.call("StartTransientUnit", name=SCHEDULED, properties={"Description": description, "ExecStart": command})
     print(description, file=sys.stderr)
     return 0

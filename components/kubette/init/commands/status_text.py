@@ -133,7 +133,7 @@ def status(
     lines += _field("Triggers", [f"● {name}" for name in unit.get("Triggers", ())])
     lines += _field("Docs", unit["Documentation"])
     lines += _field("Listen", unit.get("Listen", ()))
-    if "MainPID" in unit:
+    if "ExecMainPID" in unit:
         lines += _service_lines(unit, full)
     if logs:
         lines += ["", *logs]
@@ -322,11 +322,27 @@ def show(unit: Mapping[str, object], wanted: Sequence[str], values_only: bool = 
     return "\n".join(value if values_only else f"{name}={value}" for name, value in lines)
 
 
+def _format_span(microseconds: int) -> str:
+    """Format a setting's time span, such as `1min 30s` or `100ms`."""
+    parts = []
+    for unit, size in (("d", 86_400_000_000), ("h", 3_600_000_000), ("min", 60_000_000)):
+        count, microseconds = divmod(microseconds, size)
+        parts += [f"{count}{unit}"] if count else []
+    for unit, digits in (("s", 6), ("ms", 3), ("us", 0)):
+        count, rest = divmod(microseconds, 10**digits)
+        if count:
+            parts.append(f"{count}.{rest:0{digits}}{unit}" if rest else f"{count}{unit}")
+            break
+    return " ".join(parts) or "0"
+
+
 def _value(name: str, value: Any) -> str:
     if isinstance(value, bool):
         return "yes" if value else "no"
     if name.endswith("Timestamp"):
         return format_time(value) if value else ""
+    if name.endswith("USec") and isinstance(value, int):
+        return _format_span(value)
     if name == "ExecMainCode":
         return {"exited": "1", "killed": "2", "dumped": "3"}.get(value, "0")
     if name.startswith("Exec") and isinstance(value, list):

@@ -10,7 +10,7 @@ from collections.abc import Callable, Sequence
 
 from kubette.init.commands import help_texts, status_text, unit_file_commands
 from kubette.init.commands.bus import Bus, BusError, NotBooted
-from kubette.init.commands.systemctl_options import Options, UsageError, mangle, need
+from kubette.init.commands.systemctl_options import Options, UsageError, escaped, mangle, need
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 _NO_INSTALL = """The unit files have no installation config (WantedBy=, RequiredBy=, Also=,
@@ -60,8 +60,10 @@ def main(argv: Sequence[str] | None = None) -> int:
             raise UsageError("systemctl: option '--root' can only be / here")
         if options.last("preset_mode", "full") not in ("full", "enable-only"):
             raise UsageError("systemctl: option '--preset-mode' can only be full or enable-only here")
-        if options.has("force") and command not in (*_POWER, "edit"):
-            raise UsageError(f"systemctl: option '--force' has no meaning for {command} here")
+        if options.has("user"):
+            raise UsageError("Failed to connect to bus: this machine has no service managers for users")
+        if options.has("wait") and command != "is-system-running":
+            raise UsageError(f"systemctl: option '--wait' has no meaning for {command} here")
         return COMMANDS[command](Bus(), names, options)
     except (UsageError, BusError) as error:
         print(error, file=sys.stderr)
@@ -102,6 +104,10 @@ def _job(method: str, verb: str, **more: str) -> Callable[[Bus, list[str], Optio
 
     def run(bus: Bus, names: list[str], options: Options) -> int:
         code = 0
+        for name in names:
+            if escaped(name) != name and not options.has("quiet"):
+                advice = "maybe you should use systemd-escape?"
+                print(f'Invalid unit name "{name}" escaped as "{escaped(name)}" ({advice}).', file=sys.stderr)
         for name in _expand(bus, need(names)):
             unit = bus.call("GetUnit", name=name)
             if unit["NeedDaemonReload"]:
@@ -221,9 +227,10 @@ def _is_state(accepted: tuple[str, ...]) -> Callable[[Bus, list[str], Options], 
 def _is_enabled(bus: Bus, names: list[str], options: Options) -> int:
     code = 1
     for name in need(names):
-        state = bus.call("GetUnit", name=name)["UnitFileState"]
-        if not state:
-            print(f"Failed to get unit file state for {name}: No such file or directory", file=sys.stderr)
+        state = bus.call("GetUnitFileState", name=name)
+        if state in ("", "bad"):
+            cause = "Too many levels of symbolic links" if state else "No such file or directory"
+            print(f"Failed to get unit file state for {name}: {cause}", file=sys.stderr)
             continue
         if not options.has("quiet"):
             print(state)
@@ -327,11 +334,32 @@ def _cat(bus: Bus, names: list[str], options: Options) -> int:
 
 def _show(bus: Bus, names: list[str], options: Options) -> int:
     wanted = options.list("property")
-    for index, name in enumerate(need(names) if names else ["default.target"]):
+    if not names:
+        print(status_text.show({"Version": "252", **bus.call("GetSystemState")}, wanted, options.has("value")))
+        return 0
+    for index, name in enumerate(_expand(bus, need(names))):
+        if "@." in name:
+            raise UsageError(
+                f"Failed to get properties: Unit name {name} is neither a valid invocation ID nor unit name."
+            )
         if index:
             print()
-        print(status_text.show(bus.call("GetUnit", name=name), wanted, options.has("value")))
+        unit = bus.call("GetUnit", name=name)
+        if not wanted and not options.has("all"):
+            unit = _without_empty(unit)
+        _print_lines(status_text.show(unit, wanted, options.has("value")), even_empty=options.has("value"))
     return 0
+
+
+def _without_empty(unit: dict[str, object]) -> dict[str, object]:
+    """Leave out empty properties, as systemd does. Ansible takes even an empty LoadError= for an error."""
+    return {name: value for name, value in unit.items() if status_text.show(unit, [name], values_only=True)}
+
+
+def _print_lines(text: str, even_empty: bool = False) -> None:
+    """Print nothing for an empty list, because scripts count its lines."""
+    if text or even_empty:
+        print(text)
 
 
 def _list_units(bus: Bus, names: list[str], options: Options) -> int:
@@ -346,7 +374,7 @@ def _list_units(bus: Bus, names: list[str], options: Options) -> int:
         units = [unit for unit in units if {unit["ActiveState"], unit["SubState"], unit["LoadState"]} & set(states)]
     elif not options.has("all") and not names:
         units = [unit for unit in units if unit["ActiveState"] != "inactive"]
-    print(
+    _print_lines(
         status_text.list_units(
             units, options.has("all"), not options.has("no_legend"), options.has("plain"), bool(states)
         )
@@ -368,11 +396,11 @@ def _list_unit_files(bus: Bus, names: list[str], options: Options) -> int:
         if states and file["state"] not in states:
             continue
         if any(fnmatch.fnmatchcase(file["name"], pattern) for pattern in patterns):
-            preset = "enabled" if file["state"] in ("enabled", "disabled") else "-"
+            preset = "enabled" if file["state"] not in ("static", "alias", "transient") else "-"
             rows.append((file["name"], file["state"], preset))
     lines = status_text.table(rows, ("UNIT FILE", "STATE", "PRESET"))
-    print("\n".join(lines[1:] if options.has("no_legend") else [*lines, "", f"{len(rows)} unit files listed."]))
-    return 0
+    _print_lines("\n".join(lines[1:] if options.has("no_legend") else [*lines, "", f"{len(rows)} unit files listed."]))
+    return 0 if rows else 1
 
 
 def _list_none(kind: str) -> Callable[[Bus, list[str], Options], int]:
@@ -449,7 +477,7 @@ def _kill(bus: Bus, names: list[str], options: Options) -> int:
 
 
 def _is_system_running(bus: Bus, names: list[str], options: Options) -> int:
-    state = bus.call("GetSystemState")["SystemState"]
+    state = bus.call("GetSystemState", wait=options.has("wait"))["SystemState"]
     if not options.has("quiet"):
         print(state)
     return 0 if state == "running" else 1

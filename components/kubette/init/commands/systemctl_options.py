@@ -33,6 +33,9 @@ _OPTIONS = {
     "-l": (False, "full"),
     "--value": (False, "value"),
     "--system": (False, "system"),
+    "--user": (False, "user"),
+    "--global": (False, "user"),
+    "--wait": (False, "wait"),
     "--no-ask-password": (False, "no_ask_password"),  # We never ask for a password.
     "--no-wall": (False, "no_wall"),  # nobody is logged in
     "--reverse": (False, "reverse"),
@@ -112,8 +115,19 @@ class Options:
         return self.values.get(name, [default])[-1]
 
 
+def escaped(name: str) -> str:
+    """Escape the bytes that a unit's name or a pattern cannot have, as systemd-escape does."""
+    letters = map(chr, name.replace("/", "-").encode(errors="surrogateescape"))
+    return "".join(letter if _is_plain(letter) else f"\\x{ord(letter):02x}" for letter in letters)
+
+
+def _is_plain(letter: str) -> bool:
+    return (letter.isascii() and letter.isalnum()) or letter in ":_.\\@-*?[]!"
+
+
 def mangle(name: str) -> str:
     """Complete a unit's name, so that `kubelet` means kubelet.service."""
+    name = escaped(name)
     return name if name.endswith(_SUFFIXES) or any(mark in name for mark in "*?[") else name + ".service"
 
 

@@ -1,12 +1,13 @@
 """Makes and removes the links in /etc/systemd/system for `systemctl enable`, `disable`, `mask` and `unmask`."""
 
+import errno
 import os
 from collections.abc import Sequence
 from pathlib import Path
 
 from kubette.init.method_error import MethodError
 from kubette.init.unit_files import unit_file
-from kubette.init.unit_files.loader import CONFIG_DIRECTORY, Loader
+from kubette.init.unit_files.loader import CONFIG_DIRECTORY, Loader, link_error
 from kubette.init.unit_files.service_spec import UnitSpec
 
 Change = tuple[str, str, str]  # ("symlink", link, target) or ("unlink", link, "")
@@ -32,6 +33,9 @@ def enable(loader: Loader, names: Sequence[str], directory: str = CONFIG_DIRECTO
         if name in seen:
             continue
         seen.add(name)
+        if _is_ring(loader, name) or (loader.resolve(name) != name and os.path.islink(f"{directory}/{name}")):
+            raise _linked_file_error("enable", name)
+        name = loader.resolve(name)
         loaded = loader.load(name)
         if loaded.load_state == "not-found" and loader.find_fragment(name) is None:
             raise MethodError(
@@ -57,6 +61,16 @@ def enable(loader: Loader, names: Sequence[str], directory: str = CONFIG_DIRECTO
     return carries, changes
 
 
+def _is_ring(loader: Loader, name: str) -> bool:
+    fragment = loader.find_fragment(name)
+    return fragment is not None and link_error(fragment) == errno.ELOOP
+
+
+def _linked_file_error(verb: str, name: str) -> MethodError:
+    text = f"Failed to {verb} unit: Refusing to operate on alias name or linked unit file: {name}"
+    return MethodError("org.freedesktop.systemd1.UnitLinked", text)
+
+
 def _symlink(link: Path, target: str) -> Change | None:
     if link.is_symlink() and os.readlink(link) == target:
         return None
@@ -74,8 +88,11 @@ def _symlink(link: Path, target: str) -> Change | None:
 def disable(loader: Loader, names: Sequence[str], directory: str = CONFIG_DIRECTORY) -> list[Change]:
     """Remove every link to the units in `.wants`, `.requires` and as aliases. Raises MethodError."""
     changes: list[Change] = []
-    for name in names:
-        fragment = loader.find_fragment(name)
+    for given in names:
+        if _is_ring(loader, given):
+            raise _linked_file_error("disable", given)
+        name = loader.resolve(given)
+        fragment = loader.find_fragment(name) or loader.find_fragment(given)
         if fragment is None:
             raise MethodError(
                 "org.freedesktop.systemd1.NoSuchUnit", f"Failed to disable unit: Unit file {name} does not exist."
@@ -128,13 +145,15 @@ def unmask(names: Sequence[str], directory: str = CONFIG_DIRECTORY) -> list[Chan
 
 
 def state(loader: Loader, name: str, directory: str = CONFIG_DIRECTORY) -> str:
-    """Return the UnitFileState: enabled, disabled, static, masked, alias, indirect or generated.
+    """Return the UnitFileState: enabled, disabled, static, masked, alias, indirect, or bad for a ring of links.
 
     It is empty if there is no file.
     """
     fragment = loader.find_fragment(name)
     if fragment is None:
         return ""
+    if _is_ring(loader, name):
+        return "bad"
     if os.path.realpath(fragment) == "/dev/null":
         return "masked" if str(fragment).startswith(directory) else "masked-runtime"
     if fragment.is_symlink() and os.path.basename(os.readlink(fragment)) not in (name, unit_file.template_of(name)):

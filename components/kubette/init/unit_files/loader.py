@@ -90,18 +90,25 @@ class Loader:
         return None
 
     def resolve(self, name: str) -> str:
-        """Return the unit's true name: an alias is a symbolic link to a file of another name."""
-        for _ in range(8):  # a chain of links longer than this is a loop
-            path = self.find_fragment(name)
-            if path is None or not path.is_symlink():
+        """Return the unit's true name: an alias is a symbolic link to a file of another name.
+
+        A name that leads into a ring of links stands for itself.
+        """
+        chain = [name]
+        while (target := self._alias_target(chain[-1])) != chain[-1]:
+            if target in chain:
                 return name
-            target = os.path.basename(os.readlink(path))
-            if target == name or os.readlink(path) == "/dev/null" or not NAME_PATTERN.fullmatch(target):
-                return name
-            if target == unit_file.template_of(name):
-                return name
-            name = target
-        return name
+            chain.append(target)
+        return chain[-1]
+
+    def _alias_target(self, name: str) -> str:
+        path = self.find_fragment(name)
+        if path is None or not path.is_symlink():
+            return name
+        target = os.path.basename(os.readlink(path))
+        if not NAME_PATTERN.fullmatch(target):
+            return name
+        return target.replace("@.", f"@{unit_file.name_specifiers(name)['i']}.")
 
     def drop_ins(self, name: str) -> list[Path]:
         """Return the `.conf` files of every `name.d/`, sorted by name. A higher directory hides a lower one's file."""
@@ -144,8 +151,8 @@ class Loader:
             return LoadedUnit(name, "not-found", nothing)
         if fragment is not None and (os.path.realpath(fragment) == "/dev/null" or _is_empty(fragment)):
             return LoadedUnit(name, "masked", nothing, fragment_path=str(fragment))
-        if fragment is not None and not os.path.exists(fragment):
-            warning = Remark.at("", 0, f"{name}: Failed to open {fragment}: No such file or directory", NOTICE)
+        if fragment is not None and (code := link_error(fragment)):
+            warning = Remark.at("", 0, f"{name}: Failed to open {fragment}: {os.strerror(code)}", NOTICE)
             return LoadedUnit(name, "not-found", replace(nothing, warnings=(warning,)))
         return self._load_files(name, fragment, builtin or "")
 
@@ -243,6 +250,15 @@ def _parse(path: Path) -> unit_file.UnitFile:
         cause = f"{error.strerror}: {path}"
         return unit_file.UnitFile(warnings=[f"Failed to read a file of the unit: {cause}"], syntax_error=cause)
     return unit_file.parse(saved_text.decode_leniently(content, "surrogateescape"), str(path))
+
+
+def link_error(path: Path) -> int:
+    """Return the errno of a link that leads to no file, or 0."""
+    try:
+        os.stat(path)
+    except OSError as error:
+        return error.errno or 0
+    return 0
 
 
 def _stamp(path: Path | str) -> int:

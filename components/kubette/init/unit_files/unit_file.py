@@ -154,6 +154,19 @@ def parse(text: str, path: str = "") -> UnitFile:
     return unit
 
 
+def _byte(number: int) -> str:
+    return bytes([number]).decode(errors="surrogateescape")
+
+
+def _joined_bytes(text: str) -> str:
+    """Turn the single bytes in a text into the characters of UTF-8 that they spell."""
+    return re.sub(f"{INVALID_BYTE.pattern}+", lambda run: _decoded_again(run[0]), text)
+
+
+def _decoded_again(text: str) -> str:
+    return text.encode(errors="surrogateescape").decode(errors="surrogateescape")
+
+
 def _unescape(text: str, at: int) -> tuple[str, int]:
     """Return the character written by the backslash sequence at `at` (just behind the backslash), and where it ends."""
     letter = text[at : at + 1]
@@ -161,13 +174,14 @@ def _unescape(text: str, at: int) -> tuple[str, int]:
         return _ESCAPES[letter], at + 1
     for pattern, base in (
         (r"x([0-9a-fA-F]{2})", 16),
-        (r"([0-7]{3})", 8),
+        (r"([0-3][0-7]{2})", 8),
         (r"u([0-9a-fA-F]{4})", 16),
         (r"U([0-9a-fA-F]{8})", 16),
     ):
         match = re.compile(pattern).match(text, at)
         if match and int(match[1], base) <= 0x10FFFF:
-            return chr(int(match[1], base)), match.end()
+            number = int(match[1], base)
+            return chr(number) if letter in "uU" else _byte(number), match.end()
     # An unknown escape is kept as it stands (EXTRACT_CUNESCAPE_RELAX): "\." in a pattern stays "\.".
     return "\\" + letter, at + 1
 
@@ -216,7 +230,7 @@ def _word_at(text: str, start: int) -> Word:
             word += letter
     if quote:
         raise UnitFileError("Unbalanced quoting")
-    return Word(word, text[start:at], has_unknown_escape)
+    return Word(_joined_bytes(word), text[start:at], has_unknown_escape)
 
 
 @dataclass(frozen=True, slots=True)
@@ -325,7 +339,8 @@ def name_specifiers(unit: str) -> dict[str, str]:
 
 def unescape_name(text: str) -> str:
     r"""Unescape a name as `systemd-escape --unescape` does: `-` is a slash, and `\xNN` is a byte."""
-    return re.sub(r"-|\\x([0-9a-fA-F]{2})", lambda match: chr(int(match[1], 16)) if match[1] else "/", text)
+    text = re.sub(r"-|\\x([0-9a-fA-F]{2})", lambda match: _byte(int(match[1], 16)) if match[1] else "/", text)
+    return _joined_bytes(text).partition("\0")[0]
 
 
 def template_of(unit: str) -> str:

@@ -173,7 +173,6 @@ def _become_init() -> None:
     os.environ.update(environment | etc_files.environment(_text("/etc/environment")))
     sys.argv = ["/sbin/init"]
     setproctitle.setproctitle("/sbin/init")
-    setproctitle.setthreadtitle("init")
 
 
 def open_log(path: Path) -> int:
