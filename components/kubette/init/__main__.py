@@ -15,8 +15,8 @@ from pathlib import Path
 from kubette.component_base import logs
 from kubette.component_base.installation import programs
 from kubette.init import control, manager, notify
-from kubette.init.execution import cgroup, spawn
-from kubette.init.output import boot_records, syslog
+from kubette.init.execution import cgroup, processes, spawn
+from kubette.init.output import boot_records, journal_sockets, syslog
 from kubette.init.output.journal import DIRECTORY, Journal
 from kubette.init.unit_files.loader import Loader, search_path
 from kubette.stdx import boot_id, cluster_time, tasks
@@ -68,15 +68,17 @@ async def _run(ready: Callable[[], None]) -> int:
         boot_records.record_boot()
     # Outside a machine, /dev is the host's. A user may also have mounted another socket there.
     if is_machine and not os.path.lexists(syslog.PATH):
-        syslog.listen(journal)
+        os.symlink(f"{journal_sockets.DIRECTORY}/dev-log", syslog.PATH)
     init = manager.Manager(SYSTEM_CLOCK, journal, Loader(search_path()), cgroup.find_root(), programs.PROGRAMS)
     init.base_environment = base_environment()
     for number, verb in SIGNALS.items():
         loop.add_signal_handler(number, init.begin_shutdown, verb)
     loop.add_signal_handler(signal.SIGHUP, init.table.reload)
     notifications = notify.NotifySocket(init)
+    log_sockets = journal_sockets.JournalSockets(journal, init.unit_name_of_pid, processes.name_of)
 
     def reap() -> None:
+        log_sockets.drain()
         notifications.drain()
         init.reap()
 

@@ -211,6 +211,16 @@ class Connection:
         self.manager.inhibitors.append(inhibitor)
         self._closers.append(functools.partial(self.manager.release, inhibitor))
 
+    async def add_transient_files(self, params: Params) -> None:
+        """Add the units of `systemd-run`, whose texts are the `properties`. A scope will take the client's process."""
+        texts = {_name({"name": name}): str(text) for name, text in params["properties"].items()}
+        files = self.manager.transient_files
+        run = files.add(texts, collects_failed=params.get("mode") == "inactive-or-failed")
+        self._closers.append(functools.partial(files.release, run))
+        for name in texts:
+            if name.endswith(".scope"):
+                _runner(self.manager, name).scope_pid = peers.credentials(self._writer.get_extra_info("socket")).pid
+
     async def attach(self, params: Params) -> None:
         runner = _runner(self.manager, params["name"])
         name = params["name"]
@@ -496,6 +506,25 @@ async def _start_transient(connection: Connection, params: Params) -> object:
     return properties.of_unit(manager, unit)
 
 
+async def _wait_unit(connection: Connection, params: Params) -> object:
+    """Return a unit's properties once it has ended and has no job."""
+    manager = connection.manager
+    unit = _loaded(manager, _name(params))
+    changed = asyncio.Event()
+
+    def wake(event: str, other: Unit) -> None:
+        changed.set()
+
+    manager.listeners.append(wake)
+    try:
+        while manager.table.is_up(unit.name) or any(job.unit == unit.name for job in manager.jobs()):
+            changed.clear()
+            await changed.wait()
+    finally:
+        manager.listeners.remove(wake)
+    return properties.of_unit(manager, unit)
+
+
 async def _reopen_log(connection: Connection, params: Params) -> object:
     try:
         _runner(connection.manager, _name(params)).streams.reopen_log()
@@ -617,6 +646,8 @@ METHODS: dict[str, Callable[[Connection, Params], Awaitable[object]]] = {
     "ListJobs": _list_jobs,
     "ListTimers": _list_timers,
     "StartTransientUnit": _start_transient,
+    "AddTransientFiles": Connection.add_transient_files,
+    "WaitUnit": _wait_unit,
     "ReopenLog": _reopen_log,
     "WriteInput": _write_input,
     "ResizeUnit": _resize,

@@ -23,6 +23,7 @@ from kubette.init.units.jobs import Job, Jobs
 from kubette.init.units.service_runner import ExecSettings, ServiceContext, ServiceRunner
 from kubette.init.units.shutdown import Shutdown
 from kubette.init.units.sockets import Sockets
+from kubette.init.units.transient_files import TransientFiles
 from kubette.init.units.unit import Unit
 from kubette.init.units.unit_graph import RELOAD, START, STOP, TransactionError
 from kubette.init.units.unit_table import UnitTable
@@ -76,6 +77,7 @@ class Manager:
         )
         self.table = UnitTable(loader, services, self.activate, self._trigger)
         self._queue = JobQueue(self.table, self._jobs, journal, self.changed)
+        self.transient_files = TransientFiles(self.table, self._jobs)
 
     @property
     def booted(self) -> bool:
@@ -166,6 +168,8 @@ class Manager:
             listener("UnitChanged", unit)
         if unit.runner is not None and not self._queue.is_in_step(unit):
             self._tell_sockets(unit, unit.runner)
+        if unit.loaded.is_transient:
+            self.transient_files.collect_soon()
         if self.going_down:
             self._check_down()
 
@@ -178,7 +182,7 @@ class Manager:
             socket.service_changed(unit.name, result)
 
     def _after_end(self, unit: Unit) -> None:
-        """Stop the units that are bound to an ended one, start its OnFailure=, and collect it if it is transient."""
+        """Stop the units that are bound to an ended one, and start its OnFailure=."""
         if self.going_down:
             return
         self.table.refresh_timers(unit.name)
@@ -224,11 +228,18 @@ class Manager:
 
     def unit_of_pid(self, pid: int) -> ServiceRunner | None:
         """Return the service that a process belongs to, such as the sender of a notification."""
+        for name in processes.cgroup_names(pid) if self._settings.cgroup_root else ():
+            if (unit := self.table.units.get(name)) and unit.runner is not None:
+                return unit.runner
         if runner := self._children.owner_of_ancestor(pid):
             return runner
         invocation = processes.environment_value(pid, "INVOCATION_ID")
         runners = (unit.runner for unit in self.table.units.values() if unit.runner is not None)
         return next((runner for runner in runners if invocation and runner.invocation_id == invocation), None)
+
+    def unit_name_of_pid(self, pid: int) -> str:
+        runner = self.unit_of_pid(pid)
+        return runner.name if runner is not None else ""
 
     def reset_failed(self, name: str) -> None:
         """Forget a failure; a stopped transient unit is forgotten altogether. Raises MethodError."""

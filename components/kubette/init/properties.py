@@ -29,7 +29,7 @@ def of_unit(manager: Manager, unit: Unit) -> dict[str, object]:
         "SubState": unit.sub_state,
         "FragmentPath": loaded.fragment_path,
         "DropInPaths": list(loaded.drop_in_paths),
-        "Transient": unit.transient,
+        "Transient": unit.transient or loaded.is_transient,
         "ConditionResult": unit.condition_result,
         "LoadError": _load_error(loaded),
         "StateChangeTimestamp": times.state_change,

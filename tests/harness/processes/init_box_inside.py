@@ -17,6 +17,7 @@ import traceback
 from collections.abc import Callable
 from pathlib import Path
 
+from kubette.component_base.installation import programs
 from kubette.kernel import syscalls
 from kubette.stdx import forking, netlink
 
@@ -74,6 +75,8 @@ def _install_commands() -> None:
     os.mkfifo(DIRECTORY / "codes")
     scripts = dict.fromkeys(_OF_INIT, _SCRIPT.format(prepare="", codes="/run/box/codes"))
     scripts["stand-in"] = _SCRIPT.format(prepare="mkfifo /run/box/$$", codes="/run/box/$$")
+    for name in ("systemd-run", "systemd-cat"):  # They may execute another program, so each needs its own process.
+        scripts[name] = programs.script(programs.PROGRAMS[name], sys.executable)
     for name, text in scripts.items():
         (DIRECTORY / name).write_text(text)
         (DIRECTORY / name).chmod(0o755)

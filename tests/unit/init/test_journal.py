@@ -36,6 +36,6 @@ async def test_each_part_of_a_syslog_header_is_optional(tmp_path, monkeypatch):
         client.sendto(b"plain text", "log")
     records = await eventually_async(lambda: list(journal.read(Filter(), "var/journal")), lambda all_: len(all_) == 2)
     assert [(one.identifier, one.pid, one.priority, one.message) for one in records] == [
-        ("haproxy", 7, 3, "is down"),
-        ("syslog", 0, 6, "plain text"),
+        ("haproxy", os.getpid(), 3, "is down"),
+        ("syslog", os.getpid(), 6, "plain text"),
     ]

@@ -31,6 +31,8 @@ OF_INIT = {
     "journalctl": "kubette.init.commands.journalctl:main",
     "service": "kubette.init.commands.service:main",
     "hostnamectl": "kubette.init.commands.hostnamectl:main",
+    "systemd-run": "kubette.init.commands.systemd_run:main",
+    "systemd-cat": "kubette.init.commands.systemd_cat:main",
 }
 # Our ctr works only with our runtime, so it must not hide the real one on a host.
 PROGRAMS = COMPONENTS | OF_INIT | {"ctr": "kubette.runtime.ctr:main"}

@@ -328,7 +328,7 @@ def _filter(options: dict[str, list[str]], matches: list[str], directory: str) -
     fields = []
     for match in matches:
         name, equals, value = match.partition("=")
-        if not equals:
+        if not equals and match != "+":
             raise UsageError(f"Failed to add match '{match}': Invalid argument")
         fields.append((name, value))
     try:

@@ -10,6 +10,7 @@ import sys
 from collections.abc import Sequence
 from datetime import UTC, datetime, timedelta
 
+from kubette.init.commands import getopt_options
 from kubette.init.commands.bus import Bus, BusError, NotBooted
 from kubette.init.commands.systemctl_options import UsageError
 from kubette.stdx.clock import SYSTEM_CLOCK
@@ -65,11 +66,7 @@ def _options(name: str, argv: Sequence[str], short: str, long: Sequence[str]) ->
     try:
         found, words = getopt.gnu_getopt(list(argv), short, list(long))
     except getopt.GetoptError as error:
-        raise UsageError(
-            f"{name}: unrecognized option '--{error.opt}'"
-            if len(error.opt) > 1
-            else f"{name}: invalid option -- '{error.opt}'"
-        ) from None
+        raise getopt_options.usage_error(name, error) from None
     return {option.lstrip("-") for option, _ in found}, words
 
 

@@ -156,7 +156,7 @@ def _loaded(unit: Unit) -> str:
     if state == "error":
         advice = "please adjust/correct and reload service manager"
         return f"error (Reason: Unit {unit['Id']} failed to load properly, {advice}: {unit['LoadError']})"
-    if unit["Transient"]:
+    if unit["Transient"] and not path:
         return "loaded (transient)"
     if not path:
         return (

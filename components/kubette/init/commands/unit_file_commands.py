@@ -53,7 +53,7 @@ def set_property(bus: Bus, names: list[str], options: Options) -> int:
         raise UsageError("Too few arguments.")
     unit = bus.call("GetUnit", name=mangle(names[0]))
     name = unit["Id"]
-    if unit["LoadState"] != "loaded" or not name.endswith(".service") or unit["Transient"]:
+    if unit["LoadState"] != "loaded" or not name.endswith(".service") or not unit["FragmentPath"]:
         why = (
             f"Unit {name} not found."
             if unit["LoadState"] == "not-found"

@@ -81,6 +81,15 @@ def environment_value(pid: int, name: str) -> str:
     return ""
 
 
+def cgroup_names(pid: int) -> list[str]:
+    """Return the names on the path of a process's cgroup, innermost first."""
+    try:
+        with open(f"/proc/{pid}/cgroup", errors="replace") as file:
+            return next((line.strip().split("/")[:0:-1] for line in file if line.startswith("0::")), [])
+    except OSError:
+        return []
+
+
 def members(marks: Marks, foreign: Collection[int]) -> list[int]:
     """Return the living processes of a unit, by PID. `foreign` are those that init forked for other units."""
     everything = snapshot()

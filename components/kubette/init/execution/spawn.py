@@ -16,6 +16,7 @@ import io
 import json
 import os
 import signal
+import socket
 import sys
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
@@ -176,6 +177,18 @@ def _redirect(setting: str, streams: tuple[int, ...]) -> None:
         for stream in streams:
             os.dup2(fd, stream)
         os.close(fd)
+    elif kind == "caller":
+        _take_callers_streams(path)
+
+
+def _take_callers_streams(path: str) -> None:
+    """Take over all three streams of `systemd-run --pipe`, which hands them out at this socket."""
+    with socket.socket(socket.AF_UNIX) as connection:
+        connection.connect(path)
+        _, descriptors, _, _ = socket.recv_fds(connection, 1, 3)
+    for stream, descriptor in enumerate(descriptors):
+        os.dup2(descriptor, stream)
+        os.close(descriptor)
 
 
 def _copy_above_sockets(descriptor: int, request: Request) -> int:

@@ -30,14 +30,25 @@ class Journal:
         self.boot_id = machine_boot.read((machine_boot.OF_MACHINE,)).replace("-", "") or uuid.uuid4().hex
         self.hostname = hostname
         self.lost = 0
+        self.invocation_ids: dict[str, str] = {}  # of the latest run of each unit
         self._clock = clock
         self._fd = -1
         self._size = 0
 
-    def write(self, unit: str, identifier: str, pid: int, priority: int, message: str) -> None:
+    def write(
+        self,
+        unit: str,
+        identifier: str,
+        pid: int,
+        priority: int,
+        message: str,
+        more_fields: tuple[tuple[str, str], ...] = (),
+    ) -> None:
         """Append one record with the current time."""
+        time_us = int(self._clock.wall() * 1e6)
+        invocation_id = self.invocation_ids.get(unit, "")
         record = Record(
-            int(self._clock.wall() * 1e6), self.boot_id, self.hostname, unit, identifier, pid, priority, message
+            time_us, self.boot_id, self.hostname, unit, identifier, pid, priority, message, invocation_id, more_fields
         )
         line = record.encode()
         try:

@@ -33,10 +33,12 @@ class Record:
     pid: int
     priority: int
     message: str
+    invocation_id: str = ""
+    more_fields: tuple[tuple[str, str], ...] = ()
 
     def encode(self) -> bytes:
         """Return the stored form, which is one line with a JSON array."""
-        row = [
+        row: list[object] = [
             self.time_us,
             self.boot_id,
             self.hostname,
@@ -46,6 +48,8 @@ class Record:
             self.priority,
             self.message,
         ]
+        if self.invocation_id or self.more_fields:
+            row += [self.invocation_id, dict(self.more_fields)]
         return json.dumps(row, ensure_ascii=False, separators=(",", ":")).encode(errors="replace") + b"\n"
 
     @property
@@ -69,12 +73,18 @@ class Record:
         }
         if self.unit:
             fields["UNIT" if from_manager else "_SYSTEMD_UNIT"] = self.unit
-        return fields
+        if self.invocation_id:
+            fields["INVOCATION_ID" if from_manager else "_SYSTEMD_INVOCATION_ID"] = self.invocation_id
+        return fields | dict(self.more_fields)
 
 
 def decode(row: Any) -> Record | None:
     """Return the record in a stored row, or None if a crash has torn the row."""
-    if not isinstance(row, list) or len(row) != 8:
+    if not isinstance(row, list):
+        return None
+    if len(row) == 10 and isinstance(row[-1], dict):
+        row = [*row[:-1], tuple(row[-1].items())]
+    elif len(row) != 8:
         return None
     return Record(*row)
 
@@ -111,7 +121,7 @@ class Filter:
     until_us: int = 0
     priorities: frozenset[int] = frozenset()
     pattern: re.Pattern[str] | None = None
-    fields: tuple[tuple[str, str], ...] = ()
+    fields: tuple[tuple[str, str], ...] = ()  # The name "+" separates alternatives.
 
     def accepts(self, record: Record) -> bool:
         return (
@@ -126,11 +136,14 @@ class Filter:
         )
 
     def _has_fields(self, found: Mapping[str, str]) -> bool:
-        """Return whether every field of the filter matches. Several values for one field are alternatives."""
-        wanted: dict[str, set[str]] = {}
+        """Return whether every field of an alternative matches. Of several values for one field, one is enough."""
+        alternatives: list[dict[str, bool]] = [{}]
         for name, value in self.fields:
-            wanted.setdefault(name, set()).add(value)
-        return all(found.get(name) in values for name, values in wanted.items())
+            if name == "+":
+                alternatives.append({})
+            elif not alternatives[-1].get(name):
+                alternatives[-1][name] = found.get(name) == value
+        return any(matched and all(matched.values()) for matched in alternatives)
 
 
 def render(record: Record, mode: str, zone: datetime.tzinfo | None = None, only: Collection[str] = ()) -> str:

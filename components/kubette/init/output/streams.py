@@ -30,8 +30,9 @@ class Sink(Protocol):
 class JournalSink:
     """Writes the output of one process to the journal, line by line."""
 
-    def __init__(self, journal: Journal, unit: str, identifier: str, priority: int) -> None:
+    def __init__(self, journal: Journal, unit: str, identifier: str, priority: int, has_prefixes: bool = True) -> None:
         self.pid = 0
+        self._has_prefixes = has_prefixes
         self._journal = journal
         self._unit = unit
         self._identifier = identifier
@@ -54,9 +55,12 @@ class JournalSink:
 
     def _line(self, line: bytes) -> None:
         text = line.decode(errors="replace").rstrip()
-        if text:
-            priority, message = journal_text.split_priority(text, self._priority)
-            self._journal.write(self._unit, self._identifier, self.pid, priority, message)
+        if not text:
+            return
+        priority = self._priority
+        if self._has_prefixes:
+            priority, text = journal_text.split_priority(text, priority)
+        self._journal.write(self._unit, self._identifier, self.pid, priority, text)
 
 
 class CriLogSink:

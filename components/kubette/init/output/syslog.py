@@ -1,32 +1,29 @@
 """Writes what programs send to /dev/log into the journal, as journald does. Debian's unit of HAProxy needs it."""
 
-import asyncio
-import contextlib
-import os
+import functools
 import re
-import socket
+from collections.abc import Callable
 
+from kubette.init.output import datagrams
 from kubette.init.output.journal import Journal
 
 PATH = "/dev/log"
 _BYTES_MAX = 1 << 16
-_INFO = 6
+_USER_INFO = 14
 # RFC 3164 §4.1: the priority, the time, the program and its process ID. Each of them may be missing.
-_HEADER = re.compile(r"(?:<(\d{1,3})>)?(?:\w{3} [ \d]\d [\d:]{8} )?(?:([^\s:\[]+)(?:\[(\d{1,9})\])?: )?")
+_HEADER = re.compile(r"(?:<(\d{1,3})>)?(?:\w{3} [ \d]\d [\d:]{8} )?(?:([^\s:\[]+)(?:\[\d{1,9}\])?: )?")
 
 
-def listen(journal: Journal) -> None:
-    """Serve the socket for as long as the event loop runs."""
-    listener = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM | socket.SOCK_NONBLOCK)
-    listener.bind(PATH)
-    os.chmod(PATH, 0o666)
-    asyncio.get_running_loop().add_reader(listener, _receive, listener, journal)
+def listen(journal: Journal, unit_of: Callable[[int], str] = lambda _: "", path: str = "") -> datagrams.Listener:
+    """Serve the socket for as long as the event loop runs. `unit_of` names the unit of a process."""
+    return datagrams.Listener(path or PATH, _BYTES_MAX, functools.partial(_write, journal, unit_of))
 
 
-def _receive(listener: socket.socket, journal: Journal) -> None:
-    with contextlib.suppress(BlockingIOError):
-        text = listener.recv(_BYTES_MAX).decode(errors="replace").rstrip("\n\0")
-        header = _HEADER.match(text)
-        assert header is not None, text
-        priority, program, pid = header.groups()
-        journal.write("", program or "syslog", int(pid or 0), int(priority or _INFO) % 8, text[header.end() :])
+def _write(journal: Journal, unit_of: Callable[[int], str], datagram: datagrams.Datagram) -> None:
+    text = datagram.data.decode(errors="replace").rstrip("\n\0")
+    header = _HEADER.match(text)
+    assert header is not None, text
+    code, program = header.groups()
+    facility, priority = divmod(int(code or _USER_INFO), 8)
+    fields = (("_TRANSPORT", "syslog"), ("SYSLOG_FACILITY", str(facility)))
+    journal.write(unit_of(datagram.pid), program or "syslog", datagram.pid, priority, text[header.end() :], fields)

@@ -145,7 +145,7 @@ def unmask(names: Sequence[str], directory: str = CONFIG_DIRECTORY) -> list[Chan
 
 
 def state(loader: Loader, name: str, directory: str = CONFIG_DIRECTORY) -> str:
-    """Return the UnitFileState: enabled, disabled, static, masked, alias, indirect, or bad for a ring of links.
+    """Return the state: enabled, disabled, static, masked, alias, indirect, transient, or bad for a ring of links.
 
     It is empty if there is no file.
     """
@@ -159,6 +159,8 @@ def state(loader: Loader, name: str, directory: str = CONFIG_DIRECTORY) -> str:
     if fragment.is_symlink() and os.path.basename(os.readlink(fragment)) not in (name, unit_file.template_of(name)):
         return "alias"
     loaded = loader.load(name)
+    if loaded.is_transient:
+        return "transient"
     if loaded.load_state == "masked":  # The file is empty.
         return "masked"
     links = wanted_links(name, loaded.unit, loaded.fragment_path, directory)

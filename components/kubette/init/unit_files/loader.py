@@ -20,7 +20,8 @@ from kubette.stdx import boot_id, input_files, saved_text
 CONTROL_DIRECTORIES = ("/etc/systemd/system.control", "/run/systemd/system.control")
 SEARCH_PATH = ("/etc/systemd/system", "/run/systemd/system", "/usr/local/lib/systemd/system")
 VENDOR_DIRECTORY = "/usr/lib/systemd/system"
-# Where `systemctl enable` links to, and transient units would be.
+TRANSIENT_DIRECTORY = "/run/systemd/transient"
+# `systemctl enable` and `mask` make their links here.
 CONFIG_DIRECTORY, RUNTIME_DIRECTORY = SEARCH_PATH[:2]
 UNIT_SUFFIXES = ("service", "target", "scope", "slice", "timer", "socket")
 NAME_PATTERN = unit_file.NAME_PATTERN
@@ -30,7 +31,7 @@ UNIT_FILE_BYTES_MAX = 1 << 20
 def search_path() -> tuple[str, ...]:
     """Return the directories to read on this machine."""
     own = os.path.exists(boot_id.OF_MACHINE)
-    return (*CONTROL_DIRECTORIES, *SEARCH_PATH, *([VENDOR_DIRECTORY] if own else []))
+    return (*CONTROL_DIRECTORIES, TRANSIENT_DIRECTORY, *SEARCH_PATH, *([VENDOR_DIRECTORY] if own else []))
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,6 +49,10 @@ class LoadedUnit:
     # The path and mtime of each file that was read. If they differ later, the unit has "changed on disk".
     stamps: tuple[tuple[str, int], ...] = ()
     socket: socket_spec.SocketSpec | None = None
+
+    @property
+    def is_transient(self) -> bool:
+        return self.fragment_path.startswith(TRANSIENT_DIRECTORY)
 
     @property
     def refusal(self) -> tuple[str, str]:
@@ -201,6 +206,8 @@ class Loader:
             if name.endswith(".service"):
                 service = service_spec.read_unverified(parsed, values)
                 service_spec.verify(service)
+            elif name.endswith(".scope"):
+                service = service_spec.read_scope(parsed, values)
             elif name.endswith(".timer"):
                 timer = timer_spec.read(name, parsed, values)
             elif name.endswith(".socket"):

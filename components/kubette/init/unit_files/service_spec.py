@@ -8,7 +8,7 @@ sandbox that is not there.
 import re
 import signal
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from kubette.init.priorities import NOTICE
 from kubette.init.unit_files import sandbox_settings, unit_file, without_effect
@@ -366,6 +366,16 @@ def service_spec(unit: unit_file.UnitFile, specifiers: Mapping[str, str]) -> Ser
     return spec
 
 
+def read_scope(unit: unit_file.UnitFile, specifiers: Mapping[str, str]) -> ServiceSpec:
+    """Read [Scope]. A scope runs as a forking service without commands, which ends with its last process."""
+    entries = [replace(entry, section="Service") for entry in unit.assignments if entry.section == "Scope"]
+    return replace(read_unverified(unit_file.UnitFile(entries), specifiers), type="forking")
+
+
+def is_of_unit_section(key: str) -> bool:
+    return key in _UNIT_KEYS or key in without_effect.UNIT
+
+
 def read_unverified(unit: unit_file.UnitFile, specifiers: Mapping[str, str]) -> ServiceSpec:
     """Read [Service] even if `verify` will refuse it, because a warning often explains the refusal."""
 
@@ -497,7 +507,7 @@ _OUTPUTS = {each: each for each in ("null", "journal", "inherit", "socket")} | d
 def _stream(words: Mapping[str, str], specifiers: Mapping[str, str]) -> Callable[[str], str]:
     def parse(text: str) -> str:
         kind, _, path = text.partition(":")
-        if path and kind in ("file", "append", "truncate", "cri"):
+        if path and kind in ("file", "append", "truncate", "cri", "caller"):
             return unit_file.expand_specifiers(text, specifiers)
         if text not in words:
             raise ValueError(text)

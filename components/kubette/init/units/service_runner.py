@@ -36,6 +36,8 @@ PID_FILE_TRIES = 20
 PID_FILE_RETRY_S = 0.05
 # We get no signal when a process exits that is not our child yet. So we poll at this interval while a unit stops.
 GONE_CHECK_S = 0.1
+_SCOPE_CHECK_S = 0.5  # The processes of a scope are not our children either.
+_BETWEEN_RUNS = (SubState.DEAD, SubState.FAILED, SubState.AUTO_RESTART)
 
 
 @dataclass(slots=True)
@@ -84,6 +86,7 @@ class ServiceRunner:
         self.command_runs: dict[tuple[str, int], ExecInfo] = {}  # by the command's setting and position
         self.main_pid = 0
         self.control_pid = 0
+        self.scope_pid = 0  # A scope starts no process, and takes this one instead.
         self.status_text = ""
         self.invocation_id = ""
         self.streams = ServiceStreams(name, self.machine, context.sockets, context.journal, context.clock)
@@ -113,7 +116,11 @@ class ServiceRunner:
         try:
             while self._events:
                 before = self.machine.state
-                for action in self.machine.step(self._events.popleft(), self._context.clock.monotonic()):
+                actions = self.machine.step(self._events.popleft(), self._context.clock.monotonic())
+                if before in _BETWEEN_RUNS and self.machine.state not in _BETWEEN_RUNS:
+                    self.invocation_id = uuid.uuid4().hex
+                    self._context.journal.invocation_ids[self.name] = self.invocation_id
+                for action in actions:
                     self._perform(action)
                     if isinstance(action, unit_events.Spawn) and self._has_spawn_failed():
                         break  # The other actions take the process for granted, and one would log "Started".
@@ -143,6 +150,8 @@ class ServiceRunner:
                 self._spawn(which, key, index)
             case unit_events.Kill(number, to, until):
                 self._kill(number, to, until)
+            case unit_events.FindMain() if self.scope_pid:
+                self._enter_scope()
             case unit_events.FindMain():
                 self._find_main(PID_FILE_TRIES)
             case unit_events.Release():
@@ -163,6 +172,11 @@ class ServiceRunner:
     def _timeout(self) -> None:
         self._timer = None
         self.handle(unit_events.Timeout())
+
+    def extend_timeout(self, seconds: float) -> None:
+        """Let the present step last at least this much longer, as sd_notify's EXTEND_TIMEOUT_USEC= asks."""
+        if self._timer is not None and self._timer.when() < asyncio.get_running_loop().time() + seconds:
+            self._set_timer(seconds)
 
     def hurry(self) -> None:
         """Shorten a stop that is under way to the time that the machine's shutdown has left."""
@@ -215,8 +229,7 @@ class ServiceRunner:
         return index == 0 and key == first
 
     def _begin_run(self) -> None:
-        """Give a new run of the service its invocation ID, its directories and its cgroup."""
-        self.invocation_id = uuid.uuid4().hex
+        """Give a new run of the service its directories and its cgroup."""
         self.status_text = ""
         self._namespace = 0
         self.exec_info = ExecInfo()
@@ -282,7 +295,7 @@ class ServiceRunner:
             cpus=spec.cpus,
             sandbox=sandbox_settings.NONE if full_privileges else spec.sandbox,
             private_directory=sandbox.private_directory(self.name, self.invocation_id),
-            cgroup_procs=(self._group.procs_file, *self._limiter.procs_files) if self._group else (),
+            cgroup_procs=self._procs_files(),
             sockets=tuple(self._context.sockets.sockets_of(self.name)) if inherits_sockets else (),
         )
 
@@ -344,6 +357,32 @@ class ServiceRunner:
         elif self.machine.state is SubState.RUNNING and not self.main_pid and not self.members():
             # A forking service whose main process is not known ends with its last process.
             self.handle(unit_events.Exited(MAIN, "exited", 0))
+
+    def _enter_scope(self) -> None:
+        pid = self.scope_pid
+        self.scope_pid = 0
+        self._forked.add(pid)
+        try:
+            self._begin_run()
+            for procs_file in self._procs_files():
+                Path(procs_file).write_text(str(pid))
+        except OSError as error:
+            self.handle(unit_events.SpawnFailed(MAIN, f"Failed to add PIDs to scope's control group: {error.strerror}"))
+            return
+        self.handle(unit_events.MainFound())
+        asyncio.get_running_loop().call_soon(self._watch_scope, pid)
+
+    def _watch_scope(self, pid: int) -> None:
+        """End a scope with its last process. While `pid` lives, there is no need to search for the others."""
+        if self.machine.state is not SubState.RUNNING:
+            return
+        if alive := [pid] if processes.is_alive(pid) else self.members():
+            asyncio.get_running_loop().call_later(_SCOPE_CHECK_S, self._watch_scope, alive[0])
+        else:
+            self.something_died()
+
+    def _procs_files(self) -> tuple[str, ...]:
+        return (self._group.procs_file, *self._limiter.procs_files) if self._group else ()
 
     def _find_main(self, tries: int) -> None:
         if self.machine.state is not SubState.START:

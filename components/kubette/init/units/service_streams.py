@@ -125,7 +125,7 @@ class ServiceStreams:
             return null
         if kind == "socket" or (kind == "inherit" and self._machine.spec.standard_input == "socket"):
             return self._only_socket()
-        if kind.partition(":")[0] in spawn.OUTPUT_FILE_FLAGS:
+        if kind.partition(":")[0] in (*spawn.OUTPUT_FILE_FLAGS, "caller"):
             return null  # The child opens the file.
         read_end, write_end = os.pipe2(os.O_CLOEXEC)
         opened.append(write_end)

@@ -289,7 +289,7 @@ class ServiceMachine:
         kind = self.spec.type
         self.state = SubState.START
         if kind == "forking":
-            return self._run_next(CONTROL, "ExecStart", 0) or []
+            return self._run_next(CONTROL, "ExecStart", 0) or [FindMain()]  # A scope has no command.
         spawn = self._run_next(MAIN, "ExecStart", 0)
         if spawn is None:
             return self._enter_start_post()  # a oneshot with ExecStop only

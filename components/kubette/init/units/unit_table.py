@@ -85,7 +85,7 @@ class UnitTable:
     def refresh(self, name: str) -> None:
         """Forget an unused unit's last run and reread its changed files, because systemd unloads such a unit."""
         unit = self.units.get(name)
-        if unit is None or unit.transient:
+        if unit is None or unit.transient or unit.loaded.is_transient:
             return
         is_unused = self._is_idle(unit) and not self._is_referenced(name)
         if is_unused and unit.runner is not None:
@@ -102,7 +102,7 @@ class UnitTable:
                 continue
             self._set_loaded(unit, self._loader.load(unit.name))
             if self._is_forgettable(unit):
-                del self.units[unit.name]
+                self.remove(unit)
 
     def add_transient(self, name: str, properties: Mapping[str, object]) -> Unit:
         """Make a unit from properties. Raises MethodError."""
@@ -141,6 +141,7 @@ class UnitTable:
 
     def remove(self, unit: Unit) -> None:
         del self.units[unit.name]
+        self._journal.invocation_ids.pop(unit.name, None)
 
     def refresh_timers(self, name: str) -> None:
         """Let the timers that trigger this unit compute their next time."""

@@ -98,7 +98,7 @@ class Reader:
     def _of_journal(self, path: Path, machine: str) -> Iterator[Line]:
         for text in self._new_lines(path, path.parent):
             try:
-                time_us, _, _, unit, _, _, _, message = json.loads(text)
+                time_us, _, _, unit, _, _, _, message, *_ = json.loads(text)
             except (ValueError, TypeError):
                 continue  # A power cut has torn the line.
             yield Line(unit.removesuffix(".service"), machine, time_us / 1e6, message)
