@@ -65,7 +65,8 @@ async def serve(options: config.Options) -> None:
             ("Healthz server failed", settings.healthz_address, _health(proxier, settings, registry)),
             ("Starting metrics server failed", settings.metrics_address, _metrics(registry, mode, *backends.values())),
         ):
-            scope.start(_serve(app, *http_server.split_host_port(address), failure, settings.hard_fail))
+            if address:
+                scope.start(_serve(app, *http_server.split_host_port(address), failure, settings.hard_fail))
         log.info(f"Using {mode} Proxier", node=settings.node, ipFamilies=[family.name for family in families])
         scope.start(proxier.run(), "proxier")
         for family in families if mode == "iptables" else ():

@@ -1,6 +1,5 @@
 """The flags of kube-proxy and its KubeProxyConfiguration (kubeproxy.config.k8s.io/v1alpha1)."""
 
-import ipaddress
 import os
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
@@ -8,20 +7,22 @@ from typing import Any
 
 from kubette.component_base import logs, version
 from kubette.component_base.cli import common_options, option
+from kubette.component_base.cli.addresses import cidr, parse_ip_port
 from kubette.component_base.cli.common_options import ComponentOptions
 from kubette.component_base.cli.flags import FlagSet, parse_duration
 from kubette.component_base.configuration import config_file, config_shape
 from kubette.component_base.configuration.config_file import ConfigFileError
-from kubette.component_base.configuration.versioned_config import strict_decoding_error
+from kubette.component_base.configuration.versioned_config import aggregate, strict_decoding_error
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.component_base.run import StartupError, log_notices
-from kubette.kube_proxy import conntrack, field_types, node_port_addresses
-from kubette.stdx import ip_family
+from kubette.kube_proxy import address_settings, conntrack, field_types, node_port_addresses
 from kubette.stdx.mappings import get_in
 
 _MODES = ("", "iptables", "nftables", "userspace")
-_HEALTHZ_ADDRESS = "0.0.0.0:10256"
-_METRICS_ADDRESS = "127.0.0.1:10249"
+_HEALTHZ_PORT = 10256
+_METRICS_PORT = 10249
+_HEALTHZ_ADDRESS = f"0.0.0.0:{_HEALTHZ_PORT}"
+_METRICS_ADDRESS = f"127.0.0.1:{_METRICS_PORT}"
 
 log = logs.logger(__name__)
 
@@ -97,12 +98,17 @@ class Options(ComponentOptions):
             "back through this node."
         )
     )
-    healthz_bind_address: str = option.string(
-        _HEALTHZ_ADDRESS, "Where /healthz listens, as IP:PORT. Load balancers ask it whether to use this node."
+    healthz_bind_address: str = option.custom(
+        _HEALTHZ_ADDRESS,
+        parse_ip_port,
+        "Where /healthz listens, as IP:PORT. Load balancers ask it whether to use this node.",
+        kind="ipport",
     )
-    metrics_bind_address: str = option.string(
+    metrics_bind_address: str = option.custom(
         _METRICS_ADDRESS,
+        parse_ip_port,
         "Where /metrics listens, as IP:PORT. Use 0.0.0.0:10249 if Prometheus scrapes it from another machine.",
+        kind="ipport",
     )
     nodeport_addresses: list[str] = option.strings(
         [], "CIDR ranges of the node's addresses on which node ports answer, or 'primary'. If unset: all."
@@ -124,8 +130,8 @@ class Options(ComponentOptions):
     )
     master: str = option.string(help="Connect to this URL, whichever server the kubeconfig names.")
     bind_address_hard_fail: bool = option.boolean(help="Exit if the health or metrics port cannot be opened.")
-    healthz_port: int = option.integer(10256, "The port of the health check server.")
-    metrics_port: int = option.integer(10249, "The port of the metrics server.")
+    healthz_port: int = option.integer(_HEALTHZ_PORT, "The port of the health check server.")
+    metrics_port: int = option.integer(_METRICS_PORT, "The port of the metrics server.")
     cleanup: bool = option.boolean(
         help=(
             "Remove the rules that an earlier kube-proxy left on this machine, and do nothing else. Use it when you "
@@ -198,9 +204,7 @@ def load(options: Options) -> Config:
         connection.get("kubeconfig") or options.kubeconfig,
         options.hostname_override or document.get("hostnameOverride") or os.uname().nodename.lower(),
         mode,
-        _checked_ranges(document.get("clusterCIDR") or options.cluster_cidr),
-        document.get("healthzBindAddress") or _with_port(options.healthz_bind_address, options.healthz_port),
-        document.get("metricsBindAddress") or _with_port(options.metrics_bind_address, options.metrics_port),
+        *_addresses(document, options),
         bool(section.get("masqueradeAll", options.masquerade_all)),
         _seconds(section.get("minSyncPeriod"), options.iptables_min_sync_period),
         _seconds(section.get("syncPeriod"), options.iptables_sync_period),
@@ -214,11 +218,34 @@ def load(options: Options) -> Config:
     )
 
 
-def _with_port(address: str, port: int) -> str:
-    """Give the port of the deprecated flag to an address that has no port, and to the default address."""
-    if address in (_HEALTHZ_ADDRESS, _METRICS_ADDRESS):
-        address = address.partition(":")[0]
-    return ip_family.with_port(address, port)
+def _addresses(document: dict[str, Any], options: Options) -> tuple[str, str, str]:
+    """Return the pod network, and where health and metrics are served. Raises StartupError."""
+    healthz = _of_flags(options.healthz_bind_address, _HEALTHZ_ADDRESS, options.healthz_port)
+    metrics = _of_flags(options.metrics_bind_address, _METRICS_ADDRESS, options.metrics_port)
+    bind_address = document.get("bindAddress") or ""
+    if ":" in bind_address:
+        healthz = "::"
+        metrics = "::1"
+    healthz = address_settings.with_port(document.get("healthzBindAddress") or healthz, _HEALTHZ_PORT)
+    metrics = address_settings.with_port(document.get("metricsBindAddress") or metrics, _METRICS_PORT)
+    network = document.get("clusterCIDR") or options.cluster_cidr
+    ranges = network.split(",") if network else []
+    problems = [
+        *address_settings.bind_address_problems(bind_address),
+        *(address_settings.listener_problems("HealthzBindAddress", healthz) if healthz else ()),
+        *address_settings.listener_problems("MetricsBindAddress", metrics),
+        *address_settings.cluster_cidr_problems(ranges),
+    ]
+    if problems:
+        raise StartupError(f"failed validate: {aggregate(problems)}")
+    return ",".join(map(cidr, ranges)), healthz, metrics
+
+
+def _of_flags(address: str, default: str, port: int) -> str:
+    """Give the port of the deprecated flag to an address without one, and to the default. Port 0 means no server."""
+    if address in ("", default):
+        address = default.partition(":")[0]
+    return address_settings.with_port(address, port) if port else ""
 
 
 def _conntrack_timeouts(section: dict[str, Any], options: Options) -> dict[str, float]:
@@ -253,15 +280,3 @@ def _read(path: str) -> dict[str, Any]:
     except ConfigFileError as error:
         step = "" if error.is_unreadable else "failed to decode: "
         raise StartupError(f"failed complete: {step}{error}") from error
-
-
-def _checked_ranges(text: str) -> str:
-    for index, cidr in enumerate(text.split(",") if text else ()):
-        try:
-            ipaddress.ip_network(cidr.strip(), strict=False)
-        except ValueError:
-            raise StartupError(
-                f"failed validate: KubeProxyConfiguration.DetectLocalConfiguration.ClusterCIDRs[{index}]: "
-                f'Invalid value: "{cidr}": must be a valid CIDR block (e.g. 10.100.0.0/16 or fde4:8dba:82e1::/48)'
-            ) from None
-    return text

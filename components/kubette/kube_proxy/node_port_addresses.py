@@ -4,6 +4,7 @@ import ipaddress
 from collections.abc import Iterable, Sequence
 
 from kubette.apimachinery import k8s
+from kubette.component_base.cli import addresses
 from kubette.stdx import ip_family
 from kubette.stdx.ip_family import IPV4, Family
 from kubette.stdx.mappings import get_in
@@ -18,17 +19,9 @@ def problem(wanted: Sequence[str]) -> str:
         invalid = f'KubeProxyConfiguration.NodePortAddresses[{index}]: Invalid value: "{each}"'
         if each == PRIMARY and len(wanted) > 1:
             return f"{invalid}: can't use both 'primary' and CIDRs"
-        if each != PRIMARY and not _is_cidr(each):
+        if each != PRIMARY and not addresses.cidr(each):
             return f"{invalid}: must be a valid CIDR"
     return ""
-
-
-def _is_cidr(text: str) -> bool:
-    try:
-        ipaddress.ip_network(text, strict=False)
-    except ValueError:
-        return False
-    return "/" in text
 
 
 def choose(wanted: Sequence[str], node: k8s.Node, of_machine: Iterable[str], family: Family = IPV4) -> tuple[str, ...]:
@@ -41,7 +34,7 @@ def choose(wanted: Sequence[str], node: k8s.Node, of_machine: Iterable[str], fam
             for a in known
             if a["type"] == kind and ip_family.of(a["address"]) == family
         )[:1]
-    networks = [ipaddress.ip_network(each, strict=False) for each in family.among(wanted)]
+    networks = [ipaddress.ip_network(addresses.cidr(each)) for each in family.among(wanted)]
     if not networks or any(network.prefixlen == 0 for network in networks):
         return EVERY
     chosen = set()

@@ -83,3 +83,31 @@ def test_node_ports_answer_on_the_addresses_that_are_asked_for(tmp_path, wanted,
 )
 def test_an_address_without_a_port_gets_the_default_one(given: str, address: str) -> None:
     assert config.load(config.flag_set().parse([f"--metrics-bind-address={given}"])).metrics_address == address
+
+
+@pytest.mark.parametrize(
+    ("fields", "healthz", "metrics"),
+    [
+        ({"metricsBindAddress": "0.0.0.0", "healthzBindAddress": "::1"}, "[::1]:10256", "0.0.0.0:10249"),
+        ({"bindAddress": "::"}, "[::]:10256", "[::1]:10249"),
+    ],
+)
+def test_the_files_addresses_get_upstreams_defaults(tmp_path, fields, healthz, metrics):
+    settings = load(tmp_path, **fields)
+    assert (settings.healthz_address, settings.metrics_address) == (healthz, metrics)
+
+
+@pytest.mark.parametrize(
+    ("field", "value", "words"),
+    [
+        ("metricsBindAddress", ":10249", '"": must be a valid IP'),
+        ("metricsBindAddress", "[::]", "must be IP:port"),
+        ("healthzBindAddress", "0.0.0.0:0", '"0": must be a valid port'),
+        ("bindAddress", "node01", "not a valid textual representation"),
+        ("clusterCIDR", "10.0.0.0", "must be a valid CIDR block"),
+        ("clusterCIDR", "10.0.0.0/8,11.0.0.0/8", "dual-stack pair"),
+    ],
+)
+def test_an_address_that_upstream_refuses_is_refused(tmp_path, field, value, words):
+    with pytest.raises(config.StartupError, match=words):
+        load(tmp_path, **{field: value})

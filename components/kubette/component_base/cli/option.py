@@ -66,7 +66,7 @@ def string(default: str = "", help: str = "", shorthand: str = "") -> str:
 
 
 def ip(default: str = "", help: str = "") -> str:
-    return cast(str, added_by(lambda flags, name: flags.custom(name, default, parse_ip, help, kind="ip")))
+    return custom(default, lambda text: parse_ip(text) or default, help, kind="ip")
 
 
 def boolean(default: bool = False, help: str = "", shorthand: str = "") -> bool:

@@ -1,11 +1,10 @@
 """Pure: checks the values of flags that no program here reads, by the type that upstream's `--help` shows."""
 
-import ipaddress
 import re
 from collections.abc import Callable
 from functools import partial
 
-from kubette.component_base.cli import flags
+from kubette.component_base.cli import addresses, flags
 
 _QUANTITY = r"^([+-]?[0-9.]+)([eEinumkKMGTP]*[-+]?[0-9]*)$"
 
@@ -25,13 +24,6 @@ def _vmodule(text: str) -> str:
     return text
 
 
-def _ip(text: str) -> str:
-    try:
-        return str(ipaddress.ip_address(text))
-    except ValueError:
-        raise ValueError(f'"{text}" is not a valid IP address') from None
-
-
 def _numbers(text: str) -> list[int]:
     return [flags.parse_int(part, bits=32) for part in text.split(",")]
 
@@ -44,7 +36,7 @@ _PARSERS: dict[str, Callable[[str], object]] = {
     "int": flags.parse_int,
     "int32": partial(flags.parse_int, bits=32),
     "int32Slice": _numbers,
-    "ip": _ip,
+    "ip": addresses.parse_ip,
     "mapStringString": flags.parse_map,
     "quantity": _quantity,
     "stringToString": flags.parse_map,

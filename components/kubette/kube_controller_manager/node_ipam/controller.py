@@ -77,7 +77,26 @@ class NodeIPAMController(QueueController):
         return DONE
 
 
+def _mask_conflict(options: Options) -> str:
+    """Return why upstream refuses these flags together, or an empty string."""
+    versions = [network.version for network in plan.parse_ranges(options.cluster_cidr)]
+    if options.node_cidr_mask_size and len(versions) > 1:
+        return "usage of --node-cidr-mask-size is not allowed with dual-stack clusters"
+    if options.node_cidr_mask_size and (options.node_cidr_mask_size_ipv4 or options.node_cidr_mask_size_ipv6):
+        return (
+            "usage of --node-cidr-mask-size-ipv4 and --node-cidr-mask-size-ipv6 is not allowed if "
+            "--node-cidr-mask-size is set. For dual-stack clusters please unset it and use IPFamily specific flags"
+        )
+    if options.node_cidr_mask_size_ipv4 and versions == [6]:
+        return "usage of --node-cidr-mask-size-ipv4 is not allowed for a single-stack IPv6 cluster"
+    if options.node_cidr_mask_size_ipv6 and versions == [4]:
+        return "usage of --node-cidr-mask-size-ipv6 is not allowed for a single-stack IPv4 cluster"
+    return ""
+
+
 def _mask_sizes(options: Options) -> dict[int, int]:
+    if conflict := _mask_conflict(options):
+        raise plan.CIDRError(conflict)
     sizes = dict(plan.DEFAULT_MASK_SIZES)
     if options.node_cidr_mask_size:
         sizes = dict.fromkeys(sizes, options.node_cidr_mask_size)

@@ -1,6 +1,6 @@
 """The flags of kube-apiserver, with upstream's names and defaults."""
 
-from kubette.component_base.cli import common_options, flags, option
+from kubette.component_base.cli import addresses, common_options, flags, option
 from kubette.component_base.cli.common_options import ComponentOptions, ProfilingOptions
 from kubette.component_base.crypto import tls_names
 from kubette.program_options.kube_apiserver import runtime_config
@@ -8,6 +8,21 @@ from kubette.program_options.kube_apiserver.audit_options import AuditOptions
 from kubette.program_options.kube_apiserver.auth_options import AuthOptions
 
 ADDRESS_TYPES = ("Hostname", "InternalDNS", "InternalIP", "ExternalDNS", "ExternalIP")
+
+_SERVICE_RANGE = "10.0.0.0/24"
+_NODE_PORTS = "30000-32767"
+
+
+def _advertise_address(text: str) -> str:
+    """Parse the address. A wildcard means the same as none, so that the server chooses one."""
+    address = flags.parse_ip(text)
+    return "" if address in ("0.0.0.0", "::") else address
+
+
+def _node_ports(text: str) -> str:
+    """Return any form of a range as FIRST-LAST. Port 0 is left out, because a Service uses it to ask for any port."""
+    ports = addresses.parse_port_range(text.strip() or _NODE_PORTS)
+    return f"{max(ports[0], 1)}-{ports[-1]}"
 
 
 class Options(AuditOptions, AuthOptions, ComponentOptions, ProfilingOptions):
@@ -17,10 +32,12 @@ class Options(AuditOptions, AuthOptions, ComponentOptions, ProfilingOptions):
     admission_control_config_file: str = option.string(
         "", "A file with an AdmissionConfiguration, for plugins that take settings, such as PodSecurity."
     )
-    advertise_address: str = option.ip(
+    advertise_address: str = option.custom(
         "",
+        _advertise_address,
         "The address that this server publishes as an endpoint of the Service `kubernetes`. Set it on a machine with "
         "several networks.",
+        kind="ip",
     )
     allow_privileged: bool = option.boolean(
         False, "Accept pods with securityContext.privileged, which kube-proxy and most network plugins need."
@@ -213,14 +230,18 @@ class Options(AuditOptions, AuthOptions, ComponentOptions, ProfilingOptions):
         "",
         "The private key that signs new ServiceAccount tokens. Its public half belongs in --service-account-key-file.",
     )
-    service_cluster_ip_range: str = option.string(
-        "10.0.0.0/24",
+    service_cluster_ip_range: str = option.custom(
+        _SERVICE_RANGE,
+        lambda text: text or _SERVICE_RANGE,
         "The network from which Services get their cluster IPs, or two for dual stack. Keep it apart from the "
         "networks of pods and nodes.",
+        kind="string",
     )
-    service_node_port_range: str = option.string(
-        "30000-32767",
+    service_node_port_range: str = option.custom(
+        _NODE_PORTS,
+        _node_ports,
         "The ports that a Service may open on the nodes, as FIRST-LAST. Widen it if you need a nodePort outside it.",
+        kind="portRange",
     )
     shutdown_delay_duration: float = option.duration(
         0, "After SIGTERM, fail /readyz but go on serving for this long, so that a load balancer can turn away first."

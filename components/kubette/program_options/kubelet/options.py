@@ -5,7 +5,7 @@ from typing import Any
 from kubette.apimachinery import k8s
 from kubette.apimachinery.objects import Object
 from kubette.component_base import feature_gates, version
-from kubette.component_base.cli import common_options, flags, option
+from kubette.component_base.cli import addresses, common_options, flags, option
 from kubette.program_options.kubelet import config_fields, field_help
 from kubette.program_options.kubelet.credential_provider_options import CredentialProviderOptions
 
@@ -101,6 +101,8 @@ def _add_field_flag(known: flags.FlagSet, name: str, kind: Any, text: str) -> No
     elif name == "reserved-memory":
         known.custom(name, [], _parse_reserved_memory, text, kind="reserved-memory")
         known.flags[name].appends = True
+    elif name in ("address", "healthz-bind-address"):
+        known.custom(name, "", addresses.parse_ip, text, kind="ip")
     elif name == "logging-format":
         known.string(name, "text", text)
     elif kind == config_fields.BOOL:
