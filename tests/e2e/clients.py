@@ -4,6 +4,7 @@
 
 import asyncio
 import json
+import select
 import sys
 from typing import Any
 
@@ -31,6 +32,10 @@ def official(namespace: str, pod: str) -> dict[str, Any]:
     )
     counting.write_stdin("x" * MEGABYTES_3)
     counting.run_forever(timeout=60)
+    # Like Ansible's k8s_cp, this waits for the socket before each frame, whatever TLS has buffered.
+    polled = run(["echo", "hello"], stdin=True, stdout=True, _preload_content=False)
+    while polled.is_open() and select.select([polled.sock.sock], [], [], 30)[0]:
+        polled.update()
     forwarded = portforward(api.connect_get_namespaced_pod_portforward, pod, namespace, ports="80")
     socket = forwarded.socket(80)
     socket.setblocking(True)
@@ -42,6 +47,7 @@ def official(namespace: str, pod: str) -> dict[str, Any]:
     return {
         "both": run(COMMAND, stdout=True, stderr=True),
         "errors alone": run(COMMAND, stderr=True, stdout=False),
+        "still open": polled.is_open(),
         "counted": counting.read_stdout().strip(),
         "exit code": counting.returncode,
         "page": answer.split(b"\r\n")[0].decode(),

@@ -19,6 +19,7 @@ WANTED: dict[str, dict[str, Any]] = {
     "kubernetes": {
         "both": "out\nerr\n",
         "errors alone": "err\n",
+        "still open": False,
         "counted": "3000000",
         "exit code": 3,
         "page": "HTTP/1.1 200 OK",

@@ -10,11 +10,15 @@ from typing import NoReturn
 
 from aiohttp import web
 
+from kubette.component_base.http import half_close
 from kubette.component_base.http.http1 import CHUNK_BYTES, AnswerHead, Asking
 from kubette.stdx import transports
 from kubette.stdx.tasks import Scope
 
 BUFFER_BYTES_MAX = 4 * CHUNK_BYTES
+# After the backend's end, the client has this long to hang up. If we closed first, a slow reader's next ping would
+# cause a reset, which discards what it has not read yet.
+_FAREWELL_S = 600.0
 
 
 async def join(request: web.BaseRequest, backend: Asking, switched: AnswerHead, timeout_s: float) -> NoReturn:
@@ -33,8 +37,13 @@ async def join(request: web.BaseRequest, backend: Asking, switched: AnswerHead, 
         client.data_received(bytes(original._message_tail))
         with contextlib.suppress(OSError, RuntimeError):  # uvloop raises RuntimeError for a reset connection.
             async with asyncio.timeout(timeout_s), Scope() as scope:
-                ways = [scope.start(client.to_backend(backend.writer)), scope.start(client.to_client(backend.reader))]
-                await asyncio.wait(ways, return_when=asyncio.FIRST_COMPLETED)
+                incoming = scope.start(client.to_backend(backend.writer))
+                outgoing = scope.start(client.to_client(backend.reader))
+                await asyncio.wait({incoming, outgoing}, return_when=asyncio.FIRST_COMPLETED)
+                if not incoming.done():
+                    backend.writer.transport.abort()
+                    scope.start(half_close.when_delivered(transport))
+                    await asyncio.wait({incoming}, timeout=_FAREWELL_S)
     finally:
         if not transport.is_closing():
             transport.close()
@@ -86,8 +95,9 @@ class _Taken(asyncio.Protocol):
                 self._buffer.clear()
                 if not self._transport.is_closing():
                     self._transport.resume_reading()
-                transports.write(writer, data)
-                await writer.drain()
+                with contextlib.suppress(ConnectionError):  # What the backend sent before its end is still due.
+                    transports.write(writer, data)
+                    await writer.drain()
             if self._ended and not self._buffer:
                 return
 

@@ -129,11 +129,15 @@ class Messages:
             await self._writer.drain()
 
     async def close(self, code: int = CloseReason.NORMAL_CLOSURE, reason: str = "") -> None:
-        """Send the close frame, once."""
-        if self._frames.state in (ConnectionState.OPEN, ConnectionState.REMOTE_CLOSING):
-            with contextlib.suppress(ConnectionError):
+        """Send the close frame, once, and end our half of the connection (RFC 6455 §7.1.1).
+
+        Python's client polls its socket before each frame. Without the end, it misses frames that TLS has buffered.
+        """
+        with contextlib.suppress(OSError):
+            if self._frames.state in (ConnectionState.OPEN, ConnectionState.REMOTE_CLOSING):
                 transports.write(self._writer, self._frames.send(events.CloseConnection(code, reason or None)))
-                await self._writer.drain()
+            transports.write_eof(self._writer)
+            await self._writer.drain()
 
 
 class Channels:
