@@ -98,6 +98,16 @@ def test_images_come_from_an_archive_and_from_a_registry_of_the_host(
             assert kubectl("logs", name) == f"{name}\n"
 
 
+def test_a_container_and_its_commands_run_without_the_capabilities_that_the_machine_withholds(kubectl: Kubectl) -> None:
+    pod = workloads.pod("exporter", command=["sleep", "1000"], terminationGracePeriodSeconds=0)
+    wanted = {"drop": ["ALL"], "add": ["SYS_TIME", "SYS_MODULE", "NET_ADMIN"]}
+    pod["spec"]["containers"][0]["securityContext"] = {"capabilities": wanted}
+    kubectl.apply(pod)
+    kubectl.wait("condition=Ready", "pod/exporter")
+    masks = kubectl.exec("exporter", "grep -h CapEff /proc/1/status /proc/self/status")
+    assert masks.split()[1::2] == ["0000000000001000"] * 2
+
+
 def test_a_machine_and_its_pods_show_the_new_boot(cluster: Cluster) -> None:
     own_boot.check_reboot(cluster, "node02", "kill")
 

@@ -1,7 +1,7 @@
 """Adds the machine's boot ID, and the mounts of a catalogue image's `parts`, to a bundle before `runc create`.
 
 It runs as a script, in the bundle and without `site`, once per container. Any image may carry the mark, so nothing but
-a name is taken from it.
+a name is taken from it. It also removes the capabilities that the machine withholds.
 """
 
 import json
@@ -38,9 +38,10 @@ def complete(bundle: str, usr_lowerdir: str = "/usr") -> None:
         json.dump(config, file)
 
 
-def _add_boot_id(bundle: str) -> None:
+def _fit_to_machine(bundle: str, withheld: list[str]) -> None:
     with open(f"{bundle}/config.json") as file:
         config = json.load(file)
+    _drop_capabilities(config["process"], withheld)
     is_masked = config["linux"].get("maskedPaths") or config["linux"].get("readonlyPaths")
     steps = [_SHOW_BOOT_ID] if is_masked else [_ALLOW_NESTING, _SHOW_BOOT_ID]
     script = "; ".join([*steps, "true"])  # A container that has no /proc must start too.
@@ -51,7 +52,29 @@ def _add_boot_id(bundle: str) -> None:
         json.dump(config, file)
 
 
-if __name__ == "__main__":
+def _drop_capabilities(process: dict[str, dict[str, list[str]]], withheld: list[str]) -> None:
+    """Leave out what the machine lacks, as the embedded runtime does. runc would refuse to start the process."""
+    for names in process.get("capabilities", {}).values():
+        names[:] = [name for name in names if name not in withheld]
+
+
+def _fit_exec(path: str, withheld: list[str]) -> None:
+    """Change the process of a `runc exec`, which containerd copies from its own record of the container."""
+    with open(path) as file:
+        process = json.load(file)
+    _drop_capabilities(process, withheld)
+    with open(path, "w") as file:
+        json.dump(process, file)
+
+
+def _main(usr_lowerdir: str, withheld: str, process_path: str = "") -> None:
+    if process_path:
+        _fit_exec(process_path, withheld.split("|"))
+        return
     if os.path.islink(f"rootfs{MARK}"):
-        complete(os.getcwd(), *sys.argv[1:])
-    _add_boot_id(os.getcwd())
+        complete(os.getcwd(), usr_lowerdir)
+    _fit_to_machine(os.getcwd(), withheld.split("|"))
+
+
+if __name__ == "__main__":
+    _main(*sys.argv[1:])

@@ -12,20 +12,23 @@ from kubette.component_base.installation import programs
 from kubette.runtime import config
 from kubette.runtime.for_containerd import bundle
 from kubette.runtime.image import image_catalogue
-from kubette.runtime.launch import launch_spec, rootfs, specs
+from kubette.runtime.launch import capabilities, launch_spec, rootfs, specs
 from kubette.stdx import files, host_paths
 
 # If the machine's /usr is read-only, these lie in a mount below it, which an overlay of /usr does not show.
 TOOLS = ("/usr/bin/nslookup", "/usr/bin/kubectl")
 RUNC = """#!/bin/sh
 # containerd's runc: a container first gets the machine's boot ID, and one from the catalogue also its programs.
-bundle= before=
+bundle= process= before=
 for word; do
   [ "$before" = --bundle ] && bundle=$word
+  [ "$before" = --process ] && process=$word
   before=$word
 done
 if [ -n "$bundle" ]; then
   (cd "$bundle" && exec {complete}) || exit
+elif [ -n "$process" ] && grep -qE '"({withheld})"' "$process"; then
+  {complete} "$process" || exit
 fi
 exec runc "$@"
 """
@@ -65,8 +68,15 @@ def write(images: Iterable[image_catalogue.Image]) -> None:
         if not (folder / "mounts.json").exists():
             shutil.rmtree(folder, ignore_errors=True)
             _write(folder, _content(image))
-    complete = shlex.join([sys.executable, "-IS", bundle.__file__, host_paths.usr_lowerdir()])
-    files.write_atomic(Path(bundle.PARTS, "runc"), RUNC.format(complete=complete), 0o755)
+    withheld = "|".join(_withheld_capabilities())
+    complete = shlex.join([sys.executable, "-IS", bundle.__file__, host_paths.usr_lowerdir(), withheld])
+    files.write_atomic(Path(bundle.PARTS, "runc"), RUNC.format(complete=complete, withheld=withheld), 0o755)
+
+
+def _withheld_capabilities() -> list[str]:
+    status = Path("/proc/self/status").read_text()
+    bounding = int(status.partition("CapBnd:")[2].split()[0], 16)
+    return [f"CAP_{name}" for name in capabilities.NAMES if not bounding & capabilities.mask([name])]
 
 
 def _write(folder: Path, content: launch_spec.Content) -> None:
