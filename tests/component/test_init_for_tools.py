@@ -1,4 +1,7 @@
-"""What Ansible, scripts and a server's daemons ask of init. The real systemd has judged these transcripts."""
+"""What Ansible, scripts and a server's daemons ask of init.
+
+systemd 257 prints the same, except that it no longer warns of a refused notification, as 252 does.
+"""
 
 import pytest
 
@@ -34,7 +37,7 @@ def test_systemctl_answers_the_questions_of_ansibles_modules(box):
         LoadError=
         LoadError=org.freedesktop.systemd1.NoSuchUnit "Unit gone.service not found."
         LoadError=…broken.service…
-        $ systemctl is-enabled shop store -l; systemctl enable store
+        $ systemctl is-enabled shop store; systemctl enable store
         enabled
         alias
         Failed to enable unit: Refusing to operate on … store.service
@@ -153,9 +156,9 @@ def test_a_transient_service_is_removed_unless_it_has_failed(box):
         Running as unit: nap.service…
         Failed to start transient service unit: Unit nap.service was already loaded or has a fragment file.
         [exit 1]
-        $ systemctl daemon-reload; systemctl restart nap; systemctl is-active nap; systemctl is-enabled nap
-        active
+        $ systemctl daemon-reload; systemctl restart nap; systemctl is-enabled nap; systemctl is-active nap
         transient
+        active
         $ systemctl stop nap; systemd-run --wait -u nap sh -c 'exit 3' 2>&1 | head -4; systemctl is-failed nap
         Running as unit: nap.service…
         Finished with result: exit-code

@@ -104,11 +104,16 @@ def stored_copy(kept: store.Store, image: Reference, machine: str, failure: Imag
 
 def _first(places: Sequence[registry.Repository], ask: Callable[[registry.Repository], T]) -> T:
     failures = []
+    reached = set[str]()
     for place in places:
         try:
             return ask(place)
         except ImageError as error:
-            failures.append(error)
+            # A hosts.toml often names a registry twice, and only its [host] table has the settings for TLS.
+            if not (isinstance(error, transport.TlsFailed) and place.host.name in reached):
+                failures.append(error)
+            if not isinstance(error, Unreachable):
+                reached.add(place.host.name)
     raise _most_telling(failures)
 
 

@@ -2,7 +2,8 @@
 
 At `SOCKET`, a request and its response are each one line of JSON. Closing the connection cancels the request.
 
-    {"method": "pull", "machine", "image", "credentials", "logins", "hosts", "names", "patience_s", "silence"}
+    {"method": "pull", "machine", "image", "credentials", "logins", "hosts", "names", "patience_s", "silence",
+     "authorities"}
         -> {"image_id", "source", "silent"}
     {"method": "remove", "machine", "image_id"}
         -> {}
@@ -16,6 +17,7 @@ At `SOCKET`, a request and its response are each one line of JSON. Closing the c
         -> {"error", "kind"}
 
 `hosts` is what the machine's certs.d says, `names` its /etc/hosts, and `logins` its config.toml.
+`authorities` are the CAs that the machine trusts.
 `descriptor` is an archive that the client has open. Loading and renaming affect no other machine.
 With `silence`, a registry's recent failure, the store is looked at first.
 `urls` are the registry and the mirrors that the machine knows. An empty `reason` means that no stand-in may be used.

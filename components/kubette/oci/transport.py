@@ -11,7 +11,7 @@ import ssl
 import threading
 import time
 import urllib.parse
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 
 from kubette.component_base.http import http_client
 from kubette.kernel import descriptors
@@ -24,7 +24,11 @@ READ_TIMEOUT_S = 60.0
 NEXT_ADDRESS_S = 0.3  # RFC 8305: a broken IPv6 must not use up the time
 
 
-class NoTls(ImageError):
+class TlsFailed(ImageError):
+    """The handshake has failed, so the server has seen no request."""
+
+
+class NoTls(TlsFailed):
     """The server answered in plain HTTP."""
 
 
@@ -41,6 +45,7 @@ class Transport:
 
     For a name that only the cluster knows, `inner` returns a socket of the cluster's network and the address there.
     `node_socket` returns such a socket too. It is for a port of `localhost` on which the host has no server.
+    `node_authorities` are the CAs of the machine's own store, as PEM texts.
     """
 
     def __init__(
@@ -49,7 +54,9 @@ class Transport:
         patience_s: float = CONNECT_TIMEOUT_S,
         inner: Callable[[str], tuple[socket.socket, str] | None] = lambda _: None,
         node_socket: Callable[[], socket.socket] | None = None,
+        node_authorities: Sequence[str] = (),
     ) -> None:
+        self._node_authorities = tuple(node_authorities)
         self._offline = offline
         self._patience_s = patience_s
         self._inner = inner
@@ -70,7 +77,7 @@ class Transport:
                 if error.verify_code in (18, 19, 20, 21)
                 else error.verify_message
             )
-            raise ImageError(f"{doing}: tls: failed to verify certificate: x509: {why}") from error
+            raise TlsFailed(f"{doing}: tls: failed to verify certificate: x509: {why}") from error
         except ssl.SSLError as error:
             if getattr(error, "reason", "") in (
                 "WRONG_VERSION_NUMBER",
@@ -78,7 +85,7 @@ class Transport:
                 "PACKET_LENGTH_TOO_LONG",
             ):
                 raise NoTls(f"{doing}: http: server gave HTTP response to HTTPS client") from error
-            raise ImageError(f"{doing}: tls: {system_errors.of_transfer(error)}") from error
+            raise TlsFailed(f"{doing}: tls: {system_errors.of_transfer(error)}") from error
         except (OSError, ValueError, http.client.HTTPException) as error:
             raise ImageError(f"{doing}: {system_errors.of_transfer(error)}") from error
 
@@ -91,7 +98,7 @@ class Transport:
         if url.scheme == "https":
             # A loopback registry is trusted without a certificate, but the hosts that it redirects to are not.
             skip_verify = host.skip_verify and (not host.plain_too or hosts.is_loopback(url.hostname or ""))
-            tls = _context(host.authorities, host.client, skip_verify, system_trust.source())
+            tls = _context(host.authorities, host.client, skip_verify, system_trust.source(), self._node_authorities)
         try:
             return http_client.send_on(sock, proxy, method, url, headers, body, tls, READ_TIMEOUT_S)
         except http_client.ProxyError as error:
@@ -132,7 +139,9 @@ class Transport:
 
 
 @functools.cache
-def _context(authorities: str, client: str, skip_verify: bool, trust_source: str) -> ssl.SSLContext:
+def _context(
+    authorities: str, client: str, skip_verify: bool, trust_source: str, node_authorities: tuple[str, ...]
+) -> ssl.SSLContext:
     """Build a TLS context. `trust_source` only keys the cache, because a library's caller may change SSL_CERT_FILE."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     if skip_verify:
@@ -140,6 +149,9 @@ def _context(authorities: str, client: str, skip_verify: bool, trust_source: str
         context.verify_mode = ssl.CERT_NONE
     else:
         system_trust.load(context)
+        for certificate in node_authorities:
+            with contextlib.suppress(ssl.SSLError):  # Go skips a damaged certificate too.
+                context.load_verify_locations(cadata=certificate)
     if authorities:
         context.load_verify_locations(cadata=authorities.encode("ascii", "ignore").decode())
     if client:

@@ -122,7 +122,10 @@ def _pull(kept: store.Store, request: dict[str, Any], pid: int, cluster: spec.Cl
             return pull.stored_copy(kept, image, request["machine"], errors.Unreachable(request["silence"]))
     logins = {name: Credentials(**login) for name, login in request.get("logins", {}).items()}
     inner = functools.partial(_inner, cluster, pid, request["names"])
-    way = transport.Transport(cluster.offline, request["patience_s"], inner, functools.partial(_socket_of, pid))
+    node_socket = functools.partial(_socket_of, pid)
+    way = transport.Transport(
+        cluster.offline, request["patience_s"], inner, node_socket, request.get("authorities", ())
+    )
     places = pull.repositories(
         image, way, [hosts.Host(**host) for host in request["hosts"]], Credentials(**request["credentials"]), logins
     )

@@ -9,6 +9,7 @@ from kubette.component_base import logs
 from kubette.oci import errors, index, layers, store_client, store_protocol
 from kubette.oci.credentials import Credentials
 from kubette.oci.reference import Reference
+from kubette.runtime.image import node_trust
 from kubette.runtime.image.registries import Registries
 from kubette.stdx import clock, derived, id_maps
 
@@ -37,10 +38,12 @@ class HostStore:
         self._version: object = None
         self._images: list[tuple[index.Image, list[str]]] = []
         self._silent_until: dict[str, float] = {}
+        self._authorities: list[str] | None = None
         derived.register(self._forget_derived)
 
     def _forget_derived(self) -> None:
         self._silent_until.clear()
+        self._authorities = None
 
     def images(self) -> list[tuple[index.Image, list[str]]]:
         """Return this machine's images with their names. The same list is returned until something changes."""
@@ -78,6 +81,8 @@ class HostStore:
             name: until for name, until in self._silent_until.items() if until > self._clock.monotonic()
         }
         known_silent = image.registry in self._silent_until and not insisting
+        if self._authorities is None:  # containerd reads them only once too, so a new CA needs its restart.
+            self._authorities = node_trust.authorities()
         lines = [line.partition("#")[0].split() for line in _text("/etc/hosts").splitlines()]
         try:
             answer = await self._ask(
@@ -85,6 +90,7 @@ class HostStore:
                 image=str(image),
                 credentials=asdict(credentials),
                 hosts=[asdict(host) for host in self._registries.hosts_of(image.registry)],
+                authorities=self._authorities,
                 logins={name: asdict(login) for name, login in self._registries.logins.items()},
                 names={name: words[0] for words in reversed(lines) for name in words[1:]},
                 patience_s=SECOND_PATIENCE_S if insisting else PATIENCE_S,
