@@ -16,6 +16,7 @@ CONNECTIONS_MAX = 4096  # The limit for each forwarder. Further connections are 
 _UDP_FIRST_DATAGRAMS_MAX = 8
 UDP_SESSIONS_MAX = 1024  # The limit for each forwarder. The oldest session is evicted.
 UDP_IDLE_S = 60.0
+_LINGER_S = 600.0
 
 Candidate = tuple[str, str, int]  # machine, address, port
 Candidates = Callable[[], Sequence[Candidate]]
@@ -79,6 +80,10 @@ class _End(asyncio.Protocol):
         if self._half_close and self._was_reset():
             self.peer.break_off()
             return False
+        if not self._half_close and isinstance(self.peer, _Inbound):
+            self.peer.linger()
+            self.peer = None  # Otherwise `connection_lost` would close the client's end too.
+            return False
         if not self._half_close or self.peer._has_ended:
             # The peer is told now, because `connection_lost` waits until this end has read what is left for it.
             transport.close()
@@ -112,6 +117,7 @@ class _Inbound(_End):
         self._forwarder = forwarder
         self.machine = ""
         self._early = b""  # data that the client sent before a machine was connected
+        self._linger: asyncio.TimerHandle | None = None
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         super().connection_made(transport)
@@ -131,6 +137,16 @@ class _Inbound(_End):
             return True  # `link` passes the EOF on to the machine.
         return super().eof_received()
 
+    def linger(self) -> None:
+        """Pass on the server's end, and discard what the client sends until it hangs up.
+
+        A slow reader's ping to a closed socket would cause a reset, and lose the rest of a command's output.
+        """
+        assert self.transport is not None
+        self.transport.write_eof()
+        self.transport.resume_reading()
+        self._linger = asyncio.get_running_loop().call_later(_LINGER_S, self.transport.abort)
+
     def link(self, machine: str, outbound: _End) -> None:
         """Attach the connection to a machine, and pass on what the client has sent so far."""
         assert self.transport is not None
@@ -147,6 +163,8 @@ class _Inbound(_End):
     def connection_lost(self, exc: Exception | None) -> None:
         super().connection_lost(exc)
         self._forwarder.connections.discard(self)
+        if self._linger is not None:
+            self._linger.cancel()
 
 
 class TcpForwarder:
