@@ -138,9 +138,9 @@ def test_systemd_cat_logs_its_input_or_a_command(box):
 @pytest.mark.needs("systemd-analyze")
 def test_systemds_own_programs_log_and_notify(box):
     script = (
-        "(systemd-notify --ready; true); systemd-notify EXTEND_TIMEOUT_USEC=50000000; sleep 2; systemd-notify --ready"
+        "(systemd-notify --ready; true); systemd-notify EXTEND_TIMEOUT_USEC=50000000; sleep 5; systemd-notify --ready"
     )
-    box.unit("slow.service", f'[Service]\nType=notify\nTimeoutStartSec=2\nExecStart=sh -c "{script}; sleep 99"\n')
+    box.unit("slow.service", f'[Service]\nType=notify\nTimeoutStartSec=5\nExecStart=sh -c "{script}; sleep 99"\n')
     box.check("""
         $ systemctl start slow; /usr/bin/systemd-cat -t real -p err echo hello
         ? journalctl -t real -p err -o cat
@@ -182,10 +182,12 @@ def test_a_transient_service_is_removed_unless_it_has_failed(box):
 
 
 def test_a_transient_timer_and_a_scope_are_removed_when_they_are_done(box):
+    box.unit("late-own.service", "[Service]\nExecStart=true\n")
     box.check("""
         $ systemd-run -u later --on-active=0.2 --timer-property=AccuracySec=1ms touch /run/later
         Running timer as unit: later.timer
         Will run service as unit: later.service
+        $ systemd-run -qu late-own --on-active=0.1 --timer-property=AccuracySec=1ms
         $ systemd-run -qu late-night --on-calendar=yearly true; systemctl stop late-night.timer
         $ systemd-run -qu late-short --scope sh -c 'systemctl is-active late-short.scope; exit 4'
         active

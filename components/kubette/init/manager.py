@@ -168,8 +168,7 @@ class Manager:
             listener("UnitChanged", unit)
         if unit.runner is not None and not self._queue.is_in_step(unit):
             self._tell_sockets(unit, unit.runner)
-        if unit.loaded.is_transient:
-            self.transient_files.collect_soon()
+        self.transient_files.collect_soon()
         if self.going_down:
             self._check_down()
 

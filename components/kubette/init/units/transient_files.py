@@ -51,7 +51,8 @@ class TransientFiles:
 
     def collect_soon(self) -> None:
         """Remove the finished units in the loop's next turn, because a restart passes through the inactive state."""
-        asyncio.get_running_loop().call_soon(self._collect)
+        if self._runs:
+            asyncio.get_running_loop().call_soon(self._collect)
 
     def _load(self, name: str, text: str) -> str:
         """Return what is wrong with a new unit. A bad setting, which a file may have, is an error here."""
@@ -80,7 +81,7 @@ class TransientFiles:
         if unit.name in self._jobs:
             return False
         if unit.timer is not None and unit.sub_state == "elapsed":
-            return not unit.timer.spec.remain_after_elapse
+            return not unit.timer.spec.remain_after_elapse and unit.timer.spec.unit not in self._jobs
         return unit.active_state == "inactive" or (unit.active_state == "failed" and run.collects_failed)
 
     def _remove(self, run: Run) -> None:
