@@ -116,8 +116,10 @@ async def test_without_half_close_the_server_s_end_ends_the_connection() -> None
         reader, writer = await asyncio.open_connection("127.0.0.1", entrance.getsockname()[1])
         writer.write(b"x")
         assert await reader.read() == b""
-        await eventually_async(lambda: not forwarder.connections)
+        assert forwarder.connections  # A slow reader's ping must still be taken.
+        writer.write(b"ping")
         writer.close()
+        await eventually_async(lambda: not forwarder.connections)
         await forwarder.close()
     server.close()
 
