@@ -54,7 +54,7 @@ AREAS = {
     """,
     "machines": """
         unit/init/* unit/machines/* unit/test_kernel component/test_init component/test_machines
-        component/test_init_like_systemd e2e/test_shell
+        component/test_init_like_systemd component/test_init_for_tools e2e/test_server_daemons e2e/test_shell
         component/test_systemd_units e2e/test_machines e2e/test_other_hosts e2e/test_rootless e2e/test_server_commands
         e2e/course/test_machines e2e/course/test_units e2e/main/test_units e2e/test_own_boot
     """,
@@ -81,7 +81,7 @@ AREAS = {
     "tools": """
         unit/tools/addons/* unit/tools/doctor/* unit/tools/trace/* unit/tools/ui/* unit/tools/test_*
         component/test_the_past component/test_ui_server e2e/test_audit e2e/test_export e2e/test_labs
-        e2e/test_lab_course e2e/test_lab_graders e2e/test_lab_page e2e/test_export_data e2e/test_move e2e/test_reference_servers
+        e2e/test_lab_course e2e/test_lab_graders e2e/test_lab_page e2e/test_export_data e2e/test_move
         e2e/test_load_balancers_and_addons e2e/test_ui e2e/course/test_mistakes e2e/course/test_trace
         e2e/test_broken_boots e2e/test_doctor* e2e/test_maintenance
     """,
@@ -95,7 +95,7 @@ AREAS = {
     "scripts": """
         unit/harness/* unit/tools/test_log_check component/test_bench component/test_github component/test_judge_*
         e2e/test_conformance_script e2e/test_installation e2e/test_judge_breakages e2e/test_planted_faults
-        e2e/test_user_network e2e/main/test_new_user e2e/main/test_wheel
+        e2e/test_reference_servers e2e/test_user_network e2e/main/test_new_user e2e/main/test_wheel
     """,
 }
 # What each area tests. A pattern is the beginning of a path in the checkout or in components/kubette.

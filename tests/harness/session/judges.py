@@ -47,6 +47,9 @@ PACKAGES = {
     "ss": "iproute2",
     "strace": "strace",
     "keepalived": "keepalived",
+    "haproxy": "haproxy",
+    "debootstrap": "debootstrap",
+    "ssh": "openssh-client",
 }
 
 
