@@ -147,7 +147,8 @@ def manager(tmp_path):
     (tmp_path / "a.target").write_text("[Unit]\nDefaultDependencies=no\n")
     (tmp_path / "a.service").write_text("[Service]\nExecStart=/bin/true\nEnvironment=A=1\nStandardInput=socket\n")
     (tmp_path / "a.socket").write_text(f"[Socket]\nListenFIFO={tmp_path}/fifo\n")
-    return Manager(SYSTEM_CLOCK, SimpleNamespace(manager=lambda *_: None), Loader([tmp_path]), None, {})
+    journal = SimpleNamespace(manager=lambda *_: None, invocation_ids={})
+    return Manager(SYSTEM_CLOCK, journal, Loader([tmp_path]), None, {})
 
 
 def test_the_manager_still_has_what_has_moved_to_its_parts(manager):

@@ -8,6 +8,7 @@ import ipaddress
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from kubette.component_base.cli import addresses
 from kubette.api.kinds import KindTable
 from kubette.apimachinery import field_errors
 from kubette.component_base import run, version
@@ -119,7 +120,7 @@ def _service_ranges(options: Options, faults: list[str]) -> tuple[ip_family.Netw
 
 def _network(text: str, index: int, faults: list[str]) -> ipaddress.IPv4Network | ipaddress.IPv6Network | None:
     try:
-        network = ipaddress.ip_network(text, strict=False)
+        network = ipaddress.ip_network(addresses.cidr(text))
     except ValueError:
         faults.append(f"service-cluster-ip-range[{index}] is not {'an ip net' if index else 'a valid cidr'}")
         return None

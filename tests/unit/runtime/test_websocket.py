@@ -28,6 +28,7 @@ class Client:
 
     def __init__(self, pieces):
         self.pieces, self.got = list(pieces), b""
+        self.has_ended = False
 
     async def read(self, _):
         return self.pieces.pop(0) if self.pieces else b""
@@ -35,8 +36,11 @@ class Client:
     def write(self, data):
         self.got += data
 
+    def write_eof(self):
+        self.has_ended = True
+
     def is_closing(self):
-        return False
+        return self.has_ended
 
     async def drain(self):
         pass

@@ -138,6 +138,7 @@ def test_a_node_gets_a_free_subnet_or_waits_for_one(plane):
         ("", "at least one"),
         ("10.0.0.0/8", "too big"),
         ("10.0.0.0/24,10.1.0.0/24", "each family"),
+        ("10.0.0.0/24,fd00::/79", "not allowed with dual-stack"),
     ]:
         with pytest.RaisesGroup(pytest.RaisesExc(FatalError, match=message), allow_unwrapped=True):
             plane.start("nodeipam", f"--cluster-cidr={ranges}", "--node-cidr-mask-size=25")
