@@ -142,13 +142,11 @@ def _add_json(file: BinaryIO, name: str, document: object) -> None:
 
 
 def _in_containerd(cluster_dir: layout.Layout, cluster: spec.Cluster) -> dict[str, int]:
-    """Return each loaded tag with the PID 1 of a running machine that has it."""
+    """Return each loaded tag with the PID 1 of a machine that has it. A broken node does not stop the export."""
     running = host_view.running_machines(cluster_dir)
     images: dict[str, int] = {}
     for name in (machine.name for machine in cluster.nodes if machine.name in running):
         done = on_machines.run(running[name], [*_CTR_IMAGES, "list"], _CTR_TIMEOUT_S)
-        if done.code:
-            raise CommandError(f"cannot list the images on {name}: {done.output.strip()}")
         images |= dict.fromkeys(_never_pulled(done.output), running[name])
     return images
 

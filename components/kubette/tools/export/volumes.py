@@ -7,7 +7,6 @@ chooses one new server for each holder. A volume's node affinity cannot be chang
 import posixpath
 import re
 from collections.abc import Sequence
-from pathlib import PurePosixPath
 
 from kubette.api import hollow_nodes, node_selectors
 from kubette.apimachinery import k8s, meta
@@ -48,17 +47,15 @@ def directory_of(volume: k8s.PersistentVolume) -> str:
     source = volume["spec"].get("hostPath") or volume["spec"].get("local")
     if source is None:
         return ""
-    path = PurePosixPath(posixpath.normpath("/" + source["path"].lstrip("/")))
-    for other in map(PurePosixPath, _OF_THE_SERVER):
-        if path.is_relative_to(other) or other.is_relative_to(path):
-            return ""
-    return str(path)
+    path = posixpath.normpath("/" + source["path"].lstrip("/"))
+    overlaps = any(posixpath.commonpath([path, other]) in (path, other) for other in _OF_THE_SERVER)
+    return "" if overlaps else path
 
 
 def outermost(paths: Sequence[str]) -> list[str]:
     """Return the paths that are not inside another one."""
-    known = set(map(PurePosixPath, paths))
-    return sorted(str(path) for path in known if known.isdisjoint(path.parents))
+    prefixes = tuple(f"{path}/" for path in paths)
+    return sorted(path for path in paths if not path.startswith(prefixes))
 
 
 def machines_for(facts: Facts, volume: k8s.PersistentVolume) -> list[str]:
