@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from harness.processes import users
 from harness.images import debian_images, oci_images
+from harness.processes import users
 
 pytestmark = [pytest.mark.root, pytest.mark.needs("newuidmap", "skopeo", "umoci")]
 

@@ -8,10 +8,10 @@ import ipaddress
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from kubette.component_base.cli import addresses
 from kubette.api.kinds import KindTable
 from kubette.apimachinery import field_errors
 from kubette.component_base import run, version
+from kubette.component_base.cli import addresses
 from kubette.component_base.crypto import tls_names
 from kubette.kube_apiserver.filters import browser_headers
 from kubette.program_options.kube_apiserver import audit_options, auth_options, runtime_config
