@@ -45,7 +45,7 @@ def cached(function: _Function) -> _Function:
 def skips_known_valid(rule: _Rule) -> _Rule:
     """Skip a pure rule of validation for a part that has already passed it. The arguments are as for `cached`."""
     # Errors are not cached, because they refer to the values of their own object.
-    is_valid = cached(lambda *arguments: not rule(*arguments))
+    is_valid: Callable[..., bool] = cached(lambda *arguments: not rule(*arguments))
 
     @functools.wraps(rule)
     def check(*arguments: Any, **named: Any) -> Errors:
