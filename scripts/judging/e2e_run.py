@@ -132,7 +132,7 @@ def _bastion(cluster: Cluster) -> contextlib.AbstractContextManager[dict[str, st
     logins = {}
     # `cluster.status` would start the harness's fork server, which a Ctrl-C would end before the cluster is removed.
     for machine in json.loads(_kubette(cluster, "status", "-o", "json"))["machines"]:
-        login = cluster.command("ssh", machine["name"], "--")
+        login = cluster.command("ssh", "--stdio", machine["name"])
         logins[machine["name"]] = login
         logins[machine["address"]] = login
     return ssh_bastion.serving(logins, cluster.environment, cluster.directory)

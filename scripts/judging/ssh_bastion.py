@@ -1,8 +1,8 @@
 """An SSH server on the loopback interface, through which upstream's suite runs commands on the machines.
 
-Machines run no sshd, and the host has no route to them. But the suite can go through a bastion: it asks the bastion
-for a tunnel to port 22 of a node, and logs in again inside the tunnel. This server is also the far end of each tunnel,
-and it runs the commands with `kubette ssh`. It connects to nothing else.
+The host has no route to the machines. But the suite can go through a bastion: it asks the bastion for a tunnel to port
+22 of a node, and logs in again inside the tunnel. The far end of each tunnel is `kubette ssh --stdio`. The bastion
+connects to nothing else.
 """
 
 import asyncio
@@ -18,6 +18,7 @@ import asyncssh
 
 LOOPBACK = "127.0.0.1"
 SSH_PORT = 22
+_CHUNK_BYTES = 1 << 16
 
 
 @contextlib.contextmanager
@@ -26,91 +27,66 @@ def serving(
 ) -> Iterator[dict[str, str]]:
     """Serve in a thread, and yield the environment variables that lead the suite here.
 
-    `logins` maps the name or address of a machine to the words that run a command there.
+    `logins` maps the name or address of a machine to the words that start an SSH server there.
     """
     key = asyncssh.generate_private_key("ssh-ed25519")
     key_file = directory / "ssh-key"
     key_file.touch(mode=0o600)
     key.write_private_key(key_file)
-    servers = _Servers(key, environment)
     with asyncio.Runner() as runner:
-        port = runner.run(servers.start(logins))
+        listener = runner.run(_listen(key, logins, environment))
         loop = runner.get_loop()
         thread = threading.Thread(target=loop.run_forever, name="ssh-bastion")
         thread.start()
         try:
             yield {
-                "KUBE_SSH_BASTION": f"{LOOPBACK}:{port}",
+                "KUBE_SSH_BASTION": f"{LOOPBACK}:{listener.get_port()}",
                 "KUBE_SSH_KEY_PATH": str(key_file),
                 "KUBE_SSH_USER": "root",
             }
         finally:
             loop.call_soon_threadsafe(loop.stop)
             thread.join()
-            servers.close()
-
-
-class _Servers:
-    """The bastion, and one server for each machine. All of them accept only the key of this run."""
-
-    def __init__(self, key: asyncssh.SSHKey, environment: Mapping[str, str]) -> None:
-        self._key = key
-        self._environment = environment
-        self._listeners: list[asyncssh.SSHAcceptor] = []
-
-    async def start(self, logins: Mapping[str, Sequence[str]]) -> int:
-        """Return the bastion's port."""
-        ports = {}
-        for host, login in logins.items():
-            ports[host] = await self._listen(process_factory=functools.partial(self._run, login))
-        return await self._listen(server_factory=functools.partial(_Bastion, ports))
-
-    def close(self) -> None:
-        for listener in self._listeners:
             listener.close()
 
-    async def _listen(self, **handlers: Any) -> int:
-        authorized = asyncssh.import_authorized_keys(self._key.export_public_key().decode())
-        listener = await asyncssh.listen(
-            LOOPBACK,
-            0,
-            server_host_keys=[self._key],
-            authorized_client_keys=authorized,
-            gss_host=None,  # The default looks the host's name up in DNS.
-            encoding=None,
-            **handlers,
-        )
-        self._listeners.append(listener)
-        return listener.get_port()
 
-    async def _run(self, login: Sequence[str], session: asyncssh.SSHServerProcess[bytes]) -> None:
-        command = await asyncio.create_subprocess_exec(
-            *login,
-            "bash",
-            "-c",
-            session.command or "",
-            env=self._environment,
-            stdin=subprocess.DEVNULL,
-            stdout=subprocess.PIPE,
-            stderr=subprocess.PIPE,
-        )
-        stdout, stderr = await command.communicate()
-        # A test that has timed out has closed its session.
-        with contextlib.suppress(BrokenPipeError):
-            session.stdout.write(stdout)
-            session.stderr.write(stderr)
-        session.exit(await command.wait())
+async def _listen(
+    key: asyncssh.SSHKey, logins: Mapping[str, Sequence[str]], environment: Mapping[str, str]
+) -> asyncssh.SSHAcceptor:
+    """Start the bastion, which accepts only the key of this run."""
+    return await asyncssh.listen(
+        LOOPBACK,
+        0,
+        server_factory=functools.partial(_Bastion, logins, environment),
+        server_host_keys=[key],
+        authorized_client_keys=asyncssh.import_authorized_keys(key.export_public_key().decode()),
+        gss_host=None,  # The default looks the host's name up in DNS.
+    )
 
 
 class _Bastion(asyncssh.SSHServer):
-    def __init__(self, ports: Mapping[str, int]) -> None:
-        self._ports = ports
-
-    def connection_made(self, conn: asyncssh.SSHServerConnection) -> None:
-        self._connection = conn
+    def __init__(self, logins: Mapping[str, Sequence[str]], environment: Mapping[str, str]) -> None:
+        self._logins = logins
+        self._environment = environment
 
     def connection_requested(self, dest_host: str, dest_port: int, orig_host: str, orig_port: int) -> Any:
-        if dest_port != SSH_PORT or dest_host not in self._ports:
+        if dest_port != SSH_PORT or dest_host not in self._logins:
             reason = f"{dest_host}:{dest_port} is not the SSH port of a machine"
             raise asyncssh.ChannelOpenError(asyncssh.OPEN_CONNECT_FAILED, reason)
-        return self._connection.forward_connection(LOOPBACK, self._ports[dest_host])
+        return functools.partial(self._tunnel, self._logins[dest_host])
+
+    async def _tunnel(
+        self, login: Sequence[str], reader: asyncssh.SSHReader[bytes], writer: asyncssh.SSHWriter[bytes]
+    ) -> None:
+        pipe = subprocess.PIPE
+        server = await asyncio.create_subprocess_exec(*login, env=self._environment, stdin=pipe, stdout=pipe)
+        await asyncio.gather(_copy(reader, server.stdin), _copy(server.stdout, writer))
+        await server.wait()
+
+
+async def _copy(reader: Any, writer: Any) -> None:
+    # A test that has timed out has closed its connection.
+    with contextlib.closing(writer), contextlib.suppress(ConnectionError, asyncssh.Error):
+        while data := await reader.read(_CHUNK_BYTES):
+            writer.write(data)
+            await writer.drain()

@@ -21,6 +21,7 @@ COMMANDS = {
     "swap": "Run another program as one component: swap COMPONENT PROGRAM|--back",
     "config": "Check a configuration file, or print its JSON Schema: config check FILE | schema",
     "ssh": "Open a shell or run a command on a machine: ssh NAME [-- COMMAND...]",
+    "ssh-config": "Print a configuration with which ssh, scp, sftp and Ansible reach the machines",
     "network": "Reach the nodes at their own addresses: network run -- COMMAND... | connect | disconnect",
     "status": "Show the machines of a cluster",
     "abandon": "Give up an operation that was interrupted or cannot succeed",

@@ -50,6 +50,9 @@ PACKAGES = {
     "haproxy": "haproxy",
     "debootstrap": "debootstrap",
     "ssh": "openssh-client",
+    "ansible-playbook": "ansible-core",
+    "prometheus": "prometheus",
+    "promtool": "prometheus",
 }
 
 

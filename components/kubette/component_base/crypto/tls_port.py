@@ -13,7 +13,7 @@ import ssl
 from collections.abc import AsyncIterator, Callable, Coroutine
 
 from kubette.component_base import logs
-from kubette.stdx import ip_family, own_addresses, tcp_keepalive
+from kubette.stdx import ip_family, own_addresses, ready, tcp_keepalive
 from kubette.stdx.tasks import Scope
 
 log = logs.logger(__name__)
@@ -106,7 +106,7 @@ async def _accept(
         try:
             connection, peer = listener.accept()
         except (BlockingIOError, ConnectionAbortedError):
-            await _wait_readable(listener)
+            await ready.readable(listener.fileno())
         except OSError as error:  # out of descriptors or memory
             log.error("http: Accept error", err=error)
             await asyncio.sleep(ACCEPT_RETRY_S)
@@ -123,7 +123,7 @@ async def _accept(
 async def _greet(connection: socket.socket, peer: str, new_protocol: NewProtocol, context: CurrentContext) -> None:
     try:
         async with asyncio.timeout(HANDSHAKE_TIMEOUT_S):
-            await _wait_readable(connection)
+            await ready.readable(connection.fileno())
             if connection.recv(5, socket.MSG_PEEK) in _HTTP_BEGINNINGS:
                 # Closing with unread bytes would reset the connection and lose the response.
                 connection.recv(1 << 16)
@@ -140,13 +140,3 @@ async def _greet(connection: socket.socket, peer: str, new_protocol: NewProtocol
         log.v(2, f"http: TLS handshake error from {peer}", err=error)
     except RuntimeError:  # uvloop raises this for a connection that was reset.
         log.v(2, f"http: TLS handshake error from {peer}", err="connection reset by peer")
-
-
-async def _wait_readable(sock: socket.socket) -> None:
-    loop = asyncio.get_running_loop()
-    readable = asyncio.Event()
-    loop.add_reader(sock.fileno(), readable.set)
-    try:
-        await readable.wait()
-    finally:
-        loop.remove_reader(sock.fileno())

@@ -9,7 +9,6 @@ the others. Machines that are powered off or in another cluster cannot be reache
 import contextlib
 import json
 import os
-import re
 import select
 import signal
 import socket
@@ -18,6 +17,7 @@ from pathlib import Path
 
 from kubette.kernel import descriptors
 from kubette.machines.isolation import enter, namespaces
+from kubette.machines.sshd import settings
 from kubette.stdx import forking
 
 REQUEST_BYTES_MAX = 1 << 17
@@ -42,7 +42,7 @@ def answer(connection: socket.socket, init_pid: Callable[[str], int]) -> None:
     if not pid:
         _say(connection, error="route")
         return
-    if refusal := _refusal(pid, str(request.get("user", "root"))):
+    if refusal := settings.refusal(Path(f"/proc/{pid}/root"), str(request.get("user", "root"))):
         _say(connection, error=refusal)
         return
     terminal = bool(request["terminal"])
@@ -51,15 +51,6 @@ def answer(connection: socket.socket, init_pid: Callable[[str], int]) -> None:
         os.close(descriptor)
     connection.settimeout(None)
     _say(connection, code=_watch(child, connection))
-
-
-def _refusal(pid: int, user: str) -> str:
-    """Return why `ssh.service` refuses a login, if it does. Only the Hard Way's machines have it (`server_files`)."""
-    settings = Path(f"/proc/{pid}/root/run/sshd_config")
-    if settings.is_symlink():
-        return "refused"
-    found = re.search(rb"(?im)^\s*PermitRootLogin\s+(\S+)", settings.read_bytes()) if settings.is_file() else None
-    return "denied" if user == "root" and found and found[1] == b"no" else ""
 
 
 def _say(connection: socket.socket, **answer: object) -> None:

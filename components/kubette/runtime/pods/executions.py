@@ -10,7 +10,7 @@ import struct
 import subprocess
 import sys
 import termios
-from collections.abc import AsyncIterator, Collection
+from collections.abc import AsyncIterator
 from pathlib import Path
 
 from kubette.component_base.cli.flags import format_duration
@@ -19,6 +19,7 @@ from kubette.runtime import exec_helper
 from kubette.runtime.errors import CriError
 from kubette.runtime.launch import specs
 from kubette.runtime.streams.sessions import Command
+from kubette.stdx import ready
 
 CHUNK_BYTES = 32 << 10
 # containerd truncates what ExecSync returns at 16 MiB.
@@ -29,20 +30,6 @@ NOT_STARTED = (
     "failed to exec in container: failed to start exec: OCI runtime exec failed: exec failed: unable to start "
     "container process"
 )
-
-
-async def _ready(fds: Collection[int], write: bool = False) -> None:
-    """Wait until one of the descriptors is readable, or writable."""
-    loop = asyncio.get_running_loop()
-    ready = asyncio.Event()
-    add, remove = (loop.add_writer, loop.remove_writer) if write else (loop.add_reader, loop.remove_reader)
-    for fd in fds:
-        add(fd, ready.set)
-    try:
-        await ready.wait()
-    finally:
-        for fd in fds:
-            remove(fd)
 
 
 class Execution:
@@ -86,7 +73,7 @@ class Execution:
         """Wait until the process runs, and take over its streams. Raises CriError when nothing was executed."""
         with socket.socket(fileno=self._ends.pop("start")) as start:
             while True:
-                await _ready([start.fileno()])
+                await ready.readable(start.fileno())
                 message, fds, _, _ = socket.recv_fds(start, CHUNK_BYTES, 1)
                 if not message:
                     return
@@ -98,7 +85,7 @@ class Execution:
     async def output(self) -> AsyncIterator[tuple[str, bytes]]:
         streams = {self._ends[name]: name for name in ("stdout", "stderr") if name in self._ends}
         while streams:
-            await _ready(streams)
+            await ready.readable(*streams)
             for fd, name in list(streams.items()):
                 try:
                     data = os.read(fd, CHUNK_BYTES)
@@ -116,7 +103,7 @@ class Execution:
             try:
                 data = data[os.write(self._ends["stdin"], data) :]
             except BlockingIOError:
-                await _ready([self._ends["stdin"]], write=True)
+                await ready.writable(self._ends["stdin"])
             except OSError:
                 return  # The session continues even if the process no longer reads.
 
@@ -131,7 +118,7 @@ class Execution:
 
     async def wait(self) -> int:
         if self._end is None:
-            await _ready([self._ends["life"]])
+            await ready.readable(self._ends["life"])
             self._end = os.read(self._ends["life"], 1)
         if not self._end:
             raise CriError(
@@ -183,7 +170,7 @@ class Executor:
                     socket.send_fds(orders, [b"x"], order)
                     return
                 except BlockingIOError:
-                    await _ready([orders.fileno()], write=True)
+                    await ready.writable(orders.fileno())
 
     def close(self) -> None:
         """End the helper, which kills the processes that it has started."""

@@ -12,8 +12,10 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import NoReturn
 
+from kubette.machines import accounts
 from kubette.machines.commands.sudo.options import Options, SudoError
 from kubette.machines.commands.sudo.sudoers import Policy
+from kubette.machines.errors import ClusterError
 from kubette.stdx import forking
 
 Account = pwd.struct_passwd
@@ -117,7 +119,10 @@ def _environment(
 
 def execute(command: Command) -> NoReturn:
     """Replace this process with the command. The caller is root. Raises SudoError."""
-    _change_account(command)
+    try:
+        accounts.become(command.target, command.gid)
+    except ClusterError as error:
+        raise SudoError(f"sudo: {error}") from None
     program, *arguments = command.argv
     name = os.path.basename(program)
     if command.is_login:
@@ -131,18 +136,3 @@ def execute(command: Command) -> NoReturn:
         if error.errno == errno.ENOEXEC:
             os.execve("/bin/sh", ["sh", *command.argv], command.environment)
         raise SudoError(f"sudo: unable to execute {program}: {error.strerror}") from None
-
-
-def _change_account(command: Command) -> None:
-    target = command.target
-    if target.pw_uid == command.gid == 0:
-        return
-    try:
-        os.setgid(command.gid)
-        os.initgroups(target.pw_name, target.pw_gid)
-        os.setuid(target.pw_uid)
-    except OSError as error:
-        cause = error.strerror
-        if error.errno == errno.EINVAL:
-            cause = "this cluster has no such ID; on the host, it needs newuidmap and a range in /etc/subuid"
-        raise SudoError(f"sudo: unable to change to user {target.pw_name}: {cause}") from None

@@ -15,6 +15,7 @@ from kubette.machines import spec
 from kubette.machines.gateway.egress import relay, sockets, uplink
 from kubette.machines.isolation import namespaces
 from kubette.stdx import polling
+from kubette.stdx.ready import readable
 
 log = logs.logger(__name__)
 
@@ -77,7 +78,7 @@ async def _run(name: str, host: sockets.Host, ready: Callable[[], None]) -> None
         if process.poll() is None:
             await asyncio.to_thread(uplink.route_by_tap)
             ready()
-            await sockets.readable(ended)
+            await readable(ended)
     except TimeoutError:
         raise OSError(f"it made no device within {START_TIMEOUT_S:.0f} s") from None
     finally:

@@ -6,6 +6,7 @@ import socket
 from kubette.machines import spec
 from kubette.machines.gateway.egress import sockets
 from kubette.stdx import tasks
+from kubette.stdx.ready import readable
 
 
 async def serve(port: int, host: sockets.Host, address: str = spec.SWITCH_ADDRESS) -> None:
@@ -22,7 +23,7 @@ async def serve(port: int, host: sockets.Host, address: str = spec.SWITCH_ADDRES
             scope.start(sockets.accept_each(listener, forward))
             flows = sockets.Flows(host, scope)
             while True:
-                await sockets.readable(datagrams)
+                await readable(datagrams)
                 with contextlib.suppress(BlockingIOError):
                     data, client = datagrams.recvfrom(sockets.CHUNK_BYTES)
                     await flows.send(data, client, called, target)

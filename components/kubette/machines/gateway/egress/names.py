@@ -16,6 +16,7 @@ from kubette.machines.gateway.egress import sockets
 from kubette.machines.gateway.egress.packets import Address
 from kubette.stdx import derived, ip_family, tasks
 from kubette.stdx.ip_family import IPV4
+from kubette.stdx.ready import readable
 
 PORT = 53
 RESOLV_CONF = Path("/etc/resolv.conf")
@@ -84,7 +85,7 @@ class NameServer:
             async with tasks.Scope() as scope:
                 scope.start(sockets.accept_each(listener, self._serve_connection))
                 while True:
-                    await sockets.readable(datagrams)
+                    await readable(datagrams)
                     with contextlib.suppress(BlockingIOError):
                         query, client = datagrams.recvfrom(sockets.CHUNK_BYTES)
                         await self._slots.acquire()

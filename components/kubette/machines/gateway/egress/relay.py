@@ -17,6 +17,7 @@ from kubette.machines.gateway.egress.packets import Address, Syn
 from kubette.machines.isolation import network
 from kubette.stdx import nftables as nft
 from kubette.stdx import tasks
+from kubette.stdx.ready import readable
 
 FAR_END = "outside0"
 # Both ends have this address, because without ARP a packet goes to its sender's MAC address.
@@ -148,7 +149,7 @@ class _Connections:
 
 async def _relay_datagrams(listener: socket.socket, flows: sockets.Flows) -> None:
     while True:
-        await sockets.readable(listener)
+        await readable(listener)
         with contextlib.suppress(BlockingIOError):
             data, ((_, _, original),), _, client = listener.recvmsg(sockets.CHUNK_BYTES, socket.CMSG_SPACE(16))
             called = socket.inet_ntoa(original[4:8]), int.from_bytes(original[2:4])

@@ -8,6 +8,7 @@ from collections.abc import Awaitable, Callable
 
 from kubette.machines.gateway.egress.packets import Address
 from kubette.stdx import ip_family, tasks, tcp_keepalive, transports
+from kubette.stdx.ready import readable
 
 CHUNK_BYTES = 1 << 16  # more than any datagram
 CONNECTIONS_MAX = 4096  # The limit for each listener. Further connections are closed.
@@ -49,19 +50,6 @@ def bound(kind: socket.SocketKind, address: Address) -> socket.socket:
         sock.close()
         raise
     return sock
-
-
-async def readable(*sources: socket.socket | int) -> None:
-    """Wait until one of the sources is readable."""
-    loop = asyncio.get_running_loop()
-    ready = asyncio.Event()
-    for source in sources:
-        loop.add_reader(source, ready.set)
-    try:
-        await ready.wait()
-    finally:
-        for source in sources:
-            loop.remove_reader(source)
 
 
 async def accept_each(listener: socket.socket, serve: Callable[[socket.socket], Awaitable[None]]) -> None:
