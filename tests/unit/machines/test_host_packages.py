@@ -32,6 +32,17 @@ def test_the_hosts_changes_arrive_and_the_users_stay(tmp_path: Path) -> None:
     assert catalog.is_held("held")
 
 
+def test_the_hosts_conflicts_and_unfinished_work_do_not_reach_a_machine() -> None:
+    status = (
+        "Package: containerd.io\nStatus: hold ok installed\nConflicts: containerd\nVersion: 1\n\n"
+        "Package: library\nStatus: install ok half-configured\nConfig-Version: 0\nVersion: 1\n\n"
+        "Package: removed\nStatus: deinstall ok config-files\nVersion: 1\n\n"
+    )
+    assert dpkg_status.of_host(status, but=()) == {
+        name: f"Package: {name}\nStatus: install ok installed\nVersion: 1" for name in ("containerd.io", "library")
+    }
+
+
 def test_a_host_without_dpkg_has_the_packages_of_its_programs(tmp_path: Path) -> None:
     write_status(tmp_path)
     host_packages.merge_into(tmp_path, tmp_path / "empty")

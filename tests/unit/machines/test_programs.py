@@ -1,6 +1,4 @@
-"""The programs of a machine: apt's commands are laid over the host's,
-and sudo runs commands as the root that one is.
-"""
+"""The programs that a machine has beside the host's."""
 
 import os
 import subprocess
@@ -23,7 +21,10 @@ def sudo(layer: Path, *words: str) -> tuple[int, str, str]:
     return done.returncode, done.stdout, done.stderr
 
 
-def test_the_layer_has_the_package_commands_and_they_answer(layer: Path) -> None:
+def test_a_host_without_apt_gets_our_package_commands(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("kubette.machines.packages.real_apt.is_on_host", lambda: False)
+    layer = tmp_path / "layer"
+    programs.write_layer(layer)
     for name in ("apt", "apt-get", "apt-cache", "apt-mark"):
         assert os.access(layer / "usr/bin" / name, os.X_OK)
     done = subprocess.run([layer / "usr/bin/apt-mark", "--help"], capture_output=True, text=True, check=False)

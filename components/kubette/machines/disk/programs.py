@@ -19,8 +19,10 @@ from pathlib import Path
 
 from kubette.component_base.installation import interpreter, programs
 from kubette.machines.commands import date
+from kubette.machines.disk import usr_layers
 from kubette.machines.errors import ClusterError
 from kubette.machines.host import official_kubectl, ownership
+from kubette.machines.packages import real_apt, repository_files
 
 SYSTEM_PATH = "/usr/bin:/bin:/usr/sbin:/sbin"
 NIXOS_PROGRAMS = "/run/current-system/sw/bin"
@@ -94,6 +96,8 @@ def write_layer(target: Path, hosts_own: Collection[str] = ()) -> None:
     write(usr_bin, names)
     write(usr_sbin, [name for name in names if os.path.lexists(f"/usr/sbin/{name}")])
     _put_kubectl(usr_bin / "kubectl")
+    if os.path.lexists(usr_bin / "kubectl"):
+        os.link(usr_bin / "kubectl", usr_bin / repository_files.KUBECTL, follow_symlinks=False)
     python = shlex.quote(sys.executable)
     _write_administration(usr_bin, usr_sbin, python)
     # `python3` is the host's; this one has the packages that are installed beside kubette, for an operator whose image
@@ -103,8 +107,7 @@ def write_layer(target: Path, hosts_own: Collection[str] = ()) -> None:
         _write_script(
             usr_sbin / name, f'#!/bin/sh\nexec {python} -P -m kubette.init.commands.power_commands {name} "$@"\n'
         )
-    for name in PACKAGE_COMMANDS:
-        _write_script(usr_bin / name, f'#!/bin/sh\nexec {python} -P -m kubette.machines.packages {name} "$@"\n')
+    _write_package_commands(target, python)
     missing = {name: module for name, module in STAND_INS.items() if host_program(name) is None}
     for name, module in (missing | SSH_CLIENTS | _LAB_CLIENT).items():
         _write_script(usr_bin / name, f'#!/bin/sh\nexec {python} -P -m {module} "$@"\n')
@@ -112,6 +115,18 @@ def write_layer(target: Path, hosts_own: Collection[str] = ()) -> None:
         # Ours calls the host's, so it must come earlier on the PATH and must not cover it.
         _write_script((usr_sbin if has_sbin else local_bin) / "date", date.script(real_date, sys.executable))
     _link_nixos_programs(usr_bin)
+
+
+def _write_package_commands(layer: Path, python: str) -> None:
+    """Write what the host's apt needs, and our own commands for machines that cannot use it."""
+    directory = layer / "usr/bin"
+    if real_apt.is_on_host():
+        for name, text in real_apt.SCRIPTS.items():
+            _write_script(directory / name, text)
+        directory = layer / usr_layers.IF_READ_ONLY / "usr/bin"
+        directory.mkdir(parents=True)
+    for name in PACKAGE_COMMANDS:
+        _write_script(directory / name, f'#!/bin/sh\nexec {python} -P -m kubette.machines.packages {name} "$@"\n')
 
 
 def _write_administration(usr_bin: Path, usr_sbin: Path, python: str) -> None:

@@ -16,7 +16,7 @@ from pathlib import Path
 from kubette.component_base.node import machine_size
 from kubette.machines import spec
 from kubette.machines.disk import containerd_files, etc_files, real_node, server_files
-from kubette.machines.packages import host_packages, new_machine
+from kubette.machines.packages import host_packages, new_machine, real_apt, repository
 from kubette.oci import layers
 from kubette.stdx import files
 
@@ -160,6 +160,9 @@ def seed(root: Path, machine: spec.Machine, cluster: spec.Cluster) -> None:
     if not cluster.has_containerd:
         disk.add_files(containerd_files.embedded_files(cluster))
     host_packages.merge_into(root)
+    if real_apt.is_on_host():
+        disk.add_files(real_apt.configuration())
+        real_apt.complete_files(root, _architecture())
     if disk.given != recorded:
         files.write_atomic(disk.path(RECORD), json.dumps(sorted(disk.given)))
     files.write_atomic(disk.path(machine_size.FILE), machine_size.Size(machine.cpus, machine.memory_bytes).to_text())
@@ -222,9 +225,7 @@ def _files_of_format_2(root: Path, machine: spec.Machine, cluster: spec.Cluster)
 
 
 def _architecture() -> str:
-    """Return Debian's name for the host's architecture."""
-    machine = os.uname().machine
-    return {"x86_64": "amd64", "aarch64": "arm64"}.get(machine, machine)
+    return repository.debian_architecture(os.uname().machine)
 
 
 def _copy_entry(source: str, target: str) -> None:

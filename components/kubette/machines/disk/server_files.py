@@ -14,9 +14,12 @@ DIRECTORIES = (
     "etc/modules-load.d",
     "etc/sudoers.d",
     "etc/sysctl.d",
+    "var/cache/apt/archives/partial",
     "var/cache/debconf",
+    "var/lib/apt/lists/partial",
     "var/lib/dpkg/alternatives",
     "var/lib/dpkg/updates",
+    "var/log/apt",
 )
 # Kubernetes' page on an external etcd writes there without creating the directory.
 DIRECTORIES_FOR_GUIDES = ("etc/systemd/system/kubelet.service.d",)

@@ -164,11 +164,13 @@ def _add_mount_point(root: Path, layer: Path, directory: str) -> None:
 
 
 def _lay_programs(root: Path, layer: Path, directory: str, own_programs: Path) -> None:
+    ours = [top / directory for top in (layer, layer / usr_layers.IF_READ_ONLY) if (top / directory).is_dir()]
     try:
-        overlays.mount_read_only(root / directory, [layer / directory, Path("/", directory)])
+        overlays.mount_read_only(root / directory, [*ours, Path("/", directory)])
     except OSError:
-        _copy_programs(layer / directory, own_programs)
-        _cover_host_programs(layer / directory, root / directory)
+        for source in ours:
+            _copy_programs(source, own_programs)
+            _cover_host_programs(source, root / directory)
 
 
 def _show_own_local_directories(root: Path, own_usr: Path) -> None:

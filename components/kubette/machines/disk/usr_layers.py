@@ -14,6 +14,8 @@ from pathlib import Path
 from kubette.component_base.installation import interpreter
 
 MASK = "mask"
+# The programs in this tree cover the host's only if their directory is read-only, because dpkg cannot unpack there.
+IF_READ_ONLY = "if-read-only"
 LOCAL_PROGRAMS = "usr/local/bin"
 # These configure the host's own boot.
 _OF_HOSTS_BOOT = (

@@ -1,4 +1,7 @@
-"""The commands `apt`, `apt-get`, `apt-cache` and `apt-mark` of a machine, with the messages of apt 2.6."""
+"""The commands `apt`, `apt-get`, `apt-cache` and `apt-mark` of a machine that cannot use the real ones.
+
+They have the messages of apt 2.6.
+"""
 
 import contextlib
 import fnmatch
@@ -18,7 +21,6 @@ from kubette.machines.packages.sources import SourcesError
 FAILED = 100  # apt's exit status for errors. It exits with 1 when the user aborts at a prompt.
 
 _HELD_WERE_CHANGED = "E: Held packages were changed and -y was used without --allow-change-held-packages."
-_ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
 _SHORT = {"y": "yes", "q": "quiet", "a": "all-versions", "h": "help", "s": "simulate", "f": "fix-broken"}
 _LONG = {
     "yes": "yes",
@@ -42,9 +44,12 @@ _LONG = {
     "fix-broken": "fix-broken",
     "reinstall": "reinstall",
     "purge": "purge",
+    "auto-remove": "auto-remove",  # No package here is installed as a dependency.
+    "with-new-pkgs": "with-new-pkgs",
 }
-# These settings of `-o` tune downloads, recommendations and progress bars, which our packages do not have.
-_IDLE_SETTINGS = ("acquire::", "apt::install-", "dpkg::use-pty", "dpkg::progress", "apt::color")
+# These settings of `-o` tune downloads, recommendations and progress bars, which our packages do not have. We do not
+# wait for the lock either.
+_IDLE_SETTINGS = ("acquire::", "apt::install-", "dpkg::use-pty", "dpkg::progress", "apt::color", "dpkg::lock::")
 
 
 class AptError(Exception):
@@ -204,8 +209,8 @@ _READING = ("Reading package lists", "Building dependency tree", "Reading state 
 
 
 def _update(call: Invocation) -> None:
-    machine = os.uname().machine
-    update = fetch.Update(call.database, _ARCHITECTURES.get(machine, machine), call.say, call.database.notices())
+    architecture = repository.debian_architecture(os.uname().machine)
+    update = fetch.Update(call.database, architecture, call.say, call.database.notices())
     with call.database.lock():
         update.run()
     _progress(call, *(_READING if call.program == "apt" else _READING[:1]))
@@ -304,10 +309,7 @@ def _host_notes(call: Invocation, known: Sequence[str]) -> list[str]:
     strange = [name for word in call.names if (name := word.partition("=")[0]) not in known and "/" not in name]
     notes = [f"N: {name} is here already: {path}, the host's." for name in strange if (path := shutil.which(name))]
     if strange:
-        notes.append(
-            "N: This machine downloads only Kubernetes' packages. Install another one from its .deb file, or install "
-            "it on the host and reboot the machine."
-        )
+        notes.append(repository.ONLY_KUBERNETES)
     return notes
 
 
@@ -443,6 +445,15 @@ def _set_hold(call: Invocation, hold: bool, done: str, already: str) -> None:
         raise AptError(*errors)
 
 
+def _manual(call: Invocation) -> None:
+    installed = call.database.catalog().installed
+    for name in call.names:
+        if name in installed:
+            call.say(f"{name} was already set to manually installed.")
+        else:
+            call.say(f"{name} can not be marked as it is not installed.")
+
+
 def _showhold(call: Invocation) -> None:
     for name in listing.held(call.database.catalog()):
         if not call.names or name in call.names:
@@ -463,5 +474,5 @@ OPERATIONS: dict[str, dict[str, _Operation]] = {
     "apt": {**_CHANGES, "full-upgrade": _upgrade, "list": _list, "show": _show, "policy": _policy},
     "apt-get": {**_CHANGES, "dist-upgrade": _upgrade},
     "apt-cache": {"madison": _madison, "policy": _policy, "show": _records},
-    "apt-mark": {"hold": _hold, "unhold": _unhold, "showhold": _showhold},
+    "apt-mark": {"hold": _hold, "unhold": _unhold, "showhold": _showhold, "manual": _manual},
 }

@@ -86,10 +86,12 @@ class Database:
         ]
 
     def has_keyring(self, source: Source) -> bool:
-        """Return whether a source holds its own key, or names a keyring that exists and is not empty."""
+        """Return whether a source holds its own key, or has a keyring that exists and is not empty."""
         if "BEGIN PGP PUBLIC KEY BLOCK" in source.signed_by:
             return True
         paths = [self._root / word.lstrip("/") for word in source.signed_by.split() if word.startswith("/")]
+        if not paths:
+            paths = [self._root / "etc/apt/trusted.gpg", *self._root.glob("etc/apt/trusted.gpg.d/*")]
         if self._root / new_machine.KEYRING in paths:
             paths.append(self._root / new_machine.BUILT_IN_KEYRING)
         return any(path.is_file() and path.stat().st_size > 0 for path in paths)

@@ -7,6 +7,8 @@ from kubette.machines.packages.control_file import Stanza
 
 _NOT_IN_STATUS = frozenset({"Filename", "Size", "SHA256"})
 _CONFFILES = re.compile(r"\nConffiles:(\n .*)*")
+_UNPACKED = re.compile(r"\nStatus: \w+ \w+ (installed|unpacked|half-\w+|triggers-\w+)")
+_OF_HOST_ALONE = re.compile(r"\n(?:Conffiles|Conflicts|Breaks|Config-Version|Triggers-\w+):.*(?:\n .*)*")
 _HELD = "\nStatus: hold "
 _NOT_HELD = "\nStatus: install "
 
@@ -47,12 +49,21 @@ def join(stanzas: Mapping[str, str]) -> str:
 
 
 def of_host(status: str, but: Collection[str]) -> dict[str, str]:
-    """Return the host's installed packages, without its holds and without the files in its /etc."""
+    """Return the host's packages, without its holds and without the files in its /etc.
+
+    apt installs nothing while any package has a conflict or lacks a dependency. So conflicts are left out, such as that
+    of containerd.io with our containerd, and a package counts as installed even if the host has not configured it.
+    """
     found = {}
     for key, text in split(status).items():
-        if key not in but and " ok installed\n" in text:
-            found[key] = _CONFFILES.sub("", text).replace(_HELD, _NOT_HELD)
+        if key not in but and (state := _UNPACKED.search(text)):
+            found[key] = _OF_HOST_ALONE.sub("", text).replace(state[0], f"{_NOT_HELD}ok installed")
     return found
+
+
+def protected(text: str) -> str:
+    """Return a stanza whose package apt refuses to remove."""
+    return text if field(text, "Important") else f"{text}\nImportant: yes"
 
 
 def supplied(name: str, version: str) -> str:

@@ -7,7 +7,6 @@ name of any other host does not resolve.
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
-from kubette.api import releases
 from kubette.machines.packages import control_file, repository
 from kubette.machines.packages.database import Database
 from kubette.machines.packages.sources import Source
@@ -16,10 +15,6 @@ from kubette.stdx.clock import SYSTEM_CLOCK
 _NOT_SECURE = (
     "N: Updating from such a repository can't be done securely, and is therefore disabled by default.",
     "N: See apt-secure(8) manpage for repository creation and user configuration details.",
-)
-_NO_KEY = (
-    "The following signatures couldn't be verified because the public key is not available: NO_PUBKEY "
-    f"{repository.KEY_ID}"
 )
 
 
@@ -64,16 +59,13 @@ class Update:
                 f"E: Failed to fetch {source.release_uri}  403  Forbidden",
                 f"E: The repository '{source.name} InRelease' is not signed.",
                 *_NOT_SECURE,
-                (
-                    f"N: The lines there are: v1.{releases.OLDEST_MINOR} to v1.{releases.NEWEST_MINOR} of "
-                    "core:/stable: and of core:/prerelease:."
-                ),
+                f"N: {repository.OFFERED}.",
             )
             return
         if not source.trusted and not self.database.has_keyring(source):
-            self.say(f"Err:{item}\n  {_NO_KEY}")
+            self.say(f"Err:{item}\n  {repository.NO_KEY}")
             self._fail(
-                f"W: GPG error: {source.name} InRelease: {_NO_KEY}",
+                f"W: GPG error: {source.name} InRelease: {repository.NO_KEY}",
                 f"E: The repository '{source.name} InRelease' is not signed.",
                 *_NOT_SECURE,
             )

@@ -18,6 +18,8 @@ DATABASE = "var/lib/dpkg"
 STATUS = f"{DATABASE}/status"
 _SHARED = ("alternatives", "arch", "diversions", "info")
 RECORD = "var/lib/kubette/host-packages.json"
+# Raise this number when the stanzas are made differently. Existing machines then merge them again.
+_RULES = {"(rules)": "2"}
 # Our programs take the place of these packages, and follow these versions.
 OF_KUBETTE = {
     "apt": "2.6+kubette",
@@ -74,7 +76,7 @@ def merge_into(root: Path, host: Path = Path("/")) -> None:
     if not status.is_file():
         return
     present = _present(host)
-    versions = {key: dpkg_status.field(text, "Version") for key, text in present.items()}
+    versions = {key: dpkg_status.field(text, "Version") for key, text in present.items()} | _RULES
     try:
         before = dict(json.loads(record.read_bytes()))
     except (OSError, ValueError, TypeError):
@@ -91,7 +93,9 @@ def _present(host: Path) -> dict[str, str]:
     further = dict(OF_KUBETTE)
     if not found:
         further |= {name: "0+host" for name, program in _BY_PROGRAM.items() if programs.host_program(program)}
-    return {name: dpkg_status.supplied(name, version) for name, version in further.items()} | found
+    present = {name: dpkg_status.supplied(name, version) for name, version in further.items()} | found
+    # No repository has these, so they could not be installed again.
+    return present | {name: dpkg_status.protected(present[name]) for name in OF_KUBETTE}
 
 
 def _read(path: Path) -> str:

@@ -8,7 +8,7 @@ KEYRING = "etc/apt/keyrings/kubernetes-apt-keyring.gpg"
 # A user who follows the installation guide writes KEYRING, and gpg would refuse to overwrite ours. Until then, this
 # file is used.
 BUILT_IN_KEYRING = "etc/apt/keyrings/kubette.gpg"
-_KEYRING_TEXT = (
+KEYRING_TEXT = (
     "This stands for the key of https://pkgs.k8s.io: kubette serves its packages from the list of releases, "
     "without a network.\n"
 )
@@ -17,7 +17,9 @@ _KEYRING_TEXT = (
 def files(kubernetes_version: str, architecture: str, by_hand: bool = False) -> dict[str, tuple[str, int]]:
     """Return the text and the mode of each file, by its path below the machine's root."""
     release = releases.parse(kubernetes_version)
-    line = f"deb [signed-by=/{KEYRING}] {repository.stable_address(release)} /\n"
+    # apt refuses one source with two different keyrings. With `./`, ours differs from the one that the user will add.
+    suite = "./" if by_hand else "/"
+    line = f"deb [signed-by=/{KEYRING}] {repository.stable_address(release)} {suite}\n"
     number = repository.package_version(release)
     packages = [
         repository.package(name, number, release.minor, architecture) for name in ("kubeadm", "kubectl", "kubelet")
@@ -26,7 +28,7 @@ def files(kubernetes_version: str, architecture: str, by_hand: bool = False) -> 
     packages.sort(key=lambda package: package["Package"])
     found = {
         LIST_FILE: line,
-        BUILT_IN_KEYRING if by_hand else KEYRING: _KEYRING_TEXT,
+        BUILT_IN_KEYRING if by_hand else KEYRING: KEYRING_TEXT,
         "var/lib/dpkg/status": control_file.render(dpkg_status.installed(package) for package in packages),
         f"{repository.RELEASES_DIRECTORY[1:]}/default": f"{release}\n",
     }

@@ -16,6 +16,12 @@ HOST = "pkgs.k8s.io"
 KEY_ID = "234654DA9A296436"  # of the project isv:kubernetes, which signs the indexes
 REVISION = "1.1"
 RELEASES_DIRECTORY = "/var/lib/kubette/releases"  # where component_base.version looks
+NO_KEY = f"The following signatures couldn't be verified because the public key is not available: NO_PUBKEY {KEY_ID}"
+OFFERED = f"kubette has v1.{releases.OLDEST_MINOR} to v1.{releases.NEWEST_MINOR} of core:/stable: and core:/prerelease:"
+ONLY_KUBERNETES = (
+    "N: kubette supplies only Kubernetes' packages. Install another one from its .deb file, or install it on the host "
+    "and reboot the machine."
+)
 
 _ADDRESS = re.compile(r"https?://pkgs\.k8s\.io/core:/(stable|prerelease):/v1\.(\d+)/deb/?")
 _ABOUT = {
@@ -40,10 +46,27 @@ def stable_address(release: releases.Release) -> str:
     return f"https://{HOST}/core:/stable:/{release.line}/deb/"
 
 
+def debian_architecture(machine: str) -> str:
+    """Return Debian's name for what `uname -m` prints."""
+    return {"x86_64": "amd64", "aarch64": "arm64"}.get(machine, machine)
+
+
+def locate(url: str) -> tuple[Source, str]:
+    """Split a file's URL into its repository and its path there."""
+    start, directory, path = url.partition("/deb/")
+    return Source(start + directory, "/"), path.removeprefix("./")
+
+
+def source_of_list(name: str) -> Source | None:
+    """Return the repository from which a file in /var/lib/apt/lists has come, if it is one of ours."""
+    source, _ = locate(f"https://{name.replace('_', '/')}")
+    return source if _ADDRESS.fullmatch(source.uri) else None
+
+
 def serve(source: Source, architecture: str) -> list[Stanza] | None:
     """Return the Packages index at a source's address; None when there is no such repository."""
     found = _ADDRESS.fullmatch(source.uri)
-    if found is None or source.suite != "/":
+    if found is None or source.suite not in ("/", "./"):
         return None
     minor = int(found[2])
     listed = releases.RELEASES if found[1] == "stable" else releases.PRERELEASES

@@ -16,7 +16,7 @@ E: Unable to locate package apt-transport-https
 E: Version '9' for 'kubelet' was not found
 E: Release 'stable' for 'kubeadm' was not found
 N: curl is here already: /usr/bin/curl, the host's.
-N: This machine downloads only Kubernetes' packages. Install another one from its .deb file, or install it on the host and reboot the machine.
+N: kubette supplies only Kubernetes' packages. Install another one from its .deb file, or install it on the host and reboot the machine.
 [exit status 100]
 $ apt-get source kubelet
 E: Invalid operation source
@@ -54,7 +54,7 @@ E: Failed to fetch https://pkgs.k8s.io/core:/stable:/v1.99/deb/InRelease  403  F
 E: The repository 'https://pkgs.k8s.io/core:/stable:/v1.99/deb  InRelease' is not signed.
 N: Updating from such a repository can't be done securely, and is therefore disabled by default.
 N: See apt-secure(8) manpage for repository creation and user configuration details.
-N: The lines there are: v1.30 to v1.37 of core:/stable: and of core:/prerelease:.
+N: kubette has v1.30 to v1.37 of core:/stable: and core:/prerelease:.
 [exit status 100]
 $ echo 'deb https://apt.kubernetes.io/ kubernetes-xenial main' > /etc/apt/sources.list.d/kubernetes.list
 $ apt-get update
