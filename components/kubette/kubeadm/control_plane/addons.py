@@ -7,9 +7,10 @@ from typing import cast
 
 from kubette.apimachinery import k8s
 from kubette.component_base.installation import shipped_files
+from kubette.kubeadm.configuration import component_defaults
 from kubette.kubeadm.configuration.config import Cluster
 from kubette.kubeadm.control_plane import images
-from kubette.stdx import go_yaml, ip_family, mappings
+from kubette.stdx import go_yaml, ip_family
 
 
 @functools.cache
@@ -38,7 +39,7 @@ def kube_proxy(cluster: Cluster, server: str, wanted: Mapping[str, object]) -> l
     found += objects("kube-proxy", {"image": image, "server": server, "pod_subnet": cluster.pod_subnet or '""'})
     if wanted:
         data = _config_data(found)
-        data["config.conf"] = go_yaml.dump(mappings.merged(go_yaml.load(data["config.conf"]), wanted))
+        data["config.conf"] = go_yaml.dump(component_defaults.filled(go_yaml.load(data["config.conf"]), wanted))
     return found
 
 

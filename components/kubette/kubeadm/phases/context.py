@@ -8,12 +8,12 @@ from typing import TypeVar
 from kubette.component_base import version
 from kubette.kubeadm import cluster_api
 from kubette.kubeadm.certificates.kubeconfigs import Kubeconfig
-from kubette.kubeadm.configuration import config, kubelet_config, timeouts
+from kubette.kubeadm.configuration import component_defaults, config, kubelet_config, timeouts
 from kubette.kubeadm.configuration.config import Cluster, Local
 from kubette.kubeadm.configuration.joining import Discovery
 from kubette.kubeadm.configuration.parts import BootstrapToken
 from kubette.kubeadm.configuration.patches import Patches
-from kubette.stdx import files, go_yaml, mappings
+from kubette.stdx import files, go_yaml
 
 T = TypeVar("T")
 
@@ -64,7 +64,9 @@ class Context:
 
     def kubelet_document(self) -> dict[str, object]:
         """Return the KubeletConfiguration of the cluster's machines."""
-        return mappings.merged(kubelet_config.kubelet_configuration(self.cluster), self.kubelet_configuration)
+        defaults = kubelet_config.kubelet_configuration(self.cluster)
+        # Upstream cannot tell `false` from a missing field here, so only a patch can turn the rotation off.
+        return component_defaults.filled(defaults, self.kubelet_configuration) | {"rotateCertificates": True}
 
     def machines_kubelet_document(self) -> dict[str, object]:
         """Return the KubeletConfiguration with this machine's own settings and patches."""
