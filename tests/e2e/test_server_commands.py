@@ -84,6 +84,21 @@ def test_a_login_has_no_rights_over_the_hosts_kernel(server: Cluster) -> None:
         assert "sys_module" not in server.typed(MACHINE, "setpriv --dump")
 
 
+def test_sysctl_remembers_a_host_wide_setting_and_says_that_it_has_no_effect(server: Cluster) -> None:
+    of_host = Path("/proc/sys/vm/stat_interval")
+    before = of_host.read_text()
+    for value in (7, 8):
+        said = server.typed(MACHINE, f"echo vm.stat_interval={value} | tee /etc/sysctl.d/tuning.conf | sysctl -p -")
+        assert said.startswith(f"vm.stat_interval = {value}\nsysctl: vm.stat_interval belongs to the host")
+    assert "Invalid argument" in server.refused(MACHINE, "sysctl -w vm.stat_interval=often")
+    assert server.typed(MACHINE, "sysctl -n vm.stat_interval") == "8\n"
+    server.refused(MACHINE, "sysctl -w vm.no_such=1")
+    assert server.typed(MACHINE, "sysctl kernel.ostype=Other 2>/dev/null; sysctl -n kernel.ostype").endswith("Linux\n")
+    server("machine", "reboot", MACHINE)
+    assert server.typed(MACHINE, "systemctl start sysinit.target && sysctl -n vm.stat_interval") == "8\n"
+    assert of_host.read_text() == before
+
+
 @pytest.mark.skipif(not shutil.which("deb-systemd-helper"), reason="the host is not of Debian's family")
 def test_packages_of_the_host_of_kubernetes_and_from_files_go_together(server: Cluster) -> None:
     said = server.typed(MACHINE, "apt-get install -y apt-transport-https bash kubelet")

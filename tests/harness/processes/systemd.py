@@ -18,6 +18,8 @@ PROGRAMS = (
     "containerd",
     "kubette-modules-load",
     "kubette-python",
+    "grep",
+    "mount",
     "sysctl",
     "systemd-tmpfiles",
     "uname",

@@ -18,7 +18,7 @@ from collections.abc import Collection, Iterable
 from pathlib import Path
 
 from kubette.component_base.installation import interpreter, programs
-from kubette.machines.commands import date
+from kubette.machines.commands import date, sysctl
 from kubette.machines.disk import usr_layers
 from kubette.machines.errors import ClusterError
 from kubette.machines.host import official_kubectl, ownership
@@ -141,6 +141,9 @@ def _write_administration(usr_bin: Path, usr_sbin: Path, python: str) -> None:
         scripts["visudo"] = f'{start}.sudo.visudo "$@"\n'
     if host_program("policy-rc.d"):
         scripts["policy-rc.d"] = "#!/bin/sh\n# Unlike a container, a kubette machine starts the services of packages.\n"
+    if (real_sysctl := host_program("sysctl")) and (bash := host_program("bash")):
+        shutil.copy(real_sysctl, usr_sbin / sysctl.HOSTS_COPY)
+        scripts["sysctl"] = sysctl.script(bash, sys.executable)
     for name, text in scripts.items():
         _write_script(usr_sbin / name, text)
     _write_script(usr_bin / "lsmod", scripts["lsmod"])

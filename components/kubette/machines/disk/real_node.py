@@ -4,8 +4,8 @@ import os
 import shutil
 from pathlib import Path
 
+from kubette.machines.commands import sysctl
 from kubette.machines.disk import containerd_files, overlays
-from kubette.machines.isolation import namespaces
 
 # Maps each program to its Debian package. A machine has its own /usr/local/bin, so the host's does not count.
 PROGRAMS = {
@@ -78,9 +78,6 @@ def link_plugins(target: Path) -> None:
 
 def equip() -> None:
     """Cover the host-wide sysctls with plain files, so that the kubelet and kube-proxy cannot change the host."""
-    folder = Path("/run/kubette/settings")
-    folder.mkdir(parents=True)
     for path, value in OWN_SETTINGS.items():
         if (setting := Path("/", path)).exists():
-            (folder / setting.name).write_text(f"{value}\n")
-            namespaces.bind(folder / setting.name, setting)
+            sysctl.cover(setting, f"{value}\n")

@@ -25,6 +25,7 @@ from kubette.oci import layers
 from kubette.stdx import boot_id, clock, files, system_errors
 
 _ALWAYS_WANTED = {
+    "kubette-fstab.service": "sysinit.target",
     "systemd-modules-load.service": "sysinit.target",
     "systemd-sysctl.service": "sysinit.target",
     "systemd-tmpfiles-setup.service": "sysinit.target",

@@ -28,6 +28,9 @@ class Files(asyncssh.SFTPServer):
     def map_path(self, path: bytes) -> bytes:
         return os.path.expanduser(path)
 
+    def exit(self) -> None:
+        self.channel.exit(0)  # Without an exit status, scp reports a failure.
+
 
 async def run(session: Session) -> None:
     if session.subsystem:

@@ -14,12 +14,14 @@ from kubette.machines.commands.sudo import policy_files
 def main() -> int:
     parser = argparse.ArgumentParser("visudo")
     parser.add_argument("-c", "--check", action="store_true", help="only check the file")
-    parser.add_argument("-f", "--file", type=Path, default=policy_files.SUDOERS, help="use this sudoers file")
+    parser.add_argument("-f", "--file", type=Path, help="use this sudoers file")
     parser.add_argument("sudoers", type=Path, nargs="?")
     given = parser.parse_args()
-    path = given.sudoers or given.file
+    named = given.sudoers or given.file
+    path = named or policy_files.SUDOERS
     try:
-        mistakes = policy_files.load(path).mistakes if given.check else _edit(path)
+        # A named file may be a draft that belongs to its author, such as the one that Ansible validates.
+        mistakes = policy_files.load(path, checks_owner=not named).mistakes if given.check else _edit(path)
     except OSError as error:
         mistakes = [f"visudo: {error.filename}: {error.strerror}"]
     for mistake in mistakes:
