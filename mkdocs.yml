@@ -43,6 +43,8 @@ nav:
   - docs/scale.md
 - Operate a cluster:
   - docs/backup.md
+  - docs/ansible.md
+  - docs/monitoring.md
   - docs/move.md
   - systemd/README.md
   - docs/authentication.md

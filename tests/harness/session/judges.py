@@ -50,7 +50,7 @@ PACKAGES = {
     "haproxy": "haproxy",
     "debootstrap": "debootstrap",
     "ssh": "openssh-client",
-    "ansible-playbook": "ansible-core",
+    "ansible-playbook": "ansible",
     "prometheus": "prometheus",
     "promtool": "prometheus",
 }
