@@ -1,6 +1,5 @@
 """Pure: CoreDNS's hosts plugin, which serves names that are listed as in /etc/hosts."""
 
-import ipaddress
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
@@ -34,8 +33,8 @@ class Hosts:
                 self._has_reverse = False
             case ["reload", *_]:
                 pass
-            case [first, *hosts]:
-                address = str(ipaddress.ip_address(first))  # The ValueError names the word.
+            # Like CoreDNS, drop the zone of an address, and skip a line that does not begin with an address.
+            case [first, *hosts] if address := names.canonical_address(first.partition("%")[0]):
                 for host in hosts:
                     self._names.setdefault(names.normalize(host), []).append(address)
 

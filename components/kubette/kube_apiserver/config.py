@@ -15,7 +15,7 @@ from kubette.component_base.cli import addresses
 from kubette.component_base.crypto import tls_names
 from kubette.kube_apiserver.filters import browser_headers
 from kubette.program_options.kube_apiserver import audit_options, auth_options, runtime_config
-from kubette.program_options.kube_apiserver.options import ADDRESS_TYPES, Options
+from kubette.program_options.kube_apiserver.options import Options
 from kubette.stdx import ip_family, own_addresses
 
 
@@ -40,16 +40,12 @@ def load(options: Options) -> Config:
         faults.append("--storage-backend invalid, allowed values: etcd3. If not specified, it will default to 'etcd3'")
     if options.encryption_provider_config_automatic_reload and not options.encryption_provider_config:
         faults.append("--encryption-provider-config-automatic-reload must be set with --encryption-provider-config")
-    if not 0 <= options.secure_port <= 65535:
+    if not 0 < options.secure_port <= 65535:
         faults.append(
             f"--secure-port {options.secure_port} must be between 1 and 65535, inclusive. It cannot be "
             "turned off with 0"
         )
-    types = options.kubelet_preferred_address_types
     faults += auth_options.check(options)
-    faults += [
-        f'--kubelet-preferred-address-types contains unknown type "{one}"' for one in types if one not in ADDRESS_TYPES
-    ]
     if options.endpoint_reconciler_type not in ("lease", "none"):
         faults.append(
             f'--endpoint-reconciler-type must be one of [lease none], got "{options.endpoint_reconciler_type}"'
@@ -71,7 +67,7 @@ def load(options: Options) -> Config:
         faults.append("--event-ttl must be positive")
     faults += audit_options.check(options)
     service_range, secondary_range = _service_ranges(options, faults)
-    node_ports = _port_range(options.service_node_port_range, faults)
+    node_ports = addresses.parse_port_range(options.service_node_port_range)
     if options.kubernetes_service_node_port and options.kubernetes_service_node_port not in node_ports:
         faults.append(
             f"kubernetes service node port range {options.service_node_port_range} doesn't contain "
@@ -130,14 +126,6 @@ def _network(text: str, index: int, faults: list[str]) -> ipaddress.IPv4Network 
             "the service cluster IP range must be at least 8 IP addresses"
         )
     return network
-
-
-def _port_range(text: str, faults: list[str]) -> range:
-    low, dash, high = text.partition("-")
-    if not (dash and low.isdigit() and high.isdigit() and 0 < int(low) <= int(high) < 65536):
-        faults.append(f'invalid argument "{text}" for "--service-node-port-range" flag')
-        return range(0)
-    return range(int(low), int(high) + 1)
 
 
 def _runtime_config(given: dict[str, str], faults: list[str]) -> frozenset[str]:

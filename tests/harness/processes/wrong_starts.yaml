@@ -34,6 +34,7 @@ kubelet:
   --container-runtime-endpoint=tcp://127.0.0.1:1: '1 E "command failed" err="failed to run Kubelet: only support unix socket endpoint"'
   --container-runtime=remote: '1 E "command failed" err="failed to parse kubelet flag: unknown flag: --container-runtime"'
   --port=99999: '1 E "command failed" err="failed to validate kubelet configuration, error: invalid configuration: port (--port) 99999 must be between 1 and 65535, inclusive, path: &TypeMeta{Kind:,APIVersion:,}"'
+  --port=0: '1 E "command failed" err="failed to validate kubelet configuration, error: invalid configuration: port (--port) 0 must be between 1 and 65535, inclusive, path: &TypeMeta{Kind:,APIVersion:,}"'
   --max-pods=-1: '1 E "command failed" err="failed to validate kubelet configuration, error: invalid configuration: maxPods (--max-pods) -1 must not be a negative number, path: &TypeMeta{Kind:,APIVersion:,}"'
 kube-scheduler:
   --nope: '1 Error: unknown flag: --nope'
@@ -119,6 +120,7 @@ kube-apiserver:
   --client-ca-file=junk: '1 E "command failed" err="error loading CA bundle for \"client-ca-bundle::junk\": data does not contain any valid RSA or ECDSA certificates"'
   --requestheader-client-ca-file=none: '1 E "command failed" err="open none: no such file or directory"'
   --secure-port=99999: 1 E "command failed" err="--secure-port 99999 must be between 1 and 65535, inclusive. It cannot be turned off with 0"
+  --secure-port=0: 1 E "command failed" err="--secure-port 0 must be between 1 and 65535, inclusive. It cannot be turned off with 0"
   --secure-port=x: '1 Error: invalid argument "x" for "--secure-port" flag: strconv.ParseInt: parsing "x": invalid syntax'
   --bind-address=192.0.2.9: '1 E "command failed" err="failed to create listener: failed to listen on 192.0.2.9:6443: listen tcp 192.0.2.9:6443: bind: cannot assign requested address"'
   --bind-address=x: '1 Error: invalid argument "x" for "--bind-address" flag: failed to parse IP: "x"'

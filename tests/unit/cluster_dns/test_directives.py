@@ -99,6 +99,7 @@ RESPONSES = {
         "host.b": "host.b. 65535 192.0.2.9",
         "9.2.0.192.in-addr.arpa PTR": "REFUSED",
     },
+    "hosts missing { 192.0.2 host.b;192.0.2.9 host.b }": {"host.b": HOST},
     "hosts missing { fallthrough }": {"web.a": WEB},
     "autopath resolv.conf;hosts hosts b": {
         "web.x.a": f"web.x.a. 60 web.a., {WEB}",
@@ -171,6 +172,8 @@ REFUSED = {
     "bind": "at least one address",
     "bind 127.0.0.1 { except lo }": "without an address",
     "health :1 :2": COUNT,
+    "health ::1:8080": "too many colons",
+    "forward . [::1]]:53": "not an IP address",
     "health nowhere": "plugin/health",
     "import a b": "only one argument",
     "}": "no matching opening brace",

@@ -277,7 +277,7 @@ def test_bad_flags_are_refused_before_anything_is_written(blank):
         "--certificate-key abc": "odd length hex string",
         "--certificate-key ab": "invalid certificate key size 1,",
         "--apiserver-bind-port 65536": "port number is not valid",
-        "--apiserver-bind-port 0": "port number is not valid",
+        "--apiserver-bind-port=-1": "port number is not valid",
         "--apiserver-advertise-address 224.0.0.1": "as the bind address",
         "--cri-socket tcp://a": 'only URL scheme "unix"',
         "--node-name A_": "nodeRegistration.name",

@@ -1,5 +1,6 @@
 """The plugin forward: its directive, and its place at the end of the chain."""
 
+import contextlib
 import re
 from collections.abc import Callable, Iterable
 from pathlib import Path
@@ -12,6 +13,7 @@ from kubette.cluster_dns.chain import Handler, Outcome, Plugin, Query
 from kubette.cluster_dns.corefile import Directive
 from kubette.cluster_dns.forwarder import Forwarder, Route, TooManyQueries
 from kubette.cluster_dns.query_metrics import QueryMetrics
+from kubette.component_base.cli import addresses
 from kubette.stdx import input_files
 from kubette.stdx.clock import SYSTEM_CLOCK
 
@@ -102,15 +104,15 @@ def _servers(target: str) -> list[tuple[str, int]]:
     scheme, _, address = target.rpartition("://")
     if scheme not in ("", "dns"):
         raise ValueError(corefile.lacking(f"forwarding to {scheme}://"))
-    if names.canonical_address(address):
-        return [(address, corefile.DEFAULT_PORT)]
+    if names.canonical_address(address.strip("[]")):
+        return [(address.strip("[]"), corefile.DEFAULT_PORT)]
     if Path(address).is_file():
         return [(line[1], corefile.DEFAULT_PORT) for line in resolv_conf(address, "nameserver")]
-    host, _, port = address.rpartition(":") if ":" in address else (address, "", str(corefile.DEFAULT_PORT))
-    is_host = names.canonical_address(host.strip("[]")) or _HOST_NAME.fullmatch(host)
-    if not (is_host and port.isdecimal() and int(port) <= 65535):
-        raise ValueError(f'not an IP address or file: "{target}"')
-    return [(host.strip("[]"), int(port))]
+    with contextlib.suppress(ValueError):
+        host, port = addresses.split_host_port(address if ":" in address else f"{address}:{corefile.DEFAULT_PORT}")
+        if (names.canonical_address(host) or _HOST_NAME.fullmatch(host)) and addresses.is_port(port, lowest=0):
+            return [(host, int(port))]
+    raise ValueError(f'not an IP address or file: "{target}"')
 
 
 def resolv_conf(path: str, keyword: str) -> list[list[str]]:

@@ -5,6 +5,7 @@ Python's `ipaddress` differs both ways. It refuses leading zeros, and takes a ne
 
 import ipaddress
 import re
+from urllib.parse import SplitResult, urlsplit
 
 PORT_MAX = 65535
 
@@ -33,7 +34,28 @@ def split_host_port(text: str) -> tuple[str, str]:
     if found := re.fullmatch(r"(\[[^][]*]|[^][:]*):([^][:]*)", text):
         return found[1].strip("[]"), found[2]
     flaw = "missing port" if ":" not in text or text.endswith("]") else "too many colons"
+    if text.startswith("[") and "]" not in text:
+        flaw = "missing ']'"
     raise ValueError(f"address {text}: {flaw} in address")
+
+
+def split_url(text: str) -> SplitResult:
+    """Split a URL, whose port may be any number or empty (url.Parse). Raises ValueError in Go's words."""
+    try:
+        parts = urlsplit(text)
+    except ValueError:
+        flaw = "invalid host" if "]" in text else "missing ']' in host"
+        raise ValueError(f'parse "{text}": {flaw}') from None
+    port = re.search(r":[^]:@]*$", parts.netloc)
+    if not parts.scheme and ":" in text.partition("/")[0]:
+        flaw = "first path segment in URL cannot contain colon"
+    elif port and not re.fullmatch(r":[0-9]*", port[0]):
+        flaw = f'invalid port "{port[0]}" after host'
+    elif " " in parts.netloc:
+        flaw = 'invalid character " " in host name'
+    else:
+        return parts
+    raise ValueError(f'parse "{text}": {flaw}')
 
 
 def is_port(text: str, lowest: int = 1) -> bool:

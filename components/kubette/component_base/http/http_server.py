@@ -12,6 +12,7 @@ from typing import Any
 from aiohttp import web, web_protocol
 from aiohttp.http import HttpProcessingError
 
+from kubette.component_base.cli import addresses
 from kubette.component_base.crypto import tls_port
 from kubette.component_base.run import StartupError
 from kubette.stdx import own_addresses, system_errors
@@ -66,13 +67,18 @@ OPTIONS: dict[str, Any] = {
 
 
 def split_host_port(address: str) -> tuple[str, int]:
-    """Split `127.0.0.1:80`, `[::1]:80` or `:80`. Raises StartupError in Go's words."""
-    host, colon, port = address.rpartition(":")
-    if not colon or not port.isdigit() or int(port) > 65535:
-        raise StartupError(
-            f"address {address}: missing port in address" if not colon else f"address {address}: invalid port"
-        )
-    return host.strip("[]"), int(port)
+    """Split `127.0.0.1:80`, `[::1]:80` or `:http`. An empty port means any. Raises StartupError in Go's words."""
+    try:
+        host, port = addresses.split_host_port(address)
+        return host, int(port) if addresses.is_port(port, lowest=0) else _named_port(port)
+    except ValueError as error:
+        raise StartupError(str(error)) from None
+    except OSError:
+        raise StartupError(f"address {address}: invalid port") from None
+
+
+def _named_port(name: str) -> int:
+    return socket.getservbyname(name) if name else 0
 
 
 @contextlib.contextmanager

@@ -247,8 +247,11 @@ def _tolerable_errors(options: Options) -> Iterator[str]:
     }
     for flag, urls in advertised.items():
         for url in urls:
-            if urlsplit(url).netloc.startswith(":"):
+            host = urlsplit(url).netloc
+            if host.startswith(":"):
                 yield f'--{flag} "{",".join(urls)}" must be "host:port" (unexpected empty host ({url}))'
+            elif host and ":" not in host:
+                yield f'--{flag} "{",".join(urls)}" must be "host:port" (address {host}: missing port in address)'
 
 
 def _check_times(heartbeat: int, election: int) -> None:

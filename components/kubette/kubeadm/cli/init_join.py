@@ -83,7 +83,7 @@ def _local(options: Options, document: dict[str, Any], endpoint: APIEndpoint, ad
     local = Local(
         name,
         address,
-        endpoint.get("bindPort") or options.apiserver_bind_port,
+        endpoint.get("bindPort") or options.apiserver_bind_port or config.API_PORT,
         _socket(options.cri_socket or registration.get("criSocket") or config.CRI_SOCKET),
         command_line.ignored_checks(options.ignore_preflight_errors, registration.get("ignorePreflightErrors")),
         None if taints is None else tuple(taints),

@@ -17,6 +17,7 @@ from kubette.kubeadm.control_plane import images
 from kubette.stdx import ip_family
 from kubette.stdx.mappings import get_in
 
+_SERVICE_SUBNET = "10.96.0.0/12"
 API_PORT = 6443
 KUBERNETES_DIR = "/etc/kubernetes"
 PKI_DIR = "/etc/kubernetes/pki"
@@ -67,7 +68,7 @@ class Cluster:
     cluster_name: str = "kubernetes"
     control_plane_endpoint: str = ""
     pod_subnet: str = ""
-    service_subnet: str = "10.96.0.0/12"
+    service_subnet: str = _SERVICE_SUBNET
     dns_domain: str = "cluster.local"
     image_repository: str = images.REPOSITORY
     api_server_cert_sans: tuple[str, ...] = ()
@@ -142,7 +143,9 @@ class Cluster:
             raise ConfigError(against)
         found = replace(
             self,
-            control_plane_endpoint=ip_family.with_port(endpoint, bind_port),
+            control_plane_endpoint=ip_family.with_port(endpoint, bind_port or API_PORT),
+            service_subnet=_without_leading_zeros(self.service_subnet or _SERVICE_SUBNET),
+            pod_subnet=_without_leading_zeros(self.pod_subnet),
             # The names of cloud load balancers contain capital letters.
             api_server_cert_sans=tuple(name.lower() for name in self.api_server_cert_sans),
         )
@@ -257,7 +260,7 @@ class Cluster:
             cluster_name=document.get("clusterName") or "kubernetes",
             control_plane_endpoint=document.get("controlPlaneEndpoint") or "",
             pod_subnet=networking.get("podSubnet") or "",
-            service_subnet=networking.get("serviceSubnet") or "10.96.0.0/12",
+            service_subnet=networking.get("serviceSubnet") or _SERVICE_SUBNET,
             dns_domain=networking.get("dnsDomain") or "cluster.local",
             image_repository=document.get("imageRepository") or images.REPOSITORY,
             api_server_cert_sans=sans,
@@ -322,3 +325,8 @@ def check_ca_hashes(hashes: list[str]) -> None:
                 f'discovery.bootstrapToken.caCertHashes: Invalid value: "{text}": invalid public key hash, expected '
                 '"format:hex-value"'
             )
+
+
+def _without_leading_zeros(subnets: str) -> str:
+    """Kubernetes reads `010` in an IPv4 address as 10, and Python's `ipaddress` would refuse it later."""
+    return ",".join(part if ":" in part else re.sub(r"\b0+(?=[0-9])", "", part) for part in subnets.split(","))

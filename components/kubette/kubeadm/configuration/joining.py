@@ -1,6 +1,5 @@
 """Pure: reads the discovery settings of a JoinConfiguration (upstream: apis/kubeadm/validation)."""
 
-import re
 from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any
@@ -54,9 +53,7 @@ def _problems(
                 "in your kubeadm config file or pass --discovery-token-unsafe-skip-ca-verification flag to continue",
             )
         yield from validation.bootstrap_token("discovery.bootstrapToken.token", by_token.get("token") or "")
-        if not re.fullmatch(r"\[?[\w.:-]+\]?:\d+", endpoint):
-            reason = f"address {endpoint}: missing port in address" if endpoint else "missing port in address"
-            yield validation.invalid("discovery.bootstrapToken.apiServerEndpoint", endpoint, reason)
+        yield from validation.host_and_port("discovery.bootstrapToken.apiServerEndpoint", endpoint)
     if by_file is not None:
         path = by_file.get("kubeConfigPath") or ""
         if not path:

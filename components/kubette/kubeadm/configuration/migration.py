@@ -76,7 +76,8 @@ def _join(wanted: dict[str, Any], machine: Machine) -> dict[str, Any]:
 
 
 def _endpoint(wanted: APIEndpoint | None, machine: Machine) -> APIEndpoint:
-    found: APIEndpoint = {"bindPort": config.API_PORT, **(wanted or {})}
+    found: APIEndpoint = {**(wanted or {})}
+    found["bindPort"] = found.get("bindPort") or config.API_PORT
     found["advertiseAddress"] = machine.address(found.get("advertiseAddress") or "")
     config.refuse(validation.port("localAPIEndpoint.bindPort", found["bindPort"]))
     return found

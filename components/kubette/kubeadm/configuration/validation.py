@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from urllib.parse import urlsplit
 
 from kubette.apimachinery import names
-from kubette.component_base.cli import flags
+from kubette.component_base.cli import addresses, flags
 from kubette.kubeadm.configuration.parts import BootstrapToken, ExternalEtcd
 from kubette.stdx import ip_family
 
@@ -52,18 +52,29 @@ def port(field: str, number: int) -> Iterator[str]:
 def endpoint(text: str) -> str:
     """Return what is wrong with `host` or `host:port`. An empty endpoint is valid."""
     host, number = ip_family.split_port(text)
-    if number and not (number.isdigit() and 0 < int(number) < 65536):
+    if number and not addresses.is_port(number):
         return f"hostport {text}: port {number} must be a valid number between 1 and 65535, inclusive"
-    if text and not _is_address(host) and names.dns1123_subdomain(host):
+    if text and not addresses.ip(host) and names.dns1123_subdomain(host):
         return f"hostport {text}: host '{host}' must be a valid IP address or a valid RFC-1123 DNS subdomain"
     return ""
+
+
+def host_and_port(field: str, text: str) -> Iterator[str]:
+    """Check an address to connect to. Upstream finds a wrong port only when it connects."""
+    try:
+        _, number = addresses.split_host_port(text)
+    except ValueError as error:
+        yield invalid(field, text, str(error) if text else "missing port in address")
+        return
+    if not addresses.is_port(number, lowest=0):
+        yield invalid(field, text, f"address {text}: invalid port")
 
 
 def alternative_names(field: str, wanted: tuple[str, ...]) -> Iterator[str]:
     for name in wanted:
         as_name = names.dns1123_subdomain(name)
         as_wildcard = names.wildcard_subdomain(name)
-        if as_name and as_wildcard and not _is_address(name):
+        if as_name and as_wildcard and not addresses.ip(name):
             causes = f"{'; '.join(as_name)}; {'; '.join(as_wildcard)}"
             yield invalid(
                 field,
@@ -148,22 +159,12 @@ def certificate_key(field: str, text: str) -> Iterator[str]:
         )
 
 
-def _is_address(text: str) -> bool:
-    try:
-        return bool(ipaddress.ip_address(text))
-    except ValueError:
-        return False
-
-
 def _networks(text: str) -> list[ip_family.Network] | str:
     """Return the subnets or an error text."""
-    parts = text.split(",")
-    try:
-        found = [ipaddress.ip_network(part, strict=False) for part in parts]
-    except ValueError:
-        found = []
-    if not found or not all("/" in part for part in parts):
+    parts = [addresses.cidr(part) for part in text.split(",")]
+    if not all(parts):
         return "couldn't parse subnet"
+    found = [ipaddress.ip_network(part) for part in parts]
     if len(found) > 2 or len({network.version for network in found}) < len(found):
         return "expected one (IPv4 or IPv6) CIDR or two CIDRs from each family for dual-stack networking"
     return found
@@ -203,17 +204,14 @@ def external_etcd(wanted: ExternalEtcd) -> Iterator[str]:
     if not wanted.get("endpoints"):
         yield invalid("etcd.external.endpoints", "", "at least one endpoint must be specified")
     for url in wanted.get("endpoints") or ():
-        scheme = urlsplit(url).scheme
-        if not scheme and ":" in url.partition("/")[0]:
-            yield invalid(
-                "etcd.external.endpoints",
-                url,
-                f'URL parse error: parse "{url}": first path segment in URL cannot contain colon',
-            )
+        try:
+            scheme = addresses.split_url(url).scheme
+        except ValueError as error:
+            yield invalid("etcd.external.endpoints", url, f"URL parse error: {error}")
             continue
         if (ca or cert or key) and scheme != "https":
             yield invalid("etcd.external.endpoints", url, "the URL must be using the HTTPS scheme")
-        if scheme not in ("http", "https"):
+        if not scheme:
             yield invalid("etcd.external.endpoints", url, "the URL without scheme is not allowed")
     for name, path in (("caFile", ca), ("certFile", cert), ("keyFile", key)):
         if path:

@@ -3,6 +3,7 @@
 import ipaddress
 
 from kubette.component_base import logs
+from kubette.component_base.cli import addresses
 from kubette.kubeadm.configuration.config import ConfigError
 from kubette.stdx import ip_family, own_addresses, system_errors
 from kubette.stdx.ip_family import IPV4, Family
@@ -17,14 +18,14 @@ def chosen(wanted: str) -> str:
     if not wanted:
         return default()
     try:
-        address = ipaddress.ip_address(wanted)
+        address = ipaddress.ip_address(addresses.ip(wanted))
     except ValueError:
         raise ConfigError(
             f'couldn\'t use "{wanted}" as "apiserver-advertise-address", must be ipv4 or ipv6 address'
         ) from None
     if address.is_loopback:
         raise ConfigError("unable to select an IP from lo network interface")
-    return default(ip_family.of(wanted)) if address.is_unspecified else str(address)
+    return default(ip_family.of(str(address))) if address.is_unspecified else str(address)
 
 
 def check(address: str) -> None:

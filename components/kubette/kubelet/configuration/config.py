@@ -182,7 +182,10 @@ def load(options: Options) -> Config:
     hostname = (options.hostname_override or socket.gethostname()).strip().lower()
     if not hostname:
         raise StartupError("empty hostname is invalid")
-    document = _with_flags(_documents(options), options)
+    of_files = _documents(options)
+    if of_files.get("port") == 0:
+        del of_files["port"]  # In a file, 0 stands for the default. As a flag, it is refused.
+    document = _with_flags(of_files, options)
     config = Config(hostname=hostname, node_name=hostname, raw=document)
     gates = document.get("featureGates") or {}
     idle_gates = _tolerated_gates(gates)

@@ -30,7 +30,7 @@ _RANGES = (
     ("iptablesDropBit", "iptables-drop-bit", 0, 31, "must be between 0 and 31, inclusive"),
     ("iptablesMasqueradeBit", "iptables-masquerade-bit", 0, 31, "must be between 0 and 31, inclusive"),
     ("oomScoreAdj", "oom-score-adj", -1000, 1000, "must be between -1000 and 1000, inclusive"),
-    ("port", "port", 0, 65535, "must be between 1 and 65535, inclusive"),
+    ("port", "port", 1, 65535, "must be between 1 and 65535, inclusive"),
     ("readOnlyPort", "read-only-port", 0, 65535, "must be between 0 and 65535, inclusive"),
     ("nodeStatusMaxImages", "node-status-max-images", -1, None, "must be -1 or greater"),
 )

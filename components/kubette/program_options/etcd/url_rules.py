@@ -1,7 +1,8 @@
 """Pure: validates the URLs of listeners and members, with etcd's error messages (upstream's `types.NewURLs`)."""
 
 from collections.abc import Iterable
-from urllib.parse import urlsplit
+
+from kubette.component_base.cli import addresses
 
 
 def checked(urls: Iterable[str]) -> tuple[str, ...]:
@@ -15,18 +16,17 @@ def checked(urls: Iterable[str]) -> tuple[str, ...]:
 
 
 def _check(url: str) -> None:
-    parts = urlsplit(url)
+    parts = addresses.split_url(url)
     if parts.scheme not in ("http", "https", "unix", "unixs"):
-        if ":" in url.split("/")[0] and not parts.scheme:
-            raise ValueError(f'parse "{url}": first path segment in URL cannot contain colon')
         raise ValueError(f"URL scheme must be http, https, unix, or unixs: {url}")
     if parts.scheme in ("unix", "unixs"):
         return
     try:
-        port = parts.port
+        _, port = addresses.split_host_port(parts.netloc.rpartition("@")[2])
     except ValueError:
-        port = None
-    if port is None:
-        raise ValueError(f'URL address does not have the form "host:port": {url}')
+        raise ValueError(f'URL address does not have the form "host:port": {url}') from None
+    # etcd says this only when it listens there or connects.
+    if port and not addresses.is_port(port, lowest=0):
+        raise ValueError(f"address {port}: invalid port")
     if parts.path:
         raise ValueError(f"URL must not contain a path: {url}")

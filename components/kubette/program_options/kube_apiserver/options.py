@@ -22,6 +22,8 @@ def _advertise_address(text: str) -> str:
 def _node_ports(text: str) -> str:
     """Return any form of a range as FIRST-LAST. Port 0 is left out, because a Service uses it to ask for any port."""
     ports = addresses.parse_port_range(text.strip() or _NODE_PORTS)
+    if ports[-1] == 0:
+        raise ValueError("the range has no port above 0")
     return f"{max(ports[0], 1)}-{ports[-1]}"
 
 
