@@ -24,8 +24,9 @@ Dir::Cache::srcpkgcache "";
 DPkg::Use-Pty "false";
 DPkg::FlushSTDIN "false";
 """
-_WITHOUT_SANDBOX = """// This cluster has no subordinate IDs, so apt cannot download as the user _apt.
+_WITHOUT_SANDBOX = """// This cluster has no subordinate IDs, so apt can use neither the user _apt nor the group adm.
 APT::Sandbox::User "root";
+Dir::Log::Terminal "";
 """
 # apt calls its JSON hooks several times for each installation, so this one does not start Python.
 _HOOK_SCRIPT = f"""#!/bin/bash
