@@ -315,6 +315,19 @@ def test_phases_store_only_what_is_asked_through_the_given_kubeconfig(cp):
     assert {settings.server for settings, _, _ in cp.api.requests} == {"https://lb.test:6443"}
 
 
+def test_the_empty_fields_of_a_template_get_kubeadms_defaults(cp):
+    proxy = {"apiVersion": "kubeproxy.config.k8s.io/v1alpha1", "clientConnection": {"kubeconfig": None, "qps": 9}}
+    kubelet = {"apiVersion": "kubelet.config.k8s.io/v1beta1", "staticPodPath": "", "clusterDNS": None, "healthzPort": 0}
+    cp.configure(Cluster=QUICK, KubeProxy=proxy, Kubelet=kubelet)
+    cp.ok("init phase addon kube-proxy --config /config.yaml")
+    stored = cp.api.objects["/api/v1/namespaces/kube-system/configmaps/kube-proxy"]["data"]["config.conf"]
+    assert "  kubeconfig: /var/lib/kube-proxy/kubeconfig.conf\n  qps: 9\n" in stored
+    cp.ok("init phase kubelet-start --config /config.yaml")
+    written = cp.yaml("/var/lib/kubelet/config.yaml")
+    assert (written["staticPodPath"], written["clusterDNS"]) == ("/etc/kubernetes/manifests", ["10.96.0.10"])
+    assert written["healthzPort"] == 0
+
+
 def test_a_rootless_control_plane_has_its_own_users_until_a_reset(cp):
     cp.configure(Cluster=QUICK | {"featureGates": {"RootlessControlPlane": True}})
     cp.write("/etc/login.defs", "SYS_UID_MIN 200\nSYS_UID_MAX 203\nSYS_GID_MIN 300\n")
