@@ -3,10 +3,10 @@
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from kubette.component_base.monitoring.metrics import Registry, Table
+from kubette.component_base.monitoring.metrics import Registry, Table, exponential
 
 # From ten nanoseconds upwards by tens, as client-go has them.
-_BUCKETS = (1e-08, 1e-07, 1e-06, 1e-05, 0.0001, 0.001, 0.01, 0.1, 1.0, 10.0, 100.0, 1000.0)
+_BUCKETS = exponential(1e-08, 10, 10)
 
 
 class QueueMetrics:

@@ -12,12 +12,12 @@ class RequestMetrics:
     def __init__(self, registry: Registry) -> None:
         self._total = registry.counter(
             "rest_client_requests_total",
-            "[ALPHA] Requests that this program has sent to the API server.",
+            "[ALPHA] Requests that this program has sent to the API server, or to webhooks.",
             ("code", "host", "method"),
         )
         self._duration = registry.histogram(
             "rest_client_request_duration_seconds",
-            "[ALPHA] Seconds that this program waited for a response from the API server.",
+            "[ALPHA] Seconds that this program waited for the response to a request.",
             ("host", "verb"),
             _BUCKETS,
         )

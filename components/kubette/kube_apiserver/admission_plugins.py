@@ -159,7 +159,7 @@ def build(
     off = _disabled(known, options, features, release_minor)
     # These come before the quota, which is charged for whatever it allows.
     mandatory = _mandatory(lister, authorizer, rbac, features, catalogue)
-    return Chain([*mandatory, *(make() for name, make in known.items() if name not in off)])
+    return Chain([*mandatory, *(make() for name, make in known.items() if name not in off)], registry)
 
 
 def _mandatory(

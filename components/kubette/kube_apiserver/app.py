@@ -16,11 +16,12 @@ from aiohttp import web
 
 from kubette.api import kinds
 from kubette.apimachinery.schema import Schemas
+from kubette.client.request_metrics import RequestMetrics
 from kubette.component_base import logs, version
 from kubette.component_base.crypto import tls, tls_clients
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.component_base.http import http_server
-from kubette.component_base.monitoring import metrics, process_metrics
+from kubette.component_base.monitoring import metrics, process_metrics, slis
 from kubette.component_base.run import AbortError, StartupError
 from kubette.etcd_client import Client, EtcdError
 from kubette.kube_apiserver import (
@@ -62,7 +63,9 @@ from kubette.kube_apiserver.proxying.node_proxy import Dialer
 from kubette.kube_apiserver.server import Server
 from kubette.kube_apiserver.storage.feed import Feed
 from kubette.kube_apiserver.storage.leases import Leases
+from kubette.kube_apiserver.storage.measures import Measures
 from kubette.kube_apiserver.storage.store import Store
+from kubette.kube_apiserver.storage.values import Values
 from kubette.kube_apiserver.subresources import table as subresources
 from kubette.program_options.kube_apiserver.options import Options
 from kubette.stdx import ip_family, polling
@@ -125,6 +128,7 @@ class App:
         features.show(registry)
         process_metrics.register_component(registry)
         self.at_rest = self._at_rest(registry, features) if options.encryption_provider_config else None
+        self._storage_measures = Measures(registry, self.client)
         self.feed = Feed(self.client, options.etcd_prefix, is_sealed=self.at_rest is not None)
         self._leases = Leases(self.client, ClusterClock(self.clock))
         self.feed.when_reset(self._leases.forget)
@@ -132,7 +136,7 @@ class App:
         lister = CacheLister(catalogue)
         self.identity = identity.build(options, lister, request_metrics.certificate_lifetimes(registry), registry)
         resolver = Resolver(lister, random.Random(), routes_to_endpoints=options.enable_aggregator_routing)
-        self.webhooks = WebhookClient(resolver)
+        self.webhooks = WebhookClient(resolver, RequestMetrics(registry))
         self.core = self._core(catalogue, lister, features, registry)
         self.allocators = self.core.allocators = self._service_allocators()
         self.repair = Repair(self.core, self.allocators)
@@ -144,6 +148,7 @@ class App:
         recent = recent_requests.RecentRequests()
         pages = {
             "/.well-known/openid-configuration": self._openid,
+            "/metrics": self._metrics,
             "/openid/v1/jwks": self._jwks,
             recent_requests.PATH: recent.page,
         }
@@ -171,19 +176,20 @@ class App:
         )
 
     def _store_of(self, kind: kinds.Kind) -> Store:
-        sealed = self._sealed_values(kind)
+        values = self._storage_measures.values_of(kind)
+        sealed = self._sealed_values(kind, values)
         prefix = self.config.options.etcd_prefix
         cache_size = self.config.options.default_watch_cache_size
-        return Store(kind, prefix, self.client, self.feed, self._leases, self.clock, cache_size, sealed)
+        return Store(kind, prefix, values, self.feed, self._leases, self.clock, cache_size, sealed)
 
-    def _sealed_values(self, kind: kinds.Kind) -> "SealedValues | None":
+    def _sealed_values(self, kind: kinds.Kind, values: Values) -> "SealedValues | None":
         if self.at_rest is None:
             return None
         from kubette.kube_apiserver.encryption.configuration import GroupResource
         from kubette.kube_apiserver.encryption.sealed_values import SealedValues
 
         resource = GroupResource(kind.group, kind.resource)
-        return SealedValues(self.client, self.at_rest, resource) if self.at_rest.concerns(resource) else None
+        return SealedValues(values, self.at_rest, resource) if self.at_rest.concerns(resource) else None
 
     def _core(
         self, catalogue: Catalogue, lister: CacheLister, features: FeatureGates, registry: metrics.Registry
@@ -272,6 +278,10 @@ class App:
         except EtcdError as error:
             return f"error getting data from etcd: {error}"
         return None
+
+    async def _metrics(self, request: web.BaseRequest) -> Answer:
+        await self._storage_measures.refresh_size()
+        return Answer(self.core.metrics.render().encode(), content_type=slis.CONTENT_TYPE)
 
     async def _openid(self, request: web.BaseRequest) -> Answer:
         return self.identity.openid_configuration()

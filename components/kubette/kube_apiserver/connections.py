@@ -16,6 +16,7 @@ import aiohttp
 
 from kubette.apimachinery import field_errors
 from kubette.client.kubeconfig import ClientConfig
+from kubette.client.request_metrics import RequestMetrics
 from kubette.client.transport import Transport, TransportError
 from kubette.component_base.crypto import tls, tls_words
 from kubette.component_base.run import StartupError
@@ -72,12 +73,18 @@ class _Pool:
 class Connections:
     """Holds a connection pool for each server and TLS configuration."""
 
-    def __init__(self, user_agent: str) -> None:
+    def __init__(self, user_agent: str, metrics: RequestMetrics | None = None) -> None:
+        self._metrics = metrics
         self._user_agent = user_agent
         self._pools: dict[ClientConfig, _Pool] = {}  # most recently used last
 
+    def _transport(self, server: ClientConfig) -> Transport:
+        transport = Transport(server, self._user_agent)
+        transport.metrics = self._metrics
+        return transport
+
     def _pool(self, server: ClientConfig) -> _Pool:
-        pool = self._pools.pop(server) if server in self._pools else _Pool(Transport(server, self._user_agent))
+        pool = self._pools.pop(server) if server in self._pools else _Pool(self._transport(server))
         self._pools[server] = pool
         return pool
 
@@ -130,7 +137,7 @@ class Connections:
             if not _has_outlived_certificate(reply, context):
                 return reply, True
             if self._pools.get(server) is pool:
-                self._pools[server] = _Pool(Transport(server, self._user_agent), is_in_cluster_time=True)
+                self._pools[server] = _Pool(self._transport(server), is_in_cluster_time=True)
             return reply, False
         finally:
             pool.users -= 1

@@ -13,6 +13,7 @@ from aiohttp import web
 from kubette.apimachinery import timestamps
 from kubette.apimachinery.protobuf import Decoder
 from kubette.apimachinery.request_info import RequestInfo
+from kubette.client.queue_metrics import QueueMetrics
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.component_base.monitoring.metrics import Registry
 from kubette.kube_apiserver.admission.interfaces import Chain
@@ -59,6 +60,10 @@ class Core:
     requests_under_way: int = 0  # includes those that wait for a seat, but not long-running ones
 
     _protobuf: Decoder | None = None
+    queues: QueueMetrics = field(init=False)
+
+    def __post_init__(self) -> None:
+        self.queues = QueueMetrics(self.metrics, self.clock.monotonic)
 
     @property
     def protobuf(self) -> Decoder:
@@ -108,6 +113,7 @@ class Call:
     recorded: Entry | None = None
     spelling: str = ""  # the source text of the field that is kept verbatim (`verbs/verbatim.py`)
     reservation: Reservation | None = None  # the allocations of a Service's write (`verbs/allocating.py`)
+    webhooks_s: float = 0.0  # the time spent waiting for admission webhooks
 
     def context(self) -> Context:
         """Return the facts about the request that strategies may use."""

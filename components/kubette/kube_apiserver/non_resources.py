@@ -54,8 +54,6 @@ class NonResources:
             return self._open_api(request, path)
         if path == "/version" or path == "/version/":
             return Answer(orjson.dumps(version.version_info(), option=JSON_INDENTED))
-        if path == "/metrics":
-            return Answer(self._core.metrics.render().encode(), content_type="text/plain; version=0.0.4; charset=utf-8")
         if path == slis.PATH:
             return Answer(self._health.slis.render().encode(), content_type=slis.CONTENT_TYPE)
         if path == "/":

@@ -2,17 +2,20 @@
 expect.
 """
 
-from collections.abc import Iterator, Mapping
+import contextlib
+from collections.abc import Callable, Iterator, Mapping
+from dataclasses import dataclass
 
 from aiohttp import web
 
 from kubette.apimachinery.request_info import RequestInfo
-from kubette.component_base.monitoring.metrics import Histogram, Registry, Table
+from kubette.component_base.monitoring.metrics import Histogram, Registry, Table, exponential
 from kubette.kube_apiserver.catalogue.live import Catalogue
+from kubette.kube_apiserver.filters.long_running import LONG_SUBRESOURCES
+from kubette.kube_apiserver.storage.measures import REQUEST_BUCKETS
 from kubette.stdx.mappings import get_in
 
-_BUCKETS = (0.005, 0.025, 0.05, 0.1, 0.2, 0.4, 0.6, 0.8, 1.0, 1.25, 1.5, 2, 3, 4, 5, 6, 8, 10, 15, 20, 30, 45, 60)
-_SLI_BUCKETS = _BUCKETS[2:]
+_SLI_BUCKETS = REQUEST_BUCKETS[2:]
 _HOUR = 3600
 _DAY = 86400
 _LIFETIME_BUCKETS = (
@@ -32,9 +35,18 @@ _LIFETIME_BUCKETS = (
     360 * _DAY,
 )
 _WHAT = ("group", "version", "resource", "subresource", "scope", "component")
-_VERBS = {"CREATE": "POST", "UPDATE": "PUT"}
-# Status codes which mean that the server was too busy or too slow, and not that the request was wrong.
-_TERMINATED = frozenset({429, 504})
+_VERBS = {
+    "create": "POST",
+    "delete": "DELETE",
+    "deletecollection": "DELETE",
+    "get": "GET",
+    "list": "LIST",
+    "patch": "PATCH",
+    "update": "PUT",
+    "watch": "WATCH",
+}
+# Of the paths that are not resources, these are counted. As upstream, the label `subresource` has the path.
+COUNTED_PATHS = frozenset({"/api", "/apis", "/healthz", "/livez", "/readyz"})
 
 
 def certificate_lifetimes(registry: Registry) -> Histogram:
@@ -48,36 +60,70 @@ def certificate_lifetimes(registry: Registry) -> Histogram:
     )
 
 
+@dataclass(frozen=True, slots=True)
+class _Series:
+    """The series that requests of one sort add to. A request finds them all with one lookup."""
+
+    labels: tuple[str, ...]
+    duration: Callable[[float], None]
+    own_duration: Callable[[float], None] | None
+    size: Callable[[float], None] | None
+    codes: dict[int, int]
+
+
 class RequestMetrics:
-    """The server's request metrics. `observe` is called for each completed request."""
+    """The server's request metrics. `observe` is called for each request that has reached its handler."""
 
     def __init__(self, registry: Registry, catalogue: Catalogue) -> None:
         self._catalogue = catalogue
-        self._total = registry.counter(
-            "apiserver_request_total",
-            "[STABLE] Requests that the API server has responded to. Codes from 500 on are its own failures.",
-            ("verb", "dry_run", *_WHAT, "code"),
+        self._series: dict[tuple[object, ...], _Series] = {}
+        self._codes: dict[tuple[str, ...], dict[int, int]] = {}
+        self._register_requests(registry)
+        self._register_objects(registry)
+
+    def _register_requests(self, registry: Registry) -> None:
+        registry.add(
+            Table(
+                "apiserver_request_total",
+                "[STABLE] Requests that the API server has responded to. Codes from 500 on are its own failures.",
+                ("verb", "dry_run", *_WHAT, "code"),
+                "counter",
+                self._totals,
+            )
         )
         self._terminations = registry.counter(
             "apiserver_request_terminations_total",
             "[ALPHA] Requests that the API server has refused or cut short to protect itself.",
             ("verb", *_WHAT, "code"),
         )
-        self._durations = [
-            registry.histogram(name, help_text, ("verb", *_WHAT), buckets)
-            for name, help_text, buckets in (
-                (
-                    "apiserver_request_duration_seconds",
-                    "[STABLE] Seconds from the arrival of a request to the end of its response.",
-                    _BUCKETS,
-                ),
-                (
-                    "apiserver_request_sli_duration_seconds",
-                    "[ALPHA] Seconds that a request took, without its wait in a priority level's queue.",
-                    _SLI_BUCKETS,
-                ),
-            )
-        ]
+        self._durations = registry.histogram(
+            "apiserver_request_duration_seconds",
+            "[STABLE] Seconds from the arrival of a request to the end of its response.",
+            ("verb", "dry_run", *_WHAT),
+            REQUEST_BUCKETS,
+        )
+        self._own_durations = registry.histogram(
+            "apiserver_request_sli_duration_seconds",
+            "[ALPHA] Seconds that a request took, without its waits for webhooks and in a priority level's queue.",
+            ("verb", *_WHAT),
+            _SLI_BUCKETS,
+        )
+        self._sizes = registry.histogram(
+            "apiserver_response_sizes",
+            "[STABLE] Bytes in the response to a get or a list, as it was sent.",
+            ("verb", *_WHAT),
+            exponential(1000, 10, 7),
+        )
+        self._open = registry.gauge(
+            "apiserver_longrunning_requests", "[STABLE] Watches and other streams that are open now.", ("verb", *_WHAT)
+        )
+        self._deprecated = registry.gauge(
+            "apiserver_requested_deprecated_apis",
+            "[STABLE] 1 for each deprecated API that was used since this server started. Look here before an upgrade.",
+            ("group", "removed_release", "resource", "subresource", "version"),
+        )
+
+    def _register_objects(self, registry: Registry) -> None:
         registry.add(
             Table(
                 "apiserver_storage_objects",
@@ -108,27 +154,79 @@ class RequestMetrics:
             )
         )
 
-    def observe(self, info: RequestInfo, request: web.BaseRequest, code: int, seconds: float, queued_s: float) -> None:
-        labels = self.count(info, request, code)
-        if labels[0] not in ("WATCH", "CONNECT"):
-            whole, without_queue = self._durations
-            whole.observe(seconds, *labels)
-            without_queue.observe(seconds - queued_s, *labels)
+    def observe(
+        self, info: RequestInfo, request: web.BaseRequest, code: int, seconds: float, queued_s: float, size: int = 0
+    ) -> None:
+        """Record a request. `queued_s` is the time for which it waited for a seat and for webhooks."""
+        key = (
+            info.verb,
+            info.group,
+            info.version,
+            info.resource or info.path,
+            info.subresource,
+            not info.name,
+            not info.namespace,
+            "dryRun" in request.query,
+            info.verb == "patch" and _is_apply(request),
+        )
+        series = self._series.get(key)
+        if series is None:
+            series = self._series[key] = self._series_of(info, request)
+        series.codes[code] = series.codes.get(code, 0) + 1
+        series.duration(seconds)
+        if series.own_duration is not None:
+            series.own_duration(seconds - queued_s)
+        if series.size is not None:
+            series.size(size)
 
     def count(self, info: RequestInfo, request: web.BaseRequest, code: int) -> tuple[str, ...]:
-        """Count a request without its duration. Return the labels that the duration would have."""
-        verb = info.verb.upper() if info.is_resource else request.method
-        verb = _VERBS.get(verb, verb)
-        scope = (
-            "" if not info.is_resource else "resource" if info.name else "namespace" if info.namespace else "cluster"
+        """Count a request that got no seat, without its duration. Return the labels that the duration would have."""
+        series = self._series_of(self._known(info), request)
+        series.codes[code] = series.codes.get(code, 0) + 1
+        self._terminations.inc(*series.labels, str(code))
+        return series.labels
+
+    def timed_out(self, info: RequestInfo, request: web.BaseRequest) -> None:
+        self._terminations.inc(*_labels(self._known(info), request), "504")
+
+    def deprecated(self, info: RequestInfo) -> None:
+        """Note the use of a deprecated API. None of those that are served has a release that removes it."""
+        self._deprecated.set(1, info.group, "", info.resource, info.subresource, info.version)
+
+    @contextlib.contextmanager
+    def streaming(self, info: RequestInfo, request: web.BaseRequest) -> Iterator[None]:
+        """Count a long-running request as open while the block runs."""
+        labels = _labels(info, request)
+        self._open.inc(*labels)
+        try:
+            yield
+        finally:
+            self._open.inc(*labels, by=-1)
+
+    def _known(self, info: RequestInfo) -> RequestInfo:
+        """Blank a path that is not served, so that clients cannot make series without end."""
+        found = self._catalogue.current.find(info.group, info.version, info.resource)
+        if found is not None and (not info.subresource or found.kind.subresource(info.subresource)):
+            return info
+        return RequestInfo(False, "", info.verb)
+
+    def _series_of(self, info: RequestInfo, request: web.BaseRequest) -> _Series:
+        labels = _labels(info, request)
+        verb, *what = labels
+        dry_run = "All" if "dryRun" in request.query else ""
+        return _Series(
+            labels,
+            self._durations.observer(verb, dry_run, *what),
+            None if dry_run else self._own_durations.observer(*labels),
+            self._sizes.observer(*labels) if verb in ("GET", "LIST") else None,
+            self._codes.setdefault((verb, dry_run, *what), {}),
         )
-        is_known = self._catalogue.current.find(info.group, info.version, info.resource) is not None
-        resource, subresource = (info.resource, info.subresource) if is_known else ("", "")
-        what = (info.group, info.version, resource, subresource, scope, "apiserver")
-        self._total.inc(verb, "All" if request.query.get("dryRun") else "", *what, str(code))
-        if code in _TERMINATED:
-            self._terminations.inc(verb, *what, str(code))
-        return (verb, *what)
+
+    def _totals(self) -> Mapping[tuple[str, ...], float]:
+        totals: dict[tuple[str, ...], float] = {}
+        for labels, codes in self._codes.items():
+            totals |= {(*labels, str(code)): count for code, count in codes.items()}
+        return totals
 
     def _objects(self) -> Iterator[tuple[str, str, float]]:
         for store in self._catalogue.current.stores():
@@ -145,3 +243,22 @@ class RequestMetrics:
             is_available = any(one.get("type") == "Available" and one.get("status") == "True" for one in conditions)
             states[(str(service["metadata"]["name"]),)] = float(not is_available)
         return states
+
+
+def _is_apply(request: web.BaseRequest) -> bool:
+    return request.headers.get("Content-Type") == "application/apply-patch+yaml"
+
+
+def _labels(info: RequestInfo, request: web.BaseRequest) -> tuple[str, ...]:
+    """Return a request's verb, and its values for the labels in `_WHAT`."""
+    verb = _VERBS.get(info.verb, "other")
+    if not info.is_resource:
+        return (verb, "", "", "", info.path, "", "")
+    if info.subresource in LONG_SUBRESOURCES:
+        verb = "CONNECT"
+    elif verb == "PATCH" and _is_apply(request):
+        verb = "APPLY"
+    scope = "namespace" if info.namespace else "cluster"
+    if info.name or verb == "POST":
+        scope = "resource"
+    return (verb, info.group, info.version, info.resource, info.subresource, scope, "apiserver")

@@ -9,7 +9,8 @@ import asyncio
 import math
 import traceback
 from collections.abc import Awaitable, Callable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
+from typing import cast
 
 from aiohttp import web
 
@@ -18,6 +19,7 @@ from kubette.apimachinery.request_info import RequestInfo
 from kubette.apimachinery.status import ApiError
 from kubette.component_base import logs
 from kubette.component_base.cli import flags
+from kubette.component_base.monitoring.metrics import Table
 from kubette.etcd_client import EtcdError
 from kubette.kube_apiserver.audit import auditor as audit
 from kubette.kube_apiserver.audit.trail import UNRECORDED, Trail
@@ -29,11 +31,11 @@ from kubette.kube_apiserver.extensions.custom_resources.serving import Serving
 from kubette.kube_apiserver.filters import answer, authentication, negotiation
 from kubette.kube_apiserver.filters.answer import Answer
 from kubette.kube_apiserver.filters.in_flight import RETRY_AFTER_S, InFlight
-from kubette.kube_apiserver.filters.long_running import LongRunning
+from kubette.kube_apiserver.filters.long_running import LONG_SUBRESOURCES, LongRunning
 from kubette.kube_apiserver.flow_control.gate import Class, Gate
 from kubette.kube_apiserver.non_resources import NonResources
 from kubette.kube_apiserver.recent_requests import Entry, RecentRequests
-from kubette.kube_apiserver.request_metrics import RequestMetrics
+from kubette.kube_apiserver.request_metrics import COUNTED_PATHS, RequestMetrics
 from kubette.kube_apiserver.storage import store
 from kubette.kube_apiserver.storage.record import Unreadable
 from kubette.kube_apiserver.verbs import create, delete, deletecollection, get, patch, update, watch
@@ -56,7 +58,6 @@ VERBS: dict[str, Handler] = {
 AUDIT_ID_MAX = 64  # characters of an id that the client chose
 NOBODY = UserInfo("")
 READ_METHODS = frozenset({"GET", "HEAD", "OPTIONS"})
-LONG_SUBRESOURCES = frozenset({"attach", "exec", "log", "portforward", "proxy"})
 # how much of its time a request may wait for a seat
 QUEUE_SHARE = 0.25
 QUEUE_S_MAX = 60.0
@@ -73,6 +74,8 @@ class _Progress:
     queued_s: float = 0.0
     is_refused: bool = False
     recorded: Entry | None = None
+    is_long_running: bool = False
+    call: Call | None = None  # once it has reached the handler of a resource
 
     def refuse(self, retry_after_s: int) -> Answer:
         self.is_refused = True
@@ -103,18 +106,20 @@ class Server:
         self._in_flight = InFlight(options.max_requests_inflight, options.max_mutating_requests_inflight)
         self._deadline_s = options.request_timeout
         self._long_running = LongRunning()
-        metrics = core.metrics
-        self._metrics = RequestMetrics(metrics, core.catalogue)
-        metrics.function(
-            "apiserver_longrunning_requests",
-            "[STABLE] Watches and other streams that are open now.",
-            lambda: sum(self._long_running.by_user.values()),
+        self._metrics = RequestMetrics(core.metrics, core.catalogue)
+        core.metrics.add(
+            Table(
+                "apiserver_current_inflight_requests",
+                "[STABLE] The most reads and writes that were worked on at once during the past second.",
+                ("request_kind",),
+                "gauge",
+                self._peaks,
+            )
         )
-        self._current = metrics.gauge(
-            "apiserver_current_inflight_requests",
-            "[STABLE] Reads and writes that count against the limits of concurrent requests.",
-            ("request_kind",),
-        )
+
+    def _peaks(self) -> Mapping[tuple[str, ...], float]:
+        since = self._core.clock.monotonic() - 1.0
+        return {("mutating",): self._in_flight.peak(True, since), ("readOnly",): self._in_flight.peak(False, since)}
 
     async def handle(self, request: web.BaseRequest) -> web.StreamResponse:
         """Answer one request, whatever happens."""
@@ -154,18 +159,23 @@ class Server:
             trail.answered(result)
         trail.completed()
         await trail.wait_sent()
-        if progress.is_refused:
-            self._metrics.count(info, request, code)  # As upstream, a refusal does not count towards the latencies.
-        else:
-            self._metrics.observe(info, request, code, core.clock.monotonic() - started, progress.queued_s)
         if isinstance(result, Answer):
             result.headers.update(progress.classified or ())
             # Responses with their own format (keys, OpenAPI) keep it.
             if (code >= 400 or info.path.startswith("/api")) and answer.is_read_by_people(request):
                 result = answer.indented(result)
-            return answer.response(
+            result = answer.response(
                 result, request, audit_id, progress.warnings, is_compressed=core.features["APIResponseCompression"]
             )
+            size = len(cast(bytes, result.body))
+        else:
+            size = result.body_length
+        # As upstream, a request that authentication or authorization has turned away is not counted.
+        if progress.is_refused:
+            self._metrics.count(info, request, code)
+        elif progress.call is not None or (info.path in COUNTED_PATHS and code not in (401, 403)):
+            waited_s = progress.queued_s + (progress.call.webhooks_s if progress.call else 0.0)
+            self._metrics.observe(info, request, code, core.clock.monotonic() - started, waited_s, size)
         return result
 
     async def _serve(
@@ -173,7 +183,7 @@ class Server:
     ) -> Answer | web.StreamResponse:
         core = self._core
         audit_id = progress.audit_id
-        long_running = is_long_running(info)
+        long_running = progress.is_long_running = is_long_running(info)
         received = core.clock.wall()
         began = core.clock.monotonic()
         try:
@@ -218,6 +228,7 @@ class Server:
                 finally:
                     self._leave_seat(kind, mutating)
         except TimeoutError:
+            self._metrics.timed_out(info, request)
             raise status.timeout(
                 "request did not complete within requested timeout - context deadline exceeded"
             ) from None
@@ -233,10 +244,9 @@ class Server:
             await self._gate.enter(kind, attrs, min((deadline_s or math.inf) * QUEUE_SHARE, QUEUE_S_MAX))
             progress.queued_s = self._core.clock.monotonic() - came
         self._in_flight.enter(mutating, kind is not None or PRIVILEGED_GROUP in attrs.user.groups)
-        self._current.set(self._in_flight.current[mutating], "mutating" if mutating else "readOnly")
 
     def _leave_seat(self, kind: Class | None, mutating: bool) -> None:
-        self._in_flight.leave(mutating)
+        self._in_flight.leave(mutating, self._core.clock.monotonic())
         if self._gate is not None and kind is not None:
             self._gate.leave(kind)
 
@@ -283,11 +293,13 @@ class Server:
         handler = self._handler(info, resource)
         if resource.deprecation:
             progress.warnings.append(resource.deprecation)
+            trail.annotate("k8s.io/deprecated", "true")
+            self._metrics.deprecated(info)
         transforms = info.verb in ("get", "list", "watch", "create", "update", "patch")
         form = negotiation.negotiate(
             request.headers.get("Accept", ""), transforms, resource.kind.is_custom, has_table(info, resource)
         )
-        call = Call(
+        call = progress.call = Call(
             core,
             request,
             info,
@@ -300,7 +312,18 @@ class Server:
             trail,
             progress.recorded,
         )
-        return await handler(call)
+        return await (self._stream(handler, call, attrs) if progress.is_long_running else handler(call))
+
+    async def _stream(self, handler: Handler, call: Call, attrs: AuthzAttributes) -> Answer | web.StreamResponse:
+        began = self._core.clock.monotonic()
+        try:
+            # A watch may name its one object in a field selector.
+            with self._metrics.streaming(replace(call.info, name=attrs.name), call.request):
+                return await handler(call)
+        except (asyncio.CancelledError, ConnectionError):
+            # It is normal for a stream to end because its client has left.
+            self._metrics.observe(call.info, call.request, 200, self._core.clock.monotonic() - began, 0.0)
+            raise
 
     def _may_be_behind(self, info: RequestInfo, custom: Serving) -> bool:
         """Return whether this server might not yet know a custom resource that was established through another server a

@@ -81,6 +81,11 @@ class MemoryEtcd:
         self._write(key, None)
         return pb.DeleteRangeResponse(header=self._header())
 
+    async def status(self) -> pb.StatusResponse:
+        header = self._header()
+        size = sum(pair.ByteSize() for pair in self._pairs_at(header.revision).values())
+        return pb.StatusResponse(header=header, dbSize=size)
+
     async def lease_grant(self, ttl_s: int, lease_id: int = 0) -> pb.LeaseGrantResponse:
         return pb.LeaseGrantResponse(header=self._header(), ID=lease_id or 1, TTL=ttl_s)
 

@@ -4,11 +4,18 @@ A `Registry` belongs to one process and is built in `app.py`; nothing is registe
 """
 
 import bisect
+import itertools
 import math
+import operator
 from collections.abc import Callable, Mapping, Sequence
 from typing import Protocol
 
 DEFAULT_BUCKETS = (0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0)
+
+
+def exponential(first: float, factor: float, count: int) -> tuple[float, ...]:
+    """Return buckets that grow by a factor. They are multiplied one by one, so that they are rounded as in Go."""
+    return tuple(itertools.accumulate([first, *[factor] * (count - 1)], operator.mul))
 
 
 def _escape(value: str) -> str:
@@ -120,16 +127,35 @@ class Histogram:
         series[bisect.bisect_left(self.buckets, value)] += 1
         series[-1] += value
 
+    def observer(self, *label_values: str) -> Callable[[float], None]:
+        """Return a cheaper `observe` for one label set. The series is shown from its first value on."""
+        buckets = self.buckets
+        series = self._series.setdefault(label_values, [0.0] * (len(buckets) + 2))
+        lowest = buckets[0]
+
+        def observe(value: float) -> None:
+            series[0 if value <= lowest else bisect.bisect_left(buckets, value)] += 1.0
+            series[-1] += value
+
+        return observe
+
+    def counts(self) -> dict[tuple[str, ...], float]:
+        """Return how many values each label set has had, if it has had any."""
+        return {key: sum(series[:-1]) for key, series in self._series.items() if any(series)}
+
     def render(self) -> list[str]:
         lines = []
+        bounds = [*map(_bound, self.buckets), "+Inf"]
         for key, series in sorted(self._series.items()):
-            total = 0.0
-            for bound, count in zip([*map(_bound, self.buckets), "+Inf"], series[:-1], strict=True):
-                total += count
-                le = f'le="{bound}"'
-                lines.append(f"{self.name}_bucket{_labels(self.label_names, key, le)} {_number(total)}")
-            lines.append(f"{self.name}_sum{_labels(self.label_names, key)} {_number(series[-1])}")
-            lines.append(f"{self.name}_count{_labels(self.label_names, key)} {_number(total)}")
+            if key and not any(series):
+                continue
+            # A scrape holds up the event loop, so the labels are written once for all buckets.
+            labels = _labels(self.label_names, key)
+            head = f"{self.name}_bucket{_labels(self.label_names, key, 'le=')[:-1]}"
+            totals = list(itertools.accumulate(map(int, series[:-1])))
+            lines += [f'{head}"{bound}"}} {total}' for bound, total in zip(bounds, totals, strict=True)]
+            lines.append(f"{self.name}_sum{labels} {_number(series[-1])}")
+            lines.append(f"{self.name}_count{labels} {totals[-1]}")
         return lines
 
 

@@ -2,6 +2,7 @@
 
 import asyncio
 import os
+import re
 import resource
 import threading
 
@@ -72,20 +73,17 @@ def register(registry: Registry) -> None:
     )
 
 
-def register_component(registry: Registry) -> None:
-    """Add the metrics of a process and those of every Kubernetes component. Tasks count as goroutines."""
-    register(registry)
+def register_tasks(registry: Registry) -> None:
+    """Add the metrics of Go's runtime that have a counterpart here. Tasks count as goroutines."""
     registry.function("go_goroutines", "The process's asyncio tasks, which take the place of goroutines.", _tasks)
     registry.function("go_threads", "Python threads that are alive.", lambda: float(threading.active_count()))
-    info = version.version_info()
-    names = {
-        "gitVersion": "git_version",
-        "gitCommit": "git_commit",
-        "major": "major",
-        "minor": "minor",
-        "platform": "platform",
-    }
-    known = {label: str(info[key]) for key, label in names.items() if key in info}
+
+
+def register_component(registry: Registry) -> None:
+    """Add the metrics of a process and those of every Kubernetes component."""
+    register(registry)
+    register_tasks(registry)
+    known = {re.sub("(?=[A-Z])", "_", key).lower(): value for key, value in sorted(version.version_info().items())}
     build = registry.gauge(
         "kubernetes_build_info",
         "[ALPHA] Always 1. The labels say which release is running.",

@@ -8,11 +8,14 @@ operation. Reading other objects goes through the `Lister` the plugin got when i
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass, field
 from enum import Enum, StrEnum, auto
+from time import perf_counter
 from typing import Any, Generic, NamedTuple, Protocol
 
 from kubette.apimachinery import status
 from kubette.apimachinery.gvk import GroupVersionKind, GroupVersionResource
 from kubette.apimachinery.status import ApiError
+from kubette.component_base.monitoring.metrics import Registry
+from kubette.kube_apiserver.admission.measures import Measures, Timer
 from kubette.kube_apiserver.admission.reinvocation import Reinvocation
 from kubette.kube_apiserver.auth.interfaces import UserInfo
 from kubette.kube_apiserver.lister import Lister
@@ -53,6 +56,9 @@ class Request(Protocol):
 
     @property
     def subresource(self) -> str: ...
+
+    def waited_for_webhooks(self, seconds: float) -> None:
+        """Note time that does not count against the server's own latency."""
 
     def options(self) -> dict[str, Any] | None:
         """CreateOptions, UpdateOptions or DeleteOptions."""
@@ -155,39 +161,80 @@ class ListerPlugin(Plugin):
         self._lister = lister
 
 
+_Decide = Callable[[AdmissionAttributes], Awaitable[None]]
+# A plugin's `handles`, its `admit` or `validate`, and the timer for that.
+_Turn = tuple[Callable[[AdmissionAttributes], bool], _Decide, Timer]
+
+
+class _Steps:
+    """The plugins' turns and the timers for one operation."""
+
+    def __init__(self, plugins: Sequence[Plugin], operation: Operation, measures: Measures) -> None:
+        self.admit_timer = measures.of_step(operation, "admit")
+        self.validate_timer = measures.of_step(operation, "validate")
+        self.mutating: list[_Turn] = []
+        self.after_mutations: list[_Turn] = []
+        self.validating: list[_Turn] = []
+        phases = {
+            Phase.among_mutations: (self.mutating, "admit"),
+            Phase.after_mutations: (self.after_mutations, "validate"),
+            Phase.after_validation: (self.validating, "validate"),
+        }
+        # Most plugins override one of the two; asking only those keeps a write short.
+        for plugin in plugins:
+            mutates = type(plugin).admit is not Plugin.admit
+            if mutates:
+                timer = measures.of_plugin(plugin.name, operation, "admit")
+                self.mutating.append((plugin.handles, plugin.admit, timer))
+            if type(plugin).validate is not Plugin.validate:
+                turns, step = phases[plugin.phase]
+                timer = measures.of_plugin(plugin.name, operation, "validate" if mutates else step)
+                turns.append((plugin.handles, plugin.validate, timer))
+
+
 class Chain:
     """The enabled plugins, in upstream's recommended order."""
 
-    def __init__(self, plugins: Sequence[Plugin]) -> None:
+    def __init__(self, plugins: Sequence[Plugin], registry: Registry | None = None) -> None:
         self.plugins = tuple(plugins)
-        # Most plugins override one of the two; asking only those keeps a write short.
-        self._mutating = tuple(
-            p for p in self.plugins if type(p).admit is not Plugin.admit or p.phase is Phase.among_mutations
-        )
-        validating = [p for p in self.plugins if type(p).validate is not Plugin.validate]
-        self._after_mutations = tuple(p for p in validating if p.phase is Phase.after_mutations)
-        self._validating = tuple(p for p in validating if p.phase is Phase.after_validation)
+        measures = Measures(registry or Registry())
+        self._steps = {operation: _Steps(self.plugins, operation, measures) for operation in Operation}
 
     async def admit(self, attrs: AdmissionAttributes) -> None:
         """Run the mutating plugins. Run them again if a webhook or policy made a change, such as adding a container."""
-        await self._round(attrs)
-        if attrs.reinvocations and any(one.has_changed for one in attrs.reinvocations.values()):
-            await self._round(attrs)
-        for plugin in self._after_mutations:
-            if plugin.handles(attrs):
-                await plugin.validate(attrs)
-
-    async def _round(self, attrs: AdmissionAttributes) -> None:
-        for plugin in self._mutating:
-            if plugin.handles(attrs):
-                await plugin.admit(attrs)
-                if plugin.phase is Phase.among_mutations:
-                    await plugin.validate(attrs)
+        steps = self._steps[attrs.operation]
+        began = perf_counter()
+        try:
+            await _take_turns(steps.mutating, attrs)
+            if attrs.reinvocations and any(one.has_changed for one in attrs.reinvocations.values()):
+                await _take_turns(steps.mutating, attrs)
+            await _take_turns(steps.after_mutations, attrs)
+        except BaseException:
+            steps.admit_timer.rejected(perf_counter() - began)
+            raise
+        steps.admit_timer.allowed(perf_counter() - began)
 
     async def validate(self, attrs: AdmissionAttributes) -> None:
-        for plugin in self._validating:
-            if plugin.handles(attrs):
-                await plugin.validate(attrs)
+        steps = self._steps[attrs.operation]
+        began = perf_counter()
+        try:
+            await _take_turns(steps.validating, attrs)
+        except BaseException:
+            steps.validate_timer.rejected(perf_counter() - began)
+            raise
+        steps.validate_timer.allowed(perf_counter() - began)
+
+
+async def _take_turns(turns: Sequence[_Turn], attrs: AdmissionAttributes) -> None:
+    for handles, decide, timer in turns:
+        if handles(attrs):
+            began = perf_counter()
+            try:
+                await decide(attrs)
+            except BaseException:
+                timer.rejected(perf_counter() - began)
+                raise
+            timer.allowed(perf_counter() - began)
 
 
 def forbidden(attrs: AdmissionAttributes, reason: str) -> ApiError:

@@ -8,11 +8,11 @@ from collections.abc import Iterable
 from kubette.apimachinery import status
 from kubette.etcd_api import kv_pb2
 from kubette.etcd_api import rpc_pb2 as pb
-from kubette.etcd_client import Client
 from kubette.kube_apiserver.encryption.at_rest import AtRest
 from kubette.kube_apiserver.encryption.configuration import GroupResource
 from kubette.kube_apiserver.encryption.transformers import Place, Transformer, TransformError
 from kubette.kube_apiserver.storage.record import Unreadable
+from kubette.kube_apiserver.storage.values import Values
 
 
 class SealedValues:
@@ -21,7 +21,7 @@ class SealedValues:
     Raises Unreadable for a value that cannot be decrypted, ApiError for one that cannot be encrypted.
     """
 
-    def __init__(self, client: Client, at_rest: AtRest, resource: GroupResource) -> None:
+    def __init__(self, client: Values, at_rest: AtRest, resource: GroupResource) -> None:
         self._client = client
         self._at_rest = at_rest
         self._resource = resource

@@ -22,6 +22,7 @@ class InFlight:
         self._limits = {False: read_limit, True: mutate_limit}
         self.current = {False: 0, True: 0}
         self.dropped = {False: 0, True: 0}
+        self._held_until: dict[bool, dict[int, float]] = {False: {}, True: {}}  # when each count was last seen
 
     def enter(self, mutating: bool, privileged: bool) -> None:
         """Count one more request in flight. Raises TooManyRequests."""
@@ -31,5 +32,11 @@ class InFlight:
             raise too_many()
         self.current[mutating] += 1
 
-    def leave(self, mutating: bool) -> None:
+    def leave(self, mutating: bool, now: float = 0.0) -> None:
+        self._held_until[mutating][self.current[mutating]] = now
         self.current[mutating] -= 1
+
+    def peak(self, mutating: bool, since: float) -> int:
+        """Return the most requests that were in flight at once since that time."""
+        recent = [count for count, until in self._held_until[mutating].items() if until >= since]
+        return max([self.current[mutating], *recent])

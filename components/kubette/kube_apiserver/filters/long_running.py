@@ -7,6 +7,7 @@ all others need.
 from kubette.apimachinery import status
 from kubette.kube_apiserver.filters.in_flight import MESSAGE, RETRY_AFTER_S
 
+LONG_SUBRESOURCES = frozenset({"attach", "exec", "log", "portforward", "proxy"})
 PER_USER_MAX = 5000  # Many clients may share a user, such as all kube-proxies or a scale test's thousand kubelets.
 
 

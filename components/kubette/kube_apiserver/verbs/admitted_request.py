@@ -50,6 +50,9 @@ class AdmittedRequest:
             else next(one for one in self._resources() if self._version_of(one) == version)
         )
 
+    def waited_for_webhooks(self, seconds: float) -> None:
+        self.call.webhooks_s += seconds
+
     def options(self) -> Object | None:
         if self.operation is Operation.connect:
             return None

@@ -23,6 +23,7 @@ from kubette.kube_apiserver.extensions.aggregation.registration import API_SERVI
 from kubette.kube_apiserver.extensions.services import Address
 from kubette.kube_apiserver.kinds.apiregistration import conditions
 from kubette.kube_apiserver.kinds.apiregistration.conditions import Availability
+from kubette.kube_apiserver.pending_work import PendingWork
 from kubette.stdx.backoff import Backoff
 from kubette.stdx.tasks import Scope, guard
 
@@ -67,25 +68,29 @@ class Aggregator:
             async with Scope() as scope:
                 self._after_changes(
                     scope,
+                    "APIServiceRegistrationController",
                     partial(self._reroute, scope),
                     API_SERVICES,
                     ("", "services"),
                     ("discovery.k8s.io", "endpointslices"),
                 )
-                self._after_changes(scope, partial(registration.reconcile, self._core), API_SERVICES, DEFINITIONS)
+                self._after_changes(
+                    scope, "autoregister", partial(registration.reconcile, self._core), API_SERVICES, DEFINITIONS
+                )
                 await scope.wait()
         finally:
             await self._backends.connections.close()
 
-    def _after_changes(self, scope: Scope, work: Callable[[], Awaitable[None]], *resources: tuple[str, str]) -> None:
-        changed = asyncio.Event()
+    def _after_changes(
+        self, scope: Scope, name: str, work: Callable[[], Awaitable[None]], *resources: tuple[str, str]
+    ) -> None:
+        changed = PendingWork(name, self._core.queues, self._core.clock)
 
         async def repeat() -> None:
+            changed.set()
             while True:
-                changed.clear()
-                await work()
+                await changed.run_when_due(work)
                 await asyncio.sleep(PAUSE_S)
-                await changed.wait()
 
         scope.start(guard(repeat, _report), "aggregator")
         for group, resource in resources:

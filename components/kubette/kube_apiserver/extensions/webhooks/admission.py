@@ -6,8 +6,10 @@ nothing is derived from them that could be out of date.
 """
 
 import asyncio
+import contextlib
 import os
 import uuid
+from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import NamedTuple
 
@@ -71,6 +73,14 @@ class _Webhooks(Plugin):
 
     def handles(self, attrs: AdmissionAttributes) -> bool:
         return not matching.is_exempt(attrs)
+
+    @contextlib.contextmanager
+    def _waiting(self, attrs: AdmissionAttributes) -> Iterator[None]:
+        began = self._means.clock.monotonic()
+        try:
+            yield
+        finally:
+            attrs.request.waited_for_webhooks(self._means.clock.monotonic() - began)
 
     async def _hooks(self) -> list[tuple[str, k8s.MutatingWebhook]]:
         """Return all webhooks, each with the name of its configuration."""
@@ -176,7 +186,9 @@ class MutatingAdmissionWebhook(_Webhooks):
         before = attrs.object
         who = {"configuration": owner, "webhook": invocation.hook["name"]}
         try:
-            if operations := await self._call(attrs, invocation, f"failed-open.mutation.{key}"):
+            with self._waiting(attrs):
+                operations = await self._call(attrs, invocation, f"failed-open.mutation.{key}")
+            if operations:
                 attrs.object = await attrs.request.taken(_patched(invocation, operations), invocation.version, before)
                 if attrs.records_bodies:
                     attrs.annotate(
@@ -203,7 +215,9 @@ class ValidatingAdmissionWebhook(_Webhooks):
             for index, one in enumerate(invocations)
         )
         # Wait for all webhooks, so that one's warnings are returned along with another's denial.
-        for outcome in await asyncio.gather(*calls, return_exceptions=True):
+        with self._waiting(attrs):
+            outcomes = await asyncio.gather(*calls, return_exceptions=True)
+        for outcome in outcomes:
             if isinstance(outcome, BaseException):
                 raise outcome
 

@@ -11,6 +11,7 @@ import orjson
 
 from kubette.apimachinery import codec, k8s
 from kubette.apimachinery.objects import Object
+from kubette.client.request_metrics import RequestMetrics
 from kubette.kube_apiserver import connections
 from kubette.kube_apiserver.connections import BadCredentials, Connections, Reply, Unreachable, refusal
 from kubette.kube_apiserver.extensions import services
@@ -33,9 +34,9 @@ class UnusableClientConfig(WebhookError):
 
 
 class WebhookClient:
-    def __init__(self, resolver: Resolver) -> None:
+    def __init__(self, resolver: Resolver, metrics: RequestMetrics | None = None) -> None:
         self._resolver = resolver
-        self.connections = Connections("kube-apiserver-admission")
+        self.connections = Connections("kube-apiserver-admission", metrics)
 
     async def post(
         self,

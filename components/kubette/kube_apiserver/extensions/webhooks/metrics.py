@@ -12,7 +12,10 @@ class Metrics:
         call = ("name", "operation", "rejected", "type")
         rejection = ("error_type", "name", "operation", "rejection_code", "type")
         self._seconds = registry.histogram(
-            _PREFIX + "admission_duration_seconds", "How long admission webhooks took to answer.", call, _BUCKETS
+            _PREFIX + "admission_duration_seconds",
+            "[STABLE] How long admission webhooks took to answer.",
+            call,
+            _BUCKETS,
         )
         self._requests = registry.counter(_PREFIX + "request_total", "Calls of admission webhooks.", ("code", *call))
         self._rejections = registry.counter(
