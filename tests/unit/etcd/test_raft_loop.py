@@ -161,6 +161,18 @@ async def leading_alone(tmp_path: Path) -> AsyncIterator[tuple[HeldDisk, Machine
         loop.close()
 
 
+async def test_a_sync_is_timed_although_the_event_loops_clock_stands_still(tmp_path: Path, monkeypatch) -> None:
+    """uvloop's clock does so while the loop waits."""
+    node = Node(Options(1), RaftLog(), HardState(1, 0, 0), ConfState(voters=(1,)), random.Random(1))
+    loop = RaftLoop(node, Wal.create(tmp_path / "wal", b""), Machine(), lambda messages: (), 0.1)
+    with contextlib.closing(loop):
+        with monkeypatch.context() as patch:
+            patch.setattr(asyncio.get_running_loop(), "time", lambda: 0.0)
+            syncing = loop._sync()
+        _, sync_s = await syncing
+    assert sync_s > 0
+
+
 async def test_what_is_durable_is_applied_while_the_next_batch_is_being_synced(tmp_path: Path) -> None:
     async with leading_alone(tmp_path) as (disk, machine, loop):
         loop.propose(1, b"first")

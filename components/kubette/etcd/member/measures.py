@@ -4,14 +4,9 @@ from collections import Counter as Tally
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
-from kubette.component_base.monitoring.metrics import Histogram
+from kubette.component_base.monitoring.metrics import Histogram, exponential
 
-
-def _doubling(first: float, count: int) -> tuple[float, ...]:
-    return tuple(first * 2**power for power in range(count))
-
-
-_SHORT = _doubling(0.001, 14)
+_SHORT = exponential(0.001, 2, 14)
 # Attribute, name, help and buckets. The names and buckets are upstream's.
 _HISTOGRAMS = (
     (
@@ -42,13 +37,13 @@ _HISTOGRAMS = (
         "defragment",
         "etcd_disk_backend_defrag_duration_seconds",
         "Seconds that defragmenting the database took.",
-        _doubling(0.1, 13),
+        exponential(0.1, 2, 13),
     ),
     (
         "backup",
         "etcd_disk_backend_snapshot_duration_seconds",
         "Seconds that sending a backup to a client took.",
-        _doubling(0.01, 17),
+        exponential(0.01, 2, 17),
     ),
     (
         "snap_save",
@@ -73,40 +68,45 @@ _HISTOGRAMS = (
         "received_save",
         "etcd_snap_db_save_total_duration_seconds",
         "Seconds that storing a database from the leader took.",
-        _doubling(0.1, 10),
+        exponential(0.1, 2, 10),
     ),
     (
         "hash",
         "etcd_mvcc_hash_duration_seconds",
         "Seconds that a checksum of the whole database took.",
-        _doubling(0.01, 15),
+        exponential(0.01, 2, 15),
     ),
     (
         "hash_revision",
         "etcd_mvcc_hash_rev_duration_seconds",
         "Seconds that a checksum of the keys up to a revision took.",
-        _doubling(0.01, 15),
+        exponential(0.01, 2, 15),
     ),
-    ("lease_ttl", "etcd_debugging_lease_ttl_total", "The seconds for which leases were granted.", _doubling(1.0, 24)),
+    (
+        "lease_ttl",
+        "etcd_debugging_lease_ttl_total",
+        "The seconds for which leases were granted.",
+        exponential(1.0, 2, 24),
+    ),
 )
 _MILLISECONDS = (
     (
         "compaction_total",
         "etcd_debugging_mvcc_db_compaction_total_duration_milliseconds",
         "Milliseconds that a compaction took from start to end.",
-        _doubling(100.0, 14),
+        exponential(100.0, 2, 14),
     ),
     (
         "compaction_pause",
         "etcd_debugging_mvcc_db_compaction_pause_duration_milliseconds",
         "Milliseconds for which compacting the database held up other work.",
-        _doubling(1.0, 13),
+        exponential(1.0, 2, 13),
     ),
     (
         "index_pause",
         "etcd_debugging_mvcc_index_compaction_pause_duration_milliseconds",
         "Milliseconds for which compacting the index of keys held up other work.",
-        _doubling(0.5, 14),
+        exponential(0.5, 2, 14),
     ),
 )
 
@@ -120,7 +120,7 @@ class Measures:
             short: Histogram(name, help_text, buckets=buckets)
             for short, name, help_text, buckets in (*_HISTOGRAMS, *_MILLISECONDS)
         }
-        buckets = _doubling(0.0001, 20)
+        buckets = exponential(0.0001, 2, 20)
         help_text = "Seconds that applying a committed request took."  # This includes v3 requests.
         self.applies = Histogram("etcd_server_apply_duration_seconds", help_text, ("version", "op", "success"), buckets)
         self.ranges = Histogram(

@@ -6,6 +6,7 @@ no leader; whoever made them times out.
 """
 
 import asyncio
+import time
 from collections import deque
 from collections.abc import Callable, Sequence
 from itertools import takewhile
@@ -329,7 +330,7 @@ class RaftLoop:
 
     def _sync(self) -> "asyncio.Future[tuple[float, float]]":
         """Start syncing all that was saved. The future returns the write and sync times once it is durable."""
-        return self._on_disk(self._timed_sync, asyncio.get_running_loop().time)
+        return self._on_disk(self._timed_sync)
 
     def _on_disk(self, work: Callable[..., Result], *args: object) -> "asyncio.Future[Result]":
         """Submit `work` at once to the disk thread, which runs its jobs in order."""
@@ -342,12 +343,13 @@ class RaftLoop:
         """Return how many bytes have been written to the WAL since the start."""
         return self._wal.written_bytes
 
-    def _timed_sync(self, now: Callable[[], float]) -> tuple[float, float]:
-        began = now()
+    def _timed_sync(self) -> tuple[float, float]:
+        # uvloop's own clock would not do in this thread, because it moves only when the loop wakes up.
+        began = time.monotonic()
         self._wal.flush()
-        written = now()
+        written = time.monotonic()
         self._wal.sync()
-        sync_s = now() - written
+        sync_s = time.monotonic() - written
         if sync_s > SLOW_SYNC_S:
             log.warning("slow fdatasync", took=format_duration(sync_s), expected_duration=format_duration(SLOW_SYNC_S))
         return written - began, sync_s

@@ -72,7 +72,7 @@ class Snapshots:
         self._written_at = clock.monotonic()
         self._has_failed = False  # The last write of the database has failed.
         self._is_broken = False  # The disk has failed, and must not be tried again.
-        self._running: asyncio.Future[None] | None = None
+        self._running: asyncio.Future[float] | None = None
         self._snapshot_index = 0  # of the last snapshot that this process began
         self._passed_index = 0  # of the last entry that was applied, or replayed for what the database does not hold
         self._lowered_index = 0  # the index from which the cluster runs at its downgrade's target version
@@ -157,9 +157,14 @@ class Snapshots:
     ) -> None:
         """Write an image of the current state in a thread, and then call `ended` with the error, if there is one."""
         position = self._position()
-        began = self._clock.monotonic()
 
-        def finish(done: "asyncio.Future[None]") -> None:
+        def timed_write() -> float:
+            # The thread takes the time, so that the wait for a busy event loop does not look like a slow disk.
+            began = self._clock.monotonic()
+            write(image)
+            return self._clock.monotonic() - began
+
+        def finish(done: "asyncio.Future[float]") -> None:
             error = done.exception()
             self._running = None
             self._written_at = self._clock.monotonic()
@@ -167,10 +172,10 @@ class Snapshots:
             if error is None:
                 self._written = position
                 for short in ("commit", "commit_write"):
-                    self._measures.observe(short, self._written_at - began)
+                    self._measures.observe(short, done.result())
             ended(error)
 
-        self._running = asyncio.get_running_loop().run_in_executor(None, write, image)
+        self._running = asyncio.get_running_loop().run_in_executor(None, timed_write)
         self._running.add_done_callback(finish)
 
     def _fail(self, error: BaseException) -> None:

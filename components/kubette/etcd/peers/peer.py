@@ -3,7 +3,7 @@
 import asyncio
 import ssl
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from urllib.parse import urlsplit
@@ -42,7 +42,7 @@ class Peer:
     active_since: float = 0.0
     at: int = 0  # which of its URLs is in use
     counts: Counter[str] = field(default_factory=Counter)  # bytes and failures, for /metrics
-    round_trip_s: float = 0.0  # of the last probe that it responded to
+    round_trip_s: float = 0.0  # a moving average over the probes that it responded to
 
     @property
     def active(self) -> bool:
@@ -120,15 +120,22 @@ class Caller:
         )
 
     async def ask(
-        self, peer: Peer, method: str, path: str, body: bytes = b"", more: Mapping[str, str] | None = None
+        self,
+        peer: Peer,
+        method: str,
+        path: str,
+        body: bytes = b"",
+        more: Mapping[str, str] | None = None,
+        connected: Callable[[], None] = lambda: None,
     ) -> Answer:
-        """Send one request to the peer, and return its response.
+        """Send one request to the peer, and return its response. `connected` is called after the handshakes.
 
         Raises OSError, also if the peer stops during the request or sends a malformed response.
         """
         try:
             async with asyncio.timeout(peer_http.QUESTION_TIMEOUT_S):
                 reader, writer = await self.dial(peer)
+                connected()
                 try:
                     length = {"Content-Length": str(len(body))} if method == "POST" else {}
                     writer.write(

@@ -5,6 +5,7 @@ is a coroutine that gets a `MessageStream`. RpcError becomes the status; anythin
 """
 
 import asyncio
+import time
 from collections import deque
 from collections.abc import Awaitable, Callable, Coroutine, Mapping
 from dataclasses import dataclass
@@ -165,7 +166,7 @@ class Call:
             key = (self.path, code)
             self.handled[key] = self.handled.get(key, 0) + 1
         if self.observe is not None:
-            self.observe(self, code, asyncio.get_running_loop().time() - self.began)
+            self.observe(self, code, time.monotonic() - self.began)
 
     def answer(self, message: bytes) -> None:
         """Send the response of a unary method, and end the call."""
@@ -283,7 +284,7 @@ class GrpcHandler:
         call.handled = self.handled
         if self.observe is not None:
             call.observe = self.observe
-            call.began = asyncio.get_running_loop().time()
+            call.began = time.monotonic()
         self.started[path] = self.started.get(path, 0) + 1
         key = (client, method.streaming is not None)
         if key in self.clients or len(self.clients) < MAX_CLIENT_VERSIONS:
