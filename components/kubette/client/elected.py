@@ -39,10 +39,16 @@ class Readiness(Protocol):
     async def run(self, client: Client) -> None: ...
 
 
-async def serve(options: ElectedOptions, name: str, work: Work, readiness: Readiness | None = None) -> None:
+async def serve(
+    options: ElectedOptions,
+    name: str,
+    work: Work,
+    readiness: Readiness | None = None,
+    more_metrics: dict[str, metrics.Registry] | None = None,
+) -> None:
     """Serve the secure port, wait for the lease if --leader-elect, and run `work` until cancelled.
 
-    Raises StartupError.
+    `more_metrics` has further pages of metrics by their paths. Raises StartupError.
     """
     client_config = _load(options.kubeconfig, options.master)
     registry = metrics.Registry()
@@ -58,7 +64,9 @@ async def serve(options: ElectedOptions, name: str, work: Work, readiness: Readi
         lease_client = Client(client_config, name, field_manager=name).measured(requests)
         elector = _elector(await stack.enter_async_context(lease_client), options)
         of_readyz: dict[str, health.Check] = {readiness.name: readiness.check} if readiness else {}
-        await stack.enter_async_context(secure_port.serving(options, registry, _checks(elector), reviewer, of_readyz))
+        await stack.enter_async_context(
+            secure_port.serving(options, registry, _checks(elector), reviewer, of_readyz, more_metrics)
+        )
         scope = await stack.enter_async_context(tasks.Scope())
         scope.start(note_skew(client, name), "version skew")  # whether it leads or stands by
         if readiness:

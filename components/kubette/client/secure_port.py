@@ -25,6 +25,7 @@ def application(
     registry: metrics.Registry,
     checks: dict[str, health.Check],
     readiness: dict[str, health.Check] | None = None,
+    more_metrics: dict[str, metrics.Registry] | None = None,
 ) -> web.Application:
     app = web.Application(middlewares=[auth.middleware()], client_max_size=1 << 20)
     slis = Slis(SYSTEM_CLOCK.wall())
@@ -32,16 +33,18 @@ def application(
         health.install(app, path, checks, slis)
     health.install(app, "/readyz", checks | (readiness or {}), slis)
     health.install_slis(app, slis)
+    registries = {"/metrics": registry, **(more_metrics or {})}
 
-    async def show_metrics(_: web.Request) -> web.Response:
+    async def show_metrics(request: web.Request) -> web.Response:
         return web.Response(
-            text=registry.render(), headers={"Content-Type": "text/plain; version=0.0.4; charset=utf-8"}
+            text=registries[request.path].render(), headers={"Content-Type": "text/plain; version=0.0.4; charset=utf-8"}
         )
 
     async def show_version(_: web.Request) -> web.Response:
         return web.json_response(version.version_info())
 
-    app.router.add_get("/metrics", show_metrics)
+    for path in registries:
+        app.router.add_get(path, show_metrics)
     app.router.add_get("/version", show_version)
     return app
 
@@ -53,6 +56,7 @@ async def serving(
     checks: dict[str, health.Check],
     reviewer: Client | None,
     readiness: dict[str, health.Check] | None = None,
+    more_metrics: dict[str, metrics.Registry] | None = None,
 ) -> AsyncIterator[None]:
     """Serve the port while the block runs. Port 0 disables it."""
     if options.secure_port == 0:
@@ -70,7 +74,7 @@ async def serving(
         options.authorization_webhook_cache_unauthorized_ttl,
     )
     auth = DelegatedAuth(reviewer, certificates, options.authorization_always_allow_paths, ttls=ttls)
-    app = application(auth, registry, checks, readiness)
+    app = application(auth, registry, checks, readiness, more_metrics)
     async with (
         Scope() as scope,
         http_server.serving(app, options.bind_address, options.secure_port, lambda: certificates.context),

@@ -5,7 +5,7 @@ import contextlib
 import hashlib
 from collections.abc import Sequence
 
-from kubette.cluster_dns import configuration, corefile, output
+from kubette.cluster_dns import configuration, corefile, output, server_metrics
 from kubette.cluster_dns.corefile import Block, CorefileError
 from kubette.cluster_dns.listeners import Listeners
 from kubette.cluster_dns.query_metrics import QueryMetrics
@@ -34,6 +34,7 @@ async def serve(options: CommandLine) -> None:
         raise StartupError(f'invalid value "{options.dns_port}" for flag -dns.port')
     registry = Registry()
     async with Scope() as scope, contextlib.aclosing(Listeners(scope, registry)) as listeners:
+        server_metrics.register(registry, VERSION.removeprefix("CoreDNS-"), lambda: listeners.configuration)
         server = _Server(options, scope, listeners, registry)
         try:
             await server.start()

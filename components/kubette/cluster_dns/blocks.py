@@ -31,6 +31,7 @@ class Chain:
     jobs: list[Job] = field(default_factory=list)
     cluster: kubernetes.Plugin | None = None
     detector: loop.Detector | None = None
+    cache: Cache | None = None
 
 
 def build(block: Block, metrics: QueryMetrics) -> Chain:
@@ -60,7 +61,8 @@ def _add_filters(made: Chain, block: Block, metrics: QueryMetrics) -> None:
     if block.last("loadbalance"):
         made.plugins.append(basic.load_balancing(random.Random()))
     if directive := block.last("cache"):
-        made.plugins.append(basic.caching(Cache(plugin_options.cache_settings(directive), SYSTEM_CLOCK, metrics)))
+        made.cache = Cache(plugin_options.cache_settings(directive), SYSTEM_CLOCK, metrics)
+        made.plugins.append(basic.caching(made.cache))
     if directives := block.all("rewrite"):
         from kubette.cluster_dns.plugins import rewrite, rewrite_rules
 

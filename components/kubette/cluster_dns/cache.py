@@ -56,6 +56,11 @@ class Cache:
         self._metrics = metrics
         self._entries = derived.Dict[_Key, _Entry]()
 
+    def sizes(self) -> dict[str, int]:
+        """Count the entries of each type. As in CoreDNS, an expired one counts until it is replaced."""
+        denials = sum(_is_denial(entry.response) for entry in self._entries.values())
+        return {"denial": denials, "success": len(self._entries) - denials}
+
     def find(self, query: dnslib.DNSRecord) -> Response | None:
         """Return the cached response with its remaining time as the TTL, or None on a miss."""
         key = _key(query)

@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from kubette.cluster_dns import blocks, chain, corefile, corefile_tokens, interfaces, plugin_options, query_log
+from kubette.cluster_dns.cache import Cache
 from kubette.cluster_dns.corefile import Block, CorefileError
 from kubette.cluster_dns.corefile_tokens import File
 from kubette.cluster_dns.dispatcher import Dispatcher, Service
@@ -44,6 +45,9 @@ class Configuration:
     checks: list[blocks.Job] = field(default_factory=list)
     clusters: list[kubernetes.Plugin] = field(default_factory=list)
     reload_s: float | None = None
+    # The keys of these two are the server and the zone, as the metrics name them.
+    caches: dict[tuple[str, str], Cache] = field(default_factory=dict)
+    measured: dict[tuple[str, str], Block] = field(default_factory=dict)
 
 
 def read(path: str, default_port: int, unmatched: list[str]) -> list[Block]:
@@ -90,6 +94,8 @@ def _add_block(
     first = Address(hosts[0], block.keys[0].port)
     built = blocks.build(block, metrics.at(f"dns://{first}", block.keys[0].zone))
     made.jobs += built.jobs
+    if built.cache:
+        made.caches[f"dns://{first}", f"{block.keys[0].zone}."] = built.cache
     made.clusters += [built.cluster] if built.cluster else []
     for key in block.keys:
         for address in (Address(host, key.port) for host in hosts):
@@ -97,6 +103,8 @@ def _add_block(
                 message = f"cannot serve dns://{key.zone}.:{key.port} - it is already defined"
                 raise corefile_tokens.error_at(block.place, message)
             services[address][key.zone] = _service(block, built, metrics.at(f"dns://{address}", key.zone))
+            if block.last("prometheus"):
+                made.measured[f"dns://{address}", f"{key.zone}."] = block
             made.dns[address] = Dispatcher(services[address])
     if built.detector:
         made.checks.append(functools.partial(built.detector.check, made.dns[first], str(first)))

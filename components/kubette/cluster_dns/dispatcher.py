@@ -67,6 +67,8 @@ class Dispatcher:
         except Exception as error:
             if service.is_debugged:  # The plugin debug lets a fault end the server, to show where it happened.
                 raise
+            if service.metrics:
+                service.metrics.panics.inc()
             output.error(f"Recovered from panic in server: {error!r}")
             return chain.failure(RCODE.SERVFAIL)
         if outcome.error and service.logs_errors:

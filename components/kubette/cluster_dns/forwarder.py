@@ -8,7 +8,7 @@ import dnslib
 
 from kubette.cluster_dns import cache, messages, names
 from kubette.cluster_dns.query_metrics import QueryMetrics
-from kubette.stdx import derived, transports
+from kubette.stdx import derived, ip_family, transports
 from kubette.stdx.clock import Clock
 
 _FORWARD_TIMEOUT_S = 2.0
@@ -42,6 +42,7 @@ class Forwarder:
         self._concurrent_max = concurrent_max or _FORWARDS_MAX
         self._slots = asyncio.Semaphore(self._concurrent_max)
         self._clock = clock
+        self._metrics = metrics
         self._asked_last_until = derived.Dict[tuple[str, int], float]()
         rule = cache.Rule(int(cache_s))
         self.cache = cache.Cache(cache.Settings(rule, rule), clock, metrics) if cache_s else None
@@ -52,6 +53,7 @@ class Forwarder:
         A query that came over TCP is forwarded over TCP, because its client wants the complete response.
         """
         if self._slots.locked():  # Waiting queries would pile up until the server drops those for the cluster's names.
+            self._metrics.rejected_forwards.inc()
             raise TooManyQueries(f"concurrent queries exceeded maximum {self._concurrent_max}")
         async with self._slots:
             return await self._ask_in_turn(wire, tcp)
@@ -59,19 +61,26 @@ class Forwarder:
     async def _ask_in_turn(self, wire: bytes, tcp: bool) -> bytes | None:
         now = self._clock.monotonic()
         waiting = sorted(self._servers, key=lambda one: now < self._asked_last_until.get(one, now))
+        if waiting and now < self._asked_last_until.get(waiting[0], now):
+            self._metrics.all_unhealthy.inc()
         loop = asyncio.get_running_loop()
         deadline = loop.time() + _QUERY_TIMEOUT_S
         response = None
         while waiting and loop.time() < deadline:
             server = waiting.pop(0)
+            began = self._clock.monotonic()
             try:
                 async with asyncio.timeout(_FORWARD_TIMEOUT_S):
                     response = await (_exchange_tcp if tcp else _exchange)(wire, server)
             except (OSError, asyncio.IncompleteReadError) as error:
+                self._metrics.failed_to_forward(ip_family.host_port(*server))
                 self._asked_last_until[server] = self._clock.monotonic() + _ASKED_LAST_S
                 if isinstance(error, TimeoutError):  # The datagram may have been lost.
                     waiting.append(server)
                 continue
+            self._asked_last_until.pop(server, None)
+            rcode = str(dnslib.RCODE.get(int.from_bytes(response[3:4]) & 0xF))
+            self._metrics.forwarded(ip_family.host_port(*server), rcode, self._clock.monotonic() - began)
             if not self._failover or _code_of(response) not in self._failover:
                 break
         return response

@@ -4,7 +4,7 @@ cache hits (CoreDNS: plugins metrics, cache).
 
 import copy
 
-from kubette.component_base.monitoring.metrics import Registry
+from kubette.component_base.monitoring.metrics import Registry, exponential
 
 _WHERE = ("server", "zone", "view")
 _TYPES = frozenset(
@@ -28,7 +28,7 @@ _TYPES = frozenset(
         "ANY",
     }
 )
-_TIME_BUCKETS = tuple(0.00025 * 2**n for n in range(16))
+_TIME_BUCKETS = exponential(0.00025, 2, 16)
 _SIZE_BUCKETS = (0, 100, 200, 300, 400, 511, 1023, 2047, 4095, 8291, 16000, 32000, 48000, 64000)
 
 
@@ -65,6 +65,30 @@ class QueryMetrics:
             (*_WHERE, "proto"),
             _SIZE_BUCKETS,
         )
+        self.panics = registry.counter("coredns_panics_total", "Queries that ran into a bug of the server.")
+        self._register_cache(registry)
+        self._register_forwarding(registry)
+
+    def _register_forwarding(self, registry: Registry) -> None:
+        self._forwards = registry.histogram(
+            "coredns_proxy_request_duration_seconds",
+            "Seconds that another server took to respond to a forwarded query.",
+            ("proxy_name", "rcode", "to"),
+            _TIME_BUCKETS,
+        )
+        self._failed_forwards = registry.counter(
+            "coredns_proxy_healthcheck_failures_total",
+            "How often another server has not responded. Forwarded queries serve as the health checks.",
+            ("proxy_name", "to"),
+        )
+        self.all_unhealthy = registry.counter(
+            "coredns_forward_healthcheck_broken_total", "Queries that were forwarded while all servers were failing."
+        )
+        self.rejected_forwards = registry.counter(
+            "coredns_forward_max_concurrent_rejects_total", "Queries that were refused because of max_concurrent."
+        )
+
+    def _register_cache(self, registry: Registry) -> None:
         self._hits = registry.counter(
             "coredns_cache_hits_total",
             "Queries that were answered from the cache.",
@@ -94,6 +118,12 @@ class QueryMetrics:
         self._duration.observe(duration_s, *self._where)
         self._request_size.observe(asked_bytes, *self._where, proto)
         self._response_size.observe(answered_bytes, *self._where, proto)
+
+    def forwarded(self, to: str, rcode: str, duration_s: float) -> None:
+        self._forwards.observe(duration_s, "forward", rcode, to)
+
+    def failed_to_forward(self, to: str) -> None:
+        self._failed_forwards.inc("forward", to)
 
     def looked_up(self, is_cached: bool, is_denial: bool = False) -> None:
         """Count a cache lookup."""

@@ -11,6 +11,7 @@ from kubette.client import resources
 from kubette.client.informer import Handler, Informer, InformerFactory
 from kubette.client.store import by_namespace
 from kubette.component_base import logs, version
+from kubette.component_base.monitoring.metrics import Registry
 from kubette.kube_scheduler import csi_watch, preemption
 from kubette.kube_scheduler.cache import Cache
 from kubette.kube_scheduler.device_watch import DeviceWatch
@@ -25,6 +26,7 @@ from kubette.kube_scheduler.framework import (
     drawn,
     remaining,
 )
+from kubette.kube_scheduler.metrics import Metrics
 from kubette.kube_scheduler.node_info import NodeInfo, is_terminal
 from kubette.kube_scheduler.nominations import Nominations
 from kubette.kube_scheduler.profiles import Policy
@@ -64,6 +66,7 @@ class Decider:
         extenders: Sequence[Extender] = (),
         devices: DeviceWatch | None = None,
         csi: csi_watch.CsiWatch | None = None,
+        metrics: Metrics | None = None,
     ) -> None:
         """Begin to follow the nodes and the pods.
 
@@ -71,6 +74,7 @@ class Decider:
         """
         self.devices = devices
         self.csi = csi
+        self._metrics = metrics or Metrics(Registry())
         self.cache = Cache()
         self.nominations = Nominations()
         self._extenders = extenders
@@ -185,12 +189,15 @@ class Decider:
         """Return the name of the best node. Raises FitError and SchedulingError."""
         promised = self.cache.node(self.nominations.node_of(meta.key(pod)))
         if promised is None and policy.percentage_to_score >= 100 and not self._extenders:
-            return (
-                self.profile(policy)
-                .winner(pod, self.snapshot(), self._refused_by_plugins(policy, pod), self._rng.random())
-                .name
-            )
-        fitting, _ = await self.filter(policy, pod)
+            with self._metrics.at("Filter", policy.name):
+                refused = self._refused_by_plugins(policy, pod)
+            snapshot = self.snapshot()
+            if len(snapshot.nodes) - len(refused) <= 1:
+                return remaining(snapshot, refused)[0].name  # There is nothing to score.
+            with self._metrics.at("Score", policy.name):
+                return self.profile(policy).winner(pod, snapshot, refused, self._rng.random()).name
+        with self._metrics.at("Filter", policy.name):
+            fitting, _ = await self.filter(policy, pod)
         if promised is not None and promised in fitting:
             return promised.name
         if len(fitting) == 1:
@@ -198,7 +205,8 @@ class Decider:
         snapshot = self.snapshot()
         if len(fitting) > (enough := max(_SCORED_NODES_MIN, len(snapshot.nodes) * policy.percentage_to_score // 100)):
             fitting = self._rng.sample(fitting, enough)
-        totals = self.profile(policy).totals(pod, snapshot, fitting)
+        with self._metrics.at("Score", policy.name):
+            totals = self.profile(policy).totals(pod, snapshot, fitting)
         for scores in (await self.extenders_scores(pod, fitting)).values():
             totals = [total + score for total, score in zip(totals, scores, strict=True)]
         return drawn(fitting, totals, self._rng.random()).name
@@ -209,6 +217,7 @@ class Decider:
         snapshot = self.snapshot()
         if not snapshot.nodes or "DefaultPreemption" not in policy.enabled["postFilter"]:
             return None
+        self._metrics.preemption_attempts.inc()
         promised = self.nominations.node_of(meta.key(pod))
         args = policy.arguments.get("DefaultPreemption")
         with self.nominations.seen_by(pod, self.cache.node):

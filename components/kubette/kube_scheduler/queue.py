@@ -7,7 +7,7 @@ again.
 
 import heapq
 import math
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 
 from kubette.apimachinery import k8s
@@ -46,13 +46,16 @@ class SchedulingQueue:
     _due: float = math.inf  # Nothing is due before this time.
     _gated: set[str] = field(default_factory=set)
     _sequence: int = 0
+    # Is told of each pod that enters a queue, with upstream's names for the event and the queue.
+    on_entry: Callable[[str, str], None] = lambda _event, _queue: None
 
     def add(self, pod: k8s.Pod, now: float) -> None:
         """Queue a new pod that has no node."""
         key = key_of(pod)
+        event = "UnschedulablePodUpdate" if key in self._gated else "UnschedulablePodAdd"
         self._gated.discard(key)
         self._known[key] = Waiting(pod, now)
-        self._activate(key)
+        self._activate(key, event)
 
     def update(self, pod: k8s.Pod, now: float) -> None:
         """Update a waiting pod. Retry it if its spec or labels have changed, because it may fit now."""
@@ -65,7 +68,7 @@ class SchedulingQueue:
         waiting.pod = pod
         changed = old["spec"] != pod["spec"] or old["metadata"].get("labels") != pod["metadata"].get("labels")
         if changed:
-            self._move([key], now)
+            self._move([key], now, "UnschedulablePodUpdate")
 
     def delete(self, key: str) -> None:
         self._known.pop(key, None)
@@ -84,12 +87,13 @@ class SchedulingQueue:
         self.delete(key)
         self._gated.add(key)
 
-    def _activate(self, key: str) -> None:
+    def _activate(self, key: str, event: str) -> None:
         if key in self._active_keys:
             return
         self._backoff.pop(key, None)
         self._unschedulable.pop(key, None)
         self._active_keys.add(key)
+        self.on_entry(event, "active")
         self._sequence += 1
         waiting = self._known[key]
         heapq.heappush(self._active, (-priority(waiting.pod), waiting.since, self._sequence, key))
@@ -125,33 +129,35 @@ class SchedulingQueue:
             return
         waiting.failed_at = now
         if error or changed:
-            self._back_off(key, now)
+            self._back_off(key, now, "ScheduleAttemptFailure")
         else:
+            self.on_entry("ScheduleAttemptFailure", "unschedulable")
             self._unschedulable[key] = now
             self._due = min(self._due, now + UNSCHEDULABLE_MAX_S)
 
-    def move_all(self, now: float) -> None:
+    def move_all(self, now: float, event: str = "ForceActivate") -> None:
         """Retry the unschedulable pods after a change in the cluster that may let them fit."""
-        self._move([*self._unschedulable, *self._in_flight], now)
+        self._move([*self._unschedulable, *self._in_flight], now, event)
 
     def pod_arrived(self, now: float) -> None:
         """Retry the pods whose placement depends on other pods, after a pod has got a node or new labels."""
-        self._move(self._watching_pods, now)
+        self._move(self._watching_pods, now, "AssignedPodAdd")
         self._watching_pods.clear()
 
-    def _move(self, keys: Iterable[str], now: float) -> None:
+    def _move(self, keys: Iterable[str], now: float, event: str) -> None:
         for key in keys:
             self._in_flight.discard(key)
             if self._unschedulable.pop(key, None) is not None:
-                self._back_off(key, now)
+                self._back_off(key, now, event)
 
-    def _back_off(self, key: str, now: float) -> None:
+    def _back_off(self, key: str, now: float, event: str) -> None:
         waiting = self._known[key]
         doublings = min(max(0, waiting.attempts - 1), 64)
         due = waiting.failed_at + min(self.max_backoff_s, self.initial_backoff_s * 2.0**doublings)
         if due <= now:
-            self._activate(key)
+            self._activate(key, event)
         else:
+            self.on_entry(event, "backoff")
             self._backoff[key] = due
             self._due = min(self._due, due)
 
@@ -165,7 +171,7 @@ class SchedulingQueue:
             *((key, since + UNSCHEDULABLE_MAX_S) for key, since in self._unschedulable.items()),
         ]:
             if due <= now:
-                self._activate(key)
+                self._activate(key, "BackoffComplete" if key in self._backoff else "UnschedulableTimeout")
             else:
                 self._due = min(self._due, due)
 

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 from kubette.api import pod_conditions, pod_resources
 from kubette.apimachinery import k8s, meta
 from kubette.apimachinery.meta import key as key_of
+from kubette.apimachinery.objects import Object
 from kubette.apimachinery.status import ApiError, is_not_found
 from kubette.client import resources
 from kubette.client.events import NORMAL, WARNING, NewRecorder
@@ -21,7 +22,7 @@ from kubette.component_base import logs, version
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.kube_scheduler import preemption
 from kubette.kube_scheduler.config import Config
-from kubette.kube_scheduler.decider import Decider
+from kubette.kube_scheduler.decider import Decider, storage_resources
 from kubette.kube_scheduler.device_steps import DeviceSteps
 from kubette.kube_scheduler.framework import FitError, SchedulingError
 from kubette.kube_scheduler.metrics import Metrics
@@ -69,7 +70,7 @@ class Scheduler:
         self._metrics = metrics
         self._cache = decider.cache
         self._nominations = decider.nominations
-        self._queue = SchedulingQueue(config.initial_backoff_s, config.max_backoff_s)
+        self._queue = SchedulingQueue(config.initial_backoff_s, config.max_backoff_s, on_entry=metrics.incoming.inc)
         metrics.queues.append(self._queue.pending)
         self._wake = asyncio.Event()
         self._write_slots = asyncio.Semaphore(WRITES_MAX)
@@ -80,10 +81,10 @@ class Scheduler:
         if decider.devices is not None:
             decider.devices.listeners.append(self._devices_changed)
         # The decider's handlers were added before these: the cache has each change when the queue hears of it.
-        for informer in decider.storage_informers:
-            informer.on_change(lambda _: self._move_all())
+        for resource, informer in zip(storage_resources(), decider.storage_informers, strict=True):
+            informer.add_handler(self._moving_all(f"{resource.group}/{resource.kind}".lstrip("/")))
         factory.informer(resources.NODES).add_handler(
-            Handler(lambda _: self._move_all(), self._node_updated, lambda _: self._move_all())
+            Handler(lambda _: self._move_all("NodeAdd"), self._node_updated, lambda _: self._move_all("NodeDelete"))
         )
         factory.informer(resources.PODS).add_handler(
             Handler(lambda pod: self._pod(None, pod), self._pod, self._pod_deleted)
@@ -95,8 +96,17 @@ class Scheduler:
 
     def _node_updated(self, old: k8s.Node, new: k8s.Node) -> None:
         # A heartbeat changes no decision; a hundred waiting pods need not be tried again for it.
-        if _deciding(old) != _deciding(new):
-            self._move_all()
+        before = _deciding(old)
+        for event, part in _deciding(new).items():
+            if part != before[event]:
+                self._move_all(event)
+
+    def _moving_all(self, kind: str) -> Handler[Object]:
+        return Handler(
+            lambda _: self._move_all(f"{kind}Add"),
+            lambda _old, _new: self._move_all(f"{kind}Update"),
+            lambda _: self._move_all(f"{kind}Delete"),
+        )
 
     def _pod(self, old: k8s.Pod | None, pod: k8s.Pod) -> None:
         key = key_of(pod)
@@ -108,7 +118,7 @@ class Scheduler:
             if old is None or not old["spec"].get("nodeName"):
                 self._queue.pod_arrived(now)
             elif is_terminal(pod) or _occupying(old) != _occupying(pod):
-                self._queue.move_all(now)
+                self._queue.move_all(now, "AssignedPodDelete" if is_terminal(pod) else "AssignedPodUpdate")
             else:
                 return
         elif (policy := self._policies.get(_scheduler_name(pod))) is None or self._cache.is_assumed(key):
@@ -125,17 +135,17 @@ class Scheduler:
     def _pod_deleted(self, pod: k8s.Pod) -> None:
         self._queue.delete(key_of(pod))
         self._awaiting_claims.pop(key_of(pod), None)
-        self._move_all()
+        self._move_all("AssignedPodDelete" if pod["spec"].get("nodeName") else "UnschedulablePodDelete")
 
     def _devices_changed(self) -> None:
         # The loop changes the dict.
         for pod in list(self._awaiting_claims.values()):
             if not self._devices.lacks_claims(pod):
                 self._pod(pod, pod)
-        self._move_all()
+        self._move_all("resource.k8s.io/ResourceClaimUpdate")  # Slices and classes are counted as claims.
 
-    def _move_all(self) -> None:
-        self._queue.move_all(self._clock.monotonic())
+    def _move_all(self, event: str) -> None:
+        self._queue.move_all(self._clock.monotonic(), event)
         self._wake.set()
 
     async def run(self) -> None:
@@ -175,9 +185,12 @@ class Scheduler:
             return
         try:
             try:
-                node = await self._decider.choose(policy, pod)
+                node = await self._choose(policy, pod)
             except FitError as failure:
-                candidate = await self._decider.make_room(policy, pod, failure)
+                with self._metrics.at("PostFilter", policy.name) as stage:
+                    candidate = await self._decider.make_room(policy, pod, failure)
+                    stage.status = "Success" if candidate else "Unschedulable"
+                self._metrics.attempted("unschedulable", policy.name, self._clock.monotonic() - started)
                 if self._queue.holds(waiting):
                     self._devices.start_remedy(policy, pod, failure, scope)
                     for loser in self._nominate(pod, candidate, failure):
@@ -186,20 +199,27 @@ class Scheduler:
                 return
             if not self._queue.holds(waiting):
                 return  # The pod was deleted during a call to an extender.
-            devices = self._devices.reserve(policy, pod, node)
+            with self._metrics.at("Reserve", policy.name):
+                devices = self._devices.reserve(policy, pod, node)
         except SchedulingError as error:
-            scope.start(self._failed(waiting, str(error)), "failed pod")
+            scope.start(self._failed(waiting, str(error), started), "failed pod")
             return
         # The room is taken at once. So the next pod can be decided while this one's binding is still being written.
         self._cache.assume_pod(pod, node)
         self._nominations.remove(key_of(pod))
-        self._metrics.algorithm_duration.observe(self._clock.monotonic() - started)
         volumes = (
             volume_binding.chosen(pod, node, self._decider.snapshot())
             if "VolumeBinding" in policy.enabled["preBind"]
             else None
         )
         scope.start(self._bind(policy, waiting, node, volumes, devices, started), "bind pod")
+
+    async def _choose(self, policy: Policy, pod: k8s.Pod) -> str:
+        began = self._clock.monotonic()
+        try:
+            return await self._decider.choose(policy, pod)
+        finally:
+            self._metrics.algorithm_duration.observe(self._clock.monotonic() - began)
 
     def _may_write(self) -> bool:
         return self._write_rate.accepts(self._clock.monotonic())
@@ -224,21 +244,11 @@ class Scheduler:
         key = key_of(waiting.pod)
         try:
             # Volumes and devices come first, because the kubelet starts the pod as soon as it is bound.
-            if volumes is not None:
-                await self._volumes.bind(
-                    pod,
-                    volumes,
-                    node,
-                    policy.arguments.get("VolumeBinding", {}).get("bindTimeoutSeconds", BIND_TIMEOUT_S),
-                )
-            if devices is not None:
-                if devices.has_binding_conditions():
-                    note = f"waiting for binding conditions for device on node {node}"
-                    recorder = self._recorders[_scheduler_name(pod)]
-                    recorder.event(_with_kind(pod), NORMAL, "BindingConditionsPending", "Scheduling", note)
-                await self._devices.bind(policy, devices)
-            async with self._writing():
-                await self._write_binding(pod, node)
+            with self._metrics.at("PreBind", policy.name):
+                await self._pre_bind(policy, pod, node, volumes, devices)
+            with self._metrics.at("Bind", policy.name):
+                async with self._writing():
+                    await self._write_binding(pod, node)
         except (*FAILURES, SchedulingError) as error:
             if devices is not None:
                 await self._devices.unreserve(devices)
@@ -246,15 +256,17 @@ class Scheduler:
             if self._queue.holds(waiting):
                 self._cache.forget_pod(key)
                 # The assumed room is free again, and another pod may have been refused for the lack of it.
-                self._move_all()
+                self._move_all("AssignedPodDelete")
                 if not (isinstance(error, ApiError) and error.code == 404 and volumes is None):
                     await self._failed(
-                        waiting, str(error) if isinstance(error, SchedulingError) else f"binding rejected: {error}"
+                        waiting,
+                        str(error) if isinstance(error, SchedulingError) else f"binding rejected: {error}",
+                        started,
                     )
             return
-        self._metrics.attempts.inc("scheduled", policy.name)
+        self._metrics.pod_attempts.observe(waiting.attempts)
         now = self._clock.monotonic()
-        self._metrics.attempt_duration.observe(now - started, "scheduled", policy.name)
+        self._metrics.attempted("scheduled", policy.name, now - started)
         self._metrics.sli_duration.observe(
             now - waiting.since, str(waiting.attempts) if waiting.attempts < 15 else "15+"
         )
@@ -262,6 +274,23 @@ class Scheduler:
         self._recorders[_scheduler_name(pod)].event(
             _with_kind(pod), NORMAL, "Scheduled", "Binding", f"Successfully assigned {key} to {node}"
         )
+
+    async def _pre_bind(
+        self, policy: Policy, pod: k8s.Pod, node: str, volumes: Choice | None, devices: "Reservation | None"
+    ) -> None:
+        if volumes is not None:
+            await self._volumes.bind(
+                pod,
+                volumes,
+                node,
+                policy.arguments.get("VolumeBinding", {}).get("bindTimeoutSeconds", BIND_TIMEOUT_S),
+            )
+        if devices is not None:
+            if devices.has_binding_conditions():
+                note = f"waiting for binding conditions for device on node {node}"
+                recorder = self._recorders[_scheduler_name(pod)]
+                recorder.event(_with_kind(pod), NORMAL, "BindingConditionsPending", "Scheduling", note)
+            await self._devices.bind(policy, devices)
 
     async def _write_binding(self, pod: k8s.Pod, node: str) -> None:
         # At most one extender binds.
@@ -293,14 +322,13 @@ class Scheduler:
         return losers
 
     async def _unschedulable(self, waiting: Waiting, message: str, candidate: preemption.Candidate | None) -> None:
-        self._metrics.attempts.inc("unschedulable", _scheduler_name(waiting.pod))
         # After a failed eviction no event may come that would wake the pod, so it only backs off.
         has_failed = candidate is not None and not await self._evict(waiting.pod, candidate)
         await self._report(waiting.pod, message, "Unschedulable", candidate.node if candidate else "")
         self._put_back(waiting, error=has_failed)
 
-    async def _failed(self, waiting: Waiting, message: str) -> None:
-        self._metrics.attempts.inc("error", _scheduler_name(waiting.pod))
+    async def _failed(self, waiting: Waiting, message: str, started: float) -> None:
+        self._metrics.attempted("error", _scheduler_name(waiting.pod), self._clock.monotonic() - started)
         log.error("Error scheduling pod; retrying", err=message, pod=key_of(waiting.pod))
         await self._report(waiting.pod, message, "SchedulerError")
         self._put_back(waiting, error=True)
@@ -379,12 +407,13 @@ def _occupying(pod: k8s.Pod) -> tuple[object, ...]:
     return meta.labels(pod), pod["spec"], pod_resources.reported(pod)
 
 
-def _deciding(node: k8s.Node) -> tuple[object, ...]:
+def _deciding(node: k8s.Node) -> dict[str, object]:
+    """Return the parts of a node that decisions depend on, each under upstream's name for its change."""
     status = node.get("status") or {}
-    return (
-        meta.labels(node),
-        meta.annotations(node),
-        node.get("spec"),
-        status.get("allocatable"),
-        status.get("declaredFeatures"),
-    )
+    return {
+        "NodeUpdateNodeTaint": node.get("spec"),
+        "NodeUpdateNodeAllocatable": status.get("allocatable"),
+        "NodeUpdateNodeLabel": meta.labels(node),
+        "NodeUpdateNodeAnnotation": meta.annotations(node),
+        "NodeUpdateNodeDeclaredFeature": status.get("declaredFeatures"),
+    }

@@ -70,12 +70,13 @@ async def serve(options: Options) -> None:
     startup.prepare_files(settings)
     log.info("Kubelet version", kubeletVersion=version.git_version())
     async with contextlib.AsyncExitStack() as stack:
-        client = await startup.connect_to_api(settings, stack)
+        metrics = Registry()
+        client = await startup.connect_to_api(settings, stack, metrics)
         cri = await startup.connect_to_runtime(settings, stack)
         scope = await stack.enter_async_context(Scope())
         if settings.make_iptables_util_chains:
             scope.start(iptables_chains.keep(), name="iptables chains")
-        await _run(settings, client, cri, scope, stack)
+        await _run(settings, client, cri, scope, stack, metrics)
 
 
 def _provided_credentials(
@@ -100,9 +101,13 @@ def _provided_credentials(
 
 
 async def _run(
-    settings: config.Config, client: Client | None, cri: CriClient, scope: Scope, stack: contextlib.AsyncExitStack
+    settings: config.Config,
+    client: Client | None,
+    cri: CriClient,
+    scope: Scope,
+    stack: contextlib.AsyncExitStack,
+    metrics: Registry,
 ) -> None:
-    metrics = Registry()
     settings.features.show(metrics)
     process_metrics.register_component(metrics)
     measures = cri.measures = Measures(metrics, SYSTEM_CLOCK.monotonic)

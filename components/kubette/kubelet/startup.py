@@ -16,6 +16,7 @@ from kubette.client import kubeconfig, transport
 from kubette.client.rest import Client
 from kubette.component_base import error_text, logs, version
 from kubette.component_base.crypto import tls
+from kubette.component_base.monitoring.metrics import Registry
 from kubette.component_base.run import FatalError, StartupError
 from kubette.kubelet.configuration import config
 from kubette.kubelet.cri.cri_client import CriClient, CriError
@@ -60,7 +61,9 @@ def prepare_files(settings: config.Config) -> None:
             os.makedirs(directory, exist_ok=True)
 
 
-async def connect_to_api(settings: config.Config, stack: contextlib.AsyncExitStack) -> Client | None:
+async def connect_to_api(
+    settings: config.Config, stack: contextlib.AsyncExitStack, metrics: Registry | None = None
+) -> Client | None:
     """Return an API client with the node's credentials, bootstrapping them if needed, or None in standalone mode."""
     if not settings.kubeconfig:
         log.info("Standalone mode, no API client")
@@ -84,6 +87,7 @@ async def connect_to_api(settings: config.Config, stack: contextlib.AsyncExitSta
         Client(found, f"kubelet/{version.git_version()} ({version.go_platform()}) kubernetes")
     )
     if rotates:
+        certificates.show(metrics or Registry())
         scope = await stack.enter_async_context(Scope())
         scope.start(certificates.rotate(client), name="certificate rotation")
     return client

@@ -27,12 +27,18 @@ async def test_a_server_that_failed_is_asked_last_for_a_while(monkeypatch):
 
     monkeypatch.setattr(forwarder, "_exchange", exchange)
     clock = SimpleNamespace(monotonic=lambda: 0)
-    both = forwarder.Forwarder([FIRST, SECOND], 0, clock, QueryMetrics(Registry()))
+    registry = Registry()
+    both = forwarder.Forwarder([FIRST, SECOND], 0, clock, QueryMetrics(registry))
     assert await both.ask(QUERY, QUERY.pack()) == SECOND
     stalling.clear()
     assert await both.ask(QUERY, QUERY.pack()) == SECOND
     clock.monotonic = lambda: 60
     assert await both.ask(QUERY, QUERY.pack()) == FIRST
+    assert {
+        'coredns_proxy_healthcheck_failures_total{proxy_name="forward",to="127.0.0.1:1"} 1',
+        'coredns_proxy_request_duration_seconds_count{proxy_name="forward",rcode="NOERROR",to="127.0.0.1:2"} 2',
+        "coredns_forward_healthcheck_broken_total 0",
+    } <= set(registry.render().splitlines())
 
 
 async def test_a_query_beyond_the_limit_is_refused_at_once(monkeypatch):

@@ -9,6 +9,7 @@ from kubette.client import events, resources
 from kubette.client.controller import DONE, Result
 from kubette.client.informer import Handler
 from kubette.client.store import by_controller_uid
+from kubette.component_base.monitoring.metrics import exponential
 from kubette.kube_controller_manager import objects, owners
 from kubette.kube_controller_manager.absence import get_if_present
 from kubette.kube_controller_manager.context import Context, QueueController
@@ -25,6 +26,11 @@ class CronJobController(QueueController):
         self._client = context.client_of("cronjob-controller")
         self._recorder = context.recorder("cronjob-controller", self._client)
         self._clock = context.clock
+        self._skews = context.registry.histogram(
+            "cronjob_controller_job_creation_skew_duration_seconds",
+            "[STABLE] Seconds by which a CronJob's Job was created later than its schedule said.",
+            buckets=exponential(1, 2, 10),
+        )
         self._own_writes = OwnWrites()
         self._cron_jobs = context.informer(resources.CRONJOBS)
         self._jobs = context.informer(resources.JOBS, {OWNER: by_controller_uid})
@@ -171,6 +177,7 @@ class CronJobController(QueueController):
             if not meta.is_controlled_by(job, cron_job):
                 return  # An unrelated Job has this name, so this run is skipped.
         else:
+            self._skews.observe(timestamps.parse_time(job["metadata"]["creationTimestamp"]) - at)
             self._recorder.event(cron_job, events.NORMAL, "SuccessfulCreate", f"Created job {meta.name(job)}")
         new_status["active"].append(events.reference({**job, "apiVersion": "batch/v1", "kind": "Job"}))
         new_status["lastScheduleTime"] = timestamps.format_time(at)

@@ -16,21 +16,21 @@ class JobMetrics:
         of_sync = ("action", "completion_mode", "result")
         self._durations = registry.histogram(
             "job_controller_job_sync_duration_seconds",
-            "Seconds that the controller spent on one pass over a Job.",
+            "[STABLE] Seconds that the controller spent on one pass over a Job.",
             of_sync,
             _SYNC_BUCKETS_S,
         )
         self._syncs = registry.counter(
-            "job_controller_job_syncs_total", "Passes of the controller over a Job.", of_sync
+            "job_controller_job_syncs_total", "[STABLE] Passes of the controller over a Job.", of_sync
         )
         self._jobs = registry.counter(
             "job_controller_jobs_finished_total",
-            "Jobs that have completed or failed.",
+            "[STABLE] Jobs that have completed or failed.",
             ("completion_mode", "reason", "result"),
         )
         self._pods = registry.counter(
             "job_controller_job_pods_finished_total",
-            "Pods whose end has been counted in their Job's status.",
+            "[STABLE] Pods whose end has been counted in their Job's status.",
             ("completion_mode", "result"),
         )
 

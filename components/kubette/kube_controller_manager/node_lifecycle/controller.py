@@ -14,6 +14,7 @@ from kubette.client.informer import Handler
 from kubette.client.rest import PatchType
 from kubette.client.store import by_node
 from kubette.component_base import logs
+from kubette.component_base.monitoring.metrics import exponential
 from kubette.kube_controller_manager import objects
 from kubette.kube_controller_manager.absence import ignoring_not_found
 from kubette.kube_controller_manager.context import Context
@@ -47,6 +48,7 @@ class NodeLifecycleController:
         self._rounds = context.registry.histogram(
             "node_collector_update_all_nodes_health_duration_seconds",
             "Seconds that one pass over the heartbeats of all nodes took.",
+            buckets=exponential(0.01, 4, 8),
         )
         self._zone_health = context.registry.gauge(
             "node_collector_zone_health", "The share of each zone's nodes that are ready, from 0 to 100.", ("zone",)
@@ -59,7 +61,7 @@ class NodeLifecycleController:
         )
         self._evictions = context.registry.counter(
             "node_collector_evictions_total",
-            "The number of nodes that were tainted for eviction in each zone.",
+            "[STABLE] The number of nodes that were tainted for eviction in each zone.",
             ("zone",),
         )
         self._rates = plan.Rates(

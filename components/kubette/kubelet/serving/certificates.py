@@ -26,6 +26,7 @@ from kubette.client.rest import Client
 from kubette.client.transport import TransportError
 from kubette.component_base import logs
 from kubette.component_base.crypto import private_keys, tls, tls_port
+from kubette.component_base.monitoring.metrics import Registry
 from kubette.component_base.run import StartupError
 from kubette.kubelet.configuration.config import Config
 from kubette.stdx import cluster_time, files, input_files, polling
@@ -48,11 +49,23 @@ class _Certificates:
     role = ""
     signer = ""
     usages: tuple[str, ...] = ()
+    _failures_metric = ""
 
     def __init__(self, config: Config, clock: Clock) -> None:
         self._config = config
         self._clock = clock
         self.current = Path(config.cert_dir) / f"kubelet-{self.role}-current.pem"
+        self._failures = 0
+
+    def show(self, registry: Registry) -> None:
+        """Add the metrics. As upstream, only a certificate that the kubelet renews has them."""
+        text = f"[ALPHA] Seconds until the kubelet's {self.role} certificate expires, or +Inf without a usable one."
+        registry.function(f"kubelet_certificate_manager_{self.role}_ttl_seconds", text, self._ttl_s)
+        text = f"[ALPHA] How often the kubelet has asked in vain for a new {self.role} certificate."
+        registry.function(self._failures_metric, text, lambda: self._failures, "counter")
+
+    def _ttl_s(self) -> float:
+        return seconds_left(str(self.current), self._clock.wall())
 
     def _names(self) -> "list[x509.GeneralName]":
         """Return the subject alternative names."""
@@ -144,6 +157,7 @@ class _Certificates:
             self._store(await self._request(client))
         except (ApiError, TransportError, StartupError) as error:
             log.error("Certificate request was not signed", err=error)
+            self._failures += 1
             await asyncio.sleep(ROTATION_RETRY_S)
             return False
         return True
@@ -155,6 +169,7 @@ class ClientCertificates(_Certificates):
     role = "client"
     signer = "kubernetes.io/kube-apiserver-client-kubelet"
     usages = ("digital signature", "client auth")
+    _failures_metric = "kubelet_certificate_manager_client_expiration_renew_errors"
 
     def client_config(self) -> ClientConfig:
         """Return the API server's address and the credentials to use. Raises KubeconfigError."""
@@ -259,6 +274,7 @@ class ServingCertificates(_Certificates):
     role = "server"
     signer = "kubernetes.io/kubelet-serving"
     usages = ("digital signature", "server auth")
+    _failures_metric = "kubelet_server_expiration_renew_errors"
 
     def __init__(self, config: Config, clock: Clock, addresses: tuple[str, ...]) -> None:
         super().__init__(config, clock)

@@ -442,21 +442,15 @@ async def start(
         health.install_slis(open_to_all, slis)
         handlers.install(open_to_all, read_only=True)
         await _listen(stack, open_to_all, config.address, config.read_only_port)
-    cert_file, context = await _tls(stack, config, client, node)
-    for name, path in (("server", cert_file), ("client", str(Path(config.cert_dir) / "kubelet-client-current.pem"))):
-        metrics.function(
-            f"kubelet_certificate_manager_{name}_ttl_seconds",
-            f"[ALPHA] Seconds until the kubelet's {name} certificate expires, or +Inf without a usable one.",
-            functools.partial(_certificate_ttl, path),
-        )
+    context = await _tls(stack, config, client, node, metrics)
     log.info("Starting to listen", address=config.address, port=config.port)
     await _listen(stack, app, config.address, config.port, context)
 
 
 async def _tls(
-    stack: contextlib.AsyncExitStack, config: Config, client: Client | None, node: NodeState
-) -> tuple[str, http_server.Tls]:
-    """Return the file of the serving certificate, and the TLS that shows it."""
+    stack: contextlib.AsyncExitStack, config: Config, client: Client | None, node: NodeState, metrics: Registry
+) -> http_server.Tls:
+    """Return the TLS that shows the serving certificate."""
     new_context = functools.partial(
         tls.server_context,
         client_ca_file=config.client_ca_file,
@@ -467,9 +461,10 @@ async def _tls(
     if config.server_tls_bootstrap and client is not None:
         signed = certificates.ServingCertificates(config, SYSTEM_CLOCK, node.addresses)
         (await stack.enter_async_context(Scope())).start(signed.serve(client, new_context), name="serving certificate")
-        return str(signed.current), signed.context
+        signed.show(metrics)
+        return signed.context
     cert_file, key_file = certificates.serving_pair(config, node.addresses, SYSTEM_CLOCK.wall())
-    return cert_file, new_context(cert_file, key_file)
+    return new_context(cert_file, key_file)
 
 
 async def _listen(
@@ -493,10 +488,6 @@ async def _serve_health(app: web.Application, config: Config) -> None:
 
 async def _refuse_debugging(request: web.Request) -> web.Response:
     return web.Response(status=405, text="Debug endpoints are disabled.\n")
-
-
-def _certificate_ttl(path: str) -> float:
-    return certificates.seconds_left(path, SYSTEM_CLOCK.wall())
 
 
 async def _log_is_written() -> str | None:

@@ -62,6 +62,14 @@ def test_a_waiting_pod_is_tried_again_after_each_change_that_could_help_it(plane
     assert plane.metrics("scheduler_pod_scheduling_sli_duration_seconds_sum") == {
         "{attempts=7}": pytest.approx(11, abs=0.5)
     }
+    assert plane.metrics("scheduler_pod_scheduling_attempts_sum") == {"": 7}
+    assert plane.metrics("scheduler_preemption_attempts_total") == {"": 4}
+    entered = plane.metrics("scheduler_queue_incoming_pods_total")
+    assert entered["{event=ScheduleAttemptFailure,queue=unschedulable}"] == 5
+    assert entered["{event=NodeAdd,queue=active}"] == entered["{event=NodeUpdateNodeTaint,queue=active}"] == 1
+    assert plane.metrics("scheduler_framework_extension_point_duration_seconds_count{extension_point=Bind,") == {
+        f"profile=default-scheduler,status={status}}}": 1 for status in ("Error", "Success")
+    }
     for name in ("attempt", "algorithm"):
         assert sum(plane.metrics(f"scheduler_scheduling_{name}_duration_seconds_sum").values()) < 1
         assert plane.metrics(f"scheduler_scheduling_{name}_duration_seconds_count")
