@@ -34,20 +34,15 @@ def to_text(nanoseconds: int) -> str:
     if nanoseconds < 0:
         return f"-{to_text(-nanoseconds)}"
     if nanoseconds < SECOND:
-        for unit in ("ms", "µs", "ns"):
-            if nanoseconds >= UNITS[unit]:
-                return _in_unit(nanoseconds, unit)
-        return "0s"
+        # An audited write needs four of these texts. Nine digits survive a float, which is the fastest way.
+        if nanoseconds >= 10**6:
+            return f"{nanoseconds / 1e6:.9g}ms"
+        if nanoseconds >= 10**3:
+            return f"{nanoseconds / 1e3:.9g}µs"
+        return f"{nanoseconds}ns" if nanoseconds else "0s"
     minutes, rest = divmod(nanoseconds, UNITS["m"])
     hours, minutes = divmod(minutes, 60)
-    seconds = _in_unit(rest, "s")
+    seconds = f"{rest / SECOND:.9f}".rstrip("0").rstrip(".") + "s"
     if hours:
         return f"{hours}h{minutes}m{seconds}"
     return f"{minutes}m{seconds}" if minutes else seconds
-
-
-def _in_unit(nanoseconds: int, unit: str) -> str:
-    whole, rest = divmod(nanoseconds, UNITS[unit])
-    places = len(str(UNITS[unit])) - 1
-    fraction = str(rest).zfill(places).rstrip("0")
-    return f"{whole}.{fraction}{unit}" if fraction else f"{whole}{unit}"

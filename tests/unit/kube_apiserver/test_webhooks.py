@@ -4,6 +4,7 @@ more, where the real one is installed.
 
 import asyncio
 import json
+import re
 from collections.abc import AsyncIterator, Iterator
 from pathlib import Path
 from typing import Any
@@ -84,7 +85,13 @@ async def test_a_sidecar_gets_defaults_and_the_token_and_the_call_is_counted(api
         'webhook_request_total{code="200",name="sidecar.example.com",operation="CREATE",rejected="false",type="admit"} '
         "1"
     )
-    assert counted in (await api("GET", "/metrics")).body
+    metrics = (await api("GET", "/metrics")).body
+    assert counted in metrics
+    assert re.search(r'rest_client_requests_total{code="200",.*method="POST"} 1', metrics)
+    in_webhook, whole, own = map(
+        float, re.findall(r'seconds_sum.*"(?:POST.*pods",subresource=""|sidecar).* (\S+)', metrics)
+    )
+    assert 0 < own <= whole - in_webhook
 
 
 async def test_a_custom_object_is_shown_in_the_version_of_the_rule_and_pruned_afterwards(
