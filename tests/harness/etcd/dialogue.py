@@ -6,7 +6,7 @@
     PUT /v2/keys/k value=1       An HTTP request. With `peer` before it, it goes to the peer port.
     header Origin: http://a      A header for the next request.
     as NAME, as NAME:PASSWORD    Later requests carry this user's last token, or basic authentication.
-    metrics PATTERN              The samples whose names match.
+    metrics PATTERN              The samples whose names match, except for gRPC's many zeros.
 
 `$SELF`, `$CLUSTER` and `$ADDED` are the IDs of the member, its cluster and the member added last (lower case: in hex).
 `$CLIENT` and `$PEER` are its addresses, and nothing listens at `$VACANT1` and `$VACANT2`.
@@ -142,6 +142,7 @@ class Client:
                 return self._read()
             case "metrics":
                 samples = self._fetch(self._address, "GET", "/metrics")[1].splitlines()
+                samples = [each for each in samples if not re.fullmatch("grpc_server_.* 0", each)]
                 return " ".join(
                     sorted(_with_sorted_labels(each) for each in samples if re.match(rf"({rest})[ {{]", each))
                 )

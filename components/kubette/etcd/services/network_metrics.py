@@ -151,6 +151,15 @@ def _register_call_counts(registry: Registry, handler: GrpcHandler) -> None:
     def responses(path: bytes) -> int:
         return handler.handled.get((path, 0), 0) if _kind(path) == "unary" else handler.sent_messages.get(path, 0)
 
+    def handled() -> dict[tuple[str, ...], float]:
+        # As upstream, every series starts at zero. Dashboards subtract these from the started calls.
+        counts: dict[tuple[str, ...], float] = {}
+        names = {code: _code_name(code) for code in Code}
+        for path in handler.started:
+            labels = _labels(path)
+            counts |= {(name, *labels): handler.handled.get((path, code), 0) for code, name in names.items()}
+        return counts
+
     by_method("grpc_server_started_total", "gRPC calls that have begun.", handler.started.__getitem__)
     by_method("grpc_server_msg_received_total", "Messages that clients have sent in gRPC calls.", requests)
     by_method("grpc_server_msg_sent_total", "Messages that clients were sent in gRPC calls.", responses)
@@ -160,9 +169,7 @@ def _register_call_counts(registry: Registry, handler: GrpcHandler) -> None:
             "gRPC calls that have ended, by their status code.",
             ("grpc_code", "grpc_method", "grpc_service", "grpc_type"),
             "counter",
-            lambda: {
-                (_code_name(code), *_labels(path)): float(count) for (path, code), count in handler.handled.items()
-            },
+            handled,
         )
     )
     registry.add(

@@ -255,7 +255,7 @@ class GrpcHandler:
         self._scope = scope
         # Called before each method, and again when the future that it returns is done. Raises RpcError.
         self._admit = admit
-        self.started: dict[bytes, int] = {}  # calls by path, for known methods only
+        self.started = dict.fromkeys(methods, 0)  # calls by path, for known methods only
         self.received_messages: dict[bytes, int] = {}  # messages of streams, by path
         self.sent_messages: dict[bytes, int] = {}
         self.clients: dict[tuple[bytes, bool], int] = {}  # calls by the client's API version, and whether they stream
