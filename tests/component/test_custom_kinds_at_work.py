@@ -153,32 +153,33 @@ def test_a_quota_counts_a_kind_that_comes_goes_and_comes_in_another_version(api:
         api.wait(quota, "status", {"hard": {count: "1"}, "used": {count: "0"}})
 
 
-def test_a_namespace_waits_for_custom_objects_and_unavailable_apis_but_not_for_metrics(api: Api) -> None:
+def test_a_namespace_waits_for_custom_objects_and_unavailable_apis_but_not_for_built_in_metrics(api: Api) -> None:
     space = "/api/v1/namespaces/going"
     api.create("/api/v1/namespaces", "going")
     widgets = api.define("space.example", namespace="going")
     api.create(widgets, "held")
     api("PATCH", f"{widgets}/held", {"metadata": {"finalizers": ["space.example/hold"]}})
-    for group in ("metrics.k8s.io", "away.example"):
+    for group, version in (("metrics.k8s.io", "v1beta1"), ("away.example", "v1")):
         spec = {
             "group": group,
-            "version": "v1",
+            "version": version,
             "groupPriorityMinimum": 1,
             "versionPriority": 1,
             "service": {"namespace": "default", "name": "none"},
         }
-        api.create(API_SERVICES, f"v1.{group}", spec=spec)
+        api.create(API_SERVICES, f"{version}.{group}", spec=spec)
     api("DELETE", space)
     reasons = (
         "widgets.space.example has 1 resource instances",
-        "1 failing",
+        "2 failing",
         "stale GroupVersion discovery: away.example/v1",
     )
     eventually(lambda: str(api("GET", space)), lambda said: all(one in said for one in reasons))
     api("PATCH", f"{widgets}/held", {"metadata": {"finalizers": None}})
     api("DELETE", f"{API_SERVICES}/v1.away.example")
+    api("PATCH", f"{API_SERVICES}/v1beta1.metrics.k8s.io", {"spec": {"service": {"name": "metrics-api"}}})
     api.wait_gone(space)
-    api("DELETE", f"{API_SERVICES}/v1.metrics.k8s.io")
+    api("DELETE", f"{API_SERVICES}/v1beta1.metrics.k8s.io")
 
 
 def test_roles_know_a_custom_kind(api: Api) -> None:

@@ -1,6 +1,7 @@
 """Empties terminating namespaces, whatever kinds of objects the server has, and finalizes them."""
 
 import asyncio
+import contextlib
 from dataclasses import dataclass
 
 from kubette.apimachinery import k8s, meta, status
@@ -18,10 +19,12 @@ from kubette.kube_controller_manager.namespace import plan
 from kubette.stdx import derived
 from kubette.stdx.backoff import Backoff
 from kubette.stdx.cluster_time import ClusterClock
+from kubette.stdx.mappings import get_in
 
 log = logs.logger(__name__)
 
 PARALLEL_KINDS = 8
+_BUILT_IN_METRICS_SERVICE = "metrics-api"
 # Upstream's namespaceDeletionGracePeriod. Scripts rely on it: `kubectl delete -f` of a manifest that begins with its
 # Namespace fails if the other objects are gone before kubectl gets to them.
 GRACE_PERIOD_S = 5.0
@@ -103,13 +106,26 @@ class NamespaceController(QueueController):
         except FAILURES as error:
             remains.discovery_failed = {"": str(error)}
             return remains
-        remains.discovery_failed = plan.hindrances(found.failed)
+        remains.discovery_failed = await self._hindrances(found.failed)
         for group in plan.order(found.resources, self._deletes_pods_first):
             limit = asyncio.Semaphore(PARALLEL_KINDS)
             await asyncio.gather(*(self._empty_kind(limit, namespace, d, remains) for d in group))
             if remains.counts or remains.errors:
                 break
         return remains
+
+    async def _hindrances(self, failed: dict[str, str]) -> dict[str, str]:
+        """Return the failed group-versions that hold up a deletion.
+
+        A broken metrics-server does, as upstream. The built-in metrics API does not, because no user installed it.
+        """
+        others = plan.hindrances(failed)
+        if others != failed:
+            with contextlib.suppress(*FAILURES):
+                registered = await self._client.get(resources.APISERVICES, "", "v1beta1.metrics.k8s.io")
+                if get_in(registered, "spec", "service", "name") == _BUILT_IN_METRICS_SERVICE:
+                    return others
+        return failed
 
     async def _empty_kind(
         self, limit: asyncio.Semaphore, namespace: str, found: Discovered, remains: plan.Remains

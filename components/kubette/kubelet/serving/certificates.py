@@ -30,6 +30,7 @@ from kubette.component_base.monitoring.metrics import Registry
 from kubette.component_base.run import StartupError
 from kubette.kubelet.configuration.config import Config
 from kubette.stdx import cluster_time, files, input_files, polling
+from kubette.stdx.backoff import Backoff
 from kubette.stdx.clock import Clock
 
 if TYPE_CHECKING:
@@ -39,7 +40,9 @@ log = logs.logger(__name__)
 
 CERTIFICATE_WAIT_S = 15 * 60.0  # upstream's certificateWaitTimeout
 RETRY_S = 2.0
-ROTATION_RETRY_S = 60.0
+ROTATION_RETRY_S = 32.0
+# The first request after a boot usually comes before the API server is up.
+_ROTATION_RETRIES = Backoff(base_s=2.0, cap_s=ROTATION_RETRY_S)
 SERVING_DAYS = 365
 
 
@@ -56,6 +59,7 @@ class _Certificates:
         self._clock = clock
         self.current = Path(config.cert_dir) / f"kubelet-{self.role}-current.pem"
         self._failures = 0
+        self._failures_in_a_row = 0
 
     def show(self, registry: Registry) -> None:
         """Add the metrics. As upstream, only a certificate that the kubelet renews has them."""
@@ -158,8 +162,10 @@ class _Certificates:
         except (ApiError, TransportError, StartupError) as error:
             log.error("Certificate request was not signed", err=error)
             self._failures += 1
-            await asyncio.sleep(ROTATION_RETRY_S)
+            await asyncio.sleep(_ROTATION_RETRIES.delay(self._failures_in_a_row))
+            self._failures_in_a_row += 1
             return False
+        self._failures_in_a_row = 0
         return True
 
 

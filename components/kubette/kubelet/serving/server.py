@@ -463,7 +463,8 @@ async def _tls(
         (await stack.enter_async_context(Scope())).start(signed.serve(client, new_context), name="serving certificate")
         signed.show(metrics)
         return signed.context
-    cert_file, key_file = certificates.serving_pair(config, node.addresses, SYSTEM_CLOCK.wall())
+    # As upstream, a self-signed certificate names no address. metrics-server's well-known error says so.
+    cert_file, key_file = certificates.serving_pair(config, (), SYSTEM_CLOCK.wall())
     return new_context(cert_file, key_file)
 
 

@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 from aiohttp import web
+from cryptography import x509
 
 from harness.nodes.kubelet_in_process import GIB, container, pod
 from kubette.apimachinery import timestamps
@@ -35,6 +36,8 @@ def test_each_port_serves_only_what_its_configuration_allows(bare):
     bare.advance(31)
     assert [bare.ask("/pods")[0], bare.ask("/pods", token="")[0]] == [200, 500]
     certificate = (bare.root / "pki/kubelet.crt").read_text()
+    names = x509.load_pem_x509_certificate(certificate.encode()).extensions[0].value
+    assert list(names) == [x509.DNSName("n1")]
     bare.runtime.failures["ListContainers"] = ("UNAVAILABLE", "down")
     bare.launch()
     assert (bare.root / "pki/kubelet.crt").read_text() == certificate

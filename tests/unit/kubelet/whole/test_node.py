@@ -250,6 +250,9 @@ def test_a_serving_certificate_is_requested_and_renewed_late_in_its_life(bare):
     assert unsigned(bare)[0]["spec"]["signerName"] == "kubernetes.io/kubelet-serving"
     with pytest.raises(Exception, match="no serving certificate available"):
         bare.tls[10250]()
+    decide(bare, "Denied")
+    assert bare.metrics("kubelet_server_expiration")["kubelet_server_expiration_renew_errors"] == 1
+    bare.advance(3)
     first = decide(bare, "Approved")
     assert [str(one.value) for one in first.extensions[0].value] == ["n1", NODE_IP]
     context = bare.tls[10250]()
