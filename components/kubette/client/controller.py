@@ -13,10 +13,10 @@ from typing import Any
 from kubette.apimachinery.meta import key as key_of
 from kubette.apimachinery.status import ApiError, is_namespace_terminating
 from kubette.client import informer as informers
-from kubette.client.queue_metrics import QueueMetrics
 from kubette.client.transport import TransportError
 from kubette.client.workqueue import DEFAULT_BACKOFF, WorkQueue
 from kubette.component_base import logs
+from kubette.component_base.monitoring.queue_metrics import QueueMetrics
 from kubette.stdx import cluster_time, derived
 from kubette.stdx.backoff import Backoff
 from kubette.stdx.clock import SYSTEM_CLOCK, Clock

@@ -13,12 +13,12 @@ from kubette.apimachinery.status import ApiError
 from kubette.client import kubeconfig, secure_port, transport
 from kubette.client.leader_election import Config, LeaderElector, LeadershipLost, new_identity
 from kubette.client.options import ElectedOptions
-from kubette.client.request_metrics import RequestMetrics
 from kubette.client.rest import Client
 from kubette.client.transport import TransportError
 from kubette.component_base import logs, version
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.component_base.monitoring import health, metrics, process_metrics
+from kubette.component_base.monitoring.request_metrics import RequestMetrics
 from kubette.component_base.run import StartupError
 from kubette.stdx import polling, tasks
 from kubette.stdx.backoff import Backoff

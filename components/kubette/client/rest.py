@@ -23,9 +23,9 @@ from kubette.apimachinery import k8s, status
 from kubette.apimachinery.objects import Kind, Object
 from kubette.apimachinery.status import ApiError, is_other_uid
 from kubette.client.kubeconfig import ClientConfig
-from kubette.client.request_metrics import RequestMetrics
 from kubette.client.resources import Resource
 from kubette.client.transport import MAX_CONNECTIONS, Transport, TransportError
+from kubette.component_base.monitoring.request_metrics import RequestMetrics
 from kubette.stdx import go_durations
 
 REQUEST_TIMEOUT_S = 30.0

@@ -17,10 +17,10 @@ from multidict import CIMultiDict
 
 from kubette.client.kubeconfig import ClientConfig
 from kubette.client.outage import Outage
-from kubette.client.request_metrics import NO_ANSWER, RequestMetrics
 from kubette.component_base import error_text, version
 from kubette.component_base.crypto import tls, tls_resumption
 from kubette.component_base.http import http_client
+from kubette.component_base.monitoring.request_metrics import NO_ANSWER, RequestMetrics
 from kubette.component_base.run import StartupError
 from kubette.kernel import descriptors
 from kubette.stdx import input_files, saved_text, tcp_keepalive

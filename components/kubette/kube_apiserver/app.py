@@ -16,12 +16,12 @@ from aiohttp import web
 
 from kubette.api import kinds
 from kubette.apimachinery.schema import Schemas
-from kubette.client.request_metrics import RequestMetrics
 from kubette.component_base import logs, version
 from kubette.component_base.crypto import tls, tls_clients
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.component_base.http import http_server
 from kubette.component_base.monitoring import metrics, process_metrics, slis
+from kubette.component_base.monitoring.request_metrics import RequestMetrics
 from kubette.component_base.run import AbortError, StartupError
 from kubette.etcd_client import Client, EtcdError
 from kubette.kube_apiserver import (

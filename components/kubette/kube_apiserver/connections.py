@@ -16,9 +16,9 @@ import aiohttp
 
 from kubette.apimachinery import field_errors
 from kubette.client.kubeconfig import ClientConfig
-from kubette.client.request_metrics import RequestMetrics
 from kubette.client.transport import Transport, TransportError
 from kubette.component_base.crypto import tls, tls_words
+from kubette.component_base.monitoring.request_metrics import RequestMetrics
 from kubette.component_base.run import StartupError
 from kubette.stdx.clock import SYSTEM_CLOCK
 

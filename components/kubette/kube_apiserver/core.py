@@ -13,9 +13,9 @@ from aiohttp import web
 from kubette.apimachinery import timestamps
 from kubette.apimachinery.protobuf import Decoder
 from kubette.apimachinery.request_info import RequestInfo
-from kubette.client.queue_metrics import QueueMetrics
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.component_base.monitoring.metrics import Registry
+from kubette.component_base.monitoring.queue_metrics import QueueMetrics
 from kubette.kube_apiserver.admission.interfaces import Chain
 from kubette.kube_apiserver.allocators.services import Reservation, ServiceAllocators
 from kubette.kube_apiserver.audit.auditor import Auditor, NoAuditor

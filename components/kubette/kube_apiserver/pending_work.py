@@ -3,7 +3,7 @@
 import asyncio
 from collections.abc import Awaitable, Callable
 
-from kubette.client.queue_metrics import QueueMetrics
+from kubette.component_base.monitoring.queue_metrics import QueueMetrics
 from kubette.stdx.clock import Clock
 
 

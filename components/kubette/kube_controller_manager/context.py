@@ -9,12 +9,12 @@ from kubette.apimachinery.objects import Kind
 from kubette.client.controller import Controller, Reconcile
 from kubette.client.events import Recorder
 from kubette.client.informer import Informer, InformerFactory
-from kubette.client.queue_metrics import QueueMetrics
 from kubette.client.resources import Resource
 from kubette.client.rest import Client
 from kubette.client.store import IndexFunction
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.component_base.monitoring import metrics
+from kubette.component_base.monitoring.queue_metrics import QueueMetrics
 from kubette.kube_controller_manager.served_kinds import ServedKinds
 from kubette.program_options.kube_controller_manager.options import Options
 from kubette.stdx.clock import SYSTEM_CLOCK, Clock

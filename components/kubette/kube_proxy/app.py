@@ -9,11 +9,11 @@ from aiohttp import web
 
 from kubette.apimachinery import timestamps
 from kubette.client import kubeconfig, transport
-from kubette.client.request_metrics import RequestMetrics
 from kubette.client.rest import Client
 from kubette.component_base import logs, version
 from kubette.component_base.http import http_server
 from kubette.component_base.monitoring import health, metrics, process_metrics
+from kubette.component_base.monitoring.request_metrics import RequestMetrics
 from kubette.component_base.monitoring.slis import Slis
 from kubette.component_base.node.iptables import IptablesError, monitor
 from kubette.component_base.run import StartupError

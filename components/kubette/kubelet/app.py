@@ -7,11 +7,11 @@ from typing import TYPE_CHECKING
 from kubette.client import resources
 from kubette.client.events import Recorder
 from kubette.client.informer import Informer
-from kubette.client.request_metrics import RequestMetrics
 from kubette.client.rest import Client
 from kubette.component_base import logs, version
 from kubette.component_base.monitoring import process_metrics
 from kubette.component_base.monitoring.metrics import Registry
+from kubette.component_base.monitoring.request_metrics import RequestMetrics
 from kubette.component_base.run import StartupError
 from kubette.kubelet import startup
 from kubette.kubelet.agent import Agent, Containers, KubeletContext, Prerequisites, Reporting

@@ -3,8 +3,8 @@
 import asyncio
 
 from kubette.client.controller import Controller, NotYetError
-from kubette.client.queue_metrics import QueueMetrics
 from kubette.component_base.monitoring.metrics import Registry
+from kubette.component_base.monitoring.queue_metrics import QueueMetrics
 
 
 class Hand:

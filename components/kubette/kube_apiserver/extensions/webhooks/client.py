@@ -11,7 +11,7 @@ import orjson
 
 from kubette.apimachinery import codec, k8s
 from kubette.apimachinery.objects import Object
-from kubette.client.request_metrics import RequestMetrics
+from kubette.component_base.monitoring.request_metrics import RequestMetrics
 from kubette.kube_apiserver import connections
 from kubette.kube_apiserver.connections import BadCredentials, Connections, Reply, Unreachable, refusal
 from kubette.kube_apiserver.extensions import services
