@@ -166,11 +166,11 @@ async def test_the_log_tells_the_life_of_a_member_in_upstreams_words(solo, logge
 
 @pytest.mark.parametrize(("now", "drift"), [(5, None), (11, None), (12, "2s")])
 async def test_a_member_warns_if_its_clock_is_more_than_a_second_ahead(logged, now, drift):
-    async def ask(*_):
+    async def ask(*_, connected):
         return 200, {}, json.dumps({"Now": "1970-01-01T00:00:10Z"}).encode()
 
     clock = SimpleNamespace(wall=lambda: now, monotonic=iter([4, 7]).__next__)
-    assert await prober.probe(SimpleNamespace(id=1, url=""), SimpleNamespace(ask=ask), clock) == 3
+    assert await prober.probe(SimpleNamespace(id=1, url="", round_trip_s=0), SimpleNamespace(ask=ask), clock) == 3
     assert logged.get("prober found high clock drift", {}).get("clock_drift") == drift
 
 
