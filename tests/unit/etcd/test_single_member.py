@@ -264,7 +264,14 @@ def test_a_signed_token_is_valid_for_its_ttl_and_its_key(tmp_path):
     clock.wall = lambda: 1010
     with pytest.raises(RpcError, match="invalid auth token"):
         verifier.caller_of(token)
-    for mistake in ("ttl=0s", "ttl=soon", "colour=red", "sign-method=none", "pub-key=", f"priv-key={tmp_path}/none"):
+    for flag in (f"jwt,sign-method={method},priv-key={own.key},colour=red" for method in ("ES256", "HS256")):
+        alone = jwt_tokens.parse(flag, clock)
+        assert alone.caller_of(alone.sign(Caller("u", 3))) == Caller("u", 3)
+    for method, cause in (("RS256", "not of the type"), ("HS256", "missing key data"), ("none", "signature method")):
+        with pytest.raises(FlagError, match=cause):
+            jwt_tokens.parse(public.replace("ES256", method), clock)
+    wrong_keys = (f"priv-key={path}" for path in (tmp_path / "none", own.cert, authority.issue("third").key))
+    for mistake in ("ttl=0s", "ttl=soon", "ttl", "sign-method=ES256", *wrong_keys):
         with pytest.raises(FlagError, match="invalid auth-token options"):
             jwt_tokens.parse(f"{public},{mistake}", clock)
 

@@ -3,13 +3,17 @@
 Any member with the public key can verify them.
 
 Options, as upstream's: `sign-method` (needed), `pub-key` (a file with a key or a certificate), `priv-key` (which is
-also the secret for HMAC), `ttl`.
+also the secret for HMAC), `ttl`. The private key alone is enough, and the public key alone only verifies.
 """
 
 import functools
+import hashlib
+import re
 from typing import Any
 
+from kubette.component_base import logs
 from kubette.component_base.cli.flags import FlagError, parse_duration
+from kubette.component_base.crypto import private_keys
 from kubette.etcd.state.auth import Caller
 from kubette.etcd_api import errors
 from kubette.stdx import input_files
@@ -32,6 +36,10 @@ _METHODS = (
 )
 _OPTIONS = {"sign-method", "pub-key", "priv-key", "ttl"}
 _TTL_S = 300.0
+_PEM_BLOCK = re.compile(rb"-----BEGIN .*?-----END [^-]*-----", re.DOTALL)
+_VERIFY_ONLY = "auth: token signing attempted with verify-only key"
+
+log = logs.logger(__name__)
 
 
 class JwtTokens:
@@ -47,19 +55,20 @@ class JwtTokens:
     @functools.cached_property
     def _signing_key(self) -> Any:
         """The parsed private key. Checking an RSA key takes far longer than signing, and it blocks the member."""
-        import jwt
-
-        return jwt.get_algorithm_by_name(self._method).prepare_key(self._private_key)
+        return _as_secret(self._method, self._private_key) or private_keys.load(self._private_key)
 
     def sign(self, caller: Caller) -> str:
         """Return a new token for a user. Raises RpcError when this member can only verify."""
         if not self._private_key:
-            raise errors.error(errors.AUTH_FAILED)
+            raise errors.RpcError(errors.Code.UNKNOWN, _VERIFY_ONLY)
         import jwt
 
         key = self._signing_key  # This comes first, so that it does not shorten the token's life.
         claims = {"username": caller.name, "revision": caller.revision, "exp": int(self._clock.wall() + self._ttl_s)}
-        return jwt.encode(claims, key, algorithm=self._method)
+        try:
+            return jwt.encode(claims, key, algorithm=self._method)
+        except jwt.InvalidKeyError as error:  # For example, its curve is not that of the method.
+            raise errors.RpcError(errors.Code.UNKNOWN, f"key is invalid: {error}") from None
 
     def caller_of(self, token: str) -> Caller:
         """Return whose token this is. Raises RpcError for a token that is invalid or has expired."""
@@ -67,8 +76,9 @@ class JwtTokens:
 
         try:
             # The library would judge the expiry by the kernel's clock.
+            key = _as_secret(self._method, self._public_key) or self._public_key
             claims = jwt.decode(
-                token, self._public_key, algorithms=[self._method], options={"require": ["exp"], "verify_exp": False}
+                token, key, algorithms=[self._method], options={"require": ["exp"], "verify_exp": False}
             )
             if int(claims["exp"]) <= self._clock.wall():
                 raise jwt.ExpiredSignatureError
@@ -77,15 +87,48 @@ class JwtTokens:
             raise errors.error(errors.INVALID_AUTH_TOKEN) from None
 
 
-def _public_key_in(pem: bytes) -> bytes:
-    """Return the public key of a file that holds either the key or a certificate for it. Raises ValueError."""
-    if b"BEGIN CERTIFICATE" not in pem:
-        return pem
-    from cryptography import x509
-    from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
+def _as_secret(method: str, content: bytes) -> bytes | None:
+    """Return the secret of an HMAC method. etcd takes any file, but the library refuses PEM and warns of a short one.
 
-    key = x509.load_pem_x509_certificate(pem).public_key()
-    return key.public_bytes(Encoding.PEM, PublicFormat.SubjectPublicKeyInfo)
+    HMAC itself hashes a long key and pads a short one (RFC 2104 §2), so doing that here changes no signature.
+    """
+    if not method.startswith("HS"):
+        return None
+    hashed = hashlib.new(f"sha{method[2:]}", content)
+    secret = hashed.digest() if len(content) > hashed.block_size else content
+    return secret.ljust(hashed.block_size, b"\0")
+
+
+def _first_block(pem: bytes) -> bytes:
+    if found := _PEM_BLOCK.search(pem):
+        return found[0]
+    raise ValueError("the key is not in PEM")
+
+
+def _verifying_key(method: str, public: bytes, private: bytes) -> bytes:
+    """Return the key that verifies tokens, from the contents of either file or of both. Raises ValueError."""
+    if not private and (method.startswith("HS") or not public):
+        raise ValueError("auth: missing key data")
+    if method.startswith("HS"):
+        return private
+    from cryptography import x509
+    from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
+    from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat, load_pem_public_key
+
+    keys = [private_keys.load(_first_block(private)).public_key()] if private else []
+    if public:
+        block = _first_block(public)
+        is_certificate = block.startswith(b"-----BEGIN CERTIFICATE")
+        keys.append(
+            x509.load_pem_x509_certificate(block).public_key() if is_certificate else load_pem_public_key(block)
+        )
+    kinds: dict[str, type] = {"ES": ec.EllipticCurvePublicKey, "Ed": ed25519.Ed25519PublicKey}
+    if not all(isinstance(key, kinds.get(method[:2], rsa.RSAPublicKey)) for key in keys):
+        raise ValueError(f"the key is not of the type that {method} needs")
+    encoded = {key.public_bytes(Encoding.PEM, PublicFormat.SubjectPublicKeyInfo) for key in keys}
+    if len(encoded) > 1:
+        raise ValueError("auth: public and private keys don't match")
+    return encoded.pop()
 
 
 def parse(text: str, clock: Clock) -> JwtTokens | None:
@@ -97,16 +140,19 @@ def parse(text: str, clock: Clock) -> JwtTokens | None:
         raise FlagError(f'unknown auth-token "{text}": must be one of simple, jwt')
     given = dict(option.partition("=")[::2] for option in options)
     method = given.get("sign-method", "")
-    if set(given) - _OPTIONS or method not in _METHODS:
-        raise FlagError(f'invalid auth-token options "{text}"')
+    if len(given) < len(options) or any(option.count("=") != 1 for option in options):
+        raise FlagError(f'invalid auth-token options "{text}": give each option once, as NAME=VALUE')
+    if method not in _METHODS:
+        raise FlagError(f'invalid auth-token options "{text}": auth: invalid auth signature method')
+    if unknown := sorted(set(given) - _OPTIONS):
+        log.warning("unknown JWT options", keys=unknown)
     try:
         private_key = input_files.read(given["priv-key"]) if given.get("priv-key") else b""
-        public_key = _public_key_in(input_files.read(given["pub-key"])) if given.get("pub-key") else b""
+        public = input_files.read(given["pub-key"]) if given.get("pub-key") else b""
+        public_key = _verifying_key(method, public, private_key)
         ttl_s = parse_duration(given["ttl"]) if given.get("ttl") else _TTL_S
     except (OSError, ValueError) as error:
         raise FlagError(f'invalid auth-token options "{text}": {error}') from None
-    if method.startswith("HS"):
-        public_key = private_key
-    if not public_key or ttl_s <= 0:
-        raise FlagError(f'invalid auth-token options "{text}": a key to verify with and a positive ttl are needed')
+    if ttl_s <= 0:
+        raise FlagError(f'invalid auth-token options "{text}": the ttl must be positive')
     return JwtTokens(method, public_key, private_key, ttl_s, clock)
