@@ -56,6 +56,15 @@ sign_embedded() {
   edit "$1" "s#(client-certificate-data:).*#\1 $(base64 -w0 <<<"$new")#"
 }
 
+# near_its_end STEM CA: sign a certificate again, so that it has 3 of its 303 days left.
+near_its_end() {
+  cd "$(mktemp -d)" && touch index
+  printf '%s\n' '[own]' database=index serial=serial new_certs_dir=. copy_extensions=copy policy=any '[any]' commonName=supplied >config
+  openssl x509 -x509toreq -copy_extensions copy -in "$1.crt" -key "$1.key" -out request
+  openssl ca -batch -notext -config config -name own -md sha256 -rand_serial -cert "$2.crt" -keyfile "$2.key" -in request \
+    -startdate "$(date -ud '-300 days' +%Y%m%d%H%M%SZ)" -enddate "$(date -ud '3 days' +%Y%m%d%H%M%SZ)" -out "$1.crt"
+}
+
 trust_stranger() { edit "$1" "s#(certificate-authority-data:).*#\1 $(base64 -w0 /root/judge/front-proxy-ca.crt)#"; }
 
 # new_pod NAME: run the pod NAME-NODE on this machine. It needs no scheduler, and is never evicted.
@@ -88,3 +97,36 @@ undo_files() {
 }
 
 responds() { until curl -fsk --noproxy '*' --max-time 3 "$1"; do sleep 0.5; done; }
+
+# The rest is what a user needs of a cluster. Each fails while that does not work.
+
+schedules() {
+  local pod
+  pod=$(kubectl run "try-$RANDOM" --image=nginx --labels=try=yes -o name)
+  trap 'kubectl delete pods -l try=yes --now --wait=false' EXIT
+  kubectl wait "$pod" --for=condition=PodScheduled --timeout=5s
+}
+
+reconciles() {
+  kubectl -n kube-public delete serviceaccount default --ignore-not-found --wait=false
+  kubectl -n kube-public wait serviceaccount/default --for=create --timeout=5s
+}
+
+resolves() { kubectl exec "witness-$node" -- timeout 5 getent hosts kubernetes.default; }
+
+# Old rules and names keep working, so only a new Service shows that kube-proxy and DNS follow the API.
+serves_new_service() {
+  local name=try-$RANDOM
+  kubectl -n kube-system expose deployment coredns --name=$name --port=8080 --protocol=TCP --labels=try=yes
+  trap 'kubectl -n kube-system delete services -l try=yes' EXIT
+  curl -fsS --noproxy '*' -m 2 --retry 2 --retry-all-errors \
+    "http://$(kubectl -n kube-system get service $name -o 'jsonpath={.spec.clusterIP}'):8080/health"
+  kubectl exec "witness-$node" -- timeout 5 getent hosts $name.kube-system
+}
+
+# The kubelet works, and will go on working after it has rotated its certificate.
+kubelet_works() {
+  grep kubelet-client-current.pem $kubeconfig
+  kubectl --kubeconfig=$kubeconfig get node "$node"
+  kubectl logs "witness-$node"
+}

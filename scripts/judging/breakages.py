@@ -22,23 +22,29 @@ _SHARED_FILES = ("admin.conf", "pki/ca.crt", "pki/ca.key", "pki/front-proxy-ca.c
 @dataclass(frozen=True, slots=True)
 class Breakage:
     name: str
-    target: str  # The unit or the container that is broken.
+    target: str  # The unit or the container that is broken. The script of the target "host" runs on the host.
     script: str  # It runs on the target's machine, with the words of breakage_helpers.sh.
-    line: str  # This pattern only finds the decisive line in upstream's log. The whole line is compared.
-    cause: str  # A finding of the doctor about this machine must match this pattern.
+    # This pattern only finds the decisive line in upstream's log. The whole line is compared. A breakage without one
+    # serves only to test a remedy.
+    line: str = ""
+    cause: str = ""  # A finding of the doctor about this machine must match this pattern.
     log: str = ""  # The component that logs the line, if that is not the target.
     restarts: bool = True  # Whether the target is restarted after the script.
     ask: str = "kubectl logs witness-$node"  # It needs the API server, etcd, the kubelet and the runtime.
     undo: str = ""  # Files are put back without this.
     hold_s: float = 0  # Some symptoms come only after a timeout of the component.
     lasts: bool = True  # Whether it is still there after a boot.
+    cure: str = ""  # The doctor's condition and the remedy that it must print, with a space between them.
+    works: str = ""  # This script fails until the remedy is typed. The default is `ask`.
+    machine: str = ""  # Where a remedy's test runs the scripts. By default, units are broken on a worker.
+    style: str = "kubeadm"
 
     @property
     def applying(self) -> str:
         """Return the script together with the restart of its target."""
         if self.restarts and self.target in UNITS:
             return f"{self.script}\nsystemctl restart $target || true"
-        if self.restarts and self.target != "kube-proxy":
+        if self.restarts and self.target in CONTROL_PLANE:
             return f"draft_manifest\n{self.script}\ninstall_manifest"
         return self.script
 
@@ -53,6 +59,15 @@ class Breakage:
 
 
 def load() -> list[Breakage]:
+    """Return the breakages whose symptoms are compared with upstream's."""
+    return [each for each in _read() if each.line]
+
+
+def with_cures() -> list[Breakage]:
+    return [each for each in _read() if each.cure]
+
+
+def _read() -> list[Breakage]:
     by_target = yaml.safe_load(Path(__file__).with_suffix(".yaml").read_text())
     return [Breakage(target=target, **fields) for target, listed in by_target.items() for fields in listed]
 

@@ -7,6 +7,7 @@ kubelet:
   cause: kubelet-not-running
   lasts: false
   restarts: false
+  cure: kubelet-not-running start-unit
 - name: kubelet-binary-path
   script: drop_in kubelet ExecStart= ExecStart=/usr/local/bin/kubelet
   line: status=203
@@ -86,6 +87,7 @@ kubelet:
   line: no serving certificate
   cause: serverTLSBootstrap
   undo: kubectl delete csr --field-selector=spec.signerName=kubernetes.io/kubelet-serving
+  cure: kubelet-certificate-pending approve-serving-request
 - name: kubelet-serving-path
   script: setting tlsCertFile $pki/none.crt; setting tlsPrivateKeyFile $pki/none.key
   line: ^E.*none.crt
@@ -98,14 +100,20 @@ kubelet:
   script: edit $kubeconfig s/:6443/:6553/
   line: Unable to register node
   cause: '6553'
+  cure: kubeconfig-server-wrong set-server
+  works: kubelet_works
 - name: kubelet-server-ca
   script: trust_stranger $kubeconfig
   line: Unable to register node
   cause: kubeconfig-ca-mismatch
+  cure: kubeconfig-ca-mismatch sign-worker-kubelet
+  works: kubelet_works
 - name: kubelet-kubeconfig-missing
   script: remove $kubeconfig
   line: command failed
   cause: /kubelet.conf
+  cure: node-not-joined sign-worker-kubelet
+  works: kubelet_works
 - name: kubelet-kubeconfig-syntax
   script: |
     edit $kubeconfig '1a a: b: c'
@@ -119,6 +127,8 @@ kubelet:
   script: sign /var/lib/kubelet/pki/kubelet-client-current.pem /root/judge/ca -1
   line: is expired
   cause: certificate-expired
+  cure: certificate-expired sign-worker-kubelet
+  works: kubelet_works
 - name: kubelet-certificate-missing
   script: remove /var/lib/kubelet/pki/kubelet-client-current.pem
   line: unable to read client-cert
@@ -127,6 +137,8 @@ kubelet:
   script: sign /var/lib/kubelet/pki/kubelet-client-current.pem /root/judge/front-proxy-ca 300
   line: Unable to register node
   cause: kubelet-client
+  cure: certificate-signer-wrong sign-worker-kubelet
+  works: kubelet_works
 - name: kubelet-reserves-too-much
   script: |
     setting systemReserved '{memory: 900Ti}'
@@ -159,6 +171,45 @@ kubelet:
   line: Error syncing pod.*new-
   cause: none.conf
   restarts: false
+- name: own-kubelet-certificate-expired
+  machine: controlplane
+  script: sign /var/lib/kubelet/pki/kubelet-client-current.pem /root/judge/ca -1
+  cure: certificate-expired sign-own-kubelet
+  works: kubelet_works
+- name: own-kubelet-kubeconfig-missing
+  machine: controlplane
+  script: remove $kubeconfig
+  cure: node-not-joined sign-own-kubelet
+  works: kubelet_works
+- name: kubelet-not-reloaded
+  script: write /etc/systemd/system/kubelet.service.d/80-mine.conf '[Service]' Environment=MINE=yes
+  cure: unit-file-changed reload-unit
+  works: systemctl show kubelet -p Environment | grep MINE=yes; kubelet_works
+- name: kubelet-disabled
+  script: systemctl disable kubelet
+  restarts: false
+  cure: unit-disabled enable-unit
+  works: systemctl is-enabled kubelet
+- name: kubelet-masked
+  script: systemctl mask --now kubelet
+  restarts: false
+  cure: unit-disabled unmask-unit
+- name: node-cordoned
+  script: kubectl cordon $node
+  restarts: false
+  cure: node-cordoned uncordon
+  works: schedules
+- name: node-deleted
+  script: kubectl drain $node --force --ignore-daemonsets --grace-period=1; kubectl delete node $node
+  restarts: false
+  cure: node-missing register-node
+  works: schedules
+  undo: new_pod witness
+- name: node-reset
+  script: kubeadm reset --force
+  restarts: false
+  cure: node-not-joined join-worker
+  works: kubelet_works
 
 containerd:
 - name: runtime-stopped
@@ -168,6 +219,8 @@ containerd:
   lasts: false
   log: kubelet
   restarts: false
+  cure: container-runtime-not-running start-unit
+  works: kubectl exec witness-$node -- true
 - name: runtime-binary-path
   script: |
     drop_in containerd ExecStart= ExecStart=/opt/containerd
@@ -238,6 +291,8 @@ kube-scheduler:
   script: edit /etc/kubernetes/scheduler.conf s/:6443/:6444/
   line: 'failed to list .v1.Node:'
   cause: '6444'
+  cure: kubeconfig-server-wrong set-server
+  works: schedules
 - name: scheduler-certificate-expired
   script: sign_embedded /etc/kubernetes/scheduler.conf $pki/ca -1
   line: 'failed to list .v1.Node:'
@@ -253,6 +308,20 @@ kube-scheduler:
   line: hostPath type check failed
   cause: not a directory
   log: kubelet
+- name: scheduler-certificate-stranger
+  script: sign_embedded /etc/kubernetes/scheduler.conf $pki/front-proxy-ca 300
+  cure: kubeconfig-client-unknown renew-kubeconfig
+  works: schedules
+- name: scheduler-manifest-copy
+  script: sed 's/--leader-elect=/--leader-elct=/' $manifest >/etc/kubernetes/manifests/kube-scheduler.yaml.bak
+  cure: manifest-duplicate move-manifests-aside
+  works: schedules
+- name: scheduler-unit-stopped
+  style: systemd
+  script: systemctl stop kube-scheduler
+  restarts: false
+  cure: unit-not-running start-unit
+  works: schedules
 
 kube-proxy:
 - name: proxy-kubeconfig-path
@@ -263,6 +332,12 @@ kube-proxy:
   script: proxy_config 's/^  config.conf:/  configuration.conf:/'
   line: command failed
   cause: config.conf
+- name: proxy-deleted
+  script: |
+    proxy_config 's/oomScoreAdj: .*/oomScoreAdj: -998/'
+    kubectl -n kube-system delete daemonset kube-proxy --cascade=foreground
+  cure: kube-proxy-missing install-proxy
+  works: serves_new_service; kubectl -n kube-system get configmap kube-proxy -o yaml | grep 'oomScoreAdj. -998'
 
 kube-controller-manager:
 - name: manager-kubeconfig-path
@@ -282,6 +357,8 @@ kube-controller-manager:
   script: trust_stranger /etc/kubernetes/controller-manager.conf
   line: unknown authority
   cause: kubeconfig-ca-mismatch
+  cure: kubeconfig-ca-mismatch renew-kubeconfig
+  works: reconciles
 - name: manager-certificate-expired
   script: sign_embedded /etc/kubernetes/controller-manager.conf $pki/ca -1
   line: Unauthorized
@@ -294,6 +371,11 @@ kube-controller-manager:
   script: flag --cluster-cidr=10.99.0.0/16
   line: ^E.*out the range
   cause: 10.99.0.0
+- name: manager-manifest-missing
+  script: remove /etc/kubernetes/manifests/$target.yaml
+  restarts: false
+  cure: manifest-missing write-manifest
+  works: reconciles; diff <(grep -e '- --' /etc/kubernetes/manifests/$target.yaml) <(grep -e '- --' /root/judge/manifests/$target.yaml)
 
 kube-apiserver:
 - name: apiserver-unknown-flag
@@ -336,6 +418,7 @@ kube-apiserver:
   line: Failed to ensure lease.*expired
   cause: certificate-expired
   log: kubelet
+  cure: certificate-expired renew-certificates
 - name: apiserver-client-ca
   script: flag --client-ca-file=$pki/etcd/ca.crt
   line: Unable to authenticate
@@ -351,6 +434,14 @@ kube-apiserver:
   cause: certificate-expired
   restarts: false
   ask: kubectl --kubeconfig=/etc/kubernetes/admin.conf get nodes
+- name: apiserver-certificate-without-endpoint
+  script: remove $pki/apiserver.{crt,key}; kubeadm init phase certs apiserver --apiserver-cert-extra-sans=kept.example
+  cure: apiserver-certificate-names add-serving-names
+  works: kubectl get nodes; kubectl get nodes --tls-server-name=kept.example
+- name: service-account-key-replaced
+  script: remove $pki/sa.{key,pub}; kubeadm init phase certs sa
+  cure: client-refused restart-system-pods
+  works: serves_new_service
 
 # The judge may be etcd 3.4, which needs --logger=zap to log as later releases do.
 etcd:
@@ -366,3 +457,81 @@ etcd:
   script: flag --logger=zap; flag --listen-peer-urls=https://192.0.2.1:2380
   line: cannot assign
   cause: 192.0.2.1
+- name: etcd-data-readable
+  script: chmod 755 /var/lib/etcd
+  restarts: false
+  cure: etcd-data-dir-open make-private
+  works: test "$(stat -c %a /var/lib/etcd)" = 700
+- name: etcd-full
+  script: |
+    draft_manifest; flag --quota-backend-bytes=16000000; install_manifest
+    until pgrep -f '^etcd.*quota-backend' && local_etcd endpoint health; do sleep 1; done
+    until local_etcd alarm list | grep NOSPACE; do head -c 1000000 /dev/zero | local_etcd put filler || true; done
+  restarts: false
+  cure: etcd-alarm free-etcd-space
+  works: kubectl annotate namespace default --overwrite tried=$RANDOM
+- name: etcd-data-of-root
+  style: systemd
+  script: |
+    id etcd || useradd --system etcd
+    systemctl stop etcd
+    chown -R etcd /etc/etcd
+    drop_in etcd User=etcd StateDirectory=
+    systemctl start --no-block etcd
+  restarts: false
+  cure: etcd-data-dir-wrong give-data-to-etcd
+  works: kubectl get --raw=/readyz --request-timeout=5s
+
+cluster:
+- name: key-readable
+  script: chmod 644 $pki/ca.key
+  cure: key-permissions make-private
+  works: test "$(stat -c %a $pki/ca.key)" = 600
+- name: certificate-near-its-end
+  script: near_its_end $pki/front-proxy-client $pki/front-proxy-ca
+  cure: certificate-expiring renew-certificates
+  works: openssl x509 -checkend 8640000 -in $pki/front-proxy-client.crt; schedules
+- name: admin-copy-expired
+  script: sign_embedded /root/.kube/config $pki/ca -1
+  cure: certificate-expired copy-admin-kubeconfig
+  works: KUBECONFIG= kubectl get nodes
+- name: admin-copy-of-earlier-cluster
+  script: trust_stranger /root/.kube/config
+  cure: kubeconfig-ca-mismatch copy-admin-kubeconfig
+  works: KUBECONFIG= kubectl get nodes
+- name: admin-binding-deleted
+  script: kubectl delete clusterrolebinding kubeadm:cluster-admins --wait=false
+  cure: administrator-forbidden bind-administrators
+- name: dns-scaled-down
+  script: kubectl -n kube-system scale deployment coredns --replicas=0
+  cure: dns-down scale-dns
+  works: resolves
+- name: dns-deleted
+  script: kubectl -n kube-system delete deployment/coredns service/kube-dns
+  cure: dns-down install-dns
+  works: resolves
+- name: two-bad-rollouts
+  script: |
+    kubectl create deployment web --image=nginx
+    kubectl rollout status deployment/web
+    for image in ngnix ngixn; do
+      kubectl set image deployment/web nginx=$image
+      until kubectl get replicasets -o wide | grep $image; do sleep 1; done
+    done
+    kubectl patch deployment web -p '{"spec": {"progressDeadlineSeconds": 2}}'
+  cure: rollout-stuck undo-rollout
+  works: kubectl rollout status deployment/web --timeout=5s
+  undo: kubectl delete deployment web
+
+host:
+- name: machine-stopped
+  machine: node01
+  script: kubette machine stop node01 --name $cluster
+  cure: machine-off start-machine
+- name: machine-paused
+  machine: node01
+  script: kubette machine pause node01 --name $cluster
+  cure: machine-off resume-machine
+- name: cluster-stopped
+  script: kubette down --name $cluster
+  cure: cluster-stopped start-cluster

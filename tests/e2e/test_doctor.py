@@ -28,7 +28,7 @@ def examined(cluster: Cluster) -> dict[str, Any]:
 
 
 def findings(cluster: Cluster) -> list[str]:
-    return [" ".join(each.values()) for each in examined(cluster)["findings"]]
+    return [" ".join(map(str, each.values())) for each in examined(cluster)["findings"]]
 
 
 def rule(operation: str, group: str, resource: str) -> dict[str, Any]:
@@ -103,6 +103,39 @@ def test_a_version_that_cannot_be_converted_is_named(patient: Cluster) -> None:
     (found,) = findings(patient)
     assert "cannot list gadgets.v1alpha1.example.com" in found
     patient.kubectl("delete", "crd", "gadgets.example.com")
+
+
+def test_services_that_only_look_wrong_are_no_fault(patient: Cluster) -> None:
+    patient.kubectl("create", "service", "externalname", "outside", "--external-name=host.kubette.internal")
+    patient.kubectl("create", "deployment", "idle", "--image=nginx", "--replicas=0")
+    patient.kubectl("expose", "deployment/idle", "--port=80")
+    patient.kubectl("run", "web", "--image=nginx", "--port=9113")
+    patient.kubectl("expose", "pod/web", "--name=undeclared", "--port=80")
+    patient.kubectl("expose", "pod/web", "--name=wrong", "--port=81")
+    (found,) = eventually(lambda: findings(patient), lambda found: any("service/wrong" in each for each in found))
+    assert "connection refused" in found
+    patient.kubectl("delete", "services", "outside", "idle", "undeclared", "wrong")
+    patient.kubectl("delete", "pod/web", "deployment/idle")
+
+
+def test_the_cordoned_node_of_a_volume_is_named(patient: Cluster) -> None:
+    size = {"storage": "1Mi"}
+    common = {"accessModes": ["ReadWriteOnce"], "storageClassName": ""}
+    term = {"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "In", "values": [NODE]}]}
+    volume = {"capacity": size, "local": {"path": "/mnt"}, "nodeAffinity": {"required": {"nodeSelectorTerms": [term]}}}
+    pod = {
+        "containers": [{"name": "db", "image": "nginx"}],
+        "volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}],
+    }
+    patient.kubectl("cordon", NODE)
+    patient.kubectl.apply(
+        named("v1", "PersistentVolume", "data", spec=common | volume),
+        named("v1", "PersistentVolumeClaim", "data", spec=common | {"resources": {"requests": size}}),
+        named("v1", "Pod", "db", spec=pod),
+    )
+    eventually(lambda: findings(patient), lambda found: f"claim data is only on {NODE} (cordoned)" in "".join(found))
+    patient.kubectl("delete", "pod/db", "pvc/data", "pv/data")
+    patient.kubectl("uncordon", NODE)
 
 
 @pytest.mark.logs("Unauthorized|Unable to authenticate|invalid bearer token")

@@ -1,4 +1,4 @@
-"""The doctor knows etcd's classic accidents, its remedies work, and it accepts the layouts of upstream's guides."""
+"""The doctor knows etcd's classic accidents, and it accepts the layouts of upstream's guides."""
 
 import json
 
@@ -18,7 +18,7 @@ SAVE = f"etcdctl --cacert={PKI}/ca.crt --cert={PKI}/server.crt --key={PKI}/serve
 def about_etcd(cluster):
     report = json.loads(cluster.run("doctor", "--output=json").stdout)
     found = [each for each in (*report["findings"], *report["notes"]) if each["id"].startswith(("etcd", "host-busy"))]
-    return {each["id"]: " ".join(each.values()) for each in found}
+    return {each["id"]: " ".join(map(str, each.values())) for each in found}
 
 
 def wait_for(cluster, *ids):

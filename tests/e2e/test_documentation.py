@@ -18,10 +18,12 @@ from pathlib import Path
 import pytest
 
 from harness.checks import host_leftovers, log_check
+from harness.clusters import doctor_visits
 from harness.documents.documentation import ROOT, Step, blocks, documents, mentioned, steps, untyped
 from harness.documents.shell import BASH, COLD_BUILD_TIMEOUT_S, ZSH, Shell, leaving_no_cluster, path_before_installation
 from harness.processes.eventually import eventually
 from harness.session import go_tools, judges, rotation
+from kubette.machines import layout
 
 pytestmark = [pytest.mark.root, pytest.mark.needs("unshare", "curl", "etcdctl", "helm", "umoci", "zsh")]
 
@@ -75,6 +77,7 @@ LESS = (
 )
 # What changes nothing is typed again by a reader who comes too early: events and caches follow what they tell of.
 LOOKS = re.compile(r"(kubectl (get|describe|auth can-i|logs|top)|kubette (trace|status|doctor)|crictl logs)\b[^&;]*")
+STOPS = re.compile(r"(?:kubette |scripts/)down\b(?:[^&;]*--name[ =](\S+))?")
 
 
 @pytest.fixture
@@ -130,12 +133,23 @@ def test_every_command_of_the_document_works(shell: Shell, directory: Path, read
         assert code == 0, printed
     for document in reading:
         for step in steps(document):
+            if stop := STOPS.match(step.command):
+                ask_doctor(shell, directory / "home" / (stop[1] or "kubette"))
             if LOOKS.fullmatch(step.command):
                 eventually(partial(type_step, shell, step), lambda _: True)
             else:
                 type_step(shell, step)
             logs.collect(directory / "home", faults_only=True)  # Many documents provoke errors on purpose.
+    for root in sorted(directory.glob("home/[!.]*/")):
+        ask_doctor(shell, root)
     logs.check()
+
+
+def ask_doctor(shell: Shell, root: Path) -> None:
+    """A document leaves each cluster healthy, so an error is a fault of the document or of the doctor."""
+    if layout.Layout(root).is_running():
+        command = f"kubette doctor --name {root.name} -o json"
+        doctor_visits.wait_for_report(lambda: shell.run(command)[1], doctor_visits.has_no_error)
 
 
 @cache

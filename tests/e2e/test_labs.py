@@ -12,7 +12,7 @@ from typing import Any
 
 import pytest
 
-from harness.clusters import learner
+from harness.clusters import doctor_visits, learner
 from harness.clusters.cluster import Cluster
 from harness.clusters.learner import lab
 from harness.processes.eventually import eventually
@@ -104,6 +104,7 @@ def test_an_exercise_is_solved_and_reset_without_harm(mine: Cluster, style: str,
     graded = mine.run("lab", "check")
     assert (graded.returncode, "still missing" in graded.stdout) == (1, True), graded.stdout + graded.stderr
     assert f"{name}: done ({len(one.checks)} of {len(one.checks)})" in lab(mine, "solve")
+    doctor_visits.wait_for(mine, doctor_visits.has_no_error)
 
     assert f"rollback lab-work-{name}" in lab(mine, "reset", name)
     assert "nothing to reset" in lab(mine, "reset", name)

@@ -60,7 +60,7 @@ def test_a_typo_in_a_static_pods_manifest(cluster: Cluster, style: str) -> None:
         )
         reason = found(cluster, "manifest-unparsable")
         assert "could not find expected ':'" in reason
-        assert f"vi {file}" in reason
+        assert f"correct {file}" in reason
     with edited(cluster, "controlplane", file, "s/hostNetwork:/hostNetwrk:/"):
         assert 'unknown field "spec.hostNetwrk"' in found(cluster, "manifest-unknown-field")
     eventually(lambda: control_plane.is_up(cluster, "kube-scheduler"), timeout_s=40)
@@ -77,7 +77,7 @@ def test_a_typo_in_the_kubelets_configuration(cluster: Cluster, style: str) -> N
         eventually(lambda: refused in cluster.typed("node01", "journalctl -u kubelet -n 20 --no-pager"), timeout_s=40)
         reason = eventually(lambda: found(cluster, "kubelet-config-invalid"), timeout_s=40)
         assert "error failed to decode: yaml: line " in reason
-        assert f"vi {file}" in reason
+        assert f"correct {file}" in reason
     cluster.typed("node01", "systemctl reset-failed kubelet; systemctl restart kubelet")
     cluster.kubectl.wait("condition=Ready", "node/node01", timeout_s=60)
 
@@ -112,7 +112,7 @@ def test_a_kubelet_serves_nothing_until_its_certificate_is_approved(cluster: Clu
     serving = "--field-selector=spec.signerName=kubernetes.io/kubelet-serving"
     with kubelet_with(cluster, "--rotate-server-certificates"):
         eventually(lambda: cluster.kubectl.run(*logs).stderr.endswith(": remote error: tls: internal error\n"))
-        assert "certificate approve" in found(cluster, "kubelet-certificate-pending")
+        eventually(lambda: "certificate approve" in found(cluster, "kubelet-certificate-pending"))
         requests = eventually(lambda: cluster.kubectl("get", "csr", serving, "-o", "name").split())
         cluster.kubectl("certificate", "approve", *requests)
         eventually(lambda: not cluster.kubectl.run(*logs).stderr)

@@ -2,6 +2,7 @@
 
 import json
 from collections.abc import Callable
+from typing import Any
 
 from harness.clusters.cluster import Cluster
 from kubette.stdx import polling
@@ -9,12 +10,20 @@ from kubette.stdx import polling
 TIMEOUT_S = 240.0  # A component's back-off may be far along.
 PAUSE_S = 8.0
 
-Findings = list[dict[str, str]]
+Findings = list[dict[str, Any]]
 
 
 def wait_for(cluster: Cluster, is_expected: Callable[[Findings], object]) -> None:
+    wait_for_report(lambda: cluster.run("doctor", "-o", "json").stdout, is_expected)
+
+
+def has_no_error(findings: Findings) -> bool:
+    return all(finding["severity"] != "error" for finding in findings)
+
+
+def wait_for_report(ask: Callable[[], str], is_expected: Callable[[Findings], object]) -> None:
     for _ in polling.Attempts(TIMEOUT_S, PAUSE_S):
-        findings = json.loads(cluster.run("doctor", "-o", "json").stdout)["findings"]
+        findings = json.loads(ask())["findings"]
         if is_expected(findings):
             return
         print(f"The doctor finds: {[finding['id'] for finding in findings]}")

@@ -256,6 +256,7 @@ class Facts:
     threads_per_cpu: float = 0.0  # the host's runnable threads per CPU while the facts were gathered
     moved_installation: str = ""  # a directory of the running cluster's kubette that is no longer there
     checks_etcd_version: bool = False  # Upstream's API server does, and ours does not.
+    name: str = ""  # what `--name` needs; empty for the default cluster
 
     def tried(self, need: Need, outcome: Outcome, machine: str | None = None) -> list[Probe]:
         """Return the probes with this outcome, of all machines or of one."""

@@ -3,12 +3,34 @@
 import re
 from collections.abc import Callable, Iterable
 from dataclasses import asdict, dataclass
+from typing import Any
 
 from kubette.tools.doctor.facts import Facts
 
 ERROR = "error"
 WARNING = "warning"
 NOTE = "note"  # worth knowing, but no fault: the cluster counts as healthy
+HOST = ""  # in place of a machine's name
+
+
+@dataclass(frozen=True, slots=True)
+class Command:
+    """A line for root's shell on a machine, or for the user's shell on the host."""
+
+    machine: str
+    line: str
+
+
+@dataclass(frozen=True, slots=True)
+class Remedy:
+    """Commands that cure a fault. They are typed into one shell, and each needs the success of those before it."""
+
+    id: str
+    commands: tuple[Command, ...]
+    caution: str = ""
+
+    def __str__(self) -> str:
+        return " && ".join(command.line for command in self.commands)
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,7 +57,7 @@ class Seen:
     where: str
     what: str
     why: str
-    remedy: str
+    remedy: Remedy | str  # Text may name only commands that change nothing.
     is_note: bool = False  # This case is no fault, whatever its condition's severity.
     causes: tuple[Match, ...] = ()
     effects: tuple[Match, ...] = ()
@@ -59,9 +81,10 @@ class Finding:
     what: str
     why: str
     remedy: str
+    cure: Remedy | None = None  # the remedy as data, if it consists of commands
 
-    def to_json(self) -> dict[str, str]:
-        return asdict(self)
+    def to_json(self) -> dict[str, Any]:
+        return {key: value for key, value in asdict(self).items() if value is not None}
 
 
 def examine(facts: Facts, conditions: Iterable[Condition]) -> list[Finding]:
@@ -70,7 +93,8 @@ def examine(facts: Facts, conditions: Iterable[Condition]) -> list[Finding]:
     for condition in conditions:
         for seen in condition.find(facts):
             severity = NOTE if seen.is_note else condition.severity
-            cases[Finding(condition.id, severity, seen.where, seen.what, seen.why, seen.remedy)] = seen
+            cure = seen.remedy if isinstance(seen.remedy, Remedy) else None
+            cases[Finding(condition.id, severity, seen.where, seen.what, seen.why, str(seen.remedy), cure)] = seen
     effects = {(finding.id, match) for finding, seen in cases.items() for match in seen.effects}
     all_faults = faults(cases)
     found = []

@@ -62,12 +62,13 @@ def commands(files: Mapping[str, File], running: Mapping[str, tuple[str, ...]]) 
             words = [*(container.get("command") or []), *(container.get("args") or [])]
             found[component] = tuple(str(word) for word in words)
             continue
-        for folder in UNIT_FOLDERS:
-            unit = files.get(f"{folder}/{component}.service")
-            if unit is not None:
-                drop_ins = [file.text for path, file in sorted(files.items()) if f"/{component}.service.d/" in path]
-                found[component] = _exec_start([unit.text, *drop_ins])
-                break
+        paths = [f"{folder}/{component}.service" for folder in UNIT_FOLDERS]
+        units = [files[path].text for path in paths if path in files]
+        drop_ins = [file.text for path, file in sorted(files.items()) if f"/{component}.service.d/" in path]
+        # The host does not see a package's unit, but a drop-in may replace its whole command line.
+        line = _exec_start([*units[:1], *drop_ins])
+        if units or line:
+            found.setdefault(component, line)
     return found
 
 

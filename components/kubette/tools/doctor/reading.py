@@ -10,6 +10,7 @@ from datetime import datetime
 
 from kubette.apimachinery import k8s, meta
 from kubette.apimachinery.objects import Object
+from kubette.client import resources
 from kubette.stdx import go_yaml
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor.facts import Facts
@@ -73,6 +74,35 @@ def near(wrong: str, known: Iterable[str]) -> str:
 def matches(labels: dict[str, str] | None, selector: dict[str, str]) -> bool:
     """Return whether the labels match a Service's selector."""
     return all((labels or {}).get(key) == value for key, value in selector.items())
+
+
+def pods_of(facts: Facts, service: k8s.Service) -> list[k8s.Pod]:
+    """Return the pods that a Service's selector matches."""
+    selector = get_in(service, "spec", "selector") or {}
+    inside = (pod for pod in facts.all(resources.PODS) if meta.namespace(pod) == meta.namespace(service))
+    return [pod for pod in inside if selector and matches(meta.labels(pod), selector)]
+
+
+def declared_ports(pods: Iterable[k8s.Pod]) -> list[k8s.ContainerPort]:
+    ports: list[k8s.ContainerPort] = []
+    for pod in pods:
+        for container in (*pod["spec"].get("containers", ()), *pod["spec"].get("initContainers", ())):
+            ports += container.get("ports") or ()
+    return ports
+
+
+def undeclared_ports(facts: Facts, service: k8s.Service) -> list[k8s.ServicePort]:
+    """Return the ports that lead to a number which the pods do not declare, although they declare others."""
+    numbers = {port.get("containerPort") for port in declared_ports(pods_of(facts, service))}
+    numbered = [port for port in service["spec"].get("ports") or () if isinstance(port.get("targetPort"), int)]
+    return [port for port in numbered if numbers and port["targetPort"] not in numbers]
+
+
+def event_messages(facts: Facts, obj: k8s.KubeObject, *reasons: str) -> list[str]:
+    """Return what an object's events with these reasons say, the newest first."""
+    events = [each for each in facts.all(resources.EVENTS) if get_in(each, "involvedObject", "uid") == meta.uid(obj)]
+    events.sort(key=lambda each: moment(each.get("lastTimestamp") or each.get("eventTime")))
+    return [each.get("message") or "" for each in reversed(events) if each.get("reason") in reasons]
 
 
 def slices_by_service(slices: Iterable[k8s.EndpointSlice]) -> dict[str, list[k8s.EndpointSlice]]:

@@ -17,7 +17,7 @@ def text(cluster: str, findings: Sequence[Finding], checked: int, probes: Sequen
     if notes and faults(findings):
         lines.append("")
     for note in notes:
-        lines += [f"note: {note.where}: {note.what}  [{note.id}]", f"    do:   {note.remedy}"]
+        lines += [f"note: {note.where}: {note.what}  [{note.id}]", *_advice(note)]
     return "\n".join(lines)
 
 
@@ -42,9 +42,18 @@ def _faults_text(cluster: str, findings: Sequence[Finding], checked: int) -> str
             f"{mark} {finding.where}  [{finding.id}]",
             f"    seen: {finding.what}",
             f"    why:  {finding.why}",
-            f"    do:   {finding.remedy}",
+            *_advice(finding),
         ]
     return "\n".join(lines)
+
+
+def _advice(finding: Finding) -> list[str]:
+    lines = [f"    do:   {finding.remedy}"]
+    if cure := finding.cure:
+        lines.append(f"    on:   {cure.commands[0].machine or 'your computer'}")
+        if cure.caution:
+            lines.append(f"    mind: {cure.caution}")
+    return lines
 
 
 def _count(number: int, noun: str) -> str:

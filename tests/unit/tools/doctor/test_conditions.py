@@ -2,7 +2,6 @@
 
 import base64
 import functools
-import re
 import time
 from collections.abc import Callable
 from dataclasses import replace
@@ -27,6 +26,7 @@ from kubette.tools.doctor.facts import (
 from kubette.tools.log_check.incidents import Incident, Kind
 
 from . import healthy
+from .advice import changing_commands
 from .healthy import NOW, PKI, certificate, obj, pod, stamp, waiting
 
 Break = Callable[[Facts], Facts]
@@ -273,6 +273,7 @@ REFUSED = 'Get "https://192.168.56.11:6444/api": dial tcp 192.168.56.11:6444: co
 BAD_WEBHOOK = 'failed calling webhook "policy.example.com": x509: certificate has expired'
 NO_SPACE = container("etcd", "CONTAINER_EXITED", 2, "Error: write /var/lib/etcd/wal: no space left on device")
 BACKED = listed("endpointslices", obj("web-1", "default", labels={"kubernetes.io/service-name": "web"}, endpoints=[{}]))
+UNDECLARED = spec("services", "web", ports=[{"port": 80, "targetPort": 8080}])
 STUCK_CRD = both(
     listed("customresourcedefinitions", deleted(obj("widgets.example.com"), 90)),
     being_deleted("widgets.example.com", "first", "default"),
@@ -295,7 +296,7 @@ SUSPICIONS: list[tuple[str, Break, Break, str]] = [
         "certificate-expired",
         certified("/var/lib/kubelet/pki/kubelet-client-current.pem", not_after=NOW - 5),
         probed(Need.CLIENT, KUBELET_CONF, "Unauthorized", "controlplane"),
-        "rm /var/lib/kubelet/pki/kubelet-client-",
+        "the cluster shows: Unauthorized",
     ),
     (
         "service-account-key-mismatch",
@@ -328,8 +329,8 @@ SUSPICIONS: list[tuple[str, Break, Break, str]] = [
         "Unauthorized",
     ),
     ("etcd-data-dir-wrong", on(0, folders={}), on(0, etcd=Etcd(error="x")), "no such directory"),
-    ("etcd-emptied", etcd(1, 1, lacks="/registry/x"), emptied, "etcdutl snapshot restore"),
-    ("node-not-joined", without(0, KUBELET_CONF), unjoined(0), "kubeadm init phase kubeconfig kubelet"),
+    ("etcd-emptied", etcd(1, 1, lacks="/registry/x"), emptied, "restore a snapshot"),
+    ("node-not-joined", without(0, KUBELET_CONF), unjoined(0), "has lost its kubeconfig"),
 ]
 
 
@@ -347,7 +348,7 @@ def operation(is_interrupted: bool, remedy: str) -> Break:
 
 
 STORIES: list[tuple[str, Break, str]] = [
-    ("operation-interrupted", operation(True, "kubette abandon"), "kubette abandon"),
+    ("operation-interrupted", operation(True, "kubette abandon"), "kubette status"),
     ("operation-under-way", operation(False, "wait for it"), "wait for it"),
     ("cluster-stopped", lambda facts: replace(facts, is_running=False, objects=None), "kubette up"),
     ("host-disk-unwritable", lambda facts: replace(facts, disk_fault="/x: full", disk_remedy="free some"), "free some"),
@@ -364,7 +365,7 @@ STORIES: list[tuple[str, Break, str]] = [
     (
         "client-refused",
         probed(Need.CLIENT, "pod/kube-proxy-a", "Unauthorized", "node01"),
-        "restart daemonset/kube-proxy",
+        "refuses the pod's token",
     ),
     ("client-refused", probed(Need.CLIENT, KUBELET_CONF, "a new error", "node01"), "a new error"),
     ("list-failed", probed(Need.LIST, "widgets.v1.example.com", "a new error"), "a new error"),
@@ -372,7 +373,7 @@ STORIES: list[tuple[str, Break, str]] = [
     (
         "webhook-failing",
         both(BACKED, listed("mutatingwebhookconfigurations", webhook("web")), probed(Need.WRITE, "x", BAD_WEBHOOK)),
-        "kubectl delete mutatingwebhookconfigurations policy",
+        "kubectl describe mutatingwebhookconfigurations policy",
     ),
     ("controller-behind", probed(Need.CONTROLLERS, "job", "job/a has not started"), "the job controller"),
     ("logs-unavailable", probed(Need.LOGS, "node/node01", "a new error", "node01"), "a new error"),
@@ -384,14 +385,14 @@ STORIES: list[tuple[str, Break, str]] = [
         "logs, because why",
     ),
     ("crd-stuck", STUCK_CRD, "widgets.example.com/first (example.com/hold)"),
-    ("object-stuck", being_deleted("secrets", "kept", "team"), "kubectl patch secrets/kept -n team"),
+    ("object-stuck", being_deleted("secrets", "kept", "team"), "kubectl describe secrets/kept -n team"),
     ("node-not-joined", both(unjoined(0), on(0, files={})), "kubeadm init"),
     (
         "node-not-joined",
         both(unjoined(0), on(0, files={}), both(on(1, role="control-plane"), file(1, "/etc/kubernetes/admin.conf"))),
-        "run kubeadm join --control-plane on controlplane",
+        "join controlplane as a control plane",
     ),
-    ("node-not-joined", unjoined(1), "kubeadm token create --print-join-command"),
+    ("node-not-joined", unjoined(1), "while the old Node is Ready"),
     (
         "node-not-joined",
         both(unjoined(1), listed("secrets", token(60))),
@@ -435,6 +436,7 @@ STORIES: list[tuple[str, Break, str]] = [
         "unit-not-running",
         both(
             unit(0, "etcd", **FAILED),
+            on(0, manifests=(), containers=()),
             on(0, journals={"etcd": ('E1 x] "no" err="listen tcp 0.0.0.0:2379: bind: address already in use"',)}),
         ),
         "etcd.service: Active: activating",
@@ -452,7 +454,7 @@ STORIES: list[tuple[str, Break, str]] = [
     ("unit-disabled", unit(1, "kubelet", UnitFileState="disabled"), "systemctl enable kubelet"),
     (
         "static-pod-path-wrong",
-        file(0, "/var/lib/kubelet/config.yaml", "clusterDNS:\n- 10.96.0.10\nstaticPodPath: /etc/just\n"),
+        both(kubelet_config("staticPodPath: /etc/just"), on(0, containers=())),
         'staticPodPath: "/etc/just"',
     ),
     (
@@ -460,7 +462,7 @@ STORIES: list[tuple[str, Break, str]] = [
         file(1, "/var/lib/kubelet/config.yaml", "clusterDNS:\n- 10.96.0.100\n"),
         "10.96.0.100",
     ),
-    ("kubelet-certificate-pending", kubelet_config("serverTLSBootstrap: true"), "certificate approve"),
+    ("kubelet-certificate-pending", kubelet_config("serverTLSBootstrap: true"), "until you approve"),
     ("kubelet-node-ip-wrong", journal(1, 'ERROR "Failed" err="failed to validate nodeIP: x"'), "--node-ip"),
     ("kubelet-server-closed", kubelet_config("address: 127.0.0.1"), "loopback"),
     (
@@ -525,7 +527,7 @@ STORIES: list[tuple[str, Break, str]] = [
     (
         "manifest-missing",
         on(0, manifests=lambda m: tuple(x for x in m.manifests if "scheduler" not in x.path)),
-        "kubeadm init phase control-plane scheduler",
+        "move the file back",
     ),
     (
         "static-pod-image-not-found",
@@ -623,7 +625,7 @@ STORIES: list[tuple[str, Break, str]] = [
         flag("kube-apiserver", "etcd-certfile", f"{PKI}/apiserver.crt"),
         "etcd does not know the CA",
     ),
-    ("key-permissions", file(0, f"{PKI}/ca.key", "key", 0o644), "chmod 600"),
+    ("key-permissions", file(0, f"{PKI}/ca.key", "key", 0o644), "chmod go-rwx"),
     ("etcd-unavailable", on(0, etcd=Etcd(error="context deadline exceeded")), "context deadline exceeded"),
     (
         "etcd-unavailable",
@@ -645,7 +647,11 @@ STORIES: list[tuple[str, Break, str]] = [
         "it is empty",
     ),
     ("etcd-data-dir-open", on(0, folders={"/var/lib/etcd": File("member", 0o755)}), "Mode is 0755"),
-    ("etcd-data-dir-wrong", unit(0, "etcd", User="etcd"), "chown -R etcd:etcd /var/lib/etcd"),
+    (
+        "etcd-data-dir-wrong",
+        both(unit(0, "etcd", User="etcd"), on(0, manifests=(), etcd=None)),
+        "chown -R etcd: /var/lib/etcd",
+    ),
     ("etcd-split", restored_alone, "cp10: cluster a, whose member list is a; cp11: cluster b"),
     ("etcd-split", answering(ALONE, ALONE, ALONE), "these are 3 separate clusters"),
     ("etcd-split", answering(member(1), ALONE, member(3)), "cp0, cp2: cluster 7"),
@@ -656,17 +662,17 @@ STORIES: list[tuple[str, Break, str]] = [
     ("etcd-emptied", both(emptied, RESTORED), "there is other data of etcd in /var/lib/etcd-new"),
     ("installation-moved", lambda facts: replace(facts, moved_installation="/old/kubette"), "/old/kubette"),
     ("host-busy", both(BUSY, on(0, etcd=Etcd(error=NO_RESPONSE))), "these timeouts may be no fault: etcd"),
-    ("etcd-alarm", etcd(1, 1, alarms=("memberID:1 alarm:NOSPACE ",)), "etcdctl alarm disarm"),
+    ("etcd-alarm", etcd(1, 1, alarms=("memberID:1 alarm:NOSPACE ",)), "disarm"),
     ("etcd-member-unreachable", etcd(3, 2), "2 of 3 voting members respond, and the quorum is 2"),
     (
         "etcd-member-unstarted",
         etcd(1, 1, members=({"ID": 0, "name": "m0"}, {"ID": 255, "name": "", "peerURLs": ["https://x:2380"]})),
-        "etcdctl member remove ff",
+        "the member ff",
     ),
     (
         "etcd-learner-not-promoted",
         etcd(1, 1, members=({"ID": 0, "name": "m0"}, {"ID": 10, "name": "b", "isLearner": True})),
-        "etcdctl member promote a",
+        "a: learner",
     ),
     ("etcd-members-even", etcd(2, 2), "survive the loss of 0"),
     ("etcd-too-old", old_etcd, "etcd 3.5.12 is too old"),
@@ -677,7 +683,7 @@ STORIES: list[tuple[str, Break, str]] = [
         lambda facts: replace(
             facts, objects={}, api_error='nodes is forbidden: User "kubernetes-admin" cannot list resource "nodes"'
         ),
-        "super-admin.conf create clusterrolebinding",
+        "kubeadm:cluster-admins",
     ),
     ("leader-lost", spec("leases", "kube-scheduler", renewTime=stamp(90)), "not renewed for 90 s"),
     ("leader-lost", listed("leases", keep=False), "no lost node is noticed"),
@@ -734,7 +740,7 @@ STORIES: list[tuple[str, Break, str]] = [
             "certificatesigningrequests",
             obj("jane", spec={"username": "admin", "signerName": "kubernetes.io/kube-apiserver-client"}),
         ),
-        "kubectl certificate approve jane",
+        "kubectl describe csr jane",
     ),
     ("bootstrap-token-expired", listed("secrets", token(60)), 'token ID "abcdef"'),
     ("node-missing", listed("nodes", healthy.node("controlplane"), keep=False), 'nodes "node01" not found'),
@@ -755,8 +761,16 @@ STORIES: list[tuple[str, Break, str]] = [
         ),
         "KubeletHasDiskPressure",
     ),
-    ("node-without-pod-cidr", spec("nodes", "node01", podCIDR=""), "podCIDR"),
-    ("node-cordoned", spec("nodes", "node01", unschedulable=True), "kubectl uncordon node01"),
+    (
+        "node-without-pod-cidr",
+        both(spec("nodes", "node01", podCIDR=""), flag("kube-controller-manager", "allocate-node-cidrs", "true")),
+        "podCIDR",
+    ),
+    (
+        "node-cordoned",
+        both(spec("nodes", "node01", unschedulable=True), probed(Need.CLIENT, ADMIN_CONF, "", "controlplane")),
+        "kubectl uncordon node01",
+    ),
     ("dns-down", spec("deployments", "coredns", replicas=0), "scaled to 0"),
     ("dns-down", listed("deployments", keep=False), 'deployments.apps "coredns" not found'),
     ("dns-down", status("deployments", "coredns", availableReplicas=0), "do not become Ready"),
@@ -774,7 +788,7 @@ STORIES: list[tuple[str, Break, str]] = [
     (
         "manifest-duplicate",
         on(0, manifests=lambda m: (*m.manifests, replace(m.manifests[0], path=f"{m.manifests[0].path}.bak"))),
-        ".yaml.bak /root/",
+        ".yaml.bak $aside",
     ),
     (
         "component-config-invalid",
@@ -782,7 +796,7 @@ STORIES: list[tuple[str, Break, str]] = [
             flag("kube-apiserver", "authentication-config", "/etc/kubernetes/a.yaml"),
             container("kube-apiserver", "CONTAINER_EXITED", 1, "Error: invalid authentication configuration: jwt[0]"),
         ),
-        "vi /etc/kubernetes/a.yaml",
+        "correct /etc/kubernetes/a.yaml",
     ),
     (
         "authorization-mode-wrong",
@@ -816,7 +830,11 @@ STORIES: list[tuple[str, Break, str]] = [
         "node/node01",
     ),
     ("service-selects-nothing", spec("services", "web", selector={"app": "wbe"}), 'did you mean "app=web"?'),
-    ("service-target-port-wrong", spec("services", "web", ports=[{"port": 80, "targetPort": 8080}]), "listen on 80"),
+    (
+        "service-target-port-wrong",
+        both(UNDECLARED, probed(Need.SERVICE, "port 80 of service/web", "connection refused")),
+        "listen on 80",
+    ),
     (
         "service-target-port-wrong",
         spec("services", "web", ports=[{"port": 80, "targetPort": "htp"}]),
@@ -858,7 +876,7 @@ STORIES: list[tuple[str, Break, str]] = [
                 {"type": "Progressing", "status": "False", "reason": "ProgressDeadlineExceeded", "message": "timed out"}
             ],
         ),
-        "kubectl rollout undo",
+        "kubectl describe deployment/coredns",
     ),
     (
         "service-account-missing",
@@ -903,7 +921,7 @@ STORIES: list[tuple[str, Break, str]] = [
     (
         "pod-unschedulable",
         listed("pods", pending("0/2 nodes are available: 2 Insufficient cpu.")),
-        "no node has as much cpu",
+        "nodes have less cpu left",
     ),
     (
         "pod-unschedulable",
@@ -918,6 +936,24 @@ STORIES: list[tuple[str, Break, str]] = [
             )(facts)
         ),
         "team and the pod does not tolerate",
+    ),
+    (
+        "pod-unschedulable",
+        listed("pods", pending("0/2 nodes are available: 1 node(s) were unschedulable, 1 is new. preemption: none.")),
+        "the scheduler says: 1 is new; nodes are cordoned",
+    ),
+    (
+        "pod-image-not-found",
+        both(
+            listed("pods", waiting(WEB, "ImagePullBackOff", 'Back-off pulling image "nginx"')),
+            quick_event("Failed", 'Failed to pull image "nginx": dial tcp: connection refused', WEB),
+        ),
+        "cannot be pulled: dial tcp: connection refused\ncheck that the registry runs",
+    ),
+    (
+        "kubelet-server-closed",
+        kubelet_config("{address: '::1', authorization: {mode: AlwaysAllow}}"),
+        "leave it closed",
     ),
     ("pod-not-noticed", listed("pods", pending()), "no scheduler is running"),
     ("pod-not-noticed", listed("pods", pending(schedulerName="mine")), '"mine"'),
@@ -1021,6 +1057,7 @@ def test_what_is_broken_is_named(condition: str, broken: Break, words: str) -> N
     assert {one.severity for one in findings} == {each.severity for each in conditions.TABLE if each.id == condition}
     assert any(words in f"{one.what}\n{one.why}\n{one.remedy}\n{one.where}" for one in findings), findings
     assert all(one.where and one.what and one.why and one.remedy for one in findings)
+    assert [one.remedy for one in findings if not one.cure and changing_commands(one.remedy)] == []
 
 
 def test_every_condition_has_a_story_and_a_name_of_its_own() -> None:
@@ -1095,7 +1132,8 @@ def fault_ids(broken: Break) -> list[str]:
 def test_files_alone_are_no_reason_to_overwrite_or_delete(files: Break) -> None:
     for one in found(files(healthy.facts())):
         assert one.severity == finding.NOTE
-        assert not re.search(r"\brm |kubeadm|restore|set-cluster|openssl", one.remedy)
+        assert one.cure is None
+        assert "restore" not in one.remedy
 
 
 def changed_facts(**changes: Any) -> Break:
@@ -1119,6 +1157,23 @@ MAINTENANCE: dict[str, Break] = {
     ),
     "members that respond only on their own machines": answering(member(1), member(2), member(3)),
     "a data directory below its volume": flag("etcd", "data-dir", "/var/lib/etcd/restored/"),
+    "a standalone kubelet": both(
+        on(1, commands={"kubelet": ("kubelet", "--config=/k.yaml")}, files={"/k.yaml": File("address: 127.0.0.1")}),
+        listed("nodes", healthy.node("controlplane"), keep=False),
+    ),
+    "an ExternalName Service": spec("services", "web", type="ExternalName", selector={"app": "none"}),
+    "a port that the pod does not declare": both(UNDECLARED, probed(Need.SERVICE, "port 80 of service/web")),
+    "a network plugin with its own addresses": spec("nodes", "node01", podCIDR=""),
+    "a package's unit beside the static pod": unit(0, "etcd", ActiveState="inactive", SubState="dead"),
+    "static pods in another directory": both(
+        kubelet_config("{staticPodPath: /srv/pods, clusterDNS: [10.96.0.10]}"), on(0, manifests=())
+    ),
+    "etcd behind a name": both(flag("kube-apiserver", "etcd-servers", "https://etcd:2379"), probed(Need.WRITE, "a")),
+    "a scheduler without an election": both(
+        on(0, commands=lambda m: {**m.commands, "kube-scheduler": ("kube-scheduler", f"--config={PKI}/s.yaml")}),
+        file(0, f"{PKI}/s.yaml", "leaderElection: {leaderElect: false}"),
+        spec("leases", "kube-scheduler", renewTime=stamp(9000)),
+    ),
     "a busy computer": BUSY,
     "a renamed node": renamed,
     "a bundle of CAs": both(

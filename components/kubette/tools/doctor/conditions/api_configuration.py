@@ -53,14 +53,14 @@ def invalid(facts: Facts) -> Iterator[Seen]:
     for refusal in refusals(facts):
         path = refusal.machine.flags(_SERVER)[refusal.flag]
         why = f"{_SERVER} exits at each start, because it refuses the file of --{refusal.flag}"
-        yield Seen(refusal.machine.name, refusal.error, why, f"vi {path}; the next start reads it again")
+        yield Seen(refusal.machine.name, refusal.error, why, f"correct {path}; the next start reads it again")
 
 
 def audit_without_effect(facts: Facts) -> Iterator[Seen]:
     for machine in facts.control_planes:
         flags = machine.flags(_SERVER)
         has_backend = flags.get("audit-log-path") or flags.get("audit-webhook-config-file")
-        remedy = f"vi {machine.file_to_edit(_SERVER, '--audit-')}"
+        remedy = f"correct {machine.file_to_edit(_SERVER, '--audit-')}"
         if flags.get("audit-policy-file") and not has_backend:
             why = "no event is recorded without --audit-log-path or --audit-webhook-config-file"
             yield Seen(machine.name, f"{_SERVER}: --audit-policy-file={flags['audit-policy-file']}", why, remedy)
@@ -94,7 +94,7 @@ def undecryptable(facts: Facts) -> Iterator[Seen]:
             remedy = f"add the old key, or the provider identity, after the first one in {path}; restart {_SERVER}"
         else:
             why = f"objects in etcd are encrypted, and {_SERVER} has no --encryption-provider-config"
-            remedy = f"vi {machine.file_to_edit(_SERVER, '')}"
+            remedy = f"correct {machine.file_to_edit(_SERVER, '')}"
         yield Seen(machine.name, reading.last_error([told]) or told, why, remedy)
 
 
@@ -103,7 +103,7 @@ def identity_first(facts: Facts) -> Iterator[Seen]:
         path = machine.flags(_SERVER).get("encryption-provider-config", "")
         for names in _written_in_the_clear(machine.files[path].text if path in machine.files else ""):
             why = "the first provider writes, and identity does not encrypt"
-            remedy = f"move identity to the end in {path}, restart {_SERVER}, and write the objects again"
+            remedy = f"to encrypt, put identity last in {path}, restart {_SERVER}, and write the objects again"
             yield Seen(machine.name, f"{names} are stored in the clear", why, remedy)
 
 

@@ -8,9 +8,9 @@ from collections.abc import Iterator
 from datetime import UTC, datetime
 
 from kubette.stdx import ip_family
-from kubette.tools.doctor import evidence, reading
+from kubette.tools.doctor import evidence, reading, remedies, settings
 from kubette.tools.doctor.facts import Certificate, Facts, Machine, Need, Outcome
-from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Seen
+from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Remedy, Seen
 from kubette.tools.doctor.probes import targets
 
 SOON_S = 30 * 86400.0  # kubeadm's certificates live a year; a month is time enough to notice
@@ -35,6 +35,7 @@ _SIGNERS = {
 }
 _KUBELET_CLIENT = "/var/lib/kubelet/pki/kubelet-client-current.pem"
 _KUBELET_SERVING = "/var/lib/kubelet/pki/kubelet.crt"
+_WRONG_NAME = re.compile(r"x509: .*(?:, not|certificate for|wanted to match) ([\w.:-]+)")
 _AUTHORITIES = ("/etc/kubernetes/pki/ca.crt", "/var/lib/kubernetes/ca.crt", "/var/lib/kubelet/ca.crt")
 # Pairs the flag for a certificate of etcd or its clients with the peer's flag for the CA that must have signed it.
 _TRUST = (
@@ -76,20 +77,29 @@ def _date(seconds: float) -> str:
     return datetime.fromtimestamp(seconds, UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
 
 
-def _renewal(facts: Facts, path: str) -> str:
-    if facts.style == "systemd":
-        return (
-            f"openssl x509 -in {path.partition(' ')[0]} -noout -dates; sign a new one with the CA and "
-            "restart what uses it"
-        )
-    if path == _KUBELET_SERVING:
-        return "rm /var/lib/kubelet/pki/kubelet.{crt,key}; systemctl restart kubelet"
-    if "/var/lib/kubelet/pki" in path or path.startswith("/etc/kubernetes/kubelet.conf"):
-        return (
-            "rm /var/lib/kubelet/pki/kubelet-client-*; kubeadm init phase kubeconfig kubelet (workers: kubeadm join "
-            "again); systemctl restart kubelet"
-        )
-    return "kubeadm certs check-expiration; kubeadm certs renew all; then restart the control plane's static pods"
+def _inspection(path: str) -> str:
+    file, _, part = path.partition(" (")
+    if part:
+        return f"compare {file} with a kubeconfig that works"
+    return f"openssl x509 -noout -subject -issuer -dates -in {file}"
+
+
+def _by_hand(certificate: Certificate) -> str:
+    if certificate.is_ca:
+        return f"a new CA must reach everything that trusts this one; {_inspection(certificate.path)}"
+    if certificate.path == _KUBELET_SERVING:
+        return "the kubelet signs a new one when it starts without this file and its key"
+    if certificate.path.startswith(settings.ROOT_KUBECONFIG):
+        return "renew the kubeconfig from which this one was copied, and then run kubette doctor again"
+    return "see to the other findings first; if this one stays, sign a new one with the CA and restart what uses it"
+
+
+def _renewal(facts: Facts, machine: Machine, path: str) -> Remedy | None:
+    if path in (_KUBELET_CLIENT, f"{settings.KUBELET_KUBECONFIG} (client certificate)"):
+        return remedies.sign_own_kubelet(facts, machine) or remedies.sign_worker_kubelet(facts, machine)
+    if path == f"{settings.ROOT_KUBECONFIG} (client certificate)":
+        return remedies.copy_admin_kubeconfig(facts, machine)
+    return remedies.renew_certificates(facts, machine, path)
 
 
 def _in_use(machine: Machine) -> Iterator[Certificate]:
@@ -137,8 +147,9 @@ def expired(facts: Facts) -> Iterator[Seen]:
             else:
                 continue
             what = f"x509: certificate has expired or is not yet valid: current time {_date(facts.now)} is {limit}"
-            seen = Seen(machine.name, f"{certificate.path}: {what}", why, _renewal(facts, certificate.path))
-            # The remedy for a kubelet deletes its files, and by default nobody verifies its serving certificate.
+            remedy = _renewal(facts, machine, certificate.path) or _by_hand(certificate)
+            seen = Seen(machine.name, f"{certificate.path}: {what}", why, remedy)
+            # The remedy for a kubelet replaces its files, and by default nobody verifies its serving certificate.
             if _is_the_kubelets(certificate.path):
                 seen = evidence.weighed(
                     seen, _proof(facts, machine, certificate.path, f"{evidence.UNTRUSTED}|expired|bootstrap")
@@ -154,7 +165,8 @@ def expiring(facts: Facts) -> Iterator[Seen]:
                 what = f"{certificate.path} expires {_date(certificate.not_after)}"
                 why = f"it expires in {int(left // 86400)} days, and is then rejected"
                 if not _is_the_kubelets(certificate.path):
-                    yield Seen(machine.name, what, why, _renewal(facts, certificate.path))
+                    renewal = remedies.renew_certificates(facts, machine, certificate.path)
+                    yield Seen(machine.name, what, why, renewal or _by_hand(certificate))
                 elif certificate.path != _KUBELET_SERVING:
                     remedy = "the kubelet should renew it by itself: kubectl get csr; journalctl -u kubelet -n 20"
                     yield Seen(machine.name, what, why, remedy)
@@ -171,8 +183,9 @@ def wrong_signer(facts: Facts) -> Iterator[Seen]:
                     if known[path].signer
                     else f"its issuer {known[path].issuer} is not a CA of this machine"
                 )
-                remedy = f"openssl verify -CAfile {authority} {path}; {_renewal(facts, path)}"
-                seen = Seen(machine.name, what, f"{by}, not by {authority}", remedy)
+                remedy = f"find out which of the two was replaced: {_inspection(path)}; {_inspection(authority)}"
+                signing = remedies.sign_worker_kubelet(facts, machine) if path == _KUBELET_CLIENT else None
+                seen = Seen(machine.name, what, f"{by}, not by {authority}", signing or remedy)
                 yield evidence.weighed(seen, _proof(facts, machine, path))
 
 
@@ -190,6 +203,10 @@ def trust(facts: Facts) -> Iterator[Seen]:
     for machine in facts.control_planes:
         known = _by_path(machine)
         for component, flag, judge, judge_flag, why in _TRUST:
+            # The files may mislead, because of an intermediate CA or because the kubelets have a CA of their own.
+            need = Need.WRITE if "etcd" in (component, judge) else Need.LOGS
+            if facts.works(need) and not evidence.failure(facts, machine, evidence.UNTRUSTED):
+                continue
             path = machine.flags(component).get(flag, "")
             authority = machine.flags(judge).get(judge_flag, "")
             if path in known and authority in known and not _is_signed_by(known[path], known[authority], known):
@@ -198,7 +215,7 @@ def trust(facts: Facts) -> Iterator[Seen]:
                     machine.name,
                     what,
                     f"{why} ({judge} --{judge_flag}={authority})",
-                    f"vi {machine.file_to_edit(component, path)}",
+                    f"correct {machine.file_to_edit(component, path)}",
                 )
 
 
@@ -216,7 +233,7 @@ def key_mismatch(facts: Facts) -> Iterator[Seen]:
             if certificate in known and machine.keys.get(key) and machine.keys[key] not in known[certificate].all_keys:
                 what = f"{certificate}, {key}: tls: private key does not match public key"
                 why = "the certificate and the key belong to different key pairs"
-                remedy = _renewal(facts, certificate)
+                remedy = f"put back the one that was replaced, or sign a new pair; {_inspection(certificate)}"
                 if own := next((path for path, each in machine.keys.items() if each == known[certificate].key), None):
                     remedy = f"the certificate's key is {own}: name that file in place of {key}"
                 seen = Seen(machine.name, what, why, remedy)
@@ -241,7 +258,7 @@ def service_account_key(facts: Facts) -> Iterator[Seen]:
             if known.get(signing) and known[signing] not in accepted:
                 what = f"{' or '.join(files)} is not the public key of {signing}"
                 why = f"tokens that {who} signs are refused: Unauthorized"
-                remedy = f"openssl pkey -in {signing} -pubout >> {files[-1]}; then restart kube-apiserver"
+                remedy = f"give kube-apiserver the public key of {signing} as another --service-account-key-file"
                 proof = evidence.failure(facts, machine, "Unauthorized|invalid bearer token")
                 yield evidence.weighed(Seen(machine.name, what, why, remedy), proof)
 
@@ -253,28 +270,36 @@ def serving_names(facts: Facts) -> Iterator[Seen]:
         certificate = _by_path(machine).get(path)
         if certificate is None:
             continue
-        wanted = [machine.address, ip_family.split_port(facts.endpoint)[0], "kubernetes.default.svc"]
-        for name in dict.fromkeys(filter(None, wanted)):
-            proof = evidence.failure(facts, machine, rf"x509: .*(not|certificate for) {re.escape(name)}\b")
-            if name not in certificate.names and proof:
-                kind = "IP SANs" if name[0].isdigit() or ":" in name else "SANs"
-                what = f"x509: certificate is valid for {', '.join(certificate.names)}, not {name}"
-                why = f"{path} lacks {name} among its {kind}: clients that use it refuse the server"
-                remedy = (
-                    f"rm {path.removesuffix('.crt')}.*; kubeadm init phase certs apiserver "
-                    f"--apiserver-cert-extra-sans={name}"
-                )
-                yield Seen(machine.name, what, why, remedy)
+        # Another control plane's own address need not be in this one's certificate.
+        foreign = {each for other in facts.control_planes if other is not machine for each in _own_names(other)}
+        refused = _refused_names(facts)
+        missing = [name for name in refused if name not in certificate.names and name not in foreign]
+        if missing:
+            why = f"{path} lacks {', '.join(missing)} among its SANs, so clients that connect there refuse the server"
+            remedy = remedies.add_serving_names(facts, machine, certificate, missing)
+            by_hand = f"sign a new one that also keeps all its present names: {', '.join(certificate.names)}"
+            yield Seen(machine.name, refused[missing[0]], why, remedy or by_hand)
+
+
+def _own_names(machine: Machine) -> set[str]:
+    return {machine.name, machine.node_name, machine.address, settings.api_address(machine)}
+
+
+def _refused_names(facts: Facts) -> dict[str, str]:
+    """Return each name that one of the cluster's own clients has missed in the server's certificate, with its error."""
+    found = (_WRONG_NAME.search(probe.detail) for probe in facts.tried(Need.CLIENT, Outcome.FAILED))
+    return {each[1]: each[0] for each in found if each}
 
 
 def permissions(facts: Facts) -> Iterator[Seen]:
     for machine in facts.machines:
+        # A component that is not root may read its key through the file's group.
+        forbidden = 0o007 if settings.has_other_users(machine) else 0o077
         for path, file in machine.files.items():
-            if _PRIVATE.search(path) and file.text and file.mode & 0o077:
+            if _PRIVATE.search(path) and file.text and file.mode & forbidden:
                 what = f"{path}: permissions 0{file.mode:o} are too open"
-                yield Seen(
-                    machine.name, what, "whoever reads this private key can act in its name", f"chmod 600 {path}"
-                )
+                remedy = remedies.make_private(machine, path) or "let only the user of its component read it"
+                yield Seen(machine.name, what, "whoever reads this private key can act in its name", remedy)
 
 
 def _servers(machine: Machine) -> Iterator[tuple[str, str]]:
@@ -296,15 +321,15 @@ def _refusal(facts: Facts, machine: Machine, path: str, pattern: str) -> str | N
 
 def kubeconfig_server(facts: Facts) -> Iterator[Seen]:
     """Report a server that is none of the known ones and does not respond. A DNS name or a virtual IP may work."""
-    known = {facts.endpoint, *(ip_family.host_port(m.address, m.api_port) for m in facts.control_planes)}
+    known = {facts.endpoint, *(ip_family.host_port(settings.api_address(m), m.api_port) for m in facts.control_planes)}
     for machine in facts.machines:
         loopbacks = ("127.0.0.1", "::1", "localhost") if machine.is_control_plane else ()
         allowed = known | {ip_family.host_port(host, machine.api_port) for host in loopbacks}
         for path, server in _servers(machine):
             if server.rstrip("/").removeprefix("https://") in allowed or _has_worked(facts, machine, path):
                 continue
-            why = f"the API server is at https://{facts.endpoint}, and this file names {server}"
-            remedy = f"kubectl config set-cluster kubernetes --server=https://{facts.endpoint} --kubeconfig={path}"
+            why = f"the other clients use https://{facts.endpoint}, and this file names {server}"
+            remedy = remedies.set_server(facts, machine, path) or f"find out what should respond at {server}"
             # While no API server runs, the right address fails too.
             proof = (
                 _refusal(facts, machine, path, r'^Get "(?!.*x509)|no response') if facts.objects is not None else None
@@ -323,7 +348,8 @@ def _embedded(facts: Facts, machine: Machine, part: str) -> Iterator[tuple[str, 
 def _authority_keys(facts: Facts) -> set[str]:
     keys: set[str] = set()
     for machine in facts.control_planes:
-        keys = keys.union(*(c.all_keys for c in machine.certificates if c.path in _AUTHORITIES))
+        paths = (*_AUTHORITIES, machine.flags("kube-apiserver").get("client-ca-file"))
+        keys = keys.union(*(c.all_keys for c in machine.certificates if c.path in paths))
     return keys
 
 
@@ -335,11 +361,18 @@ def kubeconfig_authority(facts: Facts) -> Iterator[Seen]:
             if not certificate.all_keys & keys:
                 what = f"{path}: x509: certificate signed by unknown authority"
                 why = "its certificate-authority-data is not this cluster's CA: its user does not trust the API server"
-                remedy = (
-                    "take certificate-authority-data from another kubeconfig, or: kubeadm init phase "
-                    f"kubeconfig {_phase(path)}"
-                )
+                remedy = _with_current_authority(facts, machine, path) or _inspection(certificate.path)
                 yield evidence.weighed(Seen(machine.name, what, why, remedy), _refusal(facts, machine, path, "x509"))
+
+
+def _with_current_authority(facts: Facts, machine: Machine, path: str) -> Remedy | None:
+    if path == settings.ROOT_KUBECONFIG:
+        return remedies.copy_admin_kubeconfig(facts, machine)
+    if path != settings.KUBELET_KUBECONFIG:
+        return remedies.renew_kubeconfig(facts, machine, path)
+    # A node of an earlier cluster has that cluster's CA in its other files too, and must join again.
+    own = _by_path(machine).get("/etc/kubernetes/pki/ca.crt")
+    return remedies.sign_worker_kubelet(facts, machine) if own and own.all_keys & _authority_keys(facts) else None
 
 
 def kubeconfig_client(facts: Facts) -> Iterator[Seen]:
@@ -353,13 +386,9 @@ def kubeconfig_client(facts: Facts) -> Iterator[Seen]:
             if _signer_key(certificate, known) not in keys:
                 what = f"{path}: You must be logged in to the server (Unauthorized)"
                 why = f"its client certificate {certificate.subject} was not signed by this cluster's CA"
-                seen = Seen(machine.name, what, why, f"kubeadm init phase kubeconfig {_phase(path)}")
+                remedy = remedies.renew_kubeconfig(facts, machine, path) or _inspection(certificate.path)
+                seen = Seen(machine.name, what, why, remedy)
                 yield evidence.weighed(seen, _refusal(facts, machine, path, evidence.UNTRUSTED))
-
-
-def _phase(path: str) -> str:
-    stem = path.rpartition("/")[2].removesuffix(".conf")
-    return stem if stem in ("admin", "super-admin", "kubelet", "controller-manager", "scheduler") else "admin"
 
 
 CONDITIONS = (

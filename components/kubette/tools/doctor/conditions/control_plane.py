@@ -7,7 +7,7 @@ from kubette.apimachinery import k8s, meta
 from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.stdx.mappings import get_in
-from kubette.tools.doctor import reading
+from kubette.tools.doctor import reading, remedies
 from kubette.tools.doctor.facts import Facts, Need, Outcome
 from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Match, Seen
 from kubette.tools.doctor.probes import progress, writes
@@ -37,7 +37,7 @@ def apiserver_down(facts: Facts) -> Iterator[Seen]:
                 states.append(f"{machine.name}: its unit is {unit.get('ActiveState')}")
         why = "; ".join(states) or "no kube-apiserver was started: the kubelet or its manifest is the cause"
         remedy = (
-            "look at the other findings first; kubette ssh CONTROLPLANE -- crictl ps -a"
+            "look at the other findings first; then, on a control plane: crictl ps -a"
             if facts.style == "kubeadm"
             else "journalctl -u kube-apiserver -n 20"
         )
@@ -46,7 +46,6 @@ def apiserver_down(facts: Facts) -> Iterator[Seen]:
 
 def administrator_forbidden(facts: Facts) -> Iterator[Seen]:
     if facts.objects is not None and "is forbidden: User" in facts.api_error and not facts.is_emptied:
-        binding = "clusterrolebinding kubeadm:cluster-admins --clusterrole=cluster-admin --group=kubeadm:cluster-admins"
         why = (
             "no binding grants permissions to the group in the administrator's certificate; with kubeadm, "
             "the ClusterRoleBinding kubeadm:cluster-admins does that"
@@ -55,7 +54,7 @@ def administrator_forbidden(facts: Facts) -> Iterator[Seen]:
             "kube-apiserver",
             facts.api_error,
             why,
-            f"kubectl --kubeconfig=/etc/kubernetes/super-admin.conf create {binding}",
+            remedies.bind_administrators(facts) or "as a member of system:masters: kubectl get clusterrolebindings",
         )
 
 
@@ -86,7 +85,11 @@ def leader_lost(facts: Facts) -> Iterator[Seen]:
             if facts.style == "kubeadm"
             else f"systemctl status {name}"
         )
-        yield Seen(name, what, f"no {name} is active: {_EFFECTS[name]}", where)
+        why = f"no {name} is active: {_EFFECTS[name]}"
+        recent = [line for m in facts.powered for line in m.log(name) if reading.is_recent(line, facts.now)]
+        if told := reading.last_error(recent):
+            why += f"; it says: {told}"
+        yield Seen(name, what, why, where)
 
 
 def _version(text: str) -> releases.Release | None:
@@ -124,22 +127,11 @@ def kubelet_skew(facts: Facts) -> Iterator[Seen]:
         name = meta.key(node)
         what = f"kubelet {version} beside kube-apiserver {apiserver}"
         if releases.is_newer_line(version, apiserver):
-            remedy = (
-                f"upgrade the control plane first (kubeadm upgrade apply {version}), or: apt-get install "
-                f"kubelet={str(apiserver)[1:]}-1.1"
-            )
+            remedy = f"upgrade the control plane first, or go back to kubelet {apiserver}; see kubeadm upgrade plan"
             yield Seen(name, what, "kubelet must not be newer than kube-apiserver", remedy)
         elif releases.is_newer_line(releases.oldest_kubelet(apiserver), version):
             why = f"kubelet may be at most {releases.KUBELET_LINES_BEHIND} minor versions older than kube-apiserver"
-            yield Seen(
-                name,
-                what,
-                why,
-                (
-                    f"kubectl drain {name} --ignore-daemonsets; apt-get install kubelet; systemctl restart kubelet; "
-                    f"kubectl uncordon {name}"
-                ),
-            )
+            yield Seen(name, what, why, f"drain the node, and upgrade its kubelet to at most {apiserver}")
 
 
 def proxy_skew(facts: Facts) -> Iterator[Seen]:
@@ -153,8 +145,7 @@ def proxy_skew(facts: Facts) -> Iterator[Seen]:
                 f"kube-proxy must not be newer than kube-apiserver and may be at most {releases.KUBELET_LINES_BEHIND} "
                 "minor versions older"
             )
-            image = f"registry.k8s.io/kube-proxy:{apiserver}"
-            yield Seen(node, what, why, f"kubectl -n kube-system set image daemonset/kube-proxy kube-proxy={image}")
+            yield Seen(node, what, why, f"give the DaemonSet kube-proxy an image of {apiserver}")
 
 
 def apiservers_skew(facts: Facts) -> Iterator[Seen]:
@@ -167,7 +158,7 @@ def apiservers_skew(facts: Facts) -> Iterator[Seen]:
             versions[oldest],
             what,
             "the newest and the oldest kube-apiserver must be within one minor version",
-            f"kubeadm upgrade node on {versions[oldest]}",
+            f"upgrade the control plane of {versions[oldest]}, one minor version at a time",
         )
 
 
@@ -185,7 +176,7 @@ def apiservice_unavailable(facts: Facts) -> Iterator[Seen]:
             effects = (Match("list-failed", words=name.partition(".")[2]),)
             yield Seen(where, f"it is not available yet: {what}", why, "wait a moment", is_note=True, effects=effects)
         else:
-            remedy = f"kubectl describe apiservice {name}; bring its Service up, or: kubectl delete apiservice {name}"
+            remedy = f"bring its Service up, unless it was uninstalled: kubectl describe apiservice {name}"
             yield Seen(where, what, why, remedy)
 
 
@@ -233,7 +224,7 @@ def webhook_down(facts: Facts) -> Iterator[Seen]:
             told = f'no endpoints available for service "{service.get("name")}"'
         what = f'Internal error occurred: failed calling webhook "{webhook.get("name")}": {told}'
         why = "its failurePolicy is Fail, so every matching request is refused while the webhook does not respond"
-        remedy = f"bring the webhook's pods up, or: kubectl delete {resource} {configuration}"
+        remedy = f"bring its pods up; if it was uninstalled, {resource}/{configuration} is a leftover"
         yield Seen(f"{resource}/{configuration}", what, why, remedy, effects=webhook_effects(facts, webhook["name"]))
 
 
@@ -249,7 +240,10 @@ def csr_pending(facts: Facts) -> Iterator[Seen]:
                 "approved or denied it"
             )
             yield Seen(
-                f"csr/{name}", "Pending", why, f"kubectl describe csr {name}; kubectl certificate approve {name}"
+                f"csr/{name}",
+                "Pending",
+                why,
+                f"see what it asks for before you approve it: kubectl describe csr {name}",
             )
 
 
@@ -258,10 +252,10 @@ def token_expired(facts: Facts) -> Iterator[Seen]:
         if token.expires <= facts.now:
             what = f"bootstrap token {token.id} has expired"
             why = (
-                "kubeadm join with it fails: could not find a JWS signature in the cluster-info ConfigMap for "
+                "a join with it fails: could not find a JWS signature in the cluster-info ConfigMap for "
                 f'token ID "{token.id}"'
             )
-            yield Seen(f"secret/bootstrap-token-{token.id}", what, why, "kubeadm token create --print-join-command")
+            yield Seen(f"secret/bootstrap-token-{token.id}", what, why, "join with another token: kubeadm token list")
 
 
 CONDITIONS = (

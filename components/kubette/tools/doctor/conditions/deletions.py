@@ -20,7 +20,6 @@ _NAMESPACE_CONDITIONS = (
     "NamespaceDeletionDiscoveryFailure",
     "NamespaceDeletionContentFailure",
 )
-_START_CONTROLLER = "start the controller that owns the finalizer; if it is gone for good"
 
 
 def _waited_s(facts: Facts, obj: Object) -> float:
@@ -39,8 +38,9 @@ def _held(objects: list[tuple[str, Object]]) -> str:
 
 
 def _release(resource: str, obj: Object) -> str:
-    patch = """--type=merge -p '{"metadata":{"finalizers":null}}'"""
-    return f"{_START_CONTROLLER}: kubectl patch {_named(resource, obj)} {patch}"
+    return (
+        f"start the controller that owns the finalizer, so that it cleans up: kubectl describe {_named(resource, obj)}"
+    )
 
 
 def _with_finalizers(facts: Facts) -> Iterator[tuple[str, Object]]:

@@ -7,11 +7,13 @@ from collections.abc import Iterator
 from kubette.apimachinery.objects import Object
 from kubette.cluster.upstream import etcd_support
 from kubette.stdx.mappings import get_in
-from kubette.tools.doctor.facts import NO_RESPONSE, Etcd, Facts, Machine, Need
+from kubette.tools.doctor import remedies
+from kubette.tools.doctor.facts import NO_RESPONSE, Etcd, Facts, File, Machine, Need
 from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Match, Seen
 
 QUOTA_BYTES = 2 << 30  # etcd's own default
 NEAR_QUOTA = 0.8
+_MAKE_ROOM = "compact the history and defragment each member, or raise the quota"
 _DEFAULT_DATA_DIR = "/var/lib/etcd"
 
 
@@ -82,7 +84,7 @@ def _without_quorum(facts: Facts, etcd: Etcd) -> Seen:
     )
     remedy = (
         "start the missing members. If they are lost for good, copy the data directory of one that is left, start it "
-        "once with --force-new-cluster, and remove that flag again; or restore a snapshot: etcdutl snapshot restore"
+        "once with --force-new-cluster, and remove that flag again; or restore a snapshot"
     )
     return Seen("etcd", what, why, remedy)
 
@@ -96,10 +98,7 @@ def emptied(facts: Facts) -> Iterator[Seen]:
             "etcd started with an empty data directory, so it has none of the cluster's objects; that includes the "
             "RBAC rules, so the administrator gets Forbidden"
         )
-        new = "/var/lib/etcd-from-backup"
-        remedy = (
-            f"kubette restore SNAPSHOT, or: etcdutl snapshot restore SNAPSHOT --data-dir {new}, and let etcd use {new}"
-        )
+        remedy = "restore a snapshot into a new directory, and let etcd use that directory"
         used = _host_path(machine)
         if others := [path for path in _with_data(machine) if path != used]:
             remedy = (
@@ -143,7 +142,7 @@ def split(facts: Facts) -> Iterator[Seen]:
         "etcd, so their data drift apart"
     )
     remedy = (
-        "kubette restore restores all members from one snapshot. By hand: save a snapshot of the member with the "
+        "all members must start from the same snapshot: save a snapshot of the member with the "
         "right data, stop all members, and restore it on each with those three flags and the same --initial-cluster"
     )
     yield Seen("etcd", "; ".join(seen), why, remedy, effects=(Match("etcd-member-unreachable"),))
@@ -174,7 +173,7 @@ def member_unreachable(facts: Facts) -> Iterator[Seen]:
             f"{left} of {len(voters)} voting members respond, and the quorum is {quorum}, so "
             f"{left - quorum or 'no'} more may be lost"
         )
-        remedy = f"{_restart(facts, name)}. If it is gone for good: etcdctl member remove {_id(member)}"
+        remedy = f"{_restart(facts, name)}. If it is gone for good, take the member {_id(member)} out of etcd"
         yield Seen(name, what, why, remedy)
 
 
@@ -188,7 +187,7 @@ def unstarted(facts: Facts) -> Iterator[Seen]:
                 "etcd",
                 f"{_id(member)}, unstarted",
                 why,
-                f"start it with --initial-cluster-state=existing, or: etcdctl member remove {_id(member)}",
+                f"start it with --initial-cluster-state=existing, or take the member {_id(member)} out again",
             )
 
 
@@ -201,7 +200,7 @@ def learner(facts: Facts) -> Iterator[Seen]:
                 str(member.get("name") or "etcd"),
                 f"{_id(member)}: learner, not promoted",
                 why,
-                f"etcdctl member promote {_id(member)}",
+                f"compare the RAFT INDEX of {_id(member)} with the leader's: etcdctl endpoint status --cluster",
             )
 
 
@@ -213,8 +212,9 @@ def alarm(facts: Facts) -> Iterator[Seen]:
                 "the database has reached --quota-backend-bytes: reads go on, writes are refused with mvcc: "
                 "database space exceeded"
             )
-            remedy = "etcdctl compact REVISION; etcdctl defrag --cluster; etcdctl alarm disarm"
-            yield Seen("etcd", line, why, remedy)
+            revisions = [get_in(status, "header", "revision") or 0 for status in _statuses(facts).values()]
+            remedy = remedies.free_etcd_space(facts, max(revisions, default=0))
+            yield Seen("etcd", line, why, remedy or f"{_MAKE_ROOM}; then disarm the alarm")
         elif "CORRUPT" in line:
             why = "members disagree about the data of one revision"
             yield Seen(
@@ -232,7 +232,7 @@ def near_quota(facts: Facts) -> Iterator[Seen]:
     etcd = _told(facts)
     quotas = [
         int(value)
-        for m in facts.control_planes
+        for m in facts.machines
         if (value := m.flags("etcd").get("quota-backend-bytes", "")).isdigit() and int(value)
     ]
     quota = min(quotas, default=QUOTA_BYTES)
@@ -244,7 +244,7 @@ def near_quota(facts: Facts) -> Iterator[Seen]:
                 "etcd",
                 f"{status.get('Endpoint')}: DB SIZE {size} bytes",
                 why,
-                "etcdctl compact REVISION; etcdctl defrag",
+                _MAKE_ROOM,
             )
 
 
@@ -253,7 +253,12 @@ def _too_old(facts: Facts) -> Iterator[Seen]:
         return
     versions = {status.get("version", "") for status in _statuses(facts).values()}
     for version in sorted(filter(etcd_support.is_too_old, versions)):
-        yield Seen("etcd", f"etcd {version} is too old", etcd_support.CONSEQUENCE, etcd_support.REMEDY)
+        yield Seen(
+            "etcd",
+            f"etcd {version} is too old",
+            etcd_support.CONSEQUENCE,
+            "swap in a newer etcd, and restart the cluster; see kubette swap --help",
+        )
 
 
 def even(facts: Facts) -> Iterator[Seen]:
@@ -280,7 +285,6 @@ def data_dir(facts: Facts) -> Iterator[Seen]:
             remedy = "put the directory back before etcd restarts"
             yield Seen(machine.name, what, "the directory was moved or removed", remedy, is_note=True)
         elif folder is None or (not answered and "member" not in folder.text.split()):
-            snapshot = f"etcdutl snapshot restore FILE --data-dir {path}"
             why = (
                 "etcd is configured with this directory; if it is empty, etcd starts a new, empty cluster "
                 "and ignores what was restored elsewhere"
@@ -289,16 +293,21 @@ def data_dir(facts: Facts) -> Iterator[Seen]:
                 machine.name,
                 f"--data-dir {path}: {'no such directory' if folder is None else 'it is empty'}",
                 why,
-                f"point --data-dir (or the hostPath) to the right directory, or: {snapshot}",
+                "point --data-dir (or the hostPath) to the directory with the data: ls -d /var/lib/etcd*/member",
             )
-        elif (user := get_in(machine.units, "etcd", "User")) and user != "root" and folder.owner == 0:
+        elif (user := get_in(machine.units, "etcd", "User")) and _is_locked_out(machine, user, folder):
             what = f"cannot access data directory: open {path}: permission denied"
             yield Seen(
                 machine.name,
                 what,
                 f"the unit runs as {user}, but the directory belongs to root",
-                f"chown -R {user}:{user} {path} && systemctl restart etcd",
+                remedies.give_data_to_etcd(machine, user, path),
             )
+
+
+def _is_locked_out(machine: Machine, user: str, folder: File) -> bool:
+    responds = machine.etcd is not None and not machine.etcd.error
+    return user not in ("root", "0") and folder.owner == 0 and not responds and not machine.manifest("etcd")
 
 
 def data_dir_open(facts: Facts) -> Iterator[Seen]:
@@ -311,7 +320,7 @@ def data_dir_open(facts: Facts) -> Iterator[Seen]:
                 machine.name,
                 f'directory "{path}" exist without desired file permission. Mode is 0{folder.mode:o}',
                 why,
-                f"chmod 700 {path}",
+                remedies.make_private(machine, path) or "let only etcd's user enter it",
             )
 
 
@@ -379,7 +388,7 @@ def _url(member: dict[str, object]) -> str:
 def _restart(facts: Facts, name: str) -> str:
     return (
         f"on {name}: crictl ps -a --name etcd; crictl logs ID"
-        if facts.style == "kubeadm"
+        if any(machine.manifest("etcd") for machine in facts.machines)
         else f"on {name}: systemctl status etcd; journalctl -u etcd -n 20"
     )
 

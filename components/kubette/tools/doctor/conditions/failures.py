@@ -6,6 +6,7 @@ Each finding lists the conditions that would explain it. It is shown only if non
 import re
 from collections.abc import Callable, Iterable, Iterator
 
+from kubette.tools.doctor import remedies
 from kubette.tools.doctor.conditions import control_plane
 from kubette.tools.doctor.facts import Facts, Need, Outcome, Probe
 from kubette.tools.doctor.finding import ERROR, NOTE, Condition, Match, Seen
@@ -63,7 +64,7 @@ def webhook_failing(facts: Facts) -> Iterator[Seen]:
                 where,
                 probe.detail,
                 why,
-                f"{repair}; to do without the webhook: kubectl delete {resource} {configuration}",
+                f"{repair}; kubectl describe {resource} {configuration}",
                 causes=(Match("webhook-unavailable", (where,), f'"{name}"'),),
                 effects=control_plane.webhook_effects(facts, name),
             )
@@ -121,21 +122,21 @@ def client_refused(facts: Facts) -> Iterator[Seen]:
         if "kubelet" in probe.subject:
             causes.append(Match("kubelet-not-(running|registered)", here))
         if probe.subject.startswith("pod/"):
-            yield _pod_refused(probe, tuple(causes))
+            yield _pod_refused(facts, probe, tuple(causes))
         else:
             why = f"a request to the API server with {probe.subject} has failed"
-            remedy = f"kubette ssh {probe.machine} -- kubectl --kubeconfig={probe.subject} get --raw=/api"
+            remedy = f"on {probe.machine}: kubectl get --raw=/api --kubeconfig={probe.subject}"
             yield Seen(probe.machine, f"{probe.subject}: {probe.detail}", why, remedy, causes=tuple(causes))
 
 
-def _pod_refused(probe: Probe, causes: tuple[Match, ...]) -> Seen:
+def _pod_refused(facts: Facts, probe: Probe, causes: tuple[Match, ...]) -> Seen:
     """Describe a pod's failed API request. The pod is not named, so that a workload's pods share one finding."""
     is_proxy = probe.subject.startswith("pod/kube-proxy")
     workload = "daemonset/kube-proxy" if is_proxy else "deployment/coredns"
     effect = "new Services and endpoints do not work" if is_proxy else "the names of new Services are not found"
     if _UNAUTHORIZED.search(probe.detail):
         cause = "the API server refuses the pod's token, which has expired or was signed with an earlier key"
-        remedy = f"kubectl -n kube-system rollout restart {workload}"
+        remedy = remedies.restart_system_pods(facts, workload) or "new pods get new tokens"
     elif "forbidden" in probe.detail:
         cause = "its service account lacks a permission"
         remedy = "kubectl get clusterrolebindings -o wide | grep " + workload.partition("/")[2]
@@ -143,7 +144,7 @@ def _pod_refused(probe: Probe, causes: tuple[Match, ...]) -> Seen:
         cause = "a request to the API server with the pod's credentials has failed"
         remedy = f"kubectl -n kube-system logs {workload}"
         if is_proxy:
-            remedy += "; check the server in: kubectl -n kube-system get configmap kube-proxy -o yaml"
+            remedy = f"{remedy}; check the server in: kubectl -n kube-system get configmap kube-proxy -o yaml"
     return Seen(f"{workload} -n kube-system", probe.detail, f"{cause}, so {effect}", remedy, causes=causes)
 
 
@@ -165,7 +166,7 @@ def service_unreachable(facts: Facts) -> Iterator[Seen]:
         if any(probe.subject == "kube-proxy" for probe in probes):
             reasons.append("kube-proxy hangs, cannot write its rules, or has lost its health port to another program")
         why = "; ".join(reasons)
-        remedy = f"kubette logs {first.machine} kube-proxy"
+        remedy = f"on {first.machine}: journalctl -u kube-proxy -n 20"
         if facts.style == "kubeadm":
             remedy = "kubectl -n kube-system logs -l k8s-app=kube-proxy --prefix"
         yield Seen(first.machine, first.detail, why, remedy, causes=tuple(_proxy_causes(facts, first.machine)))
@@ -199,7 +200,7 @@ def logs_unavailable(facts: Facts) -> Iterator[Seen]:
             _OF_STORAGE,
         )
         why = "the API server cannot get logs from this node's kubelet, so kubectl logs and kubectl exec fail there"
-        remedy = f"kubette logs {probe.machine} kubelet; kubectl describe {probe.subject}"
+        remedy = f"kubectl describe {probe.subject}; on {probe.machine}: journalctl -u kubelet -n 20"
         yield Seen(probe.machine, probe.detail, why, remedy, causes=causes)
 
 

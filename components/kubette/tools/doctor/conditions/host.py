@@ -22,7 +22,7 @@ def moved(facts: Facts) -> Iterator[Seen]:
             "the cluster runs the kubette that was installed there, and that checkout or environment was moved or "
             "deleted; programs that start on the machines can fail, and no machine can boot"
         )
-        yield Seen("host", what, why, "stop the cluster and start it again: kubette down, and then kubette up")
+        yield Seen("host", what, why, "stop the cluster and start it again from the new place")
 
 
 def busy(facts: Facts) -> Iterator[Seen]:

@@ -4,9 +4,10 @@ import re
 from collections.abc import Iterator, Sequence
 from typing import Any
 
-from kubette.stdx import go_yaml
+from kubette.apimachinery import meta
+from kubette.client import resources
 from kubette.stdx.mappings import get_in
-from kubette.tools.doctor import reading
+from kubette.tools.doctor import reading, remedies, settings
 from kubette.tools.doctor.facts import Facts, Machine, Need
 from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Seen
 
@@ -15,19 +16,15 @@ _POD_FAILURE = re.compile(r"Error syncing pod|MountVolume\.SetUp failed")
 
 
 def _configured(facts: Facts) -> Iterator[tuple[Machine, str, dict[str, Any]]]:
-    """Yield each machine with the path and the content of its kubelet's configuration file."""
+    """Yield each node with the path and the content of its kubelet's configuration file."""
     for machine in facts.powered:
-        path = machine.flags("kubelet").get("config", "/var/lib/kubelet/config.yaml")
-        try:
-            document = go_yaml.load(machine.files[path].text)
-        except (KeyError, go_yaml.YamlError):
-            continue  # The kubelet exits then, which other conditions report.
-        if isinstance(document, dict):
+        path = settings.kubelet_file(machine)
+        if not settings.is_standalone(machine) and (document := settings.in_file(machine, path)):
             yield machine, path, document
 
 
 def _edit(path: str) -> str:
-    return f"vi {path}, then: systemctl restart kubelet"
+    return f"correct {path}, and restart the kubelet"
 
 
 def not_registered(facts: Facts) -> Iterator[Seen]:
@@ -37,8 +34,8 @@ def not_registered(facts: Facts) -> Iterator[Seen]:
             line for line in journal if re.search(r"Unable to register|(Successfully|previously) registered", line)
         ]
         if outcomes and "Unable" in outcomes[-1] and reading.is_recent(outcomes[-1], facts.now):
-            why = "the API server is up, but the kubelet has a wrong address, wrong credentials or a wrong node name"
-            remedy = "systemctl cat kubelet; check its --kubeconfig and --hostname-override; systemctl restart kubelet"
+            why = "the API server is up, but the kubelet gets this error each time it tries to register its node"
+            remedy = "check its --kubeconfig and --hostname-override: systemctl cat kubelet"
             yield Seen(machine.name, reading.last_error(outcomes), why, remedy)
 
 
@@ -56,7 +53,7 @@ def node_ip_wrong(facts: Facts) -> Iterator[Seen]:
     for machine in facts.powered:
         if told := _recent_error(machine, facts.now, "failed to validate nodeIP"):
             why = f"the kubelet has a wrong --node-ip; this machine's address is {machine.address}"
-            yield Seen(machine.name, told, why, _edit("/etc/default/kubelet /var/lib/kubelet/kubeadm-flags.env"))
+            yield Seen(machine.name, told, why, _edit("/etc/default/kubelet or /var/lib/kubelet/kubeadm-flags.env"))
 
 
 def no_serving_certificate(facts: Facts) -> Iterator[Seen]:
@@ -67,19 +64,34 @@ def no_serving_certificate(facts: Facts) -> Iterator[Seen]:
             why = (
                 f"with serverTLSBootstrap, the kubelet has no certificate until you approve its request; {_NO_STREAMS}"
             )
-            remedy = "kubectl get csr; kubectl certificate approve NAME"
-            yield Seen(machine.name, "remote error: tls: internal error", why, remedy)
+            request = _serving_request(facts, machine)
+            remedy = remedies.approve_serving_request(facts, request) if request else None
+            yield Seen(machine.name, "remote error: tls: internal error", why, remedy or "kubectl get csr")
+
+
+def _serving_request(facts: Facts, machine: Machine) -> str | None:
+    """Return the newest request for a serving certificate that this node itself has made, if it is pending."""
+    wanted = (f"system:node:{machine.node_name}", "kubernetes.io/kubelet-serving")
+    requests = facts.all(resources.CERTIFICATESIGNINGREQUESTS)
+    own = [each for each in requests if (each["spec"].get("username"), each["spec"].get("signerName")) == wanted]
+    newest = min(own, key=lambda each: reading.age_s(each, facts.now), default=None)
+    return meta.name(newest) if newest and not get_in(newest, "status", "conditions") else None
 
 
 def server_closed(facts: Facts) -> Iterator[Seen]:
     for machine, path, config in _configured(facts):
+        if facts.works(Need.LOGS, machine.name):
+            continue
+        remedy = _edit(path)
+        if settings.of_kubelet(machine, "authorization-mode", "authorization", "mode") == "AlwaysAllow":
+            remedy = "leave it closed as long as its authorization mode is AlwaysAllow, which lets every client in"
         address = str(machine.flags("kubelet").get("address") or config.get("address"))
         if address.startswith("127.") or address == "::1":
             why = f"the kubelet listens only on the loopback, so {_NO_STREAMS}"
-            yield Seen(machine.name, f"address: {address}", why, _edit(path))
+            yield Seen(machine.name, f"address: {address}", why, remedy)
         for field in ("enableServer", "enableDebuggingHandlers"):
             if config.get(field) is False:
-                yield Seen(machine.name, f"{field}: false", _NO_STREAMS, _edit(path))
+                yield Seen(machine.name, f"{field}: false", _NO_STREAMS, remedy)
 
 
 def client_ca_wrong(facts: Facts) -> Iterator[Seen]:
@@ -87,22 +99,15 @@ def client_ca_wrong(facts: Facts) -> Iterator[Seen]:
     for server in facts.control_planes:
         shown = server.flags("kube-apiserver").get("kubelet-client-certificate")
         issuers |= {each.issuer for each in server.certificates if each.path == shown}
-    for machine, path, config in _configured(facts) if issuers else ():
+    for machine, path, _ in _configured(facts) if issuers else ():
         if facts.works(Need.LOGS, machine.name):
             continue
-        file = machine.flags("kubelet").get("client-ca-file") or _client_ca_file(config)
+        file = settings.of_kubelet(machine, "client-ca-file", "authentication", "x509", "clientCAFile")
         authority = next((each for each in machine.certificates if each.path == file), None)
         # The facts have only the first subject of a bundle.
         if authority and authority.subject not in issuers and machine.files[file].text.count("BEGIN CERT") == 1:
             why = f"this CA has not signed the API server's client certificate, so {_NO_STREAMS}"
             yield Seen(machine.name, f"clientCAFile: {file}", why, _edit(path))
-
-
-def _client_ca_file(config: dict[str, Any]) -> str:
-    try:
-        return str(get_in(config, "authentication", "x509", "clientCAFile"))
-    except (AttributeError, TypeError):
-        return ""
 
 
 def cri_disabled(facts: Facts) -> Iterator[Seen]:
@@ -112,7 +117,7 @@ def cri_disabled(facts: Facts) -> Iterator[Seen]:
         found = re.search(r"""^\s*disabled_plugins\s*=\s*\[[^\]]*\bcri["'][^\]]*\]""", text, re.MULTILINE)
         if found and not machine.containers:
             why = "containerd runs without its CRI plugin, so neither the kubelet nor crictl can use it"
-            yield Seen(machine.name, " ".join(found[0].split()), why, f"vi {path}, then: systemctl restart containerd")
+            yield Seen(machine.name, " ".join(found[0].split()), why, f"correct {path}, and restart containerd")
 
 
 def static_pod_not_started(facts: Facts) -> Iterator[Seen]:
@@ -128,7 +133,7 @@ def static_pod_not_started(facts: Facts) -> Iterator[Seen]:
             refusal = _recent_error(machine, facts.now, "Could not process manifest", of_file)
             if cause := (refusal if of_file in latest else _start_failure(journal, pod)):
                 why = f"the kubelet cannot start the pod of {manifest.path}"
-                yield Seen(machine.name, cause, why, f"vi {manifest.path}")
+                yield Seen(machine.name, cause, why, f"correct {manifest.path}")
 
 
 def _start_failure(journal: Sequence[str], pod: str) -> str:

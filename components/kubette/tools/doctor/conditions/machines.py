@@ -7,13 +7,14 @@ from kubette.apimachinery import meta
 from kubette.client import resources
 from kubette.stdx import ip_family
 from kubette.stdx.mappings import get_in
-from kubette.tools.doctor import reading
-from kubette.tools.doctor.facts import CONTROL_PLANE, MANIFESTS, Facts, Machine, Need
-from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Match, Seen
+from kubette.tools.doctor import reading, remedies, settings
+from kubette.tools.doctor.facts import CONTROL_PLANE, MANIFESTS, Facts, Machine, Need, Outcome
+from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Match, Remedy, Seen
 
 _CONFIG_ERROR = re.compile(
     r"(failed to load kubelet config file.*|failed to load Kubelet config file.*|.*KubeletConfiguration.*)"
 )
+_FOUND_CLUSTER = "set up the first control plane; see kubeadm init --help"
 _FLAG_ERROR = re.compile(r"(?:Error: )?((?:unknown flag: |invalid argument ).*|failed to parse kubelet flag.*)")
 
 
@@ -23,7 +24,7 @@ def cluster_stopped(facts: Facts) -> Iterator[Seen]:
             "cluster",
             "the cluster is stopped",
             "its supervisor is not running, so all machines are off",
-            "kubette up",
+            remedies.start_cluster(facts),
         )
 
 
@@ -32,15 +33,13 @@ def machine_off(facts: Facts) -> Iterator[Seen]:
         return
     for machine in facts.machines:
         if machine.state != "running":
-            verb = "resume" if machine.state == "paused" else "start"
+            power_on = remedies.resume_machine if machine.state == "paused" else remedies.start_machine
             reason = f" ({machine.reason})" if machine.reason else ""
             why = (
                 "nothing on it runs: its node becomes NotReady after 40 to 50 s, and its pods are "
                 "replaced 5 minutes later"
             )
-            yield Seen(
-                machine.name, f"the machine is {machine.state}{reason}", why, f"kubette machine {verb} {machine.name}"
-            )
+            yield Seen(machine.name, f"the machine is {machine.state}{reason}", why, power_on(facts, machine))
 
 
 def _units(facts: Facts, *names: str) -> Iterator[tuple[Machine, str, dict[str, str]]]:
@@ -92,10 +91,9 @@ def _state(name: str, unit: dict[str, str]) -> str:
 def _stopped(machine: Machine, name: str, unit: dict[str, str], effect: str) -> Seen:
     if unit["ActiveState"] == "inactive":
         why = f"it was stopped, or never started: {effect}"
-        remedy = f"systemctl start {name}"
-    else:
-        why = f"it exits as soon as it starts: {_cause(machine, name, unit)}; {effect}"
-        remedy = f"journalctl -u {name} -n 20, repair what it names, then: systemctl restart {name}"
+        return Seen(machine.name, _state(name, unit), why, remedies.start_unit(machine, name))
+    why = f"it exits as soon as it starts: {_cause(machine, name, unit)}; {effect}"
+    remedy = f"repair what its journal names, and restart it: journalctl -u {name} -n 20"
     return Seen(machine.name, _state(name, unit), why, remedy)
 
 
@@ -105,14 +103,12 @@ def kubelet_config(facts: Facts) -> Iterator[Seen]:
         found = _CONFIG_ERROR.search(told)
         # A machine without a configuration has not joined yet, which another condition reports.
         if found and "no such file or directory" not in told:
-            path = next(
-                (p for p in machine.flags("kubelet").values() if p.endswith(".yaml")), "/var/lib/kubelet/config.yaml"
-            )
+            path = settings.kubelet_file(machine) or "its configuration file"
             yield Seen(
                 machine.name,
                 found[1],
                 f"the kubelet refuses {path} and exits at each start",
-                f"vi {path}, then: systemctl restart kubelet",
+                f"correct {path}, and restart the kubelet",
             )
 
 
@@ -121,17 +117,14 @@ def kubelet_flags(facts: Facts) -> Iterator[Seen]:
         for line in reversed(reading.last_run(machine.journals.get(name, ()))):
             if unit["ActiveState"] != "inactive" and (found := _FLAG_ERROR.search(reading.last_error([line]) or line)):
                 why = (
-                    "the kubelet's command line has a flag it does not know: look into its unit, its drop-ins and "
+                    "the kubelet's command line has a flag that it refuses: look into its unit, its drop-ins and "
                     "kubeadm-flags.env"
                 )
                 yield Seen(
                     machine.name,
                     found[1],
                     why,
-                    (
-                        "systemctl cat kubelet; cat /var/lib/kubelet/kubeadm-flags.env; systemctl daemon-reload; "
-                        "systemctl restart kubelet"
-                    ),
+                    "systemctl cat kubelet; cat /var/lib/kubelet/kubeadm-flags.env /etc/default/kubelet",
                 )
                 break
 
@@ -151,6 +144,10 @@ def runtime_down(facts: Facts) -> Iterator[Seen]:
 def unit_down(facts: Facts) -> Iterator[Seen]:
     """Report the stopped component units of a cluster that was set up by hand."""
     for machine, name, unit in _units(facts, *CONTROL_PLANE, "kube-proxy"):
+        # A package may bring a unit that the cluster does not use. It would compete with the pod for its ports.
+        is_spare = facts.style == "kubeadm" and unit["ActiveState"] == "inactive" and name not in machine.commands
+        if is_spare or machine.manifest(name) or machine.container(name):
+            continue
         yield _stopped(machine, name, unit, "on this machine it is a unit, and nothing else starts it")
 
 
@@ -160,22 +157,19 @@ def unit_not_loaded(facts: Facts) -> Iterator[Seen]:
             if unit.get("LoadState") in ("bad-setting", "error"):
                 what = f"{name}.service: Loaded: {unit['LoadState']}"
                 why = f"systemd refuses its files, so it cannot be started or restarted: {unit.get('LoadError', '')}"
-                remedy = (
-                    f"journalctl -u {name} | grep systemd; repair the files that systemctl cat {name} shows, then: "
-                    f"systemctl daemon-reload && systemctl restart {name}"
-                )
+                remedy = f"repair its files, and let systemd reload them: systemctl cat {name}; journalctl -u {name}"
                 yield Seen(machine.name, what, why, remedy)
 
 
 def unit_not_reloaded(facts: Facts) -> Iterator[Seen]:
     for machine in facts.powered:
         for name, unit in machine.units.items():
-            if unit.get("NeedDaemonReload") == "yes":
+            if unit.get("NeedDaemonReload") == "yes" and not machine.manifest(name):
                 what = (
                     f"Warning: The unit file, source configuration file or drop-ins of {name}.service changed on disk."
                 )
                 why = "systemd has not reloaded the files, so a restart alone uses the old command line"
-                yield Seen(machine.name, what, why, f"systemctl daemon-reload && systemctl restart {name}")
+                yield Seen(machine.name, what, why, remedies.reload_unit(machine, name))
 
 
 def unit_disabled(facts: Facts) -> Iterator[Seen]:
@@ -184,16 +178,12 @@ def unit_disabled(facts: Facts) -> Iterator[Seen]:
             unit = machine.units.get(name) or {}
             if unit.get("LoadState") == "masked" or unit.get("UnitFileState") in ("disabled", "masked"):
                 state = unit.get("UnitFileState") or "masked"
-                remedy = (
-                    f"systemctl unmask {name}; systemctl enable --now {name}"
-                    if state == "masked"
-                    else f"systemctl enable {name}"
-                )
+                enable = remedies.unmask_unit if state == "masked" else remedies.enable_unit
                 yield Seen(
                     machine.name,
                     f"{name}.service: {state}",
                     "it will not start after the next reboot of this machine",
-                    remedy,
+                    enable(machine, name),
                 )
 
 
@@ -201,7 +191,7 @@ def not_joined(facts: Facts) -> Iterator[Seen]:
     """Report a machine that is powered on but has not joined as a node."""
     if facts.by_hand and facts.is_running and not any(map(_has_begun, facts.machines)):
         what = "Kubernetes is not set up yet, because the cluster was created with --machines-only"
-        remedy = "kubeadm init" if facts.style == "kubeadm" else "install etcd and the other components as units"
+        remedy = _FOUND_CLUSTER if facts.style == "kubeadm" else "install etcd and the other components as units"
         effects = (
             Match("apiserver-unreachable|etcd-unavailable|(kubelet|container-runtime)-not-running|unit-disabled"),
         )
@@ -211,50 +201,45 @@ def not_joined(facts: Facts) -> Iterator[Seen]:
         kubeconfig = machine.flags("kubelet").get("kubeconfig", "")
         if facts.style != "kubeadm" or {"/etc/kubernetes/kubelet.conf", kubeconfig} & machine.files.keys():
             continue
-        what = "open /etc/kubernetes/kubelet.conf: no such file or directory"
-        node = facts.find(resources.NODES, machine.node_name)
-        if node is None and _serves_only_etcd(machine):
-            continue
-        if node and meta.is_condition_true(node, "Ready") and _is_steady(machine) and not machine.is_reset:
-            why = "the kubelet still works, but needs a kubeconfig for its next start"
-            yield Seen(machine.name, f"{what}; {why}", why, "put the file back", is_note=True)
-            continue
-        if "/etc/kubernetes/admin.conf" in machine.files and machine.manifest("kube-apiserver"):
-            why = "the control plane is set up on this machine, but its kubelet has lost its kubeconfig"
-            remedy = "put the file back, or: kubeadm init phase kubeconfig kubelet; systemctl restart kubelet"
-            yield Seen(machine.name, what, why, remedy)
-            continue
-        # A second kubeadm init would found another cluster, with a CA of its own.
-        peer = _set_up_control_plane(facts, other_than=machine)
-        if machine.is_control_plane and peer is None:
-            why = "kubeadm init has not succeeded on this machine, or kubeadm reset was typed there"
-            first = next(facts.control_planes)
-            remedy = f"set up {first.name} first, and then run kubeadm join --control-plane on {machine.name}"
-            yield Seen(machine.name, what, why, "kubeadm init" if machine is first else remedy)
-            continue
-        why = (
-            "kubeadm join has not succeeded on this machine, or kubeadm reset was typed "
-            f"there{_what_a_join_needs(facts)}"
-        )
-        if machine.is_control_plane and peer is not None:
-            remedy = (
-                f"kubectl delete node {machine.node_name} --ignore-not-found, and then "
-                f"run kubeadm join --control-plane on {machine.name}; this prints the whole command on {peer.name}: "
-                "kubeadm token create --print-join-command "
-                "--certificate-key $(kubeadm init phase upload-certs --upload-certs | tail -1)"
-            )
-        else:
-            remedy = (
-                "run kubeadm token create --print-join-command on a control plane, and run the printed command "
-                f"on {machine.name}"
-            )
-        # The cluster misses nothing if the user has deleted the Node too, or has yet to join the machine.
-        if facts.knows("nodes") and node is None and (machine.is_reset or facts.by_hand):
-            effects = (Match("unit-disabled", (machine.name,)),)
-            what = f"this machine is not a node, because {why}"  # A note is printed without its reason.
-            yield Seen(machine.name, what, why, remedy, is_note=True, effects=effects)
-        else:
-            yield Seen(machine.name, what, why, remedy)
+        is_node = facts.find(resources.NODES, machine.node_name) is not None
+        if is_node or not (settings.is_standalone(machine) or _serves_only_etcd(machine)):
+            yield _without_kubeconfig(facts, machine)
+
+
+def _without_kubeconfig(facts: Facts, machine: Machine) -> Seen:
+    what = "open /etc/kubernetes/kubelet.conf: no such file or directory"
+    node = facts.find(resources.NODES, machine.node_name)
+    is_ready = node is not None and meta.is_condition_true(node, "Ready")
+    if is_ready and _is_steady(machine) and not machine.is_reset:
+        why = "the kubelet still works, but needs a kubeconfig for its next start"
+        return Seen(machine.name, f"{what}; {why}", why, "put the file back", is_note=True)
+    is_server = settings.ADMIN_KUBECONFIG in machine.files and machine.manifest("kube-apiserver")
+    if is_server or (node and "/var/lib/kubelet/pki/kubelet-client-current.pem" in machine.files):
+        why = "this machine was set up, but its kubelet has lost its kubeconfig"
+        signing = remedies.sign_own_kubelet(facts, machine) or remedies.sign_worker_kubelet(facts, machine)
+        return Seen(machine.name, what, why, signing or "put the file back, and restart the kubelet")
+    # A second kubeadm init would found another cluster, with a CA of its own.
+    if machine.is_control_plane and _set_up_control_plane(facts, other_than=machine) is None:
+        why = "kubeadm init has not succeeded on this machine, or kubeadm reset was typed there"
+        first = next(facts.control_planes)
+        later = f"set up {first.name} first, and then join {machine.name} as a control plane"
+        return Seen(machine.name, what, why, _FOUND_CLUSTER if machine is first else later)
+    why = f"kubeadm join has not succeeded on this machine, or kubeadm reset was typed there{_what_a_join_needs(facts)}"
+    remedy = _joining(facts, machine, is_ready)
+    # The cluster misses nothing if the user has deleted the Node too, or has yet to join the machine.
+    if facts.knows("nodes") and node is None and (machine.is_reset or facts.by_hand):
+        effects = (Match("unit-disabled", (machine.name,)),)
+        what = f"this machine is not a node, because {why}"  # A note is printed without its reason.
+        return Seen(machine.name, what, why, remedy, is_note=True, effects=effects)
+    return Seen(machine.name, what, why, remedy)
+
+
+def _joining(facts: Facts, machine: Machine, is_ready: bool) -> Remedy | str:
+    if machine.is_control_plane:
+        return f"join {machine.name} as a control plane, with a token and a certificate key; see kubeadm join --help"
+    if is_ready:
+        return "a join is refused while the old Node is Ready, so run kubette doctor again in a minute"
+    return remedies.join_worker(facts, machine) or "see kubeadm join --help"
 
 
 def _serves_only_etcd(machine: Machine) -> bool:
@@ -303,12 +288,11 @@ def _what_a_join_needs(facts: Facts) -> str:
 
 def static_pod_path(facts: Facts) -> Iterator[Seen]:
     for machine in facts.machines:
-        config = machine.files.get("/var/lib/kubelet/config.yaml")
-        if facts.style != "kubeadm" or config is None or not machine.is_control_plane:
+        if not machine.is_control_plane or not settings.in_file(machine, settings.kubelet_file(machine)):
             continue
-        found = re.search(r"^staticPodPath:\s*\"?([^\s\"]*)", config.text, re.MULTILINE)
-        path = found[1].rstrip("/") if found else ""
-        if path != MANIFESTS:
+        path = settings.static_pod_path(machine)
+        is_missed = any(machine.manifest(name) and not machine.runs(name) for name in CONTROL_PLANE)
+        if path != MANIFESTS and is_missed:
             what = f'staticPodPath: "{path}"' if path else "staticPodPath is not set"
             why = (
                 f"the control plane's manifests are in {MANIFESTS}, but this kubelet looks elsewhere, so it "
@@ -318,30 +302,24 @@ def static_pod_path(facts: Facts) -> Iterator[Seen]:
                 machine.name,
                 what,
                 why,
-                f"staticPodPath: {MANIFESTS} in /var/lib/kubelet/config.yaml, then: systemctl restart kubelet",
+                f"correct staticPodPath in {settings.kubelet_file(machine)}, and restart the kubelet",
             )
 
 
 def cluster_dns(facts: Facts) -> Iterator[Seen]:
     service = facts.find(resources.SERVICES, "kube-system/kube-dns")
     address = get_in(service, "spec", "clusterIP")
-    for machine in facts.machines:
-        if facts.works(Need.LOOKUP, machine.name):
-            continue  # The user has another DNS server, such as a cache on each node.
-        for path in ("/var/lib/kubelet/config.yaml", "/var/lib/kubelet/kubelet-config.yaml"):
-            text = machine.files[path].text if path in machine.files else ""
-            configured = re.findall(r"^clusterDNS:\s*\[?\s*(?:\n\s*- )?[\"']?([0-9a-fA-F.:]+)", text, re.MULTILINE)
-            if text and address and list(map(ip_family.canonical, configured)) != [ip_family.canonical(address)]:
-                what = f"clusterDNS: {configured[0] if configured else '(not set)'}"
-                why = (
-                    f"the cluster's DNS is at {address} (Service kube-system/kube-dns): pods started here "
-                    "resolve no Service"
-                )
-                remedy = (
-                    f"clusterDNS: [{address}] in {path}, then: systemctl restart kubelet; running pods keep "
-                    "the old address until they are recreated"
-                )
-                yield Seen(machine.name, what, why, remedy)
+    for machine in facts.powered if address else ():
+        path = settings.kubelet_file(machine)
+        if not facts.find(resources.NODES, machine.node_name) or not settings.in_file(machine, path):
+            continue
+        if facts.works(Need.LOOKUP, machine.name) or facts.tried(Need.LOOKUP, Outcome.UNTRIED, machine.name):
+            continue  # The user may have another DNS server, such as a cache on each node.
+        configured = settings.dns_server(machine)
+        if ip_family.canonical(configured) != ip_family.canonical(address):
+            why = f"the Service kube-system/kube-dns is at {address}, and pods that start here resolve no Service"
+            remedy = f"correct clusterDNS in {path}, and restart the kubelet; only new pods get the new address"
+            yield Seen(machine.name, f"clusterDNS: {configured or '(not set)'}", why, remedy)
 
 
 CONDITIONS = (

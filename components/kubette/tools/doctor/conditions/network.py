@@ -11,7 +11,7 @@ from kubette.tools.doctor.facts import Container, Facts
 from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Match, Seen
 
 _DNS_PORT = 53
-_EDIT_COREFILE = "kubectl -n kube-system edit configmap coredns"
+_EDIT_COREFILE = "correct the Corefile: kubectl -n kube-system get configmap coredns -o yaml"
 _COREFILE_ERROR = re.compile(r"Error during parsing|Syntax error|plugin/\w+: ")
 _RELOAD = re.compile(r"reload failed|Corefile parse failed|Reloading complete")
 _CNI_FAILURE = re.compile(r"failed to setup network for sandbox|cni plugin not initialized|cni config")
@@ -32,8 +32,7 @@ def _corefile_fault(container: Container) -> Iterator[Seen]:
             why = "the Corefile forwards to a server that forwards back to CoreDNS, so CoreDNS exits at each start"
             yield Seen(where, "plugin/loop: Loop detected", why, _EDIT_COREFILE)
         elif _COREFILE_ERROR.search(told):
-            remedy = f"{_EDIT_COREFILE}; kubectl -n kube-system rollout restart deployment coredns"
-            yield Seen(where, told, "CoreDNS refuses the Corefile, and exits at each start", remedy)
+            yield Seen(where, told, "CoreDNS refuses the Corefile, and exits at each start", _EDIT_COREFILE)
         return
     reloads = [line for line in container.log if _RELOAD.search(line)]
     if reloads and "failed" in reloads[-1]:
@@ -70,7 +69,7 @@ def cni_broken(facts: Facts) -> Iterator[Seen]:
         first = _first_cni_file(facts, name)
         why = f"the runtime uses {first}, the first file by name" if first else "/etc/cni/net.d has no configuration"
         machine = facts.machine_of(name)
-        remedy = f"kubette ssh {machine.name if machine else name} -- ls /etc/cni/net.d /opt/cni/bin"
+        remedy = f"on {machine.name if machine else name}: ls /etc/cni/net.d /opt/cni/bin"
         yield Seen(f"node/{name}", message, f"no pod of this node gets an address; {why}", remedy)
 
 

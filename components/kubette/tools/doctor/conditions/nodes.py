@@ -6,9 +6,9 @@ from kubette.api import hollow_nodes
 from kubette.apimachinery import k8s, meta
 from kubette.client import resources
 from kubette.stdx.mappings import get_in
-from kubette.tools.doctor import reading
+from kubette.tools.doctor import reading, remedies, settings
 from kubette.tools.doctor.facts import Facts, Need
-from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Match, Seen
+from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Match, Remedy, Seen
 
 _PRESSURES = {
     "MemoryPressure": "the kubelet evicts pods, those over their memory requests first",
@@ -40,14 +40,14 @@ def not_ready(facts: Facts) -> Iterator[Seen]:
             if hollow_nodes.LABEL in meta.labels(node):
                 remedy = f"kubectl describe node {name}"
             elif machine is None:
-                remedy = f"no machine has this node name; if it was renamed: kubectl delete node {name}"
+                remedy = "no machine has this node name; if its machine was renamed, this Node is a leftover"
             elif machine.state == "running":
-                remedy = f"kubette ssh {machine.name} -- systemctl status kubelet"
+                remedy = f"on {machine.name}: systemctl status kubelet"
             else:
-                remedy = f"kubette machine start {machine.name}"
+                remedy = f"see the finding about {machine.name}, which is {machine.state}"
         else:
             why = "its kubelet is alive and says why it cannot take pods"
-            remedy = f"kubectl describe node {name}; kubette logs {machine.name if machine else name} kubelet"
+            remedy = f"kubectl describe node {name}; on its machine: journalctl -u kubelet -n 20"
         yield Seen(f"node/{name}", what, why, remedy)
 
 
@@ -55,8 +55,11 @@ def missing(facts: Facts) -> Iterator[Seen]:
     """Find machines that have joined, but have no Node."""
     known = {meta.key(node) for node in facts.all(resources.NODES)}
     for machine in facts.powered if facts.knows("nodes") else ():
-        joined = "/etc/kubernetes/kubelet.conf" in machine.files or "/var/lib/kubelet/kubeconfig" in machine.files
-        if joined and machine.node_name not in known:
+        own = machine.flags("kubelet").get("kubeconfig")
+        kubeconfigs = {own} if own else {settings.KUBELET_KUBECONFIG, "/var/lib/kubelet/kubeconfig"}
+        if kubeconfigs & machine.files.keys() and machine.node_name not in known:
+            is_refused = any("Unable to register" in line for line in machine.log("kubelet")[-20:])
+            can_register = kubeconfigs & settings.working_kubeconfigs(facts, machine) and not is_refused
             why = (
                 "the Node was deleted, or its kubelet cannot reach the API server; a kubelet registers its "
                 "node when it starts"
@@ -65,7 +68,7 @@ def missing(facts: Facts) -> Iterator[Seen]:
                 machine.name,
                 f'nodes "{machine.node_name}" not found',
                 why,
-                "systemctl restart kubelet; journalctl -u kubelet -n 20",
+                remedies.register_node(machine) if can_register else "journalctl -u kubelet -n 20",
             )
 
 
@@ -78,7 +81,7 @@ def cordoned(facts: Facts) -> Iterator[Seen]:
                 f"node/{name}",
                 "Ready,SchedulingDisabled" if meta.is_condition_true(node, "Ready") else "SchedulingDisabled",
                 why,
-                f"kubectl uncordon {name}",
+                remedies.uncordon(facts, name) or "uncordon it when its maintenance is over",
             )
 
 
@@ -97,7 +100,11 @@ def pressure(facts: Facts) -> Iterator[Seen]:
 
 
 def pod_cidr(facts: Facts) -> Iterator[Seen]:
+    flags = [machine.flags("kube-controller-manager") for machine in facts.control_planes]
+    allocates = any(each.get("allocate-node-cidrs") in ("", "true") for each in flags)
     for node in facts.all(resources.NODES):
+        if not allocates and (meta.is_condition_true(node, "Ready") or not facts.wants_cni):
+            continue  # Many network plugins manage the addresses themselves.
         if not get_in(node, "spec", "podCIDR") and reading.age_s(node, facts.now) > STARTING_S:
             name = meta.key(node)
             why = (
@@ -110,23 +117,25 @@ def pod_cidr(facts: Facts) -> Iterator[Seen]:
 def dns_down(facts: Facts) -> Iterator[Seen]:
     if not (facts.knows("services") and facts.knows("deployments")) or facts.works(Need.LOOKUP):
         return
+    if settings.field(settings.of_kubeadm(facts), "dns", "disabled"):
+        return
     what = ""
     why = ""
     deployment = facts.find(resources.DEPLOYMENTS, "kube-system/coredns")
     service = facts.find(resources.SERVICES, "kube-system/kube-dns")
-    remedy = "kubectl -n kube-system describe deployment coredns"
+    remedy: Remedy | str = "kubectl -n kube-system describe deployment coredns"
     if service is None:
         what = 'services "kube-dns" not found'
         why = "pods send DNS queries to an address that no Service has"
-        remedy = "kubeadm init phase addon coredns"
+        remedy = remedies.install_dns(facts) or "apply the manifest of the cluster's DNS"
     elif deployment is None:
         what = 'deployments.apps "coredns" not found'
         why = "the addon is not installed"
-        remedy = "kubeadm init phase addon coredns"
+        remedy = remedies.install_dns(facts) or "apply the manifest of the cluster's DNS"
     elif get_in(deployment, "spec", "replicas", default=1) == 0:
         what = "coredns 0/0"
         why = "it was scaled to 0"
-        remedy = "kubectl -n kube-system scale deployment coredns --replicas=2"
+        remedy = remedies.scale_dns(facts) or remedy
     elif not get_in(deployment, "status", "availableReplicas") and reading.age_s(deployment, facts.now) > STARTING_S:
         what = f"coredns 0/{deployment['spec'].get('replicas', 1)} available"
         why = "its pods do not become Ready"
@@ -143,14 +152,14 @@ def proxy_missing(facts: Facts) -> Iterator[Seen]:
     if not facts.knows("daemonsets") or facts.style != "kubeadm" or not facts.wants_proxy:
         return
     if not any(meta.key(d) == "kube-system/kube-proxy" for d in facts.all(resources.DAEMONSETS)):
-        if _has_own_proxy(facts):
+        if _has_own_proxy(facts) or settings.field(settings.of_kubeadm(facts), "proxy", "disabled"):
             return
         why = "Services have no proxy rules, so their addresses do not work, unless something else replaces kube-proxy"
         yield Seen(
             "kube-system/kube-proxy",
             'daemonsets.apps "kube-proxy" not found',
             why,
-            "kubeadm init phase addon kube-proxy",
+            remedies.install_proxy(facts) or "install it; see kubeadm init phase addon kube-proxy --help",
         )
         return
     running = {
@@ -194,7 +203,7 @@ def proxy_crashing(facts: Facts) -> Iterator[Seen]:
         if container and container.state == "CONTAINER_EXITED" and container.attempt:
             if told := reading.last_error(container.log[-2:]):
                 why = "kube-proxy exits at each start, so the rules of this node no longer follow the Services"
-                remedy = "kubectl -n kube-system edit configmap/kube-proxy daemonset/kube-proxy"
+                remedy = "kubectl -n kube-system get configmap/kube-proxy daemonset/kube-proxy -o yaml"
                 yield Seen(machine.name, told, why, remedy)
 
 

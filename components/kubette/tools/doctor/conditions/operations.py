@@ -10,7 +10,7 @@ def interrupted(facts: Facts) -> Iterator[Seen]:
     for operation in facts.operations:
         if operation["interrupted"]:
             why = "the command was killed or has failed, so parts of the cluster may be stopped or half made"
-            yield Seen("cluster", operation["message"], why, operation["remedy"])
+            yield Seen("cluster", operation["message"], why, "kubette status says how to finish it or give it up")
 
 
 def under_way(facts: Facts) -> Iterator[Seen]:

@@ -3,7 +3,7 @@
 import re
 from collections.abc import Iterator
 
-from kubette.api import taints, volumes
+from kubette.api import node_selectors, taints, volumes
 from kubette.apimachinery import k8s, meta
 from kubette.client import resources
 from kubette.stdx.mappings import get_in
@@ -42,34 +42,46 @@ _IMAGES = (
     "mongo",
     "rabbitmq",
 )
-# The first match gives the remedy, so the reasons that are easiest to fix come first.
+# These errors of a pull say nothing against the image's name.
+_PULL_ADVICE = (
+    (r"x509|HTTP response to HTTPS", "look at the registry's CA and scheme in the node's /etc/containerd/certs.d"),
+    (r"dial tcp|connection re|i/o timeout", "check that the registry runs, and that the node can reach it"),
+    (r"401 Unauthorized|403 Forbidden|no basic auth", "check the pod's imagePullSecrets"),
+    (r"Too Many Requests|toomanyrequests", "the registry limits your pulls, so wait or log in"),
+)
+# The first match gives the advice. Cordons and taints come last, because they keep pods off some nodes on purpose.
 _PHRASES = (
     (
-        r"Insufficient (\S+?)[,.]",
-        "no node has as much {0} left as the pod requests",
-        "lower resources.requests, or make room: kubectl describe nodes",
+        r"volume node affinity conflict|PersistentVolume's node affinity",
+        "its volume cannot be used on the nodes that could take it",
+        "the pod can run only where its volume is: kubectl describe pv; kubectl get nodes",
     ),
-    (r"were unschedulable", "nodes are cordoned", "kubectl get nodes; kubectl uncordon NODE"),
     (
-        r"untolerated taint \{([^}:,]+)",
-        "nodes have the taint {0} and the pod does not tolerate it",
-        "kubectl describe nodes; add a toleration, or remove the taint",
+        r"Insufficient (\S+)",
+        "nodes have less {0} left than the pod requests",
+        "lower resources.requests, or make room: kubectl describe nodes",
     ),
     (
         r"didn't match Pod's node affinity/selector",
-        "no node has the labels that nodeSelector or nodeAffinity ask for",
+        "nodes lack the labels that nodeSelector or nodeAffinity ask for",
         "kubectl get nodes --show-labels",
     ),
-    (r"didn't have free ports", "the hostPort is taken on every node", "kubectl get pods -A -o wide"),
+    (r"didn't have free ports", "the hostPort is taken", "kubectl get pods -A -o wide"),
     (
         r"didn't match pod (?:anti-)?affinity rules",
-        "pod affinity or anti-affinity leaves no node",
+        "pod affinity or anti-affinity rules nodes out",
         "look at spec.affinity",
     ),
     (r'persistentvolumeclaim "(\S+?)" not found', "the claim {0} does not exist", "kubectl get pvc; create it"),
     (r"unbound immediate PersistentVolumeClaims", "a claim has no volume yet", "kubectl get pvc; kubectl describe pvc"),
     (r"no nodes available", "the cluster has no node that takes pods", "kubectl get nodes"),
-    (r"Too many pods", "every node has as many pods as it may have", "kubectl describe nodes"),
+    (r"Too many pods", "nodes have as many pods as they may have", "kubectl describe nodes"),
+    (r"were unschedulable", "nodes are cordoned", "kubectl get nodes"),
+    (
+        r"untolerated taint \{([^}:,]+)",
+        "nodes have the taint {0} and the pod does not tolerate it",
+        "compare its tolerations with the taints: kubectl describe nodes",
+    ),
 )
 
 
@@ -114,13 +126,44 @@ def unschedulable(facts: Facts) -> Iterator[Seen]:
             named = message.replace(
                 "untolerated taint(s)", f"untolerated taint {{{' or '.join(_untolerated(pod, facts))}}}"
             )
-            decoded = [
-                (why.format(*found.groups()), remedy)
-                for pattern, why, remedy in _PHRASES
-                if (found := re.search(pattern, named))
-            ]
-            why = "; ".join(why for why, _ in decoded) or "no node passes the scheduler's filters"
-            yield Seen(_where(pod), f"Pending: {message}", why, decoded[0][1] if decoded else _describe(pod))
+            decoded = sorted(_decoded(reason, pod) for reason in _reasons(named))
+            why = "; ".join([*_volume_places(facts, pod), *(why for _, why, _ in decoded)])
+            yield Seen(_where(pod), f"Pending: {message}", why, decoded[0][2])
+
+
+def _reasons(message: str) -> list[str]:
+    """Split a scheduler's message into its reasons. What follows the first sentence is about preemption."""
+    sentence = re.sub(r"^\d+/\d+ nodes are available: ", "", message).partition(". ")[0]
+    return re.split(r", (?=\d+ )", sentence.removesuffix("."))
+
+
+def _decoded(reason: str, pod: k8s.Pod) -> tuple[int, str, str]:
+    """Return a reason's rank, its explanation and its advice. An unknown reason is quoted, and comes first."""
+    for rank, (pattern, why, advice) in enumerate(_PHRASES):
+        if found := re.search(pattern, reason):
+            return rank, why.format(*found.groups()), advice
+    return -1, f"the scheduler says: {reason}", _describe(pod)
+
+
+def _volume_places(facts: Facts, pod: k8s.Pod) -> Iterator[str]:
+    """Say to which nodes the pod's volumes tie it. The scheduler gives only its first reason for each node."""
+    for name in volumes.claims_of(pod):
+        claim = facts.find(resources.PERSISTENTVOLUMECLAIMS, f"{meta.namespace(pod)}/{name}")
+        volume = facts.find(resources.PERSISTENTVOLUMES, get_in(claim, "spec", "volumeName") or "")
+        if required := get_in(volume, "spec", "nodeAffinity", "required"):
+            nodes = [_with_state(node) for node in facts.all(resources.NODES) if _is_selected(node, required)]
+            yield f"the volume of its claim {name} is only on {', '.join(nodes) or 'a node that does not exist'}"
+
+
+def _is_selected(node: k8s.Node, selector: k8s.NodeSelector) -> bool:
+    terms = selector.get("nodeSelectorTerms") or ()
+    return any(node_selectors.term_matches(term, meta.labels(node), meta.name(node)) for term in terms)
+
+
+def _with_state(node: k8s.Node) -> str:
+    if get_in(node, "spec", "unschedulable"):
+        return f"{meta.name(node)} (cordoned)"
+    return meta.name(node) if meta.is_condition_true(node, "Ready") else f"{meta.name(node)} (NotReady)"
 
 
 def unnoticed(facts: Facts) -> Iterator[Seen]:
@@ -159,15 +202,20 @@ def image(facts: Facts) -> Iterator[Seen]:
         if waiting.get("reason") in ("ErrImagePull", "ImagePullBackOff", "InvalidImageName", "ErrImageNeverPull"):
             wanted = status.get("image") or ""
             near = reading.near(wanted.partition(":")[0], {*_IMAGES, *used} - {wanted.partition(":")[0]})
-            told = re.sub(r"^Back-off pulling image \S+: ", "", str(waiting.get("message") or ""))
-            tag = ", or it has no such tag" if ":" in wanted else ""
-            remedy = (
-                f"kubectl set image {_where(pod).partition(' ')[0]} {status['name']}=IMAGE{reading.in_namespace(pod)}, "
-                "or in the object that made the pod"
-            )
-            yield Seen(
-                _where(pod), f"{waiting['reason']}: {told}", f'no image "{wanted}" can be pulled{tag}{near}', remedy
-            )
+            told = _pull_error(facts, pod, wanted, waiting.get("message") or "")
+            cause = told.rpartition('": ')[2]  # What comes before it only repeats the image and its URL.
+            why = f'the image "{wanted}" cannot be pulled: {cause}'
+            advice = next((advice for pattern, advice in _PULL_ADVICE if re.search(pattern, told)), None)
+            if advice is None:
+                why += near
+            yield Seen(_where(pod), f"{waiting['reason']}: {told}", why, advice or _describe(pod))
+
+
+def _pull_error(facts: Facts, pod: k8s.Pod, image: str, message: str) -> str:
+    """Return the runtime's error. During a back-off, an older kubelet has it only in an event."""
+    if told := re.sub(r'^Back-off pulling image "[^"]*"(: )?', "", message):
+        return told
+    return next((each for each in reading.event_messages(facts, pod, "Failed") if f'"{image}"' in each), message)
 
 
 def crash_loop(facts: Facts) -> Iterator[Seen]:
@@ -187,6 +235,8 @@ def crash_loop(facts: Facts) -> Iterator[Seen]:
         )
         if ended.get("reason") == "OOMKilled":
             why = "it used more memory than its limit"
+        elif ended.get("reason") == "StartError" and message:
+            why = f"the runtime cannot start it: {message}"
         what = (
             f"{waiting['reason']}: {status['name']} ended with exit code {code} ({ended.get('reason', 'unknown')})"
             + (f": {message}" if message else "")
@@ -290,12 +340,10 @@ def stuck_terminating(facts: Facts) -> Iterator[Seen]:
                 remedy = "the controller that set them must remove them"
             elif ready.get("status") != "True":
                 why = f"its node {node} is not Ready: only its kubelet can say that the containers have ended"
-                remedy = (
-                    f"start {node} again, or: kubectl delete pod {metadata['name']} --force{reading.in_namespace(pod)}"
-                )
+                remedy = f"bring {node} back, because its containers may still run: kubectl describe node {node}"
             else:
                 why = "its kubelet has not reported the end of its containers"
-                remedy = f"kubette logs {node} kubelet"
+                remedy = f"on {node}: journalctl -u kubelet -n 20"
             yield Seen(_where(pod), "Terminating", why, remedy)
 
 
@@ -311,6 +359,10 @@ def claim_pending(facts: Facts) -> Iterator[Seen]:
                 if storage_class
                 else "it names no storage class, none is the default, and no volume fits"
             )
+            reasons = ("ProvisioningFailed", "VolumeMismatch", "FailedBinding", "WaitForPodScheduled")
+            told = reading.event_messages(facts, claim, *reasons)
+            if told := told or reading.event_messages(facts, claim, "ExternalProvisioning", "WaitForFirstConsumer"):
+                why = f"its controller says: {told[0]}"
             name = f"{claim['metadata']['name']}{reading.in_namespace(claim)}"
             yield Seen(
                 f"persistentvolumeclaim/{name}",

@@ -28,7 +28,7 @@ def machine_disk(facts: Facts) -> Iterator[Seen]:
             told = reading.last_error(log) or "".join(log[-1:])
             if _NO_ROOM.search(told) and not _NO_INOTIFY.search(told):
                 why = f"{component} has exited because its disk was full; {_HELD_BACK}"
-                remedy = f"kubette ssh {machine.name} -- df -h; free some space, and {component} starts again by itself"
+                remedy = f"on {machine.name}: df -h; free some space, and {component} starts again by itself"
                 yield Seen(machine.name, f"{component}: {told}", why, remedy, effects=_ALL_CONSEQUENCES)
 
 
@@ -50,7 +50,7 @@ def inotify(facts: Facts) -> Iterator[Seen]:
             f"all programs of this user share the limit fs.inotify.{sysctl}, and it is used up; kubette's own "
             "programs then poll their files, but upstream's kubelet and many images do not start"
         )
-        remedy = f"stop other clusters, or double the value of: sysctl fs.inotify.{sysctl}"
+        remedy = f"stop other clusters, or raise the limit fs.inotify.{sysctl}"
         yield Seen("host", f"inotify: {errors[0].partition('; ')[0]}", why, remedy, effects=tuple(effects))
 
 

@@ -5,10 +5,7 @@ from collections.abc import Iterator
 from kubette.tools.doctor.facts import Facts
 from kubette.tools.doctor.finding import NOTE, Condition, Seen
 
-_REMEDY = (
-    "get the real image with kubette load FILE, or connect the host "
-    "(an offline cluster also needs kubette down && kubette up --offline=false); then delete the pod"
-)
+_REMEDY = "new pods run the real image once it is loaded or can be pulled; see kubette load --help"
 
 
 def running(facts: Facts) -> Iterator[Seen]:

@@ -6,9 +6,9 @@ from collections.abc import Iterator
 
 from kubette.stdx import go_yaml, ip_family
 from kubette.stdx.mappings import get_in
-from kubette.tools.doctor import reading
+from kubette.tools.doctor import reading, remedies, settings
 from kubette.tools.doctor.conditions import api_configuration
-from kubette.tools.doctor.facts import CONTROL_PLANE, MANIFESTS, Container, Facts, Machine, Need
+from kubette.tools.doctor.facts import CONTROL_PLANE, MANIFESTS, Container, Facts, Machine, Manifest, Need
 from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Match, Seen
 
 _UNKNOWN_FLAG = re.compile(r"(?:unknown flag: --?|flag provided but not defined: --?)([\w-]+)")
@@ -49,7 +49,10 @@ def unparsable(facts: Facts) -> Iterator[Seen]:
                 what = f'"Could not process manifest file" err="{manifest.error}" path="{manifest.path}"'
                 why = "the kubelet cannot parse this file, so it stops the pod when it next rereads the directory"
                 yield Seen(
-                    machine.name, what, why, f"vi {manifest.path}; the kubelet reads it again by itself within 20 s"
+                    machine.name,
+                    what,
+                    why,
+                    f"correct {manifest.path}; the kubelet reads it again by itself within 20 s",
                 )
 
 
@@ -62,7 +65,7 @@ def unknown_field(facts: Facts) -> Iterator[Seen]:
                     "indented, and is silently dropped"
                 )
                 yield Seen(
-                    machine.name, f'unknown field "{path}"', why, f"kubectl explain pod.spec, then: vi {manifest.path}"
+                    machine.name, f'unknown field "{path}"', why, f"kubectl explain pod.spec; correct {manifest.path}"
                 )
 
 
@@ -81,12 +84,15 @@ def duplicate(facts: Facts) -> Iterator[Seen]:
                     "the kubelet reads every file of the directory whose name does not begin with a dot, so edits of "
                     f"{', '.join(hidden)} have no effect"
                 )
-                extra = " ".join(sorted(paths, key=len)[1:])
-                yield Seen(machine.name, f"the static pod {name} runs as {used} says", why, f"mv -i {extra} /root/")
+                copies = sorted(paths, key=lambda path: (path != f"{MANIFESTS}/{name}.yaml", len(path)))[1:]
+                remedy = remedies.move_manifests_aside(machine, copies)
+                yield Seen(machine.name, f"the static pod {name} runs as {used} says", why, remedy)
 
 
 def missing(facts: Facts) -> Iterator[Seen]:
     for machine in _kubeadm_control_planes(facts):
+        if settings.static_pod_path(machine) not in ("", MANIFESTS):
+            continue
         external = "etcd" not in machine.commands and not _is_local(
             machine.flags("kube-apiserver").get("etcd-servers", "127.0.0.1")
         )
@@ -101,8 +107,9 @@ def missing(facts: Facts) -> Iterator[Seen]:
                     f"the kubelet runs the manifests in this directory, so it stopped {component} when that file "
                     "was removed"
                 )
-                phase = "etcd local" if component == "etcd" else f"control-plane {component.removeprefix('kube-')}"
-                yield Seen(machine.name, what, why, f"move the file back, or recreate it: kubeadm init phase {phase}")
+                remedy = remedies.write_manifest(facts, machine, component)
+                search = f"move the file back; to look for it: find /etc /root /tmp -name '{component}.yaml*'"
+                yield Seen(machine.name, what, why, remedy or search)
 
 
 def _broken(machine: Machine) -> Iterator[Container]:
@@ -121,7 +128,7 @@ def wrong_flag(facts: Facts) -> Iterator[Seen]:
     for machine, component, flag, line in _refused_flags(facts):
         what = line.strip().removeprefix("Error: ")
         why = f"{component} does not start with --{flag}{reading.near(flag, machine.programs.get(component, ()))}"
-        yield Seen(machine.name, what, why, f"vi {machine.file_to_edit(component, f'--{flag}')}")
+        yield Seen(machine.name, what, why, f"correct {machine.file_to_edit(component, f'--{flag}')}")
 
 
 def _refused_flags(facts: Facts) -> Iterator[tuple[Machine, str, str, str]]:
@@ -160,7 +167,7 @@ def crash_loop(facts: Facts) -> Iterator[Seen]:
                     machine.name,
                     what,
                     why,
-                    f"crictl ps -a --name {container.name}; crictl logs ID; vi {MANIFESTS}/{container.name}.yaml",
+                    f"crictl ps -a --name {container.name}; crictl logs ID; cat {MANIFESTS}/{container.name}.yaml",
                     causes=_OF_LOST_LEASE if "leaderelection lost" in told else (),
                 )
 
@@ -184,9 +191,14 @@ def image(facts: Facts) -> Iterator[Seen]:
             near = reading.near(
                 component, [*CONTROL_PLANE, *(str(i).rpartition("/")[2].partition(":")[0] for i in used if i != wanted)]
             )
-            why = f"{manifest.path} names an image that cannot be pulled{near}"
+            cause = (reading.last_error(told) or told[-1]).rpartition('": ')[2].rstrip('"')
+            hint = "" if component in CONTROL_PLANE else near
+            why = f"{manifest.path} names an image that cannot be pulled: {cause}{hint}"
             yield Seen(
-                machine.name, f'Failed to pull image "{wanted}"', why, f"kubeadm config images list; vi {manifest.path}"
+                machine.name,
+                f'Failed to pull image "{wanted}"',
+                why,
+                f"check the registry, and the image in {manifest.path}",
             )
 
 
@@ -197,7 +209,7 @@ def file_missing(facts: Facts) -> Iterator[Seen]:
         near = reading.near(path, (other for other in machine.files if other.rpartition("/")[0] == folder))
         what = f"open {path}: no such file or directory"
         why = f"{component} is started with --{flag}={path}{near}"
-        yield Seen(machine.name, what, why, f"ls {folder}; vi {machine.file_to_edit(component, path)}")
+        yield Seen(machine.name, what, why, f"ls {folder}; correct {machine.file_to_edit(component, path)}")
 
 
 def _missing_files(facts: Facts) -> Iterator[tuple[Machine, str, str, str]]:
@@ -208,7 +220,25 @@ def _missing_files(facts: Facts) -> Iterator[tuple[Machine, str, str, str]]:
                 folder = value.rpartition("/")[0]
                 known = any(path.rpartition("/")[0] == folder for path in machine.files)
                 if _FILE_FLAG.search(flag) and value.startswith("/") and known and value not in machine.files:
-                    yield machine, component, flag, value
+                    if not _is_mounted_from_elsewhere(machine, component, value):
+                        yield machine, component, flag, value
+
+
+def _is_mounted_from_elsewhere(machine: Machine, component: str, path: str) -> bool:
+    """Return whether a path in a component's container leads to another path of the machine."""
+    manifest = machine.manifest(component)
+    if manifest is None or manifest.error:
+        return False
+    return any(source != inside and f"{path}/".startswith(f"{inside}/") for source, inside in _mounts(manifest))
+
+
+def _mounts(manifest: Manifest) -> Iterator[tuple[str, str]]:
+    """Yield each mount's path on the machine, and its path in the container."""
+    volumes = get_in(manifest.document or {}, "spec", "volumes") or []
+    sources = {volume.get("name"): get_in(volume, "hostPath", "path") for volume in volumes}
+    for mount in manifest.container.get("volumeMounts") or []:
+        inside = posixpath.normpath(mount.get("mountPath") or "/")
+        yield posixpath.normpath(sources.get(mount.get("name")) or inside), inside
 
 
 def host_path_missing(facts: Facts) -> Iterator[Seen]:
@@ -226,7 +256,7 @@ def host_path_missing(facts: Facts) -> Iterator[Seen]:
                         machine.name,
                         what,
                         f"{manifest.path} mounts a volume that it does not define",
-                        f"vi {manifest.path}",
+                        f"correct {manifest.path}",
                     )
             mounted = [
                 posixpath.normpath(str(mount.get("mountPath", ""))).rstrip("/")
@@ -257,16 +287,12 @@ def host_path_wrong(facts: Facts) -> Iterator[Seen]:
             if manifest is None or manifest.error or container.state != "CONTAINER_EXITED":
                 continue
             told = reading.last_error(container.log)
-            volumes = get_in(manifest.document or {}, "spec", "volumes") or []
-            sources = {volume.get("name"): get_in(volume, "hostPath", "path") for volume in volumes}
-            for mount in manifest.container.get("volumeMounts") or []:
-                inside = posixpath.normpath(mount.get("mountPath") or "/")
-                source = posixpath.normpath(sources.get(mount.get("name")) or inside)
+            for source, inside in _mounts(manifest):
                 # A hostPath of the type FileOrCreate gives an empty kubeconfig, and that error names no file.
                 is_empty = "no configuration" in told and inside == machine.flags(container.name).get("kubeconfig")
                 if source != inside and (is_empty or (inside in told and "no such file" in told)):
                     why = f"{container.name} sees the machine's {source} at {inside}"
-                    yield Seen(machine.name, told, why, f"correct that hostPath: vi {manifest.path}")
+                    yield Seen(machine.name, told, why, f"correct that hostPath in {manifest.path}")
 
 
 def _etcd_urls(machine: Machine) -> set[str]:
@@ -300,13 +326,16 @@ def etcd_endpoint(facts: Facts) -> Iterator[Seen]:
             is_shown_to_work = is_only_one and facts.works(Need.LIST) and len(list(facts.control_planes)) == 1
             if meanings & (own if is_local else listening) or is_shown_to_work:
                 continue
+            is_direct = is_local or any(f"{each.address}:" in url.replace("]", "") for each in facts.machines)
+            if not is_direct and facts.works(Need.WRITE) and not machine.has_ended("kube-apiserver"):
+                continue  # A DNS name or a load balancer may lead to etcd.
             scheme = url.replace("http://", "https://") in listening
             why = (
                 "etcd speaks TLS there: the address must begin with https://"
                 if scheme
                 else f"etcd listens at {', '.join(sorted(own or listening))}"
             )
-            remedy = f"vi {machine.file_to_edit('kube-apiserver', url)}"
+            remedy = f"correct {machine.file_to_edit('kube-apiserver', url)}"
             yield Seen(machine.name, f"kube-apiserver: --etcd-servers={url}", f"nothing listens there; {why}", remedy)
 
 
@@ -331,7 +360,7 @@ def authorization(facts: Facts) -> Iterator[Seen]:
         if "authorization-mode" in flags:
             modes = flags["authorization-mode"].split(",")
             what = f"kube-apiserver: --authorization-mode={flags['authorization-mode']}"
-            remedy = "--authorization-mode=Node,RBAC"
+            remedy = f"look at the modes in {machine.file_to_edit('kube-apiserver', '--authorization-mode')}"
         else:
             path = flags.get("authorization-config", "")
             modes = _authorizer_types(machine.files[path].text if path in machine.files else "")
@@ -341,6 +370,8 @@ def authorization(facts: Facts) -> Iterator[Seen]:
             continue
         if "AlwaysAllow" in modes:
             yield Seen(machine.name, what, "everybody who can log in may do everything", remedy)
+        elif {"Webhook", "ABAC"} & set(modes) and facts.works(Need.WRITE):
+            continue  # These can grant whatever RBAC and Node would.
         elif "RBAC" not in modes:
             why = "without RBAC, users, controllers and nodes lose their permissions and get Forbidden"
             yield Seen(machine.name, what, why, remedy)
@@ -371,7 +402,7 @@ def controllers_disabled(facts: Facts) -> Iterator[Seen]:
                 machine.name,
                 f"kube-controller-manager: --controllers={value}",
                 why,
-                "--controllers=*,bootstrapsigner,tokencleaner",
+                f"unless you mean that, correct {machine.file_to_edit('kube-controller-manager', '--controllers')}",
             )
 
 

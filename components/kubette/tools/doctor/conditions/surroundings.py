@@ -17,7 +17,7 @@ def port_taken(facts: Facts) -> Iterator[Seen]:
 def policies_without_effect(facts: Facts) -> Iterator[Seen]:
     refusal = facts.surroundings.get("policyRefusal")
     if refusal and facts.all(resources.NETWORKPOLICIES):
-        remedy = "modprobe nf_tables on the host, as root; then kubectl rollout restart -n kube-system ds/kube-proxy"
+        remedy = "kubette doctor --host says what the kernel lacks; kube-proxy must be restarted once it has that"
         yield Seen(
             "networkpolicies",
             "the policies are stored but not enforced, so every pod can reach every other",

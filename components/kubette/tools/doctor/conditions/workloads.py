@@ -5,24 +5,21 @@ from collections.abc import Iterator
 from kubette.apimachinery import k8s, meta
 from kubette.client import resources
 from kubette.stdx.mappings import get_in
-from kubette.tools.doctor import reading
-from kubette.tools.doctor.facts import Facts
+from kubette.tools.doctor import reading, remedies
+from kubette.tools.doctor.facts import Facts, Outcome
 from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Seen
+from kubette.tools.doctor.probes import targets
 
+_REVISION = "deployment.kubernetes.io/revision"
 _YOUNG_S = 5.0  # the time that a controller may need to react
-
-
-def _pods_of(facts: Facts, service: k8s.Service) -> list[k8s.Pod]:
-    selector = get_in(service, "spec", "selector") or {}
-    namespace = service["metadata"].get("namespace")
-    inside = (pod for pod in facts.all(resources.PODS) if pod["metadata"].get("namespace") == namespace)
-    return [pod for pod in inside if reading.matches(pod["metadata"].get("labels"), selector)]
 
 
 def _selecting(facts: Facts) -> Iterator[tuple[k8s.Service, list[k8s.Pod]]]:
     for service in facts.all(resources.SERVICES):
+        if get_in(service, "spec", "type") == "ExternalName":
+            continue  # It is only a name in DNS, and its selector is ignored.
         if get_in(service, "spec", "selector") and reading.age_s(service, facts.now) > _YOUNG_S:
-            yield service, _pods_of(facts, service)
+            yield service, reading.pods_of(facts, service)
 
 
 def _where(service: k8s.Service) -> str:
@@ -33,6 +30,16 @@ def selects_nothing(facts: Facts) -> Iterator[Seen]:
     for service, pods in _selecting(facts):
         # The cluster's own DNS has a condition of its own.
         if pods or meta.key(service) == "kube-system/kube-dns":
+            continue
+        if idle := _idle_workload(facts, service):
+            why = f"{idle} is scaled to 0"
+            yield Seen(
+                _where(service),
+                f"it has no endpoints, because {why}",
+                why,
+                "scale it up when you need it",
+                is_note=True,
+            )
             continue
         selector = service["spec"]["selector"]
         namespace = service["metadata"].get("namespace")
@@ -48,8 +55,18 @@ def selects_nothing(facts: Facts) -> Iterator[Seen]:
             _where(service),
             "Endpoints: <none>",
             why,
-            f"kubectl get pods --show-labels{reading.in_namespace(service)}; kubectl edit {_where(service)}",
+            f"kubectl get pods --show-labels{reading.in_namespace(service)}; kubectl describe {_where(service)}",
         )
+
+
+def _idle_workload(facts: Facts, service: k8s.Service) -> str | None:
+    for kind in ("deployment", "statefulset"):
+        for workload in facts.listed(f"{kind}s"):
+            labels = get_in(workload, "spec", "template", "metadata", "labels")
+            is_idle = meta.namespace(workload) == meta.namespace(service) and workload["spec"].get("replicas") == 0
+            if is_idle and reading.matches(labels, service["spec"]["selector"]):
+                return f"{kind}/{meta.name(workload)}"
+    return None
 
 
 def no_ready_endpoints(facts: Facts) -> Iterator[Seen]:
@@ -69,20 +86,24 @@ def no_ready_endpoints(facts: Facts) -> Iterator[Seen]:
 
 def target_port(facts: Facts) -> Iterator[Seen]:
     for service, pods in _selecting(facts):
-        declared = [
-            (port, c) for p in pods[:1] for c in get_in(p, "spec", "containers") or [] for port in c.get("ports") or []
-        ]
-        numbers = {port.get("containerPort") for port, _ in declared}
-        names = {port["name"] for port, _ in declared if port.get("name") is not None}
+        declared = reading.declared_ports(pods)
+        names = {port["name"] for port in declared if port.get("name")}
+        numbers = ", ".join(map(str, sorted({port["containerPort"] for port in declared})))
+        remedy = f"compare the targetPort with the port of the pods' server: kubectl describe {_where(service)}"
         for port in service["spec"].get("ports") or []:
-            target = port.get("targetPort", port.get("port"))
+            target = port.get("targetPort")
             if isinstance(target, str) and not target.isdigit() and pods and target not in names:
                 why = f"no container port of its pods is named {target}{reading.near(target, names)}"
-                yield Seen(_where(service), f"targetPort: {target}", why, f"kubectl edit {_where(service)}")
-            elif isinstance(target, int) and numbers and target not in numbers:
-                listed = ", ".join(map(str, sorted(number for number in numbers if number)))
-                why = f"its pods say that they listen on {listed}: connections are refused"
-                yield Seen(_where(service), f"targetPort: {target}", why, f"kubectl edit {_where(service)}")
+                yield Seen(_where(service), f"targetPort: {target}", why, remedy)
+        # A server may listen on a port that its pod does not declare, so only a connection can tell.
+        for port in reading.undeclared_ports(facts, service):
+            probe = next((each for each in facts.probes if each.subject == targets.port_subject(service, port)), None)
+            what = f"targetPort: {port['targetPort']}"
+            why = f"its pods say that they listen on {numbers}"
+            if probe and "refused" in probe.detail:
+                yield Seen(_where(service), what, f"{why}, and {probe.detail}", remedy)
+            elif probe is None or probe.outcome is not Outcome.WORKED:
+                yield Seen(_where(service), f"{what}, but {why}", why, remedy, is_note=True)
 
 
 def create_refused(facts: Facts) -> Iterator[Seen]:
@@ -108,7 +129,7 @@ def create_refused(facts: Facts) -> Iterator[Seen]:
             elif "admission webhook" in message:
                 why = "an admission webhook refuses its pods"
                 remedy = "kubectl get validatingwebhookconfigurations,mutatingwebhookconfigurations"
-            elif "serviceaccount" in message.lower():
+            elif "error looking up service account" in message:
                 why = "the service account that its pods name does not exist"
                 remedy = f"kubectl get serviceaccounts{reading.in_namespace(owner)}"
             yield Seen(
@@ -124,8 +145,24 @@ def progress(facts: Facts) -> Iterator[Seen]:
         condition = reading.condition(deployment, "Progressing")
         if condition.get("reason") == "ProgressDeadlineExceeded":
             name = f"deployment/{deployment['metadata']['name']}{reading.in_namespace(deployment)}"
-            why = "the new pods did not become available in time (progressDeadlineSeconds); the old ones still serve"
-            yield Seen(name, str(condition.get("message")), why, f"kubectl rollout undo {name}")
+            why = "the new pods did not become available in time (progressDeadlineSeconds)"
+            revision = _serving_revision(facts, deployment)
+            remedy = None
+            if revision and not deployment["spec"].get("paused"):
+                remedy = remedies.undo_rollout(facts, meta.namespace(deployment), meta.name(deployment), revision)
+            yield Seen(name, str(condition.get("message")), why, remedy or f"kubectl describe {name}")
+
+
+def _serving_revision(facts: Facts, deployment: k8s.Deployment) -> int | None:
+    """Return the newest earlier revision that has available pods. The previous one may be broken too."""
+    serving = []
+    for replica_set in facts.all(resources.REPLICASETS):
+        is_own = any(owner["uid"] == meta.uid(deployment) for owner in meta.owner_references(replica_set))
+        revision = meta.annotations(replica_set).get(_REVISION, "")
+        is_earlier = revision.isdecimal() and revision != meta.annotations(deployment).get(_REVISION)
+        if is_own and is_earlier and get_in(replica_set, "status", "availableReplicas"):
+            serving.append(int(revision))
+    return max(serving, default=None)
 
 
 def budget_blocks(facts: Facts) -> Iterator[Seen]:

@@ -146,7 +146,11 @@ async def _status(way: _Way) -> Object | str:
             status = await client.status()
     except _FAILURES as error:
         return _describe(error)
-    header = {"member_id": status.header.member_id, "cluster_id": status.header.cluster_id}
+    header = {
+        "member_id": status.header.member_id,
+        "cluster_id": status.header.cluster_id,
+        "revision": status.header.revision,
+    }
     fields = {
         "header": header,
         "version": status.version,

@@ -37,6 +37,7 @@ LISTED: tuple[Resource, ...] = (
     resources.CONFIGMAPS,
     resources.SECRETS,
     resources.PERSISTENTVOLUMECLAIMS,
+    resources.PERSISTENTVOLUMES,
     resources.RESOURCEQUOTAS,
     resources.PODDISRUPTIONBUDGETS,
     resources.CERTIFICATESIGNINGREQUESTS,

@@ -8,8 +8,8 @@ from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.client.resources import Resource
 from kubette.stdx.mappings import get_in
-from kubette.tools.doctor import reading
-from kubette.tools.doctor.facts import Facts
+from kubette.tools.doctor import reading, settings
+from kubette.tools.doctor.facts import Facts, Machine
 
 LEADERS = ("kube-controller-manager", "kube-scheduler")
 PATIENCE_S = 10.0  # A controller needs milliseconds, but it may be busy or just elected.
@@ -49,12 +49,17 @@ def is_leading(facts: Facts, leader: str) -> bool:
 
 
 def elected(facts: Facts) -> list[str]:
-    """Return the components that use leader election."""
-    electing = []
-    for name in LEADERS:
-        if all(machine.flags(name).get("leader-elect") != "false" for machine in facts.control_planes):
-            electing.append(name)
-    return electing
+    """Return the components that elect a leader with the lease of their own name."""
+    return [name for name in LEADERS if all(_has_usual_lease(machine, name) for machine in facts.control_planes)]
+
+
+def _has_usual_lease(machine: Machine, name: str) -> bool:
+    flags = machine.flags(name)
+    election = settings.in_file(machine, flags.get("config", "")).get("leaderElection")
+    elects = flags.get("leader-elect", settings.field(election, "leaderElect"))
+    lease = flags.get("leader-elect-resource-name") or settings.field(election, "resourceName")
+    namespace = flags.get("leader-elect-resource-namespace") or settings.field(election, "resourceNamespace")
+    return elects not in ("false", False) and lease in (None, name) and namespace in (None, "kube-system")
 
 
 def lags(facts: Facts) -> list[Lag]:

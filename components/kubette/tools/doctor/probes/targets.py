@@ -10,9 +10,9 @@ from typing import ClassVar
 
 from kubette.apimachinery import k8s, meta, selectors
 from kubette.client import resources
-from kubette.stdx import go_yaml, ip_family
+from kubette.stdx import ip_family
 from kubette.stdx.mappings import get_in
-from kubette.tools.doctor import reading
+from kubette.tools.doctor import reading, settings
 from kubette.tools.doctor.facts import Facts, Machine, Need
 
 BOOT_S = 15.0  # For this long after a boot, the API may still show the pods of the previous one as ready.
@@ -21,7 +21,6 @@ SERVICE_AGE_S_MIN = 2.0  # A lookup that comes too early would put "no such name
 DNS_CACHE_S = 35.0  # For this long, DNS may give the address of an earlier Service with the same name.
 ENDPOINTS_MAX = 8
 PROXY = "kube-proxy"
-_KUBELET_CONFIGS = ("/var/lib/kubelet/config.yaml", "/var/lib/kubelet/kubelet-config.yaml")
 _KUBECONFIGS = (
     "/etc/kubernetes/admin.conf",
     "/etc/kubernetes/super-admin.conf",
@@ -45,6 +44,7 @@ class Request:
     pod_uid: str = ""
     server: str = ""
     excuse: str = ""
+    server_name: str = ""  # what the certificate must have, if that is not the host of `server`
 
 
 @dataclass(frozen=True, slots=True)
@@ -90,6 +90,7 @@ def plan(facts: Facts, machine: Machine) -> list[Target]:
     if facts.knows("services") and facts.find(resources.NODES, machine.node_name):
         found += _pod_requests(facts, machine)
         found += _connections(facts, machine)
+        found += _doubtful_ports(facts, machine)
         found += _lookups(facts, machine)
     return found
 
@@ -114,13 +115,22 @@ def _system_pods(facts: Facts, app: str) -> list[k8s.Pod]:
 def _pod_requests(facts: Facts, machine: Machine) -> Iterator[Request]:
     running = {c.pod for c in machine.containers if c.namespace == "kube-system" and c.state == "CONTAINER_RUNNING"}
     # DNS pods go through the Service, which has a probe of its own. This way tests only their credentials.
-    servers = {PROXY: _proxy_server(facts), "kube-dns": f"https://{facts.endpoint}"}
+    servers = {PROXY: _proxy_server(facts), "kube-dns": f"https://{settings.running_server(facts)}"}
+    service_address = get_in(facts.find(resources.SERVICES, "default/kubernetes"), "spec", "clusterIP") or ""
     for app, server in servers.items():
         for pod in _system_pods(facts, app):
             is_ours = app == PROXY or any("coredns" in each["image"] for each in pod["spec"]["containers"])
             if is_ours and server and meta.name(pod) in running:
                 subject = f"pod/{meta.name(pod)}"
-                yield Request(subject, _OF_PROXY_AND_DNS, pod_uid=meta.uid(pod), server=server, excuse=_boot(machine))
+                name = "" if app == PROXY else service_address
+                yield Request(
+                    subject,
+                    _OF_PROXY_AND_DNS,
+                    pod_uid=meta.uid(pod),
+                    server=server,
+                    excuse=_boot(machine),
+                    server_name=name,
+                )
 
 
 def _proxy_server(facts: Facts) -> str:
@@ -174,6 +184,23 @@ def _connections(facts: Facts, machine: Machine) -> Iterator[Connection | ProxyH
         yield ProxyHealth(machine.address, excuse=excuse)
 
 
+def port_subject(service: k8s.Service, port: k8s.ServicePort) -> str:
+    return f"port {port['port']} of service/{meta.name(service)}{reading.in_namespace(service)}"
+
+
+def _doubtful_ports(facts: Facts, machine: Machine) -> Iterator[Connection]:
+    """Try each undeclared targetPort on one pod. Its own node does that, because no network policy keeps it out."""
+    for service in facts.all(resources.SERVICES):
+        pod = next((pod for pod in reading.pods_of(facts, service) if meta.is_condition_true(pod, "Ready")), None)
+        address = get_in(pod, "status", "podIP")
+        if not address or get_in(pod, "spec", "nodeName") != machine.node_name:
+            continue
+        for port in reading.undeclared_ports(facts, service):
+            if port.get("protocol", "TCP") == "TCP":
+                endpoint = (address, int(port["targetPort"]))
+                yield Connection(port_subject(service, port), *endpoint, endpoints=(endpoint,))
+
+
 def _is_proxied_everywhere(service: k8s.Service) -> bool:
     is_foreign = "service.kubernetes.io/service-proxy-name" in meta.labels(service)
     return not is_foreign and service["spec"].get("internalTrafficPolicy") != "Local"
@@ -202,7 +229,8 @@ def _is_guarded(facts: Facts, service: k8s.Service) -> bool:
 
 
 def _lookups(facts: Facts, machine: Machine) -> Iterator[Lookup]:
-    server, domain = _pod_resolver(facts, machine)
+    server = settings.dns_server(machine)
+    domain = settings.of_kubelet(machine, "cluster-domain", "clusterDomain") or facts.dns_domain
     excuse = _proxy_excuse(facts, machine) or _dns_excuse(facts)
     services = _services(facts)
     chosen = {meta.key(service): service for service in (*filter(_is_api, services), *services[:1])}
@@ -210,18 +238,6 @@ def _lookups(facts: Facts, machine: Machine) -> Iterator[Lookup]:
         name = f"{meta.name(service)}.{meta.namespace(service)}.svc.{domain}"
         must_match = _is_api(service) or reading.age_s(service, facts.now) > DNS_CACHE_S
         yield Lookup(name, server, service["spec"]["clusterIP"], must_match, excuse)
-
-
-def _pod_resolver(facts: Facts, machine: Machine) -> tuple[str, str]:
-    """Return the DNS server and the domain that the kubelet gives to pods."""
-    flags = machine.flags("kubelet")
-    path = next((path for path in (flags.get("config"), *_KUBELET_CONFIGS) if path in machine.files), None)
-    try:
-        config = go_yaml.load(machine.files[path].text) if path else {}
-        server = flags.get("cluster-dns", "").split(",")[0] or config["clusterDNS"][0]
-        return str(server), str(flags.get("cluster-domain") or config.get("clusterDomain") or facts.dns_domain)
-    except (go_yaml.YamlError, LookupError, TypeError, AttributeError):
-        return "", ""  # Other conditions report such a configuration.
 
 
 def _dns_excuse(facts: Facts) -> str:

@@ -1,0 +1,352 @@
+"""Pure: every command with which the doctor tells a user to change something.
+
+A condition may use a remedy only if scripts/judging/breakages.yaml has a breakage for that pair. A test applies each
+breakage, types the remedy as it is printed, and sees the symptom go. All other advice only says where to look.
+
+A remedy takes its values from the cluster's own configuration, and saves each file that it replaces. It returns None
+if the cluster lacks something that its commands need.
+"""
+
+import posixpath
+import re
+from collections.abc import Iterable, Sequence
+from shlex import join, quote
+
+from kubette.client import resources
+from kubette.stdx import ip_family
+from kubette.tools.doctor import settings
+from kubette.tools.doctor.facts import CONTROL_PLANE, Certificate, Facts, Machine
+from kubette.tools.doctor.finding import HOST, Command, Remedy
+from kubette.tools.doctor.settings import ADMIN_KUBECONFIG, KUBELET_KUBECONFIG, ROOT_KUBECONFIG
+
+_PKI = "/etc/kubernetes/pki"
+_KUBELET_CLIENT = "/var/lib/kubelet/pki/kubelet-client-"
+# The directory is new each time, so a remedy that is typed twice does not overwrite what it has saved.
+_MAKE_ASIDE = "aside=$(mktemp -d /root/aside-XXXX)"
+_KUBECONFIGS = re.compile(r"/etc/kubernetes/(admin|super-admin|scheduler|controller-manager)\.conf")
+_LEAVES = {
+    "ca": re.compile(rf"{_PKI}/apiserver(-kubelet-client)?\.crt|{_KUBECONFIGS.pattern} \(client certificate\)"),
+    "etcd/ca": re.compile(rf"{_PKI}/(apiserver-etcd-client|etcd/(server|peer|healthcheck-client))\.crt"),
+    "front-proxy-ca": re.compile(rf"{_PKI}/front-proxy-client\.crt"),
+}
+
+
+def _on(machine: str, name: str, *lines: str, caution: str = "") -> Remedy:
+    return Remedy(name, tuple(Command(machine, line) for line in lines), caution)
+
+
+def _kubette(facts: Facts, name: str, words: str) -> Remedy:
+    flag = f" --name {facts.name}" if facts.name else ""
+    return _on(HOST, name, f"kubette {words}{flag}")
+
+
+def _kubectl(facts: Facts, name: str, words: str, caution: str = "") -> Remedy | None:
+    """Run kubectl on a control plane. On the host, its current context may be another cluster."""
+    for machine in facts.control_planes:
+        working = settings.working_kubeconfigs(facts, machine)
+        for path in (ADMIN_KUBECONFIG, "/var/lib/kubernetes/admin.kubeconfig"):
+            if path in working:
+                is_default = ROOT_KUBECONFIG in working and _are_equal(machine, path, ROOT_KUBECONFIG)
+                flag = "" if is_default else f" --kubeconfig={path}"
+                return _on(machine.name, name, f"kubectl {words}{flag}", caution=caution)
+    return None
+
+
+def _are_equal(machine: Machine, one: str, other: str) -> bool:
+    return settings.in_file(machine, one) == settings.in_file(machine, other)
+
+
+def _with_kubeadm(facts: Facts) -> list[Machine]:
+    """Return the control planes on which kubeadm can read the cluster's configuration."""
+    machines = facts.control_planes if settings.of_kubeadm(facts) else ()
+    return [machine for machine in machines if ADMIN_KUBECONFIG in settings.working_kubeconfigs(facts, machine)]
+
+
+def _certificate(machine: Machine, path: str) -> Certificate | None:
+    return next((each for each in machine.certificates if each.path == path), None)
+
+
+def _can_sign(facts: Facts, machine: Machine, authority: str = "ca") -> bool:
+    """Return whether a machine has a valid CA with its key, and the API server's certificate shows it to be in use."""
+    ca = _certificate(machine, f"{_PKI}/{authority}.crt")
+    serving = _certificate(machine, machine.flags("kube-apiserver").get("tls-cert-file", ""))
+    if ca is None or serving is None or machine.state != "running":
+        return False
+    is_in_use = authority != "ca" or serving.signer_key == ca.key
+    has_key = machine.keys.get(f"{_PKI}/{authority}.key") == ca.key
+    return is_in_use and has_key and ca.not_before <= facts.now < ca.not_after
+
+
+def _restart(machine: Machine, components: Sequence[str]) -> list[str]:
+    """Return the commands that restart components. The kubelet starts a static pod's stopped container again."""
+    units = [name for name in components if settings.field(machine.units, name, "LoadState") == "loaded"]
+    lines = [f"systemctl restart {name}" for name in units if not machine.manifest(name)]
+    if names := "|".join(filter(machine.manifest, components)):
+        lines.append(f"crictl ps -q --namespace kube-system --name '^({names})$' | xargs -r crictl stop --timeout 10")
+    return lines
+
+
+def _readers(machine: Machine, kubeconfig: str) -> list[str]:
+    if kubeconfig == KUBELET_KUBECONFIG:
+        return ["kubelet"]
+    return [name for name in machine.commands if machine.flags(name).get("kubeconfig") == kubeconfig]
+
+
+def start_cluster(facts: Facts) -> Remedy:
+    return _kubette(facts, "start-cluster", "up")
+
+
+def start_machine(facts: Facts, machine: Machine) -> Remedy:
+    return _kubette(facts, "start-machine", f"machine start {machine.name}")
+
+
+def resume_machine(facts: Facts, machine: Machine) -> Remedy:
+    return _kubette(facts, "resume-machine", f"machine resume {machine.name}")
+
+
+def start_unit(machine: Machine, unit: str) -> Remedy:
+    return _on(machine.name, "start-unit", f"systemctl start {unit}")
+
+
+def reload_unit(machine: Machine, unit: str) -> Remedy:
+    caution = f"this puts the edit into effect, so read it first: systemctl cat {unit}"
+    return _on(machine.name, "reload-unit", "systemctl daemon-reload", f"systemctl restart {unit}", caution=caution)
+
+
+def enable_unit(machine: Machine, unit: str) -> Remedy:
+    return _on(machine.name, "enable-unit", f"systemctl enable {unit}")
+
+
+def unmask_unit(machine: Machine, unit: str) -> Remedy:
+    return _on(machine.name, "unmask-unit", f"systemctl unmask {unit}", f"systemctl enable --now {unit}")
+
+
+def register_node(machine: Machine) -> Remedy:
+    caution = "leave this out if you are retiring the machine; the new Node lacks labels and taints that you added"
+    return _on(machine.name, "register-node", "systemctl restart kubelet", caution=caution)
+
+
+def join_worker(facts: Facts, machine: Machine) -> Remedy | None:
+    peers = _with_kubeadm(facts)
+    if not peers or f"{_PKI}/ca.crt" in machine.files:
+        return None
+    token = f"kubeadm token create --print-join-command --kubeconfig={ADMIN_KUBECONFIG}"
+    lines = (f"join=$(ssh {peers[0].name} {token})", f"$join --node-name={quote(machine.node_name)}")
+    return _on(machine.name, "join-worker", *lines)
+
+
+def make_private(machine: Machine, path: str) -> Remedy | None:
+    if settings.has_other_users(machine):
+        return None
+    return _on(machine.name, "make-private", f"chmod go-rwx {quote(path)}")
+
+
+def give_data_to_etcd(machine: Machine, user: str, path: str) -> Remedy:
+    lines = (join(["chown", "-R", f"{user}:", path]), "systemctl reset-failed etcd", "systemctl restart etcd")
+    return _on(machine.name, "give-data-to-etcd", *lines)
+
+
+def move_manifests_aside(machine: Machine, paths: Iterable[str]) -> Remedy:
+    caution = "the manifest that stays then takes effect, so compare the files first"
+    return _on(machine.name, "move-manifests-aside", _MAKE_ASIDE, f"mv {join(paths)} $aside", caution=caution)
+
+
+def _stored(config_map: str, template: str) -> str:
+    return f"kubectl --kubeconfig={ADMIN_KUBECONFIG} -n kube-system get configmap {config_map} -o jsonpath='{template}'"
+
+
+def _phase(words: str, *more_documents: str) -> list[str]:
+    """Return the commands for a phase of kubeadm init. Without --config, it would use kubeadm's defaults."""
+    return [
+        "config=$(mktemp)",
+        _stored("kubeadm-config", "{.data.ClusterConfiguration}") + " >$config",
+        *(f"{command} >>$config" for command in more_documents),
+        f"kubeadm init phase {words} --config=$config",
+    ]
+
+
+def write_manifest(facts: Facts, machine: Machine, component: str) -> Remedy | None:
+    # The other manifests depend on the node's address and on etcd's members, which the stored configuration lacks.
+    if component not in ("kube-scheduler", "kube-controller-manager") or machine not in _with_kubeadm(facts):
+        return None
+    caution = "if you still have the file, move it back instead, because the new one lacks your edits and patches"
+    lines = _phase(f"control-plane {component.removeprefix('kube-')}")
+    return _on(machine.name, "write-manifest", *lines, caution=caution)
+
+
+def install_dns(facts: Facts) -> Remedy | None:
+    machines = _with_kubeadm(facts)
+    return _on(machines[0].name, "install-dns", *_phase("addon coredns")) if machines else None
+
+
+def install_proxy(facts: Facts) -> Remedy | None:
+    if not settings.field(facts.find(resources.CONFIGMAPS, "kube-system/kube-proxy"), "data", "config.conf"):
+        return None
+    has_endpoint = settings.of_kubeadm(facts).get("controlPlaneEndpoint")
+    for machine in _with_kubeadm(facts):
+        # Without an endpoint, kubeadm points kube-proxy at the machine's default address and port.
+        if has_endpoint or facts.endpoint == ip_family.host_port(machine.address, 6443):
+            own = _stored("kube-proxy", r'{"\n---\n"}{.data.config\.conf}')
+            return _on(machine.name, "install-proxy", *_phase("addon kube-proxy", own))
+    return None
+
+
+def renew_certificates(facts: Facts, machine: Machine, path: str) -> Remedy | None:
+    authority = next((name for name, leaves in _LEAVES.items() if leaves.fullmatch(path)), None)
+    # Without a kubelet, nothing would start the stopped containers again.
+    if authority is None or not _can_sign(facts, machine, authority) or not machine.runs("kubelet"):
+        return None
+    lines = [_MAKE_ASIDE, "cp -a /etc/kubernetes $aside", "kubeadm certs renew all", *_restart(machine, CONTROL_PLANE)]
+    caution = "this renews all of kubeadm's certificates on the machine and restarts its control plane, so type it once"
+    return _on(machine.name, "renew-certificates", *lines, caution=caution)
+
+
+def renew_kubeconfig(facts: Facts, machine: Machine, path: str) -> Remedy | None:
+    has_client = _certificate(machine, f"{path} (client certificate)")
+    if not (_KUBECONFIGS.fullmatch(path) and has_client and _can_sign(facts, machine) and machine.runs("kubelet")):
+        return None
+    lines = [_MAKE_ASIDE, f"cp -a {path} $aside", f"kubeadm certs renew {posixpath.basename(path)}"]
+    return _on(machine.name, "renew-kubeconfig", *lines, *_restart(machine, _readers(machine, path)))
+
+
+def copy_admin_kubeconfig(facts: Facts, machine: Machine) -> Remedy | None:
+    old = _certificate(machine, f"{ROOT_KUBECONFIG} (client certificate)")
+    new = _certificate(machine, f"{ADMIN_KUBECONFIG} (client certificate)")
+    users = settings.in_file(machine, ROOT_KUBECONFIG).get("users")
+    is_copy = old and new and old.subject == new.subject and isinstance(users, list) and len(users) == 1
+    if not is_copy or ADMIN_KUBECONFIG not in settings.working_kubeconfigs(facts, machine):
+        return None
+    lines = (_MAKE_ASIDE, f"mv {ROOT_KUBECONFIG} $aside", f"cp {ADMIN_KUBECONFIG} {ROOT_KUBECONFIG}")
+    return _on(machine.name, "copy-admin-kubeconfig", *lines)
+
+
+def set_server(facts: Facts, machine: Machine, path: str) -> Remedy | None:
+    clusters = settings.in_file(machine, path).get("clusters")
+    url = f"https://{facts.endpoint}"
+    working = {settings.server(m, each) for m in facts.powered for each in settings.working_kubeconfigs(facts, m)}
+    # The user's own kubeconfig may be meant for another cluster.
+    if path == ROOT_KUBECONFIG or url not in working or not isinstance(clusters, list) or len(clusters) != 1:
+        return None
+    name = str(settings.field(clusters[0], "name"))
+    change = join(["kubectl", "config", "set-cluster", name, f"--server={url}", f"--kubeconfig={path}"])
+    lines = [_MAKE_ASIDE, f"cp -a {quote(path)} $aside", change, *_restart(machine, _readers(machine, path))]
+    return _on(machine.name, "set-server", *lines)
+
+
+def add_serving_names(facts: Facts, machine: Machine, old: Certificate, missing: Sequence[str]) -> Remedy | None:
+    if old.path != f"{_PKI}/apiserver.crt" or not _can_sign(facts, machine) or not machine.runs("kubelet"):
+        return None
+    stored = settings.of_kubeadm(facts)
+    configured = settings.field(stored, "apiServer", "certSANs")
+    names = [*old.names, *missing, *map(str, configured if isinstance(configured, list) else ())]
+    flags = {
+        "apiserver-advertise-address": settings.api_address(machine),
+        "control-plane-endpoint": facts.endpoint,
+        "service-cidr": machine.flags("kube-apiserver").get("service-cluster-ip-range"),
+        "service-dns-domain": settings.field(stored, "networking", "dnsDomain"),
+        "apiserver-cert-extra-sans": ",".join(dict.fromkeys(names)),
+    }
+    lines = [
+        _MAKE_ASIDE,
+        f"mv {_PKI}/apiserver.crt {_PKI}/apiserver.key $aside",
+        f"kubeadm init phase certs apiserver {join(f'--{flag}={value}' for flag, value in flags.items() if value)}",
+    ]
+    return _on(machine.name, "add-serving-names", *lines, *_restart(machine, ["kube-apiserver"]))
+
+
+def sign_own_kubelet(facts: Facts, machine: Machine) -> Remedy | None:
+    """Give a control plane's kubelet new credentials. This needs no API server, which may be waiting for it."""
+    if not _can_sign(facts, machine):
+        return None
+    address = settings.api_address(machine)
+    flags = [
+        f"--node-name={machine.node_name}",
+        f"--apiserver-advertise-address={address}",
+        f"--apiserver-bind-port={machine.api_port}",
+        f"--control-plane-endpoint={facts.endpoint or ip_family.host_port(address, machine.api_port)}",
+    ]
+    make = f"kubeadm init phase kubeconfig kubelet --kubeconfig-dir=$aside/new {join(flags)}"
+    return _with_new_kubelet_conf(machine, "sign-own-kubelet", make)
+
+
+def sign_worker_kubelet(facts: Facts, machine: Machine) -> Remedy | None:
+    signer = next((each for each in _with_kubeadm(facts) if _can_sign(facts, each)), None)
+    if signer is None:
+        return None
+    sign = f"kubeadm kubeconfig user --org=system:nodes --client-name=system:node:{quote(machine.node_name)}"
+    return _with_new_kubelet_conf(machine, "sign-worker-kubelet", f"ssh {signer.name} {sign} >$aside/new/kubelet.conf")
+
+
+def _with_new_kubelet_conf(machine: Machine, name: str, make: str) -> Remedy | None:
+    flags = machine.flags("kubelet")
+    has_usual_files = flags.get("kubeconfig", KUBELET_KUBECONFIG) == KUBELET_KUBECONFIG and "cert-dir" not in flags
+    rotates = settings.of_kubelet(machine, "rotate-certificates", "rotateCertificates") in (True, "true")
+    if not has_usual_files or not rotates:
+        return None
+    old = [KUBELET_KUBECONFIG] if KUBELET_KUBECONFIG in machine.files else []
+    if any(path.startswith(_KUBELET_CLIENT) for path in machine.files):
+        old.append(f"{_KUBELET_CLIENT}*")
+    return _on(
+        machine.name,
+        name,
+        _MAKE_ASIDE,
+        "mkdir $aside/new",
+        make,  # If this fails, nothing has been touched.
+        *([f"mv {' '.join(old)} $aside"] if old else []),
+        f"install -m 600 $aside/new/kubelet.conf {KUBELET_KUBECONFIG}",
+        "systemctl restart kubelet",
+        # The kubeconfig must name the file that the kubelet rotates, or it expires again in a year.
+        f"timeout 90 sh -c 'until test -e {_KUBELET_CLIENT}current.pem; do sleep 1; done'",
+        "kubeadm init phase kubelet-finalize all",
+    )
+
+
+def bind_administrators(facts: Facts) -> Remedy | None:
+    path = "/etc/kubernetes/super-admin.conf"
+    group = "kubeadm:cluster-admins"
+    for machine in facts.control_planes:
+        has_rbac = "RBAC" in machine.flags("kube-apiserver").get("authorization-mode", "")
+        if has_rbac and path in settings.working_kubeconfigs(facts, machine):
+            binding = f"clusterrolebinding {group} --clusterrole=cluster-admin --group={group}"
+            return _on(machine.name, "bind-administrators", f"kubectl --kubeconfig={path} create {binding}")
+    return None
+
+
+def free_etcd_space(facts: Facts, revision: int) -> Remedy | None:
+    names = {"endpoints": "etcd-servers", "cacert": "etcd-cafile", "cert": "etcd-certfile", "key": "etcd-keyfile"}
+    for machine in facts.powered:
+        flags = machine.flags("kube-apiserver")
+        if not revision or not machine.etcd or machine.etcd.error or "etcd-servers" not in flags:
+            continue
+        etcdctl = join(["etcdctl", *(f"--{ours}={flags[its]}" for ours, its in names.items() if its in flags)])
+        lines = [
+            f"etcdctl={quote(f'{etcdctl} --command-timeout=60s')}",
+            # The compaction fails if the API server has got there first, and the rest is needed all the same.
+            f"{{ $etcdctl compact --physical {revision}; $etcdctl defrag --cluster; }}",
+            "$etcdctl alarm disarm",
+        ]
+        caution = "this drops the keys' history; if the alarm returns, the data needs a larger --quota-backend-bytes"
+        return _on(machine.name, "free-etcd-space", *lines, caution=caution)
+    return None
+
+
+def uncordon(facts: Facts, node: str) -> Remedy | None:
+    return _kubectl(facts, "uncordon", f"uncordon {node}", "finish the node's maintenance first")
+
+
+def scale_dns(facts: Facts) -> Remedy | None:
+    return _kubectl(facts, "scale-dns", "-n kube-system scale deployment coredns --replicas=2")
+
+
+def restart_system_pods(facts: Facts, workload: str) -> Remedy | None:
+    return _kubectl(facts, "restart-system-pods", f"-n kube-system rollout restart {workload}")
+
+
+def approve_serving_request(facts: Facts, request: str) -> Remedy | None:
+    caution = f"first check that it asks only for the node's own names: kubectl describe csr {quote(request)}"
+    return _kubectl(facts, "approve-serving-request", f"certificate approve {quote(request)}", caution)
+
+
+def undo_rollout(facts: Facts, namespace: str, name: str, revision: int) -> Remedy | None:
+    words = f"rollout undo deployment/{name} -n {namespace} --to-revision={revision}"
+    return _kubectl(facts, "undo-rollout", words, "this gives up the new revision, and returns to the one that serves")

@@ -1,0 +1,126 @@
+"""Pure: reads how a cluster is set up from its own configuration. It may be nothing like what `kubette up` makes."""
+
+from collections import Counter
+from typing import Any
+
+from kubette.apimachinery import meta
+from kubette.client import resources
+from kubette.stdx import go_yaml, ip_family
+from kubette.stdx.mappings import get_in
+from kubette.tools.doctor import reading
+from kubette.tools.doctor.facts import Facts, Machine, Need, Outcome
+
+ADMIN_KUBECONFIG = "/etc/kubernetes/admin.conf"
+KUBELET_KUBECONFIG = "/etc/kubernetes/kubelet.conf"
+ROOT_KUBECONFIG = "/root/.kube/config"
+_KUBELET_CONFIGS = ("/var/lib/kubelet/config.yaml", "/var/lib/kubelet/kubelet-config.yaml")
+
+
+def _mapping(text: str) -> dict[str, Any]:
+    try:
+        document = go_yaml.load(text)
+    except go_yaml.YamlError:
+        return {}  # The component refuses such a file, and says why.
+    return document if isinstance(document, dict) else {}
+
+
+def field(document: object, *keys: str) -> Any:
+    """Return a nested field, or None. The user's file may have any type at any level."""
+    for key in keys:
+        document = document.get(key) if isinstance(document, dict) else None
+    return document
+
+
+def of_kubeadm(facts: Facts) -> dict[str, Any]:
+    """Return the ClusterConfiguration that kubeadm has stored, if the API server lists it."""
+    stored = facts.find(resources.CONFIGMAPS, "kube-system/kubeadm-config")
+    return _mapping(get_in(stored, "data", "ClusterConfiguration") or "")
+
+
+def in_file(machine: Machine, path: str) -> dict[str, Any]:
+    return _mapping(machine.files[path].text) if path in machine.files else {}
+
+
+def kubelet_file(machine: Machine) -> str:
+    """Return the kubelet's configuration file. If its command line is unknown, try the usual places."""
+    if _knows_kubelet_flags(machine) or "config" in machine.flags("kubelet"):
+        return machine.flags("kubelet").get("config", "")
+    return next((path for path in _KUBELET_CONFIGS if path in machine.files), "")
+
+
+def of_kubelet(machine: Machine, flag: str, *keys: str) -> Any:
+    """Return a setting of the kubelet. Its flag wins over the field of its configuration file."""
+    return machine.flags("kubelet").get(flag) or field(in_file(machine, kubelet_file(machine)), *keys)
+
+
+def _knows_kubelet_flags(machine: Machine) -> bool:
+    words = machine.commands.get("kubelet", ())
+    return bool(words) and not any("$" in word for word in words)
+
+
+def is_standalone(machine: Machine) -> bool:
+    """Return whether a kubelet is meant to run its static pods without any API server."""
+    has_joined = KUBELET_KUBECONFIG in machine.files or "kubeconfig" in machine.flags("kubelet")
+    return _knows_kubelet_flags(machine) and not has_joined
+
+
+def static_pod_path(machine: Machine) -> str:
+    return str(of_kubelet(machine, "pod-manifest-path", "staticPodPath") or "").rstrip("/")
+
+
+def dns_server(machine: Machine) -> str:
+    """Return the first DNS server that the kubelet gives to pods."""
+    servers = of_kubelet(machine, "cluster-dns", "clusterDNS") or ""
+    return str(servers[0]) if isinstance(servers, list) else str(servers).split(",")[0]
+
+
+def node_name(facts: Facts, machine: Machine) -> str:
+    """Return the name of a machine's Node. After a reset, only the Node's address tells which one that is."""
+    if KUBELET_KUBECONFIG in machine.files or facts.find(resources.NODES, machine.node_name):
+        return machine.node_name
+    for node in facts.all(resources.NODES):
+        addresses = [each.get("address") for each in get_in(node, "status", "addresses") or ()]
+        if machine.address in addresses and not facts.machine_of(meta.name(node)):
+            return meta.name(node)
+    return machine.node_name
+
+
+def api_address(machine: Machine) -> str:
+    return machine.flags("kube-apiserver").get("advertise-address") or machine.address
+
+
+def server(machine: Machine, kubeconfig: str) -> str:
+    return reading.kubeconfig_server(machine.files[kubeconfig].text) if kubeconfig in machine.files else ""
+
+
+def endpoint(facts: Facts) -> str:
+    """Return the HOST:PORT at which the cluster's clients are meant to reach the API, or an empty string."""
+    published = get_in(facts.find(resources.CONFIGMAPS, "kube-public/cluster-info"), "data", "kubeconfig")
+    votes = Counter([reading.kubeconfig_server(published or "")])
+    for machine in facts.machines:
+        own = machine.flags("kubelet").get("kubeconfig", KUBELET_KUBECONFIG)
+        votes.update(server(machine, path) for path in (ADMIN_KUBECONFIG, "/etc/kubernetes/super-admin.conf", own))
+    # Any one of these files may be the broken one.
+    url = next((url for url, _ in votes.most_common() if url), "")
+    return url.removeprefix("https://").rstrip("/")
+
+
+def running_server(facts: Facts) -> str:
+    """Return the HOST:PORT of one API server that runs, without any load balancer in front of it."""
+    for machine in facts.powered:
+        if machine.runs("kube-apiserver"):
+            return ip_family.host_port(api_address(machine), machine.api_port)
+    return facts.endpoint
+
+
+def working_kubeconfigs(facts: Facts, machine: Machine) -> set[str]:
+    return {probe.subject for probe in facts.tried(Need.CLIENT, Outcome.WORKED, machine.name)}
+
+
+def has_other_users(machine: Machine) -> bool:
+    """Return whether a component runs as another user than root, and so may depend on the modes of files."""
+    users = [unit.get("User") for unit in machine.units.values()]
+    for manifest in machine.manifests:
+        users.append(field(manifest.document, "spec", "securityContext", "runAsUser"))
+        users.append(field(manifest.container, "securityContext", "runAsUser"))
+    return any(user and user not in ("root", "0") for user in users)

@@ -1,0 +1,158 @@
+"""Causes each condition for which the doctor prints commands, types them as printed, and sees the symptom go.
+
+The cases come from scripts/judging/breakages.yaml. A remedy heals the cluster, so the next case can use it too.
+"""
+
+import random
+import re
+import subprocess
+from collections.abc import Callable, Iterator
+from pathlib import Path
+
+import pytest
+
+from harness.clusters import doctor_visits, unusual_cluster
+from harness.clusters.cluster import KUBETTE, UP_TIMEOUT_S, Cluster
+from harness.processes.eventually import eventually
+from harness.session import rotation
+from judging import breakages
+from judging.breakages import UNITS, Breakage
+from kubette.stdx import polling
+
+pytestmark = [
+    pytest.mark.root,
+    pytest.mark.needs("openssl", "curl"),
+    pytest.mark.timeout(900),
+    pytest.mark.logs("logged an error", "failed its probe"),
+]
+
+CURED = sorted(breakages.with_cures(), key=lambda each: each.style)
+PRINTED = re.compile(r"^[✗!] .*\[(\S+)\]\n    seen: .*\n    why: .*\n    do: +(.*)\n    on: +(.*)", re.MULTILINE)
+PRECIOUS = ("etc/kubernetes/**/*", "var/lib/kubelet/pki/*.pem", "root/.kube/config", "root/aside-*/**/*")
+
+
+class Ward:
+    """Keeps the cluster that the previous case has healed."""
+
+    def __init__(self, new_cluster: Callable[..., Cluster]) -> None:
+        self._new_cluster = new_cluster
+        self._cluster: Cluster | None = None
+        self._healthy_style = ""
+
+    def treat(self, breakage: Breakage) -> None:
+        if self._cluster is None or self._healthy_style != breakage.style:
+            self.close()
+            self._cluster = self._new_cluster("patient")
+            set_up(self._cluster, breakage.style)
+        self._healthy_style = ""
+        break_and_cure(self._cluster, breakage)
+        self._healthy_style = breakage.style
+
+    def close(self) -> None:
+        if self._cluster:
+            self._cluster.remove()
+            self._cluster = None
+
+
+@pytest.fixture(scope="module")
+def ward(new_cluster: Callable[..., Cluster]) -> Iterator[Ward]:
+    made = Ward(new_cluster)
+    yield made
+    made.close()
+
+
+def disks(cluster: Cluster) -> Path:
+    return cluster.home / cluster.name / "machines"
+
+
+def set_up(cluster: Cluster, style: str) -> None:
+    if style == "systemd":
+        cluster.up("--style=systemd", "--workers=0")
+        cluster.typed("controlplane", "install -D /var/lib/kubernetes/admin.kubeconfig /root/judge/admin.conf")
+    else:
+        unusual_cluster.set_up(cluster, breakages.PATCHES)
+        breakages.share_files(disks(cluster) / "controlplane", map(disks(cluster).joinpath, unusual_cluster.NODES))
+        witness = "new_pod witness; kubectl wait pod/witness-$node --for=condition=Ready --timeout=100s"
+        for machine, node in unusual_cluster.NODES.items():
+            cluster.typed(machine, breakages.with_helpers(witness, "", node))
+    doctor_visits.wait_healthy(cluster)
+
+
+def type_on(cluster: Cluster, machine: str, line: str) -> None:
+    print(f"{machine}# {line}")
+    if machine == "your computer":
+        environment = {**cluster.environment, "PATH": f"{Path(KUBETTE).parent}:{cluster.environment['PATH']}"}
+        subprocess.run(["bash", "-c", line], env=environment, timeout=UP_TIMEOUT_S, check=True)
+    else:
+        cluster.typed(machine, line, UP_TIMEOUT_S)
+
+
+def printed_remedies(cluster: Cluster, condition: str = "") -> list[tuple[str, str]]:
+    found = PRINTED.findall(cluster.run("doctor").stdout)
+    return list(dict.fromkeys((machine, line) for name, line, machine in found if condition in ("", name)))
+
+
+def precious_files(cluster: Cluster) -> dict[bytes, Path]:
+    paths = [path for pattern in PRECIOUS for path in disks(cluster).glob(f"*/{pattern}")]
+    return {path.read_bytes(): path for path in paths if not path.is_symlink() and path.is_file()}
+
+
+def break_and_cure(cluster: Cluster, breakage: Breakage) -> None:
+    condition, remedy = breakage.cure.split()
+    machine = breakage.machine or ("node01" if breakage.target in UNITS else "controlplane")
+
+    def script(text: str) -> str:
+        return breakages.with_helpers(text, breakage.target, unusual_cluster.NODES[machine])
+
+    def symptom() -> str:
+        done = cluster.run("ssh", machine, "--", "timeout", "30", "bash", "-c", script(breakage.works or breakage.ask))
+        return f"exit code {done.returncode}: {done.stdout}{done.stderr}" if done.returncode else ""
+
+    def has_remedy(findings: doctor_visits.Findings) -> bool:
+        return any(each["id"] == condition and each.get("cure", {}).get("id") == remedy for each in findings)
+
+    if breakage.target == "host":
+        type_on(cluster, "your computer", f"cluster={cluster.name}; {breakage.script}")
+    else:
+        cluster.typed(machine, script(breakage.applying), UP_TIMEOUT_S)
+    doctor_visits.wait_for(cluster, has_remedy)
+    eventually(symptom, what="the symptom appears")
+    before = precious_files(cluster)
+
+    for place, line in eventually(lambda: printed_remedies(cluster, condition)):
+        type_on(cluster, place, line)
+
+    eventually(symptom, lambda seen: not seen, timeout_s=120, what="the symptom goes")
+    after = precious_files(cluster)
+    assert [path for content, path in before.items() if content not in after] == []
+    if breakage.undo:
+        cluster.typed(machine, script(breakage.undo))
+    doctor_visits.wait_healthy(cluster)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("breakage", CURED, ids=lambda each: each.name)
+def test_every_remedy_cures_its_breakage(ward: Ward, breakage: Breakage) -> None:
+    ward.treat(breakage)
+
+
+def test_a_sample_remedy_cures_its_breakage(ward: Ward) -> None:
+    ward.close()  # Some breakages work only once on a cluster.
+    ward.treat(random.Random(rotation.seed()).choice(CURED))
+
+
+@pytest.mark.long
+def test_the_remedies_revive_a_cluster_that_was_neglected_for_a_year(ward: Ward, new_cluster) -> None:
+    ward.close()
+    cluster = new_cluster("neglected")
+    cluster.up("--workers=1")
+    cluster.typed("controlplane", "systemctl stop kubelet && ssh node01 systemctl stop kubelet")
+    cluster("clock", "+400d")
+    for _ in polling.Attempts(2 * doctor_visits.TIMEOUT_S, doctor_visits.PAUSE_S):
+        for place, line in printed_remedies(cluster):
+            type_on(cluster, place, line)
+        if cluster.run("doctor").returncode == 0:
+            break
+    cluster("doctor")
+    cluster.typed("controlplane", "kubectl run web --image=nginx && kubectl wait pod/web --for=condition=Ready")
+    cluster.remove()

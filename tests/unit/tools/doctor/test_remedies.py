@@ -1,0 +1,80 @@
+"""The doctor has no changing command that tests/e2e/test_doctor_remedies.py does not type.
+
+These tests read the source, so they also see the branches that no other test takes.
+"""
+
+import ast
+from collections.abc import Iterator
+from functools import cache
+from pathlib import Path
+
+import pytest
+
+from judging import breakages
+from kubette.tools.doctor import conditions, remedies
+
+from .advice import changing_commands
+
+DOCTOR = Path(remedies.__file__).parent
+ADVISERS = [*DOCTOR.glob("conditions/*.py"), DOCTOR / "evidence.py", DOCTOR / "report.py"]
+
+
+@cache
+def parsed(path: Path) -> ast.Module:
+    return ast.parse(path.read_text())
+
+
+def functions(path: Path) -> dict[str, ast.FunctionDef]:
+    return {node.name: node for node in parsed(path).body if isinstance(node, ast.FunctionDef)}
+
+
+def texts(node: ast.AST) -> Iterator[str]:
+    """Yield every string but the docstrings, with X for each value that is put into it."""
+    match node:
+        case ast.Expr(ast.Constant()):
+            return
+        case ast.Constant(str(text)):
+            yield text
+        case ast.JoinedStr(parts):
+            yield "".join(part.value if isinstance(part, ast.Constant) else "X" for part in parts)
+        case ast.Call(ast.Name("Remedy" | "Command") | ast.Attribute(attr="Remedy" | "Command")):
+            pytest.fail(f"only remedies.py may make a remedy: {ast.unparse(node)}")
+        case _:
+            for child in ast.iter_child_nodes(node):
+                yield from texts(child)
+
+
+@cache
+def remedies_of(path: Path, function: str) -> frozenset[str]:
+    """Return the remedies that a function names, by itself or through the private functions of its module."""
+    known = functions(path)
+    found = set()
+    for node in ast.walk(known[function]):
+        match node:
+            case ast.Attribute(ast.Name("remedies"), name):
+                found.add(name.replace("_", "-"))
+            case ast.Name(name) if name.startswith("_") and name in known and name != function:
+                found |= remedies_of(path, name)
+    return frozenset(found)
+
+
+def test_each_remedy_of_each_condition_has_a_breakage() -> None:
+    offered = set()
+    for each in conditions.TABLE:
+        offered |= {
+            f"{each.id} {name}" for name in remedies_of(Path(each.find.__code__.co_filename), each.find.__name__)
+        }
+    assert offered == {breakage.cure for breakage in breakages.with_cures()}
+    defined = {name.replace("_", "-") for name in functions(DOCTOR / "remedies.py") if not name.startswith("_")}
+    assert defined == {cure.split()[1] for cure in offered}
+
+
+def test_no_changing_command_hides_in_a_sentence() -> None:
+    assert [(path.name, text) for path in ADVISERS for text in texts(parsed(path)) if changing_commands(text)] == []
+
+
+@pytest.mark.parametrize(
+    "text", ["or: kubectl -n a delete pod X", "kubectl get pods; rm X", "cat X >> /etc/hosts", "systemctl X kubelet"]
+)
+def test_a_hidden_command_is_found(text: str) -> None:
+    assert changing_commands(text)
