@@ -77,6 +77,8 @@ LESS = (
 )
 # What changes nothing is typed again by a reader who comes too early: events and caches follow what they tell of.
 LOOKS = re.compile(r"(kubectl (get|describe|auth can-i|logs|top)|kubette (trace|status|doctor)|crictl logs)\b[^&;]*")
+# The README deletes this cluster while the machine that it has killed is still off.
+LEFT_BROKEN = {("README.md", "ha")}
 STOPS = re.compile(r"(?:kubette |scripts/)down\b(?:[^&;]*--name[ =](\S+))?")
 
 
@@ -133,7 +135,7 @@ def test_every_command_of_the_document_works(shell: Shell, directory: Path, read
         assert code == 0, printed
     for document in reading:
         for step in steps(document):
-            if stop := STOPS.match(step.command):
+            if (stop := STOPS.match(step.command)) and (document, stop[1]) not in LEFT_BROKEN:
                 ask_doctor(shell, directory / "home" / (stop[1] or "kubette"))
             if LOOKS.fullmatch(step.command):
                 eventually(partial(type_step, shell, step), lambda _: True)

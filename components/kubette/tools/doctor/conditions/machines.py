@@ -308,7 +308,7 @@ def static_pod_path(facts: Facts) -> Iterator[Seen]:
 
 def cluster_dns(facts: Facts) -> Iterator[Seen]:
     service = facts.find(resources.SERVICES, "kube-system/kube-dns")
-    address = get_in(service, "spec", "clusterIP")
+    address = get_in(service, "spec", "clusterIP") or ""
     for machine in facts.powered if address else ():
         path = settings.kubelet_file(machine)
         if not facts.find(resources.NODES, machine.node_name) or not settings.in_file(machine, path):

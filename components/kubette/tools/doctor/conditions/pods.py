@@ -12,6 +12,7 @@ from kubette.tools.doctor.facts import CONTROL_PLANE, Facts
 from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Seen
 
 UNSCHEDULED_S = 10.0
+_USER_PRIORITY_MAX = 1_000_000_000
 _STUCK_S = 60.0
 _SETUP_FAILURES = ("FailedMount", "FailedAttachVolume", "FailedCreatePodSandBox")
 _SANDBOX_ID = re.compile(r"[0-9a-f]{64}")
@@ -128,7 +129,22 @@ def unschedulable(facts: Facts) -> Iterator[Seen]:
             )
             decoded = sorted(_decoded(reason, pod) for reason in _reasons(named))
             why = "; ".join([*_volume_places(facts, pod), *(why for _, why, _ in decoded)])
-            yield Seen(_where(pod), f"Pending: {message}", why, decoded[0][2])
+            if "free ports" in message and (winner := _outranking(facts, pod)):
+                what = f"it is Pending, because {_where(winner)} has its hostPort and a higher priority"
+                yield Seen(_where(pod), what, why, "kubectl get priorityclasses", is_note=True)
+            else:
+                yield Seen(_where(pod), f"Pending: {message}", why, decoded[0][2])
+
+
+def _outranking(facts: Facts, pod: k8s.Pod) -> k8s.Pod | None:
+    """Return a pod that has this one's hostPort because the user has ranked it higher."""
+    wanted = {port["hostPort"] for port in reading.declared_ports([pod]) if port.get("hostPort")}
+    for other in facts.all(resources.PODS):
+        is_higher = pod["spec"].get("priority", 0) < other["spec"].get("priority", 0) <= _USER_PRIORITY_MAX
+        if is_higher and other["spec"].get("nodeName"):
+            if any(port.get("hostPort") in wanted for port in reading.declared_ports([other])):
+                return other
+    return None
 
 
 def _reasons(message: str) -> list[str]:
