@@ -38,7 +38,6 @@ def set_up(cluster: Cluster, patches: Iterable[Mapping[str, Any]]) -> None:
 
 
 def _configuration(address: str, virtual: str) -> list[dict[str, Any]]:
-    quick = {"leader-elect-lease-duration": "12s"}
     return [
         {
             "apiVersion": _KUBEADM,
@@ -53,7 +52,7 @@ def _configuration(address: str, virtual: str) -> list[dict[str, Any]]:
             "clusterName": "mine",
             "controlPlaneEndpoint": f"{virtual}:6443",
             "networking": {"podSubnet": "10.32.0.0/16", "serviceSubnet": "10.48.0.0/20", "dnsDomain": "mine.test"},
-            "controllerManager": {"extraArgs": [{"name": name, "value": value} for name, value in quick.items()]},
+            "controllerManager": {"extraArgs": [{"name": "leader-elect-lease-duration", "value": "12s"}]},
         },
         {
             "apiVersion": "kubelet.config.k8s.io/v1beta1",

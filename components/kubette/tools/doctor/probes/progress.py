@@ -50,7 +50,11 @@ def is_leading(facts: Facts, leader: str) -> bool:
 
 def elected(facts: Facts) -> list[str]:
     """Return the components that elect a leader with the lease of their own name."""
-    return [name for name in LEADERS if all(_has_usual_lease(machine, name) for machine in facts.control_planes)]
+    electing = []
+    for name in LEADERS:
+        if all(_has_usual_lease(machine, name) for machine in facts.control_planes):
+            electing.append(name)
+    return electing
 
 
 def _has_usual_lease(machine: Machine, name: str) -> bool:
