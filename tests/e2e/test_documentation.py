@@ -31,7 +31,15 @@ pytestmark = [pytest.mark.root, pytest.mark.needs("unshare", "curl", "etcdctl", 
 FIRST_STEPS = ("README.md", "docs/tour.md")
 # A guide begins without a cluster.
 GO_GUIDE = "docs/go-operator.md"
-GUIDES = ("docs/learn.md", "docs/high-availability.md", GO_GUIDE, "docs/go-tests.md", "docs/application.md")
+ANSIBLE_GUIDE = "docs/ansible.md"
+GUIDES = (
+    "docs/learn.md",
+    "docs/high-availability.md",
+    GO_GUIDE,
+    "docs/go-tests.md",
+    "docs/application.md",
+    ANSIBLE_GUIDE,
+)
 READINGS = [FIRST_STEPS, *((one,) for one in documents() if steps(one) and one not in FIRST_STEPS)]
 LESS = (
     (re.compile(r"^scripts/test-coverage\b.*"), "scripts/test-coverage --help"),
@@ -44,6 +52,8 @@ LESS = (
     (re.compile(r"^pytest \S+/test_jetstream.py$"), "false"),
     # These need a user's project. test_explore_existing_suites.py has one of each shape.
     (re.compile(r"^kubette explore (-- make|-- go|--cluster-network) .*"), "kubette explore --help"),
+    # The upgrade takes minutes, and test_ansible.py runs it.
+    (re.compile(r"^(ansible-playbook .*)"), r"LC_ALL=C.UTF-8 \1 --check --limit node01 </dev/null"),
     (re.compile(r"^scripts/bench\b.*"), "scripts/bench --help || test $? = 2"),
     # the project does not hold upstream's suite
     (re.compile(r"^scripts/conformance\b.*"), "scripts/conformance --help"),
@@ -118,6 +128,8 @@ def shell(directory: Path) -> Iterator[Shell]:
 def case(reading: tuple[str, ...]) -> object:
     # A cold build of controller-runtime takes minutes, and its modules have to be downloaded.
     marks = [pytest.mark.needs("go"), pytest.mark.long, pytest.mark.online] if GO_GUIDE in reading else []
+    if ANSIBLE_GUIDE in reading:
+        marks.append(pytest.mark.needs("ssh", "ansible-playbook"))
     return pytest.param(reading, id=reading[0], marks=marks)
 
 

@@ -19,6 +19,7 @@ from kubette.tools.log_check.incidents import Incident
 
 CONTROL_PLANE = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
 
+UNLISTED = "/"  # The entries of a directory that the host may not read. No entry can have this name.
 MANIFESTS = "/etc/kubernetes/manifests"
 NO_RESPONSE = "the request got no response in time"
 

@@ -25,7 +25,7 @@ from kubette.stdx import system_errors
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.tools import host_view
 from kubette.tools.doctor import machine_files, machine_report, manifests, pki, settings
-from kubette.tools.doctor.facts import MANIFESTS, Facts, File, Machine, Need, Outcome, Probe
+from kubette.tools.doctor.facts import MANIFESTS, UNLISTED, Facts, File, Machine, Need, Outcome, Probe
 from kubette.tools.doctor.probes import from_host, from_machines, lists, targets
 from kubette.tools.log_check import reader
 
@@ -160,9 +160,9 @@ def _folders(root: Path) -> dict[str, File]:
     for path in (root / "etc/kubernetes/manifests", *root.glob("var/lib/etcd*"), *root.glob("opt/etcd*")):
         try:
             status = path.stat()
-            found["/" + path.relative_to(root).as_posix()] = File(
-                "\n".join(sorted(os.listdir(path))), stat.S_IMODE(status.st_mode), status.st_uid
-            )
+            # In an ordinary user's cluster, a directory of another account is closed to the host.
+            entries = "\n".join(sorted(os.listdir(path))) if os.access(path, os.R_OK) else UNLISTED
+            found["/" + path.relative_to(root).as_posix()] = File(entries, stat.S_IMODE(status.st_mode), status.st_uid)
         except OSError:
             continue
     return found

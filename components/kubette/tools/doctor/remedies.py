@@ -175,6 +175,8 @@ def write_manifest(facts: Facts, machine: Machine, component: str) -> Remedy | N
 
 
 def install_dns(facts: Facts) -> Remedy | None:
+    if settings.field(settings.dns_service(facts), "metadata", "name") not in (None, "kube-dns"):
+        return None  # Another installer owns the cluster's DNS.
     machines = _with_kubeadm(facts)
     return _on(machines[0].name, "install-dns", *_phase("addon coredns")) if machines else None
 

@@ -3,7 +3,7 @@
 from collections import Counter
 from typing import Any
 
-from kubette.apimachinery import meta
+from kubette.apimachinery import k8s, meta
 from kubette.client import resources
 from kubette.stdx import go_yaml, ip_family
 from kubette.stdx.mappings import get_in
@@ -72,6 +72,14 @@ def dns_server(machine: Machine) -> str:
     """Return the first DNS server that the kubelet gives to pods."""
     servers = of_kubelet(machine, "cluster-dns", "clusterDNS") or ""
     return str(servers[0]) if isinstance(servers, list) else str(servers).split(",")[0]
+
+
+def dns_service(facts: Facts) -> k8s.Service | None:
+    """Return the Service of the cluster's DNS. Some installers, such as Kubespray, keep only its usual label."""
+    of_system = [each for each in facts.all(resources.SERVICES) if meta.namespace(each) == "kube-system"]
+    labelled = [each for each in of_system if meta.labels(each).get("k8s-app") == "kube-dns"]
+    with_address = (each for each in labelled if get_in(each, "spec", "clusterIP") != "None")
+    return facts.find(resources.SERVICES, "kube-system/kube-dns") or next(with_address, None)
 
 
 def node_name(facts: Facts, machine: Machine) -> str:

@@ -1285,3 +1285,12 @@ def test_on_a_busy_computer_a_timeout_is_no_fault_but_a_refusal_is() -> None:
 def test_each_note_has_its_own_remedy_below_it() -> None:
     notes = [finding.Finding(name, finding.NOTE, "here", "seen", "why", f"mend {name}") for name in ("a", "b")]
     assert [line.split()[-1] for line in report.text("c", notes, 1).splitlines()[1:]] == ["[a]", "a", "[b]", "b"]
+
+
+def test_the_service_of_dns_may_have_another_name() -> None:
+    def renamed(facts):
+        service = next(each for each in facts.listed("services") if each["metadata"]["name"] == "kube-dns")
+        service["metadata"] |= {"name": "coredns", "labels": {"k8s-app": "kube-dns"}}
+        return facts
+
+    assert fault_ids(renamed) == []

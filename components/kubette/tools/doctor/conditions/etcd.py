@@ -8,7 +8,7 @@ from kubette.apimachinery.objects import Object
 from kubette.cluster.upstream import etcd_support
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import remedies
-from kubette.tools.doctor.facts import NO_RESPONSE, Etcd, Facts, File, Machine, Need
+from kubette.tools.doctor.facts import NO_RESPONSE, UNLISTED, Etcd, Facts, File, Machine, Need
 from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Match, Seen
 
 QUOTA_BYTES = 2 << 30  # etcd's own default
@@ -284,7 +284,7 @@ def data_dir(facts: Facts) -> Iterator[Seen]:
             what = f"--data-dir {path}: no such directory, but etcd still responds"
             remedy = "put the directory back before etcd restarts"
             yield Seen(machine.name, what, "the directory was moved or removed", remedy, is_note=True)
-        elif folder is None or (not answered and "member" not in folder.text.split()):
+        elif folder is None or (not answered and {"member", UNLISTED}.isdisjoint(folder.text.split())):
             why = (
                 "etcd is configured with this directory; if it is empty, etcd starts a new, empty cluster "
                 "and ignores what was restored elsewhere"

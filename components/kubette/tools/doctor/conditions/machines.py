@@ -307,7 +307,7 @@ def static_pod_path(facts: Facts) -> Iterator[Seen]:
 
 
 def cluster_dns(facts: Facts) -> Iterator[Seen]:
-    service = facts.find(resources.SERVICES, "kube-system/kube-dns")
+    service = settings.dns_service(facts)
     address = get_in(service, "spec", "clusterIP") or ""
     for machine in facts.powered if address else ():
         path = settings.kubelet_file(machine)
@@ -317,7 +317,7 @@ def cluster_dns(facts: Facts) -> Iterator[Seen]:
             continue  # The user may have another DNS server, such as a cache on each node.
         configured = settings.dns_server(machine)
         if ip_family.canonical(configured) != ip_family.canonical(address):
-            why = f"the Service kube-system/kube-dns is at {address}, and pods that start here resolve no Service"
+            why = f"the Service of the cluster's DNS is at {address}, and pods that start here resolve no Service"
             remedy = f"correct clusterDNS in {path}, and restart the kubelet; only new pods get the new address"
             yield Seen(machine.name, f"clusterDNS: {configured or '(not set)'}", why, remedy)
 

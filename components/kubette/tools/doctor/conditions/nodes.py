@@ -122,7 +122,7 @@ def dns_down(facts: Facts) -> Iterator[Seen]:
     what = ""
     why = ""
     deployment = facts.find(resources.DEPLOYMENTS, "kube-system/coredns")
-    service = facts.find(resources.SERVICES, "kube-system/kube-dns")
+    service = settings.dns_service(facts)
     remedy: Remedy | str = "kubectl -n kube-system describe deployment coredns"
     if service is None:
         what = 'services "kube-dns" not found'

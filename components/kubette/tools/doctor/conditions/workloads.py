@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from kubette.apimachinery import k8s, meta
 from kubette.client import resources
 from kubette.stdx.mappings import get_in
-from kubette.tools.doctor import reading, remedies
+from kubette.tools.doctor import reading, remedies, settings
 from kubette.tools.doctor.facts import Facts, Outcome
 from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Seen
 from kubette.tools.doctor.probes import targets
@@ -29,7 +29,7 @@ def _where(service: k8s.Service) -> str:
 def selects_nothing(facts: Facts) -> Iterator[Seen]:
     for service, pods in _selecting(facts):
         # The cluster's own DNS has a condition of its own.
-        if pods or meta.key(service) == "kube-system/kube-dns":
+        if pods or service is settings.dns_service(facts):
             continue
         if idle := _idle_workload(facts, service):
             why = f"{idle} is scaled to 0"
@@ -74,7 +74,7 @@ def no_ready_endpoints(facts: Facts) -> Iterator[Seen]:
         alive = [p for p in pods if not p["metadata"].get("deletionTimestamp")]
         if (
             alive
-            and meta.key(service) != "kube-system/kube-dns"
+            and service is not settings.dns_service(facts)
             and not any(meta.is_condition_true(p, "Ready") for p in alive)
         ):
             if all(reading.age_s(p, facts.now) > 20 for p in alive):

@@ -241,7 +241,7 @@ def _lookups(facts: Facts, machine: Machine) -> Iterator[Lookup]:
 
 
 def _dns_excuse(facts: Facts) -> str:
-    service = facts.find(resources.SERVICES, "kube-system/kube-dns")
+    service = settings.dns_service(facts)
     if service is None:
         return "the cluster has no Service kube-dns" if facts.by_hand else ""
     if _is_guarded(facts, service):
