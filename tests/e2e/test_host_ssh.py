@@ -43,6 +43,15 @@ def test_a_command_has_its_streams_and_its_exit_code(servers: Cluster) -> None:
     assert run(servers, "ssh", "node01", "kill -KILL $$") == (255, b"", "")
 
 
+@pytest.mark.parametrize("terminal", ["-T", "-tt"])
+def test_a_command_ends_when_its_reader_has_left(servers: Cluster, terminal: str) -> None:
+    words = command(servers, "ssh", terminal, "node01", "yes")
+    with subprocess.Popen(["timeout", "60", *words], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as ssh:
+        assert ssh.stdout.read(1) == b"y"
+        ssh.stdout.close()
+        assert ssh.wait() == 255
+
+
 def test_a_login_has_a_terminal_and_ends_before_its_background_job(servers: Cluster) -> None:
     typed = "nohup sleep 600 & echo $0-$USER >/dev/tty; exit 5\n"
     code, shown = on_terminal(command(servers, "ssh", "node01"), os.environ, typed, 60)
@@ -52,9 +61,9 @@ def test_a_login_has_a_terminal_and_ends_before_its_background_job(servers: Clus
 
 def test_another_account_has_only_its_own_rights(servers: Cluster) -> None:
     assert run(servers, "ssh", "ann@node01", "id -Gn; pwd")[1] == b"ann sudo\n/home/ann\n"
-    code, _, said = run(servers, "sftp", "-b-", "ann@node01", stdin=b"mkdir mine\nmkdir /etc/mine\n")
+    code, _, said = run(servers, "sftp", "-b-", "ann@node01", stdin=b"ln -s /etc mine\nmkdir /etc/mine\n")
     assert (code, "Permission denied" in said) == (1, True)
-    assert servers.typed("node01", "stat -c%U /home/ann/mine") == "ann\n"
+    assert servers.typed("node01", "stat -c%U ~ann/mine") == "ann\n"
     assert "has no such account" in run(servers, "ssh", "ann@controlplane", "true")[2]
 
 

@@ -90,6 +90,8 @@ async def _talk(sock: socket.socket, server: _Server) -> None:
         sock,
         server_factory=lambda: server,
         server_host_keys=[asyncssh.generate_private_key("ssh-ed25519")],
+        # ssh reports that its reader has left only to a server whose name begins like this.
+        server_version="OpenSSH_compatible kubette",
         process_factory=session.run,
         sftp_factory=session.Files,
         encoding=None,

@@ -28,6 +28,12 @@ class Files(asyncssh.SFTPServer):
     def map_path(self, path: bytes) -> bytes:
         return os.path.expanduser(path)
 
+    def symlink(self, oldpath: bytes, newpath: bytes) -> None:
+        """OpenSSH swaps these two paths, and its clients follow it. AsyncSSH expects that of only two clients."""
+        if not re.search("OpenSSH|paramiko", self.connection.get_extra_info("client_version")):
+            oldpath, newpath = newpath, oldpath
+        os.symlink(oldpath, newpath)
+
     def exit(self) -> None:
         self.channel.exit(0)  # Without an exit status, scp reports a failure.
 
@@ -70,6 +76,9 @@ class _Shell:
     def __init__(self, session: Session) -> None:
         self._session = session
         self._has_terminal = session.term_type is not None
+        self._has_reader = True
+        # AsyncSSH lacks this request, but it looks up each request's handler by name.
+        vars(session.channel)["_process_eow_at_openssh_dot_com_request"] = self._end_of_write
         environment = dict(os.environ)
         if self._has_terminal:
             master, slave = os.openpty()
@@ -109,6 +118,11 @@ class _Shell:
             preexec_fn=_control_terminal if self._has_terminal else None,
         )
 
+    def _end_of_write(self, _packet: object) -> bool:
+        """Note that the client's reader has left, as in `ssh node01 yes | head` (OpenSSH's PROTOCOL §2.1)."""
+        self._has_reader = False
+        return True
+
     async def pass_input(self) -> None:
         # The shell may close its input, and the client may leave.
         with contextlib.suppress(OSError, asyncssh.Error):
@@ -117,8 +131,7 @@ class _Shell:
                     await ready.writable(self._input)
                     with contextlib.suppress(BlockingIOError):
                         data = data[os.write(self._input, data) :]
-        self._open.remove(self._input)
-        os.close(self._input)
+        self._close(self._input)
 
     async def _next_input(self) -> bytes:
         while True:
@@ -141,6 +154,11 @@ class _Shell:
         writers = dict(zip(self._outputs, (self._session.stdout, self._session.stderr), strict=False))
         with contextlib.suppress(ConnectionError, asyncssh.Error):  # The client has left.
             while writers:
+                if not self._has_reader and writers.pop(self._outputs[0], None):
+                    self._close(self._outputs[0])
+                    if self._has_terminal:  # Our input may still hold the terminal open.
+                        self._process.send_signal(signal.SIGHUP)
+                    continue
                 is_over = self._has_terminal and self._process.poll() is not None
                 if not await _pass_available(writers):
                     if is_over:
@@ -167,8 +185,12 @@ class _Shell:
 
     def hang_up(self) -> None:
         """Close our ends. As with sshd, only a command with a terminal gets SIGHUP."""
-        while self._open:
-            os.close(self._open.pop())
+        for fd in list(self._open):
+            self._close(fd)
+
+    def _close(self, fd: int) -> None:
+        self._open.remove(fd)
+        os.close(fd)
 
 
 async def _pass_available(writers: dict[int, asyncssh.SSHWriter[bytes]]) -> bool:
