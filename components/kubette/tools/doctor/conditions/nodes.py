@@ -47,7 +47,9 @@ def not_ready(facts: Facts) -> Iterator[Seen]:
                 remedy = f"see the finding about {machine.name}, which is {machine.state}"
         else:
             why = "its kubelet is alive and says why it cannot take pods"
-            remedy = f"kubectl describe node {name}; on its machine: journalctl -u kubelet -n 20"
+            remedy = f"kubectl describe node {name}"
+            if machine:
+                remedy += f"; on {machine.name}: journalctl -u kubelet -n 20"
         yield Seen(f"node/{name}", what, why, remedy)
 
 
