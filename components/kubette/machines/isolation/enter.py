@@ -3,6 +3,7 @@
 The program is always a child, because entering a PID namespace affects only the caller's later children.
 """
 
+import contextlib
 import errno
 import fcntl
 import io
@@ -178,8 +179,14 @@ def run(pid: int, command: Command, extra_environment: Mapping[str, str] | None 
         namespaces.die_with_parent(signal.SIGHUP)
         _exec(command, extra)
     for which in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
-        signal.signal(which, lambda number, _: os.kill(child, number))
+        signal.signal(which, lambda number, _: _pass_signal(child, number))
     return forking.wait(child)
+
+
+def _pass_signal(child: int, number: int) -> None:
+    # The child may have just ended. For example, ssh hangs up on its ProxyCommand after closing the connection.
+    with contextlib.suppress(ProcessLookupError):
+        os.kill(child, number)
 
 
 def spawn(pid: int, command: Command, stdin: int, stdout: int, stderr: int) -> int:
