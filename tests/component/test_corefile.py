@@ -249,7 +249,7 @@ def test_a_server_that_forwards_to_itself_stops(tmp_path):
         ("rewrite name regex (a b", "invalid regex matching pattern: (a"),
         ("rewrite ttl a.test 9-3", "invalid TTL '9-3' for a ttl rule"),
         ('template IN A {\nanswer "{{ .Name"\n}', "Corefile:4 - Error during parsing: could not compile template"),
-        ("hosts {\n192.0.2 a.test\n}", "plugin/hosts: Corefile:4"),
+        ("hosts {\nttl 0\n}", "plugin/hosts: Corefile:4"),
         ("file bad.db a.test", "with error bad.db:2:"),
         ("file empty.db a.test", "has no SOA record for origin a.test."),
         ("import Corefile", "maximum import depth"),

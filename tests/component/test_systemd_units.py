@@ -18,7 +18,7 @@ def root(tmp_path: Path) -> Path:
 
 
 @pytest.mark.needs("systemd-analyze")
-@pytest.mark.parametrize(("folder", "count"), [("", 8), ("hard-way", 7), ("external-etcd", 1)])
+@pytest.mark.parametrize(("folder", "count"), [("", 9), ("hard-way", 7), ("external-etcd", 1)])
 def test_systemd_accepts_every_unit(root: Path, folder: str, count: int) -> None:
     units = [*(UNITS / folder).glob("*.service"), *([UNITS / "containerd.service"] if folder == "hard-way" else [])]
     units += (UNITS / folder).glob("*.socket")

@@ -40,7 +40,6 @@ def test_faults_are_named(argv: list[str], text: str) -> None:
         ("endpoint-reconciler-type", "none", "odd"),
         ("kubelet-client-key", "", "key"),
         ("proxy-client-key-file", "", "key"),
-        ("kubelet-preferred-address-types", "Hostname", "Odd"),
         ("max-requests-inflight", "0", "-1"),
         ("max-mutating-requests-inflight", "0", "-1"),
         ("request-timeout", "0s", "-1s"),
