@@ -154,7 +154,8 @@ class _Shell:
         writers = dict(zip(self._outputs, (self._session.stdout, self._session.stderr), strict=False))
         with contextlib.suppress(ConnectionError, asyncssh.Error):  # The client has left.
             while writers:
-                if not self._has_reader and writers.pop(self._outputs[0], None):
+                if not self._has_reader and self._outputs[0] in writers:
+                    del writers[self._outputs[0]]
                     self._close(self._outputs[0])
                     if self._has_terminal:  # Our input may still hold the terminal open.
                         self._process.send_signal(signal.SIGHUP)
