@@ -38,14 +38,14 @@ def parse(words: Sequence[str]) -> Options:
     return options
 
 
-def run(options: Options) -> int:
+def run(options: common_flags.ClusterOptions) -> int:
     if not options.args:
         raise FlagError("expected 'kubette ssh NAME [-- COMMAND...]', got no machine")
     name, *command = options.args
     if command[:1] == ["--"]:
         command = command[1:]
     machine = layout.of(options.name).full_name(name)
-    if not options.stdio:
+    if not getattr(options, "stdio", False):  # A program may pass options that it has made without this flag.
         return enter.run(init_pid(options.name, machine), command)
     if command or os.isatty(0):
         raise FlagError("--stdio is for the ProxyCommand of ssh, and takes no command; run kubette ssh-config")
