@@ -117,6 +117,10 @@ class Tally:
                 (level, f"{LEVELS[level]}: {way} {what[:SHOWN_MAX]}\n  ours {first}\n  real {second}")
             )
 
+    @property
+    def difference_count(self) -> int:
+        return len(self._differences)
+
     def report(self, shown: int) -> str:
         lines = [text for _, text in sorted(self._differences)[:shown]]
         lines.append(f"{'way':10}{'asked':>7}" + "".join(f"{level:>9}" for level in LEVELS))
