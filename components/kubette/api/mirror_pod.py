@@ -2,22 +2,9 @@
 
 from kubette.apimachinery import field_errors, k8s, meta
 from kubette.apimachinery.field_errors import Errors
-from kubette.stdx.mappings import get_in
 
 MIRROR_ANNOTATION = "kubernetes.io/config.mirror"
 _PATH = field_errors.key("metadata.annotations", MIRROR_ANNOTATION)
-
-
-def validate(pod: k8s.Pod) -> Errors:
-    value = meta.annotations(pod).get(MIRROR_ANNOTATION)
-    if value is None:
-        return []
-    errors = []
-    if not get_in(pod, "spec", "nodeName"):
-        errors.append(field_errors.invalid(_PATH, value, "must set spec.nodeName if mirror pod annotation is set"))
-    if get_in(pod, "spec", "resourceClaims"):
-        errors.append(field_errors.forbidden("[]", "static pods do not support resource claims"))
-    return errors
 
 
 def validate_update(pod: k8s.Pod, old: k8s.Pod) -> Errors:

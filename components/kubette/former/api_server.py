@@ -5,13 +5,16 @@ from typing import Any
 
 import orjson
 
+from kubette.api.mirror_pod import MIRROR_ANNOTATION
 from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import k8s
 from kubette.apimachinery.codec import JSON, YAML, decode_json, decode_yaml
+from kubette.apimachinery.field_errors import Errors
 from kubette.apimachinery.objects import Object
 from kubette.apimachinery.status import ApiError
 from kubette.kube_apiserver.bootstrap.hooks import NAMESPACES_HOOK, PostStart
 from kubette.kube_apiserver.filters.answer import Answer
+from kubette.kube_apiserver.kinds.pod_spec import app_armor, pod_annotations
 from kubette.kube_apiserver.kinds.pod_spec.pod_warnings import _warnings
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.stdx.mappings import get_in
@@ -48,3 +51,19 @@ def pod_of(obj: Mapping[str, Any]) -> k8s.PodSpec:
 
 async def check_informers(hooks: PostStart) -> str | None:
     return await hooks.checks()[f"poststarthook/{NAMESPACES_HOOK}"]()
+
+
+def validate_app_armor(annotations: dict[str, str], spec: k8s.PodSpec, annotations_path: str, spec_path: str) -> Errors:
+    errors = app_armor.formats(annotations, spec, annotations_path)
+    return errors + app_armor.contradictions(annotations, spec, spec_path)
+
+
+def validate_mirror_pod(pod: k8s.Pod) -> Errors:
+    annotations = Field(pod)["metadata"]["annotations"]
+    value = annotations[MIRROR_ANNOTATION].value
+    if value is None:
+        return []
+    errors = pod_annotations.validate(annotations.showing({MIRROR_ANNOTATION: value}), Field(pod)["spec"])
+    if get_in(pod, "spec", "resourceClaims"):
+        errors += Field(pod).entry("").forbidden("static pods do not support resource claims")
+    return errors

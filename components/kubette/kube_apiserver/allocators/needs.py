@@ -6,6 +6,7 @@ import ipaddress
 from dataclasses import dataclass, field
 
 from kubette.apimachinery import k8s
+from kubette.apimachinery.field_errors import Errors, invalid
 from kubette.stdx import ip_family
 
 Network = ipaddress.IPv4Network | ipaddress.IPv6Network
@@ -32,7 +33,7 @@ def node_ports(service: k8s.Service | None) -> list[int]:
     if service is None or service.get("spec", {}).get("type") not in ("NodePort", "LoadBalancer"):
         return []
     ports = [p["nodePort"] for p in service["spec"].get("ports") or () if p.get("nodePort")]
-    if service["spec"].get("healthCheckNodePort"):
+    if service["spec"].get("healthCheckNodePort") and service["spec"]["type"] == "LoadBalancer":
         ports.append(service["spec"]["healthCheckNodePort"])
     return sorted(set(ports))
 
@@ -68,11 +69,13 @@ def keep_allocated(service: k8s.Service, old: k8s.Service) -> None:
             spec["clusterIPs"] = [spec["clusterIP"]]  # A client that knows only the singular has changed it.
     if node_ports(old) and spec.get("type") in ("NodePort", "LoadBalancer"):
         taken = {p.get("nodePort") for p in spec.get("ports") or ()}
-        held = {(p.get("protocol", "TCP"), p["port"]): p.get("nodePort") for p in old_spec.get("ports") or ()}
+        held = {p.get("name"): p.get("nodePort") for p in old_spec.get("ports") or ()}
         for port in spec.get("ports") or ():
-            earlier = held.get((port.get("protocol", "TCP"), port["port"]))
+            earlier = held.get(port.get("name"))
             if not port.get("nodePort") and earlier and earlier not in taken:
                 port["nodePort"] = earlier
+    if wants_health_check(service) and old_spec.get("healthCheckNodePort"):
+        spec["healthCheckNodePort"] = old_spec["healthCheckNodePort"]
 
 
 def drop_unneeded(service: k8s.Service) -> None:
@@ -109,6 +112,16 @@ def share_node_ports(service: k8s.Service) -> None:
             ]
             if not port.get("nodePort") and others:
                 port["nodePort"] = others[0]
+
+
+def node_ports_named_twice(service: k8s.Service) -> Errors:
+    """Check a new Service. Its ports may share a node port only if they have the same number."""
+    numbers: dict[int, int | None] = {}
+    for index, port in enumerate(service["spec"].get("ports") or ()):
+        node_port = port.get("nodePort")
+        if node_port and numbers.setdefault(node_port, port.get("port")) != port.get("port"):
+            return [invalid(f"spec.ports[{index}].nodePort", node_port, "provided port is already allocated")]
+    return []
 
 
 def wants_health_check(service: k8s.Service) -> bool:

@@ -33,8 +33,13 @@ class Reservation:
         """Take what `obj` names and `old` does not hold, and choose what it lacks. Raises Invalid."""
         if old is not None:
             needs.keep_allocated(obj, old)
+        if obj["spec"].get("type") == "ExternalName":
+            return  # Its strategy drops the fields of an earlier type, and refuses new ones.
         needs.drop_unneeded(obj)
-        if errors := families.settle(obj, old, self._addresses.ranges.families):
+        errors = families.settle(obj, old, self._addresses.ranges.families)
+        if not errors and old is None and needs.node_ports(obj):
+            errors = needs.node_ports_named_twice(obj)
+        if errors:
             raise status.invalid("Service", meta.name(obj), errors)
         await self._fill_in_addresses(obj, needs.addresses(old))
         await self._fill_in_ports(obj, needs.node_ports(old))

@@ -17,7 +17,7 @@ from kubette.apimachinery.objects import Object
 from kubette.apimachinery.validation import copy
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.kube_apiserver.kinds.cells import Column, ColumnDefinition
-from kubette.kube_apiserver.kinds.shared import gated_fields, wording
+from kubette.kube_apiserver.kinds.shared import gated_fields, ratcheting, wording
 from kubette.kube_apiserver.object_type import Stored
 from kubette.stdx.mappings import get_dotted, get_in
 
@@ -123,8 +123,11 @@ class Strategy(Generic[Stored]):
                 restore(obj, old, name)
         metadata = meta.metadata(obj)
         old_metadata = old.get("metadata") or {}
-        for name in ("deletionTimestamp", *self.status_keeps):
+        for name in self.status_keeps:
             restore(metadata, old_metadata, name)
+        # Upstream's strategies restore these two together. For the other kinds, validation refuses the change.
+        if "ownerReferences" in self.status_keeps or self.kind.is_custom:
+            restore(metadata, old_metadata, "deletionTimestamp")
 
     def generation_changes(self, obj: Stored, old: Stored) -> bool:
         return self.differs(obj, old, "spec") or (meta.is_being_deleted(obj) and not meta.is_being_deleted(old))
@@ -149,19 +152,16 @@ class Strategy(Generic[Stored]):
         return errors + self.validate_change(obj, old) + self.new_violations(obj, old)
 
     def validate_ratcheted(self, obj: Stored) -> list[FieldError]:
-        """Rules that a stored object may break, because another release accepted it.
-
-        An update may keep such a violation but not add one.
-        """
+        """Apply the rules that only some releases have."""
         return []
 
     def new_violations(self, obj: Stored, old: Stored) -> list[FieldError]:
         errors = self.validate_ratcheted(obj)
-        if not errors:
-            return []
-        # Paths are left out of the comparison, because an item may move within its list.
-        tolerated = {error.body() for error in self.validate_ratcheted(old)}
-        return [error for error in errors if error.body() not in tolerated]
+        return errors and ratcheting.added(errors, self.validate_ratcheted(old))
+
+    def stored_errors(self, old: Stored, subresource: str = "") -> list[FieldError]:
+        """Return the errors that an update may keep, because it would get them without changing anything."""
+        return self.validate_update(old, old, subresource)
 
     def validate_metadata_update(self, obj: Stored, old: Stored) -> list[FieldError]:
         errors = object_meta.generated_name(obj, names.path_segment) + object_meta.validate_update(obj, old)

@@ -14,9 +14,17 @@ from kubette.apimachinery.objects import Object
 from kubette.apimachinery.schema import ANY, Schema
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Operation
 from kubette.kube_apiserver.core import Call
+from kubette.kube_apiserver.kinds.shared import ratcheting
 from kubette.kube_apiserver.kinds.strategy import restore
 from kubette.kube_apiserver.storage.store import Remove
-from kubette.kube_apiserver.verbs import admitted_request, allocating, cluster_policy, other_versions, verbatim
+from kubette.kube_apiserver.verbs import (
+    admitted_request,
+    allocating,
+    cluster_policy,
+    other_versions,
+    owner_errors,
+    verbatim,
+)
 from kubette.kube_apiserver.verbs.options import WriteOptions
 from kubette.stdx.mappings import get_in
 
@@ -212,7 +220,10 @@ async def _prepare_create(call: Call, obj: Object, options: WriteOptions) -> Obj
     if strategy.initial_status is not None and resource.kind.has_status():
         obj.pop("status", None)
     strategy.prepare_for_create(obj, call.context())
-    errors = strategy.validate(obj) + _policy_errors(call, obj)
+    errors = strategy.validate(obj)
+    if errors:
+        errors = ratcheting.not_inherited(errors, await owner_errors.find(call, obj))
+    errors += _policy_errors(call, obj)
     if errors:
         raise status.invalid(
             resource.stored.group_kind,
@@ -335,11 +346,12 @@ def _track_update(call: Call, said: Object, mutated: Object, old: Object, manage
 def _validate_update(call: Call, obj: Object, old: Object, subresource: str, known: list[FieldError]) -> None:
     resource = call.resource
     strategy = resource.strategy
-    errors = (
-        strategy.validate_update(obj, old, subresource)
-        + ([] if subresource == "status" else _policy_errors(call, obj))
-        + known
-    )
+    errors = strategy.validate_update(obj, old, subresource)
+    if errors and not resource.kind.is_custom:  # Custom resources ratchet field by field, along their schemas.
+        errors = ratcheting.added(errors, strategy.stored_errors(old, subresource))
+    if subresource != "status":
+        errors += _policy_errors(call, obj)
+    errors += known
     if errors:
         raise status.invalid(
             resource.stored.group_kind, meta.name(old), strategy.worded(errors, obj, call.context().minor)

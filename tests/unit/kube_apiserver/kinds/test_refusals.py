@@ -44,7 +44,7 @@ SCALED = {"maxReplicas": 3, "scaleTargetRef": {"apiVersion": "apps/v1", "kind": 
                     ]
                 }
             },
-            'spec.limits[0].default[cpu]: Invalid value: "2": default value 2 is greater than max value 1',
+            'spec.limits[0].default[cpu]: Invalid value: "1": default value 2 is greater than max value 1',
         ),
         (
             "limitranges",

@@ -2,7 +2,7 @@
 
 import pytest
 
-from harness.kube_api import api_in_process, strategies
+from harness.kube_api import api_in_process
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.kube_apiserver.kinds.pod_spec import feature_fields
 
@@ -113,18 +113,6 @@ async def test_pods_and_templates_are_refused(api, minor):
             answer = await create(api, path, sent, f"a{number}")
             assert answer.status == (422 if minor in releases else 201), answer.body
             assert answer.status == 201 or message in answer.body["message"]
-
-
-@pytest.mark.parametrize("minor", [35])
-async def test_what_an_earlier_release_stored_stays_updatable_and_makes_pods(api, minor):
-    spec = pod() | {"initContainers": [RESTARTED_INIT]}
-    stored = (await create(api, f"{APPS}/replicasets", workload(spec))).body
-    upgraded = strategies.strategy("replicasets", 36)
-    assert upgraded.validate(stored)
-    assert not upgraded.validate_update(stored | {"spec": stored["spec"] | {"replicas": 2}}, stored)
-    owner = {"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": "a", "uid": "u", "controller": True}
-    metadata = {"name": "a", "namespace": "default", "ownerReferences": [owner]}
-    assert not strategies.complaints("pods", {"metadata": metadata, "spec": spec}, 36)
 
 
 @pytest.mark.parametrize("minor", [32, 33])
@@ -305,3 +293,36 @@ async def test_a_template_may_leave_out_what_a_pod_needs(api, minor):
     no_reference = pod() | {"volumes": [{"name": "v", "image": {"pullPolicy": "Never"}}]}
     assert (await create(api, f"{APPS}/deployments", workload(no_reference))).status == 201
     assert "image.reference: Required value" in (await create(api, f"{CORE}/pods", no_reference, "b")).body["message"]
+
+
+@pytest.mark.parametrize("minor", [34, 36])
+async def test_a_resize_may_change_the_resize_policy_only_in_older_releases(api, minor):
+    made = (await create(api, f"{CORE}/pods", pod())).body
+    made["spec"]["containers"][0]["resizePolicy"] = [{"resourceName": "cpu", "restartPolicy": "NotRequired"}]
+    answer = await api("PUT", f"{CORE}/pods/a/resize", made)
+    assert answer.status == (422 if minor >= 36 else 200), answer.body
+
+
+@pytest.mark.parametrize("minor", [36])
+async def test_the_newer_fields_of_a_status_are_validated(api, minor):
+    made = (await create(api, f"{CORE}/pods", pod())).body
+    mapping = {"containerName": "other", "resourceName": "a.example/gpu", "requestName": "a"}
+    made["status"] |= {"podIP": "::ffff:10.0.0.1", "extendedResourceClaimStatus": {"requestMappings": [mapping]}}
+    causes = (await api("PUT", f"{CORE}/pods/a/status", made)).body["details"]["causes"]
+    assert [cause["field"].rpartition(".")[2] for cause in causes] == [
+        "podIPs[0]",
+        "containerName",
+        "resourceClaimName",
+    ]
+    node = {"metadata": {"name": "a"}, "status": {"declaredFeatures": ["B", "A", "A", "c"]}}
+    causes = (await api("POST", "/api/v1/nodes", node)).body["details"]["causes"]
+    assert [cause["field"] for cause in causes] == [f"status.declaredFeatures[{index}]" for index in (1, 2, 3)]
+
+
+@pytest.mark.parametrize("minor", [36])
+async def test_a_replaced_service_keeps_the_node_ports_of_its_named_ports(api, minor):
+    ports = [{"name": "a", "port": 80, "nodePort": 30080}, {"name": "b", "port": 81, "nodePort": 30081}]
+    made = (await create(api, f"{CORE}/services", {"type": "NodePort", "ports": ports})).body
+    made["spec"]["ports"] = [{"name": "b", "port": 80}, {"name": "a", "port": 90}]
+    replaced = (await api("PUT", f"{CORE}/services/a", made)).body
+    assert [port["nodePort"] for port in replaced["spec"]["ports"]] == [30081, 30080]

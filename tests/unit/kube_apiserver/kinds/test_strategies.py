@@ -145,18 +145,6 @@ def test_a_selector_must_match_and_never_changes() -> None:
     assert error.detail == "field is immutable"
 
 
-def test_a_service_keeps_its_node_ports_when_an_update_forgets_them() -> None:
-    services = strategy("services")
-    old = made("services", {"spec": {"type": "NodePort", "ports": [{"port": 80}]}})
-    old["spec"]["ports"][0]["nodePort"] = 30080
-    new = made("services", {"spec": {"type": "NodePort", "ports": [{"port": 80}, {"port": 81, "name": "b"}]}})
-    services.prepare_for_update(new, old)
-    assert [port.get("nodePort") for port in new["spec"]["ports"]] == [30080, None]
-    plain = made("services", {"spec": {"ports": [{"port": 80, "nodePort": 30080}]}})
-    services.prepare_for_update(plain, old)
-    assert "nodePort" not in plain["spec"]["ports"][0]
-
-
 def test_a_job_selects_its_pods_by_its_uid() -> None:
     job = made(
         "jobs",

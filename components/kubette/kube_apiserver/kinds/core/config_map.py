@@ -10,6 +10,10 @@ from kubette.kube_apiserver.kinds.strategy import Strategy
 DATA_BYTES_MAX = 1024 * 1024
 
 
+def decoded_size(base64_text: str) -> int:
+    return len(base64_text.rstrip("=")) * 3 // 4
+
+
 def immutable_data(obj: k8s.ConfigMap | k8s.Secret, old: k8s.ConfigMap | k8s.Secret, fields: tuple[str, ...]) -> Errors:
     if not old.get("immutable"):
         return []
@@ -36,9 +40,9 @@ class ConfigMapStrategy(Strategy[k8s.ConfigMap]):
             size += len(value.encode())
         for name, value in binary.value.items():
             errors += binary.entry(name).showing(name).text(names.config_key)
-            size += len(value) * 3 // 4
+            size += decoded_size(value)
         if size > DATA_BYTES_MAX:
-            errors += Field(obj).too_long(DATA_BYTES_MAX)
+            errors += Field(obj).entry("").too_long(DATA_BYTES_MAX)
         return errors
 
     def validate_transition(self, obj: k8s.ConfigMap, old: k8s.ConfigMap) -> Errors:

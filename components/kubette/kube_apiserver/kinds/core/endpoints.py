@@ -86,17 +86,28 @@ def _endpoint_address(address: k8s.EndpointAddress, path: str) -> Errors:
 
 def endpoint_ip(value: str | None, path: str) -> Errors:
     """Check that traffic may be sent to the address."""
-    try:
-        address = ipaddress.ip_address(str(value or ""))
-    except ValueError:
+    if not field_checks.is_ip(value):
         return [field_errors.invalid(path, value or "", "must be a valid IP address")]
+    address = ipaddress.ip_address(str(value))
+    if address.version == 6 and address.ipv4_mapped is not None:
+        address = address.ipv4_mapped
     if address.is_unspecified:
         return [field_errors.invalid(path, value, f"may not be unspecified ({value})")]
     if address.is_loopback:
         return [field_errors.invalid(path, value, "may not be in the loopback range (127.0.0.0/8, ::1/128)")]
     if address.is_link_local:
         return [field_errors.invalid(path, value, "may not be in the link-local range (169.254.0.0/16, fe80::/10)")]
+    if _is_link_local_multicast(address.packed):
+        return [
+            field_errors.invalid(path, value, "may not be in the link-local multicast range (224.0.0.0/24, ff02::/10)")
+        ]
     return []
+
+
+def _is_link_local_multicast(packed: bytes) -> bool:
+    if len(packed) == 4:
+        return packed[:3] == bytes((224, 0, 0))
+    return packed[0] == 0xFF and packed[1] & 0x0F == 2  # The scope is in these four bits (RFC 4291 §2.7).
 
 
 def _join_host_port(host: str, port: int | None) -> str:

@@ -84,7 +84,9 @@ def _limit(item: Mapping[str, Any], kind: str, path: str) -> Errors:
             errors += check(name, key(where, name))
     if kind == "PersistentVolumeClaim" and "storage" not in {**amounts["min"], **amounts["max"]}:
         errors.append(
-            field_errors.required(path, "either minimum or maximum storage value is required, but neither was provided")
+            field_errors.required(
+                child(path, "limits"), "either minimum or maximum storage value is required, but neither was provided"
+            )
         )
     for name in dict.fromkeys(name for found in amounts.values() for name in found):
         errors += _order({field: found[name] for field, found in amounts.items() if name in found}, name, path)
@@ -97,7 +99,8 @@ def _order(amounts: dict[str, Quantity], name: str, path: str) -> Errors:
     for field, less, more, less_text, more_text in _ORDER:
         if less in amounts and more in amounts and amounts[less] > amounts[more]:
             text = f"{less_text} {amounts[less]} is greater than {more_text} {amounts[more]}"
-            shown = amounts[less if (less, field) == ("min", "default") else field]  # as upstream
+            bound = less if less == "min" else more
+            shown = amounts[bound if field == "default" else field]  # as upstream
             errors.append(field_errors.invalid(key(child(path, field), name), str(shown), text))
     ratio = amounts.get("maxLimitRequestRatio")
     where = key(child(path, "maxLimitRequestRatio"), name)
@@ -112,4 +115,9 @@ def _order(amounts: dict[str, Quantity], name: str, path: str) -> Errors:
                     where, str(ratio), f"ratio {ratio} is greater than max/min = {high.nanos / low.nanos:f}"
                 )
             )
+    default = amounts.get("default")
+    request = amounts.get("defaultRequest")
+    if None not in (default, request) and default != request and not resource_validation.may_overcommit(name):
+        text = f"default value {default} must equal to defaultRequest value {request} in {name}"
+        errors.append(field_errors.invalid(key(child(path, "defaultRequest"), name), str(request), text))
     return errors

@@ -46,12 +46,10 @@ class NamespaceStrategy(Strategy[k8s.Namespace]):
 
     def validate_spec(self, obj: k8s.Namespace) -> Errors:
         finalizers = Field(obj)["spec"]["finalizers"]
-        each = (one.named_as(finalizers) for one in finalizers)
-        return [
-            error
-            for one in each
-            for error in one.text(names.qualified_name) or one.check(object_meta.unqualified_finalizer)
-        ]
+        return [error for one in finalizers for error in _finalizer(one.named_as(finalizers))]
+
+    def validate_change(self, obj: k8s.Namespace, old: k8s.Namespace) -> Errors:
+        return [error for one in Field(obj)["spec"]["finalizers"] for error in _finalizer(one)]
 
     def validate_status(self, obj: k8s.Namespace, old: k8s.Namespace) -> Errors:
         status = Field(obj)["status"]
@@ -63,3 +61,7 @@ class NamespaceStrategy(Strategy[k8s.Namespace]):
 
     def cells(self, obj: k8s.Namespace, now: float) -> list[object]:
         return [cells.name(obj), get_in(obj, "status", "phase") or "", cells.age(obj, now)]
+
+
+def _finalizer(name: Field) -> Errors:
+    return name.text(names.qualified_name) + name.check(object_meta.unqualified_finalizer)

@@ -1,13 +1,13 @@
 """Pure: nodes: their taints, their ranges of addresses, what their kubelets report."""
 
-import ipaddress
 from typing import cast
 
-from kubette.apimachinery import field_errors, k8s, names
-from kubette.apimachinery.field_errors import Errors, FieldError, child
+from kubette.apimachinery import k8s
+from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
+from kubette.kube_apiserver.kinds.core import node_validation
 from kubette.kube_apiserver.kinds.pod_spec import pod_defaults
-from kubette.kube_apiserver.kinds.shared import field_checks, rules
+from kubette.kube_apiserver.kinds.shared.addresses import cidr_warnings
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Strategy
 from kubette.stdx.mappings import get_in
@@ -25,27 +25,6 @@ _NODE_INFO = (
     "operatingSystem",
     "architecture",
 )
-
-
-def _amounts(amounts: dict[str, str] | None, path: str) -> Errors:
-    return [
-        error
-        for name, amount in (amounts or {}).items()
-        for error in field_checks.resource_amount(name, amount, child(path, name))
-    ]
-
-
-def _addresses(found: list[k8s.NodeAddress] | None, path: str) -> Errors:
-    errors = []
-    seen = set()
-    for index, one in enumerate(found or ()):
-        if (identity := (one.get("type"), one.get("address"))) in seen:
-            errors.append(field_errors.duplicate(child(path, index), one))
-        seen.add(identity)
-    return errors
-
-
-_RESOURCES = rules.struct(capacity=_amounts, allocatable=_amounts)
 
 
 class NodeStrategy(Strategy[k8s.Node]):
@@ -97,31 +76,11 @@ class NodeStrategy(Strategy[k8s.Node]):
 
     def warnings(self, obj: k8s.Node, old: k8s.Node | None = None) -> list[str]:
         external = Field(obj)["spec"]["externalID"]
-        return external.warning("this field is deprecated, and is unused by Kubernetes") if external else []
+        texts = external.warning("this field is deprecated, and is unused by Kubernetes") if external else []
+        return texts + cidr_warnings(Field(obj)["spec"]["podCIDRs"], self.minor)
 
     def validate_spec(self, obj: k8s.Node) -> Errors:
-        node = Field(obj)
-        seen = set()
-        errors: Errors = []
-        for taint in node["spec"]["taints"].named_as(node["metadata"]["taints"]):
-            errors += taint["key"].text(names.qualified_name)
-            if problems := names.label_value(taint["value"].value or ""):
-                errors += taint["value"].invalid(";".join(problems))
-            errors += taint["effect"].check(field_checks.one_of, ("NoSchedule", "PreferNoSchedule", "NoExecute"))
-            pair = (taint["key"].value, taint["effect"].value)
-            if pair in seen:
-                errors.append(
-                    FieldError(
-                        "Duplicate value", taint.path, taint.value, "taints must be unique by key and effect pair"
-                    )
-                )
-            seen.add(pair)
-        for cidr in node["spec"]["podCIDRs"]:
-            try:
-                ipaddress.ip_network(cidr.value)
-            except ValueError:
-                errors += cidr.invalid(field_checks.NOT_A_CIDR)
-        return errors + node["status"].check(_RESOURCES)
+        return node_validation.whole(Field(obj), self.minor)
 
     def validate_transition(self, obj: k8s.Node, old: k8s.Node) -> Errors:
         spec = Field(obj)["spec"]
@@ -136,8 +95,7 @@ class NodeStrategy(Strategy[k8s.Node]):
         return errors
 
     def validate_status(self, obj: k8s.Node, old: k8s.Node) -> Errors:
-        status = Field(obj)["status"]
-        return status.check(_RESOURCES) + status["addresses"].check(_addresses)
+        return node_validation.status_and_annotations(Field(obj)) + node_validation.repeated_addresses(Field(obj))
 
     def selectable_fields(self, obj: k8s.Node) -> dict[str, str]:
         return super().selectable_fields(obj) | {

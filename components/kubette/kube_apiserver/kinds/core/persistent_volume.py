@@ -2,11 +2,18 @@
 
 import posixpath
 
-from kubette.apimachinery import go_structs, k8s, names, quantity
+from kubette.apimachinery import go_structs, k8s, meta, names, quantity
 from kubette.apimachinery.field_errors import Errors
+from kubette.apimachinery.validation import copy
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.core.persistent_volume_claim import access_modes
-from kubette.kube_apiserver.kinds.pod_spec import pod_defaults, scheduling_validation, volume_sources
+from kubette.kube_apiserver.kinds.pod_spec import (
+    pod_defaults,
+    pod_warnings,
+    release_rules,
+    scheduling_validation,
+    volume_sources,
+)
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
 from kubette.stdx.mappings import get_in
@@ -24,6 +31,19 @@ _COMMON = frozenset(
         "volumeAttributesClassName",
     ]
 )
+_DEPRECATED_ANNOTATIONS = {
+    "volume.beta.kubernetes.io/storage-class": 'deprecated since v1.8; use "storageClassName" attribute instead',
+    "volume.beta.kubernetes.io/mount-options": 'deprecated since v1.31; use "mountOptions" attribute instead',
+}
+_REMOVED_SOURCES = ("cephfs", "glusterfs", "photonPersistentDisk", "rbd", "scaleIO", "storageos")
+_EXPAND_SECRET = "controllerExpandSecretRef"
+_STABLE_LABELS = {
+    "beta.kubernetes.io/arch": "kubernetes.io/arch",
+    "beta.kubernetes.io/instance-type": "node.kubernetes.io/instance-type",
+    "beta.kubernetes.io/os": "kubernetes.io/os",
+    "failure-domain.beta.kubernetes.io/region": "topology.kubernetes.io/region",
+    "failure-domain.beta.kubernetes.io/zone": "topology.kubernetes.io/zone",
+}
 _POLICIES = ("Delete", "Recycle", "Retain")
 
 
@@ -60,12 +80,15 @@ class PersistentVolumeStrategy(Strategy[k8s.PersistentVolume]):
         errors = spec["accessModes"].check(access_modes, "") + _capacity(spec["capacity"]) + policy.one_of(*_POLICIES)
         if affinity["required"].is_set:
             errors += affinity["required"].check(scheduling_validation.node_selector)
+            errors += release_rules.node_label_values(affinity["required"], self.minor)
         elif affinity.is_set:
             errors += affinity["required"].required("must specify required node constraints")
         errors += spec.check_struct(volume_sources.source, persistent=True)
+        portal = spec["iscsi"]["targetPortal"].named_as(spec["iscsi"]["targetportal"])
+        errors += volume_sources.iscsi_interface(spec["iscsi"], meta.name(obj), portal)
         if volume_sources.kind(obj.get("spec") or k8s.PersistentVolumeSpec()) == "local" and not affinity.is_set:
             errors += affinity.required("Local volume requires node affinity")
-        if policy.value == "Recycle" and posixpath.normpath(spec["hostPath"]["path"].value or ".") == "/":
+        if policy.value == "Recycle" and posixpath.normpath(spec["hostPath"]["path"].value or ".") in ("/", "//"):
             errors += policy.forbidden("may not be 'recycle' for a hostPath mount of '/'")
         errors += spec["storageClassName"].text(names.dns1123_subdomain) if spec["storageClassName"] else []
         return errors + spec["volumeMode"].if_set_one_of("Block", "Filesystem") + _attributes_class(spec)
@@ -75,24 +98,44 @@ class PersistentVolumeStrategy(Strategy[k8s.PersistentVolume]):
         before = Field(old)["spec"]
         new = {name: value for name, value in (spec.value or {}).items() if name not in _COMMON}
         former = {name: value for name, value in (before.value or {}).items() if name not in _COMMON}
+        if "csi" in new and not before["csi"][_EXPAND_SECRET].is_set:
+            # This secret may be added later, so that an older volume can be expanded.
+            new["csi"] = {name: value for name, value in new["csi"].items() if name != _EXPAND_SECRET}
         errors: Errors = []
-        if new != former:
+        if not go_structs.same(new, former, "core.PersistentVolumeSource"):
             source = spec["persistentvolumesource"]  # the Go struct that holds all sources
             errors += source.forbidden(
                 f"{source.path} is immutable after creation"
                 + go_structs.difference(former, new, "core.PersistentVolumeSource")
             )
         errors += spec["volumeMode"].named_as(Field(obj)["volumeMode"]).same_as(before["volumeMode"])
-        return errors + (spec["nodeAffinity"].same_as(before["nodeAffinity"]) if before["nodeAffinity"].is_set else [])
+        if before["nodeAffinity"].is_set and not _selects_the_same_nodes(spec["nodeAffinity"], before["nodeAffinity"]):
+            affinity = spec["nodeAffinity"].named_as(Field(obj)["nodeAffinity"])
+            errors += affinity.invalid("field is immutable, except for updating from beta label to GA")
+        if before["volumeAttributesClassName"].is_set and not spec["volumeAttributesClassName"].is_set:
+            errors += spec["volumeAttributesClassName"].forbidden("update from non-nil value to nil is forbidden")
+        return errors
 
     def warnings(self, obj: k8s.PersistentVolume, old: k8s.PersistentVolume | None = None) -> list[str]:
-        policy = Field(obj)["spec"]["persistentVolumeReclaimPolicy"]
-        if policy.value != "Recycle":
-            return []
-        return policy.warning(
-            "The Recycle reclaim policy is deprecated. Instead, the recommended approach is to use "
-            "dynamic provisioning."
-        )
+        if old is not None and self.differs(obj, old, "status"):
+            return []  # A controller that writes the status cannot act on them.
+        spec = Field(obj)["spec"]
+        texts: list[str] = []
+        for name, advice in _DEPRECATED_ANNOTATIONS.items():
+            annotation = Field(obj)["metadata"]["annotations"].entry(name)
+            if annotation.is_set:
+                texts += annotation.warning(advice)
+        policy = spec["persistentVolumeReclaimPolicy"]
+        if policy.value == "Recycle":
+            texts += policy.warning(
+                "The Recycle reclaim policy is deprecated. Instead, the recommended approach is to use "
+                "dynamic provisioning."
+            )
+        for term in spec["nodeAffinity"]["required"]["nodeSelectorTerms"]:
+            texts += pod_warnings.of_node_selector_term(term, self.minor)
+        if (kind := volume_sources.kind(spec.value)) in _REMOVED_SOURCES:
+            texts += pod_warnings.of_removed_source(spec, kind, self.minor)
+        return texts
 
     def cells(self, obj: k8s.PersistentVolume, now: float) -> list[object]:
         spec = obj.get("spec") or {}
@@ -112,13 +155,29 @@ class PersistentVolumeStrategy(Strategy[k8s.PersistentVolume]):
         ]
 
 
+def _selects_the_same_nodes(affinity: Field, old: Field) -> bool:
+    """Return whether the affinity is unchanged, apart from beta labels that now have their stable names."""
+    renamed = Field(copy(old.value))
+    for new, before in zip(_expressions(affinity), _expressions(renamed), strict=False):
+        if new["key"] and _STABLE_LABELS.get(before["key"].value) == new["key"].value:
+            before.value["key"] = new["key"].value
+    return bool(affinity.value == renamed.value)
+
+
+def _expressions(affinity: Field) -> list[Field]:
+    return [one for term in affinity["required"]["nodeSelectorTerms"] for one in term["matchExpressions"]]
+
+
 def _capacity(capacity: Field) -> Errors:
     amounts = capacity.value or {}
     errors = [] if amounts else capacity.required()
     if set(amounts) != {"storage"}:
         errors += capacity.showing(amounts or None).not_supported(["storage"])
     for name, amount in amounts.items():
-        if quantity.parse(amount).nanos <= 0:
+        size = quantity.parse(amount).value
+        if size < 0:
+            errors += capacity.entry(name).showing(size).invalid("must be a valid resource quantity")
+        if size <= 0:
             errors += capacity.entry(name).invalid("must be greater than zero")
     return errors
 

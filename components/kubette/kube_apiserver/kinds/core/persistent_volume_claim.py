@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from typing import Any, cast
 
-from kubette.apimachinery import field_errors, go_structs, k8s, names, object_meta, quantity
+from kubette.apimachinery import field_errors, go_structs, k8s, meta, names, object_meta, quantity
 from kubette.apimachinery.field_errors import Errors, child
 from kubette.apimachinery.validation import copy
 from kubette.kube_apiserver.kinds import cells
@@ -21,7 +21,7 @@ def access_modes(modes: list[str] | None, path: str, missing: str = "at least 1 
     if not modes:
         return [field_errors.required(path, missing)]
     errors = [field_errors.not_supported(path, mode, _ACCESS_MODES) for mode in modes if mode not in _ACCESS_MODES]
-    if "ReadWriteOncePod" in modes and len(modes) > 1:
+    if "ReadWriteOncePod" in modes and len(set(modes) & set(_ACCESS_MODES)) > 1:
         errors.append(field_errors.forbidden(path, "may not use ReadWriteOncePod with other access modes"))
     return errors
 
@@ -56,7 +56,18 @@ def claim_spec(spec: k8s.PersistentVolumeClaimSpec, path: str) -> Errors:
     for name in ("dataSource", "dataSourceRef"):
         if spec.get(name) is not None:
             errors += _data_source(spec[name], child(path, name))
+    if "dataSource" in spec and "dataSourceRef" in spec:
+        errors += _same_source(spec["dataSource"], spec["dataSourceRef"], path)
     return errors + _class_name(spec.get("volumeAttributesClassName"), child(path, "volumeAttributesClassName"))
+
+
+def _same_source(source: k8s.TypedLocalObjectReference, reference: k8s.TypedObjectReference, path: str) -> Errors:
+    # Upstream passes a path as the value, which it prints as an empty struct.
+    if reference.get("namespace"):
+        return [field_errors.invalid(path, {}, "may not be specified when dataSourceRef.namespace is specified")]
+    if any(source.get(name) != reference.get(name) for name in ("apiGroup", "kind", "name")):
+        return [field_errors.invalid(path, {}, "must match dataSourceRef")]
+    return []
 
 
 def _class_name(name: str | None, path: str) -> Errors:
@@ -83,19 +94,18 @@ _CLAIM_TEXT = (
 )
 
 
-def _normalize_sources(spec: k8s.PersistentVolumeClaimSpec) -> None:
+def _normalize_sources(spec: k8s.PersistentVolumeClaimSpec, old: k8s.PersistentVolumeClaimSpec) -> None:
     """Keep `dataSource` and `dataSourceRef`, two forms of one field, in sync.
 
-    The older `dataSource` supports only claims and snapshots, and any other value is dropped.
+    By itself, the older `dataSource` supports only claims and snapshots, and any other value is dropped.
     """
+    if get_in(spec, "dataSourceRef", "namespace") and "dataSourceRef" not in old:
+        del spec["dataSourceRef"]  # Sources in other namespaces are alpha upstream, and off.
     source = spec.get("dataSource")
     reference = spec.get("dataSourceRef")
-    if source is not None and (source.get("apiGroup") or "", source.get("kind")) not in _OLD_SOURCES:
-        source = None
+    is_alone = reference is None and "dataSource" not in old
+    if source is not None and is_alone and (source.get("apiGroup") or "", source.get("kind")) not in _OLD_SOURCES:
         del spec["dataSource"]
-    if reference is not None and reference.get("namespace"):
-        # Sources in other namespaces are alpha upstream, and off.
-        spec.pop("dataSourceRef")
     elif reference is not None and source is None:
         local = reference.copy()
         local.pop("namespace", None)
@@ -137,7 +147,7 @@ def _of_resources(of_value: rules.Rule) -> rules.Rule:
         errors: Errors = []
         for name, value in (found or {}).items():
             wrong = rules.QUALIFIED_NAME(name, path)
-            if not wrong and name != "storage" and ("/" not in name or "kubernetes.io/" in name):
+            if not wrong and name != "storage" and field_checks.is_native_resource(name):
                 wrong.append(field_errors.not_supported(path, name, ["storage"]))
             errors += wrong + of_value({name: value}, path)
         return errors
@@ -189,7 +199,7 @@ class PersistentVolumeClaimStrategy(Strategy[k8s.PersistentVolumeClaim]):
 
     def prepare_for_create(self, obj: k8s.PersistentVolumeClaim, context: Context) -> None:
         super().prepare_for_create(obj, context)
-        _normalize_sources(obj["spec"])
+        _normalize_sources(obj["spec"], {})
 
     def prepare_for_update(
         self,
@@ -200,7 +210,7 @@ class PersistentVolumeClaimStrategy(Strategy[k8s.PersistentVolumeClaim]):
     ) -> None:
         super().prepare_for_update(obj, old, subresource, context)
         if not subresource:
-            _normalize_sources(obj.setdefault("spec", {}))
+            _normalize_sources(obj.setdefault("spec", {}), old.get("spec", {}))
 
     def validate_spec(self, obj: k8s.PersistentVolumeClaim) -> Errors:
         return Field(obj)["spec"].check_struct(claim_spec)
@@ -211,19 +221,24 @@ class PersistentVolumeClaimStrategy(Strategy[k8s.PersistentVolumeClaim]):
         if get_in(old, "status", "phase") == "Bound":
             # The volume's size and its attributes class may change.
             for spec in (new, former):
-                (spec.get("resources") or {}).pop("requests", None)
+                (get_in(spec, "resources", "requests") or {}).pop("storage", None)
                 spec.pop("volumeAttributesClassName", None)
         # An absent volume name or storage class may be set once.
         if not former.get("volumeName"):
             restore(new, former, "volumeName")
-        if former.get("storageClassName") is None:
+        annotated = meta.annotations(old).get(_CLASS_ANNOTATION)
+        sets_class = "storageClassName" not in former and annotated in (None, new.get("storageClassName"))
+        if sets_class:
             restore(new, former, "storageClassName")
+        # The annotation may go only in the update that moves its value into the field.
+        annotation = Field(obj)["metadata"]["annotations"][_CLASS_ANNOTATION]
+        is_moved = sets_class and not annotation.is_set
+        errors = [] if is_moved else annotation.otherwise("").same_as(Field(annotated or ""))
         wanted = Field(obj)["spec"]
-        errors = (
-            []
-            if new == former
-            else wanted.forbidden(_CLAIM_TEXT + go_structs.difference(former, new, "core.PersistentVolumeClaimSpec"))
-        )
+        if not go_structs.same(new, former, "core.PersistentVolumeClaimSpec"):
+            errors += wanted.forbidden(
+                _CLAIM_TEXT + go_structs.difference(former, new, "core.PersistentVolumeClaimSpec")
+            )
         before = _requested(old)
         after = _requested(obj)
         if after < before and self.minor < _RECOVERY_SINCE_MINOR:

@@ -5,12 +5,13 @@ from kubette.apimachinery import go_structs, k8s, meta, names
 from kubette.apimachinery.field_errors import FieldError
 from kubette.apimachinery.validation import copy
 from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.core import pod_resize, pod_status, pod_status_text
+from kubette.kube_apiserver.kinds.core import gated_pod, pod_resize, pod_status, pod_status_text
 from kubette.kube_apiserver.kinds.pod_spec import (
     app_armor,
     container_validation,
     feature_fields,
     label_keys,
+    pod_annotations,
     pod_defaults,
     pod_validation,
     pod_warnings,
@@ -31,6 +32,8 @@ _UPDATE_TEXT = (
     "`spec.tolerations` (only additions to existing tolerations),`spec.terminationGracePeriodSeconds` "
     "(allow it to be set to 1 if it was previously negative)"
 )
+# Upstream reports the errors of a whole pod under a path with an empty name.
+_NOWHERE = Field(None).entry("")
 
 
 class PodStrategy(Strategy[k8s.Pod]):
@@ -98,6 +101,7 @@ class PodStrategy(Strategy[k8s.Pod]):
             # Only the list of ephemeral containers is taken from the request.
             added = get_in(obj, "spec", "ephemeralContainers")
             obj["spec"] = copy(old.get("spec") or {})
+            obj["spec"].pop("ephemeralContainers", None)
             if added:
                 obj["spec"]["ephemeralContainers"] = added
             for container in added or []:
@@ -124,29 +128,47 @@ class PodStrategy(Strategy[k8s.Pod]):
             if get_in(old, "status", field) and field not in obj.setdefault("status", {}):
                 restore(obj["status"], old["status"], field)
 
+    def validate(self, obj: k8s.Pod) -> list[FieldError]:
+        errors = super().validate(obj)
+        pod = Field(obj)
+        spec = pod["spec"]
+        if spec["ephemeralContainers"]:
+            errors += spec["ephemeralContainers"].forbidden("cannot be set on create")
+        if spec["schedulingGates"] and spec["nodeName"]:
+            errors += spec["nodeName"].forbidden("cannot be set until all schedulingGates have been cleared")
+        return errors + pod_annotations.contradictions(pod["metadata"]["annotations"], spec)
+
     def validate_spec(self, obj: k8s.Pod) -> list[FieldError]:
         pod = Field(obj)
         spec = pod["spec"].otherwise({})
         annotations = pod["metadata"]["annotations"]
-        errors = mirror_pod.validate(obj) + spec.check(pod_validation.pod_spec)
+        errors = pod_annotations.validate(annotations, spec) + spec.check(pod_validation.pod_spec, meta.name(obj))
+        if spec["resourceClaims"] and _is_mirror(obj):
+            errors += _NOWHERE.forbidden("static pods do not support resource claims")
         if not spec.value.get("serviceAccountName"):
             errors += _tokens_without_account(spec["volumes"])
         errors += release_rules.images_without_reference(spec["volumes"])
-        errors += app_armor.validate(annotations.value or {}, spec.value, annotations.path, spec.path)
         return errors + spec.check(container_validation.untrimmed_images)
 
     def validate_ratcheted(self, obj: k8s.Pod) -> list[FieldError]:
         return release_rules.validate(obj, Field(obj)["spec"], self.minor)
 
     def validate_update(self, obj: k8s.Pod, old: k8s.Pod, subresource: str = "") -> list[FieldError]:
-        if subresource in ("ephemeralcontainers", "resize", "binding"):
-            errors = self.validate_metadata_update(obj, old) + self.new_violations(obj, old)
-            if subresource == "resize":
-                return errors + self.validate_spec(obj) + pod_resize.validate(obj, old, self.minor, self.features)
-            return errors + (
-                container_validation.ephemeral_containers(obj, old) if subresource == "ephemeralcontainers" else []
-            )
-        return super().validate_update(obj, old, subresource) + mirror_pod.validate_update(obj, old)
+        if subresource not in ("ephemeralcontainers", "resize", "binding"):
+            return super().validate_update(obj, old, subresource) + _annotation_changes(obj, old, subresource)
+        errors = self.validate_metadata_update(obj, old) + self.new_violations(obj, old)
+        if subresource == "binding":
+            return errors
+        errors += self.validate_spec(obj)
+        if subresource == "resize":
+            return errors + pod_resize.validate(obj, old, self.minor, self.features)
+        if _is_mirror(old):
+            return _NOWHERE.forbidden("static pods do not support ephemeral containers")
+        return errors + container_validation.ephemeral_containers(obj, old)
+
+    def stored_errors(self, old: k8s.Pod, subresource: str = "") -> list[FieldError]:
+        # An update that changes nothing would skip most rules.
+        return self.validate_metadata_update(old, old) + self.validate_spec(old) + self.validate_status(old, old)
 
     def new_violations(self, obj: k8s.Pod, old: k8s.Pod) -> list[FieldError]:
         return [] if obj.get("spec") == old.get("spec") else super().new_violations(obj, old)
@@ -185,9 +207,8 @@ class PodStrategy(Strategy[k8s.Pod]):
         errors += _gates_only_shrink(spec["schedulingGates"], old_gates)
         restore(allowed, old_spec, "schedulingGates")
         if old_gates:
-            # While a pod has scheduling gates, its node constraints may be tightened.
-            restore(allowed, old_spec, "nodeSelector")
-            restore(allowed, old_spec, "affinity")
+            errors += gated_pod.validate_update(spec, old_spec)
+            gated_pod.restore_choice_of_nodes(allowed, old_spec)
         if not go_structs.same(allowed, old_spec, "core.PodSpec"):
             errors += spec.forbidden(_UPDATE_TEXT + go_structs.difference(old_spec, allowed, "core.PodSpec"))
         return errors
@@ -238,6 +259,20 @@ class PodStrategy(Strategy[k8s.Pod]):
             message = "The pod failed." if phase == "Failed" else "The pod has completed successfully."
             row["conditions"] = [{"type": "Completed", "status": "True", "reason": phase, "message": message}]
         return row
+
+
+def _is_mirror(pod: k8s.Pod) -> bool:
+    return mirror_pod.MIRROR_ANNOTATION in meta.annotations(pod)
+
+
+def _annotation_changes(pod: k8s.Pod, old: k8s.Pod, subresource: str) -> list[FieldError]:
+    if meta.annotations(pod) == meta.annotations(old):
+        return []
+    annotations = Field(pod)["metadata"]["annotations"]
+    errors = mirror_pod.validate_update(pod, old) + app_armor.unchanged(annotations, meta.annotations(old))
+    if subresource == "status":  # Any other update has validated them with the spec.
+        errors += pod_annotations.validate(annotations, Field(pod)["spec"])
+    return errors
 
 
 def _mend_grace_period(spec: k8s.PodSpec) -> None:

@@ -16,6 +16,7 @@ _RESIZABLE = ("cpu", "memory")
 _SIDES: tuple[Literal["requests", "limits"], ...] = ("requests", "limits")
 _LISTS: tuple[ContainerList, ...] = ("containers", "initContainers")
 _INIT_CONTAINERS_SINCE_MINOR = 36
+_FIXED_POLICY_SINCE_MINOR = 36
 _POD_LEVEL_SINCE_MINOR = 36
 _ONLY_CPU_AND_MEMORY = "only cpu and memory resources are mutable"
 
@@ -58,17 +59,29 @@ def validate(pod: k8s.Pod, old: k8s.Pod, minor: int, features: FeatureGates | No
     errors: Errors = []
     if qos.qos_class({**old, "spec": spec.value}) != qos.qos_class(old):
         errors += spec.showing(qos.qos_class(old)).invalid("Pod QOS Class may not change as a result of resizing")
+    if not _node_can_resize(old):
+        errors += spec.forbidden("Pod running on node without support for resize")
     if spec.value.get("resources") or old["spec"].get("resources"):
         if not _resizes_pods(minor, features):
             return errors + nowhere.forbidden(_no_pod_level_resize(minor))
         errors += _pod_level(spec, old["spec"].get("resources"))
+    elif spec["resources"].value != old["spec"].get("resources"):
+        errors += spec.forbidden(_ONLY_CPU_AND_MEMORY)
     if other_containers := _other_containers(spec, old["spec"]):
         return errors + other_containers
     for container, before in zip(spec["initContainers"], old["spec"].get("initContainers", ()), strict=True):
         errors += _init_container(spec, container, before, minor)
     for container, before in zip(spec["containers"], old["spec"]["containers"], strict=True):
-        errors += _container(container, before, spec.forbidden(_ONLY_CPU_AND_MEMORY))
+        errors += _container(container, before, minor, spec.forbidden(_ONLY_CPU_AND_MEMORY))
     return errors
+
+
+def _node_can_resize(pod: k8s.Pod) -> bool:
+    """Return whether the kubelet reports the resources of running containers, as all do that can resize them."""
+    for status in get_in(pod, "status", "containerStatuses") or ():
+        if get_in(status, "state", "running") is not None:
+            return "resources" in status
+    return True
 
 
 def _no_pod_level_resize(minor: int) -> str:
@@ -108,11 +121,12 @@ def _init_container(spec: Field, container: Field, before: k8s.Container, minor:
     is_changed = container.value != before
     if minor < _INIT_CONTAINERS_SINCE_MINOR:
         if is_sidecar:
-            return _container(container, before, spec.forbidden(_ONLY_CPU_AND_MEMORY))
+            return _container(container, before, minor, spec.forbidden(_ONLY_CPU_AND_MEMORY))
         return spec.forbidden("resources for non-sidecar init containers are immutable") if is_changed else []
     errors = _container(
         container,
         before,
+        minor,
         container.forbidden("only cpu and memory resources for init or sidecar containers are mutable"),
     )
     for policy in container["resizePolicy"]:
@@ -123,11 +137,12 @@ def _init_container(spec: Field, container: Field, before: k8s.Container, minor:
     return errors
 
 
-def _container(container: Field, before: k8s.Container, if_more_changed: Errors) -> Errors:
+def _container(container: Field, before: k8s.Container, minor: int, if_more_changed: Errors) -> Errors:
     wanted = container["resources"].otherwise({})
     old_resources = before.get("resources", {})
     errors = _removed(wanted, old_resources, "resource")
-    if _fixed(wanted.value) != _fixed(old_resources):
+    changes_policy = container["resizePolicy"].value != before.get("resizePolicy")
+    if _fixed(wanted.value) != _fixed(old_resources) or (changes_policy and minor >= _FIXED_POLICY_SINCE_MINOR):
         errors += if_more_changed
     return errors
 

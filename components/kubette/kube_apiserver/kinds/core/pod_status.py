@@ -3,11 +3,14 @@
 from collections.abc import Sequence
 from typing import Final, Literal
 
+from kubette.api import pod_containers
 from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import field_errors, k8s, names
 from kubette.apimachinery.field_errors import Errors, FieldError, child
+from kubette.kube_apiserver.kinds.pod_spec import operating_system
 from kubette.kube_apiserver.kinds.pod_spec.container_lists import ContainerList
-from kubette.kube_apiserver.kinds.shared import field_checks, rules
+from kubette.kube_apiserver.kinds.shared import field_checks, gated_fields, rules
+from kubette.kube_apiserver.kinds.shared.addresses import ip_errors
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.stdx.mappings import get_in
 
@@ -17,7 +20,9 @@ _LISTS: dict[_Statuses, ContainerList] = {
     "initContainerStatuses": "initContainers",
     "ephemeralContainerStatuses": "ephemeralContainers",
 }
+_ALPHA = ("nodeAllocatableResourceClaimStatuses", *(f"{name}.volumeMounts.volumeStatus" for name in _LISTS))
 _HEALTH: Final = "allocatedResourcesStatus"
+_HEALTH_MESSAGE_BYTES_MAX = 1024
 _HEALTH_SINCE_MINOR = 36  # ResourceHealthStatus is on
 NO_NOMINATION_WHEN_BOUND_SINCE_MINOR = 35  # ClearingNominatedNodeNameAfterBinding is on
 _IMMUTABLE_QOS_CLASS_SINCE_MINOR = 32
@@ -42,6 +47,7 @@ def default(status: k8s.PodStatus) -> None:
 
 
 def drop_disabled(status: k8s.PodStatus, minor: int) -> None:
+    gated_fields.drop_alpha(_ALPHA, status, None)
     if minor < _HEALTH_SINCE_MINOR:
         for name in _LISTS:
             for one in status.get(name) or ():
@@ -76,15 +82,49 @@ def validate(status: k8s.PodStatus, path: str, old: k8s.Pod, minor: int = NEWEST
         errors.append(field_errors.invalid(child(path, "qosClass"), status.get("qosClass", ""), field_errors.IMMUTABLE))
     for name in _LISTS:
         errors += _ended_for_good(spec, name, status.get(name, ()), before.get(name, ()), child(path, name))
-    errors += _claims(status.get("resourceClaimStatuses", ()), spec, child(path, "resourceClaimStatuses"))
+    errors += _claims(status.get("resourceClaimStatuses", ()), spec, child(path, "resourceClaimStatuses"), minor)
     errors += _addresses(status.get("podIPs", []), child(path, "podIPs"))
     errors += _host_addresses(status.get("hostIPs", []), status.get("hostIP", ""), child(path, "hostIPs"))
-    errors += _ALL_USERS(status, path)
+    for field in ("podIPs", "hostIPs"):
+        if status.get(field) != before.get(field):
+            errors += ip_errors((one["ip"].named_as(one) for one in Field(status, path)[field]), minor)
+    if "extendedResourceClaimStatus" in status:
+        errors += _extended_resources(Field(status, path)["extendedResourceClaimStatus"], spec)
+    is_windows = get_in(spec, "os", "name") == "windows"
+    errors += _no_linux_users(Field(status, path)) if is_windows else _ALL_USERS(status, path)
     for name, group in _LISTS.items():
         # This shortcut matters, because few statuses report devices and every pod's is written several times.
         if any(_HEALTH in one for one in status.get(name, ())):
             errors += _health_of_devices(Field(status, path)[name], spec, group)
     return errors
+
+
+def _no_linux_users(status: Field) -> Errors:
+    users = [one["user"]["linux"] for name in _LISTS for one in status[name]]
+    return [error for user in users if user.is_set for error in user.forbidden(operating_system.NOT_FOR_WINDOWS)]
+
+
+def _extended_resources(status: Field, spec: k8s.PodSpec) -> Errors:
+    """Check how the extended resources of the containers are mapped to the requests of one claim."""
+    mappings = status["requestMappings"]
+    errors = [] if mappings else mappings.required("at least one request mapping is required")
+    requests = {one.get("name"): get_in(one, "resources", "requests") for one in pod_containers.without_ephemeral(spec)}
+    for index, mapping in enumerate(mappings):
+        container = mapping["containerName"].otherwise("")
+        resource = mapping["resourceName"].otherwise("")
+        request = mapping["requestName"].otherwise("")
+        if container.value not in requests:
+            why = "must match the name of an entry in spec.initContainers.name or spec.containers.name"
+            errors += container.invalid(why)
+        elif resource.value not in (requests[container.value] or ()):
+            errors += resource.invalid(
+                "must match the extended resource name of an entry in spec.initContainers.resources.requests or "
+                "spec.containers.resources.requests"
+            )
+        errors += request.named_as(status["requestName"]).text(names.dns1123_label)
+        if mapping.value in mappings.value[:index]:
+            errors += container.duplicate() + resource.duplicate() + request.duplicate()
+    return errors + status["resourceClaimName"].check(rules.required(rules.SUBDOMAIN))
 
 
 def _health_of_devices(statuses: Field, spec: k8s.PodSpec, group: ContainerList) -> Errors:
@@ -101,6 +141,9 @@ def _health_of_devices(statuses: Field, spec: k8s.PodSpec, group: ContainerList)
             seen = set()
             for device in resource["resources"]:
                 errors += device["health"].otherwise("").one_of("Healthy", "Unhealthy", "Unknown")
+                if device["message"].value == "":
+                    errors += device["message"].required("must be non-empty if specified")
+                errors += device["message"].check(rules.bytes_at_most(_HEALTH_MESSAGE_BYTES_MAX))
                 if (identity := device["resourceID"].otherwise("")).value in seen:
                     errors += identity.duplicate()
                 seen.add(identity.value)
@@ -154,14 +197,18 @@ def _ended_for_good(
 def _may_restart(spec: k8s.PodSpec, listed_in: _Statuses, name: str | None, exit_code: int) -> bool:
     if listed_in == "ephemeralContainerStatuses":
         return False
-    if any(one.get("restartPolicyRules") for group in _LISTS.values() for one in spec.get(group, ())):
-        return True  # a rule of one container may restart them all
-    own = next((one.get("restartPolicy") for one in spec.get(_LISTS[listed_in], ()) if one.get("name") == name), None)
-    policy = own or spec.get("restartPolicy")
+    for container in pod_containers.without_ephemeral(spec):
+        if any(rule["action"] == "RestartAllContainers" for rule in container.get("restartPolicyRules", ())):
+            return True
+    own: k8s.Container = next((one for one in spec.get(_LISTS[listed_in], ()) if one.get("name") == name), {})
+    if pod_containers.restart_action(own, exit_code):
+        return True
+    policy = own.get("restartPolicy") or spec.get("restartPolicy")
     return policy == "Always" or (policy == "OnFailure" and exit_code != 0)
 
 
-def _claims(statuses: Sequence[k8s.PodResourceClaimStatus], spec: k8s.PodSpec, path: str) -> Errors:
+def _claims(statuses: Sequence[k8s.PodResourceClaimStatus], spec: k8s.PodSpec, path: str, minor: int) -> Errors:
+    blamed = "resourceClaimName" if minor >= 36 else "name"
     errors: Errors = []
     wanted = {one.get("name") for one in spec.get("resourceClaims", ())}
     seen = set()
@@ -177,7 +224,7 @@ def _claims(statuses: Sequence[k8s.PodResourceClaimStatus], spec: k8s.PodSpec, p
         if name in seen:
             errors.append(field_errors.duplicate(child(where, "name"), name))
         seen.add(name)
-        errors += rules.optional(rules.SUBDOMAIN)(one.get("resourceClaimName"), child(where, "name"))
+        errors += rules.optional(rules.SUBDOMAIN)(one.get("resourceClaimName"), child(where, blamed))
     return errors
 
 

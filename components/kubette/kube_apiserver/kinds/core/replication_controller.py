@@ -1,5 +1,7 @@
 """Pure: replication controllers, which replica sets come from."""
 
+import re
+
 from kubette.apimachinery import k8s, meta
 from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
@@ -44,6 +46,11 @@ class ReplicationControllerStrategy(ReplicasStrategy[k8s.ReplicationController])
         return errors + workload.runs_for_ever(template, "ReplicationController")
 
     def validate_transition(self, obj: k8s.ReplicationController, old: k8s.ReplicationController) -> Errors:
+        """Keep a selector that an annotation marks as converted from a ReplicaSet's, with a loss."""
+        selector = Field(obj)["spec"]["selector"]
+        is_marked = any(re.match(r"non-convertible\.kubernetes\.io/.*selector", name) for name in meta.annotations(old))
+        if is_marked and selector.value != get_in(old, "spec", "selector"):
+            return selector.invalid("cannot update non-convertible selector")
         return []
 
     def cells(self, obj: k8s.ReplicationController, now: float) -> list[object]:

@@ -23,7 +23,7 @@ _SCOPES = {
 _CONFLICTS = (frozenset({"BestEffort", "NotBestEffort"}), frozenset({"Terminating", "NotTerminating"}))
 _WITH_VALUES = ("PriorityClass", "VolumeAttributesClass")
 _EXISTS_TEXT = (
-    "must be 'Exist' when scope is any of ResourceQuotaScopeTerminating, ResourceQuotaScopeNotTerminating, "
+    "must be 'Exists' when scope is any of ResourceQuotaScopeTerminating, ResourceQuotaScopeNotTerminating, "
     "ResourceQuotaScopeBestEffort, ResourceQuotaScopeNotBestEffort or ResourceQuotaScopeCrossNamespacePodAffinity"
 )
 _NOT_FOR_IT = "unsupported scope applied to resource"
@@ -48,15 +48,11 @@ class ResourceQuotaStrategy(Strategy[k8s.ResourceQuota]):
         errors = spec["hard"].check(_amounts) + (_selector(spec, hard) if spec["scopeSelector"].is_set else [])
         return errors + _scopes(spec["scopes"], hard)
 
-    def validate_change(self, obj: k8s.ResourceQuota, old: k8s.ResourceQuota) -> Errors:
-        """Ignore errors that the stored quota already has. An earlier kubette accepted scopes on ephemeral storage."""
-        tolerated = {str(error) for error in self.validate_spec(old)}
-        return [error for error in super().validate_change(obj, old) if str(error) not in tolerated]
-
     def validate_transition(self, obj: k8s.ResourceQuota, old: k8s.ResourceQuota) -> Errors:
         spec = Field(obj)["spec"]
         before = Field(old)["spec"]
-        return spec["scopes"].same_as(before["scopes"])
+        is_same = set(spec["scopes"].value or ()) == set(before["scopes"].value or ())
+        return [] if is_same else spec["scopes"].invalid(field_errors.IMMUTABLE)
 
     def validate_status(self, obj: k8s.ResourceQuota, old: k8s.ResourceQuota) -> Errors:
         return Field(obj)["status"].check(rules.struct(hard=_amounts, used=_amounts))
@@ -99,7 +95,7 @@ def _scopes(scopes: Field, hard: set[str]) -> Errors:
             errors += scopes.invalid("unsupported scope")
         elif not hard <= _SCOPES[scope]:
             errors += scopes.invalid(_NOT_FOR_IT)
-    return errors + _conflicts(scopes)
+    return errors + _conflicts(set(scopes.value or ()), scopes)
 
 
 def _selector(spec: Field, hard: set[str]) -> Errors:
@@ -138,13 +134,8 @@ def _selector(spec: Field, hard: set[str]) -> Errors:
             )
         else:
             errors += operator.invalid("not a valid selector operator")
-    return errors + _conflicts(spec["scopes"].showing(sorted({one["scopeName"].value or "" for one in expressions})))
+    return errors + _conflicts({one["scopeName"].value for one in expressions}, spec["scopes"].named_as(expressions))
 
 
-def _conflicts(scopes: Field) -> Errors:
-    return [
-        error
-        for pair in _CONFLICTS
-        if pair <= set(scopes.value or ())
-        for error in scopes.invalid("conflicting scopes")
-    ]
+def _conflicts(scopes: set[str], blamed: Field) -> Errors:
+    return [error for pair in _CONFLICTS if pair <= scopes for error in blamed.invalid("conflicting scopes")]

@@ -1,17 +1,14 @@
 """Pure: secrets, and the keys that each type of them must have."""
 
 import base64
-import json
 
-from kubette.apimachinery import go_values, k8s, meta, names
+from kubette.apimachinery import k8s, meta, names
 from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.core.config_map import DATA_BYTES_MAX, immutable_data
+from kubette.kube_apiserver.kinds.core.config_map import DATA_BYTES_MAX, decoded_size, immutable_data
+from kubette.kube_apiserver.kinds.shared import embedded_json
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
-
-# The limit on the total size of a ConfigMap's or Secret's values.
-
 
 _SECRET_KEYS = {
     "kubernetes.io/dockercfg": (".dockercfg",),
@@ -27,21 +24,12 @@ _JSON_SECRETS = ("kubernetes.io/dockercfg", "kubernetes.io/dockerconfigjson")
 
 
 def _json_problem(content: bytes) -> str:
-    """Return why the content is not a JSON object, in Go's words for the common cases."""
+    """Return why the content is not a JSON object, in Go's words."""
     try:
-        found = json.loads(content)
+        embedded_json.decode(content.decode(errors="replace"), {}, "map[string]interface {}")
     except ValueError as error:
-        text = content.decode(errors="replace").lstrip()
-        if not text:
-            return "unexpected end of JSON input"
-        return (
-            f"invalid character '{text[0]}' looking for beginning of value"
-            if text[0] not in '{["-0123456789tfn'
-            else str(error)
-        )
-    if isinstance(found, dict) or found is None:
-        return ""
-    return f"json: cannot unmarshal {go_values.kind(found)} into Go value of type map[string]interface {{}}"
+        return str(error)
+    return ""
 
 
 class SecretStrategy(Strategy[k8s.Secret]):
@@ -64,11 +52,13 @@ class SecretStrategy(Strategy[k8s.Secret]):
         size = 0
         for name, value in data.value.items():
             errors += data.entry(name).showing(name).text(names.config_key)
-            size += len(value) * 3 // 4
+            size += decoded_size(value)
         if size > DATA_BYTES_MAX:
             errors += data.too_long(DATA_BYTES_MAX)
         needed = [data.entry(name) for name in _SECRET_KEYS.get(str(kind), ())]
         errors += [error for entry in needed if not entry.is_set for error in entry.required()]
+        if kind == "kubernetes.io/ssh-auth" and needed[0].value == "":
+            errors += needed[0].required()
         if kind in _JSON_SECRETS and needed[0].is_set and (problem := _json_problem(base64.b64decode(needed[0].value))):
             errors += needed[0].showing("<secret contents redacted>").invalid(problem)
         if kind == _SERVICE_ACCOUNT_TOKEN and not meta.annotations(obj).get(_SERVICE_ACCOUNT_NAME):

@@ -12,6 +12,7 @@ from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.core import service_validation
 from kubette.kube_apiserver.kinds.core.service_validation import NEEDS_NODE_PORT
 from kubette.kube_apiserver.kinds.shared import load_balancer
+from kubette.kube_apiserver.kinds.shared.addresses import ip_errors
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Strategy, drop
 from kubette.stdx.mappings import get_in
@@ -46,9 +47,12 @@ class ServiceStrategy(Strategy[k8s.Service]):
                 port["protocol"] = "TCP"
             if port.get("targetPort") in (None, 0, ""):
                 port["targetPort"] = port.get("port", 0)
-        if spec["type"] in ("NodePort", "LoadBalancer") and not spec.get("externalTrafficPolicy"):
+        if service_validation.is_reachable_from_outside(spec) and not spec.get("externalTrafficPolicy"):
             spec["externalTrafficPolicy"] = "Cluster"
-        if spec["type"] != "ExternalName" and spec.get("internalTrafficPolicy") is None:
+        if spec["type"] == "ExternalName":
+            if spec.get("internalTrafficPolicy") in ("Cluster", "Local"):  # Validation refuses any other value.
+                del spec["internalTrafficPolicy"]
+        elif spec.get("internalTrafficPolicy") is None:
             spec["internalTrafficPolicy"] = "Cluster"
         if spec["type"] == "LoadBalancer":
             spec.setdefault("allocateLoadBalancerNodePorts", True)
@@ -63,7 +67,7 @@ class ServiceStrategy(Strategy[k8s.Service]):
         super().prepare_for_update(obj, old, subresource, context)
         if subresource:
             return
-        _keep_allocated(obj.setdefault("spec", {}), old.get("spec") or {})
+        _drop_fields_of_old_type(obj.setdefault("spec", {}), old.get("spec") or {})
         if obj["spec"].get("type") != "LoadBalancer":
             obj["status"] = {**(obj.get("status") or {}), "loadBalancer": {}}
 
@@ -86,13 +90,21 @@ class ServiceStrategy(Strategy[k8s.Service]):
             for address, earlier in zip(addresses, before["clusterIPs"], strict=False):
                 if address.value != earlier.value:
                     errors += addresses.named_as(address).invalid("may not change once set")
+            families = spec["ipFamilies"]
+            is_headless = "None" in (spec["clusterIP"].value, before["clusterIP"].value)
+            if not is_headless and families and before["ipFamilies"] and families[0] != before["ipFamilies"][0]:
+                errors += families.named_as(families[0]).invalid("may not change once set")
         if types == ("LoadBalancer", "LoadBalancer") and spec["loadBalancerClass"] != before["loadBalancerClass"]:
             errors += spec["loadBalancerClass"].invalid("may not change once set")
+        port = spec["healthCheckNodePort"]
+        if _has_health_check(spec.value) and before["healthCheckNodePort"] and port != before["healthCheckNodePort"]:
+            errors += port.forbidden("field is immutable")
         return errors
 
     def validate_status(self, obj: k8s.Service, old: k8s.Service) -> Errors:
         rule = load_balancer.OF_SERVICE if obj["spec"].get("type") == "LoadBalancer" else load_balancer.OF_OTHER_SERVICE
-        return Field(obj)["status"].check(rule)
+        status = Field(obj)["status"]
+        return status.check(rule) + ip_errors((one["ip"] for one in status["loadBalancer"]["ingress"]), self.minor)
 
     def cells(self, obj: k8s.Service, now: float) -> list[object]:
         spec = obj.get("spec") or {}
@@ -113,31 +125,30 @@ class ServiceStrategy(Strategy[k8s.Service]):
         return [*first, cells.labels(spec.get("selector"))]
 
 
-def _keep_allocated(spec: k8s.ServiceSpec, old: k8s.ServiceSpec) -> None:
-    """Keep the allocated values that an update omits (`patchAllocatedValues`), unless its new type lacks them."""
-    needs_ip = spec.get("type") != "ExternalName"
-    if not needs_ip:
-        _drop_unchanged(spec, old, "clusterIP", "clusterIPs")
-        drop(spec, "ipFamilies", "ipFamilyPolicy", "internalTrafficPolicy")
-    used = {(port.get("protocol"), port.get("port")): port.get("nodePort") for port in old.get("ports") or []}
-    taken = {port.get("nodePort") for port in spec.get("ports") or [] if port.get("nodePort")}
-    for port in spec.get("ports") or []:
-        former = used.get((port.get("protocol"), port.get("port")))
-        if spec.get("type") in NEEDS_NODE_PORT:
-            if not port.get("nodePort") and old.get("type") in NEEDS_NODE_PORT and former and former not in taken:
-                port["nodePort"] = former
-        elif old.get("type") in NEEDS_NODE_PORT and port.get("nodePort") in used.values():
+def _drop_fields_of_old_type(spec: k8s.ServiceSpec, old: k8s.ServiceSpec) -> None:
+    """Drop the fields that the new type lacks. If the update has changed one, it stays for validation to refuse."""
+    if spec.get("type") == "ExternalName":
+        if spec.get("clusterIPs") == old.get("clusterIPs"):
+            _drop_unchanged(spec, old, "clusterIP", "clusterIPs")
+        _drop_unchanged(spec, old, "ipFamilies", "ipFamilyPolicy")
+    loses_node_ports = old.get("type") in NEEDS_NODE_PORT and spec.get("type") not in NEEDS_NODE_PORT
+    if loses_node_ports and _node_ports(spec) <= _node_ports(old):
+        for port in spec.get("ports") or []:
             port.pop("nodePort", None)
-    if spec.get("type") not in NEEDS_NODE_PORT and old.get("type") in NEEDS_NODE_PORT:
+    if not service_validation.is_reachable_from_outside(spec):
         _drop_unchanged(spec, old, "externalTrafficPolicy")
-    if old.get("type") != "LoadBalancer":
-        return
     if spec.get("type") != "LoadBalancer":
-        _drop_unchanged(spec, old, "allocateLoadBalancerNodePorts", "healthCheckNodePort", "loadBalancerClass")
-    elif spec.get("externalTrafficPolicy") != "Local":
+        _drop_unchanged(spec, old, "allocateLoadBalancerNodePorts", "loadBalancerClass")
+    if not _has_health_check(spec):
         _drop_unchanged(spec, old, "healthCheckNodePort")
-    elif not spec.get("healthCheckNodePort") and old.get("healthCheckNodePort"):
-        spec["healthCheckNodePort"] = old["healthCheckNodePort"]
+
+
+def _node_ports(spec: k8s.ServiceSpec) -> set[int]:
+    return {port["nodePort"] for port in spec.get("ports") or [] if port.get("nodePort")}
+
+
+def _has_health_check(spec: k8s.ServiceSpec) -> bool:
+    return spec.get("type") == "LoadBalancer" and spec.get("externalTrafficPolicy") == "Local"
 
 
 def _drop_unchanged(spec: k8s.ServiceSpec, old: k8s.ServiceSpec, *names: str) -> None:

@@ -1,12 +1,12 @@
 """Pure: what is wrong with a service, in upstream's order (`ValidateService`), and what it warns of."""
 
-import ipaddress
 from collections.abc import Callable
 from typing import Any
 
 from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import field_errors, k8s, meta, names, object_meta
 from kubette.apimachinery.field_errors import Errors
+from kubette.kube_apiserver.kinds.core.endpoints import endpoint_ip
 from kubette.kube_apiserver.kinds.shared import addresses, field_checks
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.stdx import ip_family
@@ -33,7 +33,9 @@ def service(obj: k8s.Service) -> Errors:
     kind = spec["type"].value
     headless = spec["clusterIP"].value == "None"
     ports = spec["ports"]
-    errors = ports.required() if not ports and not headless and kind != "ExternalName" else []
+    errors = _topology(Field(obj)["metadata"]["annotations"])
+    if not ports and not headless and kind != "ExternalName":
+        errors += ports.required()
     if headless and kind in NEEDS_NODE_PORT:
         errors += (
             spec["clusterIP"].named_as(spec["clusterIPs"][0]).invalid(f"may not be set to 'None' for {kind} services")
@@ -70,8 +72,8 @@ def of_release(obj: k8s.Service, minor: int) -> Errors:
     if minor < _PREFER_SAME_SINCE_MINOR and distribution.value in ("PreferSameZone", "PreferSameNode"):
         errors += distribution.not_supported(["PreferClose"])
     errors += addresses.ip_errors([*spec["clusterIPs"], *spec["externalIPs"]], minor)
-    ranges = spec["loadBalancerSourceRanges"].named_as(spec["LoadBalancerSourceRanges"])
-    return errors + addresses.cidr_errors((cidr.showing(cidr.value.strip()) for cidr in ranges), minor)
+    _, ranges = _given_ranges(Field(obj))
+    return errors + addresses.cidr_errors(ranges, minor)
 
 
 def warnings(obj: k8s.Service, minor: int = NEWEST_MINOR) -> list[str]:
@@ -105,6 +107,17 @@ def _ignored_when_headless(spec: k8s.ServiceSpec, minor: int) -> list[str]:
     if spec.get("sessionAffinity") != "None" or minor == 34:
         ignored.append("SessionAffinity")
     return [f"spec.{name} is ignored for headless services" for name in ignored]
+
+
+def is_reachable_from_outside(spec: k8s.ServiceSpec) -> bool:
+    return spec.get("type") in NEEDS_NODE_PORT or (spec.get("type") == "ClusterIP" and bool(spec.get("externalIPs")))
+
+
+def _topology(annotations: Field) -> Errors:
+    mode = annotations.entry("service.kubernetes.io/topology-mode")
+    if mode.is_set and annotations.entry(_TOPOLOGY_HINTS).value not in (None, mode.value):
+        return mode.invalid(f"must match annotations[{_TOPOLOGY_HINTS}] when both are specified")
+    return []
 
 
 def _external_name(spec: Field) -> Errors:
@@ -210,36 +223,26 @@ def _family_mismatches(ips: Field, families: Field) -> Errors:
 
 
 def _external_ips(ips: Field) -> Errors:
-    errors: Errors = []
-    for address in ips:
-        if wrong := address.check(field_checks.ip):
-            errors += wrong
-            continue
-        parsed = ipaddress.ip_address(address.value)
-        if parsed.is_unspecified:
-            errors += address.invalid("may not be unspecified (0.0.0.0 or ::)")
-        elif parsed.is_loopback:
-            errors += address.invalid("may not be in the loopback range (127.0.0.0/8, ::1/128)")
-        elif parsed.is_link_local:
-            errors += address.invalid("may not be in the link-local range (169.254.0.0/16, fe80::/10)")
-    return errors
+    return [error for address in ips for error in address.check(field_checks.ip) or address.check(endpoint_ip)]
 
 
 def _source_ranges(service: Field, kind: str | None) -> Errors:
-    """Check a load balancer's source ranges, which come from the field or else from the older annotation."""
-    ranges = service["spec"]["loadBalancerSourceRanges"].named_as(service["spec"]["LoadBalancerSourceRanges"])
-    written = service["metadata"]["annotations"].entry(_SOURCE_RANGES)
-    if not ranges and written.is_set:
-        ranges = written.showing(written.value.strip().split(",") if written.value.strip() else [])
-    elif not ranges:
-        return []
-    errors = [] if kind == "LoadBalancer" else ranges.forbidden(_ONLY_LOAD_BALANCER)
-    for cidr in ranges:
-        try:
-            ipaddress.ip_network(cidr.value.strip(), strict=False)
-        except ValueError:
-            errors += (ranges if written.is_set else cidr).showing(cidr.value.strip()).invalid(field_checks.NOT_A_CIDR)
+    place, cidrs = _given_ranges(service)
+    errors = place.forbidden(_ONLY_LOAD_BALANCER) if place.is_set and kind != "LoadBalancer" else []
+    for cidr in cidrs:
+        if field_checks.network(cidr.value) is None:
+            errors += cidr.invalid(field_checks.NOT_A_CIDR)
     return errors
+
+
+def _given_ranges(service: Field) -> tuple[Field, list[Field]]:
+    """Return the field or else the older annotation that has a load balancer's source ranges, and those ranges."""
+    ranges = service["spec"]["loadBalancerSourceRanges"].named_as(service["spec"]["LoadBalancerSourceRanges"])
+    if ranges:
+        return ranges, [cidr.showing(cidr.value.strip()) for cidr in ranges]
+    written = service["metadata"]["annotations"].entry(_SOURCE_RANGES)
+    text = (written.value or "").strip()
+    return written, [written.showing(cidr.strip()) for cidr in text.split(",")] if text else []
 
 
 def _load_balancer_class(name: Field, kind: str | None) -> Errors:
@@ -251,7 +254,7 @@ def _load_balancer_class(name: Field, kind: str | None) -> Errors:
 def _traffic(spec: Field, kind: str | None) -> Errors:
     errors: Errors = []
     if external := spec["externalTrafficPolicy"]:
-        is_reachable = kind in NEEDS_NODE_PORT or spec["externalIPs"]
+        is_reachable = is_reachable_from_outside(spec.value)
         errors += (
             external.one_of("Cluster", "Local")
             if is_reachable

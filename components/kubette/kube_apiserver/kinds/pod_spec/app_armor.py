@@ -34,27 +34,40 @@ def warnings(annotations: Field) -> list[str]:
     ]
 
 
-def validate(annotations: dict[str, str], spec: k8s.PodSpec, annotations_path: str, spec_path: str) -> Errors:
-    found = {name: text for name, text in annotations.items() if name.startswith(_PREFIX)}
-    if not found:
-        return []
-    containers = _containers(spec, spec_path)
+def formats(annotations: dict[str, str], spec: k8s.PodSpec, path: str) -> Errors:
+    """Check that each annotation names a container and a profile."""
     errors: Errors = []
-    for name, text in found.items():
+    for name, text in _own(annotations).items():
         container = name.removeprefix(_PREFIX)
-        if container not in [one.get("name") for _, one in containers]:
-            errors.append(field_errors.invalid(key(annotations_path, name), container, "container not found"))
+        if container not in [one.get("name") for _, one in _containers(spec, "")]:
+            errors.append(field_errors.invalid(key(path, name), container, "container not found"))
         if text and text not in _TYPES and not text.startswith(_LOCAL):
-            errors.append(
-                field_errors.invalid(key(annotations_path, name), text, f'invalid AppArmor profile name: "{text}"')
-            )
-    return errors if _is_for_windows(spec) else errors + _contradictions(found, spec, containers)
+            errors.append(field_errors.invalid(key(path, name), text, f'invalid AppArmor profile name: "{text}"'))
+    return errors
 
 
-def _contradictions(found: dict[str, str], spec: k8s.PodSpec, containers: list[tuple[str, k8s.Container]]) -> Errors:
+def unchanged(annotations: Field, old: dict[str, str]) -> Errors:
+    """Check that an update of a pod leaves the annotations as they are."""
+    errors: Errors = []
+    for name in _own(old | (annotations.value or {})):
+        entry = annotations.entry(name)
+        if entry.value != old.get(name):
+            change = "remove or update" if name in old else "add"
+            errors += entry.forbidden(f"may not {change} AppArmor annotations")
+    return errors
+
+
+def _own(annotations: dict[str, str]) -> dict[str, str]:
+    return {name: text for name, text in annotations.items() if name.startswith(_PREFIX)}
+
+
+def contradictions(annotations: dict[str, str], spec: k8s.PodSpec, spec_path: str) -> Errors:
+    found = _own(annotations)
+    if not found or _is_for_windows(spec):
+        return []
     of_pod = get_in(spec, "securityContext", "appArmorProfile")
     errors: Errors = []
-    for path, container in containers:
+    for path, container in _containers(spec, spec_path):
         text = found.get(_PREFIX + str(container.get("name")))
         where = child(path, "securityContext.appArmorProfile")
         profile = get_in(container, "securityContext", "appArmorProfile") or of_pod

@@ -7,6 +7,8 @@ from kubette.kube_apiserver.kinds.certificates.certificate_signing_request impor
 from kubette.kube_apiserver.kinds.pod_spec import volume_sources
 from kubette.kube_apiserver.kinds.shared.walk import Field
 
+_ANNOTATIONS_BYTES_MAX = 256 * 1024
+
 
 def validate(projected: Field) -> Errors:
     if not any(source and "podCertificate" in source for source in projected["sources"].value or ()):
@@ -47,6 +49,8 @@ def _request(certificate: Field) -> Errors:
     annotations = certificate["userAnnotations"].otherwise({})
     for key in annotations.value:
         errors += prefixed_paths.domain_prefixed_path(key.lower(), annotations.path)
+    if sum(len((key + value).encode()) for key, value in annotations.value.items()) > _ANNOTATIONS_BYTES_MAX:
+        errors += annotations.too_long(_ANNOTATIONS_BYTES_MAX)
     errors += certificate["keyType"].otherwise("").one_of(*pod_certificates.KEY_TYPES)
     life = certificate["maxExpirationSeconds"]
     longest = pod_certificates.life_s_max(signer.value)

@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from typing import Any
 
-from kubette.apimachinery import field_errors, k8s, names, repeated_parts
+from kubette.apimachinery import field_errors, go_structs, k8s, names, repeated_parts
 from kubette.apimachinery.field_errors import Errors, child
 from kubette.kube_apiserver.kinds.pod_spec import (
     environment_validation,
@@ -171,7 +171,7 @@ def untrimmed_images(spec: k8s.PodSpec, path: str) -> Errors:
     """Refuse image names with surrounding whitespace. Templates may have them, since some use them as placeholders."""
     errors: Errors = []
     field: ContainerList
-    for field in ("containers", "initContainers"):
+    for field in ("containers", "initContainers", "ephemeralContainers"):
         for index, container in enumerate(spec.get(field) or []):
             image = container.get("image") or ""
             if image != image.strip():
@@ -271,7 +271,7 @@ def _ephemeral_container(
     errors += [
         field_errors.forbidden(child(path, name), text)
         for name, value in container.items()
-        if value and name not in _FOR_EPHEMERAL
+        if name not in _FOR_EPHEMERAL and (value or name != "resources")
     ]
     for index, mount in enumerate(container.get("volumeMounts") or []):
         where = child(child(path, "volumeMounts"), index)
@@ -285,15 +285,14 @@ def ephemeral_containers(pod: k8s.Pod, old: k8s.Pod) -> Errors:
     """Check an update of the ephemeralcontainers subresource, which may only add containers."""
     spec = Field(pod)["spec"].otherwise({})
     listed = spec["ephemeralContainers"]
-    volumes, _ = volume_validation.volumes(spec["volumes"].value or [], spec["volumes"].path)
-    errors = [error for error in containers(spec.value, volumes, spec.path) if error.field.startswith(listed.path)]
+    errors: Errors = []
     new = {one["name"].value: one.value for one in listed}
     for container in get_in(old, "spec", "ephemeralContainers") or []:
         found = new.get(container.get("name"))
         if found is None:
             text = f'existing ephemeral containers "{container.get("name")}" may not be removed\n'
             errors += listed.forbidden(text)
-        elif found != container:
+        elif not go_structs.same(found, container, "core.EphemeralContainer"):
             text = f'existing ephemeral containers "{container.get("name")}" may not be changed\n'
             errors += listed.forbidden(text)
     return errors

@@ -20,7 +20,7 @@ IN_VARIABLES = (
 )
 IN_FILES = ("metadata.annotations", "metadata.labels", "metadata.name", "metadata.namespace", "metadata.uid")
 
-_FIELDS = frozenset(IN_VARIABLES) | frozenset(IN_FILES)
+_FIELDS = frozenset({*IN_VARIABLES, *IN_FILES, "spec.restartPolicy", "spec.schedulerName", "status.phase"})
 _RESOURCES = (
     "limits.cpu",
     "limits.ephemeral-storage",
@@ -45,12 +45,15 @@ def field(reference: k8s.ObjectFieldSelector, supported: tuple[str, ...], path: 
     name = subscripted[1] if subscripted else wanted
     if version != "v1":
         return [field_errors.invalid(where, wanted, f"error converting fieldPath: unsupported pod version: {version}")]
+    if subscripted and name not in ("metadata.annotations", "metadata.labels"):
+        why = f"error converting fieldPath: field label does not support subscript: {wanted}"
+        return [field_errors.invalid(where, wanted, why)]
+    if name == "spec.host":  # This is the field's name from before Kubernetes 1.0.
+        name = "spec.nodeName"
     if name not in _FIELDS:
         return [field_errors.invalid(where, wanted, f"error converting fieldPath: field label not supported: {name}")]
     if not subscripted:
         return [] if name in supported else [field_errors.not_supported(where, name, supported)]
-    if name not in ("metadata.annotations", "metadata.labels"):
-        return [field_errors.invalid(path, name, "does not support subscript")]
     key = subscripted[2].lower() if name == "metadata.annotations" else subscripted[2]
     return field_errors.malformed(path, key, names.qualified_name)
 

@@ -32,7 +32,7 @@ def _env_source(variable: k8s.EnvVar, source: k8s.EnvVarSource, path: str) -> Er
         return [field_errors.invalid(path, "", text)]
     if variable.get("value"):
         errors.append(field_errors.invalid(path, "", "may not be specified when `value` is not empty"))
-    if len(kinds) > 1:
+    elif len(kinds) > 1:
         errors.append(field_errors.invalid(path, "", "may not have more than one field specified at a time"))
     for kind in kinds:
         reference = get_in(variable, "valueFrom", kind)
@@ -60,5 +60,10 @@ def sources(sources: list[k8s.EnvFromSource], path: str) -> Errors:
             errors.append(field_errors.invalid(path, "", "may not have more than one field specified at a time"))
         for kind in kinds:
             name = get_in(source, kind, "name") or ""
-            errors += field_checks.required_name(name, child(child(where, kind), "name"), names.dns1123_subdomain)
+            errors += field_checks.required_name(name, child(child(where, kind), "name"), _source_name)
     return errors
+
+
+def _source_name(name: str) -> list[str]:
+    """Check the name as upstream does, which takes it for a prefix."""
+    return names.dns1123_subdomain(names.mask_trailing_dash(name))

@@ -146,8 +146,9 @@ _FIELDS: dict[str, Callable[[k8s.PodSpec], Places]] = {
     "PodLevelResources": _in_spec("resources"),
 }
 
-# These restrict access to volumes. If they were stored, a pod would seem to have a protection that it lacks.
+# Upstream drops these by default. If they were stored, a pod would seem to have a guarantee that it lacks.
 _ALPHA = (
+    "schedulingGroup",
     *(f"{name}.volumeMounts.bindMountOptions" for name in CONTAINER_LISTS),
     "volumes.emptyDir.mode",
     *(f"volumes.{kind}.defaultUser" for kind in ("configMap", "downwardAPI", "projected", "secret")),

@@ -1,14 +1,15 @@
 """Pure: what a valid pod spec is (upstream's `ValidatePodSpec`)."""
 
+import re
 from collections.abc import Mapping
 from typing import Any
 
-from kubette.api.pod_containers import all_containers
 from kubette.apimachinery import field_errors, k8s, names, object_meta
 from kubette.apimachinery.field_errors import Errors, child
 from kubette.kube_apiserver.kinds.pod_spec import (
-    app_armor,
     container_validation,
+    operating_system,
+    pod_annotations,
     resource_validation,
     scheduling_validation,
     security_validation,
@@ -16,33 +17,37 @@ from kubette.kube_apiserver.kinds.pod_spec import (
 )
 from kubette.kube_apiserver.kinds.shared import field_checks
 from kubette.kube_apiserver.kinds.shared.walk import Field
-from kubette.stdx.mappings import get_in
 
 DNS_NAMESERVERS_MAX = 3
 DNS_SEARCHES_MAX = 32
 DNS_SEARCHES_LENGTH_MAX = 2048
 
+_SEARCH_LABEL = "_?[a-z0-9]([-_a-z0-9]*[a-z0-9])?"
+_SEARCH = rf"{_SEARCH_LABEL}(\.{_SEARCH_LABEL})*"
+_SEARCH_LENGTH_MAX = 253
+_SEARCH_TEXT = (
+    "a lowercase RFC 1123 subdomain must consist of lower case alphanumeric characters, '_', '-' or '.', and must "
+    "start and end with an alphanumeric character"
+)
+
 
 def pod_template(template: k8s.PodTemplateSpec, path: str) -> Errors:
     """Validate a template's metadata and spec."""
-    metadata = template.get("metadata") or {}
-    errors = object_meta.labels(metadata.get("labels"), child(path, "labels"))
-    errors += object_meta.annotations(metadata.get("annotations"), child(path, "annotations"))
-    if get_in(template, "spec", "ephemeralContainers"):
-        errors.append(
-            field_errors.forbidden(
-                child(child(path, "spec"), "ephemeralContainers"), "ephemeral containers not allowed in pod template"
-            )
-        )
-    errors += pod_spec(template.get("spec") or {}, child(path, "spec"))
-    return errors + app_armor.validate(
-        metadata.get("annotations") or {}, template.get("spec") or {}, child(path, "annotations"), child(path, "spec")
-    )
+    metadata = Field(template.get("metadata"), path)  # Upstream leaves `metadata` out of the paths.
+    annotations = metadata["annotations"]
+    spec = Field(template, path)["spec"].otherwise({})
+    errors = metadata["labels"].check(object_meta.labels) + annotations.check(object_meta.annotations)
+    errors += pod_annotations.validate(annotations, spec)
+    errors += spec.check(pod_spec)
+    errors += pod_annotations.contradictions(annotations, spec)
+    if spec["ephemeralContainers"]:
+        errors += spec["ephemeralContainers"].forbidden("ephemeral containers not allowed in pod template")
+    return errors
 
 
-def pod_spec(spec: k8s.PodSpec, path: str) -> Errors:
+def pod_spec(spec: k8s.PodSpec, path: str, pod_name: str = "") -> Errors:
     errors: Errors = []
-    volumes, volume_errors = volume_validation.volumes(spec.get("volumes") or [], child(path, "volumes"))
+    volumes, volume_errors = volume_validation.volumes(spec.get("volumes") or [], child(path, "volumes"), pod_name)
     errors += volume_errors
     errors += _resource_claims(spec.get("resourceClaims") or [], child(path, "resourceClaims"))
     errors += container_validation.containers(spec, volumes, path)
@@ -71,7 +76,9 @@ def pod_spec(spec: k8s.PodSpec, path: str) -> Errors:
     errors += scheduling_validation.topology_spread(
         spec.get("topologySpreadConstraints") or [], child(path, "topologySpreadConstraints")
     )
-    errors += _host_processes(spec, path) + _names(spec, path)
+    if operating_system.has_host_processes(spec):
+        errors += operating_system.host_processes(Field(spec, path))
+    errors += _names(spec, path)
     errors += scheduling_validation.tolerations(spec.get("tolerations") or [], child(path, "tolerations"))
     for index, alias in enumerate(spec.get("hostAliases") or []):
         where = child(child(path, "hostAliases"), index)
@@ -90,7 +97,10 @@ def pod_spec(spec: k8s.PodSpec, path: str) -> Errors:
     # A negative terminationGracePeriodSeconds is accepted for old clients' sake, with a warning.
     if "overhead" in spec:
         errors += resource_validation.of_container({"limits": spec["overhead"]}, set(), child(path, "overhead"))
-    return errors + _host_users(spec, path) + _system(spec, path)
+    errors += _host_users(spec, path)
+    if "os" in spec:
+        errors += operating_system.validate(Field(spec, path))
+    return errors
 
 
 def _resource_claims(claims: list[k8s.PodResourceClaim], path: str) -> Errors:
@@ -115,26 +125,6 @@ def _resource_claims(claims: list[k8s.PodResourceClaim], path: str) -> Errors:
     return errors
 
 
-def _host_processes(spec: k8s.PodSpec, path: str) -> Errors:
-    """Check that either all or none of a Windows pod's containers are host processes."""
-
-    def wish(holder: k8s.PodSpec | k8s.Container, otherwise: bool) -> bool:
-        return bool(holder.get("securityContext", {}).get("windowsOptions", {}).get("hostProcess", otherwise))
-
-    wishes = [wish(container, wish(spec, False)) for container in all_containers(spec)]
-    if not any(wishes):
-        return []
-    why = "If pod contains any hostProcess containers then all containers must be HostProcess containers"
-    errors = [] if all(wishes) else [field_errors.invalid(path, "", why)]
-    if not spec.get("hostNetwork"):
-        errors.append(
-            field_errors.invalid(
-                child(path, "hostNetwork"), False, "hostNetwork must be true if pod contains any hostProcess containers"
-            )
-        )
-    return errors
-
-
 def _host_users(spec: k8s.PodSpec, path: str) -> Errors:
     """Forbid host namespaces in a pod that has its own user namespace."""
     if spec.get("hostUsers") is not False:
@@ -142,23 +132,6 @@ def _host_users(spec: k8s.PodSpec, path: str) -> Errors:
     text = "when `hostUsers` is false"
     fields = (("hostNetwork", "hostNetwork"), ("hostPID", "HostPID"), ("hostIPC", "HostIPC"))
     return [field_errors.forbidden(child(path, shown), text) for name, shown in fields if spec.get(name)]
-
-
-def _system(spec: k8s.PodSpec, path: str) -> Errors:
-    if spec.get("os") is None:
-        return []
-    name = spec["os"].get("name") or ""
-    if not name:
-        return [field_errors.required(child(path, "os.name"))]
-    if name not in ("linux", "windows"):
-        return [field_errors.not_supported(child(path, "os"), name, ("linux", "windows"))]
-    if name == "linux" and get_in(spec, "securityContext", "windowsOptions") is not None:
-        return [
-            field_errors.forbidden(
-                child(path, "securityContext.windowsOptions"), "windows options cannot be set for a linux pod"
-            )
-        ]
-    return []
 
 
 def _names(spec: Mapping[str, Any], path: str) -> Errors:
@@ -224,13 +197,17 @@ def _dns_config(spec: k8s.PodSpec, path: str) -> Errors:
         text = f"must not have more than {DNS_SEARCHES_LENGTH_MAX} characters (including spaces) in the search list"
         errors.append(field_errors.invalid(child(where, "searches"), searches, text))
     for index, search in enumerate(searches):
-        # Search domains may contain underscores.
-        problems = names.dns1123_subdomain(search.removesuffix(".").replace("_", "a")) if search != "." else []
-        errors += [
-            field_errors.invalid(child(child(where, "searches"), index), search.removesuffix("."), text)
-            for text in problems
-        ]
+        if search != ".":
+            errors += field_errors.malformed(child(child(where, "searches"), index), search.removesuffix("."), _search)
     for index, option in enumerate(config.get("options") or []):
         if not option.get("name"):
             errors.append(field_errors.required(child(child(where, "options"), index), "must not be empty"))
     return errors
+
+
+def _search(domain: str) -> list[str]:
+    """Check a search domain, which may contain underscores."""
+    problems = [names.max_length(_SEARCH_LENGTH_MAX)] if len(domain) > _SEARCH_LENGTH_MAX else []
+    if not re.fullmatch(_SEARCH, domain):
+        problems.append(names.regex_error(_SEARCH_TEXT, _SEARCH, "example.com"))
+    return problems

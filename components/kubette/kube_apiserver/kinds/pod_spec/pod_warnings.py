@@ -4,11 +4,13 @@ from collections.abc import Mapping
 
 from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import k8s, meta, names
-from kubette.kube_apiserver.kinds.pod_spec import label_keys, release_rules
+from kubette.apimachinery.go_values import quoted
+from kubette.kube_apiserver.kinds.pod_spec import label_keys, pod_annotations, release_rules
 from kubette.kube_apiserver.kinds.shared import addresses, field_checks
 from kubette.kube_apiserver.kinds.shared.walk import Field
 
 _MORE_NODE_LABELS_SINCE_MINOR = 31
+_LABEL_VALUES_SINCE_MINOR = 33
 _PORT_NAMES_SINCE_MINOR = 33
 _NO_GIT_REPO_SINCE_MINOR = 33
 
@@ -18,8 +20,6 @@ _DEPRECATED_ANNOTATIONS = {
     "security.alpha.kubernetes.io/sysctls": _NO_SYSCTLS,
     "security.alpha.kubernetes.io/unsafe-sysctls": _NO_SYSCTLS,
 }
-_POD_SECCOMP = "seccomp.security.alpha.kubernetes.io/pod"
-_CONTAINER_SECCOMP = "container.seccomp.security.alpha.kubernetes.io/"
 _DEPRECATED_NODE_LABELS = {
     "beta.kubernetes.io/arch": 'deprecated since v1.14; use "kubernetes.io/arch" instead',
     "beta.kubernetes.io/os": 'deprecated since v1.14; use "kubernetes.io/os" instead',
@@ -63,7 +63,7 @@ def of_template(template: Field, minor: int = NEWEST_MINOR) -> list[str]:
 def _warnings(spec: Field, annotations: Field, minor: int) -> list[str]:
     containers = release_rules.containers(spec)
     texts = _placement_warnings(spec, minor)
-    texts += _annotation_warnings(annotations, spec, containers)
+    texts += _annotation_warnings(annotations, spec)
     texts += _volume_warnings(spec["volumes"], minor)
     if spec.has_any("hostAliases"):
         texts += _duplicates(spec["hostAliases"], "ip")
@@ -83,20 +83,33 @@ def _warnings(spec: Field, annotations: Field, minor: int) -> list[str]:
 def _placement_warnings(spec: Field, minor: int) -> list[str]:
     if not spec.has_any("nodeSelector", "affinity", "topologySpreadConstraints"):
         return []
-    deprecated = _MORE_DEPRECATED_NODE_LABELS if minor >= _MORE_NODE_LABELS_SINCE_MINOR else _DEPRECATED_NODE_LABELS
+    deprecated = _deprecated_labels(minor)
     texts: list[str] = []
     for label in spec["nodeSelector"].value or ():
         if label in deprecated:
             texts += spec["nodeSelector"].entry(label).warning(deprecated[label])
     affinity = spec["affinity"]["nodeAffinity"]
-    terms = list(affinity["requiredDuringSchedulingIgnoredDuringExecution"]["nodeSelectorTerms"])
-    terms += (weighted["preference"] for weighted in affinity["preferredDuringSchedulingIgnoredDuringExecution"])
-    for term in terms:
-        for requirement in term["matchExpressions"]:
-            texts += _deprecated_key(requirement["key"], deprecated)
+    for term in affinity["requiredDuringSchedulingIgnoredDuringExecution"]["nodeSelectorTerms"]:
+        texts += of_node_selector_term(term, minor)
+    for weighted in affinity["preferredDuringSchedulingIgnoredDuringExecution"]:
+        texts += of_node_selector_term(weighted["preference"], minor)
     for constraint in spec["topologySpreadConstraints"]:
         texts += _deprecated_key(constraint["topologyKey"], deprecated) + _missing_selector(constraint)
     return texts
+
+
+def of_node_selector_term(term: Field, minor: int) -> list[str]:
+    texts: list[str] = []
+    for requirement in term["matchExpressions"]:
+        texts += _deprecated_key(requirement["key"], _deprecated_labels(minor))
+        if minor >= _LABEL_VALUES_SINCE_MINOR:
+            for value in requirement["values"]:
+                texts += (f"{value.path}: {value.value} is invalid, {text}" for text in names.label_value(value.value))
+    return texts
+
+
+def _deprecated_labels(minor: int) -> dict[str, str]:
+    return _MORE_DEPRECATED_NODE_LABELS if minor >= _MORE_NODE_LABELS_SINCE_MINOR else _DEPRECATED_NODE_LABELS
 
 
 def _deprecated_key(key: Field, deprecated: dict[str, str]) -> list[str]:
@@ -107,28 +120,30 @@ def _missing_selector(term: Field) -> list[str]:
     return [] if term["labelSelector"].is_set else term["labelSelector"].warning(_NO_SELECTOR)
 
 
-def _annotation_warnings(annotations: Field, spec: Field, containers: list[Field]) -> list[str]:
+def _annotation_warnings(annotations: Field, spec: Field) -> list[str]:
     texts: list[str] = []
     if not annotations:
         return texts
     for name, advice in _DEPRECATED_ANNOTATIONS.items():
         if name in annotations.value:
             texts += annotations.entry(name).warning(advice)
-    holders = {_POD_SECCOMP: spec}
-    holders |= {f"{_CONTAINER_SECCOMP}{container['name'].value}": container for container in containers}
-    for name, holder in holders.items():
-        if name in annotations.value and not holder["securityContext"]["seccompProfile"].is_set:
+    for name, profile in pod_annotations.seccomp_profiles(annotations, spec).items():
+        if not profile.is_set:
             texts += annotations.entry(name).warning('non-functional in v1.27+; use the "seccompProfile" field instead')
     return texts
+
+
+def of_removed_source(volume: Field, kind: str, minor: int) -> list[str]:
+    is_still_enabled = kind == "gitRepo" and minor < _NO_GIT_REPO_SINCE_MINOR
+    shown = "storageOS" if kind == "storageos" else kind
+    return volume[shown].warning("deprecated in v1.11" if is_still_enabled else _REMOVED_VOLUMES[kind])
 
 
 def _volume_warnings(volumes: Field, minor: int) -> list[str]:
     texts: list[str] = []
     for volume in volumes:
         for kind in volume.value.keys() & _REMOVED_VOLUMES.keys():
-            is_still_enabled = kind == "gitRepo" and minor < _NO_GIT_REPO_SINCE_MINOR
-            shown = "storageOS" if kind == "storageos" else kind
-            texts += volume[shown].warning("deprecated in v1.11" if is_still_enabled else _REMOVED_VOLUMES[kind])
+            texts += of_removed_source(volume, kind, minor)
         sources = volume["projected"]["sources"]
         if sources and not any(sources.value):
             texts.append(f'volume "{volume["name"].value}" (Projected) has no sources provided')
@@ -174,7 +189,9 @@ def _hidden_variables(variables: Field) -> list[str]:
         # A definition such as `PATH=$(PATH):/opt` extends the previous one on purpose.
         is_extension = f"$({name})" in value and value != f"$({name})"
         if name in seen and not is_extension:
-            texts += variable.warning(f'hides previous definition of "{name}", which may be dropped when using apply')
+            texts += variable.warning(
+                f"hides previous definition of {quoted(name)}, which may be dropped when using apply"
+            )
         seen.add(name)
     return texts
 

@@ -1,23 +1,23 @@
-"""Pure: the rules for a pod spec that hold only in some releases, or only for the fields of newer features.
-
-A stored object may break them, so they are applied through `Strategy.validate_ratcheted`.
-"""
+"""Pure: the rules for a pod spec that hold only in some releases, or only for the fields of newer features."""
 
 import re
 from collections.abc import Mapping
 
+from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import field_errors, meta, names
 from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds.pod_spec import certificate_sources, container_validation, label_keys, volume_sources
-from kubette.kube_apiserver.kinds.shared import addresses
+from kubette.kube_apiserver.kinds.shared import addresses, rules
 from kubette.kube_apiserver.kinds.shared.walk import Field
 
 _RELAXED_VARIABLE_NAMES_SINCE_MINOR = 32
 _RELAXED_SEARCHES_SINCE_MINOR = 33
 _ZERO_SLEEP_SINCE_MINOR = 33
+_NODE_LABEL_VALUES_SINCE_MINOR = 33
 _NO_DEVICES_WITHOUT_HOST_USERS_SINCE_MINOR = 34
 _NO_RESTART_OF_INIT_CONTAINERS_SINCE_MINOR = 36
 _IMAGE_REFERENCES_IN_TEMPLATES_SINCE_MINOR = 37
+_SELINUX_MOUNT_SINCE_MINOR = 37
 
 _VARIABLE_NAME = "[-._a-zA-Z][-._a-zA-Z0-9]*"
 _VARIABLE_NAME_TEXT = (
@@ -35,16 +35,13 @@ _TEMPLATE_OWNERS = {
 def is_made_from_template(obj: Mapping[str, object]) -> bool:
     """Return whether a built-in controller made the object.
 
-    Its owner's template has either met the rules of the release or was stored without them. Such a workload must go on
-    making pods.
+    It keeps the fields of its owner's template, or else the controller would take it for outdated.
     """
     owner = meta.controller_of(obj)
     return owner is not None and owner.get("kind") in _TEMPLATE_OWNERS.get(owner.get("apiVersion", ""), ())
 
 
 def validate(obj: Mapping[str, object], spec: Field, minor: int) -> Errors:
-    if is_made_from_template(obj):
-        return []
     errors = container_validation.newer_restart_rules(spec, minor)
     for container in containers(spec):
         errors += _container(container, spec, minor)
@@ -57,9 +54,25 @@ def validate(obj: Mapping[str, object], spec: Field, minor: int) -> Errors:
         errors += images_without_reference(spec["volumes"])
     for volume in spec["volumes"]:
         errors += certificate_sources.validate(volume["projected"])
+    if spec.has_any("affinity"):
+        required = spec["affinity"]["nodeAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"]
+        errors += node_label_values(required, minor)
+    if minor < _SELINUX_MOUNT_SINCE_MINOR:
+        policy = spec["securityContext"]["seLinuxChangePolicy"]
+        errors += policy.not_supported(["Recursive"]) if policy.value == "MountOption" else []
     errors += label_keys.validate(spec, minor)
     errors += _hostname_override(spec)
     return errors + addresses.ip_errors(ip_addresses(spec), minor)
+
+
+def node_label_values(selector: Field, minor: int = NEWEST_MINOR) -> Errors:
+    """Check that a required node selector compares with values that a label can have."""
+    errors: Errors = []
+    if minor >= _NODE_LABEL_VALUES_SINCE_MINOR:
+        for term in selector["nodeSelectorTerms"]:
+            for requirement in term["matchExpressions"]:
+                errors += requirement["values"].check(rules.each(rules.LABEL_VALUE))
+    return errors
 
 
 def images_without_reference(volumes: Field) -> Errors:

@@ -4,6 +4,7 @@
 
 from collections.abc import Callable
 
+from kubette.api import pod_resources
 from kubette.apimachinery import field_errors, k8s, names, quantity, repeated_parts
 from kubette.apimachinery.field_errors import Errors, FieldError, child, key
 from kubette.kube_apiserver.kinds.shared import field_checks
@@ -21,16 +22,8 @@ OF_QUOTAS = _OF_CONTAINERS | {
         "limits.memory",
         "limits.ephemeral-storage",
     ),
-    *(
-        "pods",
-        "resourcequotas",
-        "services",
-        "replicationcontrollers",
-        "secrets",
-        "configmaps",
-        "persistentvolumeclaims",
-    ),
-    *("requests.storage", "services.nodeports", "services.loadbalancers"),
+    "requests.storage",
+    *field_checks.COUNTED_OBJECTS,
 }
 _STANDARD = OF_QUOTAS | {"storage"}
 
@@ -46,6 +39,8 @@ def of_pod(spec: k8s.PodSpec, path: str) -> Errors:
     resources = spec.get("resources")
     if resources is None:
         return []
+    if get_in(spec, "os", "name") == "windows":
+        return [field_errors.forbidden(path, "may not be set for a windows pod")]
     errors: Errors = []
     if resources.get("claims") is not None:
         errors.append(field_errors.forbidden(child(path, "claims"), "claims may not be set for Resources at pod-level"))
@@ -61,14 +56,16 @@ def _consistency(spec: k8s.PodSpec, resources: k8s.ResourceRequirements, path: s
     errors: Errors = []
     requests = resources.get("requests") or {}
     limits = resources.get("limits") or {}
-    sums: dict[str, quantity.Quantity] = {}
-    for container in spec.get("containers") or []:
-        for name, amount in (get_in(container, "resources", "requests") or {}).items():
-            sums[name] = sums[name] + quantity.parse(amount) if name in sums else quantity.parse(amount)
-    for name, total in sums.items():
+    containers_only = spec.copy()
+    del containers_only["resources"]
+    for name, total in pod_resources.total(containers_only, "requests", with_overhead=False).items():
         if name in requests and total > quantity.parse(requests[name]):
             text = f"must be greater than or equal to aggregate container requests of {total}"
             errors.append(field_errors.invalid(key(child(path, "requests"), name), requests[name], text))
+    for name, total in pod_resources.total(containers_only, "limits", with_overhead=False).items():
+        if name.startswith(_HUGE_PAGES) and name in limits and total > quantity.parse(limits[name]):
+            text = f"must be greater than or equal to aggregate container limits of {total}"
+            errors.append(field_errors.invalid(key(child(path, "limits"), name), limits[name], text))
     for index, container in enumerate(spec.get("containers") or []):
         for name, amount in (get_in(container, "resources", "limits") or {}).items():
             if name in limits and quantity.parse(amount) > quantity.parse(limits[name]):
@@ -87,12 +84,12 @@ def _requirements(resources: k8s.ResourceRequirements, path: str, check: Callabl
     requests = resources.get("requests") or {}
     for name, amount in limits.items():
         where = key(child(path, "limits"), name)
-        errors += check(name, where) + field_checks.resource_amount(name, amount, where)
+        errors += check(name, where) + _amount(name, amount, where)
     for name, amount in requests.items():
         where = key(child(path, "requests"), name)
         limit = limits.get(name)
-        errors += check(name, where) + field_checks.resource_amount(name, amount, where)
-        shared = "/" not in name and not name.startswith(_HUGE_PAGES)
+        errors += check(name, where) + _amount(name, amount, where)
+        shared = may_overcommit(name)
         if limit is None:
             if not shared:
                 errors.append(
@@ -108,7 +105,30 @@ def _requirements(resources: k8s.ResourceRequirements, path: str, check: Callabl
                     child(path, "requests"), amount, f"must be less than or equal to {name} limit of {limit}"
                 )
             )
+    given = limits.keys() | requests.keys()
+    if given.isdisjoint(_OF_PODS) and any(name.startswith(_HUGE_PAGES) for name in given):
+        errors.append(field_errors.forbidden(path, "HugePages require cpu or memory"))
     return errors
+
+
+def may_overcommit(name: str) -> bool:
+    """Return whether a request of this resource may be less than its limit."""
+    return field_checks.is_native_resource(name) and not name.startswith(_HUGE_PAGES)
+
+
+def _amount(name: str, amount: str, path: str) -> Errors:
+    errors = field_checks.resource_amount(name, amount, path)
+    if name.startswith(_HUGE_PAGES) and not _is_whole_pages(amount, name.removeprefix(_HUGE_PAGES)):
+        errors.append(field_errors.invalid(path, amount, f"{amount} is not positive integer multiple of {name}"))
+    return errors
+
+
+def _is_whole_pages(amount: str, page_size: str) -> bool:
+    try:
+        page = quantity.parse(page_size)
+    except ValueError:
+        return False
+    return page.nanos > 0 and page.milli_value % 1000 == 0 and quantity.parse(amount).value % page.value == 0
 
 
 def standard_name(name: str, path: str) -> Errors:
@@ -127,7 +147,7 @@ def container_resource(name: str, path: str) -> Errors:
     if "/" not in name:
         if name not in _OF_CONTAINERS and not name.startswith(_HUGE_PAGES):
             errors.append(field_errors.invalid(path, name, "must be a standard resource for containers"))
-    elif not errors and name.startswith("requests.") and "kubernetes.io/" not in name:
+    elif not field_checks.is_native_resource(name) and not field_checks.is_extended_resource(name):
         errors.append(field_errors.invalid(path, name, "doesn't follow extended resource name standard"))
     return errors
 
@@ -152,12 +172,15 @@ def _claims(found: list[k8s.CoreResourceClaim], known: set[str | None], path: st
         if request:
             errors += field_errors.malformed(child(where, "request"), request, names.dns1123_label)
         pair = f"{name}/{request}" if request else name
-        if pair in seen:
+        # A claim without a request stands for all of its requests.
+        if name in seen or (not request and any(one.startswith(f"{name}/") for one in seen)):
+            errors.append(field_errors.duplicate(where, name))
+        elif pair in seen:
             errors.append(field_errors.duplicate(where, pair))
         seen.add(pair)
         if name not in known:
-            listed = "which is empty" if not known else "which has: " + ", ".join(sorted(str(one) for one in known))
+            listed = " which is empty" if not known else ": " + ", ".join(sorted(str(one) for one in known))
             errors.append(
-                FieldError("Not found", where, name, f"must be one of the names in pod.spec.resourceClaims {listed}")
+                FieldError("Not found", where, name, f"must be one of the names in pod.spec.resourceClaims{listed}")
             )
     return errors

@@ -5,6 +5,7 @@ from typing import Any, Final, Literal
 
 from kubette.apimachinery import field_errors, k8s, names, object_meta, repeated_parts
 from kubette.apimachinery.field_errors import Errors, child
+from kubette.kube_apiserver.kinds.shared import rules
 
 _TAINT_EFFECTS = ("NoSchedule", "PreferNoSchedule", "NoExecute")
 
@@ -35,7 +36,11 @@ def tolerations(found: list[k8s.Toleration], path: str) -> Errors:
             case "Exists":
                 if toleration.get("value"):
                     text = "value must be empty when `operator` is 'Exists'"
-                    errors.append(field_errors.invalid(child(where, "operator"), toleration, text))
+                    errors.append(field_errors.invalid(child(where, "operator"), toleration["value"], text))
+            case "Lt" | "Gt":
+                # Upstream lists them as supported, even while it refuses them because their alpha feature is off.
+                supported = ("Equal", "Exists", "Lt", "Gt")
+                errors.append(field_errors.not_supported(child(where, "operator"), operator, supported))
             case _:
                 errors.append(field_errors.not_supported(child(where, "operator"), operator, ("Equal", "Exists")))
         if effect and effect not in _TAINT_EFFECTS:
@@ -130,6 +135,8 @@ def _node_selector_term(term: k8s.NodeSelectorTerm, path: str) -> Errors:
                     child(where, "key"), requirement.get("key") or "", "not a valid field selector key"
                 )
             )
+        else:
+            errors += rules.each(rules.SUBDOMAIN)(requirement.get("values"), child(where, "values"))
     return errors
 
 
@@ -195,7 +202,7 @@ def topology_spread(constraints: list[k8s.TopologySpreadConstraint], path: str) 
         if minimum is not None:
             if minimum <= 0:
                 errors.append(field_errors.invalid(child(where, "minDomains"), minimum, "must be greater than zero"))
-            elif policy != "DoNotSchedule":
+            if policy != "DoNotSchedule":
                 text = f"can only use minDomains if whenUnsatisfiable=DoNotSchedule, not {policy}"
                 errors.append(field_errors.invalid(child(where, "minDomains"), minimum, text))
         for name in ("nodeAffinityPolicy", "nodeTaintsPolicy"):

@@ -16,8 +16,12 @@ _SYSCTL_LENGTH_MAX = 253
 _SYSCTL = r"^([a-z0-9]([-_a-z0-9]*[a-z0-9])?[\./])*[a-z0-9]([-_a-z0-9]*[a-z0-9])?$"
 _GMSA_SPEC_LENGTH_MAX = 64 * 1024
 # Namespaced sysctls. A pod may not set them in a namespace that it shares with the host.
-_NET_SYSCTLS = ("net.",)
-_IPC_SYSCTLS = ("kernel.shm", "kernel.msg", "kernel.sem", "fs.mqueue.")
+_NAMESPACED_SYSCTLS = {
+    "hostNetwork": r"net\..*",
+    "hostIPC": r"fs\.mqueue\..*|kernel\.(sem|shm(all|max|mni|_rmid_forced)?|msg(max|mnb|mni)?)",
+}
+_NETBIOS_DOMAIN = r'(?!\.)[^\\/:*?"<>|]{1,15}'
+_DOMAIN_LABEL = "(?!-)[a-zA-Z0-9-]{1,63}(?<!-)"
 
 
 def pod_context(spec: k8s.PodSpec, path: str) -> Errors:
@@ -102,7 +106,7 @@ def _sysctls(found: list[k8s.Sysctl], spec: k8s.PodSpec, path: str) -> Errors:
         where = child(child(path, index), "name")
         if not name:
             errors.append(field_errors.required(where))
-        elif len(name) > _SYSCTL_LENGTH_MAX or not re.match(_SYSCTL, name):
+        elif len(name) > _SYSCTL_LENGTH_MAX or not re.fullmatch(_SYSCTL, name):
             errors.append(
                 field_errors.invalid(
                     where, name, f"must have at most {_SYSCTL_LENGTH_MAX} characters and match regex {_SYSCTL}"
@@ -111,8 +115,8 @@ def _sysctls(found: list[k8s.Sysctl], spec: k8s.PodSpec, path: str) -> Errors:
         elif name in seen:
             errors.append(field_errors.duplicate(where, name))
         dotted = name.replace("/", ".")
-        for field, prefixes in (("hostNetwork", _NET_SYSCTLS), ("hostIPC", _IPC_SYSCTLS)):
-            if spec.get(field) and dotted.startswith(prefixes):
+        for field, pattern in _NAMESPACED_SYSCTLS.items():
+            if spec.get(field) and re.fullmatch(pattern, dotted):
                 errors.append(field_errors.invalid(where, name, f"may not be specified when '{field}' is true"))
         seen.add(name)
     return errors
@@ -200,9 +204,11 @@ def _user_problems(name: str) -> list[str]:
     """Check a Windows user name, which may begin with a domain and a backslash."""
     if not name:
         return [" cannot be an empty string"]
+    if re.search(r"[\x00-\x1f\x7f]", name):
+        return [" cannot contain control characters"]
     if name.count("\\") > 1:
         return [" cannot contain more than one backslash"]
-    user = name.rpartition("\\")[2]
+    domain, separator, user = name.rpartition("\\")
     odd = '"/\\:;|=,+*?<>@[]'
     problems = {
         "cannot be empty": not user,
@@ -210,4 +216,13 @@ def _user_problems(name: str) -> list[str]:
         "cannot contain only periods or spaces": user and not user.strip(". "),
         f"cannot contain the following characters: {odd}": set(user) & set(odd),
     }
-    return [f"'s User {text}" for text, is_so in problems.items() if is_so]
+    found = _domain_problems(domain) if separator else []
+    return found + [f"'s User {text}" for text, is_so in problems.items() if is_so]
+
+
+def _domain_problems(domain: str) -> list[str]:
+    problems = ["'s Domain length must be under 256 characters"] if len(domain) >= 256 else []
+    is_dns_name = all(re.fullmatch(_DOMAIN_LABEL, label) for label in domain.split("."))
+    if not is_dns_name and not re.fullmatch(_NETBIOS_DOMAIN, domain):
+        problems.append("'s Domain doesn't match the NetBios nor the DNS format")
+    return problems

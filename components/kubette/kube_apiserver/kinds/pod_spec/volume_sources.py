@@ -7,13 +7,16 @@ wherever it is applied.
 
 import re
 from collections.abc import Callable, Mapping
+from dataclasses import replace
 from typing import Any
 
 from kubette.apimachinery import field_errors, k8s, names, object_meta, quantity, repeated_parts
 from kubette.apimachinery.field_errors import Errors, child, key
+from kubette.kube_apiserver.kinds.certificates.certificate_signing_request import signer_name
 from kubette.kube_apiserver.kinds.core import persistent_volume_claim
 from kubette.kube_apiserver.kinds.pod_spec import downward_references
 from kubette.kube_apiserver.kinds.shared import field_checks
+from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.stdx.mappings import get_in
 
 FILE_MODE_MAX = 0o777
@@ -52,6 +55,7 @@ _REQUIRED: dict[str, tuple[str, ...]] = {
 _NAMED_SECRET = frozenset({"cinder", "storageos"})
 # One source has a different name in upstream's internal types.
 _PATHS = {"gcePersistentDisk": "persistentDisk"}
+_PATHS_OF_EXTRA_SOURCES = {"cephfs": "cephFS", "downwardAPI": "downwarAPI"}  # The typo is upstream's.
 # This is upstream's order. If there are several sources, the first is validated and the others are refused.
 _ORDER = (
     *(
@@ -92,6 +96,11 @@ _ORDER = (
         "image",
     ),
 )
+_PERSISTENT_ORDER = (
+    *("hostPath", "gcePersistentDisk", "awsElasticBlockStore", "glusterfs", "flocker", "nfs", "rbd", "quobyte"),
+    *("cephfs", "iscsi", "cinder", "fc", "flexVolume", "azureFile", "vsphereVolume", "photonPersistentDisk"),
+    *("portworxVolume", "azureDisk", "scaleIO", "local", "storageos", "csi"),
+)
 _RANKS = {name: rank for rank, name in enumerate(_ORDER)}
 
 
@@ -102,7 +111,7 @@ def kind(holder: k8s.Volume | k8s.PersistentVolumeSpec) -> str:
 def source(holder: Mapping[str, Any], path: str, *, persistent: bool = False) -> Errors:
     """Validate the volume source of `holder`, which is a pod's volume or the spec of a persistent volume."""
     kinds = [name for name, value in holder.items() if name in _RANKS and value is not None]
-    kinds.sort(key=_RANKS.__getitem__)
+    kinds.sort(key=_PERSISTENT_ORDER.index if persistent else _RANKS.__getitem__)
     if persistent and len(kinds) > 1 and "flexVolume" in kinds[1:]:
         # Upstream does not count flexVolume as a second source, and validates it along with the other.
         flex = (
@@ -127,7 +136,7 @@ def source(holder: Mapping[str, Any], path: str, *, persistent: bool = False) ->
     check = (_OF_PERSISTENT_VOLUMES.get(name) if persistent else None) or _CHECKS.get(name)
     if check is not None:
         errors += check(found, where)
-    others = ["cephFS" if other == "cephfs" else other for other in kinds[1:]]
+    others = [_PATHS_OF_EXTRA_SOURCES.get(other, other) for other in kinds[1:]]
     return errors + [
         field_errors.forbidden(child(path, other), "may not specify more than 1 volume type") for other in others
     ]
@@ -248,12 +257,29 @@ def _iscsi(found: k8s.ISCSIVolumeSource, path: str) -> Errors:
             errors.append(
                 field_errors.invalid(child(path, where), value, "must be valid format starting with iqn, eui, or naa")
             )
-        elif not pattern.match(value):
+        elif not pattern.fullmatch(value):
             errors.append(field_errors.invalid(child(path, where), value, "must be valid format"))
     errors += _in_range(found, "lun", _LUN_MAX, path, names.between(0, _LUN_MAX))
     if (found.get("chapAuthDiscovery") or found.get("chapAuthSession")) and found.get("secretRef") is None:
         errors.append(field_errors.required(child(path, "secretRef")))
     return errors
+
+
+def _iscsi_of_volume(found: Any, path: str) -> Errors:
+    errors = [replace(one, detail=one.detail.partition(" starting with")[0]) for one in _iscsi(found, path)]
+    if "secretRef" in found and not found["secretRef"].get("name"):
+        errors.append(field_errors.required(child(path, "secretRef.name")))
+    return errors
+
+
+def iscsi_interface(iscsi: Field, volume_name: str, blamed: Field) -> Errors:
+    """Check the name of the iSCSI interface, which a volume gets if it has its own initiator."""
+    if not iscsi["initiatorName"].is_set or len(f"{volume_name}:{iscsi['targetPortal'].value or ''}") <= 64:
+        return []
+    return blamed.invalid(
+        "Total length of <volume name>:<iscsi.targetPortal> must be under 64 characters if iscsi.initiatorName is "
+        "specified."
+    )
 
 
 def _flocker(found: k8s.FlockerVolumeSource, path: str) -> Errors:
@@ -348,7 +374,9 @@ def _storage_os(found: Mapping[str, Any], path: str) -> Errors:
 
 
 def csi_driver(name: str, path: str) -> Errors:
-    errors = [] if name else [field_errors.required(path)]
+    if not name:
+        return [field_errors.required(path)]
+    errors: Errors = []
     if len(name) > _CSI_DRIVER_LENGTH_MAX:
         errors.append(field_errors.too_long(path, _CSI_DRIVER_LENGTH_MAX))
     return errors + [field_errors.invalid(path, name, text) for text in names.dns1123_subdomain(name.lower())]
@@ -488,6 +516,7 @@ def _trust_bundle(bundle: k8s.ClusterTrustBundleProjection, path: str) -> Errors
     else:
         if not signer:
             errors.append(field_errors.required(child(path, "signerName"), "must be a valid signer name"))
+        errors += signer_name(signer, child(path, "signerName"))
         errors += object_meta.label_selector(bundle.get("labelSelector"), child(path, "labelSelector"))
     if not bundle.get("path"):
         errors.append(field_errors.required(child(path, "path")))
@@ -521,6 +550,7 @@ _CHECKS: dict[str, _Check] = {
 # The additional or different checks for persistent volumes.
 _OF_PERSISTENT_VOLUMES: dict[str, _Check] = {
     "csi": _csi_of_volume,
+    "iscsi": _iscsi_of_volume,
     "glusterfs": _glusterfs_of_volume,
     "azureFile": _azure_file_of_volume,
 }

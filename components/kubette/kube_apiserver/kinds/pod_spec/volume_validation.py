@@ -4,6 +4,7 @@ from kubette.apimachinery import field_errors, k8s, names
 from kubette.apimachinery.field_errors import Errors, child
 from kubette.kube_apiserver.kinds.pod_spec import volume_sources
 from kubette.kube_apiserver.kinds.shared import field_checks
+from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.stdx.mappings import get_in
 
 _PROPAGATIONS = ("Bidirectional", "HostToContainer", "None")
@@ -18,6 +19,11 @@ def volumes(found: list[k8s.Volume], path: str, pod_name: str = "") -> tuple[dic
         where = child(path, index)
         name = volume.get("name") or ""
         wrong = volume_sources.source(volume, where)
+        if "iscsi" in volume:
+            fields = Field(volume, where)
+            wrong += volume_sources.iscsi_interface(fields["iscsi"], name, fields["name"])
+        if "ephemeral" in volume and pod_name and name:
+            wrong += _claim_name(f"{pod_name}-{name}", name, child(where, "name"))
         wrong += field_checks.required_name(name, child(where, "name"), names.dns1123_label)
         if name in known:
             wrong.append(field_errors.duplicate(child(where, "name"), name))
@@ -29,6 +35,13 @@ def volumes(found: list[k8s.Volume], path: str, pod_name: str = "") -> tuple[dic
             wrong.append(field_errors.invalid(child(where, "persistentVolumeClaim.claimName"), claim, text))
         errors += wrong
     return known, errors
+
+
+def _claim_name(claim: str, volume: str, path: str) -> Errors:
+    """Check the name that the claim of an ephemeral volume will get."""
+    return [
+        field_errors.invalid(path, volume, f'PVC name "{claim}": {text}') for text in names.dns1123_subdomain(claim)
+    ]
 
 
 def mounts(container: k8s.Container, known: dict[str, k8s.Volume], path: str) -> Errors:

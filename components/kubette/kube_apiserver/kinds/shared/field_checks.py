@@ -11,6 +11,19 @@ from kubette.kube_apiserver.kinds.shared.walk import Field
 NOT_NEGATIVE = "must be greater than or equal to 0"
 PROTOCOLS = ("SCTP", "TCP", "UDP")
 INT32_MAX = 2**31 - 1
+COUNTED_OBJECTS = frozenset(
+    {
+        "configmaps",
+        "persistentvolumeclaims",
+        "pods",
+        "replicationcontrollers",
+        "resourcequotas",
+        "secrets",
+        "services",
+        "services.loadbalancers",
+        "services.nodeports",
+    }
+)
 NOT_A_CIDR = "must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)"
 NOT_AN_IP = "must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)"
 
@@ -38,7 +51,7 @@ def is_ip(value: object) -> bool:
         ipaddress.ip_address(str(value or ""))
     except ValueError:
         return False
-    return True
+    return "%" not in str(value)  # Python accepts an IPv6 zone, and Go does not.
 
 
 def ip(value: str | None, path: str) -> Errors:
@@ -47,7 +60,7 @@ def ip(value: str | None, path: str) -> Errors:
 
 def network(cidr: str) -> ipaddress.IPv4Network | ipaddress.IPv6Network | None:
     try:
-        return ipaddress.ip_network(cidr, strict=False) if re.search(r"/[0-9]+$", cidr) else None
+        return ipaddress.ip_network(cidr, strict=False) if re.fullmatch(r"[^%]*/[0-9]+", cidr) else None
     except ValueError:
         return None
 
@@ -65,13 +78,21 @@ def cidr_warnings(cidr: str, path: str) -> list[str]:
     ]
 
 
+def is_native_resource(name: str) -> bool:
+    return "/" not in name or "kubernetes.io/" in name
+
+
+def is_extended_resource(name: str) -> bool:
+    """Return whether the resource is a third party's. Its name must stay valid with the prefix that quotas add."""
+    return not (is_native_resource(name) or name.startswith("requests.") or names.qualified_name(f"requests.{name}"))
+
+
 def resource_amount(name: str, amount: str, path: str) -> Errors:
     parsed = quantity.parse(amount)
-    if parsed.nanos < 0:
-        return [field_errors.invalid(path, amount, NOT_NEGATIVE)]
-    if ("/" in name or name.startswith("hugepages-") or name in ("pods", "services")) and parsed.milli_value % 1000:
-        return [field_errors.invalid(path, amount, "must be an integer")]
-    return []
+    errors = [field_errors.invalid(path, amount, NOT_NEGATIVE)] if parsed.nanos < 0 else []
+    if parsed.milli_value % 1000 and (name in COUNTED_OBJECTS or is_extended_resource(name)):
+        errors.append(field_errors.invalid(path, amount, "must be an integer"))
+    return errors
 
 
 def fractional_bytes(amount: Field) -> list[str]:

@@ -10,6 +10,7 @@ from kubette.kube_apiserver.kinds.shared import addresses
 # The minor release that brought a wording, the wording, and what was said before.
 _CHANGES = (
     (35, r"(must be no more than \d+) bytes", r"\1 characters"),
+    (35, '("Equal", "Exists"), "Lt", "Gt"$', r"\1"),
     (37, '^(supported values: )"MountOption", ', r"\1"),
     (36, "^(must be 'NotRequired' when) pod", r"\1"),
     (34, "^when `hostUsers` is false$", "when `pod.Spec.HostUsers` is false"),
