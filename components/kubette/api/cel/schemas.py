@@ -23,6 +23,7 @@ _SCALARS = {"boolean": types.BOOL, "integer": types.INT, "number": types.DOUBLE}
 # format → type, and the fewest and most bytes in JSON
 _TIMES = {"duration": ("duration", 3, 32), "date": ("timestamp", 12, 12), "date-time": ("timestamp", 21, 32)}
 _TEXT = {"type": "string"}
+_NAME_LENGTHS_MAX = {"name": 253, "generateName": 252}
 
 
 def values_schema(schema: Schema) -> Schema | None:
@@ -58,6 +59,20 @@ def properties(schema: Schema, is_resource: bool = False) -> Mapping[str, Schema
     }
 
 
+def _with_bounded_names(schema: Schema, is_resource: bool) -> Mapping[str, Schema]:
+    """Return a schema's properties, in which the implied names of a resource have a maximum length."""
+    found = properties(schema, is_resource)
+    declared = schema.get("properties") or {}
+    if found.get("metadata") is declared.get("metadata"):
+        return found
+    own_names = properties(declared.get("metadata", {}))
+    names = {}
+    for name, length_max in _NAME_LENGTHS_MAX.items():
+        own_max = own_names.get(name, {}).get("maxLength", length_max)
+        names[name] = {**_TEXT, "maxLength": min(own_max, length_max)}
+    return {**found, "metadata": {"type": "object", "properties": names}}
+
+
 def unescaped(name: str) -> str:
     if name[:2] == name[-2:] == "__" and name[2:-2] in RESERVED:
         return name[2:-2]
@@ -86,10 +101,11 @@ def _limit(schema: Schema, keyword: str, otherwise: int, factor: int = 1) -> int
     return otherwise if schema.get(keyword) is None else max(int(schema[keyword]), 0) * factor
 
 
-def type_of(schema: Schema, name: str, is_resource: bool = False) -> Type | None:
+def type_of(schema: Schema, name: str, is_resource: bool = False, bounds_names: bool = False) -> Type | None:
     """Return a schema's CEL type, or None for an untyped value, which expressions cannot see.
 
-    The fields of an object are resolved only when they are named.
+    The fields of an object are resolved only when they are named. With `bounds_names`, a resource's name counts as no
+    longer than a valid one.
     """
     if schema.get("x-kubernetes-int-or-string"):
         return Type("dyn", size_max=_limit(schema, "maxLength", _CONTENT_BYTES_MAX, 4))
@@ -98,12 +114,12 @@ def type_of(schema: Schema, name: str, is_resource: bool = False) -> Type | None
             return _text_type(schema)
         case "array":
             items = items_schema(schema) or {}
-            item = type_of(items, f"{name}.@idx")
+            item = type_of(items, f"{name}.@idx", bounds_names=bounds_names)
             return item and types.list_of(
                 item, _limit(schema, "maxItems", _CONTENT_BYTES_MAX // (bytes_min(items) + 1))
             )
         case "object" if (values := values_schema(schema)) is not None:
-            value = type_of(values, f"{name}.@elem")
+            value = type_of(values, f"{name}.@elem", bounds_names=bounds_names)
             return value and types.map_of(
                 types.STRING, value, _limit(schema, "maxProperties", _CONTENT_BYTES_MAX // (bytes_min(values) + 6))
             )
@@ -112,7 +128,8 @@ def type_of(schema: Schema, name: str, is_resource: bool = False) -> Type | None
             @cache
             def find_field(field: str) -> tuple[str, Type] | None:
                 key = unescaped(field)
-                found = type_of(properties(schema, is_resource).get(key, {}), f"{name}.{field}")
+                fields = _with_bounded_names(schema, is_resource) if bounds_names else properties(schema, is_resource)
+                found = type_of(fields.get(key, {}), f"{name}.{field}", bounds_names=bounds_names)
                 return (key, found) if found else None
 
             return Type(name, find_field=find_field)

@@ -1,4 +1,4 @@
-"""Pure: the formats of strings that are checked (kube-openapi's strfmt). Any other `format` is a note for people."""
+"""Pure: the formats of strings and numbers that are checked (kube-openapi's strfmt). Any other is a note for people."""
 
 import datetime
 import ipaddress
@@ -7,11 +7,15 @@ import unicodedata
 from collections.abc import Callable
 
 from kubette.apimachinery import names
+from kubette.kube_apiserver.custom_schemas.keywords import INT_OR_STRING, Node
 
 Check = Callable[[str], bool]
 
 # A release checks only what the one before it knows, so that it can be rolled back to that.
 _NAMES_SINCE = 35
+NUMBERS_SINCE_MINOR = 36
+_OF_NUMBERS = {"integer": ("int32", "int64"), "number": ("float", "double")}
+_FLOAT32_END = 2**128 - 2**103  # From here on, a number is rounded to infinity.
 
 
 def _like(pattern: str) -> Check:
@@ -83,7 +87,7 @@ def _hostname(text: str) -> bool:
     return _like(r"[a\d]-?[a\d]*|([a\d]([a\d-]*[a\d])?\.)+aa+")(plain)
 
 
-def _email(text: str) -> bool:
+def is_email(text: str) -> bool:
     """RFC 5322 §3.4, with a display name or without."""
     atom = r'[^\x00-\x20\x7f()<>\[\]:;@\\,."]++'
     dotted = rf"{atom}(?:\.{atom})*+"
@@ -132,7 +136,7 @@ _CHECKS: dict[str, Check] = {
     "date": _date,
     "datetime": _date_time,
     "duration": _duration,
-    "email": _email,
+    "email": is_email,
     "hexcolor": _like("#?([0-9a-fA-F]{3}){1,2}"),
     "hostname": _hostname,
     "ipv4": lambda text: "." in text and bool(_address_bits(_without_leading_zeros(text))),
@@ -157,3 +161,22 @@ _CHECKS: dict[str, Check] = {
 def check_of(name: str, minor: int) -> Check | None:
     """Return the check for a format, or None if the release does not know it. Hyphens in the name are ignored."""
     return None if name.startswith("k8s") and minor < _NAMES_SINCE else _CHECKS.get(name.replace("-", ""))
+
+
+def recognized(node: Node, minor: int) -> str:
+    """Return a schema's format, or an empty string if the release ignores it."""
+    name: str = node.get("format", "")
+    form = node.get("type", "string")
+    if minor >= NUMBERS_SINCE_MINOR and form != "string":
+        return name if name in _OF_NUMBERS.get(form, ()) else ""
+    return name if check_of(name, minor) else ""
+
+
+def is_in_range(number: float, node: Node) -> bool:
+    """Return whether the Go type that a schema's type and format name can hold the number."""
+    if INT_OR_STRING in node:
+        return True
+    if node.get("type") == "integer":
+        end = 2**31 if node.get("format") == "int32" else 2**63
+        return -end <= number < end and not number % 1
+    return node.get("type") != "number" or node.get("format") != "float" or abs(number) < _FLOAT32_END

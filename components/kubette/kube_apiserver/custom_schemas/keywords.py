@@ -25,6 +25,12 @@ JUNCTORS = ("allOf", "oneOf", "anyOf")
 META_FIELDS = frozenset({"apiVersion", "kind", "metadata"})
 INTEGER_OR_STRING = [{"type": "integer"}, {"type": "string"}]
 NO_PATH = "<nil>"  # how Go prints the path of the whole object
+_EXAMPLES_KEPT_SINCE_MINOR = 36
+
+
+def dropped(minor: int) -> tuple[str, ...]:
+    """Return the keywords that a release stores, but neither checks nor publishes."""
+    return () if minor >= _EXAMPLES_KEPT_SINCE_MINOR else ("example", "externalDocs")
 
 
 def of_version(version: Mapping[str, Any]) -> Node | None:

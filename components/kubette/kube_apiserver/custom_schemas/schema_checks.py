@@ -40,7 +40,9 @@ def errors(schema: Node, path: str, has_status: bool, minor: int, former: Sequen
     if "nullable" in schema:
         found.append(forbidden(f"{path}.nullable", "nullable cannot be true at the root"))
     obstacle = structure.obstacle(schema)
-    unsound = [] if obstacle else structure.violations(schema, path) or default_checks.errors(schema, path, minor)
+    unsound = (
+        [] if obstacle else structure.violations(schema, path, minor) or default_checks.errors(schema, path, minor)
+    )
     unsound += _node(schema, path, _Place(is_root=True))
     found += unsound
     if any(RULES in node for node in keywords.every(schema)):

@@ -4,8 +4,9 @@ keywords such as `anyOf`, which only restrict values.
 
 from collections.abc import Iterator
 
+from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery.field_errors import FieldError, forbidden, invalid, required
-from kubette.kube_apiserver.custom_schemas import keywords, values
+from kubette.kube_apiserver.custom_schemas import keywords
 from kubette.kube_apiserver.custom_schemas.keywords import EMBEDDED, INT_OR_STRING, INTEGER_OR_STRING, PRESERVE, Node
 
 _ROOT = "at the root"
@@ -33,8 +34,8 @@ def obstacle(schema: Node) -> str:
     return ""
 
 
-def violations(schema: Node, path: str) -> list[FieldError]:
-    found = list(_node(schema, path, _ROOT))
+def violations(schema: Node, path: str, minor: int = NEWEST_MINOR) -> list[FieldError]:
+    found = list(_node(schema, path, _ROOT, minor))
     for alternative, where in keywords.alternatives(schema, path):
         found += _undeclared(alternative, where, schema, path)
     return sorted(found, key=str)
@@ -44,9 +45,9 @@ def wrong_type(node: Node, path: str, why: str) -> FieldError:
     return invalid(f"{path}.type", node["type"], why) if "type" in node else required(f"{path}.type", why)
 
 
-def _node(node: Node, path: str, place: str) -> Iterator[FieldError]:
+def _node(node: Node, path: str, place: str, minor: int) -> Iterator[FieldError]:
     for below, where in keywords.parts(node, path):
-        yield from _node(below, where, _ITEM if below is node.get("items") else _FIELD)
+        yield from _node(below, where, _ITEM if below is node.get("items") else _FIELD, minor)
     if node.get("type") == "array" and keywords.single(node, "items") is None:
         yield required(f"{path}.items", "must be specified")
     if INT_OR_STRING in node:
@@ -60,12 +61,12 @@ def _node(node: Node, path: str, place: str) -> Iterator[FieldError]:
     elif "type" not in node and INT_OR_STRING not in node and PRESERVE not in node:
         yield required(f"{path}.type", f"must not be empty {place}")
     if place == _ROOT:
-        yield from _root(node, path)
+        yield from _root(node, path, minor)
     if place == _ROOT or EMBEDDED in node:
         for name, wanted in (("apiVersion", "string"), ("kind", "string"), ("metadata", "object")):
             if (field := node.get("properties", {}).get(name)) is not None and field.get("type") != wanted:
                 yield invalid(f"{path}.properties[{name}].type", field.get("type", ""), f"must be {wanted}")
-    yield from _restrictions(_without_either(node) if "anyOf" in node or "allOf" in node else node, path)
+    yield from _restrictions(_without_either(node) if "anyOf" in node or "allOf" in node else node, path, minor)
 
 
 def _without_either(node: Node) -> Node:
@@ -87,32 +88,34 @@ def _embedded(node: Node, path: str) -> Iterator[FieldError]:
         yield required(f"{path}.properties", f"must not be empty if {EMBEDDED} is true without {PRESERVE}")
 
 
-def _root(node: Node, path: str) -> Iterator[FieldError]:
+def _root(node: Node, path: str, minor: int) -> Iterator[FieldError]:
     if node.get("type", "object") != "object":
         yield wrong_type(node, path, "must be object at the root")
     if "additionalProperties" in node:
         yield forbidden(f"{path}.additionalProperties", "must not be used at the root")
     metadata = node.get("properties", {}).get("metadata", {})
-    further_keywords = metadata.keys() - {"type", "default", "properties", "example", "externalDocs"}
+    further_keywords = metadata.keys() - {"type", "default", "properties", *keywords.dropped(minor)}
     if further_keywords or metadata.get("properties", {}).keys() - {"name", "generateName"}:
         why = "must not specify anything other than name and generateName, but metadata is implicitly specified"
         yield forbidden(f"{path}.properties[metadata]", why)
 
 
-def _restrictions(node: Node, path: str) -> Iterator[FieldError]:
+def _restrictions(node: Node, path: str, minor: int) -> Iterator[FieldError]:
     for alternative, where in keywords.alternatives(node, path):
-        yield from _alternative(alternative, where)
+        yield from _alternative(alternative, where, minor)
     if "pattern" in node:
+        from kubette.api.cel import regex
+
         try:
-            values.pattern_of(node["pattern"])
+            regex.check_new_pattern(node["pattern"], minor)
         except ValueError as error:
             yield invalid(f"{path}.pattern", node["pattern"], f"must be a valid regular expression, but isn't: {error}")
 
 
-def _alternative(node: Node, path: str) -> Iterator[FieldError]:
-    yield from _restrictions(node, path)
+def _alternative(node: Node, path: str, minor: int) -> Iterator[FieldError]:
+    yield from _restrictions(node, path, minor)
     for below, where in keywords.parts({**node, "additionalProperties": None}, path):
-        yield from _alternative(below, where)
+        yield from _alternative(below, where, minor)
     for keyword in node.keys() & _OF_STRUCTURE:
         if (keyword, node[keyword]) != ("additionalProperties", False):
             yield forbidden(f"{path}.{keyword}", f"must be {_OF_STRUCTURE[keyword]} to be structural")

@@ -24,6 +24,13 @@ _TYPES = {
     dict: "object",
     type(None): "null",
 }
+# The numbers that must fit a format, and what errors call them. The first is the value itself.
+_RANGED = (
+    ("", "Checked"),
+    ("multipleOf", "MultipleOf"),
+    ("minimum", "Minimum boundary"),
+    ("maximum", "Maximum boundary"),
+)
 _COMBINING = frozenset({*keywords.JUNCTORS, "not"})
 
 
@@ -116,7 +123,7 @@ class _Walk:
             or (form == "null" and "nullable" in node)
         ):
             return
-        if form not in ("null", "string", "array") and formats.check_of(node.get("format", ""), self._minor):
+        if form not in ("null", "string", "array") and formats.recognized(node, self._minor):
             self._wrong_type(path, node["format"], {"integer": "int64", "number": "float64"}.get(form, ""))
         else:
             self._wrong_type(path, wanted, form)
@@ -171,6 +178,8 @@ class _Walk:
         def shown(limit: float) -> str:
             return str(int(limit)) if type(value) is int and not limit % 1 else go_values.text(float(limit))
 
+        if self._minor >= formats.NUMBERS_SINCE_MINOR:
+            self._ranges(value, node, path)
         if (factor := node.get("multipleOf")) is not None:
             if factor <= 0:
                 why = f"factor MultipleOf declared for {path} must be positive: {shown(factor)}"
@@ -187,6 +196,15 @@ class _Walk:
             self._should(
                 path, value, f"be less than {'' if 'exclusiveMaximum' in node else 'or equal to '}{shown(high)}"
             )
+
+    def _ranges(self, value: float, node: Node, path: str) -> None:
+        """Check that the value fits its format. If one of the schema's own limits does not, no value is valid."""
+        for keyword, label in _RANGED:
+            number = node.get(keyword) if keyword else value
+            if number is not None and not formats.is_in_range(number, node):
+                name = formats.recognized(node, self._minor)
+                described = f"with format {name}" if name else "(default format)"
+                self._whole(f"{label} value must be of type {node['type']} {described} in {path}")
 
     def _array(self, value: list[Any], node: Node, path: str, old: Any) -> None:
         if (items := keywords.single(node, "items")) is not None:

@@ -18,6 +18,7 @@ from kubette.apimachinery import field_errors
 KEYWORD = "x-kubernetes-validations"
 _REMEMBERED_BYTES_MAX = 256 * 1024
 _SELF_TYPE = "selfType0"  # Upstream's number varies.
+_BOUNDED_NAMES_SINCE_MINOR = 37
 Rule = Mapping[str, Any]
 
 _STEP = re.compile(r"\.([^.\[\]]+)|\['((?:[^'\\]|\\[abfnrtv'\\])*)'\]")
@@ -28,9 +29,15 @@ class Subject:
     """The type of `self` at one place of a schema, and the expressions that have been compiled for it."""
 
     def __init__(self, packed_schema: bytes, is_resource: bool) -> None:
-        self.type = schemas.type_of(orjson.loads(packed_schema), _SELF_TYPE, is_resource)
+        schema = orjson.loads(packed_schema)
+        self.type = schemas.type_of(schema, _SELF_TYPE, is_resource)
+        self._type_with_bounded_names = schemas.type_of(schema, _SELF_TYPE, is_resource, bounds_names=True)
         self._program = cache(self._compile)
-        self.worst_cost = cache(lambda program: worst_cost(program.checked, self.type or types.DYN))
+        self.worst_cost = cache(self._estimate)
+
+    def _estimate(self, program: Program, minor: int = NEWEST_MINOR) -> int:
+        root = self._type_with_bounded_names if minor >= _BOUNDED_NAMES_SINCE_MINOR else self.type
+        return worst_cost(program.checked, root or types.DYN)
 
     def _compile(self, text: str, is_old_optional: bool, minor: int) -> Program:
         own = self.type or types.DYN

@@ -155,7 +155,7 @@ class _Compilation:
                 yield invalid(f"{path}.{key}", _shown(rule), str(error))
                 break
             uses_old_self |= key == "rule" and "oldSelf" in program.variables
-            cost = self.costs[f"{path}.{key}"] = min(subject.worst_cost(program) * times, UNKNOWN)
+            cost = self.costs[f"{path}.{key}"] = min(subject.worst_cost(program, self.minor) * times, UNKNOWN)
             if cost > _EXPRESSION_COST_MAX and not self.is_unchanged:
                 yield _too_costly(f"{path}.{key}", f"estimated {key} cost", cost / _EXPRESSION_COST_MAX)
         if uses_old_self and place.uncorrelatable:

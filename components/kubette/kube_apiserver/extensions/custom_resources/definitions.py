@@ -89,7 +89,9 @@ def build(
         strategy = CustomStrategy(kind, version, schema, minor)
         structure = schema if prunes else _FREE
         codec = VersionCodec(converter, kind.api_version, stored.api_version, merged)
-        shown = Published(published_stamp, partial(published.schemas, kind, structure, strategy.selectable))
+        shown = Published(
+            published_stamp, partial(published.schemas, kind, structure, strategy.selectable, minor=minor)
+        )
         deprecation = _deprecation(kind, version, spec["versions"])
         return Definition(kind, kind, merged[kind.api_version], strategy, store, minor, deprecation, codec, shown)
 

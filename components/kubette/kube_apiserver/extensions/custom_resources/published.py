@@ -5,6 +5,7 @@ it cannot express are left unconstrained there.
 """
 
 from kubette.api.kinds import Kind
+from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery.object_meta import OBJECT_META
 from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.catalogue.openapi import LIST_META, V2_SCHEMAS
@@ -18,7 +19,9 @@ _EMBEDDED_FIELDS = {
 }
 
 
-def schemas(kind: Kind, schema: Node, selectable: tuple[str, ...], definitions: Object, prefix: str) -> Object:
+def schemas(
+    kind: Kind, schema: Node, selectable: tuple[str, ...], definitions: Object, prefix: str, minor: int = NEWEST_MINOR
+) -> Object:
     """Return the OpenAPI schemas of the kind and of its list, by name."""
     package = ".".join([*reversed(kind.group.split(".")), kind.version])
     of_any_kind = definitions["io.k8s.api.core.v1.Pod"]["properties"]
@@ -27,7 +30,7 @@ def schemas(kind: Kind, schema: Node, selectable: tuple[str, ...], definitions: 
     }
     one: Node = {"type": "object"}
     if prefix != V2_SCHEMAS or PRESERVE not in schema:
-        one = _shown(schema, prefix)
+        one = _shown(schema, prefix, minor)
         one["properties"] = {**one.get("properties", {}), **type_meta, "metadata": _object_meta(prefix)}
     items = {
         "description": f"List of {kind.resource}. {_CONVENTIONS}",
@@ -57,18 +60,19 @@ def _object_meta(prefix: str) -> Node:
     return _reference(prefix, OBJECT_META, f"Standard object's metadata. {_CONVENTIONS}#metadata")
 
 
-def _shown(node: Node, prefix: str) -> Node:
-    out = {keyword: value for keyword, value in node.items() if keyword not in ("example", "externalDocs")}
+def _shown(node: Node, prefix: str, minor: int) -> Node:
+    dropped = keywords.dropped(minor)
+    out = {keyword: value for keyword, value in node.items() if keyword not in dropped}
     if prefix == V2_SCHEMAS:
         _leave_open(out)
     elif INT_OR_STRING in out and INTEGER_OR_STRING not in (out.get("anyOf"), out.get("allOf", [{}])[0].get("anyOf")):
         either = {"anyOf": INTEGER_OR_STRING}
         out |= {"allOf": [either, *out.get("allOf", ())]} if "anyOf" in out else either
     if "properties" in out:
-        out["properties"] = {name: _shown(below, prefix) for name, below in out["properties"].items()}
+        out["properties"] = {name: _shown(below, prefix, minor) for name, below in out["properties"].items()}
     for keyword in ("items", "additionalProperties"):
         if (below := keywords.single(out, keyword)) is not None:
-            out[keyword] = _shown(below, prefix)
+            out[keyword] = _shown(below, prefix, minor)
     if EMBEDDED in out and not (prefix == V2_SCHEMAS and PRESERVE in out):
         type_meta = {name: {"description": text, "type": "string"} for name, text in _EMBEDDED_FIELDS.items()}
         out["properties"] = {**out.get("properties", {}), **type_meta, "metadata": _object_meta(prefix)}

@@ -17,7 +17,7 @@ from kubette.kube_apiserver.kinds.strategy import Context, Strategy, restore
 if TYPE_CHECKING:
     from kubette.kube_apiserver.expressions.schema_rules import Rules
 
-
+_STATUS_OWNS_NO_METADATA_SINCE_MINOR = 36
 # CEL rules rely on types, required fields and sizes, from which their cost was estimated.
 _BLOCKING = frozenset(
     {"FieldValueNotSupported", "FieldValueRequired", "FieldValueTooLong", "FieldValueTooMany", "FieldValueTypeInvalid"}
@@ -72,6 +72,11 @@ class CustomStrategy(Strategy[Object]):
             restore(obj, old, name)
         obj["metadata"] = dict(old["metadata"])
         restore(obj["metadata"], written, "managedFields")
+
+    def reset_fields(self, subresource: str = "") -> tuple[tuple[str, ...], ...]:
+        if subresource == "status" and self.minor >= _STATUS_OWNS_NO_METADATA_SINCE_MINOR:
+            return (("metadata",), ("spec",))
+        return super().reset_fields(subresource)
 
     def generation_changes(self, obj: Object, old: Object) -> bool:
         return keywords.canonical({**obj, "metadata": None}) != keywords.canonical({**old, "metadata": None})

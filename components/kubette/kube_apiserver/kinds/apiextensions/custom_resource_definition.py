@@ -19,7 +19,7 @@ from kubette.kube_apiserver.kinds.apiextensions import authorities, conditions
 from kubette.kube_apiserver.kinds.shared import client_config, field_checks
 from kubette.kube_apiserver.kinds.shared.rules import required, struct
 from kubette.kube_apiserver.kinds.shared.walk import Field
-from kubette.kube_apiserver.kinds.strategy import Context, Strategy, restore
+from kubette.kube_apiserver.kinds.strategy import Context, Strategy
 from kubette.stdx.mappings import without_keys
 
 Errors = Iterator[FieldError]
@@ -31,6 +31,9 @@ _SHAREABLE = ("schema", "subresources", "additionalPrinterColumns", "selectableF
 _NAMES_GIVEN = struct(plural=required(), singular=required(), kind=required(), listKind=required())
 _COLUMN_TYPES = ("boolean", "date", "integer", "number", "string")
 _COLUMN_FORMATS = ("byte", "date", "date-time", "double", "float", "int32", "int64", "password")
+_FORMAT_WARNINGS_SINCE_MINOR = 34
+_STATUS_OWNS_METADATA_SINCE_MINOR = 36
+_SET_WARNINGS_SINCE_MINOR = 37
 _MORE_COLUMNS_SINCE_MINOR = 37
 _MORE_COLUMNS = (
     *cells.columns("Name", "Scope", "Versions"),
@@ -43,7 +46,6 @@ class CustomResourceDefinitionStrategy(Strategy[k8s.CustomResourceDefinition]):
     has_generation = True
     allow_unconditional_update = False
     qualified_finalizers = False
-    status_keeps = ("labels", "ownerReferences")
     initial_status = {"conditions": None, "acceptedNames": {"plural": "", "kind": ""}}
     gated = {"CRDObservedGenerationTracking": ("status.observedGeneration", "status.conditions.observedGeneration")}
 
@@ -78,13 +80,13 @@ class CustomResourceDefinitionStrategy(Strategy[k8s.CustomResourceDefinition]):
         context: Context | None = None,
     ) -> None:
         super().prepare_for_update(obj, old, subresource, context)
-        if subresource:
-            restore(obj["metadata"], old["metadata"], "annotations")
         if not subresource or not obj.setdefault("status", {}).get("storedVersions"):
             _note_storage_version(obj)
 
     def reset_fields(self, subresource: str = "") -> tuple[tuple[str, ...], ...]:
-        return (("metadata",), ("spec",)) if subresource else (("status",),)
+        if not subresource:
+            return (("status",),)
+        return (("spec",),) if self.minor >= _STATUS_OWNS_METADATA_SINCE_MINOR else (("metadata",), ("spec",))
 
     def validate(self, obj: k8s.CustomResourceDefinition) -> list[FieldError]:
         wanted = f"{obj['spec']['names'].get('plural', '')}.{obj['spec'].get('group', '')}"
@@ -113,12 +115,8 @@ class CustomResourceDefinitionStrategy(Strategy[k8s.CustomResourceDefinition]):
     def warnings(self, obj: k8s.CustomResourceDefinition, old: k8s.CustomResourceDefinition | None = None) -> list[str]:
         if old is not None and obj["spec"] == old["spec"]:
             return []
-        before = _string_formats(old) if old is not None else []
-        return [
-            f"unrecognized format {show(name)}"
-            for name in _string_formats(obj)
-            if name not in before and not formats.check_of(name, self.minor)
-        ]
+        before = _schema_warnings(old, self.minor) if old is not None else []
+        return [text for text in _schema_warnings(obj, self.minor) if text not in before]
 
     def cells(self, obj: k8s.CustomResourceDefinition, now: float) -> list[object]:
         name, created = super().cells(obj, now)
@@ -137,13 +135,24 @@ def _schemas(crd: k8s.CustomResourceDefinition) -> list[Node]:
     return [schema for schema in map(keywords.of_version, crd["spec"].get("versions", ())) if schema is not None]
 
 
-def _string_formats(crd: k8s.CustomResourceDefinition) -> list[str]:
-    return [
-        node["format"]
-        for schema in _schemas(crd)
-        for node in keywords.every(schema)
-        if "format" in node and node.get("type") == "string"
-    ]
+def _schema_warnings(crd: k8s.CustomResourceDefinition, minor: int) -> list[str]:
+    nodes = [node for schema in _schemas(crd) for node in keywords.every(schema)]
+    texts = [f"unrecognized format {show(node['format'])}" for node in nodes if _has_odd_format(node, minor)]
+    if minor >= _SET_WARNINGS_SINCE_MINOR:
+        sets = [node for node in nodes if node.get(keywords.LIST_TYPE) == "set"]
+        item_types = {(keywords.single(node, "items") or {}).get("type") for node in sets}
+        texts += [
+            f'{keywords.LIST_TYPE}: set for items of type "{name}" is not supported by server-side apply or CEL '
+            "validation rules"
+            for name in ("array", "object")
+            if name in item_types
+        ]
+    return texts
+
+
+def _has_odd_format(node: Node, minor: int) -> bool:
+    since = _FORMAT_WARNINGS_SINCE_MINOR if node.get("type") == "string" else formats.NUMBERS_SINCE_MINOR
+    return "format" in node and minor >= since and not formats.recognized(node, minor)
 
 
 def _note_storage_version(obj: k8s.CustomResourceDefinition) -> None:
