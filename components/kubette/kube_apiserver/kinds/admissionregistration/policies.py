@@ -8,9 +8,9 @@ from kubette.apimachinery import k8s, names
 from kubette.apimachinery.field_errors import Errors, FieldError, invalid
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.admissionregistration import match_resources
+from kubette.kube_apiserver.kinds.admissionregistration.reserved_names import ReservedNamesStrategy
 from kubette.kube_apiserver.kinds.shared.rules import optional, required, struct, word
 from kubette.kube_apiserver.kinds.shared.walk import Field
-from kubette.kube_apiserver.kinds.strategy import Strategy
 from kubette.stdx.mappings import get_in
 
 if TYPE_CHECKING:
@@ -54,7 +54,7 @@ def _expressions(value: object) -> Iterator[str]:
 _Policy = TypeVar("_Policy", k8s.ValidatingAdmissionPolicy, k8s.MutatingAdmissionPolicy)
 
 
-class PolicyStrategy(Strategy[_Policy]):
+class PolicyStrategy(ReservedNamesStrategy[_Policy]):
     has_generation = True
     allow_unconditional_update = False
     qualified_finalizers = False

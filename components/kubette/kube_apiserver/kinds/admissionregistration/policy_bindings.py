@@ -7,9 +7,9 @@ from kubette.apimachinery.field_errors import Errors
 from kubette.apimachinery.object_meta import label_selector
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.admissionregistration import match_resources
+from kubette.kube_apiserver.kinds.admissionregistration.reserved_names import ReservedNamesStrategy
 from kubette.kube_apiserver.kinds.shared.rules import SUBDOMAIN, optional, required, struct, text, word
 from kubette.kube_apiserver.kinds.shared.walk import Field
-from kubette.kube_apiserver.kinds.strategy import Strategy
 
 
 def _name_or_selector(reference: k8s.ParamRef, path: str) -> Errors:
@@ -37,7 +37,7 @@ _SPEC = struct(
 _PolicyBinding = TypeVar("_PolicyBinding", k8s.ValidatingAdmissionPolicyBinding, k8s.MutatingAdmissionPolicyBinding)
 
 
-class PolicyBindingStrategy(Strategy[_PolicyBinding]):
+class PolicyBindingStrategy(ReservedNamesStrategy[_PolicyBinding]):
     has_generation = True
     allow_unconditional_update = False
     qualified_finalizers = False

@@ -7,16 +7,16 @@ from kubette.apimachinery.field_errors import Errors
 from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.admission import rules
 from kubette.kube_apiserver.kinds import cells
+from kubette.kube_apiserver.kinds.admissionregistration.reserved_names import ReservedNamesStrategy
 from kubette.kube_apiserver.kinds.shared import client_config
 from kubette.kube_apiserver.kinds.shared.rules import each
 from kubette.kube_apiserver.kinds.shared.walk import Field
-from kubette.kube_apiserver.kinds.strategy import Strategy
 
 _SELECTORS = ("namespaceSelector", "objectSelector")
 _SIDE_EFFECTS = ("None", "NoneOnDryRun")
 
 
-class WebhookConfigurationStrategy(Strategy[k8s.ValidatingWebhookConfiguration]):
+class WebhookConfigurationStrategy(ReservedNamesStrategy[k8s.ValidatingWebhookConfiguration]):
     has_generation = True
     qualified_finalizers = False
     allow_unconditional_update = False

@@ -1,5 +1,7 @@
 """Pure: API services: who serves a version of a group."""
 
+import base64
+
 from kubette.apimachinery import k8s, meta, names
 from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
@@ -53,7 +55,7 @@ class APIServiceStrategy(Strategy[k8s.APIService]):
                 errors += spec[name].otherwise(0).invalid(f"must be positive and less than {high}")
         if not service.is_set:
             if authorities:
-                errors += authorities.showing(f"{len(authorities.value)} bytes").invalid(
+                errors += authorities.showing(f"{len(base64.b64decode(authorities.value))} bytes").invalid(
                     "local APIServices may not have a caBundle"
                 )
             return errors + (

@@ -15,6 +15,8 @@ class ControllerRevisionStrategy(Strategy[k8s.ControllerRevision]):
         errors = Field(obj)["revision"].not_negative()
         if obj.get("data") is None:
             errors += Field(obj)["data"].required("data is mandatory")
+        elif not isinstance(Field(obj)["data"].value, dict):
+            errors += Field(obj)["data"].required("data must be a valid JSON object")
         return errors
 
     def validate_change(self, obj: k8s.ControllerRevision, old: k8s.ControllerRevision) -> list[FieldError]:

@@ -3,6 +3,7 @@
 from kubette.apimachinery import k8s, meta, object_meta
 from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
+from kubette.kube_apiserver.kinds.apps import numeric_annotations
 from kubette.kube_apiserver.kinds.pod_spec import pod_validation
 from kubette.kube_apiserver.kinds.shared import rules, workload
 from kubette.kube_apiserver.kinds.shared.walk import Field
@@ -56,15 +57,16 @@ class DaemonSetStrategy(workload.WorkloadStrategy[k8s.DaemonSet]):
 
     def prepare_for_create(self, obj: k8s.DaemonSet, context: Context) -> None:
         super().prepare_for_create(obj, context)
-        meta.metadata(obj).setdefault("annotations", {}).setdefault(_TEMPLATE_GENERATION, "1")
+        numeric_annotations.check(obj, {}, _TEMPLATE_GENERATION)
+        generation = max(numeric_annotations.number(obj, _TEMPLATE_GENERATION), 1)
+        meta.metadata(obj).setdefault("annotations", {})[_TEMPLATE_GENERATION] = str(generation)
 
     def prepare_for_update(
         self, obj: k8s.DaemonSet, old: k8s.DaemonSet, subresource: str = "", context: Context | None = None
     ) -> None:
         super().prepare_for_update(obj, old, subresource, context)
-        if subresource == "status":
-            return
-        generation = int(meta.annotations(old).get(_TEMPLATE_GENERATION) or 0)
+        numeric_annotations.check(obj, old, _TEMPLATE_GENERATION)
+        generation = numeric_annotations.number(old, _TEMPLATE_GENERATION)
         if get_in(obj, "spec", "template") != get_in(old, "spec", "template"):
             generation += 1
         if generation:

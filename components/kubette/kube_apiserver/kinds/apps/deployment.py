@@ -3,9 +3,12 @@
 from kubette.apimachinery import field_errors, k8s, meta
 from kubette.apimachinery.field_errors import Errors, child
 from kubette.kube_apiserver.kinds import cells
+from kubette.kube_apiserver.kinds.apps import numeric_annotations
 from kubette.kube_apiserver.kinds.shared import rules, workload
 from kubette.kube_apiserver.kinds.shared.walk import Field
+from kubette.kube_apiserver.kinds.strategy import Context
 
+_ROLLBACK_TO = "deprecated.deployment.rollback.to"
 _STATUS = rules.all_of(
     rules.counts(
         "observedGeneration", "replicas", "updatedReplicas", "readyReplicas", "availableReplicas", "unavailableReplicas"
@@ -39,6 +42,16 @@ class DeploymentStrategy(workload.WorkloadStrategy[k8s.Deployment]):
         spec.setdefault("revisionHistoryLimit", 10)
         spec.setdefault("progressDeadlineSeconds", 600)
 
+    def prepare_for_create(self, obj: k8s.Deployment, context: Context) -> None:
+        _check_rollback(obj, {})
+        super().prepare_for_create(obj, context)
+
+    def prepare_for_update(
+        self, obj: k8s.Deployment, old: k8s.Deployment, subresource: str = "", context: Context | None = None
+    ) -> None:
+        _check_rollback(obj, old)
+        super().prepare_for_update(obj, old, subresource, context)
+
     def generation_changes(self, obj: k8s.Deployment, old: k8s.Deployment) -> bool:
         # Annotations of a deployment count too: rollbacks and pauses of old were written there.
         return super().generation_changes(obj, old) or meta.annotations(obj) != meta.annotations(old)
@@ -48,6 +61,8 @@ class DeploymentStrategy(workload.WorkloadStrategy[k8s.Deployment]):
         errors = spec["replicas"].not_negative() + workload.selected_template(spec, "deployment")
         errors += workload.runs_for_ever(spec["template"], "ReplicaSet") + spec["strategy"].check_struct(_strategy)
         errors += spec.check(rules.counts("minReadySeconds", "revisionHistoryLimit", "progressDeadlineSeconds"))
+        if _ROLLBACK_TO in meta.annotations(obj):
+            errors += spec["rollback"]["version"].showing(numeric_annotations.number(obj, _ROLLBACK_TO)).not_negative()
         deadline = spec["progressDeadlineSeconds"]
         if deadline.is_set and deadline.value <= (spec["minReadySeconds"].value or 0):
             errors += deadline.invalid("must be greater than minReadySeconds")
@@ -66,6 +81,12 @@ class DeploymentStrategy(workload.WorkloadStrategy[k8s.Deployment]):
             *cells.containers(cells.template(obj)),
             cells.selector(spec.get("selector")),
         ]
+
+
+def _check_rollback(obj: k8s.Deployment, old: k8s.Deployment) -> None:
+    if text := meta.annotations(obj).get(_ROLLBACK_TO):
+        preface = f"failed to parse annotation[{_ROLLBACK_TO}]={text} as int64: "
+        numeric_annotations.check(obj, old, _ROLLBACK_TO, preface)
 
 
 def _strategy(strategy: k8s.DeploymentStrategy, path: str) -> Errors:

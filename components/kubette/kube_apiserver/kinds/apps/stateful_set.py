@@ -4,7 +4,7 @@ from kubette.apimachinery import field_errors, go_structs, k8s, names
 from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.core import persistent_volume_claim
-from kubette.kube_apiserver.kinds.shared import rules, workload
+from kubette.kube_apiserver.kinds.shared import field_checks, rules, workload
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context
 from kubette.stdx.mappings import get_in
@@ -59,6 +59,9 @@ class StatefulSetStrategy(workload.WorkloadStrategy[k8s.StatefulSet]):
             strategy.setdefault("rollingUpdate", {})
         if strategy["type"] == "RollingUpdate" and strategy.get("rollingUpdate") is not None:
             strategy["rollingUpdate"].setdefault("partition", 0)
+            # Without gates, the release of a stored object is unknown.
+            if self.features is not None and self.features["MaxUnavailableStatefulSet"]:
+                strategy["rollingUpdate"].setdefault("maxUnavailable", 1)
         if spec.get("ordinals") is not None:
             spec["ordinals"].setdefault("start", 0)
         retention = spec.setdefault("persistentVolumeClaimRetentionPolicy", {})
@@ -134,6 +137,11 @@ class StatefulSetStrategy(workload.WorkloadStrategy[k8s.StatefulSet]):
 
     def warnings(self, obj: k8s.StatefulSet, old: k8s.StatefulSet | None = None) -> list[str]:
         texts = super().warnings(obj, old)
+        for claim in Field(obj)["spec"]["volumeClaimTemplates"]:
+            # Upstream's paths differ between a creation and an update.
+            resources = claim["spec"].named_as(claim if old is None else claim["Spec"])["resources"]
+            for side in ("requests", "limits"):
+                texts += field_checks.fractional_bytes(resources[side].entry("storage"))
         limit = Field(obj)["spec"]["revisionHistoryLimit"].otherwise(0)
         if limit.value < 0 and self.minor >= _MUTABLE_HISTORY_LIMIT_SINCE_MINOR:
             texts += limit.warning("a negative value retains all historical revisions; a value >= 0 is recommended")

@@ -29,6 +29,8 @@ _SCALE_UP = {
 }
 _SCALE_DOWN = {"selectPolicy": "Max", "policies": [{"type": "Percent", "value": 100, "periodSeconds": 15}]}
 _DIRECTIONS = (("scaleUp", _SCALE_UP), ("scaleDown", _SCALE_DOWN))
+_VALID_API_VERSIONS_SINCE_MINOR = 34
+_REQUIRED_MAXIMUM_SINCE_MINOR = 36  # Only the wording changed.
 _WINDOW_S_MAX = 3600
 _PERIOD_S_MAX = 1800
 _SOURCES = {
@@ -102,12 +104,17 @@ class HorizontalPodAutoscalerStrategy(Strategy[k8s.HorizontalPodAutoscaler]):
         errors: Errors = []
         if low.is_set and low.value < replicas_min:
             errors += low.invalid(f"must be greater than or equal to {replicas_min}")
-        if high.value < 1:
+        if high.value < 1 and self.minor < _REQUIRED_MAXIMUM_SINCE_MINOR:
             errors += high.invalid("must be greater than 0")
+        elif high.value == 0:
+            errors += high.required("must be set and greater than 0")
+        elif high.value < 0:
+            errors += high.invalid("must be greater than or equal to 1")
         if low.is_set and high.value < low.value:
             errors += high.invalid("must be greater than or equal to `minReplicas`")
-        errors += spec["scaleTargetRef"].check_struct(_reference, versioned=True)
-        errors += [error for metric in metrics for error in metric.check(_metric)]
+        target = spec["scaleTargetRef"]
+        errors += _reference(target, self.minor, needs_group=target["kind"].value != "ReplicationController")
+        errors += [error for metric in metrics for error in metric.check(_metric, self.minor)]
         if low.value == 0 and not any(metric["type"].value in ("Object", "External") for metric in metrics):
             errors += metrics.forbidden(
                 "must specify at least one Object or External metric to support scaling to zero replicas"
@@ -144,16 +151,20 @@ class HorizontalPodAutoscalerStrategy(Strategy[k8s.HorizontalPodAutoscaler]):
         ]
 
 
-def _reference(reference: k8s.CrossVersionObjectReference, path: str, *, versioned: bool) -> Errors:
-    errors = field_checks.segment(reference.get("kind"), child(path, "kind"))
-    errors += field_checks.segment(reference.get("name"), child(path, "name"))
-    version = reference.get("apiVersion") or ""
-    if versioned and "/" not in version and (version, reference.get("kind")) != ("v1", "ReplicationController"):
-        errors.append(field_errors.invalid(child(path, "apiVersion"), version, "apiVersion must specify API group"))
+def _reference(reference: Field, minor: int, *, needs_group: bool) -> Errors:
+    errors = reference["kind"].check(field_checks.segment) + reference["name"].check(field_checks.segment)
+    if minor < _VALID_API_VERSIONS_SINCE_MINOR:
+        return errors
+    version = reference["apiVersion"].otherwise("")
+    group = version.value.rpartition("/")[0]
+    if "/" in group:
+        errors += version.invalid(f"unexpected GroupVersion string: {version.value}")
+    elif needs_group and not group:
+        errors += version.invalid("apiVersion must specify API group")
     return errors
 
 
-def _metric(metric: Mapping[str, Any], path: str) -> Errors:
+def _metric(metric: Mapping[str, Any], path: str, minor: int) -> Errors:
     kind = metric.get("type") or ""
     errors: Errors = []
     if not kind:
@@ -164,7 +175,7 @@ def _metric(metric: Mapping[str, Any], path: str) -> Errors:
         name for name in ("object", "external", "pods", "resource", "containerResource") if metric.get(name) is not None
     ]
     if given:
-        errors += _source(given[0], metric[given[0]], child(path, given[0]))
+        errors += _source(given[0], metric[given[0]], child(path, given[0]), minor)
     expected = _SOURCES.get(kind)
     if expected is not None and expected not in given:
         errors.append(
@@ -176,7 +187,7 @@ def _metric(metric: Mapping[str, Any], path: str) -> Errors:
     return errors
 
 
-def _source(kind: str, source: Object, path: str) -> Errors:
+def _source(kind: str, source: Object, path: str, minor: int) -> Errors:
     errors: Errors = []
     target: k8s.MetricTarget = source.get("target") or {}
     where = child(path, "target")
@@ -207,7 +218,7 @@ def _source(kind: str, source: Object, path: str) -> Errors:
             errors.append(field_errors.forbidden(child(where, "averageValue"), text))
         return errors
     if kind == "object":
-        errors += _reference(source.get("describedObject") or {}, child(path, "describedObject"), versioned=False)
+        errors += _reference(Field(source, path)["describedObject"], minor, needs_group=False)
     metric = source.get("metric") or {}
     errors += field_checks.segment(metric.get("name") or "", child(path, "metric.name"), "must specify a metric name")
     errors += _target(Field(target, where))
@@ -262,6 +273,8 @@ def _rules(rules: Field) -> Errors:
         errors += policy["type"].otherwise("").one_of("Percent", "Pods")
         errors += _within(policy["value"], math.inf)
         errors += _within(policy["periodSeconds"], _PERIOD_S_MAX)
+    if rules["tolerance"] and quantity.parse(rules["tolerance"].value).nanos < 0:
+        errors += rules["tolerance"].invalid(field_checks.NOT_NEGATIVE)
     return errors
 
 

@@ -66,6 +66,9 @@ class CronJobStrategy(workload.TemplateStrategy[k8s.CronJob]):
             errors + spec["successfulJobsHistoryLimit"].not_negative() + spec["failedJobsHistoryLimit"].not_negative()
         )
 
+    def _spec_warnings(self, obj: k8s.CronJob) -> list[str]:
+        return job.size_warnings(Field(obj)["spec"]["jobTemplate"]["spec"])
+
     def cells(self, obj: k8s.CronJob, now: float) -> list[object]:
         spec = obj.get("spec") or {}
         status = obj.get("status") or {}

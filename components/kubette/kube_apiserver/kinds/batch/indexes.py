@@ -14,7 +14,7 @@ def intervals(text: str, completions: int) -> list[range]:
                 "parts separated by '-'"
             )
         numbers = [_index(end, completions) for end in ends]
-        if numbers[0] > numbers[-1]:
+        if len(numbers) == 2 and numbers[0] >= numbers[1]:
             raise ValueError(f"non-increasing order, previous: {numbers[0]}, current: {numbers[-1]}")
         if found and numbers[0] <= found[-1][-1]:
             raise ValueError(f"non-increasing order, previous: {found[-1][-1]}, current: {numbers[0]}")
@@ -36,7 +36,7 @@ def first_in_both(some: list[range], others: list[range]) -> int | None:
 
 
 def _index(text: str, completions: int) -> int:
-    if not re.fullmatch("[-+]?[0-9]+", text):
+    if not re.fullmatch("[-+]?0{0,99}[0-9]{1,19}", text):
         raise ValueError(f'cannot convert string to integer for index: "{text}"')
     if int(text) >= completions:
         raise ValueError(f'too large index: "{text}"')

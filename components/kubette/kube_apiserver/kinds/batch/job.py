@@ -76,7 +76,7 @@ class JobStrategy(workload.TemplateStrategy[k8s.Job]):
             for name, value in _generated_labels(obj).items():
                 labels.setdefault(name, value)
             selector = spec.setdefault("selector", {})
-            selector.setdefault("matchLabels", {})[_CONTROLLER_UID] = meta.uid(obj)
+            selector.setdefault("matchLabels", {}).setdefault(_CONTROLLER_UID, meta.uid(obj))
             if not meta.labels(obj):
                 # Upstream's defaulting runs again when the object is read, so a job shows the labels of its template.
                 meta.metadata(obj)["labels"] = dict(labels)
@@ -84,13 +84,7 @@ class JobStrategy(workload.TemplateStrategy[k8s.Job]):
     def validate(self, obj: k8s.Job) -> Errors:
         errors = self.validate_metadata(obj)
         errors += _generated_selector(obj) + self.validate_spec(obj) + self.validate_ratcheted(obj)
-        spec = obj.get("spec") or {}
-        if spec.get("completionMode") == _INDEXED and (spec.get("completions") or 0) > 0:
-            hostname = f"{meta.name(obj)}-{spec['completions'] - 1}"
-            if names.dns1123_label(hostname):
-                text = f"will not able to create pod with invalid DNS label: {hostname}"
-                errors += Field(obj)["metadata"]["name"].otherwise("").invalid(text)
-        return errors
+        return errors + _last_hostname(obj)
 
     def validate_spec(self, obj: k8s.Job) -> Errors:
         spec = Field(obj)["spec"]
@@ -101,7 +95,12 @@ class JobStrategy(workload.TemplateStrategy[k8s.Job]):
         return spec.check_struct(job_spec) + wrong
 
     def validate_change(self, obj: k8s.Job, old: k8s.Job) -> Errors:
-        return _generated_selector(obj) + super().validate_change(obj, old)
+        return (
+            _generated_selector(obj)
+            + self.validate_spec(obj)
+            + _last_hostname(obj)
+            + self.validate_transition(obj, old)
+        )
 
     def validate_transition(self, obj: k8s.Job, old: k8s.Job) -> Errors:
         spec = Field(obj)["spec"]
@@ -114,6 +113,9 @@ class JobStrategy(workload.TemplateStrategy[k8s.Job]):
 
     def validate_status(self, obj: k8s.Job, old: k8s.Job) -> Errors:
         return job_status.validate(obj, old, self.minor)
+
+    def _spec_warnings(self, obj: k8s.Job) -> list[str]:
+        return size_warnings(Field(obj)["spec"])
 
     def selectable_fields(self, obj: k8s.Job) -> dict[str, str]:
         return super().selectable_fields(obj) | {"status.successful": str(get_in(obj, "status", "succeeded") or 0)}
@@ -138,6 +140,32 @@ class JobStrategy(workload.TemplateStrategy[k8s.Job]):
             duration = timestamps.human_duration(end - timestamps.parse_time(started))
         first = [cells.name(obj), _job_status(obj, self.minor), completions, duration, cells.age(obj, now)]
         return [*first, *cells.containers(cells.template(obj)), cells.selector(spec.get("selector"))]
+
+
+def size_warnings(spec: Field) -> list[str]:
+    """Warn of an indexed job that is so large that its status may not hold all indexes."""
+    if (
+        spec["completionMode"].value == _INDEXED
+        and (spec["completions"].value or 0) > _COMPLETIONS_SOFT_LIMIT
+        and (spec["parallelism"].value or 0) > _HIGH_COMPLETIONS_PARALLELISM_MAX
+    ):
+        return spec.warning(
+            "In Indexed Jobs with a number of completions higher than 10^5 and a parallelism higher than 10^4, "
+            "Kubernetes might not be able to track completedIndexes when a big number of indexes fail"
+        )
+    return []
+
+
+def _last_hostname(obj: k8s.Job) -> Errors:
+    """Check that the pod with the highest index gets a valid host name."""
+    spec = obj.get("spec") or {}
+    if spec.get("completionMode") != _INDEXED or (spec.get("completions") or 0) <= 0:
+        return []
+    hostname = f"{meta.name(obj)}-{spec['completions'] - 1}"
+    if not names.dns1123_label(hostname):
+        return []
+    name = Field(obj)["metadata"]["name"].otherwise("")
+    return name.invalid(f"will not able to create pod with invalid DNS label: {hostname}")
 
 
 def _generated_labels(obj: k8s.Job) -> dict[str, str]:

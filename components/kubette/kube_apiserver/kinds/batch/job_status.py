@@ -34,10 +34,10 @@ class _Change:
     minor: int
 
     def has(self, condition: str) -> bool:
-        return _is_true(self.new, condition)
+        return _has_status(self.new, condition, "True")
 
     def had(self, condition: str) -> bool:
-        return _is_true(self.old, condition)
+        return _has_status(self.old, condition, "True")
 
     def touches(self, *names: str) -> bool:
         """Return whether the update changes any of these fields or conditions."""
@@ -58,8 +58,8 @@ class _Change:
         return field_errors.required(child(self.path, name), why)
 
 
-def _is_true(status: k8s.JobStatus, condition: str) -> bool:
-    return any(one.get("type") == condition and one.get("status") == "True" for one in status.get("conditions", ()))
+def _has_status(status: k8s.JobStatus, condition: str, value: str) -> bool:
+    return any(one.get("type") == condition and one.get("status") == value for one in status.get("conditions", ()))
 
 
 def validate(job: k8s.Job, old: k8s.Job, minor: int) -> list[FieldError]:
@@ -178,7 +178,7 @@ def _no_way_back(change: _Change) -> Errors:
         yield change.invalid("succeeded", "cannot decrease the succeeded counter", 0)
     if "completionTime" in new and "completionTime" in old and change.touches("completionTime"):
         yield change.invalid("completionTime", field_errors.IMMUTABLE)
-    is_resumed = change.had("Suspended") and not change.has("Suspended")
+    is_resumed = change.had("Suspended") and _has_status(new, "Suspended", "False")
     if "startTime" in old and change.touches("startTime") and not spec.get("suspend") and not is_resumed:
         if change.minor >= _IMMUTABLE_START_TIME_SINCE_MINOR:
             yield change.invalid("startTime", "field is immutable for unsuspended job once set")

@@ -4,13 +4,14 @@ The requester's identity is recorded by the server; approval and issuing have a 
 """
 
 import base64
+from collections.abc import Callable
 
 from kubette.api.signing_requests import PEM, parse_request, subject_of
 from kubette.apimachinery import field_errors, k8s, meta, names, timestamps
-from kubette.apimachinery.field_errors import Errors, child
+from kubette.apimachinery.field_errors import Errors
 from kubette.apimachinery.validation import copy
 from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.shared import field_checks
+from kubette.kube_apiserver.kinds.shared import field_checks, rules
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Strategy, drop, restore
 from kubette.stdx.mappings import get_in
@@ -46,6 +47,7 @@ _USAGES = tuple(
 _DECISIONS = ("Approved", "Denied")
 _MINIMUM_EXPIRATION_S = 600
 _SIGNER_LENGTH_MAX = 571
+_CONFLICT_BLAMES_THE_LIST_SINCE_MINOR = 34
 
 
 class CertificateSigningRequestStrategy(Strategy[k8s.CertificateSigningRequest]):
@@ -100,12 +102,12 @@ class CertificateSigningRequestStrategy(Strategy[k8s.CertificateSigningRequest])
         before = old.get("status") or {}
         conditions = status["conditions"].otherwise([])
         certificate = status["certificate"].otherwise("")
-        errors += conditions.check(_conditions)
+        errors += _conditions(conditions, self.minor)
         if certificate.value != before.get("certificate", ""):
             errors += certificate.showing("<certificate data>").text(lambda _: _certificate_problems(certificate.value))
         errors += _decisions_stay(conditions.value, before.get("conditions") or [], conditions.path)
         for decision in _DECISIONS:
-            if subresource != "approval" and meta.condition(obj, decision) and not meta.condition(old, decision):
+            if subresource != "approval" and _count(obj, decision) > _count(old, decision):
                 errors += conditions.forbidden(f'updates may not add a condition of type "{decision}"')
         if before.get("certificate") and certificate.value != before["certificate"]:
             errors += certificate.forbidden("updates may not modify existing certificate content")
@@ -123,8 +125,7 @@ class CertificateSigningRequestStrategy(Strategy[k8s.CertificateSigningRequest])
             for error in request.showing(request.value or None).invalid(text)
         ]
         errors += [] if usages else usages.required()
-        for index, usage in enumerate(usages):
-            errors += usage.one_of(*_USAGES) + (usage.duplicate() if usage.value in usages.value[:index] else [])
+        errors += usages.check(rules.each(rules.word(*_USAGES), rules.unique()))
         if signer.value == "kubernetes.io/legacy-unknown":
             errors += signer.invalid("the legacy signerName is not allowed via this API version")
         errors += signer.check(signer_name)
@@ -190,23 +191,22 @@ def signer_name(signer: str, path: str) -> Errors:
                 path, signer, "must be a fully qualified domain and path of the form 'example.com/signer-name'"
             )
         ]
-    labels = domain.split(".")
-    errors = [
-        field_errors.invalid(path, domain, f'validating label "{label}": {text}')
-        for label in labels
-        for text in names.dns1123_label(label)
-    ]  # fmt: skip
-    if len(labels) < 2:
-        errors.append(
-            field_errors.invalid(path, domain, "should be a domain with at least two segments separated by dots")
-        )
-    errors += [
-        field_errors.invalid(path, rest[0], f'validating label "{rest[0]}": {text}')
-        for text in names.dns1123_subdomain(rest[0])
-    ]
+    errors = rules.bytes_at_most(names.SUBDOMAIN_LENGTH_MAX)(domain, path)
+    errors += _first_bad_label(Field(domain, path), names.dns1123_label)
+    if "." not in domain:
+        errors += Field(domain, path).invalid("should be a domain with at least two segments separated by dots")
+    errors += _first_bad_label(Field(rest[0], path), names.dns1123_subdomain)
     if len(signer) > _SIGNER_LENGTH_MAX:
         errors.append(field_errors.too_long(path, _SIGNER_LENGTH_MAX))
     return errors
+
+
+def _first_bad_label(name: Field, check: Callable[[str], list[str]]) -> Errors:
+    for label in name.value.split("."):
+        if problems := check(label):
+            preface = f"validating label {field_errors.show(label)}: "
+            return [error for problem in problems for error in name.invalid(preface + problem)]
+    return []
 
 
 def _certificate_problems(certificate: str) -> list[str]:
@@ -218,6 +218,10 @@ def _certificate_problems(certificate: str) -> list[str]:
     for block in blocks:
         if block[1] != b"CERTIFICATE":
             return [f'only CERTIFICATE PEM blocks are allowed, found "{block[1].decode(errors="replace")}"']
+        if b":" in block[0]:
+            return ["no PEM block headers are permitted"]
+        if not block[0].split(b"-----")[2].strip():
+            return ["found CERTIFICATE PEM block containing 0 certificates"]
         try:
             x509.load_pem_x509_certificate(block[0] + b"\n")
         except (ValueError, x509.InvalidVersion):
@@ -238,21 +242,26 @@ def _decisions_stay(
     ]
 
 
-def _conditions(conditions: list[k8s.CertificateSigningRequestCondition], path: str) -> Errors:
+def _count(obj: k8s.CertificateSigningRequest, kind: str) -> int:
+    return sum(one.get("type") == kind for one in get_in(obj, "status", "conditions") or ())
+
+
+def _conditions(conditions: Field, minor: int) -> Errors:
     errors: Errors = []
-    types = [one.get("type") for one in conditions]
-    for index, condition in enumerate(conditions):
-        where = child(path, index)
-        kind = condition.get("type")
+    seen = set()
+    for condition in conditions:
+        kind = condition["type"].otherwise("")
+        is_repeated = kind.value in seen
+        seen.add(kind.value)
         if not kind:
-            errors.append(field_errors.required(child(where, "type")))
-        if kind in types[:index]:
-            errors.append(field_errors.duplicate(child(where, "type"), kind))
-        allowed = ("True",) if kind in ("Approved", "Denied", "Failed") else ("False", "True", "Unknown")
-        errors += field_checks.one_of(condition.get("status"), child(where, "status"), allowed)
-        if kind in ("Approved", "Denied") and {"Approved", "Denied"} <= set(types[: index + 1]):
-            text = "Approved and Denied conditions are mutually exclusive"
-            errors.append(field_errors.invalid(child(where, "type"), kind, text))
+            errors += kind.required()
+        allowed = ("True",) if kind.value in (*_DECISIONS, "Failed") else ("False", "True", "Unknown")
+        errors += condition["status"].check(field_checks.one_of, allowed)
+        if kind.value in _DECISIONS and seen.issuperset(_DECISIONS):
+            blamed = kind.named_as(conditions) if minor >= _CONFLICT_BLAMES_THE_LIST_SINCE_MINOR else kind
+            errors += blamed.invalid("Approved and Denied conditions are mutually exclusive")
+        if is_repeated:
+            errors += kind.duplicate()
     return errors
 
 

@@ -3,36 +3,49 @@
 import base64
 
 from kubette.api import pod_certificates
-from kubette.api.signing_requests import PEM
-from kubette.apimachinery import field_errors, k8s, meta, prefixed_paths, timestamps
+from kubette.apimachinery import field_errors, k8s, meta, names
 from kubette.apimachinery.field_errors import Errors
+from kubette.apimachinery.status import invalid
 from kubette.kube_apiserver.kinds import cells
+from kubette.kube_apiserver.kinds.certificates import issued_chain
 from kubette.kube_apiserver.kinds.certificates.certificate_signing_request import signer_name
 from kubette.kube_apiserver.kinds.shared.conditions import CONDITIONS
 from kubette.kube_apiserver.kinds.shared.rules import (
     SUBDOMAIN,
     all_of,
-    at_most,
     bytes_at_most,
-    each,
-    entries,
     holds,
+    optional,
     required,
     struct,
     text,
     word,
 )
 from kubette.kube_apiserver.kinds.shared.walk import Field
-from kubette.kube_apiserver.kinds.strategy import USER_METADATA, Strategy
+from kubette.kube_apiserver.kinds.strategy import USER_METADATA, Context, Strategy
 
 _HOUR_S = 3600
 _DAY_S = 86400
-_REFRESH_MARGIN_S = 600
+_REQUEST_BYTES_MAX = 10 * 1024
+_ANNOTATIONS_BYTES_MAX = 256 * 1024
 _OUTCOMES = ("Issued", "Denied", "Failed")
 _UID = all_of(text(lambda uid: [] if uid else ["must not be empty"]), bytes_at_most(128))
+
+
+def _annotations(found: dict[str, str], path: str) -> Errors:
+    errors: Errors = []
+    for name in found:
+        key = Field(name.lower(), path)
+        malformed = key.text(names.qualified_name) if key else key.required()
+        if not malformed and "/" not in name:
+            malformed = key.invalid('must be a domain-prefixed key (such as "acme.io/foo")')
+        errors += malformed
+    return errors + bytes_at_most(_ANNOTATIONS_BYTES_MAX)("".join([*found, *found.values()]), path)
+
+
 _WHOSE = struct(
     signerName=signer_name,
-    unverifiedUserAnnotations=entries(prefixed_paths.domain_prefixed_path),
+    unverifiedUserAnnotations=optional(_annotations),
     podName=SUBDOMAIN,
     podUID=_UID,
     serviceAccountName=SUBDOMAIN,
@@ -40,7 +53,6 @@ _WHOSE = struct(
     nodeName=SUBDOMAIN,
     nodeUID=_UID,
 )
-_OUTCOME = struct(conditions=each(struct(type=word(*_OUTCOMES), status=word("True")), at_most(1), CONDITIONS))
 
 
 class PodCertificateRequestStrategy(Strategy[k8s.PodCertificateRequest]):
@@ -52,6 +64,20 @@ class PodCertificateRequestStrategy(Strategy[k8s.PodCertificateRequest]):
 
     def default(self, obj: k8s.PodCertificateRequest) -> None:
         obj.setdefault("spec", {}).setdefault("maxExpirationSeconds", _DAY_S)
+
+    def prepare_for_update(
+        self,
+        obj: k8s.PodCertificateRequest,
+        old: k8s.PodCertificateRequest,
+        subresource: str = "",
+        context: Context | None = None,
+    ) -> None:
+        """Raise Invalid if a new certificate does not begin now. Validation itself does not know the time."""
+        super().prepare_for_update(obj, old, subresource, context)
+        if context is None or not context.now or (_state(old), _state(obj)) != ("Pending", "Issued"):
+            return
+        if errors := self.validate_status(obj, old) or issued_chain.begins_now(Field(obj)["status"], context.now):
+            raise invalid(self.kind.group_kind, meta.name(obj), errors)
 
     def validate(self, obj: k8s.PodCertificateRequest) -> Errors:
         longest = pod_certificates.life_s_max(obj["spec"].get("signerName", ""))
@@ -65,14 +91,14 @@ class PodCertificateRequestStrategy(Strategy[k8s.PodCertificateRequest]):
 
     def validate_status(self, obj: k8s.PodCertificateRequest, old: k8s.PodCertificateRequest) -> Errors:
         status = Field(obj)["status"].otherwise({})
-        if (errors := status.check(_OUTCOME)) or status.value == cells.status(old):
+        if (errors := _conditions(status["conditions"])) or status.value == cells.status(old):
             return errors
         if _state(old) != "Pending":
             return _refused(status.path, "immutable after PodCertificateRequest is issued, denied, or failed")
         if _state(obj) == "Pending":
             return _refused(status.path, 'status is immutable unless transitioning to "Issued", "Denied", or "Failed"')
         if _state(obj) == "Issued":
-            return _issued(obj["spec"], status)
+            return issued_chain.validate(obj["spec"], status)
         why = "non-condition status fields must be empty when denying or failing the PodCertificateRequest"
         return _refused(status.path, why) if status.value.keys() != {"conditions"} else []
 
@@ -82,6 +108,22 @@ class PodCertificateRequestStrategy(Strategy[k8s.PodCertificateRequest]):
             *(cells.spec(obj).get(name, "") for name in ("podName", "serviceAccountName", "nodeName", "signerName")),
             _state(obj),
         ]
+
+
+def _conditions(conditions: Field) -> Errors:
+    errors: Errors = []
+    has_outcome = False
+    for index, value in enumerate(conditions.value or ()):
+        condition = Field(value, f"{conditions.path}.[{index}]")  # The dot is upstream's.
+        kind = condition["type"].otherwise("")
+        if kind.value not in _OUTCOMES:
+            errors += kind.not_supported(_OUTCOMES)
+            continue
+        if has_outcome:
+            errors += kind.invalid('There may be at most one condition with type "Issued", "Denied", or "Failed"')
+        has_outcome = True
+        errors += condition["status"].check(word("True"))
+    return errors + conditions.check(CONDITIONS)
 
 
 def _state(obj: k8s.PodCertificateRequest) -> str:
@@ -96,6 +138,8 @@ def _request(encoded: str, path: str) -> Errors:
     from cryptography import exceptions, x509
     from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
 
+    if len(base64.b64decode(encoded)) > _REQUEST_BYTES_MAX:
+        return [field_errors.too_long(path, _REQUEST_BYTES_MAX)]
     try:
         request = x509.load_der_x509_csr(base64.b64decode(encoded))
         key = request.public_key()
@@ -116,46 +160,3 @@ def _request(encoded: str, path: str) -> Errors:
     if not isinstance(key, rsa.RSAPublicKey | ec.EllipticCurvePublicKey | ed25519.Ed25519PublicKey):
         return _refused(path, "unknown public key type; supported types are Ed25519, ECDSA, and RSA")
     return [] if request.is_signature_valid else _refused(path, "invalid signature")
-
-
-def _issued(spec: k8s.PodCertificateRequestSpec, status: Field) -> Errors:
-    """Check that the certificate is for the requested key, and that the times in the status agree with it."""
-    from cryptography import exceptions, x509
-
-    chain = status["certificateChain"].otherwise("")
-    try:
-        leaf = x509.load_pem_x509_certificates(chain.value.encode())[0]
-        key = leaf.public_key()
-    except (ValueError, x509.InvalidVersion, exceptions.UnsupportedAlgorithm):
-        why = (
-            "leaf certificate does not parse as valid X.509"
-            if PEM.search(chain.value.encode())
-            else "issued certificate chain must contain at least one certificate"
-        )
-        return chain.invalid(why)
-    if key != x509.load_der_x509_csr(base64.b64decode(spec["stubPKCS10Request"])).public_key():
-        return chain.invalid("leaf certificate was not issued to the requested public key")
-    begin = leaf.not_valid_before_utc.timestamp()
-    end = leaf.not_valid_after_utc.timestamp()
-    longest = spec["maxExpirationSeconds"]
-    if not _HOUR_S <= end - begin <= longest:
-        bound = ">= 1 hour" if end - begin < _HOUR_S else f"<= spec.maxExpirationSeconds ({longest})"
-        return chain.showing(int(end - begin) * 10**9).invalid(f"leaf certificate lifetime must be {bound}")
-    at = timestamps.parse_time
-    times = struct(
-        notBefore=required(
-            holds(lambda time: at(time) == begin, "must be set to the NotBefore time encoded in the leaf certificate")
-        ),
-        notAfter=required(
-            holds(lambda time: at(time) == end, "must be set to the NotAfter time encoded in the leaf certificate")
-        ),
-        beginRefreshAt=required(
-            holds(
-                lambda time: at(time) >= begin + _REFRESH_MARGIN_S, "must be at least 10 minutes after status.notBefore"
-            ),
-            holds(
-                lambda time: at(time) <= end - _REFRESH_MARGIN_S, "must be at least 10 minutes before status.notAfter"
-            ),
-        ),
-    )
-    return status.check(times)

@@ -3,7 +3,7 @@
 from kubette.apimachinery import k8s, meta, names
 from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.flowcontrol import conditions
+from kubette.kube_apiserver.kinds.flowcontrol import conditions, mandatory
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import USER_METADATA, Strategy
 from kubette.stdx.mappings import get_in
@@ -41,7 +41,7 @@ class FlowSchemaStrategy(Strategy[k8s.FlowSchema]):
                 method["type"].showing({"Type": method["type"].value or ""}).not_supported(("ByNamespace", "ByUser"))
             )
         errors += level.text(names.dns1123_subdomain) if level else level.required("must reference a priority level")
-        return errors + [error for rule in spec["rules"] for error in _rule(rule)]
+        return errors + [error for rule in spec["rules"] for error in _rule(rule)] + mandatory.schema_errors(obj)
 
     def validate_status(self, obj: k8s.FlowSchema, old: k8s.FlowSchema) -> Errors:
         return Field(obj)["status"].check(conditions.STATUS)
@@ -79,12 +79,18 @@ def _subject(subject: Field) -> Errors:
     if errors := subject["kind"].otherwise("").one_of(*_SUBJECTS):
         return errors
     kind = subject["kind"].value
-    for other, field in _SUBJECTS.items():
+    errors += _identity(subject[_SUBJECTS[kind]], kind)
+    for other in ("ServiceAccount", "User", "Group"):
+        field = _SUBJECTS[other]
         if other != kind and subject[field].is_set:
             errors += subject[field].forbidden(f"{field} is forbidden when subject kind is not '{other}'")
-    found = subject[_SUBJECTS[kind]]
+    return errors
+
+
+def _identity(found: Field, kind: str) -> Errors:
     if not found.is_set:
-        return errors + found.required(f"{_SUBJECTS[kind]} is required when subject kind is '{kind}'")
+        return found.required(f"{_SUBJECTS[kind]} is required when subject kind is '{kind}'")
+    errors: Errors = []
     if not found["name"]:
         errors += found["name"].required()
     elif kind == "ServiceAccount" and found["name"].value != "*":
@@ -124,7 +130,8 @@ def _resource_rule(rule: Field) -> Errors:
         errors += _wildcard_alone(namespaces, "namespaces")
     else:
         for namespace in namespaces:
-            errors += namespace.text(names.dns1123_label)
+            for problem in names.dns1123_label(namespace.value):
+                errors += namespace.invalid(f"each member of this list must be '*' or a DNS-1123 label; {problem}")
     return errors
 
 
@@ -137,9 +144,13 @@ def _url_rule(rule: Field) -> Errors:
         return errors + _wildcard_alone(urls, "non-resource URLs")
     for url in urls:
         if not url:
-            errors += url.required()
+            errors += url.invalid("must not be empty")
         elif not url.value.startswith("/"):
             errors += url.invalid("must start with slash")
+        elif " " in url.value:
+            errors += url.invalid("must not contain white-space")
+        elif "//" in url.value:
+            errors += url.invalid("must not contain double slash")
         elif "*" in url.value[:-1] or (url.value.endswith("*") and not url.value.endswith("/*")):
             errors += url.invalid("wildcard can only do suffix matching")
     return errors

@@ -1,11 +1,11 @@
 """Pure: priority levels: how many requests run at once, and how the others wait."""
 
-from typing import Any
+import math
 
-from kubette.apimachinery import field_errors, k8s, meta
-from kubette.apimachinery.field_errors import Errors, child
+from kubette.apimachinery import k8s, meta
+from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.flowcontrol import conditions
+from kubette.kube_apiserver.kinds.flowcontrol import conditions, mandatory
 from kubette.kube_apiserver.kinds.shared.rules import at_least
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import USER_METADATA, Strategy
@@ -14,6 +14,7 @@ from kubette.stdx.mappings import get_in
 # Shuffle sharding picks a request's candidate queues from a 60-bit number.
 _HAND_ENTROPY_BITS_MAX = 60
 _QUEUES_MAX = 10_000_000
+_V1BETA3_ANNOTATION = "flowcontrol.k8s.io/v1beta3-preserve-zero-concurrency-shares"
 
 
 class PriorityLevelConfigurationStrategy(Strategy[k8s.PriorityLevelConfiguration]):
@@ -39,21 +40,11 @@ class PriorityLevelConfigurationStrategy(Strategy[k8s.PriorityLevelConfiguration
             spec["exempt"].setdefault("lendablePercent", 0)
 
     def validate_spec(self, obj: k8s.PriorityLevelConfiguration) -> Errors:
-        spec = Field(obj)["spec"]
-        kind = spec["type"].otherwise("")
-        limited = spec["limited"]
-        exempt = spec["exempt"]
-        if wrong := kind.one_of("Exempt", "Limited"):
-            return wrong
-        if (meta.name(obj) == "exempt") != (kind.value == "Exempt"):
-            return kind.invalid("must be 'Exempt' if and only if `name` is 'exempt'")
-        if kind.value == "Exempt":
-            errors = limited.forbidden("must be nil if the type is not Limited") if limited.is_set else []
-            return errors + (_shares(exempt) if exempt.is_set else [])
-        errors = exempt.forbidden("must be nil if the type is Limited") if exempt.is_set else []
-        return errors + (
-            _limited(limited) if limited.is_set else limited.required("must not be empty when type is Limited")
-        )
+        errors: Errors = []
+        if _V1BETA3_ANNOTATION in meta.annotations(obj):
+            annotations = Field(obj)["metadata"]["annotations"]
+            errors += annotations.forbidden(f"annotation '{_V1BETA3_ANNOTATION}' is forbidden")
+        return errors + _spec(Field(obj)["spec"], meta.name(obj)) + mandatory.level_errors(obj)
 
     def validate_status(self, obj: k8s.PriorityLevelConfiguration, old: k8s.PriorityLevelConfiguration) -> Errors:
         return Field(obj)["status"].check(conditions.STATUS)
@@ -74,6 +65,22 @@ class PriorityLevelConfigurationStrategy(Strategy[k8s.PriorityLevelConfiguration
         ]
 
 
+def _spec(spec: Field, name: str) -> Errors:
+    kind = spec["type"].otherwise("")
+    limited = spec["limited"]
+    exempt = spec["exempt"]
+    errors: Errors = []
+    if (name == "exempt") != (kind.value == "Exempt"):
+        errors += kind.invalid("must be 'Exempt' if and only if `name` is 'exempt'")
+    if kind.value == "Exempt":
+        errors += limited.forbidden("must be nil if the type is not Limited") if limited.is_set else []
+        errors += _shares(exempt)
+    elif kind.value == "Limited":
+        errors += exempt.forbidden("must be nil if the type is Limited") if exempt.is_set else []
+        errors += _limited(limited) if limited.is_set else limited.required("must not be empty when type is Limited")
+    return errors + kind.one_of("Exempt", "Limited")
+
+
 def _shares(level: Field) -> Errors:
     errors = level["nominalConcurrencyShares"].check(at_least(0, "must be a non-negative integer"))
     lendable = level["lendablePercent"].otherwise(0)
@@ -89,37 +96,26 @@ def _limited(limited: Field) -> Errors:
     if kind.value == "Reject" and queuing.is_set:
         errors += queuing.forbidden("must be nil if limited.limitResponse.type is not Limited")
     elif kind.value == "Queue" and queuing.is_set:
-        errors += queuing.check(_queuing)
+        errors += _queuing(queuing)
     elif kind.value == "Queue":
         errors += queuing.required("must not be empty if limited.limitResponse.type is Limited")
     return errors + limited["borrowingLimitPercent"].check(at_least(0, "if specified, must be a non-negative integer"))
 
 
-def _queuing(queuing: k8s.QueuingConfiguration, path: str) -> Errors:
-    errors: Errors = []
-    values: dict[str, Any] = {name: queuing.get(name) or 0 for name in ("queueLengthLimit", "queues", "handSize")}
-    errors += [
-        field_errors.invalid(child(path, name), value, "must be positive")
-        for name, value in values.items()
-        if value <= 0
-    ]
-    queues = values["queues"]
-    hand = values["handSize"]
-    if queues > _QUEUES_MAX:
-        errors.append(field_errors.invalid(child(path, "queues"), queues, f"must not be greater than {_QUEUES_MAX}"))
-    if queues > 0 and hand > queues:
-        errors.append(
-            field_errors.invalid(child(path, "handSize"), hand, f"should not be greater than queues ({queues})")
+def _queuing(queuing: Field) -> Errors:
+    positive = at_least(1, "must be positive")
+    queues = queuing["queues"].otherwise(0)
+    hand = queuing["handSize"].otherwise(0)
+    errors = queuing["queueLengthLimit"].check(positive) + queues.check(positive)
+    if queues.value > _QUEUES_MAX:
+        errors += queues.invalid(f"must not be greater than {_QUEUES_MAX}")
+    if hand.value <= 0:
+        errors += hand.check(positive)
+    elif hand.value > queues.value:
+        errors += hand.invalid(f"should not be greater than queues ({queues.value})")
+    elif math.log2(queues.value) * hand.value > _HAND_ENTROPY_BITS_MAX:
+        errors += hand.invalid(
+            f"required entropy bits of deckSize {queues.value} and handSize {hand.value} should not be greater than "
+            f"{_HAND_ENTROPY_BITS_MAX}"
         )
-    elif hand > 0 and queues > 0:
-        hands = 1
-        for taken in range(min(hand, _HAND_ENTROPY_BITS_MAX + 1)):
-            hands *= queues - taken
-        bits = (hands - 1).bit_length()
-        if bits > _HAND_ENTROPY_BITS_MAX:
-            text = (
-                f"required entropy bits of deckSize {queues} and handSize {hand} should not be greater than "
-                f"{_HAND_ENTROPY_BITS_MAX}"
-            )
-            errors.append(field_errors.invalid(child(path, "handSize"), hand, text))
     return errors

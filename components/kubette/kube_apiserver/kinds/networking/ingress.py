@@ -26,6 +26,14 @@ class IngressStrategy(Strategy[k8s.Ingress]):
             return []
         return [f"annotation \"{_CLASS_ANNOTATION}\" is deprecated, please use 'spec.ingressClassName' instead"]
 
+    def validate(self, obj: k8s.Ingress) -> Errors:
+        errors = super().validate(obj)
+        # Upstream's path lacks `metadata`. An update may make the two classes differ.
+        annotation = Field(obj.get("metadata"))["annotations"][_CLASS_ANNOTATION]
+        if annotation.is_set and get_in(obj, "spec", "ingressClassName") not in (None, annotation.value):
+            errors += annotation.invalid("must match `ingressClassName` when both are specified")
+        return errors
+
     def validate_spec(self, obj: k8s.Ingress) -> Errors:
         spec = Field(obj)["spec"]
         backend = spec["defaultBackend"]
@@ -40,7 +48,7 @@ class IngressStrategy(Strategy[k8s.Ingress]):
                 )
                 errors += host.text(_host_problems)
             if rule["http"].is_set:
-                errors += rule["http"]["paths"].otherwise([]).check(_http_paths, self.minor)
+                errors += _http_paths(rule["http"]["paths"], self.minor)
         for tls in spec["tls"]:
             errors += [error for host in tls["hosts"] for error in host.text(_host_problems)]
             errors += tls["secretName"].text(names.dns1123_subdomain) if tls["secretName"] else []
@@ -71,22 +79,29 @@ def _host_problems(host: str) -> list[str]:
     return names.wildcard_subdomain(host) if "*" in host else names.dns1123_subdomain(host)
 
 
-def _http_paths(paths: list[k8s.HTTPIngressPath], where: str, minor: int) -> Errors:
-    if not paths:
-        return [field_errors.required(where)]
-    errors: Errors = []
-    for index, path in enumerate(paths):
-        at = child(where, index)
-        kind = path.get("pathType")
-        if kind is None:
-            errors.append(field_errors.required(child(at, "pathType"), "pathType must be specified"))
-        elif kind not in ("Exact", "ImplementationSpecific", "Prefix"):
-            errors.append(
-                field_errors.not_supported(child(at, "pathType"), kind, ("Exact", "ImplementationSpecific", "Prefix"))
-            )
-        elif (kind != "ImplementationSpecific" or path.get("path")) and not (path.get("path") or "").startswith("/"):
-            errors.append(field_errors.invalid(child(at, "path"), path.get("path") or "", "must be an absolute path"))
-        errors += _backend(path.get("backend") or {}, child(at, "backend"), minor)
+def _http_paths(paths: Field, minor: int) -> Errors:
+    errors = [] if paths else paths.required()
+    for entry in paths:
+        kind = entry["pathType"]
+        if not kind.is_set:
+            errors += kind.required("pathType must be specified")
+            continue
+        errors += kind.one_of("Exact", "ImplementationSpecific", "Prefix") or _path(entry["path"], kind.value)
+        errors += entry["backend"].check_struct(_backend, minor)
+    return errors
+
+
+def _path(path: Field, kind: str) -> Errors:
+    path = path.otherwise("")
+    errors = [] if path.value.startswith("/") else path.invalid("must be an absolute path")
+    if kind == "ImplementationSpecific":
+        return errors if path else []
+    for sequence in ("//", "/./", "/../", "%2f", "%2F"):
+        if sequence in path.value:
+            errors += path.invalid(f"must not contain '{sequence}'")
+    for suffix in ("/..", "/."):
+        if path.value.endswith(suffix):
+            errors += path.invalid(f"cannot end with '{suffix}'")
     return errors
 
 

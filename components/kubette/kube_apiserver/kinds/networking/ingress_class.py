@@ -1,6 +1,6 @@
 """Pure: ingress classes: which controller serves an ingress."""
 
-from kubette.apimachinery import field_errors, k8s, meta, prefixed_paths
+from kubette.apimachinery import field_errors, k8s, meta, names, prefixed_paths
 from kubette.apimachinery.field_errors import Errors, child
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.shared import field_checks
@@ -63,6 +63,8 @@ def _class_parameters(reference: k8s.IngressClassParametersReference, path: str)
         errors.append(field_errors.not_supported(child(path, "scope"), scope, ("Cluster", "Namespace")))
     elif scope == "Cluster" and namespace is not None:
         errors.append(field_errors.forbidden(child(path, "namespace"), "`parameters.scope` is set to 'Cluster'"))
-    elif scope == "Namespace" and not namespace:
+    elif scope == "Namespace" and namespace is None:
         errors.append(field_errors.required(child(path, "namespace"), "`parameters.scope` is set to 'Namespace'"))
+    elif namespace is not None:
+        errors += field_errors.malformed(child(path, "namespace"), namespace, names.dns1123_label)
     return errors

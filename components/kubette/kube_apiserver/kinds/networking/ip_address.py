@@ -1,25 +1,16 @@
 """Pure: IP addresses that are taken, and by whom."""
 
-import ipaddress
-
 from kubette.apimachinery import k8s, names
 from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.shared import field_checks
+from kubette.kube_apiserver.kinds.shared import canonical_addresses, field_checks
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
 from kubette.stdx.mappings import get_in
 
 
-def _address_name(name: str) -> list[str]:
-    if not field_checks.is_ip(name):
-        return ["must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)"]
-    canonical = str(ipaddress.ip_address(name))
-    return [] if canonical == name else [f'must be in canonical form ("{canonical}")']
-
-
 class IPAddressStrategy(Strategy[k8s.IPAddress]):
-    name_check = staticmethod(_address_name)
+    name_check = staticmethod(canonical_addresses.ip)
     selectable = ("spec.parentRef.resource",)
     printer_columns = cells.columns("Name", "ParentRef")
 

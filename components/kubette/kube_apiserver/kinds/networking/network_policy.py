@@ -3,13 +3,14 @@
 from kubette.apimachinery import field_errors, k8s, names, object_meta
 from kubette.apimachinery.field_errors import Errors, child
 from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.shared import addresses, field_checks, rules
+from kubette.kube_apiserver.kinds.shared import addresses, field_checks
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
 from kubette.stdx.mappings import get_in
 
 
 class NetworkPolicyStrategy(Strategy[k8s.NetworkPolicy]):
+    rechecks_name = False
     has_generation = True
     printer_columns = cells.columns("Name", "Pod-Selector", "Age")
 
@@ -29,14 +30,13 @@ class NetworkPolicyStrategy(Strategy[k8s.NetworkPolicy]):
         for direction, peers in (("ingress", "from"), ("egress", "to")):
             for rule in spec[direction]:
                 errors += [error for port in rule["ports"] for error in port.check(_policy_port)]
-                errors += [error for peer in rule[peers] for error in peer.check(_policy_peer)]
+                errors += [error for peer in rule[peers] for error in peer.check(_policy_peer, self.minor)]
+        if len(spec["policyTypes"].value or ()) > 2:
+            return errors + spec["policyTypes"].invalid("may not specify more than two policyTypes")
         return errors + [error for kind in spec["policyTypes"] for error in kind.one_of("Ingress", "Egress")]
 
     def warnings(self, obj: k8s.NetworkPolicy, old: k8s.NetworkPolicy | None = None) -> list[str]:
         return addresses.cidr_warnings(_cidrs(obj), self.minor)
-
-    def validate_ratcheted(self, obj: k8s.NetworkPolicy) -> Errors:
-        return addresses.cidr_errors(_cidrs(obj), self.minor)
 
     def cells(self, obj: k8s.NetworkPolicy, now: float) -> list[object]:
         return [cells.name(obj), cells.selector(get_in(obj, "spec", "podSelector") or {}), cells.age(obj, now)]
@@ -58,6 +58,8 @@ def _policy_port(port: k8s.NetworkPolicyPort, path: str) -> Errors:
     where = child(path, "endPort")
     if port.get("protocol") not in field_checks.PROTOCOLS:
         errors.append(field_errors.not_supported(child(path, "protocol"), port.get("protocol"), ("TCP", "UDP", "SCTP")))
+    if isinstance(number, int):
+        errors += field_checks.port_or_name(number, child(path, "port"))
     if end is not None:
         if number is None:
             errors.append(field_errors.invalid(where, end, "may not be specified when `port` is not specified"))
@@ -67,16 +69,17 @@ def _policy_port(port: k8s.NetworkPolicyPort, path: str) -> Errors:
             if end < number:
                 errors.append(field_errors.invalid(where, number, "must be greater than or equal to `port`"))
             errors += field_errors.malformed(where, end, names.port_number)
-    if port.get("port") is not None:
-        errors += field_checks.port_or_name(port["port"], child(path, "port"))
+    if isinstance(number, str):
+        errors += field_checks.port_or_name(number, child(path, "port"))
     return errors
 
 
-def _policy_peer(peer: k8s.NetworkPolicyPeer, path: str) -> Errors:
+def _policy_peer(peer: k8s.NetworkPolicyPeer, path: str, minor: int) -> Errors:
     errors: Errors = []
     used = [name for name in ("podSelector", "namespaceSelector", "ipBlock") if peer.get(name) is not None]
     for name in used:
-        errors += Field(peer, path)[name].check(_block if name == "ipBlock" else object_meta.label_selector)
+        part = Field(peer, path)[name]
+        errors += _block(part, minor) if name == "ipBlock" else part.check(object_meta.label_selector)
     if not used:
         errors.append(field_errors.required(path, "must specify a peer"))
     elif "ipBlock" in used and len(used) > 1:
@@ -84,21 +87,19 @@ def _policy_peer(peer: k8s.NetworkPolicyPeer, path: str) -> Errors:
     return errors
 
 
-def _block(block: k8s.IPBlock, path: str) -> Errors:
-    if not block.get("cidr"):
-        return [field_errors.required(child(path, "cidr"))]
-    network = field_checks.network(block["cidr"])
+def _block(block: Field, minor: int) -> Errors:
+    cidr = block["cidr"]
+    if not cidr:
+        return cidr.required()
+    network = field_checks.network(cidr.value)
     if network is None:
-        return [field_errors.invalid(child(path, "cidr"), block["cidr"], field_checks.NOT_A_CIDR)]
-
-    def problems(cidr: str) -> list[str]:
-        inner = field_checks.network(cidr)
+        return cidr.invalid(field_checks.NOT_A_CIDR)
+    errors = addresses.cidr_errors([cidr], minor)
+    for exception in block["except"]:
+        errors += addresses.cidr_errors([exception], minor)
+        inner = field_checks.network(exception.value)
         if inner is None:
-            return [field_checks.NOT_A_CIDR]
-        return (
-            []
-            if inner.network_address in network and inner.prefixlen > network.prefixlen
-            else ["must be a strict subset of `cidr`"]
-        )
-
-    return rules.each(rules.text(problems))(block.get("except"), child(path, "except"))
+            errors += exception.invalid(field_checks.NOT_A_CIDR)
+        elif inner.network_address not in network or inner.prefixlen <= network.prefixlen:
+            errors += exception.invalid("must be a strict subset of `cidr`")
+    return errors

@@ -3,7 +3,7 @@
 from kubette.apimachinery import k8s
 from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.shared import field_checks
+from kubette.kube_apiserver.kinds.shared import canonical_addresses, field_checks
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import USER_METADATA, Strategy
 from kubette.stdx.mappings import get_in
@@ -19,15 +19,13 @@ class ServiceCIDRStrategy(Strategy[k8s.ServiceCIDR]):
         cidrs = Field(obj)["spec"]["cidrs"]
         if not cidrs:
             return cidrs.required("at least one CIDR required")
-        errors: Errors = []
-        for cidr in cidrs:
-            if field_checks.network(cidr.value) is None:
-                errors += cidr.invalid(field_checks.NOT_A_CIDR)
-            elif field_checks.cidr_warnings(cidr.value, cidr.path):
-                errors += cidr.invalid("must not have bits set beyond the prefix length")
-        if not errors and len({":" in cidr for cidr in cidrs.value}) < len(cidrs.value):
+        if len(cidrs.value) > 2:
+            return cidrs.showing(obj["spec"]).invalid("may only hold up to 2 values")
+        errors = [error for cidr in cidrs for error in cidr.text(canonical_addresses.cidr)]
+        families = [network.version for network in map(field_checks.network, cidrs.value) if network]
+        if len(set(families)) < len(families):
             why = "may specify no more than one IP for each IP family, i.e 192.168.0.0/24 and 2001:db8::/64"
-            errors += cidrs.invalid(why if len(cidrs.value) == 2 else "may only hold up to 2 values")
+            errors += cidrs.invalid(why)
         return errors
 
     def validate_change(self, obj: k8s.ServiceCIDR, old: k8s.ServiceCIDR) -> Errors:
@@ -37,7 +35,7 @@ class ServiceCIDRStrategy(Strategy[k8s.ServiceCIDR]):
         if len(cidrs.value or ()) not in (len(before.value), 2):
             return cidrs.same_as(before)
         errors = [error for cidr, former in zip(cidrs, before, strict=False) for error in cidr.same_as(former)]
-        return errors or (self.validate_spec(obj) if cidrs.value != before.value else [])
+        return errors + (self.validate_spec(obj) if len(cidrs.value) > len(before.value) else [])
 
     def cells(self, obj: k8s.ServiceCIDR, now: float) -> list[object]:
         return [cells.name(obj), ",".join(get_in(obj, "spec", "cidrs") or []), cells.age(obj, now)]

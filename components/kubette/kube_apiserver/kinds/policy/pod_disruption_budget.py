@@ -30,8 +30,8 @@ class PodDisruptionBudgetStrategy(Strategy[k8s.PodDisruptionBudget]):
         errors = spec.invalid("minAvailable and maxUnavailable cannot be both set") if len(bounds) == 2 else []
         for bound in bounds:
             errors += bound.check(workload.int_or_percent) + bound.check(workload.at_most_all)
-        errors += spec["unhealthyPodEvictionPolicy"].if_set_one_of("AlwaysAllow", "IfHealthyBudget")
-        return errors + spec["selector"].check(object_meta.label_selector)
+        errors += spec["selector"].check(object_meta.label_selector)
+        return errors + spec["unhealthyPodEvictionPolicy"].if_set_one_of("AlwaysAllow", "IfHealthyBudget")
 
     def validate_status(self, obj: k8s.PodDisruptionBudget, old: k8s.PodDisruptionBudget) -> Errors:
         return Field(obj)["status"].check(_STATUS)

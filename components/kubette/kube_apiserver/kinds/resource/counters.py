@@ -4,36 +4,38 @@ In earlier releases both are in one slice, which limits their totals and contain
 in separate slices, and each list has a limit.
 """
 
+from functools import partial
+
+from kubette.apimachinery import names
 from kubette.apimachinery.field_errors import Errors
-from kubette.kube_apiserver.kinds.shared.rules import LABEL, at_most, each, entries, required, struct, unique
+from kubette.kube_apiserver.kinds.resource import limited
+from kubette.kube_apiserver.kinds.shared.rules import LABEL, at_most, each, required, struct, unique
 from kubette.kube_apiserver.kinds.shared.walk import Field
 
 APART_SINCE_MINOR = 35
 _COUNTERS_MAX = 32
 _CONSUMED_IN_A_SLICE_MAX = 1024
-_NAMES = required(entries(LABEL))
-_FEW_NAMES = required(entries(LABEL), at_most(_COUNTERS_MAX))
 
 
 def shared(spec: Field, minor: int) -> Errors:
     sets = spec["sharedCounters"]
+    one_set = struct(name=required(LABEL), counters=partial(_counters, minor))
     if minor >= APART_SINCE_MINOR:
-        return sets.check(each(struct(name=required(LABEL), counters=_FEW_NAMES), at_most(8), unique("name")))
+        return sets.check(limited.unique_items(minor, 8, one_set, "name"))
     consumed = sum(_total(device["consumesCounters"]) for device in spec["devices"])
     errors = _limited(spec["devices"].showing(consumed), "counters in devices", _CONSUMED_IN_A_SLICE_MAX)
     errors += _limited(sets.showing(_total(sets)), "shared counters", _COUNTERS_MAX)
-    return errors + sets.check(each(struct(name=required(LABEL), counters=_NAMES), unique("name")))
+    return errors + sets.check(each(one_set, unique("name")))
 
 
 def consumed(device: Field, spec: Field, minor: int) -> Errors:
     uses = device["consumesCounters"]
     if not uses:
         return []
+    one_use = struct(counterSet=required(LABEL), counters=partial(_counters, minor))
     if minor >= APART_SINCE_MINOR:
-        return uses.check(
-            each(struct(counterSet=required(LABEL), counters=_FEW_NAMES), at_most(2), unique("counterSet"))
-        )
-    errors = uses.check(each(struct(counterSet=required(LABEL), counters=_NAMES), unique("counterSet")))
+        return uses.check(limited.unique_items(minor, 2, one_use, "counterSet"))
+    errors = uses.check(each(one_use, unique("counterSet")))
     errors += _limited(device.showing(_total(uses)), "counters", _COUNTERS_MAX)
     known = {one.get("name", ""): one.get("counters", {}) for one in spec["sharedCounters"].value or ()}
     for use in uses:
@@ -48,6 +50,14 @@ def consumed(device: Field, spec: Field, minor: int) -> Errors:
                 .invalid("must reference a counter defined in the ResourceSlice sharedCounters")
             )
     return errors
+
+
+def _counters(minor: int, value: dict[str, object] | None, path: str) -> Errors:
+    counters = Field(value, path)
+    if not counters:
+        return counters.required()
+    too_many = counters.check(at_most(_COUNTERS_MAX)) if minor >= APART_SINCE_MINOR else []
+    return too_many or counters.check(limited.entries(minor, names.LABEL_LENGTH_MAX, LABEL))
 
 
 def _total(holders: Field) -> int:

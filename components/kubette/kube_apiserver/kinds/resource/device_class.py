@@ -3,11 +3,8 @@
 from kubette.apimachinery import k8s, names
 from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.resource import devices
+from kubette.kube_apiserver.kinds.resource import devices, limited
 from kubette.kube_apiserver.kinds.shared.rules import (
-    all_of,
-    at_most,
-    each,
     holds,
     optional,
     struct,
@@ -25,10 +22,7 @@ def _is_extended_resource(name: str) -> bool:
     )
 
 
-_SPEC = struct(
-    config=each(devices.CONFIGURATION, at_most(32)),
-    extendedResourceName=optional(holds(_is_extended_resource, "must be a valid extended resource name")),
-)
+_RESOURCE_NAME = optional(holds(_is_extended_resource, "must be a valid extended resource name"))
 
 
 class DeviceClassStrategy(Strategy[k8s.DeviceClass]):
@@ -40,7 +34,12 @@ class DeviceClassStrategy(Strategy[k8s.DeviceClass]):
         obj.setdefault("spec", {})
 
     def validate_spec(self, obj: k8s.DeviceClass) -> Errors:
-        return Field(obj)["spec"].check(all_of(struct(selectors=devices.selectors(self.minor)), _SPEC))
+        rule = struct(
+            selectors=devices.selectors(self.minor),
+            config=limited.items(self.minor, 32, devices.CONFIGURATION),
+            extendedResourceName=_RESOURCE_NAME,
+        )
+        return Field(obj)["spec"].check(rule)
 
     def cells(self, obj: k8s.DeviceClass, now: float) -> list[object]:
         return [cells.name(obj), cells.age(obj, now)]

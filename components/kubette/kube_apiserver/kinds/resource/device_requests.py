@@ -2,9 +2,10 @@
 
 from functools import partial
 
+from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import field_errors, k8s
-from kubette.apimachinery.field_errors import Errors, child
-from kubette.kube_apiserver.kinds.resource import devices
+from kubette.apimachinery.field_errors import Errors
+from kubette.kube_apiserver.kinds.resource import devices, limited
 from kubette.kube_apiserver.kinds.shared.rules import (
     LABEL,
     LABEL_VALUE,
@@ -12,15 +13,14 @@ from kubette.kube_apiserver.kinds.shared.rules import (
     SUBDOMAIN,
     Rule,
     all_of,
-    at_most,
     each,
     holds,
     optional,
     required,
     struct,
-    unique,
     word,
 )
+from kubette.kube_apiserver.kinds.shared.walk import Field
 
 _ITEMS_MAX = 32
 _NO_REQUEST = "must be the name of a request in the claim or the name of a request and a subrequest separated by '/'"
@@ -50,12 +50,13 @@ def default(spec: k8s.ResourceClaimSpec) -> None:
                 toleration.setdefault("operator", "Equal")
 
 
-def validate(spec: k8s.ResourceClaimSpec, path: str, minor: int) -> Errors:
-    which = of_requests(spec)
+def validate(spec: k8s.ResourceClaimSpec, path: str, minor: int, has_capacities: bool = False) -> Errors:
+    """Validate a claim's spec. `has_capacities` says whether DRAConsumableCapacity is on."""
+    which = of_requests(spec, minor)
     claim = struct(
-        requests=each(all_of(struct(name=LABEL), partial(_request, minor)), at_most(_ITEMS_MAX), unique("name")),
-        constraints=each(all_of(which, _constraint), at_most(_ITEMS_MAX)),
-        config=each(all_of(which, devices.CONFIGURATION), at_most(_ITEMS_MAX)),
+        requests=limited.unique_items(minor, _ITEMS_MAX, all_of(struct(name=LABEL), partial(_request, minor)), "name"),
+        constraints=limited.items(minor, _ITEMS_MAX, all_of(which, partial(_constraint, minor, has_capacities))),
+        config=limited.items(minor, _ITEMS_MAX, all_of(which, devices.CONFIGURATION)),
     )
     return struct(devices=claim)(spec, path)
 
@@ -76,9 +77,9 @@ def reference(spec: k8s.ResourceClaimSpec) -> Rule:
     return check
 
 
-def of_requests(spec: k8s.ResourceClaimSpec) -> Rule:
+def of_requests(spec: k8s.ResourceClaimSpec, minor: int = NEWEST_MINOR) -> Rule:
     """Return the rule for the `requests` of a constraint or a configuration."""
-    return struct(requests=each(reference(spec), at_most(_ITEMS_MAX), unique()))
+    return struct(requests=limited.unique_items(minor, _ITEMS_MAX, reference(spec)))
 
 
 def _request(minor: int, request: k8s.DeviceRequest, path: str) -> Errors:
@@ -91,9 +92,8 @@ def _request(minor: int, request: k8s.DeviceRequest, path: str) -> Errors:
         _amount,
         struct(tolerations=each(partial(_toleration, minor))),
     )
-    return struct(
-        exactly=optional(wish), firstAvailable=each(all_of(struct(name=LABEL), wish), at_most(8), unique("name"))
-    )(request, path)
+    alternatives = limited.unique_items(minor, 8, all_of(struct(name=LABEL), wish), "name")
+    return struct(exactly=optional(wish), firstAvailable=alternatives)(request, path)
 
 
 def _amount(wish: k8s.ExactDeviceRequest | k8s.DeviceSubRequest, path: str) -> Errors:
@@ -118,11 +118,22 @@ def _toleration(minor: int, toleration: k8s.DeviceToleration, path: str) -> Erro
     )(toleration, path)
 
 
-def _constraint(constraint: k8s.DeviceConstraint, path: str) -> Errors:
-    field = next((name for name in ("matchAttribute", "distinctAttribute") if name in constraint), None)
-    if field is None:
-        return [field_errors.required(child(path, "matchAttribute"))]
-    return _FULL_NAME(constraint[field], child(path, field))
+def _constraint(minor: int, has_capacities: bool, value: k8s.DeviceConstraint, path: str) -> Errors:
+    constraint = Field(value, path)
+    for name in (constraint["matchAttribute"], constraint["distinctAttribute"]):
+        if name.is_set:
+            return name.check(devices.attribute_name, minor) + _with_domain(name, minor)
+    if not has_capacities:
+        return constraint["matchAttribute"].required()
+    # Upstream says so although neither is set.
+    return constraint.required(
+        'exactly one of "matchAttribute" or "distinctAttribute" is required, but multiple fields are set'
+    )
 
 
-_FULL_NAME = all_of(devices.attribute_name, holds(lambda name: not name or "/" in name, "must include a domain"))
+def _with_domain(name: Field, minor: int) -> Errors:
+    if "/" in name.value:
+        return []
+    if minor >= limited.REWORDED_SINCE_MINOR:
+        return name.invalid("a fully qualified name must be a domain and a name separated by a slash")
+    return name.invalid("must include a domain") if name else []

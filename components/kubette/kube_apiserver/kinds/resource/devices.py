@@ -4,9 +4,11 @@ pools and attributes.
 
 import re
 
+from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import codec, field_errors, k8s, names
 from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds.pod_spec import volume_sources
+from kubette.kube_apiserver.kinds.resource import limited
 from kubette.kube_apiserver.kinds.shared.rules import (
     LABEL_VALUE,
     QUALIFIED_NAME,
@@ -59,27 +61,25 @@ def driver(name: str | None, path: str) -> Errors:
     return volume_sources.csi_driver(name or "", path)
 
 
-def attribute_name(name: str, path: str) -> Errors:
+def attribute_name(name: str, path: str, minor: int = NEWEST_MINOR) -> Errors:
     """Validate a name such as `model` or `example.com/model`. As upstream, a name with more slashes passes."""
+    is_reworded = minor >= limited.REWORDED_SINCE_MINOR
+    empty = Field("", path).invalid if is_reworded else Field("", path).required
     match name.split("/"):
-        case [""]:
-            return [field_errors.required(path, "name required")]
+        case [""] if not is_reworded:
+            return empty("name required")
         case [identifier]:
             return _IDENTIFIER(identifier, path)
         case [domain, identifier]:
-            errors = driver(domain, path) if domain else [field_errors.required(path, "the domain must not be empty")]
-            return errors + (
-                _IDENTIFIER(identifier, path)
-                if identifier
-                else [field_errors.required(path, "the name must not be empty")]
-            )
+            errors = driver(domain, path) if domain else empty("the domain must not be empty")
+            return errors + (_IDENTIFIER(identifier, path) if identifier else empty("the name must not be empty"))
     return []
 
 
 def raw_object(value: object, path: str) -> Errors:
     if len(codec.encode(value)) > _PARAMETERS_BYTES_MAX:
         return [field_errors.too_long(path, _PARAMETERS_BYTES_MAX)]
-    return []
+    return [] if isinstance(value, dict) else Field("<value omitted>", path).invalid("must be a valid JSON object")
 
 
 def binding_conditions(holder: k8s.Device | k8s.DeviceRequestAllocationResult, path: str) -> Errors:
@@ -113,7 +113,7 @@ def selectors(minor: int) -> Rule:
 
         return device_selectors.check_expression(expression or "", path, minor=minor)
 
-    return each(struct(cel=required(struct(expression=compiles))), at_most(32))
+    return limited.items(minor, 32, struct(cel=required(struct(expression=compiles))))
 
 
 CONFIGURATION = struct(opaque=required(struct(driver=driver, parameters=required(raw_object))))

@@ -6,7 +6,8 @@ from kubette.apimachinery import field_errors, k8s, meta
 from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.pod_spec import scheduling_validation
-from kubette.kube_apiserver.kinds.resource import device_requests, devices
+from kubette.kube_apiserver.kinds.resource import device_requests, devices, limited
+from kubette.kube_apiserver.kinds.shared import canonical_addresses
 from kubette.kube_apiserver.kinds.shared.conditions import CONDITIONS
 from kubette.kube_apiserver.kinds.shared.rules import (
     LABEL,
@@ -14,29 +15,17 @@ from kubette.kube_apiserver.kinds.shared.rules import (
     all_of,
     at_most,
     bytes_at_most,
-    each,
     optional,
     required,
     struct,
-    unique,
+    text,
     word,
 )
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import USER_METADATA, Strategy
 
 _DEVICE = struct(driver=devices.driver, pool=devices.POOL, device=LABEL)
-_NETWORK = struct(
-    interfaceName=bytes_at_most(256), hardwareAddress=bytes_at_most(128), ips=all_of(at_most(16), unique())
-)
-_STATUS = struct(
-    reservedFor=each(struct(resource=required(), name=required(), uid=required()), at_most(256), unique("uid")),
-    devices=each(
-        all_of(
-            _DEVICE,
-            struct(conditions=all_of(at_most(8), CONDITIONS), data=optional(devices.raw_object), networkData=_NETWORK),
-        )
-    ),
-)
+_USER = struct(resource=required(), name=required(), uid=required())
 # upstream prints a struct whose parts are private
 _UNPRINTED_DEVICE = field_errors.Struct(Driver={}, Pool={}, Device={}, ShareID={})
 _UUID = "[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}"
@@ -69,7 +58,11 @@ class ResourceClaimStrategy(Strategy[k8s.ResourceClaim]):
             status["devices"] = kept
 
     def validate_spec(self, obj: k8s.ResourceClaim) -> Errors:
-        return Field(obj)["spec"].check(device_requests.validate, self.minor)
+        return Field(obj)["spec"].check(device_requests.validate, self.minor, self.has_feature("DRAConsumableCapacity"))
+
+    def validate_change(self, obj: k8s.ResourceClaim, old: k8s.ResourceClaim) -> Errors:
+        errors = self.validate_spec(obj) if self.minor < limited.REWORDED_SINCE_MINOR else []
+        return errors + self.validate_transition(obj, old)
 
     def validate_transition(self, obj: k8s.ResourceClaim, old: k8s.ResourceClaim) -> Errors:
         return Field(obj)["spec"].same_as(Field(old)["spec"])
@@ -77,12 +70,9 @@ class ResourceClaimStrategy(Strategy[k8s.ResourceClaim]):
     def validate_status(self, obj: k8s.ResourceClaim, old: k8s.ResourceClaim) -> Errors:
         status = Field(obj)["status"]
         before = Field(old)["status"]
-        errors = status.check(_STATUS)
-        allocated = _allocated(obj.get("status") or {})
-        for device in status["devices"]:
-            if _identity(device.value) not in allocated:
-                errors += device.showing(_UNPRINTED_DEVICE).invalid("must be an allocated device in the claim")
         users = status["reservedFor"]
+        errors = users.check(limited.unique_items(self.minor, 256, _USER, "uid"))
+        errors += _device_statuses(status["devices"], _allocated(obj.get("status") or {}), self.minor)
         allocation = status["allocation"]
         if users and not allocation.is_set:
             errors += users.forbidden("may not be specified when `allocated` is not set")
@@ -94,7 +84,7 @@ class ResourceClaimStrategy(Strategy[k8s.ResourceClaim]):
             )
         if allocation.is_set and before["allocation"].is_set:
             return errors + allocation.same_as(before["allocation"])
-        return errors + allocation.check(_allocation(obj["spec"]))
+        return errors + allocation.check(_allocation(obj["spec"], self.minor))
 
     def cells(self, obj: k8s.ResourceClaim, now: float) -> list[object]:
         status = obj.get("status") or {}
@@ -110,7 +100,30 @@ class ResourceClaimStrategy(Strategy[k8s.ResourceClaim]):
         ]
 
 
-def _allocation(spec: k8s.ResourceClaimSpec) -> Rule:
+def _device_statuses(statuses: Field, allocated: set[str], minor: int) -> Errors:
+    addresses = limited.unique_items(minor, 16, text(canonical_addresses.interface))
+    details = struct(
+        conditions=all_of(at_most(8), CONDITIONS),
+        data=optional(devices.raw_object),
+        networkData=struct(interfaceName=bytes_at_most(256), hardwareAddress=bytes_at_most(128), ips=addresses),
+    )
+    errors: Errors = []
+    duplicates: Errors = []
+    seen = set()
+    for device in statuses:
+        identity = _identity(device.value)
+        errors += device.check(_DEVICE) + device["shareID"].check(optional(_share_id))
+        if identity not in allocated:
+            errors += device.showing(_UNPRINTED_DEVICE).invalid("must be an allocated device in the claim")
+        errors += device.check(details)
+        if identity in seen:
+            blamed = device if minor >= limited.REWORDED_SINCE_MINOR else device["deviceID"]
+            duplicates += blamed.showing(_UNPRINTED_DEVICE).duplicate()
+        seen.add(identity)
+    return errors + duplicates
+
+
+def _allocation(spec: k8s.ResourceClaimSpec, minor: int) -> Rule:
     result = all_of(
         struct(request=device_requests.reference(spec)),
         _DEVICE,
@@ -119,11 +132,11 @@ def _allocation(spec: k8s.ResourceClaimSpec) -> Rule:
     )
     config = all_of(
         struct(source=required(word("FromClaim", "FromClass"))),
-        device_requests.of_requests(spec),
+        device_requests.of_requests(spec, minor),
         devices.CONFIGURATION,
     )
     return struct(
-        devices=struct(results=each(result, at_most(32)), config=each(config, at_most(64))),
+        devices=struct(results=limited.items(minor, 32, result), config=limited.items(minor, 64, config)),
         nodeSelector=optional(scheduling_validation.node_selector),
     )
 

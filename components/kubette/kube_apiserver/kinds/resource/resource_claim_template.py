@@ -19,9 +19,9 @@ class ResourceClaimTemplateStrategy(Strategy[k8s.ResourceClaimTemplate]):
 
     def validate_spec(self, obj: k8s.ResourceClaimTemplate) -> Errors:
         spec = Field(obj)["spec"]
-        return spec["metadata"].check(object_meta.of_template) + spec["spec"].check(
-            device_requests.validate, self.minor
-        )
+        errors = spec["metadata"].check(object_meta.of_template)
+        has_capacities = self.has_feature("DRAConsumableCapacity")
+        return errors + spec["spec"].check(device_requests.validate, self.minor, has_capacities)
 
     def validate_transition(self, obj: k8s.ResourceClaimTemplate, old: k8s.ResourceClaimTemplate) -> Errors:
         return Field(obj)["spec"].same_as(Field(old)["spec"])

@@ -1,37 +1,40 @@
 """Pure: resource slices: the devices that a driver offers, and on which nodes."""
 
 import re
+from functools import partial
 
 from kubette.api.kinds import Kind
 from kubette.api.releases import NEWEST_MINOR
-from kubette.apimachinery import field_errors, k8s, names
+from kubette.apimachinery import field_errors, k8s, names, quantity
 from kubette.apimachinery.field_errors import Errors
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.pod_spec import scheduling_validation
-from kubette.kube_apiserver.kinds.resource import counters, devices, request_policy
+from kubette.kube_apiserver.kinds.resource import counters, devices, limited, request_policy
 from kubette.kube_apiserver.kinds.shared import gated_fields
 from kubette.kube_apiserver.kinds.shared.rules import (
     LABEL,
     all_of,
     at_least,
-    at_most,
     bytes_at_most,
     each,
-    entries,
     holds,
     optional,
     struct,
     text,
-    unique,
 )
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Strategy
 
 _PLACES = ("nodeName", "nodeSelector", "allNodes", "perDeviceNodeSelection")
 _PROPERTIES_MAX = 32
+_PROPERTY_NAME_LENGTH_MAX = 96
+_ATTRIBUTE_VALUES_MAX = 48
+_LISTS = ("bools", "ints", "strings", "versions")
+_LISTS_SINCE_MINOR = 36
+_LOWER_CASE_DRIVERS_SINCE_MINOR = 35
 _DEVICES_MAX = 128
-_LARGE_DEVICES_MAX = 64  # the limit if any device has taints or consumes counters
+_LARGE_DEVICES_MAX = 64  # the limit if any device has taints, counters or lists
 _NUMBER = "(0|[1-9][0-9]*)"
 _PRERELEASE = f"({_NUMBER}|[0-9]*[A-Za-z-][0-9A-Za-z-]*)"
 _SEMVER = re.compile(
@@ -52,10 +55,11 @@ class ResourceSliceStrategy(Strategy[k8s.ResourceSlice]):
         ),
         "DRADeviceCompatibilityGroups": ("spec.devices.consumesCounters.compatibilityGroups",),
         "DRADeviceTaints": ("spec.devices.taints",),
-        "DRAListTypeAttributes": tuple(
-            f"spec.devices.attributes.*.{name}" for name in ("bools", "ints", "strings", "versions")
+        "DRAListTypeAttributes": tuple(f"spec.devices.attributes.*.{name}" for name in _LISTS),
+        "DRANodeAllocatableResources": (
+            "spec.devices.nodeAllocatableResources",
+            "spec.devices.nodeAllocatableResourceMappings",
         ),
-        "DRANodeAllocatableResources": ("spec.devices.nodeAllocatableResources",),
         "DRAOptionalNodeOperations": ("spec.skipNodeOperations",),
         "DRAPartitionableDevicesType": ("spec.partitionTypeAttribute",),
         "DRAPartitionableDevices": (
@@ -106,6 +110,12 @@ class ResourceSliceStrategy(Strategy[k8s.ResourceSlice]):
         spec = Field(obj)["spec"]
         return spec.check(_ORIGIN) + self.validate_transition(obj, old) + _offer(spec, self.minor)
 
+    def warnings(self, obj: k8s.ResourceSlice, old: k8s.ResourceSlice | None = None) -> list[str]:
+        driver = Field(obj)["spec"]["driver"].otherwise("")
+        if self.minor < _LOWER_CASE_DRIVERS_SINCE_MINOR or driver.value == driver.value.lower():
+            return []
+        return driver.warning(f'driver names should be lowercase; "{driver.value}" contains uppercase characters')
+
     def cells(self, obj: k8s.ResourceSlice, now: float) -> list[object]:
         spec = obj.get("spec") or {}
         return [
@@ -142,24 +152,44 @@ def _offer(spec: Field, minor: int) -> Errors:
     if minor >= counters.APART_SINCE_MINOR:
         if spec["sharedCounters"] and offered:
             errors += spec.showing("").invalid("only one of `sharedCounters` or `devices` is allowed")
-        if any(device["taints"] or device["consumesCounters"] for device in offered):
+        if any(device["taints"] or device["consumesCounters"] or _has_lists(device) for device in offered):
             limit = _LARGE_DEVICES_MAX
-    for device in offered:
-        errors += _device(device, spec, minor)
-    return errors + offered.check(all_of(at_most(limit), unique("name"))) + counters.shared(spec, minor)
+    errors += offered.check(limited.unique_items(minor, limit, partial(_device, spec, minor), "name"))
+    return errors + counters.shared(spec, minor)
 
 
-def _device(device: Field, spec: Field, minor: int) -> Errors:
-    errors = device["name"].check(LABEL) + _properties(device)
-    errors += device["taints"].check(
-        each(devices.taint(minor), at_most(16 if minor >= devices.NEWER_TAINTS_SINCE_MINOR else 4))
-    )
-    return (
-        errors
-        + counters.consumed(device, spec, minor)
-        + _place_of_device(device, spec)
-        + device.check(devices.binding_conditions)
-    )
+def _has_lists(device: Field) -> bool:
+    return any(attribute.keys() & _LISTS for attribute in device.value.get("attributes", {}).values())
+
+
+def _device(spec: Field, minor: int, value: k8s.Device, path: str) -> Errors:
+    device = Field(value, path)
+    taints_max = 16 if minor >= devices.NEWER_TAINTS_SINCE_MINOR else 4
+    errors = device["name"].check(LABEL) + _properties(device, minor)
+    errors += device["taints"].check(limited.items(minor, taints_max, devices.taint(minor)))
+    errors += counters.consumed(device, spec, minor) + _place_of_device(device, spec)
+    return errors + device.check(devices.binding_conditions) + _node_resources(device)
+
+
+def _node_resources(device: Field) -> Errors:
+    """Check which of its node's resources a device stands for."""
+    mappings = device["nodeAllocatableResourceMappings"]
+    errors: Errors = []
+    for name in mappings.value or ():
+        mapping = mappings.entry(name)
+        multiplier = mapping["allocationMultiplier"]
+        key = mapping["capacityKey"]
+        if "/" in name and "kubernetes.io/" not in name:
+            errors += mapping.showing(name).invalid("must be a node allocatable resource name")
+        if not mapping:
+            errors += mapping.showing("").invalid("at least one of allocationMultiplier or capacityKey must be set")
+        if multiplier and quantity.parse(multiplier.value).nanos <= 0:
+            errors += multiplier.invalid("must be positive")
+        if key.value == "":
+            errors += key.invalid("capacityKey must not be an empty string")
+        elif key and not device["capacity"].entry(key.value).is_set:
+            errors.append(field_errors.not_found(key.path, key.value))
+    return errors
 
 
 def _place_of_device(device: Field, spec: Field) -> Errors:
@@ -175,14 +205,15 @@ def _place_of_device(device: Field, spec: Field) -> Errors:
     return errors if given else errors + device.required(why)
 
 
-def _one_value(attribute: k8s.DeviceAttribute, path: str) -> Errors:
+def _one_value(minor: int, value: k8s.DeviceAttribute, path: str) -> Errors:
+    attribute = Field(value, path)
     why = "exactly one value must be specified"
-    if len(attribute) > 1:
-        return [field_errors.invalid(path, attribute, why)]
-    return [] if attribute else [field_errors.required(path, why)]
+    if attribute:
+        return attribute.invalid(why) if len(value) > 1 else []
+    return attribute.showing("").invalid(why) if minor >= limited.REWORDED_SINCE_MINOR else attribute.required(why)
 
 
-def _properties(device: Field) -> Errors:
+def _properties(device: Field, minor: int) -> Errors:
     attributes = device["attributes"].otherwise({})
     capacities = device["capacity"].otherwise({})
     errors: Errors = []
@@ -190,15 +221,25 @@ def _properties(device: Field) -> Errors:
         errors += device.showing(count).invalid(
             f"the total number of attributes and capacities must not exceed {_PROPERTIES_MAX}"
         )
-    errors += attributes.check(entries(devices.attribute_name, _VALUE, _one_value))
-    for name in capacities.value:
-        capacity = capacities.entry(name)
-        errors += capacity.showing(name).check(devices.attribute_name)
-        if device["allowMultipleAllocations"]:
-            errors += request_policy.validate(capacity)
-        elif capacity["requestPolicy"].is_set:
-            errors += capacity["requestPolicy"].forbidden("allowMultipleAllocations must be true")
-    return errors
+    count = sum(_value_count(attributes.entry(name)) for name in attributes.value)
+    if minor >= _LISTS_SINCE_MINOR and count > _ATTRIBUTE_VALUES_MAX:
+        why = f"the total number of attribute values must not exceed {_ATTRIBUTE_VALUES_MAX}"
+        errors += device.showing(count).invalid(why)
+    named = partial(limited.entries, minor, _PROPERTY_NAME_LENGTH_MAX, partial(devices.attribute_name, minor=minor))
+    errors += attributes.check(named(_VALUE, partial(_one_value, minor)))
+    return errors + capacities.check(named(partial(_capacity, device)))
+
+
+def _value_count(attribute: Field) -> int:
+    return sum(len(attribute.value.get(name, ())) for name in _LISTS) or 1
+
+
+def _capacity(device: Field, value: k8s.DeviceCapacity, path: str) -> Errors:
+    capacity = Field(value, path)
+    if device["allowMultipleAllocations"]:
+        return request_policy.validate(capacity)
+    policy = capacity["requestPolicy"]
+    return policy.forbidden("allowMultipleAllocations must be true") if policy.is_set else []
 
 
 _TRUE = optional(holds(bool, "must be either unset or set to true"))
@@ -227,11 +268,16 @@ _PLACE = struct(
     allNodes=_TRUE,
     perDeviceNodeSelection=_TRUE,
 )
+_STRING = bytes_at_most(64)
+_VERSION = all_of(holds(_SEMVER.fullmatch, "must be a string compatible with semver.org spec 2.0.0"), _STRING)
+_NOT_EMPTY = holds(bool, "must not be empty if specified")
 _VALUE = struct(
-    string=bytes_at_most(64),
-    version=optional(
-        holds(_SEMVER.fullmatch, "must be a string compatible with semver.org spec 2.0.0"), bytes_at_most(64)
-    ),
+    string=_STRING,
+    version=optional(_VERSION),
+    bools=optional(_NOT_EMPTY),
+    ints=optional(_NOT_EMPTY),
+    strings=optional(_NOT_EMPTY, each(_STRING)),
+    versions=optional(_NOT_EMPTY, each(_VERSION)),
 )
 _PLACE_OF_DEVICE = struct(
     nodeName=optional(text(lambda name: names.dns1123_subdomain(name) if name else ["must not be empty"])),

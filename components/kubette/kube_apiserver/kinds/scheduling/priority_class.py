@@ -23,24 +23,19 @@ class PriorityClassStrategy(Strategy[k8s.PriorityClass]):
         meta.metadata(obj)["generation"] = 1
 
     def validate_spec(self, obj: k8s.PriorityClass) -> Errors:
-        name = meta.name(obj)
-        value = obj.get("value") or 0
-        if name.startswith("system-"):
-            if SYSTEM_PRIORITY_CLASSES.get(name) != value:
-                text = (
-                    "priority class names with 'system-' prefix are reserved for system use only. error: "
-                    + name
-                    + " is not a known system priority class"
-                )
-                return Field(obj)["metadata"]["name"].forbidden(text)
-        elif value > HIGHEST_USER_DEFINABLE_PRIORITY:
+        errors: Errors = []
+        if meta.name(obj).startswith("system-"):
+            if why := _why_no_system_class(obj):
+                text = f"priority class names with 'system-' prefix are reserved for system use only. error: {why}"
+                errors += Field(obj)["metadata"]["name"].forbidden(text)
+        elif obj.get("value", 0) > HIGHEST_USER_DEFINABLE_PRIORITY:
             text = f"maximum allowed value of a user defined priority is {HIGHEST_USER_DEFINABLE_PRIORITY}"
-            return Field(obj)["value"].forbidden(text)
-        return Field(obj)["preemptionPolicy"].check(field_checks.one_of, ("PreemptLowerPriority", "Never"))
+            errors += Field(obj)["value"].forbidden(text)
+        return errors + Field(obj)["preemptionPolicy"].check(field_checks.one_of, ("PreemptLowerPriority", "Never"))
 
     def validate_change(self, obj: k8s.PriorityClass, old: k8s.PriorityClass) -> Errors:
         errors: Errors = []
-        if obj.get("value") != old.get("value"):
+        if obj.get("value", 0) != old.get("value", 0):
             errors += Field(obj)["value"].forbidden("may not be changed in an update.")
         return errors + Field(obj)["preemptionPolicy"].same_as(Field(old)["preemptionPolicy"])
 
@@ -54,3 +49,12 @@ class PriorityClassStrategy(Strategy[k8s.PriorityClass]):
         if self.minor >= _POLICY_SHOWN_SINCE_MINOR:
             row.append(obj.get("preemptionPolicy") or "")
         return row
+
+
+def _why_no_system_class(obj: k8s.PriorityClass) -> str:
+    name = meta.name(obj)
+    if name not in SYSTEM_PRIORITY_CLASSES:
+        return f"{name} is not a known system priority class"
+    if obj.get("value") != SYSTEM_PRIORITY_CLASSES[name]:
+        return f"value of {name} PriorityClass must be {SYSTEM_PRIORITY_CLASSES[name]}"
+    return f"globalDefault of {name} PriorityClass must be false" if obj.get("globalDefault") else ""

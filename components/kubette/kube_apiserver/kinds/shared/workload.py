@@ -118,7 +118,11 @@ class TemplateStrategy(Strategy[Stored]):
         if old is not None and meta.generation(old) == meta.generation(obj):
             return []
         texts = pod_warnings.of_name(obj) if old is None and self.kind.kind in _NAMED_LIKE_THEIR_PODS else []
-        return texts + pod_warnings.of_template(self.template(obj), self.minor)
+        return texts + self._spec_warnings(obj) + pod_warnings.of_template(self.template(obj), self.minor)
+
+    def _spec_warnings(self, obj: Stored) -> list[str]:
+        """Return the warnings about a new or changed spec, apart from its template."""
+        return []
 
     def validate_ratcheted(self, obj: Stored) -> Errors:
         return release_rules.validate(obj, self.template(obj)["spec"], self.minor)

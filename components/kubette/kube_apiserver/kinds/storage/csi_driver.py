@@ -7,6 +7,8 @@ from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Strategy
 
 _TOKEN_LIFE_S_MIN = 600
+_TOKEN_LIFE_S_MAX = 2**32
+_UPDATE_PERIOD_S_MIN = 10
 _TOKENS_IN_SECRETS_SINCE_MINOR = 35
 _TOKENS_IN_ATTRIBUTES = (
     "spec.serviceAccountTokenInSecrets is unset; "
@@ -17,7 +19,10 @@ _TOKENS_IN_ATTRIBUTES = (
 class CSIDriverStrategy(Strategy[k8s.CSIDriver]):
     allow_unconditional_update = False
     has_generation = True
-    gated = {"MutableCSINodeAllocatableCount": ("spec.nodeAllocatableUpdatePeriodSeconds",)}
+    gated = {
+        "MutableCSINodeAllocatableCount": ("spec.nodeAllocatableUpdatePeriodSeconds",),
+        "VolumeLimitScaling": ("spec.preventPodSchedulingIfMissing",),
+    }
     rechecks_name = False
     printer_columns = cells.columns(
         "Name",
@@ -42,6 +47,9 @@ class CSIDriverStrategy(Strategy[k8s.CSIDriver]):
         spec.setdefault("requiresRepublish", False)
         spec.setdefault("seLinuxMount", False)
         spec.setdefault("fsGroupPolicy", "ReadWriteOnceWithFSType")
+        # Without gates, the release of a stored object is unknown.
+        if self.features is not None and self.features["VolumeLimitScaling"]:
+            spec.setdefault("preventPodSchedulingIfMissing", False)
         if not spec.get("volumeLifecycleModes"):
             spec["volumeLifecycleModes"] = ["Persistent"]
 
@@ -54,18 +62,21 @@ class CSIDriverStrategy(Strategy[k8s.CSIDriver]):
             seconds = request["expirationSeconds"]
             if audience.value in audiences:
                 errors += audience.duplicate()
-            audiences.add(audience.value)
-            if seconds.is_set and seconds.value < _TOKEN_LIFE_S_MIN:
+            elif seconds.is_set and seconds.value < _TOKEN_LIFE_S_MIN:
                 errors += seconds.invalid("may not specify a duration less than 10 minutes")
+            elif seconds.is_set and seconds.value > _TOKEN_LIFE_S_MAX:
+                errors += seconds.invalid("may not specify a duration larger than 2^32 seconds")
+            audiences.add(audience.value)
         modes = spec["volumeLifecycleModes"]
-        return errors + [error for mode in modes for error in mode.named_as(modes).one_of("Persistent", "Ephemeral")]
-
-    def validate_ratcheted(self, obj: k8s.CSIDriver) -> Errors:
-        spec = Field(obj)["spec"]
+        for mode in modes:
+            errors += mode.named_as(modes).one_of("Persistent", "Ephemeral")
+        period = spec["nodeAllocatableUpdatePeriodSeconds"]
+        if period.is_set and period.value < _UPDATE_PERIOD_S_MIN:
+            errors += period.invalid(f"must be greater than or equal to {_UPDATE_PERIOD_S_MIN} seconds")
         in_secrets = spec["serviceAccountTokenInSecrets"]
         if in_secrets.is_set and not spec["tokenRequests"]:
-            return in_secrets.invalid("serviceAccountTokenInSecrets is set but no tokenRequests are specified")
-        return []
+            errors += in_secrets.invalid("serviceAccountTokenInSecrets is set but no tokenRequests are specified")
+        return errors
 
     def warnings(self, obj: k8s.CSIDriver, old: k8s.CSIDriver | None = None) -> list[str]:
         spec = Field(obj)["spec"]

@@ -8,7 +8,6 @@ from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
 from kubette.stdx.mappings import get_in
 
-_MUTABLE_COUNT_SINCE_MINOR = 35
 _NODE_ID_LENGTH_MAX = 256
 
 
@@ -22,29 +21,22 @@ class CSINodeStrategy(Strategy[k8s.CSINode]):
         for driver in Field(obj)["spec"]["drivers"]:
             name = driver["name"].otherwise("")
             node = driver["nodeID"]
-            keys = driver["topologyKeys"].value or []
             errors += name.check(volume_sources.csi_driver)
             if not node:
                 errors += node.required()
             elif len(node.value) > _NODE_ID_LENGTH_MAX:
                 errors += node.invalid(f"must be {_NODE_ID_LENGTH_MAX} characters or less")
             errors += driver["allocatable"]["count"].not_negative()
-            errors += [
-                error
-                for number, one in enumerate(keys)
-                if one in keys[:number]
-                for error in driver.showing(one).duplicate()
-            ]
-            errors += [error for one in keys for error in driver.showing(one).text(names.qualified_name)]
             if name.value in seen:
                 errors += name.duplicate()
             seen.add(name.value)
+            errors += _topology_keys(driver)
         return errors
 
     def validate_transition(self, obj: k8s.CSINode, old: k8s.CSINode) -> Errors:
         """Forbid changes to an existing driver's entry. Later releases allow its volume count to change."""
         before = {driver.get("name"): driver for driver in get_in(old, "spec", "drivers") or ()}
-        free = {"allocatable": None} if self.minor >= _MUTABLE_COUNT_SINCE_MINOR else {}
+        free = {"allocatable": None} if self.has_feature("MutableCSINodeAllocatableCount") else {}
         changed = [
             one for one in get_in(obj, "spec", "drivers") or () if one | free != before.get(one.get("name"), one) | free
         ]
@@ -56,3 +48,17 @@ class CSINodeStrategy(Strategy[k8s.CSINode]):
 
     def cells(self, obj: k8s.CSINode, now: float) -> list[object]:
         return [cells.name(obj), len(get_in(obj, "spec", "drivers") or []), cells.age(obj, now)]
+
+
+def _topology_keys(driver: Field) -> Errors:
+    errors: Errors = []
+    seen = set()
+    for item in driver["topologyKeys"]:
+        key = item.named_as(driver)
+        if not key:
+            errors += key.required()
+        if key.value in seen:
+            errors += key.duplicate()
+        seen.add(key.value)
+        errors += key.text(names.qualified_name)
+    return errors

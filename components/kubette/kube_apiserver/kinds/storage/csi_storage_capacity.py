@@ -2,7 +2,7 @@
 
 from kubette.apimachinery import k8s, names, object_meta, quantity
 from kubette.apimachinery.field_errors import Errors
-from kubette.kube_apiserver.kinds.shared import field_checks
+from kubette.kube_apiserver.kinds.shared import field_checks, node_labels
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
 
@@ -12,9 +12,8 @@ class CSIStorageCapacityStrategy(Strategy[k8s.CSIStorageCapacity]):
 
     def validate_spec(self, obj: k8s.CSIStorageCapacity) -> Errors:
         new = Field(obj)
-        errors = new["storageClassName"].text(names.dns1123_subdomain) + new["nodeTopology"].check(
-            object_meta.label_selector
-        )
+        errors = new["nodeTopology"].check(object_meta.label_selector)
+        errors += new["storageClassName"].text(names.dns1123_subdomain)
         if quantity.parse(obj.get("capacity", "0")).nanos < 0:
             errors += new["capacity"].invalid(field_checks.NOT_NEGATIVE)
         return errors
@@ -25,3 +24,15 @@ class CSIStorageCapacityStrategy(Strategy[k8s.CSIStorageCapacity]):
             for name in ("nodeTopology", "storageClassName")
             for error in Field(obj)[name].same_as(Field(old)[name])
         ]
+
+    def warnings(self, obj: k8s.CSIStorageCapacity, old: k8s.CSIStorageCapacity | None = None) -> list[str]:
+        deprecated = node_labels.deprecated(self.minor)
+        selector = Field(obj)["nodeTopology"]
+        texts: list[str] = []
+        for requirement in selector["matchExpressions"]:
+            if (key := requirement["key"]).value in deprecated:
+                texts += key.warning(f"{key.value} is {deprecated[key.value]}")
+        for label in selector["matchLabels"].value or ():
+            if label in deprecated:
+                texts += selector["matchLabels"][label].warning(deprecated[label])
+        return texts

@@ -7,11 +7,15 @@ from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.admission.defaults import newest_default
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.cells import ColumnDefinition
+from kubette.kube_apiserver.kinds.shared import node_labels
 from kubette.kube_apiserver.kinds.shared.rules import unique
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Row, Strategy
 
 _DEFAULT = "storageclass.kubernetes.io/is-default-class"
+_PARAMETERS_MAX = 512
+_PARAMETERS_BYTES_MAX = 256 * 1024
+_SAYS_IMMUTABLE_SINCE_MINOR = 36
 
 
 class StorageClassStrategy(Strategy[k8s.StorageClass]):
@@ -25,9 +29,7 @@ class StorageClassStrategy(Strategy[k8s.StorageClass]):
 
     def validate_spec(self, obj: k8s.StorageClass) -> Errors:
         new = Field(obj)
-        errors = new["provisioner"].check(driver_name)
-        if (unnamed := new["parameters"].entry("")).is_set:
-            errors += unnamed.named_as(new["parameters"]).invalid("field can not be empty.")
+        errors = new["provisioner"].check(driver_name) + parameter_errors(new["parameters"])
         if new["reclaimPolicy"].value != "":
             errors += new["reclaimPolicy"].one_of("Delete", "Retain")
         return (
@@ -37,8 +39,23 @@ class StorageClassStrategy(Strategy[k8s.StorageClass]):
         )
 
     def validate_transition(self, obj: k8s.StorageClass, old: k8s.StorageClass) -> Errors:
-        errors = fixed(obj, old, "parameters", "provisioner", "reclaimPolicy")
-        return errors + Field(obj)["volumeBindingMode"].same_as(Field(old)["volumeBindingMode"])
+        new = Field(obj)
+        before = Field(old)
+        fields = ("parameters", "provisioner", "reclaimPolicy")
+        if self.minor >= _SAYS_IMMUTABLE_SINCE_MINOR:
+            errors = [error for name in fields for error in new[name].same_as(before[name])]
+        else:
+            errors = fixed(obj, old, *fields)
+        return errors + new["volumeBindingMode"].same_as(before["volumeBindingMode"])
+
+    def warnings(self, obj: k8s.StorageClass, old: k8s.StorageClass | None = None) -> list[str]:
+        deprecated = node_labels.deprecated(self.minor)
+        texts: list[str] = []
+        for term in Field(obj)["allowedTopologies"]:
+            for requirement in term["matchLabelExpressions"]:
+                if (key := requirement["key"]).value in deprecated:
+                    texts += key.warning(deprecated[key.value])
+        return texts
 
     def table(self, objects: Sequence[k8s.StorageClass], now: float) -> tuple[list[ColumnDefinition], list[Row]]:
         """From 1.37 on, a list marks only the default class that new claims get."""
@@ -65,6 +82,16 @@ class StorageClassStrategy(Strategy[k8s.StorageClass]):
 
 def driver_name(name: str | None, path: str) -> Errors:
     return field_errors.malformed(path, name.lower(), names.qualified_name) if name else [field_errors.required(path)]
+
+
+def parameter_errors(parameters: Field) -> Errors:
+    entries = parameters.value or {}
+    if len(entries) > _PARAMETERS_MAX:
+        return parameters.too_long(_PARAMETERS_MAX)  # Upstream speaks of bytes here too.
+    errors = parameters.showing("").invalid("field can not be empty.") if "" in entries else []
+    if sum(len((name + value).encode()) for name, value in entries.items()) > _PARAMETERS_BYTES_MAX:
+        errors += parameters.too_long(_PARAMETERS_BYTES_MAX)
+    return errors
 
 
 def fixed(obj: k8s.KubeObject, old: k8s.KubeObject, *fields: str) -> Errors:

@@ -3,6 +3,7 @@
 from kubette.apimachinery import field_errors, k8s, names
 from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
+from kubette.kube_apiserver.kinds.core.persistent_volume_claim import access_modes
 from kubette.kube_apiserver.kinds.pod_spec import volume_sources
 from kubette.kube_apiserver.kinds.shared import rules
 from kubette.kube_apiserver.kinds.shared.field_checks import INT32_MAX
@@ -12,6 +13,7 @@ from kubette.stdx.mappings import get_in
 
 _METADATA_BYTES_MAX = 256 * 1024
 _MESSAGE_BYTES_MAX = 1024
+_INLINE = "in the context of inline volumes"
 
 
 def _metadata(found: dict[str, str] | None, path: str) -> Errors:
@@ -35,22 +37,11 @@ class VolumeAttachmentStrategy(Strategy[k8s.VolumeAttachment]):
     gated = {"MutableCSINodeAllocatableCount": ("status.attachError.errorCode", "status.detachError.errorCode")}
     printer_columns = cells.columns("Name", "Attacher", "PV", "Node", "Attached?", "Age")
 
-    def validate(self, obj: k8s.VolumeAttachment) -> Errors:
-        """Validate a new attachment, whose names are checked more strictly than in an update."""
-        spec = Field(obj)["spec"]
-        errors = super().validate(obj) + spec["attacher"].otherwise("").check(volume_sources.csi_driver)
-        return errors + spec["source"]["persistentVolumeName"].check(rules.optional(rules.SUBDOMAIN))
-
     def validate_spec(self, obj: k8s.VolumeAttachment) -> Errors:
         spec = Field(obj)["spec"]
-        source = spec["source"]
-        volume = spec["source"]["persistentVolumeName"]
-        errors = [] if spec["attacher"] else spec["attacher"].required()
-        if volume.is_set == source["inlineVolumeSpec"].is_set:
-            errors += source.required("must specify exactly one of inlineVolumeSpec and persistentVolumeName")
-        elif volume.value == "":
-            errors += volume.required("must specify non empty persistentVolumeName")
-        return errors + spec["nodeName"].text(names.dns1123_subdomain)
+        errors = spec["attacher"].otherwise("").check(volume_sources.csi_driver) + _source(spec["source"])
+        errors += spec["nodeName"].text(names.dns1123_subdomain)
+        return errors + spec["source"]["persistentVolumeName"].check(rules.optional(rules.SUBDOMAIN))
 
     def validate_transition(self, obj: k8s.VolumeAttachment, old: k8s.VolumeAttachment) -> Errors:
         return Field(obj)["spec"].same_as(Field(old)["spec"])
@@ -69,3 +60,33 @@ class VolumeAttachmentStrategy(Strategy[k8s.VolumeAttachment]):
             bool(get_in(obj, "status", "attached")),
             cells.age(obj, now),
         ]
+
+
+def _source(source: Field) -> Errors:
+    volume = source["persistentVolumeName"]
+    inline = source["inlineVolumeSpec"]
+    if volume.is_set == inline.is_set:
+        why = "must specify exactly one of inlineVolumeSpec and persistentVolumeName"
+        return source.forbidden(why) if volume.is_set else source.required(why)
+    if inline.is_set:
+        return _inline_volume(inline)
+    return [] if volume else volume.required("must specify non empty persistentVolumeName")
+
+
+def _inline_volume(spec: Field) -> Errors:
+    """Check the spec of a volume that a pod describes itself, and that was translated for a CSI driver."""
+    errors = _absent(spec["claimRef"]) + _absent(spec["capacity"])
+    if not spec["csi"].is_set:
+        errors += spec["csi"].required(f"has to be specified {_INLINE}")
+    errors += spec["accessModes"].check(access_modes, "")
+    if (policy := spec["persistentVolumeReclaimPolicy"]).value not in (None, "Retain"):
+        errors += policy.forbidden(f"may only be Retain {_INLINE}")
+    errors += _absent(spec["nodeAffinity"]) + spec.check(volume_sources.source, persistent=True)
+    errors += _absent(spec["storageClassName"])
+    if (mode := spec["volumeMode"]).value not in (None, "Filesystem"):
+        errors += mode.forbidden(f"may not specify volumeMode other than Filesystem {_INLINE}")
+    return errors
+
+
+def _absent(field: Field) -> Errors:
+    return field.forbidden(f"may not be specified {_INLINE}") if field.is_set else []

@@ -1,23 +1,15 @@
 """Pure: requests to rewrite all objects of a resource with the current storage version and encryption key."""
 
+import re
+
 from kubette.apimachinery import k8s, meta, names
 from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.shared.conditions import CONDITIONS
-from kubette.kube_apiserver.kinds.shared.rules import (
-    holds,
-    optional,
-    required,
-    struct,
-    text,
-)
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import USER_METADATA, Strategy
 from kubette.stdx.mappings import get_in
 
-_STATUS = struct(
-    resourceVersion=optional(holds(str.isdecimal, "must be a non-negative integer")), conditions=CONDITIONS
-)
 _ENDS = {"Succeeded": "success", "Failed": "failed"}
 
 
@@ -31,11 +23,12 @@ class StorageVersionMigrationStrategy(Strategy[k8s.StorageVersionMigration]):
         obj.setdefault("spec", {}).setdefault("resource", {}).setdefault("group", "")
 
     def validate_spec(self, obj: k8s.StorageVersionMigration) -> Errors:
-        return Field(obj)["spec"].check(struct(resource=struct(resource=required(text(names.dns1035_label)))))
-
-    def validate_ratcheted(self, obj: k8s.StorageVersionMigration) -> Errors:
-        group = Field(obj)["spec"]["resource"]["group"]
-        return group.text(names.dns1123_subdomain) if group else []
+        target = Field(obj)["spec"]["resource"]
+        errors = [] if target["resource"] else target["resource"].required("resource is required to be set")
+        for name, check in ((target["resource"], names.dns1035_label), (target["group"], names.dns1123_subdomain)):
+            if name and (problems := check(name.value)):
+                errors += name.invalid(",".join(problems))
+        return errors
 
     def validate_transition(self, obj: k8s.StorageVersionMigration, old: k8s.StorageVersionMigration) -> Errors:
         return Field(obj)["spec"].same_as(Field(old)["spec"])
@@ -43,7 +36,10 @@ class StorageVersionMigrationStrategy(Strategy[k8s.StorageVersionMigration]):
     def validate_status(self, obj: k8s.StorageVersionMigration, old: k8s.StorageVersionMigration) -> Errors:
         status = Field(obj)["status"]
         before = Field(old)["status"]
-        errors = status.check(_STATUS)
+        errors: Errors = []
+        if (version := status["resourceVersion"]) and not re.fullmatch("[1-9][0-9]*", version.value):
+            errors += version.invalid(f"resource version is not well formed: {version.value}")
+        errors += status["conditions"].check(CONDITIONS)
         if before["resourceVersion"]:
             errors += status["resourceVersion"].otherwise("").same_as(before["resourceVersion"])
         ends = [end for condition, end in _ENDS.items() if meta.is_condition_true(obj, condition)]

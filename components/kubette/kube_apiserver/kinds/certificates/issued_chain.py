@@ -1,0 +1,126 @@
+"""Pure: checks the certificates with which a signer answers a PodCertificateRequest, and the times beside them."""
+
+import base64
+import re
+from typing import TYPE_CHECKING
+
+from kubette.api.signing_requests import PEM
+from kubette.apimachinery import k8s, timestamps
+from kubette.apimachinery.field_errors import Errors
+from kubette.kube_apiserver.custom_schemas import formats
+from kubette.kube_apiserver.kinds.shared.walk import Field
+
+if TYPE_CHECKING:
+    from cryptography import x509
+
+_CHAIN_BYTES_MAX = 100 * 1024
+_LIFE_S_MIN = 3600
+_REFRESH_MARGIN_S = 600
+_CLOCK_SKEW_S_MAX = 300
+
+
+def validate(spec: k8s.PodCertificateRequestSpec, status: Field) -> Errors:
+    from cryptography import x509
+
+    chain = status["certificateChain"].otherwise("")
+    if len(chain.value.encode()) > _CHAIN_BYTES_MAX:
+        return chain.too_long(_CHAIN_BYTES_MAX)
+    blocks = list(PEM.finditer(chain.value.encode()))
+    if not blocks:
+        return chain.invalid("issued certificate chain must contain at least one certificate")
+    if blocks[0][1] != b"CERTIFICATE":
+        return chain.invalid("issued certificate chain must consist entirely of CERTIFICATE PEM blocks")
+    if (leaf := _parse(blocks[0])) is None:
+        return chain.invalid("leaf certificate does not parse as valid X.509")
+    errors = _alternative_names(leaf, chain)
+    if leaf.public_key() != x509.load_der_x509_csr(base64.b64decode(spec["stubPKCS10Request"])).public_key():
+        return errors + chain.invalid("leaf certificate was not issued to the requested public key")
+    errors += _missing_times(status)
+    return errors or _times(leaf, status, spec["maxExpirationSeconds"]) or _intermediates(blocks[1:], chain)
+
+
+def begins_now(status: Field, now: str) -> Errors:
+    """Check that an otherwise valid certificate is neither backdated nor issued for later."""
+    begin = status["notBefore"]
+    if abs(timestamps.parse_time(begin.value) - timestamps.parse_time(now)) < _CLOCK_SKEW_S_MAX:
+        return []
+    return begin.invalid("must be set to within 5 minutes of kube-apiserver's current time")
+
+
+def _parse(block: re.Match[bytes]) -> "x509.Certificate | None":
+    from cryptography import exceptions, x509
+
+    try:
+        certificate = x509.load_pem_x509_certificate(block[0])
+        # The library parses these parts only when they are asked for.
+        certificate.public_key()
+        len(certificate.extensions)
+    except (
+        ValueError,
+        x509.InvalidVersion,
+        x509.DuplicateExtension,
+        x509.UnsupportedGeneralNameType,
+        exceptions.UnsupportedAlgorithm,
+    ):
+        return None
+    return certificate
+
+
+def _alternative_names(leaf: "x509.Certificate", chain: Field) -> Errors:
+    from cryptography import x509
+
+    try:
+        names = leaf.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
+    except x509.ExtensionNotFound:
+        return []
+    errors: Errors = []
+    for name in map(chain.showing, names.get_values_for_type(x509.DNSName)):
+        if not name:
+            errors += name.invalid("leaf certificate should not contain empty DNSName")
+        if ".." in name.value:
+            errors += name.invalid("leaf certificate's DNSName should not contain '..'")
+        if name.value != name.value.strip("."):
+            errors += name.invalid("leaf certificate's DNSName should not start or end with '.'")
+    for address in names.get_values_for_type(x509.RFC822Name):
+        if not formats.is_email(address):
+            errors += chain.showing(address).invalid("leaf certificate should not contain invalid EmailAddress")
+    return errors
+
+
+def _missing_times(status: Field) -> Errors:
+    errors: Errors = []
+    for time in (status["notBefore"], status["notAfter"]):
+        if not time:
+            errors += time.required("must be present and consistent with the issued certificate")
+    if not (refresh := status["beginRefreshAt"]):
+        errors += refresh.required("must be present and in the range [notbefore+10min, notafter-10min]")
+    return errors
+
+
+def _times(leaf: "x509.Certificate", status: Field, life_s_max: int) -> Errors:
+    begin = leaf.not_valid_before_utc.timestamp()
+    end = leaf.not_valid_after_utc.timestamp()
+    if timestamps.parse_time(status["notBefore"].value) != begin:
+        return status["notBefore"].invalid("must be set to the NotBefore time encoded in the leaf certificate")
+    if timestamps.parse_time(status["notAfter"].value) != end:
+        return status["notAfter"].invalid("must be set to the NotAfter time encoded in the leaf certificate")
+    if not _LIFE_S_MIN <= end - begin <= life_s_max:
+        bound = ">= 1 hour" if end - begin < _LIFE_S_MIN else f"<= spec.maxExpirationSeconds ({life_s_max})"
+        life_ns = status["certificateChain"].showing(int(end - begin) * 10**9)
+        return life_ns.invalid(f"leaf certificate lifetime must be {bound}")
+    refresh = status["beginRefreshAt"]
+    if timestamps.parse_time(refresh.value) < begin + _REFRESH_MARGIN_S:
+        return refresh.invalid("must be at least 10 minutes after status.notBefore")
+    if timestamps.parse_time(refresh.value) > end - _REFRESH_MARGIN_S:
+        return refresh.invalid("must be at least 10 minutes before status.notAfter")
+    return []
+
+
+def _intermediates(blocks: list[re.Match[bytes]], chain: Field) -> Errors:
+    for block in blocks:
+        if block[1] != b"CERTIFICATE":
+            # The misspelling is upstream's.
+            return chain.invalid("issued certificate chain must consist entirely of CERTFICATE PEM blocks")
+        if _parse(block) is None:
+            return chain.invalid("intermediate certificate does not parse as valid X.509")
+    return []
