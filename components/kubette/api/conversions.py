@@ -4,9 +4,11 @@ Everything else is stored as it is served. Upstream converts through an internal
 """
 
 import json
+from collections.abc import Callable
 from typing import Any
 
-from kubette.apimachinery import protobuf_encoding
+from kubette.api.autoscaler_annotations import behavior_of, flat_metric, nested_metric
+from kubette.apimachinery import go_structs, protobuf_encoding
 from kubette.apimachinery.gvk import GroupVersion
 from kubette.apimachinery.objects import Object
 from kubette.stdx.mappings import get_in
@@ -81,24 +83,22 @@ def _hpa_to_v1(obj: Object) -> Object:
     metrics = spec.pop("metrics", None) or []
     current = status.pop("currentMetrics", None) or []
     others = []
-    other_current = []
+    behavior = spec.pop("behavior", None)
     if status:
         status.setdefault("currentReplicas", 0)  # v1 always writes it
     for metric in metrics:
         if _is_cpu_utilization(metric, "target") and "targetCPUUtilizationPercentage" not in spec:
             spec["targetCPUUtilizationPercentage"] = metric["resource"]["target"]["averageUtilization"]
         else:
-            others.append(metric)
+            others.append(flat_metric(metric, "target"))
     for metric in current:
         if _is_cpu_utilization(metric, "current") and "currentCPUUtilizationPercentage" not in status:
             status["currentCPUUtilizationPercentage"] = metric["resource"]["current"]["averageUtilization"]
-        else:
-            other_current.append(metric)
     changes = {
         _METRICS: others,
-        _BEHAVIOR: spec.pop("behavior", None),
+        _BEHAVIOR: behavior and go_structs.printed(behavior, "autoscaling.HorizontalPodAutoscalerBehavior"),
         _CONDITIONS: status.pop("conditions", None),
-        _CURRENT_METRICS: other_current,
+        _CURRENT_METRICS: [flat_metric(metric, "current") for metric in current],
     }
     return {
         **obj,
@@ -109,23 +109,27 @@ def _hpa_to_v1(obj: Object) -> Object:
     }
 
 
+def _metrics_reader(side: str) -> Callable[[Any], list[Object]]:
+    return lambda metrics: [nested_metric(metric, side) for metric in metrics]
+
+
 def _hpa_to_v2(obj: Object) -> Object:
     spec = dict(obj.get("spec") or {})
     status = dict(obj.get("status") or {})
     annotations = get_in(obj, "metadata", "annotations") or {}
 
-    def carried(name: str, part: str, field: str) -> Any:
+    def carried(name: str, part: str, field: str, read: Callable[[Any], Any]) -> Any:
         """Read a field from its annotation. As upstream, drop a value of the wrong type: no schema has checked it, and
         it would break every list response.
         """
         try:
-            value = json.loads(annotations[name])
+            value = read(json.loads(annotations[name]))
             protobuf_encoding.message({"apiVersion": str(_HPA_V2), "kind": obj["kind"], part: {field: value}})
         except (KeyError, ValueError, TypeError, AttributeError):
             return None
         return value
 
-    metrics = list(carried(_METRICS, "spec", "metrics") or [])
+    metrics = carried(_METRICS, "spec", "metrics", _metrics_reader("target")) or []
     utilization = spec.pop("targetCPUUtilizationPercentage", None)
     if utilization is not None:
         metrics.append(
@@ -134,14 +138,14 @@ def _hpa_to_v2(obj: Object) -> Object:
                 "resource": {"name": "cpu", "target": {"type": "Utilization", "averageUtilization": utilization}},
             }
         )
-    current = list(carried(_CURRENT_METRICS, "status", "currentMetrics") or [])
+    current = carried(_CURRENT_METRICS, "status", "currentMetrics", _metrics_reader("current")) or []
     used = status.pop("currentCPUUtilizationPercentage", None)
-    if used is not None:
+    if used is not None and not current:
         current.append({"type": "Resource", "resource": {"name": "cpu", "current": {"averageUtilization": used}}})
     for target, name, value in (
         (spec, "metrics", metrics),
-        (spec, "behavior", carried(_BEHAVIOR, "spec", "behavior")),
-        (status, "conditions", carried(_CONDITIONS, "status", "conditions")),
+        (spec, "behavior", carried(_BEHAVIOR, "spec", "behavior", behavior_of)),
+        (status, "conditions", carried(_CONDITIONS, "status", "conditions", list)),
         (status, "currentMetrics", current),
     ):
         if value:

@@ -12,6 +12,7 @@ from kubette.kube_apiserver.custom_schemas import keywords
 from kubette.kube_apiserver.custom_schemas.keywords import EMBEDDED, META_FIELDS, PRESERVE, Node
 
 _INT64_END = 2**63
+_EXACT_FLOATS_END = 2**53
 _ANYTHING: Node = {PRESERVE: True}
 
 
@@ -37,7 +38,7 @@ class Pruning:
             items = keywords.single(node, "items") or {}
             for index, item in enumerate(value):
                 value[index] = self.value(item, items, f"{path}[{index}]", keeps or PRESERVE in node)
-        elif form is float and value.is_integer() and abs(value) < _INT64_END:
+        elif form is float and value.is_integer() and abs(value) < _EXACT_FLOATS_END and not _has_fractions(node):
             return int(value)  # Go writes 2.0 as 2
         elif form is int and not -_INT64_END <= value < _INT64_END:
             return float(value)
@@ -62,6 +63,11 @@ class Pruning:
                 continue
             if type(value) is not str:
                 obj[name] = self.value(value, below, child(path, name))
+
+
+def _has_fractions(node: Node) -> bool:
+    """Return whether a number has a limit with a fraction. Only then does validation tell 2.0 from 2."""
+    return node.get("type") == "number" and any(node.get(name, 0) % 1 for name in ("multipleOf", "minimum", "maximum"))
 
 
 def fill_defaults(value: Any, node: Node) -> Any:

@@ -178,5 +178,7 @@ def is_in_range(number: float, node: Node) -> bool:
         return True
     if node.get("type") == "integer":
         end = 2**31 if node.get("format") == "int32" else 2**63
+        if type(number) is float and number == -(2**63):
+            return False  # Go rounds the digits of a float before it parses them as an integer.
         return -end <= number < end and not number % 1
     return node.get("type") != "number" or node.get("format") != "float" or abs(number) < _FLOAT32_END

@@ -24,13 +24,7 @@ _TYPES = {
     dict: "object",
     type(None): "null",
 }
-# The numbers that must fit a format, and what errors call them. The first is the value itself.
-_RANGED = (
-    ("", "Checked"),
-    ("multipleOf", "MultipleOf"),
-    ("minimum", "Minimum boundary"),
-    ("maximum", "Maximum boundary"),
-)
+_LIMIT_LABELS = {"multipleOf": "MultipleOf", "minimum": "Minimum boundary", "maximum": "Maximum boundary"}
 _COMBINING = frozenset({*keywords.JUNCTORS, "not"})
 
 
@@ -57,7 +51,9 @@ def pattern_of(text: str) -> Any:
 
 
 def _is_unchanged(value: object, old: object) -> bool:
-    return old is not ABSENT and value == old and canonical(value) == canonical(old)
+    if old is ABSENT or value != old:
+        return False
+    return canonical(value) == canonical(old) or {type(value), type(old)} == {int, float}
 
 
 def _is_multiple(value: float, factor: float) -> bool:
@@ -175,36 +171,42 @@ class _Walk:
             self._wrong_type(path, node["format"], value)
 
     def _number(self, value: float, node: Node, path: str) -> None:
-        def shown(limit: float) -> str:
-            return str(int(limit)) if type(value) is int and not limit % 1 else go_values.text(float(limit))
-
-        if self._minor >= formats.NUMBERS_SINCE_MINOR:
-            self._ranges(value, node, path)
-        if (factor := node.get("multipleOf")) is not None:
+        if self._minor >= formats.NUMBERS_SINCE_MINOR and not formats.is_in_range(value, node):
+            self._out_of_range("Checked", node, path)
+        if "multipleOf" in node:
+            factor = self._limit("multipleOf", value, node, path)
             if factor <= 0:
-                why = f"factor MultipleOf declared for {path} must be positive: {shown(factor)}"
+                why = f"factor MultipleOf declared for {path} must be positive: {go_values.text(factor)}"
                 self.errors.append(field_errors.invalid(self._field(path), factor, why))
             elif not _is_multiple(value, factor):
-                self._should(path, value, f"be a multiple of {shown(factor)}")
-        if (low := node.get("minimum")) is not None and (value < low or (value == low and "exclusiveMinimum" in node)):
-            self._should(
-                path, value, f"be greater than {'' if 'exclusiveMinimum' in node else 'or equal to '}{shown(low)}"
-            )
-        if (high := node.get("maximum")) is not None and (
-            value > high or (value == high and "exclusiveMaximum" in node)
-        ):
-            self._should(
-                path, value, f"be less than {'' if 'exclusiveMaximum' in node else 'or equal to '}{shown(high)}"
-            )
+                self._should(path, value, f"be a multiple of {go_values.text(factor)}")
+        if "minimum" in node:
+            low = self._limit("minimum", value, node, path)
+            or_equal = "" if "exclusiveMinimum" in node else "or equal to "
+            if value < low or (value == low and not or_equal):
+                self._should(path, value, f"be greater than {or_equal}{go_values.text(low)}")
+        if "maximum" in node:
+            high = self._limit("maximum", value, node, path)
+            or_equal = "" if "exclusiveMaximum" in node else "or equal to "
+            if value > high or (value == high and not or_equal):
+                self._should(path, value, f"be less than {or_equal}{go_values.text(high)}")
 
-    def _ranges(self, value: float, node: Node, path: str) -> None:
-        """Check that the value fits its format. If one of the schema's own limits does not, no value is valid."""
-        for keyword, label in _RANGED:
-            number = node.get(keyword) if keyword else value
-            if number is not None and not formats.is_in_range(number, node):
-                name = formats.recognized(node, self._minor)
-                described = f"with format {name}" if name else "(default format)"
-                self._whole(f"{label} value must be of type {node['type']} {described} in {path}")
+    def _limit(self, keyword: str, value: float, node: Node, path: str) -> float:
+        """Return the limit with which upstream compares the value.
+
+        Upstream holds it as a float, so the largest int64 is rounded up and no longer fits its format. No value is
+        valid then. For an integer value it cuts off the limit's fraction, so that 1 is no multiple of 0.5.
+        """
+        limit = float(node[keyword])
+        if self._minor >= formats.NUMBERS_SINCE_MINOR and not formats.is_in_range(limit, node):
+            self._out_of_range(_LIMIT_LABELS[keyword], node, path)
+            return limit
+        return int(limit) if type(value) is int else limit
+
+    def _out_of_range(self, label: str, node: Node, path: str) -> None:
+        name = formats.recognized(node, self._minor)
+        described = f"with format {name}" if name else "(default format)"
+        self._whole(f"{label} value must be of type {node['type']} {described} in {path}")
 
     def _array(self, value: list[Any], node: Node, path: str, old: Any) -> None:
         if (items := keywords.single(node, "items")) is not None:

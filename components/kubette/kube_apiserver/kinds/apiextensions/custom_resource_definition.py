@@ -12,7 +12,7 @@ from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import k8s, meta, names, object_meta
 from kubette.apimachinery.field_errors import FieldError, show
 from kubette.component_base.feature_gates import FeatureGates
-from kubette.kube_apiserver.custom_schemas import formats, internal_form, keywords, markers, schema_checks
+from kubette.kube_apiserver.custom_schemas import formats, internal_form, keywords, markers, schema_checks, structure
 from kubette.kube_apiserver.custom_schemas.keywords import Node
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.apiextensions import authorities, conditions
@@ -274,6 +274,8 @@ def _views(holder: Field, schema_condition: str) -> Errors:
         if (schema := keywords.of_version(holder.value)) is None:
             yield from fields.showing("").invalid(f"may only be set when {schema_condition}")
         else:
+            if obstacle := structure.obstacle(schema):
+                yield from holder["schema"]["openAPIV3Schema"].showing("").invalid(obstacle)
             yield from _selectable(fields, schema)
 
 

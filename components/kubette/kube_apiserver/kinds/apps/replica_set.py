@@ -26,7 +26,7 @@ class ReplicasStrategy(workload.WorkloadStrategy[Stored]):
     """The behaviour that ReplicaSets and ReplicationControllers share."""
 
     initial_status = {"replicas": 0}
-    selectable = ("status.replicas",)
+    selectable: tuple[str, ...] = ("status.replicas",)
     gated = {"DeploymentReplicaSetTerminatingReplicas": ("status.terminatingReplicas",)}
     status_rule = staticmethod(_STATUS)
     printer_columns = cells.columns(
@@ -38,6 +38,8 @@ class ReplicasStrategy(workload.WorkloadStrategy[Stored]):
 
 
 class ReplicaSetStrategy(ReplicasStrategy[k8s.ReplicaSet]):
+    selectable = ()  # Upstream refuses `status.replicas` for this kind.
+
     def default(self, obj: k8s.ReplicaSet) -> None:
         spec = obj.setdefault("spec", {})
         workload.default_template(spec)

@@ -81,6 +81,11 @@ class JobStrategy(workload.TemplateStrategy[k8s.Job]):
                 # Upstream's defaulting runs again when the object is read, so a job shows the labels of its template.
                 meta.metadata(obj)["labels"] = dict(labels)
 
+    def prepare_for_status_update(self, obj: k8s.Job, old: k8s.Job) -> None:
+        super().prepare_for_status_update(obj, old)
+        if not meta.labels(obj) and (labels := get_in(obj, "spec", "template", "metadata", "labels")):
+            meta.metadata(obj)["labels"] = dict(labels)
+
     def validate(self, obj: k8s.Job) -> Errors:
         errors = self.validate_metadata(obj)
         errors += _generated_selector(obj) + self.validate_spec(obj) + self.validate_ratcheted(obj)

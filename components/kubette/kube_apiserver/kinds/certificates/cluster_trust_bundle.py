@@ -37,7 +37,10 @@ class ClusterTrustBundleStrategy(Strategy[k8s.ClusterTrustBundle]):
         return Field(obj)["spec"].check(struct(signerName=optional(signer_name), trustBundle=_bundle))
 
     def validate_transition(self, obj: k8s.ClusterTrustBundle, old: k8s.ClusterTrustBundle) -> Errors:
-        return Field(obj)["spec"]["signerName"].otherwise("").same_as(Field(old)["spec"]["signerName"].otherwise(""))
+        if _signer(obj) == _signer(old):
+            return []
+        errors = Field(obj)["metadata"]["name"].text(lambda name: _name_problems(name, _signer(obj)))
+        return errors + Field(obj)["spec"]["signerName"].otherwise("").invalid(field_errors.IMMUTABLE)
 
     def cells(self, obj: k8s.ClusterTrustBundle, now: float) -> list[object]:
         return [cells.name(obj), _signer(obj) or "<none>"]

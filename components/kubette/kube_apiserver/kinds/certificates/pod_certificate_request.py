@@ -154,7 +154,7 @@ def _request(encoded: str, path: str) -> Errors:
     ):
         return [
             field_errors.invalid(
-                path, f"curve {key.curve.name}", "elliptic public keys must use curve P256, P384, or P521"
+                path, f"curve P-{key.curve.key_size}", "elliptic public keys must use curve P256, P384, or P521"
             )
         ]
     if not isinstance(key, rsa.RSAPublicKey | ec.EllipticCurvePublicKey | ed25519.Ed25519PublicKey):

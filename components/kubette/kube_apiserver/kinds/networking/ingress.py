@@ -4,7 +4,7 @@ from kubette.apimachinery import field_errors, k8s, meta, names
 from kubette.apimachinery.field_errors import Errors, child
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.core import service_validation
-from kubette.kube_apiserver.kinds.shared import field_checks, load_balancer
+from kubette.kube_apiserver.kinds.shared import addresses, canonical_addresses, field_checks, load_balancer
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
 from kubette.stdx.mappings import get_in
@@ -43,9 +43,8 @@ class IngressStrategy(Strategy[k8s.Ingress]):
             errors += spec["rules"].named_as(spec).invalid("either `defaultBackend` or `rules` must be specified")
         for rule in spec["rules"]:
             if host := rule["host"]:
-                errors += (
-                    host.invalid("must be a DNS name, not an IP address") if field_checks.is_ip(host.value) else []
-                )
+                if canonical_addresses.resembles_ip(host.value):
+                    errors += host.invalid("must be a DNS name, not an IP address")
                 errors += host.text(_host_problems)
             if rule["http"].is_set:
                 errors += _http_paths(rule["http"]["paths"], self.minor)
@@ -55,7 +54,9 @@ class IngressStrategy(Strategy[k8s.Ingress]):
         return errors + (class_name.text(names.dns1123_subdomain) if class_name.is_set else [])
 
     def validate_status(self, obj: k8s.Ingress, old: k8s.Ingress) -> Errors:
-        return Field(obj)["status"].check(load_balancer.OF_INGRESS)
+        status = Field(obj)["status"]
+        ips = [point["ip"] for point in status["loadBalancer"]["ingress"]]
+        return status.check(load_balancer.OF_INGRESS) + addresses.ip_errors(ips, self.minor)
 
     def cells(self, obj: k8s.Ingress, now: float) -> list[object]:
         spec = obj.get("spec") or {}

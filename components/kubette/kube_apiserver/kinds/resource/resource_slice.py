@@ -81,6 +81,8 @@ class ResourceSliceStrategy(Strategy[k8s.ResourceSlice]):
         for device in spec.get("devices") or ():
             for capacity in device.get("capacity", {}).values():
                 capacity.setdefault("value", "0")
+            for mapping in device.get("nodeAllocatableResourceMappings", {}).values():
+                mapping.setdefault("allocationMultiplier", "1")
 
     def prepare_for_create(self, obj: k8s.ResourceSlice, context: Context) -> None:
         _stamp_taints(obj, context.now)
@@ -181,8 +183,6 @@ def _node_resources(device: Field) -> Errors:
         key = mapping["capacityKey"]
         if "/" in name and "kubernetes.io/" not in name:
             errors += mapping.showing(name).invalid("must be a node allocatable resource name")
-        if not mapping:
-            errors += mapping.showing("").invalid("at least one of allocationMultiplier or capacityKey must be set")
         if multiplier and quantity.parse(multiplier.value).nanos <= 0:
             errors += multiplier.invalid("must be positive")
         if key.value == "":

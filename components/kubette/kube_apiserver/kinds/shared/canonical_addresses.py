@@ -24,6 +24,11 @@ def ip(text: str) -> list[str]:
     return _spelled(text, str(parsed.ip))
 
 
+def resembles_ip(text: str) -> bool:
+    """Return whether the text is an IP address in any spelling, even one with leading zeros."""
+    return "/" not in text and _parse(text) is not None
+
+
 def cidr(text: str) -> list[str]:
     parsed = _parse(text) if "/" in text else None
     if parsed is None:

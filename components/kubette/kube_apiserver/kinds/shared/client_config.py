@@ -4,6 +4,7 @@ import re
 
 from kubette.apimachinery import field_errors, k8s, names
 from kubette.apimachinery.field_errors import Errors, child
+from kubette.kube_apiserver.kinds.shared import field_checks
 from kubette.kube_apiserver.kinds.shared.walk import Field
 
 _FORM = "; desired format: https://host[/path]"
@@ -72,14 +73,25 @@ def _unparsable(parts: re.Match[str]) -> str:
         return "first path segment in URL cannot contain colon"
     if host.startswith("[") and "]" not in host:
         return "missing ']' in host"
-    _, colon, port = host.rpartition("]")[2].rpartition(":")
+    if "[" in host[1:]:
+        return "invalid IP-literal"
+    _, colon, port = host.rpartition("]")[2].partition(":")
     if colon and not re.fullmatch("[0-9]*", port):
         return f"invalid port {field_errors.show(colon + port)} after host"
     if odd := re.search(r"[ \\^`{|}]", host):
         return f"invalid character {field_errors.show(odd[0])} in host name"
     if odd := re.search(r"%(?![0-9A-Fa-f]{2}).{0,2}", host + parts["path"]):
         return f"invalid URL escape {field_errors.show(odd[0])}"
-    return ""
+    if odd := re.search("%(?!25)[0-7].", host):
+        return f"invalid URL escape {field_errors.show(odd[0])}"
+    return _ip_literal_problem(host[1:].partition("]")[0]) if host.startswith("[") else ""
+
+
+def _ip_literal_problem(literal: str) -> str:
+    address = literal.partition("%")[0]
+    if not field_checks.is_ip(address):
+        return f"invalid host: ParseAddr({field_errors.show(literal)}): unable to parse IP"
+    return "" if ":" in address else "invalid IP-literal"
 
 
 def _service(service: k8s.AdmissionregistrationServiceReference, path: str) -> Errors:

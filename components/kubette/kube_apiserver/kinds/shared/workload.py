@@ -42,8 +42,9 @@ def at_most_all(value: int | str | None, path: str) -> Errors:
     )
 
 
-def _percent_of(value: int | str | None) -> int | None:
-    return int(value[:-1]) if isinstance(value, str) and re.fullmatch("[0-9]+%", value) else None
+def _percent_of(value: int | str | None) -> float | None:
+    # Unlike `int`, `float` takes any number of digits.
+    return float(value[:-1]) if isinstance(value, str) and re.fullmatch("[0-9]+%", value) else None
 
 
 def is_zero(value: int | str | None) -> bool:
