@@ -139,6 +139,8 @@ def _hpa_to_v2(obj: Object) -> Object:
             }
         )
     current = carried(_CURRENT_METRICS, "status", "currentMetrics", _metrics_reader("current")) or []
+    if status.get("currentReplicas") == 0:
+        del status["currentReplicas"]  # v2 leaves out a zero.
     used = status.pop("currentCPUUtilizationPercentage", None)
     if used is not None and not current:
         current.append({"type": "Resource", "resource": {"name": "cpu", "current": {"averageUtilization": used}}})

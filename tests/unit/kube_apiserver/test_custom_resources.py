@@ -282,7 +282,7 @@ async def test_openapi_spells_out_what_the_extensions_of_a_schema_mean(api: Api)
     await done(api, "GET", widgets(V1))
     document = await done(api, "GET", f"/openapi/v3/apis/{V1}")
     fields = document["components"]["schemas"]["example.a.v1.Widget"]["properties"]
-    assert fields["spec"] == read("{x-int-or-string: true, anyOf: [{type: integer}, {type: string}]}")
+    assert fields["spec"] == read("{x-int-or-string: true, example: 1, anyOf: [{type: integer}, {type: string}]}")
     assert fields["status"]["required"] == ["kind", "apiVersion"]
     assert fields["status"]["properties"].keys() == {"kind", "apiVersion", "metadata"}
 

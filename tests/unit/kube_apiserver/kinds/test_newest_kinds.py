@@ -4,7 +4,7 @@ objects.
 
 import base64
 from collections.abc import AsyncIterator
-from datetime import datetime
+from datetime import UTC, datetime, timedelta
 from typing import Any
 
 import pytest
@@ -61,7 +61,7 @@ def conditions(*types: str) -> dict[str, Any]:
     }
 
 
-def leaf(key: Any = None) -> str:
+def leaf(key: Any = None, begin: str = BEGIN, end: str = END) -> str:
     """A certificate, of no CA, for this key or that of the smallest request."""
     key = (
         key
@@ -72,8 +72,8 @@ def leaf(key: Any = None) -> str:
     name = x509.Name.from_rfc4514_string("CN=a")
     builder = (
         x509.CertificateBuilder(name, name, key, 1)
-        .not_valid_before(datetime.fromisoformat(BEGIN))
-        .not_valid_after(datetime.fromisoformat(END))
+        .not_valid_before(datetime.fromisoformat(begin))
+        .not_valid_after(datetime.fromisoformat(end))
     )
     return builder.sign(ed25519.Ed25519PrivateKey.generate(), None).public_bytes(Encoding.PEM).decode()
 
@@ -95,7 +95,8 @@ async def test_every_stored_kind_has_its_file() -> None:
         ("PodCertificateRequest", {"maxExpirationSeconds": 60}, "must be in the range [3600, 7862400]"),
         ("DeviceTaintRule", {"taint": {"effect": None}}, "spec.taint.effect: Required value"),
         ("ResourceSlice", {"devices": [{"name": "a", "allNodes": True}]}, "is set to true in the ResourceSlice spec"),
-        ("StorageVersionMigration", {"resource": None}, "spec.resource.resource: Required value"),
+        ("StorageVersionMigration", {"resource": None}, "resource is required to be set"),
+        ("PodCertificateRequest", {"unverifiedUserAnnotations": {"a": ""}}, 'key (such as "acme.io/foo")'),
     ],
 )
 async def test_a_wrong_spec_is_refused(api: Api, kind: str, spec: dict[str, Any], why: str) -> None:
@@ -118,12 +119,16 @@ async def test_a_signers_bundle_takes_the_right_to_attest(api: Api) -> None:
 
 async def test_a_pods_certificate_is_issued_once_by_its_signer_for_its_key(api: Api) -> None:
     await OF["PodCertificateRequest"].store(api)
-    issued = conditions("Issued") | {
+    backdated = conditions("Issued") | {
         "certificateChain": leaf(),
         "notBefore": BEGIN,
         "beginRefreshAt": NOON,
         "notAfter": END,
     }
+    now = datetime.now(UTC)
+    begin, refresh, end = [f"{now + timedelta(minutes=minutes):%Y-%m-%dT%H:%M:%SZ}" for minutes in (0, 10, 60)]
+    chain = leaf(None, begin, end)
+    issued = backdated | {"certificateChain": chain, "notBefore": begin, "beginRefreshAt": refresh, "notAfter": end}
 
     async def refusal(status: dict[str, Any], **headers: str) -> str:
         return (
@@ -135,14 +140,17 @@ async def test_a_pods_certificate_is_issued_once_by_its_signer_for_its_key(api: 
     assert "not issued to the requested public key" in await refusal(
         issued | {"certificateChain": leaf(ed25519.Ed25519PrivateKey.generate().public_key())}
     )
-    assert "at least 10 minutes before status.notAfter" in await refusal(issued | {"beginRefreshAt": END})
+    assert "at least 10 minutes before status.notAfter" in await refusal(issued | {"beginRefreshAt": end})
+    assert "within 5 minutes" in await refusal(backdated)
+    damaged = chain + ANCHOR.replace("MIHZ", "AAAA")
+    assert "intermediate certificate does not parse" in await refusal(issued | {"certificateChain": damaged})
     assert 'not permitted to "sign"' in await refusal(
         issued, **await user_who_may(api, "writer", ("patch", "podcertificaterequests/status"))
     )
     assert "immutable unless transitioning" in await refusal({"notBefore": BEGIN})
     assert "must be empty when denying" in await refusal(issued | conditions("Denied"))
     assert "chain must contain" in await refusal(issued | {"certificateChain": "text"})
-    assert await refusal(issued | {"beginRefreshAt": "2026-01-01T00:10:00Z"}) == ""
+    assert await refusal(issued) == ""
     assert "immutable after" in await refusal(conditions("Denied"))
 
 
