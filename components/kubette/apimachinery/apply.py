@@ -149,7 +149,7 @@ def _without_managed_fields(obj: Object) -> Object:
     return {**obj, "metadata": {name: value for name, value in metadata.items() if name != "managedFields"}}
 
 
-def _set_managed(obj: Object, managed: Managed) -> None:
+def set_managers(obj: Object, managed: Managed) -> None:
     metadata = obj.setdefault("metadata", {})
     if managed:
         metadata["managedFields"] = encode(managed)
@@ -197,11 +197,11 @@ def track_update(
     # A client may send managedFields of its own, but not through a subresource.
     given = None if subresource else get_in(new, "metadata", "managedFields")
     if old is not None and given is not None and given in ([], [{}]):
-        _set_managed(new, {})  # the documented way to clear them
+        set_managers(new, {})  # the documented way to clear them
         return
     managed = (managers_of(new) if given else {}) or managers_of(old)
     if old is not None and not managed:
-        _set_managed(new, {})  # An object without managedFields is not tracked until its first apply.
+        set_managers(new, {})  # An object without managedFields is not tracked until its first apply.
         return
     identity = Manager(manager or "unknown", operation, api_version, subresource)
     if not managed and not reset_fields and (api_version, new.get("kind")) == ("v1", "Pod"):
@@ -224,14 +224,14 @@ def track_update(
         fields = field_set.union(former.fields, gained)
         # The time says when the set of fields last changed, so a write that gains nothing keeps it.
         managed[identity] = Entry(fields, time if fields != former.fields or not former.time else former.time)
-    _set_managed(new, _cap(managed))
+    set_managers(new, _cap(managed))
 
 
 def _track_new_pod(pod: Object, creator: Manager, time: str, schema: Schema) -> None:
     """Give the creator all fields of a pod. They are worked out once for replicas, which differ only in their names."""
     metadata = _without_managed_fields(pod).get("metadata") or {}
     fields = orjson.loads(_fields_of_new({**pod, "metadata": {**metadata, "name": ""}}, schema))
-    _set_managed(pod, {creator: Entry(time=time)} if fields else {})
+    set_managers(pod, {creator: Entry(time=time)} if fields else {})
     if fields:
         pod["metadata"]["managedFields"][0]["fieldsV1"] = fields
 
@@ -281,7 +281,7 @@ def take_in_version(
             theirs[manager] = managed.pop(manager)
     if not force and (found := _conflicts(theirs, changed)):
         raise _conflict_error(found)
-    _set_managed(obj, managed | _take(theirs, None, changed, change.removed))
+    set_managers(obj, managed | _take(theirs, None, changed, change.removed))
 
 
 def _conflicts(managed: Managed, changed: Trie, but: Manager | None = None) -> dict[Manager, Trie]:
@@ -387,7 +387,7 @@ def apply(
         result[identity] = replace(result[identity], time=time)
     # `live` shares its metadata with the result, and must not get the new managedFields.
     merged = {**merged, "metadata": dict(merged.get("metadata") or {})}
-    _set_managed(merged, result)
+    set_managers(merged, result)
     return merged
 
 

@@ -114,6 +114,7 @@ class Call:
     spelling: str = ""  # the source text of the field that is kept verbatim (`verbs/verbatim.py`)
     reservation: Reservation | None = None  # the allocations of a Service's write (`verbs/allocating.py`)
     webhooks_s: float = 0.0  # the time spent waiting for admission webhooks
+    has_empty_overhead: bool = False  # A pod came with `overhead: {}`, which admission tells apart from none.
 
     def context(self) -> Context:
         """Return the facts about the request that strategies may use."""

@@ -13,7 +13,7 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Any, TypeVar
 
-from kubette.stdx import go_durations
+from kubette.stdx import go_booleans, go_durations
 
 
 class FlagError(Exception):
@@ -44,10 +44,8 @@ def format_duration(seconds: float) -> str:
 
 def parse_bool(text: str) -> bool:
     """Go's strconv.ParseBool."""
-    if text in ("1", "t", "T", "TRUE", "true", "True"):
-        return True
-    if text in ("0", "f", "F", "FALSE", "false", "False"):
-        return False
+    if text in go_booleans.WORDS:
+        return go_booleans.WORDS[text]
     raise ValueError(f'strconv.ParseBool: parsing "{text}": invalid syntax')
 
 

@@ -57,6 +57,10 @@ class Request(Protocol):
     @property
     def subresource(self) -> str: ...
 
+    @property
+    def has_empty_overhead(self) -> bool:
+        """Return whether the client has sent a pod with `overhead: {}`, which decoding has dropped."""
+
     def waited_for_webhooks(self, seconds: float) -> None:
         """Note time that does not count against the server's own latency."""
 

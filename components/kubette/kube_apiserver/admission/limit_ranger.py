@@ -1,6 +1,6 @@
 """LimitRanger: defaults and bounds of a namespace for containers, pods and claims."""
 
-from kubette.apimachinery import field_errors, k8s
+from kubette.apimachinery import field_errors, k8s, meta
 from kubette.kube_apiserver.admission import limit_range
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, ListerPlugin, Operation, forbidden
 
@@ -16,6 +16,8 @@ class LimitRanger(ListerPlugin):
     def handles(self, attrs: AdmissionAttributes) -> bool:
         if attrs.group or attrs.operation not in (Operation.create, Operation.update):
             return False
+        if attrs.old_object is not None and meta.is_being_deleted(attrs.old_object):
+            return False  # A newer limit must not keep a claim from losing its finalizers.
         if attrs.resource == "pods":
             return attrs.subresource == ("resize" if attrs.operation is Operation.update else "")
         return attrs.resource == "persistentvolumeclaims" and not attrs.subresource

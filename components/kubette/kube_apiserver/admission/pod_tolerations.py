@@ -4,6 +4,7 @@ plugin/pkg/admission/podtolerationrestriction).
 
 from typing import cast
 
+from kubette.api import qos
 from kubette.apimachinery import codec, k8s
 from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Operation, Plugin, forbidden
@@ -16,6 +17,8 @@ ALLOWED = "scheduler.alpha.kubernetes.io/tolerationsWhitelist"
 
 def covers(allowed: k8s.Toleration, toleration: k8s.Toleration) -> bool:
     """Return whether the allowed toleration includes the other one."""
+    if allowed == toleration:
+        return True
     exists = allowed.get("operator") == "Exists"
     if allowed.get("key", "") != toleration.get("key", "") and (allowed.get("key") or not exists):
         return False
@@ -25,9 +28,20 @@ def covers(allowed: k8s.Toleration, toleration: k8s.Toleration) -> bool:
     wanted_s = toleration.get("tolerationSeconds")
     if allowed.get("effect") == "NoExecute" and limit_s is not None and (wanted_s is None or wanted_s > limit_s):
         return False
-    return exists or (
-        toleration.get("operator", "Equal") == "Equal" and allowed.get("value", "") == toleration.get("value", "")
-    )
+    # As upstream, a toleration that leaves its operator out is covered only by an equal one, or by `Exists`.
+    return exists or (toleration.get("operator") == "Equal" and allowed.get("value", "") == toleration.get("value", ""))
+
+
+def add(spec: k8s.PodSpec, more: list[k8s.Toleration]) -> None:
+    """Add tolerations to a pod, and leave out all that another one covers."""
+    waiting = [*(spec.get("tolerations") or ()), *more]
+    kept: list[k8s.Toleration] = []
+    for index, toleration in enumerate(waiting):
+        later = [one for one in waiting[index + 1 :] if one != toleration]
+        if not _is_allowed(toleration, kept + later):
+            kept.append(toleration.copy())
+    if kept:
+        spec["tolerations"] = kept
 
 
 class PodTolerationRestriction(Plugin):
@@ -53,20 +67,17 @@ class PodTolerationRestriction(Plugin):
         return [cast(k8s.Toleration, one) for one in found if isinstance(one, dict)] if isinstance(found, list) else []
 
     async def admit(self, attrs: AdmissionAttributes[k8s.Pod]) -> None:
-        if attrs.operation is not Operation.create:
-            return
         assert attrs.object is not None
-        defaults = await self._of_namespace(attrs, DEFAULTS)
-        given = attrs.object["spec"].get("tolerations") or []
-        if defaults is None:
-            defaults = self._config.get("default") or []
-        more = []
-        for default in defaults:
-            is_covered = any(covers(toleration, default) for toleration in given)
-            if not is_covered:
-                more.append(default)
+        spec = attrs.object["spec"]
+        more: list[k8s.Toleration] = []
+        if attrs.operation is Operation.create:
+            defaults = await self._of_namespace(attrs, DEFAULTS)
+            more += (self._config.get("default") or []) if defaults is None else defaults
+        if qos.qos_class(attrs.object) != "BestEffort":
+            more.append({"key": "node.kubernetes.io/memory-pressure", "operator": "Exists", "effect": "NoSchedule"})
         if more:
-            attrs.object["spec"]["tolerations"] = [*given, *more]
+            add(spec, more)
+        await self.validate(attrs)
 
     async def validate(self, attrs: AdmissionAttributes[k8s.Pod]) -> None:
         assert attrs.object is not None

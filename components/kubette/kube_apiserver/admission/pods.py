@@ -6,10 +6,10 @@ from collections.abc import Iterator
 from kubette.api.mirror_pod import MIRROR_ANNOTATION
 from kubette.api.pod_containers import without_ephemeral
 from kubette.api.pod_references import api_resources
-from kubette.apimachinery import k8s
+from kubette.apimachinery import k8s, meta
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, ListerPlugin, Operation, Plugin, forbidden
 from kubette.kube_apiserver.lister import Lister
-from kubette.stdx import polling
+from kubette.stdx import go_booleans, polling
 from kubette.stdx.mappings import get_in
 
 _TOKEN_VOLUME = "kube-api-access-"
@@ -41,7 +41,12 @@ class ServiceAccount(OnPodCreate):
         self._lister = lister
         self._rng = rng
 
+    def handles(self, attrs: AdmissionAttributes) -> bool:
+        return attrs.creates("", "pods") or attrs.subresource == "ephemeralcontainers"
+
     async def admit(self, attrs: AdmissionAttributes[k8s.Pod]) -> None:
+        if attrs.subresource:
+            return
         pod = attrs.object
         assert pod is not None
         spec = pod["spec"]
@@ -50,28 +55,43 @@ class ServiceAccount(OnPodCreate):
             return
         name = spec.get("serviceAccountName") or "default"
         spec["serviceAccountName"] = spec["serviceAccount"] = name
-        account = await self._account(attrs.namespace, name)
-        if account is None:
-            raise forbidden(
-                attrs, f'error looking up service account {attrs.namespace}/{name}: serviceaccount "{name}" not found'
-            )
-        if get_in(account["metadata"], "annotations", _ENFORCE_SECRETS) == "true":
-            fault = next(unmountable(account, spec), None)
-            if fault is not None:
-                raise forbidden(attrs, fault)
+        account = await self._account(attrs, name)
+        if _limits_secrets(account):
+            _refuse_first(attrs, unmountable(account, spec))
         if spec.get("automountServiceAccountToken", account.get("automountServiceAccountToken", True)):
             self._mount_token(spec)
         if not spec.get("imagePullSecrets") and account.get("imagePullSecrets"):
             spec["imagePullSecrets"] = list(account["imagePullSecrets"])
 
-    async def _account(self, namespace: str, name: str) -> k8s.ServiceAccount | None:
+    async def validate(self, attrs: AdmissionAttributes[k8s.Pod]) -> None:
+        """Check ephemeral containers. Check a new pod again, because a webhook may have had the last word."""
+        pod = attrs.object
+        assert pod is not None
+        spec = pod["spec"]
+        if is_mirror(pod) and not attrs.subresource:
+            _check_mirror(attrs, pod)
+            return
+        if not spec.get("serviceAccountName"):
+            raise forbidden(attrs, f"no service account specified for pod {attrs.namespace}/{meta.name(pod)}")
+        account = await self._account(attrs, spec["serviceAccountName"])
+        if not _limits_secrets(account):
+            return
+        if attrs.subresource:
+            for container in spec.get("ephemeralContainers") or ():
+                _refuse_first(attrs, _unlisted_variables(account, container, "ephemeral container"))
+        else:
+            _refuse_first(attrs, unmountable(account, spec))
+
+    async def _account(self, attrs: AdmissionAttributes, name: str) -> k8s.ServiceAccount:
         """Return the account. The default one is awaited, because a new namespace gets it from a controller."""
         attempts = _ACCOUNT_ATTEMPTS if name == "default" else 1
         async for _ in polling.Attempts(pause=_ACCOUNT_INTERVAL_S, count_max=attempts):
-            found: k8s.ServiceAccount | None = await self._lister.get("", "serviceaccounts", namespace, name)
+            found: k8s.ServiceAccount | None = await self._lister.get("", "serviceaccounts", attrs.namespace, name)
             if found is not None:
                 return found
-        return None
+        raise forbidden(
+            attrs, f'error looking up service account {attrs.namespace}/{name}: serviceaccount "{name}" not found'
+        )
 
     def _mount_token(self, spec: k8s.PodSpec) -> None:
         wanting = [container for container in without_ephemeral(spec) if not _has_token_mount(container)]
@@ -116,31 +136,49 @@ def _has_token_mount(container: k8s.Container) -> bool:
     return any(mount.get("mountPath") == _TOKEN_PATH for mount in container.get("volumeMounts") or ())
 
 
+def _limits_secrets(account: k8s.ServiceAccount) -> bool:
+    return go_booleans.WORDS.get(meta.annotations(account).get(_ENFORCE_SECRETS, ""), False)
+
+
+def _refuse_first(attrs: AdmissionAttributes, faults: Iterator[str]) -> None:
+    if fault := next(faults, ""):
+        raise forbidden(attrs, fault)
+
+
 def unmountable(account: k8s.ServiceAccount, spec: k8s.PodSpec) -> Iterator[str]:
     """Yield upstream's message for each Secret that the pod uses and its service account does not list."""
-    allowed = {one.get("name") for one in account.get("secrets") or ()}
-    why = f"is not allowed because service account {account['metadata']['name']} does not reference that"
     for volume in spec.get("volumes") or ():
-        name = get_in(volume, "secret", "secretName")
-        if name and name not in allowed:
-            yield f'volume with secret.secretName="{name}" {why} secret'
+        if "secret" in volume:
+            yield from _unlisted(account, "volume with", volume["secret"].get("secretName", ""))
     for containers, noun in ((spec.get("initContainers"), "init container"), (spec.get("containers"), "container")):
         for container in containers or ():
-            for variable in container.get("env") or ():
-                name = get_in(variable, "valueFrom", "secretKeyRef", "name")
-                if name and name not in allowed:
-                    yield (
-                        f"{noun} {container['name']} with envVar {variable['name']} referencing "
-                        f'secret.secretName="{name}" {why} secret'
-                    )
-            for source in container.get("envFrom") or ():
-                name = get_in(source, "secretRef", "name")
-                if name and name not in allowed:
-                    yield f'{noun} {container["name"]} with envFrom referencing secret.secretName="{name}" {why} secret'
+            yield from _unlisted_variables(account, container, noun)
     pulled = {one.get("name") for one in account.get("imagePullSecrets") or ()}
     for number, secret in enumerate(spec.get("imagePullSecrets") or ()):
         if secret.get("name") not in pulled:
-            yield f'imagePullSecrets[{number}].name="{secret.get("name")}" {why} imagePullSecret'
+            yield f'imagePullSecrets[{number}].name="{secret.get("name", "")}" {_why_not(account)} imagePullSecret'
+
+
+def _unlisted_variables(
+    account: k8s.ServiceAccount, container: k8s.Container | k8s.EphemeralContainer, noun: str
+) -> Iterator[str]:
+    who = f"{noun} {container.get('name', '')}"
+    for variable in container.get("env") or ():
+        if (reference := get_in(variable, "valueFrom", "secretKeyRef")) is not None:
+            use = f"{who} with envVar {variable.get('name', '')} referencing"
+            yield from _unlisted(account, use, reference.get("name", ""))
+    for source in container.get("envFrom") or ():
+        if "secretRef" in source:
+            yield from _unlisted(account, f"{who} with envFrom referencing", source["secretRef"].get("name", ""))
+
+
+def _unlisted(account: k8s.ServiceAccount, use: str, secret: str) -> Iterator[str]:
+    if all(one.get("name", "") != secret for one in account.get("secrets") or ()):
+        yield f'{use} secret.secretName="{secret}" {_why_not(account)} secret'
+
+
+def _why_not(account: k8s.ServiceAccount) -> str:
+    return f"is not allowed because service account {meta.name(account)} does not reference that"
 
 
 class Priority(ListerPlugin):
@@ -158,7 +196,7 @@ class Priority(ListerPlugin):
             return
         for other in await self._lister.list("scheduling.k8s.io", "priorityclasses"):
             name = other["metadata"]["name"]
-            if other.get("globalDefault") and name != attrs.name:
+            if other.get("globalDefault") and (name != attrs.name or attrs.operation is Operation.create):
                 raise forbidden(attrs, f"PriorityClass {name} is already marked as default. Only one default can exist")
 
     async def admit(self, attrs: AdmissionAttributes[k8s.Pod]) -> None:
@@ -179,10 +217,10 @@ class Priority(ListerPlugin):
                 raise forbidden(attrs, f"no PriorityClass with name {name} was found")
         else:
             classes: list[k8s.PriorityClass] = await self._lister.list("scheduling.k8s.io", "priorityclasses")
-            found = min((c for c in classes if c.get("globalDefault")), key=lambda c: c["value"], default=None)
+            found = min((c for c in classes if c.get("globalDefault")), key=lambda c: c.get("value", 0), default=None)
             if found is not None:
                 spec["priorityClassName"] = found["metadata"]["name"]
-        value = found["value"] if found else 0
+        value = found.get("value", 0) if found else 0
         if spec.get("priority") not in (None, value):
             raise forbidden(
                 attrs,

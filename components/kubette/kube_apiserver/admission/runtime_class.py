@@ -4,6 +4,7 @@ plugin/pkg/admission/runtimeclass).
 
 from kubette.api import pod_resources
 from kubette.apimachinery import k8s
+from kubette.kube_apiserver.admission import pod_tolerations
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, ListerPlugin, forbidden
 from kubette.kube_apiserver.admission.pods import OnPodCreate
 from kubette.stdx.mappings import get_in
@@ -15,20 +16,32 @@ class RuntimeClass(OnPodCreate, ListerPlugin):
     async def admit(self, attrs: AdmissionAttributes[k8s.Pod]) -> None:
         assert attrs.object is not None
         spec = attrs.object["spec"]
-        found: k8s.RuntimeClass | None = None
-        name = spec.get("runtimeClassName")
-        if name:
-            found = await self._lister.get("node.k8s.io", "runtimeclasses", "", name)
-            if found is None:
-                raise forbidden(attrs, f'pod rejected: RuntimeClass "{name}" not found')
-        overhead = get_in(found, "overhead", "podFixed")
-        if overhead:
-            if spec.get("overhead") and pod_resources.amounts(spec["overhead"]) != pod_resources.amounts(overhead):
-                raise forbidden(attrs, "pod rejected: Pod's Overhead doesn't match RuntimeClass's defined Overhead")
+        found = await self._class_of(attrs, spec)
+        if "overhead" in found and spec.get("overhead"):
+            _check_overhead(attrs, spec, found)
+        if overhead := get_in(found, "overhead", "podFixed"):
             spec["overhead"] = dict(overhead)
-        elif spec.get("overhead"):
+        if "scheduling" in found:
+            self._schedule(attrs, spec, found["scheduling"])
+
+    async def validate(self, attrs: AdmissionAttributes[k8s.Pod]) -> None:
+        assert attrs.object is not None
+        spec = attrs.object["spec"]
+        found = await self._class_of(attrs, spec)
+        if "overhead" in found:
+            _check_overhead(attrs, spec, found)
+        elif "overhead" in spec or attrs.request.has_empty_overhead:
             raise forbidden(attrs, "pod rejected: Pod Overhead set without corresponding RuntimeClass defined Overhead")
-        self._schedule(attrs, spec, (found or {}).get("scheduling") or {})
+
+    async def _class_of(self, attrs: AdmissionAttributes, spec: k8s.PodSpec) -> k8s.RuntimeClass:
+        """Return the pod's class, which is empty if the pod names none."""
+        name = spec.get("runtimeClassName")
+        if not name:
+            return {}
+        found: k8s.RuntimeClass | None = await self._lister.get("node.k8s.io", "runtimeclasses", "", name)
+        if found is None:
+            raise forbidden(attrs, f'pod rejected: RuntimeClass "{name}" not found')
+        return found
 
     @staticmethod
     def _schedule(attrs: AdmissionAttributes, spec: k8s.PodSpec, scheduling: k8s.Scheduling) -> None:
@@ -44,6 +57,9 @@ class RuntimeClass(OnPodCreate, ListerPlugin):
                 raise forbidden(attrs, f"conflict: {conflict}")
         if wanted:
             spec["nodeSelector"] = {**selector, **wanted}
-        more = [one for one in scheduling.get("tolerations") or () if one not in (spec.get("tolerations") or ())]
-        if more:
-            spec["tolerations"] = [*(spec.get("tolerations") or ()), *more]
+        pod_tolerations.add(spec, scheduling.get("tolerations") or [])
+
+
+def _check_overhead(attrs: AdmissionAttributes, spec: k8s.PodSpec, runtime_class: k8s.RuntimeClass) -> None:
+    if pod_resources.amounts(spec.get("overhead")) != pod_resources.amounts(runtime_class["overhead"].get("podFixed")):
+        raise forbidden(attrs, "pod rejected: Pod's Overhead doesn't match RuntimeClass's defined Overhead")

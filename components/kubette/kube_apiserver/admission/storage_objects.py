@@ -2,12 +2,12 @@
 and their classes.
 """
 
-from kubette.apimachinery import k8s, quantity
-from kubette.kube_apiserver.admission.defaults import newest_default
+from kubette.api import volumes
+from kubette.apimachinery import k8s, meta, quantity
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, ListerPlugin, Operation, Plugin, forbidden
 from kubette.stdx.mappings import get_in
 
-_DEFAULT = "storageclass.kubernetes.io/is-default-class"
+_CLASS_ANNOTATION = "volume.beta.kubernetes.io/storage-class"
 _FINALIZERS = {
     ("", "persistentvolumeclaims"): "kubernetes.io/pvc-protection",
     ("", "persistentvolumes"): "kubernetes.io/pv-protection",
@@ -25,10 +25,9 @@ class DefaultStorageClass(ListerPlugin):
 
     async def admit(self, attrs: AdmissionAttributes[k8s.PersistentVolumeClaim]) -> None:
         assert attrs.object is not None
-        if "storageClassName" in attrs.object["spec"]:
+        if "storageClassName" in attrs.object["spec"] or _CLASS_ANNOTATION in meta.annotations(attrs.object):
             return
-        name = newest_default(await self._lister.list("storage.k8s.io", "storageclasses"), _DEFAULT)
-        if name is not None:
+        if name := volumes.default_class(await self._lister.list("storage.k8s.io", "storageclasses")):
             attrs.object["spec"]["storageClassName"] = name
 
 
@@ -47,11 +46,11 @@ class PersistentVolumeClaimResize(ListerPlugin):
         if _size(attrs.object) <= _size(old):
             return
         if get_in(old, "status", "phase") != "Bound":
-            raise forbidden(attrs, "only bound persistent volume claims can be expanded")
+            raise forbidden(attrs, "Only bound persistent volume claims can be expanded")
         found: k8s.StorageClass | None = await self._lister.get(
-            "storage.k8s.io", "storageclasses", "", attrs.object["spec"].get("storageClassName") or ""
+            "storage.k8s.io", "storageclasses", "", volumes.class_of(old)
         )
-        if not (found or {}).get("allowVolumeExpansion"):
+        if volumes.class_of(attrs.object) != volumes.class_of(old) or not (found or {}).get("allowVolumeExpansion"):
             why = (
                 "only dynamically provisioned pvc can be resized and the storageclass that provisions the pvc "
                 "must support resize"

@@ -24,11 +24,11 @@ class PodTopologyLabels(ListerPlugin):
         assert attrs.object is not None
         target = attrs.object.get("target") or {}
         name = target.get("name") if attrs.subresource == "binding" else attrs.object["spec"].get("nodeName")
-        if not name or target.get("kind", "Node") != "Node":
+        if not name or (attrs.subresource and target.get("kind") != "Node"):
             return
         node: k8s.Node | None = await self._lister.get("", "nodes", "", name)
         labels = (node or {}).get("metadata", {}).get("labels") or {}
         found = {key: labels[key] for key in LABELS if key in labels}
         if found:
             metadata = attrs.object["metadata"]
-            metadata["labels"] = {**found, **(metadata.get("labels") or {})}
+            metadata["labels"] = {**(metadata.get("labels") or {}), **found}

@@ -1,6 +1,6 @@
 """Handles TokenReview, SelfSubjectReview and the access reviews (groups authentication and authorization).
 
-Each function takes the posted object, and returns it with its status filled in.
+Each handler takes a posted object that has passed `check`, and returns it with its status filled in.
 """
 
 from collections.abc import Awaitable, Callable, Sequence
@@ -27,12 +27,23 @@ from kubette.stdx.mappings import get_in
 Authenticate = Callable[[Credentials, Sequence[str]], Awaitable[tuple[UserInfo | None, list[str]]]]
 
 
+def check(obj: Object, namespace: str) -> None:
+    """Validate a review of any kind that was posted to this namespace. Raises BadRequest or Invalid."""
+    match obj["kind"]:
+        case "TokenReview" if not get_in(obj, "spec", "token"):
+            raise status.bad_request("token is required for TokenReview in authentication")
+        case "SelfSubjectRulesReview" if not get_in(obj, "spec", "namespace"):
+            raise status.bad_request("no namespace on request")
+        case "SelfSubjectAccessReview":
+            _check(obj, has_user=False)
+        case "SubjectAccessReview" | "LocalSubjectAccessReview":
+            _check(obj, has_user=True, namespace=namespace)
+
+
 async def token_review(obj: Object, authenticate: Authenticate, api_audiences: Sequence[str]) -> Object:
     """Handle a TokenReview. `authenticate(credentials, audiences)` returns the user and the matching audiences."""
     token = get_in(obj, "spec", "token") or ""
     audiences = get_in(obj, "spec", "audiences") or []
-    if not token:
-        raise status.bad_request("token is required for TokenReview in authentication")
     try:
         user, shared = await authenticate(Credentials({"Authorization": f"Bearer {token}"}), audiences or api_audiences)
     except Unauthorized as error:
@@ -53,7 +64,7 @@ def _attributes(user: UserInfo, spec: k8s.SelfSubjectAccessReviewSpec) -> AuthzA
             user,
             resource.get("verb", ""),
             resource.get("group", ""),
-            resource.get("version", ""),
+            resource.get("version") or "*",
             resource.get("resource", ""),
             resource.get("subresource", ""),
             resource.get("namespace", ""),
@@ -80,11 +91,13 @@ def _status(decision: Decision, spec: k8s.SelfSubjectAccessReviewSpec) -> k8s.Su
 
 def _ignored_selectors(spec: k8s.SelfSubjectAccessReviewSpec) -> list[str]:
     """Return a message for each unparsable selector. It can be ignored, since a selector only narrows a review."""
-    return [
-        f"spec.resourceAttributes.{name} ignored due to parse error"
-        for name in ("fieldSelector", "labelSelector")
-        if not _is_readable(get_in(spec, "resourceAttributes", name, default={}), of_fields=name == "fieldSelector")
-    ]
+    messages = []
+    for name, of_fields in (("fieldSelector", True), ("labelSelector", False)):
+        selector = get_in(spec, "resourceAttributes", name, default={})
+        if not _is_readable(selector, of_fields=of_fields):
+            how = "partially ignored" if request_selectors.of_review(selector, is_of_fields=of_fields) else "ignored"
+            messages.append(f"spec.resourceAttributes.{name} {how} due to parse error")
+    return messages
 
 
 def _is_readable(selector: k8s.FieldSelectorAttributes | k8s.LabelSelectorAttributes, *, of_fields: bool) -> bool:
@@ -135,6 +148,8 @@ def _check(obj: Object, *, has_user: bool, namespace: str = "") -> None:
                 "spec.resourceAttributes.namespace", resource.get("namespace") or "", "must match metadata.namespace"
             )
         )
+    if namespace and path is not None:
+        errors.append(field_errors.invalid("spec.nonResourceAttributes", path, "disallowed on this kind of request"))
     if errors:
         raise status.invalid(
             ".authorization.k8s.io",
@@ -148,8 +163,11 @@ def _selector_errors(
 ) -> list[FieldError]:
     raw = selector.get("rawSelector")
     requirements = selector.get("requirements") or []
+    errors = []
     if raw and requirements:
-        return [field_errors.invalid(f"{path}.rawSelector", raw, "may not specified at the same time as requirements")]
+        errors.append(
+            field_errors.invalid(f"{path}.rawSelector", raw, "may not specified at the same time as requirements")
+        )
     if not raw and not requirements:
         return [
             field_errors.required(
@@ -157,9 +175,9 @@ def _selector_errors(
             )
         ]
     if path.endswith("fieldSelector"):
-        return _field_errors(requirements, f"{path}.requirements")
+        return errors + _field_errors(requirements, f"{path}.requirements")
     found = object_meta.label_selector({"matchExpressions": requirements}, path)
-    return [
+    return errors + [
         replace(error, field=error.field.replace(".matchExpressions", ".requirements"))
         for error in found
         if not error.field.endswith(".operator")
@@ -189,13 +207,11 @@ def _field_errors(requirements: Sequence[k8s.FieldSelectorRequirement], path: st
 
 
 async def self_subject_access_review(obj: Object, user: UserInfo, authorizer: Authorizer) -> Object:
-    _check(obj, has_user=False)
     return obj | {"status": _status(await authorizer.authorize(_attributes(user, obj["spec"])), obj["spec"])}
 
 
 async def subject_access_review(obj: Object, authorizer: Authorizer, namespace: str = "") -> Object:
     """SubjectAccessReview; with `namespace` a LocalSubjectAccessReview of that namespace."""
-    _check(obj, has_user=True, namespace=namespace)
     spec = obj["spec"]
     extra = {k: tuple(v) for k, v in (spec.get("extra") or {}).items()}
     user = UserInfo(spec.get("user") or "", spec.get("uid") or "", tuple(spec.get("groups") or ()), extra)
@@ -205,8 +221,6 @@ async def subject_access_review(obj: Object, authorizer: Authorizer, namespace: 
 async def self_subject_rules_review(obj: Object, user: UserInfo, rbac: Chain | Rbac | None) -> Object:
     """List the rules that the authorizers give the user in a namespace, for `kubectl auth can-i --list`."""
     namespace = get_in(obj, "spec", "namespace") or ""
-    if not namespace:
-        raise status.bad_request("no namespace on request")
     if isinstance(rbac, Chain):
         found = await rbac.rules_of(user, namespace)
     else:

@@ -30,10 +30,14 @@ def validate(obj: k8s.TokenRequest, name: str) -> None:
         raise status.invalid(_KIND, name, errors)
 
 
-async def create(
-    obj: k8s.TokenRequest, namespace: str, name: str, issuer: TokenIssuer, lister: Lister, api_audiences: Sequence[str]
-) -> k8s.TokenRequest:
-    """Return the TokenRequest with a new token in its status. Raises NotFound, Conflict and BadRequest."""
+def default(obj: k8s.TokenRequest) -> None:
+    obj.setdefault("spec", {}).setdefault("expirationSeconds", _DEFAULT_EXPIRATION_S)
+
+
+async def complete(
+    obj: k8s.TokenRequest, namespace: str, name: str, lister: Lister, api_audiences: Sequence[str]
+) -> k8s.ServiceAccount:
+    """Check a request, fill in what it leaves open, and return its account. Raises Invalid, NotFound and Conflict."""
     if meta.name(obj) not in ("", name):
         error = field_errors.invalid(
             "metadata.name", meta.name(obj), "must match the service account name if specified"
@@ -46,15 +50,25 @@ async def create(
         why = f"does not match the UID of the service account ({meta.uid(account)})"
         raise status.conflict(_KIND, name, f"the UID in the token request ({meta.uid(obj)}) {why}")
     validate(obj, "")  # Upstream's message has no name.
-    spec = (obj.get("spec") or {}).copy()
-    audiences = spec.get("audiences") or list(api_audiences)
-    spec["audiences"] = audiences
-    spec["expirationSeconds"] = min(spec.get("expirationSeconds") or _DEFAULT_EXPIRATION_S, issuer.lifetime_s_max)
+    default(obj)
+    obj["spec"]["audiences"] = obj["spec"].get("audiences") or list(api_audiences)
+    meta.metadata(obj)["name"] = name
+    obj.pop("status", None)
+    return account
+
+
+async def create(
+    obj: k8s.TokenRequest, namespace: str, name: str, issuer: TokenIssuer, lister: Lister, api_audiences: Sequence[str]
+) -> k8s.TokenRequest:
+    """Return the TokenRequest with a new token in its status. Raises NotFound, Conflict and BadRequest."""
+    account = await complete(obj, namespace, name, lister, api_audiences)
+    spec = obj["spec"].copy()
+    spec["expirationSeconds"] = min(spec["expirationSeconds"], issuer.lifetime_s_max)
     bound: dict[str, dict[str, str]] = {}
     reference = spec.get("boundObjectRef")
     if reference is not None:
         bound = await _bound(reference, namespace, name, lister)
-    token, expires = issuer.issue(namespace, account, audiences, spec["expirationSeconds"], bound)
+    token, expires = issuer.issue(namespace, account, spec["audiences"], spec["expirationSeconds"], bound)
     return obj | {"spec": spec, "status": {"token": token, "expirationTimestamp": timestamps.format_time(expires)}}
 
 

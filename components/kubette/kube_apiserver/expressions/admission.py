@@ -9,6 +9,7 @@ from kubette.api.cel.library.authorizer import Answer, Answers, Asking, Question
 from kubette.api.cel.program import OUT_OF_BUDGET, Outcome, Program
 from kubette.api.cel.values import EvaluationError
 from kubette.apimachinery.objects import Object
+from kubette.kube_apiserver.auth import request_selectors
 from kubette.kube_apiserver.auth.interfaces import Authorizer, AuthzAttributes, UserInfo
 
 
@@ -113,7 +114,7 @@ async def _answered(program: Program, names: Mapping[str, Any], inputs: Inputs) 
         except Unanswered as unanswered:
             assert inputs.authorizer, "only `authorizer` asks"
             decision = await inputs.authorizer.authorize(_attributes(unanswered.question, inputs.user))
-            inputs.answers[unanswered.question] = Answer(decision.allowed, decision.reason)
+            inputs.answers[unanswered.question] = Answer(decision.allowed, decision.reason, decision.error)
 
 
 def _attributes(asked: Question, user: UserInfo) -> AuthzAttributes:
@@ -126,5 +127,14 @@ def _attributes(asked: Question, user: UserInfo) -> AuthzAttributes:
     if asked.path:
         return AuthzAttributes(user, asked.verb, path=asked.path, is_resource=False)
     return AuthzAttributes(
-        user, asked.verb, asked.group, "*", asked.resource, asked.subresource, asked.namespace, asked.name
+        user,
+        asked.verb,
+        asked.group,
+        "*",
+        asked.resource,
+        asked.subresource,
+        asked.namespace,
+        asked.name,
+        field_selector=request_selectors.of_fields(asked.field_selector),
+        label_selector=request_selectors.of_labels(asked.label_selector),
     )

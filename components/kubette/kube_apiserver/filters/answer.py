@@ -7,9 +7,9 @@ import orjson
 from aiohttp import web
 
 from kubette.apimachinery import protobuf_encoding
-from kubette.apimachinery.request_info import is_true
 from kubette.apimachinery.status import ApiError
 from kubette.kube_apiserver.filters import in_flight, negotiation
+from kubette.stdx import go_booleans
 
 JSON = "application/json"
 TEXT = "text/plain; charset=utf-8"
@@ -55,7 +55,7 @@ def refusal(retry_after_s: int) -> Answer:
 def is_read_by_people(request: web.BaseRequest) -> bool:
     """Return whether to indent JSON: for browsers, curl, wget or `?pretty=true` (apiserver's isPrettyPrint)."""
     wish = request.query.get("pretty", "")
-    return is_true(wish) if wish else request.headers.get("User-Agent", "").startswith(_HAND_TOOLS)
+    return go_booleans.WORDS.get(wish, False) if wish else request.headers.get("User-Agent", "").startswith(_HAND_TOOLS)
 
 
 def indented(answer: Answer) -> Answer:
@@ -91,7 +91,8 @@ def response(
     headers = out.headers
     headers["Audit-Id"] = audit_id
     headers["Cache-Control"] = "no-cache, private"
-    headers["Content-Type"] = answer.content_type
+    if answer.content_type:
+        headers["Content-Type"] = answer.content_type
     headers.update(answer.headers)
     for message in warnings:
         headers.add("Warning", warning_header(message))

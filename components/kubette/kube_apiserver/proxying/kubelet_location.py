@@ -66,10 +66,7 @@ def container_of(pod: k8s.Pod, name: str) -> str:
     main = [c["name"] for c in spec.get("containers") or []]
     if len(main) == 1:
         return main[0]
-    listed = f"[{' '.join(main)}]"
-    init = [c["name"] for c in spec.get("initContainers") or []]
-    if init:
-        listed += f" or one of the init containers: [{' '.join(init)}]"
+    listed = f"[{' '.join(every)}]"
     raise status.bad_request(f"a container name must be specified for pod {meta.name(pod)}, choose one of: {listed}")
 
 
@@ -86,9 +83,7 @@ def log_target(pod: k8s.Pod, query: Mapping[str, str]) -> str:
     container = container_of(pod, query.get("container", ""))
     flags = [(name, "true") for name in ("follow", "previous", "timestamps") if is_true(query.get(name))]
     values = [
-        (name, query[name])
-        for name in ("sinceSeconds", "sinceTime", "tailLines", "limitBytes", "stream")
-        if query.get(name)
+        (name, query[name]) for name in ("sinceSeconds", "sinceTime", "tailLines", "limitBytes") if query.get(name)
     ]
     given = urlencode(flags + values)
     return f"/containerLogs/{meta.namespace(pod)}/{meta.name(pod)}/{container}" + (f"?{given}" if given else "")
@@ -98,7 +93,7 @@ def stream_target(pod: k8s.Pod, subresource: str, query: Any) -> str:
     """Return the kubelet's path and query for exec, attach or port-forward. It has its own parameter names."""
     path = f"/{'portForward' if subresource == 'portforward' else subresource}/{meta.namespace(pod)}/{meta.name(pod)}"
     if subresource == "portforward":
-        given = [("port", port) for port in query.getall("ports", [])]
+        given = [("port", ",".join(query.getall("ports")))] if "ports" in query else []
         return path + (f"?{urlencode(given)}" if given else "")
     container = container_of(pod, query.get("container", ""))
     kubelet = {"stdin": "input", "stdout": "output", "stderr": "error", "tty": "tty"}

@@ -3,45 +3,42 @@
 from dataclasses import replace
 
 from kubette.apimachinery import field_errors, meta, status
+from kubette.apimachinery.gvk import GroupVersionKind
 from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.admission.interfaces import Operation
 from kubette.kube_apiserver.core import Call
 from kubette.kube_apiserver.filters.answer import Answer
 from kubette.kube_apiserver.kinds.core import pod_status
 from kubette.kube_apiserver.storage.store import Remove
-from kubette.kube_apiserver.verbs import body, options, persist, render, write
+from kubette.kube_apiserver.subresources import posted
+from kubette.kube_apiserver.verbs import persist, write
+
+_KIND = GroupVersionKind("", "v1", "Binding")
 
 
 async def create(call: Call) -> Answer:
     """POST pods/<name>/binding."""
-    schema = call.core.resources.schemas.for_gvk("", "v1", "Binding")
-    opts = options.write_options(call.query, call.request.headers.get("User-Agent", ""))
-    binding = await body.read_object(call, "v1", "Binding", schema, opts.validation)
-    given = meta.name(binding)
-    if given and given != call.info.name:
-        raise status.bad_request("name in URL does not match name in Binding object")
+    binding, opts = await posted.read(call, _KIND)
     await bind(call, binding, opts.dry_run)
-    return render.plain(call, status.success(), 201)
+    return posted.success(call)
 
 
 async def create_named_inside(call: Call) -> Answer:
     """POST bindings: the old form, where the pod is named by the Binding alone."""
-    opts = options.write_options(call.query, call.request.headers.get("User-Agent", ""))
-    binding = await body.read_object(call, "v1", "Binding", call.resource.schema, opts.validation)
+    binding, opts = await posted.read(call, _KIND)
     pods = call.core.resources.by_group("", "pods")
     assert pods is not None
     await bind(replace(call, resource=pods, info=replace(call.info, name=meta.name(binding))), binding, opts.dry_run)
-    return render.plain(call, status.success(), 201)
+    return posted.success(call)
 
 
 async def bind(call: Call, binding: Object, dry_run: bool) -> None:
     """Give a pod its node. Raises Conflict when the pod has a node already or is being deleted."""
-    write.settle_metadata(call, binding)
     attrs = write.attributes(call, Operation.create, binding, None, dry_run)
     attrs.subresource = "binding"  # This applies to the old `bindings` too.
-    await call.core.chain.admit(attrs)
-    await call.core.chain.validate(attrs)
-    binding = attrs.object or binding
+    binding = await posted.mutated(call, attrs)
+    if meta.name(binding) != call.info.name:
+        raise status.bad_request("name in URL does not match name in Binding object")
     target = binding.get("target") or {}
     errors = []
     if target.get("kind", "Node") not in ("", "Node"):
@@ -50,17 +47,17 @@ async def bind(call: Call, binding: Object, dry_run: bool) -> None:
         errors.append(field_errors.required("target.name"))
     if errors:
         raise status.invalid("Binding", call.info.name, errors)
+    await call.core.chain.validate(attrs)
+    labels = meta.labels(binding) if call.core.features["PodTopologyLabelsAdmission"] else {}
     uid = meta.uid(binding)
     version = meta.resource_version(binding)
 
     async def change(pod: Object) -> Object | Remove:
         name = meta.name(pod)
         if uid and uid != meta.uid(pod):
-            raise status.conflict(
-                "pods", name, f"Precondition failed: UID in precondition: {uid}, UID in object meta: {meta.uid(pod)}"
-            )
+            raise write.precondition_failed(call, name, "UID", uid, meta.uid(pod))
         if version and version != meta.resource_version(pod):
-            raise status.conflict("pods", name)
+            raise write.precondition_failed(call, name, "ResourceVersion", version, meta.resource_version(pod))
         if meta.is_being_deleted(pod):
             raise status.conflict("pods/binding", name, f"pod {name} is being deleted, cannot be assigned to a host")
         spec = pod["spec"]
@@ -71,7 +68,7 @@ async def bind(call: Call, binding: Object, dry_run: bool) -> None:
         if spec.get("schedulingGates"):
             raise status.conflict("pods/binding", name, f"pod {name} has non-empty .spec.schedulingGates")
         spec["nodeName"] = target["name"]
-        for key, values in (("annotations", meta.annotations(binding)), ("labels", meta.labels(binding))):
+        for key, values in (("annotations", meta.annotations(binding)), ("labels", labels)):
             if values:
                 meta.metadata(pod)[key] = {**(meta.metadata(pod).get(key) or {}), **values}
         _set_scheduled(pod, call.core.now())

@@ -6,31 +6,35 @@ The budget is decremented by compare-and-swap before the pod is deleted, so that
 from dataclasses import replace
 from typing import cast
 
-from kubette.apimachinery import k8s, meta, selectors, status
+from kubette.apimachinery import field_errors, k8s, meta, selectors, status
+from kubette.apimachinery.gvk import GroupVersionKind
 from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.admission.interfaces import Operation
 from kubette.kube_apiserver.core import Call
 from kubette.kube_apiserver.filters.answer import Answer
 from kubette.kube_apiserver.storage.store import Remove
-from kubette.kube_apiserver.verbs import body, delete, options, render, write
+from kubette.kube_apiserver.subresources import posted
+from kubette.kube_apiserver.verbs import delete, write
 from kubette.stdx.mappings import get_in
 
 DISRUPTED_PODS_MAX = 2000  # upstream's MaxDisruptedPodSize
+_EXPLAINS_SINCE_MINOR = 35
 
 
 async def create(call: Call) -> Answer:
-    schema = call.core.resources.schemas.for_gvk("policy", "v1", "Eviction")
-    opts = options.write_options(call.query, call.request.headers.get("User-Agent", ""))
-    eviction = await body.read_object(call, "policy/v1", "Eviction", schema, opts.validation)
-    if meta.name(eviction) and meta.name(eviction) != call.info.name:
-        raise status.bad_request("name in URL does not match name in Eviction object")
-    write.settle_metadata(call, eviction)
-    eviction = await write.admit_body(call, Operation.create, eviction, dry_run=opts.dry_run)
-    deleting = delete.parse_options(eviction.get("deleteOptions") or {})
-    deleting = replace(deleting, dry_run=deleting.dry_run or opts.dry_run)
+    eviction, opts = await posted.read(call, GroupVersionKind("policy", "v1", "Eviction"))
+    attrs = write.attributes(call, Operation.create, eviction, None, opts.dry_run)
+    eviction = await posted.mutated(call, attrs)
+    _check(eviction, call.info.name)
+    if opts.dry_run and "deleteOptions" in eviction:
+        eviction["deleteOptions"].setdefault("dryRun", ["All"])
+    await call.core.chain.validate(attrs)
     store = call.resource.store
     assert store is not None
     stored = (await store.get(call.info.namespace, call.info.name)).object()
+    # Upstream checks these only after it has charged the budget, which then stays charged for two minutes.
+    deleting = delete.parse_options(eviction.get("deleteOptions") or {})
+    deleting = replace(deleting, dry_run=deleting.dry_run or opts.dry_run)
     delete.check_preconditions(call, stored, deleting)
     pod = cast(k8s.Pod, stored)
     if not can_ignore_budget(pod):
@@ -43,7 +47,16 @@ async def create(call: Call) -> Answer:
     if not deleting.dry_run:
         deleting = await _mark(call, deleting)
     await delete.delete(call, deleting)
-    return render.plain(call, status.success(), 201)
+    return posted.success(call)
+
+
+def _check(eviction: Object, pod_name: str) -> None:
+    if meta.name(eviction) != pod_name:
+        raise status.bad_request("name in URL does not match name in Eviction object")
+    if get_in(eviction, "deleteOptions", delete.IGNORE_READ_ERROR):
+        why = "can not be set for pod eviction, try after removing the option"
+        error = field_errors.invalid(f"deleteOptions.{delete.IGNORE_READ_ERROR}", True, why)
+        raise status.invalid("Eviction.policy", pod_name, [error])
 
 
 async def _mark(call: Call, deleting: delete.DeleteOptions) -> delete.DeleteOptions:
@@ -56,18 +69,22 @@ async def _mark(call: Call, deleting: delete.DeleteOptions) -> delete.DeleteOpti
 
     async def change(pod: Object) -> Object | Remove:
         delete.check_preconditions(call, pod, deleting)
-        old = meta.condition(pod, "DisruptionTarget") or {}
-        since = old.get("lastTransitionTime") if old.get("status") == "True" else call.core.now()
-        new = {"type": "DisruptionTarget", "status": "True", "lastProbeTime": None, "lastTransitionTime": since}
-        new |= {"reason": "EvictionByEvictionAPI", "message": "Eviction API: evicting"}
-        conditions = pod.setdefault("status", {}).get("conditions") or []
-        pod["status"]["conditions"] = (
-            [new if each is old else each for each in conditions] if old else [*conditions, new]
-        )
+        target = {"type": "DisruptionTarget", "status": "True", "lastProbeTime": None}
+        target |= {"reason": "EvictionByEvictionAPI", "message": "Eviction API: evicting"}
+        _set_condition(pod, target, call.core.now())
         return pod
 
     marked = (await store.update(call.info.namespace, call.info.name, change)).object()
     return replace(deleting, resource_version=meta.resource_version(marked)) if deleting.resource_version else deleting
+
+
+def _set_condition(obj: Object, condition: Object, now: str) -> None:
+    """Add or replace a condition. Its time changes only with its status."""
+    old = meta.condition(obj, condition["type"]) or {}
+    since = old.get("lastTransitionTime") if old.get("status") == condition["status"] else now
+    new = condition | {"lastTransitionTime": since}
+    conditions = obj.setdefault("status", {}).get("conditions") or []
+    obj["status"]["conditions"] = [new if each is old else each for each in conditions] if old else [*conditions, new]
 
 
 def can_ignore_budget(pod: k8s.Pod) -> bool:
@@ -113,8 +130,6 @@ async def _spend(call: Call, budget: k8s.PodDisruptionBudget, pod: k8s.Pod, dry_
         if current.get("disruptionsAllowed", 0) < 0:
             why = "pdb disruptions allowed is negative"
             raise _invalid_budget(call, name, why, why)
-        if current.get("disruptionsAllowed", 0) == 0:
-            raise status.eviction_blocked(name, f"needs {desired} healthy pods and has {healthy} currently")
         disrupted = current.setdefault("disruptedPods", {})
         if len(disrupted) > DISRUPTED_PODS_MAX:
             raise _invalid_budget(
@@ -123,7 +138,12 @@ async def _spend(call: Call, budget: k8s.PodDisruptionBudget, pod: k8s.Pod, dry_
                 "DisruptedPods map too big - too many evictions not confirmed by PDB controller",
                 "too many pending evictions not confirmed by PDB controller",
             )
+        if current.get("disruptionsAllowed", 0) == 0:
+            raise status.eviction_blocked(name, _why_blocked(pdb, call.resource.minor))
         current["disruptionsAllowed"] -= 1
+        if current["disruptionsAllowed"] == 0:
+            used_up = {"type": "DisruptionAllowed", "status": "False", "reason": "InsufficientPods", "message": ""}
+            _set_condition(pdb, used_up | {"observedGeneration": current["observedGeneration"]}, call.core.now())
         disrupted[meta.name(pod)] = call.core.now()
         return pdb
 
@@ -134,8 +154,22 @@ async def _spend(call: Call, budget: k8s.PodDisruptionBudget, pod: k8s.Pod, dry_
     await store.update(meta.namespace(budget), meta.name(budget), change)
 
 
+def _why_blocked(budget: Object, minor: int) -> str:
+    healthy = budget["status"].get("currentHealthy", 0)
+    desired = budget["status"].get("desiredHealthy", 0)
+    condition = meta.condition(budget, "DisruptionAllowed") or {}
+    message = condition.get("message") if condition.get("status") == "False" else ""
+    has_failed = message and condition.get("reason") == "SyncFailed"
+    if minor < _EXPLAINS_SINCE_MINOR or (healthy <= desired and not has_failed):
+        return f"needs {desired} healthy pods and has {healthy} currently"
+    refusal = "does not allow evicting pods currently"
+    if has_failed:
+        return f"{refusal} because it failed sync: {message}"
+    return f"{refusal} ({condition.get('reason')}): {message}" if message else refusal
+
+
 def _invalid_budget(call: Call, name: str, why: str, cause: str) -> status.ApiError:
-    error = status.forbidden("poddisruptionbudgets.policy", name, why)
+    error = status.forbidden("poddisruptionbudget.policy", name, why)
     if call.resource.minor >= 37:
         message = f"The disruption budget {name} does not allow evicting pods currently: {cause}"
         error.details["causes"] = [{"reason": "DisruptionBudget", "message": message}]

@@ -1,17 +1,21 @@
 """`pods/log`, `pods/exec`, `pods/attach`, `pods/portforward`, and the proxies of pods, services and nodes."""
 
+from dataclasses import replace
 from typing import cast
+from urllib.parse import quote, unquote
 
 from aiohttp import web
+from multidict import MultiDict
 
-from kubette.apimachinery import k8s, meta, status
+from kubette.apimachinery import k8s, status
+from kubette.apimachinery.go_values import quoted
 from kubette.apimachinery.objects import Object
 from kubette.apimachinery.request_info import is_true
 from kubette.kube_apiserver.admission.interfaces import Operation
 from kubette.kube_apiserver.auth.interfaces import AuthzAttributes
 from kubette.kube_apiserver.core import Call
 from kubette.kube_apiserver.filters.answer import Answer
-from kubette.kube_apiserver.proxying import kubelet_location, node_proxy, websocket_log
+from kubette.kube_apiserver.proxying import kubelet_location, log_options, node_proxy, websocket_log
 from kubette.kube_apiserver.proxying.kubelet_location import Location
 from kubette.kube_apiserver.verbs import write
 from kubette.stdx.mappings import get_in
@@ -29,7 +33,7 @@ async def _kubelet(call: Call, pod: k8s.Pod, target: str) -> Location:
     name = kubelet_location.node_name(pod)
     node: k8s.Node | None = await call.core.lister.get("", "nodes", "", name)
     if node is None:
-        raise status.not_found("nodes", name)
+        raise status.not_found("pods", name)  # Upstream names the request's resource, though the node is missing.
     return _node_location(call, node, target)
 
 
@@ -38,29 +42,54 @@ def _node_location(call: Call, node: k8s.Node, target: str) -> Location:
     return Location("https", host, kubelet_location.kubelet_port(node), target)
 
 
-async def _admit(call: Call) -> None:
+async def _admit(call: Call) -> Object:
     """Admit a CONNECT before anything is looked up. Its object is the query, as PodExecOptions or a similar kind."""
     subresource = call.info.subresource
     query = call.request.query
+    if "dryRun" in query:
+        raise status.bad_request("dryRun is not supported")
     row = call.resource.kind.subresource(subresource)
     assert row is not None
     given: Object = {"kind": row.kind, "apiVersion": "v1"}
     if subresource == "proxy":
-        given["path"] = call.info.tail
+        given["path"] = unquote(call.info.tail)
     elif subresource == "portforward":
-        given["ports"] = [_port(port) for ports in query.getall("ports", []) for port in ports.split(",")]
+        given["ports"] = [_forwarded_port(port) for ports in query.getall("ports", []) for port in ports.split(",")]
     else:
         given |= {name: is_true(query.get(name)) for name in ("stdin", "stdout", "stderr", "tty")}
         given |= {
             "container": query.get("container"),
             "command": query.getall("command", None) if subresource == "exec" else None,
         }
-    await write.admit_body(call, Operation.connect, {name: value for name, value in given.items() if value})
+    return await write.admit_body(call, Operation.connect, {name: value for name, value in given.items() if value})
+
+
+def _forwarded_port(text: str) -> int:
+    if not (text.isascii() and text.isdecimal()):
+        why = "invalid syntax"
+    elif len(text) > 5 or int(text) > 65535:
+        why = "value out of range"
+    else:
+        return int(text)
+    raise status.bad_request(f"cannot convert to []int32: strconv.ParseUint: parsing {quoted(text)}: {why}")
+
+
+def _as_query(admitted: Object) -> MultiDict[str]:
+    """Turn a stream's options back into a query, because a webhook may have changed the command or the container."""
+    query = MultiDict[str]()
+    for name, value in admitted.items():
+        for one in value if isinstance(value, list) else [value]:
+            query.add(name, str(one))
+    return query
 
 
 async def log(call: Call) -> Streamed:
+    log_options.check(call.query, call.info.name)
     pod = await _pod(call, call.info.name)
-    location = await _kubelet(call, pod, kubelet_location.log_target(pod, call.query))
+    target = kubelet_location.log_target(pod, call.query)
+    if not get_in(pod, "spec", "nodeName"):
+        return Answer(b"", 204, content_type="")
+    location = await _kubelet(call, pod, target)
     if websocket_log.is_wanted(call.request):
         return await node_proxy.log_over_websocket(call.core.dialer, call.request, location)
     return await node_proxy.stream(call.core.dialer, call.request, location, kubelet=True, method="GET", checked=True)
@@ -68,14 +97,13 @@ async def log(call: Call) -> Streamed:
 
 async def connect(call: Call) -> Streamed:
     """exec, attach and portforward: only as an upgraded connection."""
-    await _admit(call)
+    query = _as_query(await _admit(call))
     if call.info.verb != "create" and call.core.features["AuthorizePodWebsocketUpgradeCreatePermission"]:
         await _require_create(call)
     pod = await _pod(call, call.info.name)
+    location = await _kubelet(call, pod, kubelet_location.stream_target(pod, call.info.subresource, query))
     if "upgrade" not in call.request.headers.get("Connection", "").lower():
         raise status.bad_request("Upgrade request required")
-    subresource = call.info.subresource
-    location = await _kubelet(call, pod, kubelet_location.stream_target(pod, subresource, call.query))
     return await node_proxy.upgrade(call.core.dialer, call.request, location, kubelet=True)
 
 
@@ -122,21 +150,29 @@ async def _forward(call: Call, location: Location, kubelet: bool) -> Streamed:
     return await node_proxy.stream(call.core.dialer, call.request, location, kubelet=kubelet, page_prefix=prefix)
 
 
-def split_name(text: str) -> tuple[str, str, str]:
+def split_name(text: str, noun: str = "proxy") -> tuple[str, str, str]:
     """Split `https:web:443` into scheme, name and port (upstream's SplitSchemeNamePort). Raises BadRequest."""
-    parts = text.split(":")
-    if len(parts) == 1:
-        return "http", text, ""
-    if len(parts) == 2:
-        return "http", parts[0], parts[1]
-    if len(parts) == 3 and parts[0] in ("", "http", "https"):
-        return parts[0] or "http", parts[1], parts[2]
-    raise status.bad_request(f"invalid request {text!r}")
+    match text.split(":"):
+        case [name]:
+            return "http", name, ""
+        case [name, port] if name:
+            return "http", name, port
+        case ["" | "http" | "https" as scheme, name, port] if name:
+            return scheme or "http", name, port
+    raise status.bad_request(f"invalid {noun} request {quoted(text)}")
+
+
+async def _admit_proxy(call: Call) -> Call:
+    """Admit a request to a proxy, and return it with the path that admission has left."""
+    path = (await _admit(call)).get("path", "")
+    if path == unquote(call.info.tail):
+        return call
+    return replace(call, info=replace(call.info, tail="/" + quote(path.removeprefix("/"))))
 
 
 async def proxy_node(call: Call) -> Streamed:
-    await _admit(call)
-    scheme, name, port = split_name(call.info.name)
+    call = await _admit_proxy(call)
+    scheme, name, port = split_name(call.info.name, "node")
     node: k8s.Node | None = await call.core.lister.get("", "nodes", "", name)
     if node is None:
         raise status.not_found("nodes", name)
@@ -154,8 +190,8 @@ def _port(text: str) -> int:
 
 
 async def proxy_pod(call: Call) -> Streamed:
-    await _admit(call)
-    scheme, name, port = split_name(call.info.name)
+    call = await _admit_proxy(call)
+    scheme, name, port = split_name(call.info.name, "pod")
     pod = await _pod(call, name)
     address = get_in(pod, "status", "podIP")
     if not address:
@@ -168,32 +204,39 @@ async def proxy_pod(call: Call) -> Streamed:
 
 async def proxy_service(call: Call) -> Streamed:
     """Proxy to a Service's ready endpoint instead of its cluster IP, so that the API server needs no kube-proxy."""
-    await _admit(call)
-    scheme, name, wanted = split_name(call.info.name)
+    call = await _admit_proxy(call)
+    scheme, name, port = split_name(call.info.name, "service")
+    port_name = await _port_name(call, name, port) if port.isdecimal() else port
+    endpoints: k8s.Endpoints | None = await call.core.lister.get("", "endpoints", call.info.namespace, name)
+    if endpoints is None:
+        raise status.not_found("services", name)
+    candidates = []
+    for subset in endpoints.get("subsets") or ():
+        for one in subset.get("ports") or ():
+            if one.get("name", "") == port_name:
+                candidates += [(address, one["port"]) for address in subset.get("addresses") or ()]
+    call.core.rng.shuffle(candidates)
+    for address, number in candidates:
+        if await _is_of_pod(call, address):
+            return await _forward(call, Location(scheme, address["ip"], number, _target(call)), kubelet=False)
+    shown = call.info.name if endpoints.get("subsets") else name
+    raise status.service_unavailable(f"no endpoints available for service {quoted(shown)}")
+
+
+async def _port_name(call: Call, service_name: str, number: str) -> str:
     store = call.resource.store
     assert store is not None
-    service = (await store.get(call.info.namespace, name)).object()
-    ports = get_in(service, "spec", "ports") or []
-    chosen = (
-        next((one for one in ports if wanted in (one.get("name"), str(one.get("port")))), None)
-        if wanted
-        else (ports[0] if len(ports) == 1 else None)
-    )
-    if chosen is None:
-        raise status.service_unavailable(f"no service port {wanted!r} found for service {name!r}")
-    slices: list[k8s.EndpointSlice] = await call.core.lister.list(
-        "discovery.k8s.io", "endpointslices", call.info.namespace
-    )
-    for one in slices:
-        if meta.labels(one).get("kubernetes.io/service-name") != name:
-            continue
-        number = next(
-            (p.get("port") for p in one.get("ports") or [] if (p.get("name") or "") == (chosen.get("name") or "")), None
-        )
-        ready = [e for e in one.get("endpoints") or [] if get_in(e, "conditions", "ready", default=True)]
-        if number and ready:
-            endpoint = call.core.rng.choice(ready)
-            return await _forward(
-                call, Location(scheme, endpoint["addresses"][0], int(number), _target(call)), kubelet=False
-            )
-    raise status.service_unavailable(f'no endpoints available for service "{name}"')
+    service = cast(k8s.Service, (await store.get(call.info.namespace, service_name)).object())
+    for port in get_in(service, "spec", "ports") or ():
+        if str(port["port"]) == number.lstrip("0"):
+            return port.get("name", "")
+    raise status.service_unavailable(f"no service port {number} found for service {quoted(service_name)}")
+
+
+async def _is_of_pod(call: Call, address: k8s.EndpointAddress) -> bool:
+    """Return whether a pod of the namespace has the address. Otherwise the proxy would lead a tenant anywhere."""
+    target = address.get("targetRef") or {}
+    if target.get("namespace") != call.info.namespace:
+        return False
+    pod: k8s.Pod | None = await call.core.lister.get("", "pods", call.info.namespace, target.get("name", ""))
+    return any(one.get("ip") == address["ip"] for one in get_in(pod, "status", "podIPs") or ())

@@ -2,25 +2,29 @@
 
 from typing import cast
 
-from kubette.apimachinery import k8s, meta, status
+from kubette.apimachinery import apply, k8s, meta, status
+from kubette.apimachinery.gvk import GroupVersionKind
 from kubette.apimachinery.objects import Object
+from kubette.apimachinery.schema import ANY
 from kubette.kube_apiserver.admission.interfaces import Operation
 from kubette.kube_apiserver.auth import reviews, token_request
 from kubette.kube_apiserver.core import Call
 from kubette.kube_apiserver.filters.answer import Answer
-from kubette.kube_apiserver.verbs import body, options, render, write
+from kubette.kube_apiserver.subresources import posted
+from kubette.kube_apiserver.verbs import render, write
 from kubette.stdx.mappings import get_in
+
+_TOKEN_REQUEST = GroupVersionKind("authentication.k8s.io", "v1", "TokenRequest")
 
 
 async def _read(call: Call) -> Object:
-    kind = call.resource.kind
-    opts = options.write_options(call.query, call.request.headers.get("User-Agent", ""))
-    obj = await body.read_object(call, kind.api_version, kind.kind, call.resource.schema, opts.validation)
-    write.settle_metadata(call, obj)
-    for name in ("creationTimestamp", "deletionGracePeriodSeconds", "deletionTimestamp", "selfLink", "uid"):
-        obj["metadata"].pop(name, None)
+    obj, opts = await posted.read(call, GroupVersionKind(*call.resource.kind.gvk))
     write.track_create(call, obj, opts)
-    return await write.admit_body(call, Operation.create, obj, dry_run=opts.dry_run)
+    attrs = write.attributes(call, Operation.create, obj, None, opts.dry_run)
+    obj = await posted.mutated(call, attrs)
+    reviews.check(obj, call.info.namespace)
+    await call.core.chain.validate(attrs)
+    return obj
 
 
 async def create(call: Call) -> Answer:
@@ -31,7 +35,7 @@ async def create(call: Call) -> Answer:
         case "TokenReview":
             answer = await reviews.token_review(obj, core.identity.authenticate_token, core.identity.audiences)
         case "SelfSubjectReview":
-            answer = reviews.self_subject_review(obj, call.user)
+            answer = reviews.self_subject_review(obj | {"metadata": {"creationTimestamp": core.now()}}, call.user)
         case "SelfSubjectAccessReview":
             answer = await reviews.self_subject_access_review(obj, call.user, core.authorizer)
         case "SubjectAccessReview":
@@ -48,15 +52,9 @@ async def create(call: Call) -> Answer:
 async def create_token(call: Call) -> Answer:
     """Handle a TokenRequest to `serviceaccounts/token`."""
     identity = call.core.identity
-    schema = call.core.resources.schemas.for_gvk("authentication.k8s.io", "v1", "TokenRequest")
-    obj = await body.read_object(call, "authentication.k8s.io/v1", "TokenRequest", schema, "Ignore")
     if identity.issuer is None:
         raise status.path_not_found()
-    meta.metadata(obj).setdefault("name", call.info.name)
-    write.settle_metadata(call, obj)
-    if not call.core.features["TokenRequestServiceAccountUIDValidation"]:
-        meta.metadata(obj).pop("uid", None)
-    obj = await write.admit_body(call, Operation.create, obj)
+    obj = await _admitted_token_request(call)
     made = await token_request.create(
         cast(k8s.TokenRequest, obj),
         call.info.namespace,
@@ -70,3 +68,25 @@ async def create_token(call: Call) -> Answer:
     if asked_s and asked_s > given_s:
         call.warn(f"requested expiration of {asked_s} seconds shortened to {given_s} seconds")
     return render.plain(call, dict(made), 201)
+
+
+async def _admitted_token_request(call: Call) -> Object:
+    core = call.core
+    obj, opts = await posted.read(call, _TOKEN_REQUEST)
+    token_request.default(cast(k8s.TokenRequest, obj))
+    schema = core.resources.schemas.for_gvk(*_TOKEN_REQUEST) or ANY
+    apply.track_update(None, obj, opts.manager, obj["apiVersion"], core.now(), schema, "token")
+    attrs = write.attributes(call, Operation.create, obj, None, opts.dry_run)
+    obj = await posted.mutated(call, attrs)
+    has_uid = core.features["TokenRequestServiceAccountUIDValidation"]
+    if not has_uid:
+        obj["metadata"].pop("uid", None)
+    request = cast(k8s.TokenRequest, obj)
+    account = await token_request.complete(
+        request, call.info.namespace, call.info.name, core.lister, core.identity.audiences
+    )
+    obj["metadata"]["creationTimestamp"] = core.now()
+    if has_uid:
+        obj["metadata"]["uid"] = meta.uid(account)
+    await core.chain.validate(attrs)
+    return obj

@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from typing import Any
 
-from kubette.apimachinery import apply, field_errors, meta, selectors, status, validation
+from kubette.apimachinery import apply, field_errors, field_set, meta, names, object_meta, selectors, status, validation
 from kubette.apimachinery.objects import Object
 from kubette.apimachinery.schema import ANY, Schema
 from kubette.kube_apiserver.admission.interfaces import Operation
@@ -13,7 +13,8 @@ from kubette.kube_apiserver.custom_schemas.scale_paths import ScalePaths
 from kubette.kube_apiserver.extensions.custom_resources.strategy import CustomStrategy
 from kubette.kube_apiserver.filters.answer import Answer
 from kubette.kube_apiserver.storage.store import Remove
-from kubette.kube_apiserver.verbs import body, options, patch, persist, render, write
+from kubette.kube_apiserver.subresources import posted, scale_managers
+from kubette.kube_apiserver.verbs import body, options, patch, persist, render, update, write
 from kubette.stdx.mappings import get_in
 
 API_VERSION = "autoscaling/v1"
@@ -84,7 +85,9 @@ def _schema(call: Call) -> Schema:
 async def replace(call: Call) -> Answer:
     opts = options.write_options(call.query, call.request.headers.get("User-Agent", ""), "UpdateOptions")
     wanted = await body.read_object(call, API_VERSION, "Scale", _schema(call), opts.validation)
-    return await _write(call, lambda current: wanted, opts)
+    write.settle_metadata(call, wanted)
+    update.check_name(call, wanted)
+    return await _write(call, lambda current: validation.copy(wanted), opts)
 
 
 async def change(call: Call) -> Answer:
@@ -96,37 +99,73 @@ async def change(call: Call) -> Answer:
     if patch_type == patch.APPLY:
         config = await patch.read_configuration(call, API_VERSION, "Scale", opts.validation)
         apply.check(config, schema)
-        return await _write(call, lambda current: {**current, **config}, opts)
+        return await _write(call, lambda current: _applied(call, current, config, opts), opts, is_apply=True)
     change = await patch.read(call, opts.validation)
     return await _write(
         call, lambda current: change.applied_to(call, current, schema, API_VERSION, "Scale", opts.validation), opts
     )
 
 
-async def _write(call: Call, make: Callable[[Object], Object], opts: options.WriteOptions) -> Answer:
+def _applied(call: Call, current: Object, config: Object, opts: options.WriteOptions) -> Object:
+    schema = _schema(call)
+    config = validation.overflowed(config, schema)
+    merged = apply.apply(current, config, opts.manager, opts.force, API_VERSION, call.core.now(), schema, "scale")
+    scale: Object = validation.copy(merged)
+    body.conform(call, scale, schema, validation.IGNORE)
+    return scale
+
+
+async def _write(
+    call: Call, make: Callable[[Object], Object], opts: options.WriteOptions, is_apply: bool = False
+) -> Answer:
+    paths = _paths(call)
+    field = field_set.of_paths(tuple(paths.spec.split(".")[1:]))
+
     async def set_replicas(old: Object) -> Object | Remove:
-        wanted = make(scale_of(call, old) | ({"spec": {"replicas": _UNSET}} if _lacks_replicas(call, old) else {}))
-        given = meta.name(wanted)
-        if given and given != meta.name(old):
-            raise status.bad_request(
-                f"the name of the object ({given}) does not match the name on the URL ({meta.name(old)})"
-            )
-        version = write.expected_version(wanted)
-        uid = meta.uid(wanted)
-        if version and version != meta.resource_version(old):
-            raise status.conflict(call.resource.kind.group_resource, meta.name(old))
-        if uid and uid != meta.uid(old):
-            raise write.precondition_failed(call, meta.name(old), "UID", uid, meta.uid(old))
-        wanted = await write.admit_body(call, Operation.update, wanted, scale_of(call, old), opts.dry_run)
-        replicas = get_in(wanted, "spec", "replicas") or 0
-        if replicas == _UNSET and _lacks_replicas(call, old):
-            raise status.bad_request(f'the spec replicas field "{_paths(call).spec}" cannot be empty')
-        if replicas < 0 and not call.resource.kind.is_custom:
-            error = field_errors.invalid("spec.replicas", replicas, "must be greater than or equal to 0")
-            raise status.invalid("Scale.autoscaling", meta.name(old), [error])
+        current = scale_of(call, old) | ({"spec": {"replicas": _UNSET}} if _lacks_replicas(call, old) else {})
+        managers = apply.managers_of(old) if is_apply else {}
+        apply.set_managers(current, scale_managers.of_scale(managers, field))
+        wanted = make(current)
+        write.settle_metadata(call, wanted)
+        update.check_name(call, wanted)
+        attrs = write.attributes(call, Operation.update, wanted, scale_of(call, old), opts.dry_run)
+        wanted = await posted.mutated(call, attrs)
         new = validation.copy(old)
-        _paths(call).set_replicas(new, replicas)
-        return await write.prepare_update(call, new, old, opts, "scale")
+        paths.set_replicas(new, _checked_replicas(call, wanted, old))
+        if is_apply:
+            version = call.resource.kind.api_version
+            apply.set_managers(new, scale_managers.of_workload(managers, field, apply.managers_of(wanted), version))
+        prepared = await write.prepare_update(call, new, old, opts, "scale", tracked=is_apply)
+        # Validating admission sees the workload's own status and metadata, whatever the client has claimed.
+        attrs.object = scale_of(call, new)
+        await call.core.chain.validate(attrs)
+        return prepared
 
     found = await persist.update(call, set_replicas, opts.dry_run)
     return render.plain(call, scale_of(call, found.object()))
+
+
+def _checked_replicas(call: Call, scale: Object, workload: Object) -> int:
+    """Return the replicas that a Scale asks for. Raises BadRequest, Invalid or Conflict."""
+    kind = call.resource.kind
+    name = meta.name(workload)
+    is_of_other = meta.uid(scale) not in ("", meta.uid(workload))
+    if is_of_other and call.info.verb == "update":
+        raise write.precondition_failed(call, name, "UID", meta.uid(scale), meta.uid(workload))
+    replicas: int = get_in(scale, "spec", "replicas") or 0
+    if replicas == _UNSET and _lacks_replicas(call, workload):
+        raise status.bad_request(f'the spec replicas field "{_paths(call).spec}" cannot be empty')
+    if not kind.is_custom:
+        errors = object_meta.validate(scale, True, names.dns1123_subdomain)
+        if replicas < 0:
+            errors.append(field_errors.invalid("spec.replicas", replicas, "must be greater than or equal to 0"))
+        if errors:
+            raise status.invalid("Scale.autoscaling", name, errors)
+        if is_of_other:
+            why = (
+                f"Precondition failed: UID in precondition: {meta.uid(scale)}, UID in object meta: {meta.uid(workload)}"
+            )
+            raise status.conflict(f"{kind.resource}/scale.{kind.group}".rstrip("."), name, why)
+    if write.expected_version(scale) not in ("", meta.resource_version(workload)):
+        raise status.conflict(kind.group_resource, name)
+    return replicas

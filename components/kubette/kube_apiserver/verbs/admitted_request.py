@@ -8,6 +8,7 @@ from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.admission.interfaces import Operation, Version
 from kubette.kube_apiserver.catalogue.definition import Definition
 from kubette.kube_apiserver.core import Call
+from kubette.kube_apiserver.verbs import render
 
 
 @dataclass(slots=True)
@@ -25,6 +26,10 @@ class AdmittedRequest:
     @property
     def subresource(self) -> str:
         return self.call.info.subresource
+
+    @property
+    def has_empty_overhead(self) -> bool:
+        return self.call.has_empty_overhead
 
     @property
     def asked(self) -> Version:
@@ -67,8 +72,10 @@ class AdmittedRequest:
         return head | {name: [value] if name == "dryRun" else value for name, value in given.items()}
 
     async def shown(self, obj: Object | None, version: Version) -> Object | None:
-        if obj is None or self.body_kind is not None:
-            return obj
+        if obj is None:
+            return None
+        if self.body_kind is not None:
+            return render.with_zero_values(self.call, obj)
         resource = self._resource_of(version)
         return resource.with_zero_values(await self.call.resource.convert(obj, resource.kind))
 
@@ -81,6 +88,7 @@ class AdmittedRequest:
     async def taken(self, changed: Object, version: Version, before: Object | None = None) -> Object:
         resource = self._resource_of(version)
         kind = version.kind
+        self.call.has_empty_overhead = False  # The object was shown without it.
         schema = resource.schema if self.body_kind is None else self.call.core.resources.schemas.for_gvk(*kind)
         changed["apiVersion"] = kind.api_version
         changed["kind"] = kind.kind

@@ -92,6 +92,8 @@ def check_kind(call: Call, obj: Object, api_version: str, kind: str) -> None:
     """Check the object's apiVersion and kind against the path, and fill them in if missing. Raises BadRequest."""
     given_version = obj.get("apiVersion") or api_version
     given_kind = obj.get("kind") or kind
+    if (given_version, kind) == ("policy/v1beta1", "Eviction"):  # Old drain tools send it, and it has the same fields.
+        given_version = api_version
     if (given_version, given_kind) != (api_version, kind):
         raise status.bad_request(
             _cannot(kind, given_kind, given_version, _why_not(call, given_version, given_kind, kind))
@@ -104,7 +106,9 @@ def _why_not(call: Call, api_version: str, kind: str, wanted: str) -> str:
     group, _, version = api_version.rpartition("/")
     if call.core.resources.schemas.for_gvk(group, version, kind) is None:
         return not_registered(api_version, kind)
-    internal = call.resource.kind.group.partition(".")[0] or "core"
+    row = call.resource.kind.subresource(call.info.subresource)
+    wanted_group = row.group if row is not None and row.group else call.resource.kind.group
+    internal = wanted_group.partition(".")[0] or "core"
     return f"converting ({version}.{kind}) to ({internal}.{wanted}): unknown conversion"
 
 
@@ -135,6 +139,8 @@ def conform(
     refuse = refusal or (lambda why, _: status.bad_request(_cannot(kind, kind, version, why)))
     check_depth(call, obj)
     check_containers(call, obj)
+    if kind == "Pod" and isinstance(spec := obj.get("spec"), dict):
+        call.has_empty_overhead = spec.get("overhead") == {}
     unknown: list[str] = []
     if schema is not None:
         try:

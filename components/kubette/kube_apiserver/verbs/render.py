@@ -123,12 +123,21 @@ def plain_bytes(call: Call, obj: Object) -> bytes:
     return protobuf_encoding.encode(obj) if call.form.is_protobuf else orjson.dumps(obj)
 
 
-def plain(call: Call, obj: Object, status: int = 200) -> Answer:
-    """Return a response with an object that is not stored, such as a review, a Scale or a Status."""
+def with_zero_values(call: Call, obj: Object) -> Object:
+    """Return an object of any built-in kind with the unset fields that Go writes."""
     schema = call.core.resources.schemas.for_gvk(*gvk.of(obj))
-    if schema is not None and not call.form.is_protobuf:
+    if schema is not None:
         obj = validation.copy(obj)
         zero_values.layout_of(schema, call.core.resources.table.minor).fill(obj)
+    return obj
+
+
+def plain(call: Call, obj: Object, status: int = 200) -> Answer:
+    """Return a response with an object that is not stored, such as a review, a Scale or a Status."""
+    if call.form.transform == "PartialObjectMetadata" and obj["kind"] != "Status":
+        obj = partial_metadata(obj, named(call)[0])
+    elif not call.form.is_protobuf:
+        obj = with_zero_values(call, obj)
     return finish(call, plain_bytes(call, obj), status)
 
 

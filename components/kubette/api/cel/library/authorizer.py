@@ -23,6 +23,8 @@ class Question:
     path: str = ""
     verb: str = ""
     service_account: tuple[str, str] | None = None  # in place of the request's user
+    field_selector: str = ""
+    label_selector: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -30,6 +32,7 @@ class Answer:
     cel_type: ClassVar[str] = "kubernetes.authorization.Decision"
     is_allowed: bool
     reason: str
+    error: str = ""
 
 
 Answers = dict[Question, Answer]
@@ -115,13 +118,19 @@ OVERLOADS = [
     ),
     overload(f".allowed({_ANSWER}) bool", lambda answer: answer.is_allowed),
     overload(f".reason({_ANSWER}) string", lambda answer: answer.reason),
-    # A known weakness: if an authorization webhook fails, the expression sees only the resulting decision.
-    overload(f".errored({_ANSWER}) bool", lambda _: False),
-    overload(f".error({_ANSWER}) string", lambda _: ""),
+    overload(f".errored({_ANSWER}) bool", lambda answer: bool(answer.error)),
+    overload(f".error({_ANSWER}) string", lambda answer: answer.error),
 ]
-# A known weakness: a selector is charged for, but is not passed to the Node authorizer or to a webhook.
 _SELECTOR = by_size(lambda _, size: LIST_COST + scan(size) + math.ceil(size / 2) * (LIST_COST + OBJECT_COST))
 SELECTORS = [
-    overload(f".{name}({_RESOURCE}, string) {_RESOURCE}", lambda asking, _: asking, _SELECTOR)
-    for name in ("fieldSelector", "labelSelector")
+    overload(
+        f".fieldSelector({_RESOURCE}, string) {_RESOURCE}",
+        lambda asking, text: _further(ResourceCheck, asking, field_selector=text),
+        _SELECTOR,
+    ),
+    overload(
+        f".labelSelector({_RESOURCE}, string) {_RESOURCE}",
+        lambda asking, text: _further(ResourceCheck, asking, label_selector=text),
+        _SELECTOR,
+    ),
 ]

@@ -10,12 +10,9 @@ from kubette.api.cel import values
 from kubette.api.cel.library.overload import UNKNOWN, Operand, Overload, Price, by_size, overload, reserve, scan
 from kubette.api.cel.values import NONE, EvaluationError, Optional, UnorderedList, checked_int, checked_uint, size_of
 from kubette.apimachinery import go_values
+from kubette.stdx import go_booleans
 
 _NUMBERS = ("int", "uint", "double")
-_TRUTHS = {
-    **dict.fromkeys(("1", "t", "T", "true", "True", "TRUE"), True),
-    **dict.fromkeys(("0", "f", "F", "false", "False", "FALSE"), False),
-}
 _SMALL_TYPES = ("net.", "kubernetes.Quantity", "kubernetes.Semver", "kubernetes.authorization.")
 
 
@@ -168,9 +165,9 @@ def _double_of_text(text: str) -> float:
 
 
 def _bool_of_text(text: str) -> bool:
-    if text not in _TRUTHS:
+    if text not in go_booleans.WORDS:
         raise unconvertible("bool")
-    return _TRUTHS[text]
+    return go_booleans.WORDS[text]
 
 
 def text_of_bytes(raw: bytes) -> str:
