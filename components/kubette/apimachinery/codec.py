@@ -80,11 +80,12 @@ def _too_deep(body: bytes) -> bool:
     return False
 
 
-def decode_yaml(body: bytes, duplicates: list[str] | None = None) -> Any:
+def decode_yaml(body: bytes, duplicates: list[str] | None = None, is_request: bool = False) -> Any:
     """Decode the first YAML document. Raises CodecError, also for a repeated key unless `duplicates` collects those."""
     try:
-        # JSON is YAML, too, and may have halves of surrogate pairs.
-        found = next(go_yaml.documents(_mended(body) if rb"\u" in body else body), None)
+        # A file may be JSON with halves of surrogate pairs.
+        content = _mended(body) if rb"\u" in body and not is_request else body
+        found = next(go_yaml.documents(content, is_request), None)
     except go_yaml.YamlError as error:
         raise CodecError(f"error converting YAML to JSON: {error}") from None
     if found is None:
@@ -108,7 +109,7 @@ def decode_object(body: bytes, media_type: str = JSON, *, find_duplicates: bool 
         raise CodecError(f"request body is too large: limit is {BODY_BYTES_MAX}")
     repeated: list[str] = []
     if media_type == YAML:
-        obj = decode_yaml(body, repeated)
+        obj = decode_yaml(body, repeated, is_request=True)
     else:
         obj = decode_json(body)
         if find_duplicates and may_repeat(body, obj):

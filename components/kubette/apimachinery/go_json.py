@@ -1,7 +1,4 @@
-"""Pure: finds the syntax error that Go's encoding/json reports for invalid JSON.
-
-Use it only for texts that have already failed to parse.
-"""
+"""Pure: the syntax errors that Go's encoding/json reports, and the way in which it escapes strings."""
 
 import json
 import re
@@ -11,14 +8,26 @@ _NUMBER = re.compile(r"-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?")
 _NUMBER_BEGUN = re.compile(r"-?(?:0|[1-9]\d*)?(?:\.\d*)?(?:[eE][+-]?\d*)?")
 _LITERALS = {"t": "true", "f": "false", "n": "null"}
 END = "unexpected end of JSON input"
+_STRING = re.compile(r'"(?:[^"\\]++|\\.)*+"')
+_ESCAPED_FOR_HTML = {ord(char): f"\\u{ord(char):04x}" for char in "<>&\u2028\u2029"}
 
 
 class _Fault(Exception):
     pass
 
 
+def spelt_differently(text: str) -> set[str]:
+    """Return the strings of a valid JSON text that it never escapes as Go would."""
+    literals = set(_STRING.findall(text))
+    values = {json.loads(literal) for literal in literals}
+    return {one for one in values if json.dumps(one, ensure_ascii=False).translate(_ESCAPED_FOR_HTML) not in literals}
+
+
 def fault(text: str) -> str:
-    """Return Go's message for the first JSON syntax error, or an empty string if there is none."""
+    """Return Go's message for the first JSON syntax error, or an empty string if there is none.
+
+    This is slow, so use it only for texts that have already failed to parse.
+    """
     try:
         at = _space(text, _value(text, _space(text, 0)))
         if at < len(text):

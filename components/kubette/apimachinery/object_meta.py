@@ -10,6 +10,8 @@ from kubette.stdx.mappings import get_in
 
 OBJECT_META = "io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta"  # its name among the schemas
 ANNOTATIONS_SIZE_MAX = 256 * 1024
+MANAGER_BYTES_MAX = 128
+_SUBRESOURCE_BYTES_MAX = 256
 
 
 def generated_name(
@@ -47,6 +49,7 @@ def validate(
     errors += annotations(metadata.get("annotations"), child(path, "annotations"))
     errors += _owner_references(metadata.get("ownerReferences") or [], child(path, "ownerReferences"))
     errors += _finalizers(metadata.get("finalizers") or [], child(path, "finalizers"))
+    errors += _managed_fields(metadata.get("managedFields") or [], path)
     return errors
 
 
@@ -79,7 +82,35 @@ def validate_update(obj: Mapping[str, Any], old: Mapping[str, Any], path: str = 
     errors += annotations(metadata.get("annotations"), child(path, "annotations"))
     errors += _owner_references(metadata.get("ownerReferences") or [], child(path, "ownerReferences"))
     errors += _finalizers(metadata.get("finalizers") or [], child(path, "finalizers"))
+    errors += _managed_fields(metadata.get("managedFields") or [], path)
     return errors
+
+
+def _managed_fields(entries: list[k8s.ManagedFieldsEntry], metadata_path: str) -> list[FieldError]:
+    errors = []
+    for index, entry in enumerate(entries):
+        path = f"{metadata_path}.managedFields[{index}]"
+        if (operation := entry.get("operation", "")) not in ("Apply", "Update"):
+            errors.append(field_errors.invalid(f"{path}.operation", operation, "must be `Apply` or `Update`"))
+        if entry.get("fieldsType", "FieldsV1") != "FieldsV1":
+            errors.append(field_errors.invalid(f"{path}.fieldsType", entry["fieldsType"], "must be `FieldsV1`"))
+        errors += field_manager(entry.get("manager", ""), f"{path}.manager")
+        if len(entry.get("subresource", "").encode()) > _SUBRESOURCE_BYTES_MAX:
+            errors.append(field_errors.too_long(f"{path}.subresource", _SUBRESOURCE_BYTES_MAX))
+    return errors
+
+
+def field_manager(name: str, path: str) -> list[FieldError]:
+    """Validate the name of a field manager."""
+    if len(name.encode()) > MANAGER_BYTES_MAX:
+        return [field_errors.too_long(path, MANAGER_BYTES_MAX)]
+    if name.isprintable():
+        return []
+    return [
+        field_errors.invalid(path, name, f"invalid character U+{ord(char):04X} (at position {len(name[:at].encode())})")
+        for at, char in enumerate(name)
+        if not char.isprintable()
+    ]
 
 
 def labels(found: dict[str, str] | None, path: str) -> list[FieldError]:
@@ -108,20 +139,21 @@ def _owner_references(references: list[k8s.OwnerReference], path: str) -> list[F
     controller = ""
     for reference in references:
         api_version = str(reference.get("apiVersion") or "")
-        if not api_version:
+        if not api_version.rpartition("/")[2] or api_version.count("/") > 1:
             errors.append(field_errors.invalid(child(path, "apiVersion"), api_version, "version must not be empty"))
         missing = [name for name in ("kind", "name", "uid") if not reference.get(name)]
         errors += [field_errors.invalid(child(path, name), "", "must not be empty") for name in missing]
-        if (api_version, reference.get("kind")) == ("v1", "Event"):
+        if (api_version.removeprefix("/"), reference.get("kind")) == ("v1", "Event"):
             errors.append(field_errors.invalid(path, reference, "/v1, Kind=Event is disallowed from being an owner"))
         if reference.get("controller"):
+            named = f"{reference.get('kind', '')}/{reference.get('name', '')}"
             if controller:
                 text = (
                     f'Only one reference can have Controller set to true. Found "true" in references for {controller} '
-                    f"and {reference.get('name')}"
+                    f"and {named}"
                 )
                 errors.append(field_errors.invalid(path, references, text))
-            controller = str(reference.get("name"))
+            controller = controller or named
     return errors
 
 

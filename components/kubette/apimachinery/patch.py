@@ -4,6 +4,8 @@ patch marks).
 Arguments are not changed; results share unchanged parts with them, so treat both as read-only.
 """
 
+import re
+from dataclasses import dataclass
 from typing import Any
 
 import orjson
@@ -16,6 +18,15 @@ from kubette.apimachinery.validation import copy
 JSON_PATCH_OPERATIONS_MAX = 10_000
 # The limit on the total size that `copy` operations add. Forty of them could double a kilobyte to a petabyte.
 JSON_PATCH_COPY_BYTES_MAX = 3 * 1024 * 1024
+# The operations, and how each one says that the parent of its path does not exist.
+_MISSING = {
+    "add": 'doc is missing path: "{}"',
+    "remove": 'doc is missing path: "{}"',
+    "replace": "doc is missing path: {}",
+    "move": "doc is missing destination path: {}",
+    "copy": "doc is missing destination path: {}",
+    "test": "is missing path: {}",
+}
 
 
 class PatchError(ValueError):
@@ -46,7 +57,7 @@ def check_operations(operations: object) -> None:
                 f"json: cannot unmarshal {go_values.kind(operation)} into Go value of type handlers.jsonPatchOp"
             )
         for name in ("op", "from", "path"):
-            if not isinstance(operation.get(name, ""), str):
+            if not isinstance(operation.get(name), str | None):
                 raise PatchError(
                     f"json: cannot unmarshal {go_values.kind(operation[name])} into Go struct field "
                     f"jsonPatchOp.{name} of type string"
@@ -62,11 +73,11 @@ def json_patch(doc: dict[str, Any], operations: list[dict[str, Any]]) -> dict[st
     copied = 0
     for operation in operations:
         if operation.get("op") == "copy":
-            copied += _size(_get(out, str(operation.get("from")), "copy"))
+            copied += _size(_source(out, operation).get())
             if copied > JSON_PATCH_COPY_BYTES_MAX:
                 raise PatchError(
                     f"Unable to complete the copy, the accumulated size increase of copy is {copied}, "
-                    "exceeding the limit"
+                    f"exceeding the limit {JSON_PATCH_COPY_BYTES_MAX}"
                 )
         out = _operate(out, operation)
     return out
@@ -79,111 +90,107 @@ def _size(value: object) -> int:
         raise PatchError("exceeded max depth") from None
 
 
+@dataclass(frozen=True, slots=True)
+class _Place:
+    """A key of a map or an index of a list. `context` is how errors about it begin.
+
+    Upstream's library goes beyond the RFC: a negative index counts from the end, and an absent key reads as null.
+    """
+
+    holder: dict[str, Any] | list[Any]
+    key: str
+    context: str = ""
+
+    def get(self) -> Any:
+        if isinstance(self.holder, dict):
+            return self.holder.get(self.key)
+        return self.holder[self._index(len(self.holder))]
+
+    def replace(self, value: object) -> None:
+        if isinstance(self.holder, dict):
+            self.holder[self.key] = value
+        else:
+            self.holder[self._index(len(self.holder))] = value
+
+    def add(self, value: object) -> None:
+        if isinstance(self.holder, dict):
+            self.holder[self.key] = value
+        elif self.key == "-":
+            self.holder.append(value)
+        else:
+            self.holder.insert(self._index(len(self.holder) + 1), value)
+
+    def remove(self) -> Any:
+        if isinstance(self.holder, list):
+            return self.holder.pop(self._index(len(self.holder)))
+        if self.key not in self.holder:
+            raise PatchError(f"{self.context}: Unable to remove nonexistent key: {self.key}: missing value")
+        return self.holder.pop(self.key)
+
+    def _index(self, length: int) -> int:
+        if not re.fullmatch(r"[-+]?[0-9]{1,100}", self.key):
+            raise PatchError(f'{self.context}: strconv.Atoi: parsing "{self.key}": invalid syntax')
+        index = int(self.key)
+        if not -length <= index < length:
+            raise PatchError(f"{self.context}: Unable to access invalid index: {index}: invalid index referenced")
+        return index % length
+
+
 def _operate(doc: Any, operation: dict[str, Any]) -> Any:
     op = operation.get("op")
+    if not isinstance(op, str) or op not in _MISSING:
+        raise PatchError(f"Unexpected kind: {'unknown' if op is None else op}")
     path = operation.get("path")
     if not isinstance(path, str):
-        raise PatchError(f"{op} operation does not apply: doc is missing path: missing value")
-    match op:
-        case "add":
-            return _add(doc, path, copy(operation.get("value")), "add")
-        case "remove":
-            return _remove(doc, path, "remove")[0]
-        case "replace":
-            if path == "":
-                return _whole(operation.get("value"), doc)
-            holder, key = _find(doc, path, "replace")
-            # Upstream's library does not mind when a field to be replaced is absent.
-            holder[_index(holder, key, "replace") if isinstance(holder, list) else key] = copy(operation.get("value"))
-            return doc
-        case "move":
-            doc, value = _remove(doc, str(operation.get("from")), "move")
-            return _add(doc, path, value, "move")
-        case "copy":
-            return _add(doc, path, copy(_get(doc, str(operation.get("from")), "copy")), "copy")
-        case "test":
-            holder, key = _find(doc, path, "test") if path else ({"": doc}, "")
-            found = holder[_index(holder, key, "test")] if isinstance(holder, list) else holder.get(key)
-            if found != operation.get("value") or isinstance(found, bool) != isinstance(operation.get("value"), bool):
-                raise PatchTestFailed(f"testing value {path} failed: test failed")
-            return doc
-    raise PatchError(f"Unexpected kind: {op}")
-
-
-def _whole(value: Any, doc: Any) -> Any:
-    """Return the result of replacing the whole document with `value`.
-
-    A value that is not an object changes nothing, because upstream's library ignores it.
-    """
-    return copy(value) if isinstance(value, dict) else doc
-
-
-def _tokens(path: str, op: str) -> list[str]:
-    if path and not path.startswith("/"):
-        raise PatchError(f"{op} operation does not apply: doc is missing path: {path}: missing value")
-    return [token.replace("~1", "/").replace("~0", "~") for token in path.split("/")[1:]]
-
-
-def _index(items: list[object], token: str, op: str) -> int:
-    try:
-        index = int(token)
-    except ValueError:
-        raise PatchError(f'{op} operation does not apply: strconv.Atoi: parsing "{token}": invalid syntax') from None
-    if not -len(items) <= index < len(items):
-        raise PatchError(
-            f"{op} operation does not apply: Unable to access invalid index: {index}: invalid index referenced"
-        )
-    return index
-
-
-def _get(doc: Any, path: str, op: str) -> Any:
-    for token in _tokens(path, op):
-        if isinstance(doc, list):
-            doc = doc[_index(doc, token, op)]
-        elif isinstance(doc, dict) and token in doc:
-            doc = doc[token]
-        else:
-            raise PatchError(f"{op} operation does not apply: doc is missing path: {path}: missing value")
-    return doc
-
-
-def _find(doc: Any, path: str, op: str) -> tuple[Any, str]:
-    """Return the container and the key at which a path ends."""
-    parent, _, _ = path.rpartition("/")
-    try:
-        holder = _get(doc, parent, op)
-    except PatchError:
-        holder = None
-    if not isinstance(holder, dict | list):
-        who = "is" if op == "test" else "doc is"
-        shown = f'"{path}"' if op in ("add", "remove") else path
-        raise PatchError(f"{op} operation does not apply: {who} missing path: {shown}: missing value")
-    return holder, _tokens(path, op)[-1]
-
-
-def _add(doc: Any, path: str, value: Any, op: str) -> Any:
-    if path == "":
-        return _whole(value, doc)
-    holder, key = _find(doc, path, op)
-    if isinstance(holder, dict):
-        holder[key] = value
-    elif key == "-":
-        holder.append(value)
+        raise PatchError(f"{op} operation failed to decode path: missing value")
+    value = copy(operation.get("value"))
+    if op == "replace" and not path:
+        if not isinstance(value, dict):
+            raise PatchError("replace operation value must be object or array")
+        return value
+    if op == "move":
+        value = _source(doc, operation).remove()
+    elif op == "copy":
+        value = copy(_source(doc, operation).get())
+    place = _Place([doc], "0") if op == "test" and not path else _find(doc, path, op, _MISSING[op])
+    if op == "test":
+        if not _is_same(place.get(), value):
+            raise PatchTestFailed(f"testing value {path} failed: test failed")
+    elif op == "remove":
+        place.remove()
+    elif op == "replace":
+        place.replace(value)
     else:
-        index = len(holder) if key == str(len(holder)) else _index(holder, key, op)
-        holder.insert(index, value)
+        place.add(value)
     return doc
 
 
-def _remove(doc: Any, path: str, op: str) -> tuple[Any, Any]:
-    if path == "":
-        raise PatchError(f"{op} operation does not apply: doc is missing path: {path}: missing value")
-    holder, key = _find(doc, path, op)
-    if isinstance(holder, list):
-        return doc, holder.pop(_index(holder, key, op))
-    if key not in holder:
-        raise PatchError(f"error in {op} for path: '{path}': Unable to remove nonexistent key: {key}: missing value")
-    return doc, holder.pop(key)
+def _is_same(left: object, right: object) -> bool:
+    """Compare two values by their text, as upstream's library does. So 1, 1.0 and true all differ."""
+    try:
+        return orjson.dumps(left, option=orjson.OPT_SORT_KEYS) == orjson.dumps(right, option=orjson.OPT_SORT_KEYS)
+    except orjson.JSONEncodeError:
+        raise PatchError("exceeded max depth") from None
+
+
+def _source(doc: Any, operation: dict[str, Any]) -> _Place:
+    op = operation["op"]
+    if not isinstance(operation.get("from"), str):
+        raise PatchError(f"{op} operation failed to decode from: operation, missing from field: missing value")
+    return _find(doc, operation["from"], op, "doc is missing from path: {}")
+
+
+def _find(doc: Any, path: str, op: str, missing: str) -> _Place:
+    """Return the place at which a path ends. As upstream, whatever precedes its first slash is ignored."""
+    keys = [key.replace("~1", "/").replace("~0", "~") for key in path.split("/")[1:]]
+    try:
+        for key in keys[:-1]:
+            doc = _Place(doc, key).get() if isinstance(doc, dict | list) else None
+    except PatchError:
+        doc = None
+    if not keys or not isinstance(doc, dict | list):
+        raise PatchError(f"{op} operation does not apply: {missing.format(path)}: missing value")
+    return _Place(doc, keys[-1], f"error in {op} for path: '{path}'")
 
 
 def merge_patch(doc: Any, patch: Any) -> Any:

@@ -14,7 +14,7 @@ from typing import Any
 
 import orjson
 
-from kubette.apimachinery import protobuf, repeated_parts, timestamps
+from kubette.apimachinery import go_time, protobuf, repeated_parts
 from kubette.apimachinery.objects import Object
 from kubette.stdx import varints
 
@@ -197,11 +197,14 @@ def _content(code: str, reference: str) -> Writer | None:
 
 @functools.lru_cache(maxsize=512)  # Objects that change together share a few timestamps.
 def _time(text: str | None) -> bytes:
-    return _integer(1, int(timestamps.parse_time(text) // 1)) if text else b""
+    return _integer(1, go_time.parse(text)[0]) if text else b""
 
 
 def _micro_time(text: str) -> bytes:
-    return _time(text) + _integer(2, round(timestamps.parse_time(text) % 1 * 1e6) * 1000) if text else b""
+    if not text:
+        return b""
+    seconds, fraction = go_time.parse(text)
+    return _integer(1, seconds) + _integer(2, int(fraction[:6].ljust(9, "0")))
 
 
 def _int_or_string(value: int | str) -> bytes:

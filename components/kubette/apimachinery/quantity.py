@@ -8,12 +8,12 @@ from dataclasses import dataclass
 from functools import lru_cache, total_ordering
 
 _NANO = 10**9
-_QUANTITY = re.compile(r"([+-]?)(\d*)(?:\.(\d*))?([eE][+-]?\d+|[numkMGTPE]|[KMGTPE]i)?")
+_QUANTITY = re.compile(r"([+-]?)(\d*)(?:\.(\d*))?([eE][+-]?\d+|[numkMGTPE]|[KMGTPE]i)?", re.ASCII)
 _DECIMAL_EXPONENT = {"n": -9, "u": -6, "m": -3, "": 0, "k": 3, "M": 6, "G": 9, "T": 12, "P": 15, "E": 18}
 _BINARY_EXPONENT = {"Ki": 10, "Mi": 20, "Gi": 30, "Ti": 40, "Pi": 50, "Ei": 60}
 _DECIMAL_SUFFIX = {exponent: suffix for suffix, exponent in _DECIMAL_EXPONENT.items()}
 _BINARY_SUFFIX = {0: "", **{exponent: suffix for suffix, exponent in _BINARY_EXPONENT.items()}}
-# Larger numbers are clamped, as upstream does.
+# Arithmetic clamps larger numbers. Upstream keeps the spelling of a decimal one.
 _LIMIT = (2**63 - 1) * _NANO
 
 DECIMAL_SI = "DecimalSI"
@@ -81,20 +81,27 @@ def parse(text: object) -> Quantity:
 
     Numbers are read as their decimal text, as upstream's JSON decoder does.
     """
+    amount = _parse(_as_text(text))
+    if -_LIMIT <= amount.nanos <= _LIMIT:
+        return amount
+    return Quantity(_LIMIT if amount.nanos > 0 else -_LIMIT, amount.format)
+
+
+def _as_text(text: object) -> str:
     if not isinstance(text, str):
         if isinstance(text, bool) or not isinstance(text, int | float):
             raise ValueError(FORMAT_ERROR)
         text = str(text)
     if len(text) > _LENGTH_MAX:
         raise ValueError("unable to parse numeric part of quantity")
-    return _parse(text)
+    return text
 
 
 @lru_cache(maxsize=1024)  # a cluster's pods ask for the same few amounts, and each write reads them several times
 def _parse(text: str) -> Quantity:
     matched = _QUANTITY.fullmatch(text)
-    if matched is None or not (matched[2] or matched[3]):
-        if re.fullmatch(r"[+-]?[0-9.]+[eEinumkKMGTP]+[-+]?[0-9]*", text) and text.count(".") <= 1:
+    if matched is None or not text:  # As upstream, a suffix without digits means zero.
+        if text and re.fullmatch(r"[+-]?[0-9]*+(\.[0-9]*+)?[eEinumkKMGTP]*[-+]?[0-9]*", text):
             raise ValueError("unable to parse quantity's suffix")
         raise ValueError(FORMAT_ERROR)
     sign = matched[1]
@@ -104,7 +111,7 @@ def _parse(text: str) -> Quantity:
     digits = int((whole + fraction) or "0")
     if suffix[:1] in ("e", "E") and len(suffix) > 1 and suffix != "Ei":
         family = DECIMAL_EXPONENT
-        ten = min(max(int(suffix[1:]), -2 * _LENGTH_MAX), 64)
+        ten = min(max(int(suffix[1:]), -2 * _LENGTH_MAX), _LENGTH_MAX)
         two = 0
     elif suffix in _BINARY_EXPONENT:
         family = BINARY_SI
@@ -118,7 +125,8 @@ def _parse(text: str) -> Quantity:
     exponent = ten - len(fraction) + 9
     amount = digits << two
     nanos = amount * 10**exponent if exponent >= 0 else -(-amount // 10**-exponent)
-    nanos = min(nanos, _LIMIT)
+    if family == BINARY_SI:
+        nanos = min(nanos, _LIMIT)
     return Quantity(-nanos if sign == "-" else nanos, family)
 
 
@@ -147,7 +155,7 @@ def _canonical(nanos: int, family: str) -> str:
 
 def canonical(text: object) -> str:
     """Return the canonical spelling of a quantity."""
-    return str(parse(text))
+    return str(_parse(_as_text(text)))
 
 
 def zero() -> Quantity:

@@ -4,13 +4,13 @@ Times are passed as seconds since the epoch.
 """
 
 import functools
-import re
 from datetime import UTC, datetime
 
-_RFC3339 = re.compile(r"(\d{4})-(\d\d)-(\d\d)[Tt](\d\d):(\d\d):(\d\d)(?:\.(\d+))?(?:[Zz]|([+-])(\d\d):(\d\d))")
+from kubette.apimachinery import go_time
 
-# The years 1 to 9999 in UTC; an offset may lead out of them.
-_FIRST = -62135596800
+# The years 0 to 9999 in UTC; an offset may lead out of them.
+_FIRST = -62167219200
+_YEAR_ONE = -62135596800  # This is Go's zero time, which stands for no time.
 _LAST = 253402300799
 _WHOLE_LENGTH = len("2026-01-02T03:04:05Z")
 
@@ -22,6 +22,8 @@ def format_time(seconds: float) -> str:
 
 @functools.lru_cache(maxsize=512)  # Objects that change together share a few timestamps.
 def _format_whole(seconds: int) -> str:
+    if _FIRST <= seconds < _YEAR_ONE:
+        return "0000" + _format_whole(seconds + go_time.CYCLE_DAYS * 86400)[4:]
     return datetime.fromtimestamp(seconds, UTC).isoformat().replace("+00:00", "Z")
 
 
@@ -39,21 +41,30 @@ def parse_time(text: str) -> float:
 
 @functools.lru_cache(maxsize=512)
 def _parse(text: str) -> float:
-    matched = _RFC3339.fullmatch(text)
-    if matched is None:
-        raise ValueError(f'parsing time "{text}" as "2006-01-02T15:04:05Z07:00": cannot parse "{text}" as "2006"')
-    year, month, day, hour, minute, second, fraction, sign, off_hours, off_minutes = matched.groups()
-    try:
-        moment = datetime(int(year), int(month), int(day), int(hour), int(minute), int(second), tzinfo=UTC)
-    except ValueError as error:
-        raise ValueError(f'parsing time "{text}": out of range') from error
-    seconds = moment.timestamp()
-    if sign:
-        offset = (int(off_hours) * 60 + int(off_minutes)) * 60
-        seconds -= offset if sign == "+" else -offset
+    seconds, fraction = _parse_exactly(text, is_micro=False)
+    return seconds + float("0." + fraction)
+
+
+def _parse_exactly(text: str, is_micro: bool) -> tuple[int, str]:
+    seconds, fraction = go_time.parse(text, is_micro)
     if not _FIRST <= seconds <= _LAST:
+        # Upstream stores such a time, and then no client can read the object.
         raise ValueError(f'parsing time "{text}": year outside of range [0,9999]')
-    return seconds + float("0." + fraction) if fraction else seconds
+    return seconds, fraction
+
+
+def canonical(text: str, is_micro: bool) -> str:
+    """Return a Time or MicroTime as the API writes it, or an empty string for no time. Raises ValueError."""
+    return _canonical(text, is_micro) if len(text) == _WHOLE_LENGTH else _canonical.__wrapped__(text, is_micro)
+
+
+@functools.lru_cache(maxsize=512)
+def _canonical(text: str, is_micro: bool) -> str:
+    seconds, fraction = _parse_exactly(text, is_micro)
+    if seconds == _YEAR_ONE and not (is_micro and int(fraction)):
+        return ""
+    whole = _format_whole(seconds)
+    return f"{whole[:-1]}.{fraction}Z" if is_micro else whole
 
 
 def human_duration(seconds: float) -> str:

@@ -7,6 +7,7 @@ error in encoding/json's words. All of that is one walk here. What a *valid* val
 is the strategies' business.
 """
 
+import base64
 import re
 from collections.abc import Collection
 from typing import Any
@@ -18,7 +19,7 @@ STRICT = "Strict"
 WARN = "Warn"
 IGNORE = "Ignore"
 
-_INT_RANGES = {"int32": (-(2**31), 2**31 - 1), "int64": (-(2**63), 2**63 - 1)}
+_INT_RANGES = {"uint8": (0, 255), "int32": (-(2**31), 2**31 - 1), "int64": (-(2**63), 2**63 - 1)}
 # The number of reports is limited, so that a garbage body cannot cause a megabyte of response headers.
 UNKNOWN_FIELDS_MAX = 100
 
@@ -154,13 +155,23 @@ def unstructured_words(error: DecodeError) -> str:
 
 
 def overflowed(value: Any, schema: Schema | None) -> Any:
-    """Silently truncate numbers that overflow an int32 field, as runtime.DefaultUnstructuredConverter does."""
+    """Fit numbers to their fields as runtime.DefaultUnstructuredConverter does.
+
+    It takes 3.0 for an integer, and silently truncates what overflows an int32.
+    """
     if schema is None or schema.conform is not None:
         return value
     if type(value) is dict:
         return {name: overflowed(item, schema.property(name)) for name, item in value.items()}
     if type(value) is list:
         return [overflowed(item, schema.items) for item in value]
+    if (
+        type(value) is float
+        and value.is_integer()
+        and abs(value) < 2**63
+        and schema.type in ("integer", "int-or-string")
+    ):
+        value = int(value)
     return (value + 2**31) % 2**32 - 2**31 if type(value) is int and schema.format == "int32" else value
 
 
@@ -233,6 +244,9 @@ def _value(value: Any, schema: Schema, struct: Schema, path: str, unknown: list[
                             item, entry_schema, struct, f"{path}\0.{name}\0" if is_struct else path, unknown
                         )
         case "string":
+            if schema.format == "byte" and isinstance(value, list):  # Go also reads bytes as a list of numbers.
+                numbers = [0 if item is None else _integer(item, _BYTE, struct, path) for item in value]
+                return base64.b64encode(bytes(numbers)).decode()
             if not isinstance(value, str):
                 raise _mismatch(value, schema, struct, path)
             if schema.format == "byte":
@@ -247,14 +261,12 @@ def _value(value: Any, schema: Schema, struct: Schema, path: str, unknown: list[
                 raise _mismatch(value, schema, struct, path)
         case "quantity":
             try:
-                return quantity.canonical(value)
+                return quantity.canonical(value.strip(" ") if isinstance(value, str) else value)
             except ValueError as error:
                 raise DecodeError(str(error)) from None
         case "int-or-string":
             if isinstance(value, str):
                 return value
-            if isinstance(value, float) and value.is_integer():
-                value = int(value)
             if type(value) is not int or not -(2**31) <= value < 2**31:
                 raise _mismatch(value, schema, struct, path)
         case "time" | "micro-time":
@@ -298,7 +310,8 @@ def _zero(schema: Schema) -> object:
 
 
 def _integer(value: Any, schema: Schema, struct: Schema, path: str) -> int:
-    if isinstance(value, float) and value.is_integer():
+    # Go refuses 1.0 for an integer. But the metadata of a custom resource is decoded alone, from a text that Go wrote.
+    if isinstance(value, float) and value.is_integer() and struct.name == "ObjectMeta" and "." not in path:
         value = int(value)
     if isinstance(value, bool) or not isinstance(value, int):
         raise _mismatch(value, schema, struct, path)
@@ -308,37 +321,42 @@ def _integer(value: Any, schema: Schema, struct: Schema, path: str) -> int:
     return value
 
 
-_WHOLE_SECONDS = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d[Z+-]")
-
-
 def _time(value: object, schema: Schema, struct: Schema, path: str) -> str:
     if not isinstance(value, str):
         raise _mismatch(value, schema, struct, path)
-    is_micro = schema.type == "micro-time"
-    if is_micro and _WHOLE_SECONDS.match(value):
-        zone = value[19:]
-        raise DecodeError(
-            f'parsing time "{value}" as "2006-01-02T15:04:05.000000Z07:00": cannot parse "{zone}" as ".000000"'
-        )
     try:
-        seconds = timestamps.parse_time(value)
+        return timestamps.canonical(value, schema.type == "micro-time")
     except ValueError as error:
-        text = str(error)
-        raise DecodeError(text.replace("04:05Z07", "04:05.000000Z07") if is_micro else text) from None
-    if value.startswith("0001-01-01T00:00:00"):
-        return ""  # what Go writes for no time
-    if is_micro:
-        # A float of the current time barely holds microseconds, so keep a value that is already canonical.
-        return value if re.fullmatch(r".{19}\.\d{6}Z", value) else timestamps.format_micro_time(seconds)
-    return timestamps.format_time(seconds)
+        raise DecodeError(str(error)) from None
 
 
-_BASE64 = re.compile(r"(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?")
+_BYTE = Schema("integer", format="uint8")
+_BASE64 = re.compile(r"([A-Za-z0-9+/]*)(=*)")
 
 
 def _base64(value: str) -> str:
+    """Return base64 as Go writes it again: on one line, and without stray bits in its last digit."""
     text = value.replace("\n", "").replace("\r", "")
-    if _BASE64.fullmatch(text):
-        return text
-    bad = next((index for index, char in enumerate(text) if not re.match(r"[A-Za-z0-9+/]", char)), len(text) // 4 * 4)
-    raise DecodeError(f"illegal base64 data at input byte {bad}")
+    found = _BASE64.match(text)
+    assert found is not None, "the pattern matches the empty string"
+    digits = found.end(1)
+    missing = -digits % 4
+    padding = min(len(found[2]), missing) if missing < 3 else 0
+    if padding == missing and digits + padding == len(text):
+        return text[:-4] + base64.b64encode(base64.b64decode(text[-4:])).decode() if padding else text
+    if digits == len(text):
+        position = len(value) - digits % 4
+    elif digits + padding == len(text):
+        position = len(value)
+    else:
+        position = _with_line_breaks(value, digits + padding if padding == missing else digits)
+    raise DecodeError(f"illegal base64 data at input byte {position}")
+
+
+def _with_line_breaks(text: str, position: int) -> int:
+    """Correct a position that was counted without the text's line breaks."""
+    for found in re.finditer(r"[\r\n]+", text):
+        if found.start() > position:
+            break
+        position += len(found[0])
+    return position

@@ -9,6 +9,7 @@ from kubette.component_base.monitoring.metrics import Registry
 from kubette.component_base.run import StartupError
 from kubette.kube_apiserver.admission import configuration, optional, pod_resize
 from kubette.kube_apiserver.admission.claim_status import ClaimStatusAccess
+from kubette.kube_apiserver.admission.declared_features import NodeDeclaredFeatureValidator
 from kubette.kube_apiserver.admission.device_admin_access import DeviceAdminAccess
 from kubette.kube_apiserver.admission.event_rate_limit import EventRateLimit
 from kubette.kube_apiserver.admission.grants import (
@@ -81,7 +82,6 @@ REMOVED = frozenset({"Initializers"})
 # These are on by default upstream, and appear in many command lines. The kinds that they act on cannot be created here.
 WITHOUT_KINDS = {
     "JobValidation": "Workloads",
-    "NodeDeclaredFeatureValidator": "declared features of nodes",
     "PodGroupProtection": "PodGroups",
     "PodGroupWorkloadExists": "PodGroups",
 }
@@ -144,6 +144,7 @@ def build(
         "DefaultIngressClass": lambda: DefaultIngressClass(lister),
         "PodTopologyLabels": lambda: PodTopologyLabels(lister),
         "DenyServiceExternalIPs": optional.DenyServiceExternalIPs,
+        "NodeDeclaredFeatureValidator": lambda: NodeDeclaredFeatureValidator(lister),
         "PodResizeValidator": lambda: pod_resize.PodResizeValidator(lister),
         "MutatingAdmissionPolicy": lambda: MutatingAdmissionPolicy(catalogue, lister, authorizer, registry),
         "MutatingAdmissionWebhook": lambda: MutatingAdmissionWebhook(means, documents.get("MutatingAdmissionWebhook")),
@@ -183,6 +184,8 @@ def _disabled(known: Collection[str], options: Options, features: FeatureGates, 
         off = set(known) - set(options.admission_control)
     if not features["PodTopologyLabelsAdmission"]:
         off.add("PodTopologyLabels")
+    if not features["NodeDeclaredFeatures"]:
+        off.add("NodeDeclaredFeatureValidator")
     if release_minor < pod_resize.SINCE_MINOR:
         off.add("PodResizeValidator")
     return off

@@ -125,6 +125,8 @@ class Server:
         """Answer one request, whatever happens."""
         core = self._core
         request = _as_text(request)
+        if (expected := request.headers.get("Expect")) and "100-continue" not in expected.lower():
+            return web.Response(status=417)
         audit_id = request.headers.get("Audit-Id", "")[:AUDIT_ID_MAX] or core.new_uid()
         started = core.clock.monotonic()
         progress = _Progress(audit_id)
@@ -203,6 +205,9 @@ class Server:
             trail.impersonated(attrs.user)
         progress.recorded = self._recent.begin(attrs, request.headers.get("User-Agent", ""))
         if long_running:
+            request[answer.STREAM_HEADERS] = {"Audit-Id": audit_id, "Cache-Control": "no-cache, private"}
+            if info.verb == "watch" and self._gate is not None:
+                request[answer.STREAM_HEADERS].update(self._gate.classify(attrs).headers)
             self._long_running.enter(user.name)  # Count the real user, who could impersonate any number of others.
             try:
                 return await self._authorized(request, info, attrs, progress)

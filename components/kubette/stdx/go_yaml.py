@@ -7,6 +7,7 @@ A program's configuration is the first document of its file, and later documents
 do not count.
 """
 
+import contextlib
 import functools
 import itertools
 import json
@@ -32,9 +33,14 @@ _DIGITS_MAX = 255  # beyond that not even a float holds it, and it is text
 _EXPANSION_MAX = 400_000  # how many values the aliases of a file may add
 # A value can be two bytes of text, but takes hundreds while it is parsed. So a limit on the text is not enough.
 VALUES_MAX = 1_000_000
-_DEPTH_MAX = 1000  # libyaml's binding recurses in C, where too deep a document would end the process.
+_DEPTH_MAX = 1000
 _TOO_MANY = "yaml: the input has more than the limit of {:,} keys and values"
 _JSON_VALUE = re.compile(r""""(?:[^"\\]++|\\.)*+"?|[\[{]|[^\s"\[\]{},:]++""")
+_ONLY_IN_JSON = re.compile(r"\\/|\\u[dD][89a-fA-F]|[\x7f-\x9f\ufffe\uffff]")
+_ESCAPE = re.compile(r"\\.")
+# go-yaml knows the escape `\'` and not `\/`. With libyaml it is the other way round, and neither knows `\?`.
+_ESCAPES_OF_FILES = {r"\'": "'"}
+_ESCAPES_OF_REQUESTS = {**_ESCAPES_OF_FILES, r"\/": r"\?"}
 
 
 class YamlError(ValueError):
@@ -72,8 +78,12 @@ def _value(document: Document, strict: bool) -> object:
     return document.value
 
 
-def documents(content: str | bytes) -> Iterator[Document]:
-    """Yield the documents one by one, so that the first can be read whatever follows it. Raises YamlError."""
+def documents(content: str | bytes, is_request: bool = False) -> Iterator[Document]:
+    """Yield the documents one by one, so that the first can be read whatever follows it. Raises YamlError.
+
+    The body of a request is refused for all that go-yaml refuses, even if it is valid JSON. A file may use a little
+    more of the YAML standard: the escape `\\/`, `%YAML 1.2`, and an unquoted question mark between brackets.
+    """
     import yaml
 
     if len(content) > saved_text.BYTES_MAX:
@@ -82,7 +92,7 @@ def documents(content: str | bytes) -> Iterator[Document]:
         text = saved_text.decode(content) if isinstance(content, bytes) else content.removeprefix("\ufeff")
     except saved_text.TextError as error:
         raise YamlError(f"yaml: {error}") from None
-    if text.lstrip()[:1] in ("{", "["):
+    if text.lstrip()[:1] in ("{", "[") and not (is_request and _ONLY_IN_JSON.search(text)):
         _check_json_size(text)
         try:
             yield Document(_json(text), text[: len(text) - len(text.lstrip())].count("\n") + 1)
@@ -90,20 +100,15 @@ def documents(content: str | bytes) -> Iterator[Document]:
         except ValueError:
             pass  # a flow mapping, several objects, or a mistake: YAML's reader says where
     try:
-        loader = _loader()(text)
         budget = _Budget(values=min(len(text), VALUES_MAX) + _EXPANSION_MAX)
-        try:
-            while loader.check_node():
-                node = loader.get_node()
-                made = _Construction(budget)
-                value = made.value(node)
-                if value is not None:
-                    yield Document(value, node.start_mark.line + 1, tuple(made.repeated))
-        finally:
-            loader.dispose()
+        for node in _nodes(text, is_request):
+            made = _Construction(budget, is_request)
+            value = made.value(node)
+            if value is not None or is_request:
+                yield Document(value, node.start_mark.line + 1, tuple(made.repeated))
     except yaml.YAMLError as error:
         raise YamlError(_words(error, text)) from error
-    except RecursionError:  # an anchor that contains itself
+    except RecursionError:
         raise YamlError("yaml: exceeded max depth") from None
 
 
@@ -112,7 +117,7 @@ def first_mapping_node(content: bytes) -> Any:
     import yaml
 
     try:
-        nodes = yaml.compose_all(saved_text.decode(content), _loader())
+        nodes = _nodes(saved_text.decode(content))
         return next((node for node in nodes if isinstance(node, yaml.MappingNode)), None)
     except (yaml.YAMLError, YamlError, saved_text.TextError):
         return None
@@ -151,32 +156,97 @@ def _json(text: str) -> object:
         raise ValueError("too deep, or too large a number") from None
 
 
-@functools.cache
-def _loader() -> Any:
+def _events(text: str) -> Iterator[Any]:
+    """Yield the parser's events within the limits of size and depth."""
     import yaml
 
-    class Loader(getattr(yaml, "CSafeLoader", yaml.SafeLoader)):  # type: ignore[misc]
-        values = 0
-        depth = 0
+    values = 0
+    depth = 0
+    for event in yaml.parse(text, getattr(yaml, "CSafeLoader", yaml.SafeLoader)):
+        values += isinstance(event, yaml.NodeEvent)
+        depth += isinstance(event, yaml.CollectionStartEvent) - isinstance(event, yaml.CollectionEndEvent)
+        if values > VALUES_MAX:
+            raise YamlError(_TOO_MANY.format(VALUES_MAX))
+        if depth > _DEPTH_MAX:
+            raise YamlError("yaml: exceeded max depth")
+        yield event
 
-        def descend_resolver(self, parent: object, index: object) -> None:
-            """PyYAML calls this before it makes a node, and `ascend_resolver` afterwards."""
-            self.values += 1
-            self.depth += 1
-            if self.values > VALUES_MAX:
-                raise YamlError(_TOO_MANY.format(VALUES_MAX))
-            if self.depth > _DEPTH_MAX:
-                raise YamlError("yaml: exceeded max depth")
 
-        def ascend_resolver(self) -> None:
-            self.depth -= 1
+def _with_escapes(text: str, replacements: dict[str, str]) -> str:
+    """Replace escapes in the text's double-quoted scalars. Elsewhere a backslash is an ordinary character."""
+    import yaml
 
-        def resolve(self, kind: object, value: object, implicit: tuple[bool, bool]) -> str:
-            if kind is yaml.ScalarNode:
-                return _PLAIN if implicit[0] else _TAG + "str"
-            return _TAG + ("seq" if kind is yaml.SequenceNode else "map")
+    if not any(escape in text for escape in replacements):
+        return text
+    readable = _ESCAPE.sub(lambda found: "_'" if found[0] == r"\'" else found[0], text)
+    pieces = []
+    done = 0
+    with contextlib.suppress(yaml.YAMLError):  # The second reading meets the same error.
+        for event in _events(readable):
+            if isinstance(event, yaml.ScalarEvent) and event.style == '"':
+                pieces.append(text[done : event.start_mark.index])
+                done = event.end_mark.index
+                scalar = text[event.start_mark.index : done]
+                pieces.append(_ESCAPE.sub(lambda found: replacements.get(found[0], found[0]), scalar))
+    return "".join(pieces) + text[done:]
 
-    return Loader
+
+def _nodes(text: str, is_request: bool = False) -> Iterator[Any]:
+    """Yield the root node of each document. Unlike in PyYAML's own composer, an anchor may be defined again."""
+    import yaml
+
+    anchors: dict[str, Any] = {}
+    parents: list[Any] = []
+    node: Any = None
+    for event in _events(_with_escapes(text, _ESCAPES_OF_REQUESTS if is_request else _ESCAPES_OF_FILES)):
+        if is_request:
+            _check_known_to_go(event, parents)
+        if isinstance(event, yaml.NodeEvent):
+            node = _aliased(event.anchor, anchors) if isinstance(event, yaml.AliasEvent) else _node(event)
+            if event.anchor:
+                anchors[event.anchor] = node
+            if parents:
+                parents[-1].value.append(node)
+            if isinstance(event, yaml.CollectionStartEvent):
+                parents.append(node)
+        elif isinstance(event, yaml.CollectionEndEvent):
+            node = parents.pop()
+            node.end_mark = event.end_mark
+            if node.id == "mapping":
+                node.value = list(zip(node.value[::2], node.value[1::2], strict=True))
+        elif isinstance(event, yaml.DocumentEndEvent):
+            anchors.clear()
+            yield node
+
+
+def _check_known_to_go(event: Any, parents: list[Any]) -> None:
+    """Refuse what libyaml has learnt since go-yaml was made from it."""
+    if getattr(event, "version", None) not in (None, (1, 1)):
+        raise YamlError("yaml: found incompatible YAML document")
+    if "?" in getattr(event, "value", "") and not event.style and parents and parents[-1].flow_style:
+        where = f"line {event.start_mark.line}: " if event.start_mark.line else ""
+        bracket = "]" if parents[-1].id == "sequence" else "}"
+        raise YamlError(f"yaml: {where}did not find expected ',' or '{bracket}'")
+
+
+def _node(event: Any) -> Any:
+    """Return the node that an event begins."""
+    import yaml
+
+    if isinstance(event, yaml.SequenceStartEvent):
+        return yaml.SequenceNode(_TAG + "seq", [], event.start_mark, None, event.flow_style)
+    if isinstance(event, yaml.MappingStartEvent):
+        return yaml.MappingNode(_TAG + "map", [], event.start_mark, None, event.flow_style)
+    tag = event.tag or (_TAG + "str" if event.style else _PLAIN)
+    return yaml.ScalarNode(tag, event.value, event.start_mark, event.end_mark, event.style)
+
+
+def _aliased(name: Any, anchors: dict[str, Any]) -> Any:
+    if name not in anchors:
+        raise YamlError(f"yaml: unknown anchor '{name}' referenced")
+    if anchors[name].end_mark is None:
+        raise YamlError(f"yaml: anchor '{name}' value contains itself")
+    return anchors[name]
 
 
 @dataclass(slots=True)
@@ -197,7 +267,8 @@ class _Budget:
 class _Construction:
     """Builds a document's value from its nodes."""
 
-    def __init__(self, budget: _Budget) -> None:
+    def __init__(self, budget: _Budget, counts_merged_keys: bool) -> None:
+        self._counts_merged_keys = counts_merged_keys
         self._budget = budget
         self.repeated: list[str] = []
 
@@ -212,6 +283,8 @@ class _Construction:
         for key_node, value_node in node.value:
             if key_node.tag in (_PLAIN, _TAG + "merge") and key_node.value == "<<":
                 self._merge(made, value_node)
+                if self._counts_merged_keys:  # go-yaml also reports a key that overrides a merged one.
+                    given.update(made)
                 continue
             key = _key(self.value(key_node))
             if key in given:
@@ -257,7 +330,8 @@ def _scalar(text: str) -> object:
         if len(plain) > _DIGITS_MAX:
             return text
         value = next(int(part, base) for part, base in zip(digits, (16, 2, 8, 10), strict=True) if part)
-        return _number(-value if sign == "-" else value)
+        if value < 2**64:
+            return _number(-value if sign == "-" else value)
     if _FLOAT.fullmatch(plain) and not math.isinf(float(plain)):
         return _number(float(plain))
     return text
@@ -275,7 +349,7 @@ def _tagged(tag: str, text: str) -> object:
         import base64
 
         try:
-            return base64.b64decode(text, validate=True).decode(errors="replace")
+            return base64.b64decode(text.replace("\n", ""), validate=True).decode(errors="replace")
         except ValueError:
             raise YamlError("yaml: !!binary value contains invalid base64 data") from None
     kinds: dict[str, Any] = {"bool": bool, "int": int, "float": (int, float), "null": type(None)}
@@ -306,7 +380,7 @@ def _dumper() -> Any:
             return True
 
         def text(self, text: str) -> object:
-            could_be_other = self.resolve(yaml.ScalarNode, text, (True, False)) != tag
+            could_be_other = self.resolve(yaml.ScalarNode, text, (True, False)) != tag or _scalar(text) is not text
             return self.represent_scalar(tag, text, style="|" if "\n" in text else '"' if could_be_other else None)
 
     Dumper.add_representer(str, Dumper.text)
@@ -318,7 +392,6 @@ def _words(error: Exception, text: str = "") -> str:
 
     go-yaml counts lines from 0, except in scanner errors, and never mentions line 0.
     """
-    from yaml.composer import ComposerError
     from yaml.reader import ReaderError
     from yaml.scanner import ScannerError
 
@@ -326,8 +399,5 @@ def _words(error: Exception, text: str = "") -> str:
     problem = getattr(error, "problem", None)
     if isinstance(error, ReaderError):
         return f"yaml: line {text.count(chr(10), 0, error.position) + 1}: control characters are not allowed"
-    if isinstance(error, ComposerError) and mark is not None and "undefined alias" in str(problem):
-        name = re.match(r"\*?([\w-]*)", text.split("\n")[mark.line][mark.column :])
-        return f"yaml: unknown anchor '{name[1] if name else ''}' referenced"
     line = mark.line + isinstance(error, ScannerError) if mark is not None and mark.line else 0
     return f"yaml: line {line}: {problem}" if line else f"yaml: {problem or ' '.join(str(error).split())}"

@@ -4,11 +4,11 @@ import zlib
 from dataclasses import dataclass, field, replace
 
 import orjson
-from aiohttp import web
+from aiohttp import HttpVersion11, web
 
 from kubette.apimachinery import protobuf_encoding
 from kubette.apimachinery.status import ApiError
-from kubette.kube_apiserver.filters import in_flight, negotiation
+from kubette.kube_apiserver.filters import browser_headers, in_flight, negotiation
 from kubette.stdx import go_booleans
 
 JSON = "application/json"
@@ -22,6 +22,8 @@ _UNVERSIONED = tuple(
     b'{"kind":"%b"' % kind for kind in (b"Status", b"APIVersions", b"APIGroup", b"APIGroupList", b"APIResourceList")
 )
 WARNING_MAX = 1000  # characters of a warning that are sent; upstream truncates too
+# The headers of the filters, for a handler that sends the head of its response itself.
+STREAM_HEADERS = web.RequestKey("stream_headers", dict)
 
 
 @dataclass(slots=True)
@@ -88,6 +90,8 @@ def response(
     answer = _as_preferred(answer, request)
     body = answer.body
     out = web.Response(body=body, status=answer.status)
+    if "Expect" in request.headers and not request.content.is_eof():
+        out.force_close()  # The client may or may not send the body that nobody has asked for.
     headers = out.headers
     headers["Audit-Id"] = audit_id
     headers["Cache-Control"] = "no-cache, private"
@@ -106,4 +110,13 @@ def response(
         out.body = packer.compress(body) + packer.flush()
         headers["Content-Encoding"] = "gzip"
         headers["Vary"] = "Accept-Encoding"
+    return out
+
+
+def stream(request: web.BaseRequest, status: int = 200) -> web.StreamResponse:
+    """Return a response of unknown length. It is chunked, or ends with its connection over HTTP/1.0."""
+    out = web.StreamResponse(status=status, headers=request.get(STREAM_HEADERS))
+    out.headers.update(request.get(browser_headers.HEADERS, {}))
+    if request.version < HttpVersion11:
+        out.force_close()
     return out

@@ -1,6 +1,6 @@
 """Request bodies: read within the limit, refused in a format we cannot decode."""
 
-from aiohttp import web
+from aiohttp import HttpVersion11, web
 
 from kubette.apimachinery import status
 
@@ -10,11 +10,21 @@ DECODABLE = ("application/json", "application/yaml", PROTOBUF)
 _YAML_NAMES = frozenset({"application/yaml", "application/x-yaml", "text/yaml"})
 
 
+def invite(request: web.BaseRequest) -> None:
+    """Tell a client that has sent `Expect: 100-continue` to send its body (RFC 9110 §10.1.1).
+
+    As in Go, this happens only when the body is needed, so a request that is refused earlier need not send it.
+    """
+    if "Expect" in request.headers and request.body_exists and request.version >= HttpVersion11 and request.transport:
+        request.transport.write(b"HTTP/1.1 100 Continue\r\n\r\n")
+
+
 async def read(request: web.BaseRequest) -> bytes:
     """Read the whole request body. Raises RequestEntityTooLarge."""
     length = request.content_length
     if length is not None and length > BODY_BYTES_MAX:
         raise status.request_entity_too_large(f"limit is {BODY_BYTES_MAX}")
+    invite(request)
     parts: list[bytes] = []
     size = 0
     while True:

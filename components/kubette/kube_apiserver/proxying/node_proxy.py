@@ -25,6 +25,7 @@ from kubette.component_base.http import http1, tunnel
 from kubette.kube_apiserver import connections
 from kubette.kube_apiserver.audit import auditor as audit
 from kubette.kube_apiserver.auth import authenticators
+from kubette.kube_apiserver.filters import answer, bodies
 from kubette.kube_apiserver.filters.answer import Answer
 from kubette.kube_apiserver.proxying import websocket_log
 from kubette.kube_apiserver.proxying.kubelet_location import Location, is_proxyable
@@ -38,6 +39,7 @@ PAGE_BYTES_MAX = 8 << 20  # a web page whose links are to be rewritten is held w
 HOP_BY_HOP = frozenset(
     {
         "connection",
+        "expect",
         "keep-alive",
         "proxy-authenticate",
         "proxy-authorization",
@@ -192,6 +194,7 @@ async def _ask(
     try:
         backend.begin(method or request.method, urllib.parse.quote(location.target, safe=string.punctuation), headers)
         if has_body:
+            bodies.invite(request)
             async for data in request.content.iter_chunked(http1.CHUNK_BYTES):
                 await backend.write(data)
         return await backend.answer()
@@ -235,17 +238,15 @@ async def stream(
                 502,
                 "text/plain; charset=utf-8",
             )
-        response = web.StreamResponse(status=code)
+        response = answer.stream(request, 200 if checked else code)
         host_port = ip_family.host_port(location.host, location.port)
-        for name, value in head.headers:
+        for name, value in [("Content-Type", "text/plain")] if checked else head.headers:
             if name.lower() == "location" and page_prefix:
                 value = proxied_links.moved(value, host_port, page_prefix)
             if name.lower() not in HOP_BY_HOP and name.lower() not in ("content-length", "date"):
                 response.headers.add(name, value)
         is_page = page_prefix and response.content_type == "text/html" and "Content-Encoding" not in response.headers
         page = bytearray()
-        if request.method != "HEAD":
-            response.enable_chunked_encoding()
         await response.prepare(request)
         audit.started(request, code)
         while data := await _read_body(backend):

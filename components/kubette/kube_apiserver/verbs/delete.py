@@ -33,10 +33,12 @@ JOB_WARNING = (
     "propagationPolicy=Orphan to suppress this warning"
 )
 IGNORE_READ_ERROR = "ignoreStoreReadErrorWithClusterBreakingPotential"
+_DRY_ERASURE_SINCE_MINOR = 37
 DEFAULT_POD_GRACE_S = 30
 # Kinds whose delete returns the object instead of a Status (upstream's ReturnDeletedObject).
 RETURNS_OBJECT = frozenset(
     {
+        ("", "namespaces"),
         ("", "persistentvolumeclaims"),
         ("", "persistentvolumes"),
         ("", "pods"),
@@ -44,9 +46,16 @@ RETURNS_OBJECT = frozenset(
         ("", "resourcequotas"),
         ("", "serviceaccounts"),
         ("", "services"),
+        ("resource.k8s.io", "deviceclasses"),
+        ("resource.k8s.io", "devicetaintrules"),
+        ("resource.k8s.io", "resourceclaims"),
+        ("resource.k8s.io", "resourceclaimtemplates"),
+        ("resource.k8s.io", "resourceslices"),
         ("storage.k8s.io", "csidrivers"),
         ("storage.k8s.io", "csinodes"),
         ("storage.k8s.io", "storageclasses"),
+        ("storage.k8s.io", "volumeattachments"),
+        ("storage.k8s.io", "volumeattributesclasses"),
     }
 )
 
@@ -73,16 +82,22 @@ async def read_options(call: Call) -> DeleteOptions:
     else:
         query = call.query
         given = {name: query[name] for name in ("propagationPolicy",) if name in query}
-        if query.get("gracePeriodSeconds"):
+        if "gracePeriodSeconds" in query:
             given["gracePeriodSeconds"] = options.integer(query, "gracePeriodSeconds")
         for name in ("orphanDependents", IGNORE_READ_ERROR):
             if name in query:
                 given[name] = is_true(query[name])
-        if query.get("dryRun"):
-            given["dryRun"] = [query["dryRun"]]
+        if "dryRun" in query:
+            given["dryRun"] = options.dry_runs(query)
+        if preconditions := {name: query[name] for name in ("uid", "resourceVersion") if query.get(name)}:
+            given["preconditions"] = preconditions
     if raw:
         call.trail.sent(given)
+    if not call.core.features["AllowUnsafeMalformedObjectDeletion"]:
+        given.pop(IGNORE_READ_ERROR, None)
     opts = parse_options(given)
+    if opts.ignores_read_error:
+        _check_erasure(call, given)
     if (
         (call.resource.stored.group, call.resource.stored.kind) == ("batch", "Job")
         and not opts.policy
@@ -90,6 +105,19 @@ async def read_options(call: Call) -> DeleteOptions:
     ):
         call.warn(JOB_WARNING)
     return opts
+
+
+def _check_erasure(call: Call, given: Object) -> None:
+    """Refuse the options that the deletion of an unreadable object cannot honour."""
+    others = ["propagationPolicy", "orphanDependents", "gracePeriodSeconds", "preconditions"]
+    if call.resource.minor < _DRY_ERASURE_SINCE_MINOR:
+        others.insert(0, "dryRun")
+    reasons = [f"cannot be set together with .{name}" for name in others if name in given]
+    if not reasons and call.info.verb == "deletecollection":
+        reasons = ["is not allowed with DELETECOLLECTION, try again after removing the option"]
+    if reasons:
+        errors = [field_errors.invalid(IGNORE_READ_ERROR, True, why) for why in reasons]
+        raise status.invalid("DeleteOptions.meta.k8s.io", "", errors)
 
 
 def _decode(call: Call, raw: bytes) -> Object:
@@ -117,16 +145,16 @@ def parse_options(given: Object) -> DeleteOptions:
     policy = given.get("propagationPolicy")
     orphan = given.get("orphanDependents")
     errors = []
-    if any(value != "All" for value in dry_run):
-        errors.append(field_errors.not_supported("dryRun", dry_run, ("All",)))
-    if policy is not None and policy not in POLICIES:
-        errors.append(field_errors.not_supported("propagationPolicy", policy, (*POLICIES, "nil")))
     if policy is not None and orphan is not None:
         errors.append(
             field_errors.invalid(
                 "propagationPolicy", policy, "orphanDependents and deletionPropagation cannot be both set"
             )
         )
+    if policy is not None and policy not in POLICIES:
+        errors.append(field_errors.not_supported("propagationPolicy", policy, (*POLICIES, "nil")))
+    if any(value != "All" for value in dry_run):
+        errors.append(field_errors.not_supported("dryRun", dry_run, ("All",)))
     if errors:
         raise status.invalid("DeleteOptions.meta.k8s.io", "", errors)
     grace = given.get("gracePeriodSeconds")
@@ -144,7 +172,7 @@ def parse_options(given: Object) -> DeleteOptions:
 
 async def handle(call: Call) -> Answer:
     opts = await read_options(call)
-    if opts.ignores_read_error and call.core.features["AllowUnsafeMalformedObjectDeletion"]:
+    if opts.ignores_read_error:
         return await _erase(call, opts)
     obj, removed = await delete(call, opts)
     stored = call.resource.stored
@@ -236,6 +264,9 @@ def _mismatch(call: Call, old: Object, what: str, wanted: str, found: str, happe
         f"have been {happened}"
     )
     kind = call.resource.stored
+    if kind.group_resource in ("namespaces", "customresourcedefinitions.apiextensions.k8s.io"):
+        why = f"Precondition failed: {what} in precondition: {wanted}, {what} in object meta: {found}"
+        return status.conflict(kind.group_resource, meta.name(old), why)
     return status.conflict(f"{kind.kind}.{kind.group}" if kind.group else kind.kind, meta.name(old), why)
 
 
@@ -262,7 +293,7 @@ def plan_delete(call: Call, old: Object, opts: DeleteOptions) -> Object | Remove
     now = call.core.clock.wall()
     if not meta.is_being_deleted(old):
         metadata["deletionTimestamp"] = timestamps.format_time(now + grace)
-        if not is_namespace or finalizers:
+        if not is_namespace:
             metadata["deletionGracePeriodSeconds"] = grace
         if meta.generation(old):
             metadata["generation"] = meta.generation(old) + 1
@@ -303,6 +334,8 @@ def graceful_period(call: Call, old: Object, opts: DeleteOptions) -> int:
 def planned_finalizers(call: Call, old: Object, opts: DeleteOptions) -> list[str]:
     """Return the finalizers adjusted to the propagation policy (upstream's deletionFinalizersForGarbageCollection)."""
     found = meta.finalizers(old)
+    if call.resource.stored.group_resource == "events":
+        return found  # The garbage collector ignores events, so it would never remove its finalizer.
     orphan = meta.ORPHAN_DEPENDENTS in found
     foreground = meta.DELETE_DEPENDENTS in found
     if opts.orphan_dependents is not None:

@@ -7,12 +7,13 @@ from dataclasses import dataclass
 
 import orjson
 
-from kubette.apimachinery import codec, field_errors, selectors, status
+from kubette.apimachinery import codec, field_errors, object_meta, selectors, status
 from kubette.apimachinery.field_errors import FieldError
+from kubette.apimachinery.go_values import quoted
 from kubette.apimachinery.request_info import is_true
 
 FIELD_VALIDATION = ("Ignore", "Warn", "Strict")
-MANAGER_LENGTH_MAX = 128
+MANAGER_LENGTH_MAX = object_meta.MANAGER_BYTES_MAX
 EXACT = "Exact"
 NOT_OLDER_THAN = "NotOlderThan"
 CONTINUE_VERSION = "meta.k8s.io/v1"
@@ -38,10 +39,10 @@ def resource_version(text: str, watching: bool = True) -> int:
 def integer(query: Mapping[str, str], name: str) -> int:
     """Parse an integer query parameter, which is 0 when absent."""
     text = query.get(name, "")
-    if not text:
+    if name not in query:
         return 0
     if not re.fullmatch(r"[-+]?[0-9]+", text):
-        raise status.bad_request(f'strconv.ParseInt: parsing "{text}": invalid syntax')
+        raise status.bad_request(f"strconv.ParseInt: parsing {quoted(text)}: invalid syntax")
     if len(text) > _DIGITS_MAX or not -(1 << 63) <= int(text) < 1 << 63:
         raise status.bad_request(f'strconv.ParseInt: parsing "{text}": value out of range')
     return int(text)
@@ -122,34 +123,23 @@ def _check_list(options: ListOptions) -> list[FieldError]:
 
 
 def _check_watch(options: ListOptions, has_watch_list: bool) -> list[FieldError]:
+    path = "resourceVersionMatch"
     errors = []
     if options.send_initial_events is not None:
-        if not options.match:
-            errors.append(
-                field_errors.forbidden(
-                    "resourceVersionMatch", "sendInitialEvents requires setting resourceVersionMatch to NotOlderThan"
-                )
-            )
-        elif options.match != NOT_OLDER_THAN:
-            text = "sendInitialEvents requires setting resourceVersionMatch to NotOlderThan"
-            errors.append(field_errors.forbidden("resourceVersionMatch", text))
-            errors.append(field_errors.not_supported("resourceVersionMatch", options.match, (NOT_OLDER_THAN,)))
+        if options.match != NOT_OLDER_THAN:
+            errors.append(field_errors.forbidden(path, f"sendInitialEvents requires setting {path} to NotOlderThan"))
         if not has_watch_list:
             text = "sendInitialEvents is forbidden for watch unless the WatchList feature gate is enabled"
             errors.append(field_errors.forbidden("sendInitialEvents", text))
     elif options.match:
         errors.append(
-            field_errors.forbidden(
-                "resourceVersionMatch",
-                "resourceVersionMatch is forbidden for watch unless sendInitialEvents is provided",
-            )
+            field_errors.forbidden(path, f"{path} is forbidden for watch unless sendInitialEvents is provided")
         )
-    if options.continue_token:
-        errors.append(
-            field_errors.forbidden(
-                "resourceVersionMatch", "resourceVersionMatch is forbidden when continue is provided"
-            )
-        )
+    if options.match not in ("", NOT_OLDER_THAN):
+        errors.append(field_errors.not_supported(path, options.match, (NOT_OLDER_THAN,)))
+    has_default_match = has_watch_list and options.send_initial_events is None and options.resource_version in ("", "0")
+    if options.continue_token and (options.match or has_default_match):
+        errors.append(field_errors.forbidden(path, f"{path} is forbidden when continue is provided"))
     return errors
 
 
@@ -197,12 +187,8 @@ class WriteOptions:
 
 def write_options(query: Mapping[str, str], user_agent: str, kind: str = "CreateOptions") -> WriteOptions:
     """Parse the options of a write. `kind` is their name in errors. Raises Invalid."""
-    errors: list[FieldError] = []
     manager = query.get("fieldManager", "")
-    if len(manager) > MANAGER_LENGTH_MAX:
-        errors.append(field_errors.too_long("fieldManager", MANAGER_LENGTH_MAX))
-    if not manager.isprintable():
-        errors.append(field_errors.invalid("fieldManager", manager, "should only contain printable characters"))
+    errors = object_meta.field_manager(manager, "fieldManager")
     errors += dry_run_errors(query)
     validation = query.get("fieldValidation", "") or "Warn"
     if validation not in FIELD_VALIDATION:
@@ -214,13 +200,18 @@ def write_options(query: Mapping[str, str], user_agent: str, kind: str = "Create
     if not program.isprintable():
         program = "".join(filter(str.isprintable, program))
     return WriteOptions(
-        "dryRun" in query and bool(query["dryRun"]),
-        manager or program[:MANAGER_LENGTH_MAX] or "unknown",
+        "dryRun" in query,
+        manager or program.encode()[:MANAGER_LENGTH_MAX].decode(errors="ignore") or "unknown",
         validation,
         is_true(query.get("force")),
     )
 
 
+def dry_runs(query: Mapping[str, str]) -> list[str]:
+    """Return all values of `dryRun`, which is a list."""
+    return [value for name, value in query.items() if name == "dryRun"]
+
+
 def dry_run_errors(query: Mapping[str, str]) -> list[FieldError]:
-    given = query.get("dryRun", "")
-    return [] if given in ("", "All") else [field_errors.not_supported("dryRun", [given], ("All",))]
+    given = dry_runs(query)
+    return [] if set(given) <= {"All"} else [field_errors.not_supported("dryRun", given, ("All",))]

@@ -4,11 +4,11 @@ A patch is applied to the object as it is; when somebody else was faster it is a
 patch that names a resourceVersion can conflict.
 """
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from typing import Any
 
-from kubette.apimachinery import apply, codec, field_errors, go_values, meta, patch, status, validation
+from kubette.apimachinery import apply, codec, field_errors, go_json, go_values, meta, patch, status, validation
 from kubette.apimachinery.objects import Object
 from kubette.apimachinery.schema import ANY, Schema
 from kubette.apimachinery.status import ApiError
@@ -116,12 +116,47 @@ async def read(call: Call, field_validation: str) -> Change:
         raise status.bad_request(f"{prefix}{error}") from None
     body.check_depth(call, document)
     body.check_containers(call, document)
+    if patch_type == JSON_PATCH:
+        _check_tested_strings(document, raw)
     repeated: Iterable[str] = ()
     # Finding repeated keys takes a second, slow parse. A cheap test rules them out in most patches.
     if field_validation != validation.IGNORE and codec.may_repeat(raw, document):
         repeated = codec.duplicate_keys(raw)
     words = "json patch duplicate field" if patch_type == JSON_PATCH else "duplicate field"
-    return Change(patch_type, document, tuple(f'{words} "{path}"' for path in repeated))
+    reports = [f'{words} "{path}"' for path in repeated]
+    if patch_type == JSON_PATCH:
+        reports += _unknown_fields(document)
+    return Change(patch_type, document, tuple(reports[: validation.UNKNOWN_FIELDS_MAX]))
+
+
+def _unknown_fields(operations: list[Object]) -> Iterator[str]:
+    for index, operation in enumerate(operations):
+        for name in operation:
+            if name not in ("op", "path", "from", "value"):
+                yield f"json patch unknown field {go_values.quoted(f'[{index}].{name}')}"
+
+
+def _check_tested_strings(operations: list[Object], raw: bytes) -> None:
+    """Fail a `test` of a string that is not escaped in Go's way, such as a plain `&`, unless the patch has written it.
+
+    Upstream compares the patch's text with the text that Go has made of the object.
+    """
+    if all(operation.get("op") != "test" for operation in operations):
+        return
+    unmatchable = go_json.spelt_differently(raw.decode(errors="replace"))
+    for operation in operations:
+        if operation.get("op") != "test":
+            unmatchable.difference_update(_strings(operation.get("value")))
+        elif not unmatchable.isdisjoint(_strings(operation.get("value"))):
+            raise ApiError(422, "Invalid", REJECTED)
+
+
+def _strings(value: object) -> Iterator[str]:
+    if isinstance(value, str):
+        yield value
+    elif isinstance(value, dict | list):
+        for item in value.values() if isinstance(value, dict) else value:
+            yield from _strings(item)
 
 
 def media_type(call: Call) -> str:
@@ -183,7 +218,7 @@ async def read_configuration(call: Call, api_version: str, kind: str, field_vali
     call.trail.patched(raw, APPLY)
     repeated: list[str] = []
     try:
-        config = codec.decode_yaml(raw, repeated)
+        config = codec.decode_yaml(raw, repeated, is_request=True)
     except codec.CodecError as error:
         raise status.bad_request(f"error decoding YAML: {error}") from None
     if config is None:

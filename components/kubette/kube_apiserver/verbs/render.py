@@ -4,8 +4,9 @@ from collections.abc import Sequence
 
 import orjson
 
-from kubette.apimachinery import codec, gvk, protobuf_encoding, validation, zero_values
+from kubette.apimachinery import codec, field_errors, gvk, protobuf_encoding, validation, zero_values
 from kubette.apimachinery.objects import Object
+from kubette.apimachinery.status import bad_request
 from kubette.kube_apiserver.core import Call
 from kubette.kube_apiserver.filters.answer import Answer
 from kubette.kube_apiserver.storage import record
@@ -25,6 +26,9 @@ def table(call: Call, records: Sequence[Record], metadata: Object, with_columns:
     """meta.k8s.io's Table: what `kubectl get` prints."""
     resource = call.resource
     wanted = call.query.get("includeObject", "Metadata")
+    if wanted not in ("", "Metadata", "None", "Object"):
+        error = field_errors.invalid("includeObject", wanted, "must be 'Metadata', 'Object', 'None', or empty")
+        raise bad_request(f"Unable to convert to Table as requested: {error}")
     stored = [found.object() for found in records]
     columns, rows = resource.strategy.table(stored, call.core.clock.wall())
     version = f"meta.k8s.io/{call.form.version}"

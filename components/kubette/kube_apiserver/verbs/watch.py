@@ -9,6 +9,7 @@ as upstream has it.
 
 import asyncio
 import contextlib
+import math
 from collections.abc import AsyncIterator, Iterable, Iterator, Sequence
 from typing import Any, Protocol, cast
 
@@ -21,7 +22,7 @@ from kubette.apimachinery.status import ApiError
 from kubette.kube_apiserver.audit import auditor as audit
 from kubette.kube_apiserver.auth import authenticators
 from kubette.kube_apiserver.core import Call
-from kubette.kube_apiserver.filters import browser_headers
+from kubette.kube_apiserver.filters import answer
 from kubette.kube_apiserver.filters.answer import Answer, warning_header
 from kubette.kube_apiserver.storage.cacher import Cacher, Event, HistoryGone, LostPlace
 from kubette.kube_apiserver.storage.feed import TooLarge
@@ -32,6 +33,7 @@ from kubette.kube_apiserver.verbs.selection import Selection
 from kubette.stdx.tasks import Scope
 
 BOOKMARK_S = 60.0  # "about every minute" (API concepts)
+_LAST_BOOKMARK_S = 2.0  # One more comes this long before the timeout, so that the next watch resumes from there.
 # The size of one write, not counting its last frame. This bounds the memory that a stalled watcher holds.
 CHUNK_BYTES = 256 * 1024
 WRITE_TIMEOUT_S = 60.0  # a peer that takes nothing for this long is gone
@@ -128,13 +130,10 @@ async def handle(call: Call) -> Answer | web.StreamResponse:
         await socket.close()
         return socket
     content_type = f"{call.form.media_type};stream=watch" if call.form.is_protobuf else "application/json"
-    response = web.StreamResponse(
-        headers={"Content-Type": content_type, "Cache-Control": "no-cache, private", "Audit-Id": call.audit_id}
-    )
-    response.headers.update(call.request.get(browser_headers.HEADERS, {}))
+    response = answer.stream(request)
+    response.headers["Content-Type"] = content_type
     for message in call.warnings:
         response.headers.add("Warning", warning_header(message))
-    response.enable_chunked_encoding()
     await response.prepare(request)
     audit.started(request, 200)
     # The headers leave at once: clients wait for them before they consider the watch open.
@@ -147,6 +146,11 @@ async def _discard_input(socket: web.WebSocketResponse) -> None:
     """Read and discard the client's messages, because only reading handles its pings and its close."""
     async for _ in socket:
         pass
+
+
+def _next_bookmark(now: float, deadline: float) -> float:
+    last = deadline - _LAST_BOOKMARK_S
+    return min(now + BOOKMARK_S, last) if now < last else math.inf
 
 
 class Watcher:
@@ -192,7 +196,7 @@ class Watcher:
         loop = asyncio.get_running_loop()
         incarnation = cacher.incarnation  # a reset from here on makes `since` raise
         position = await self._begin(sink)
-        next_bookmark = loop.time() + BOOKMARK_S
+        next_bookmark = _next_bookmark(loop.time(), deadline)
         stopping = self._call.core.stopping
         while not stopping.is_set():
             events = cacher.since(position, incarnation)
@@ -211,7 +215,7 @@ class Watcher:
                 return
             if self._opts.bookmarks and now >= next_bookmark:
                 await sink.send([self._bookmark(cacher.revision)])
-                next_bookmark = now + BOOKMARK_S
+                next_bookmark = _next_bookmark(now, deadline)
                 continue
             until = deadline
             if self._opts.bookmarks:

@@ -33,6 +33,7 @@ def with_json_patch(obj: Object, operations: Any, schema: Schema) -> Object:
         return obj
     except patch.PatchError as error:
         raise MutationError(f"JSON Patch: {error}") from None
+    patched = validation.overflowed(patched, schema)  # Go writes the double 3.0 as 3.
     try:
         unknown = validation.conform(patched, schema) if schema.conform is None and schema.properties else []
     except validation.DecodeError as error:
