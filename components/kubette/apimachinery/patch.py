@@ -10,7 +10,7 @@ from typing import Any
 
 import orjson
 
-from kubette.apimachinery import go_values
+from kubette.apimachinery import go_values, zero_values
 from kubette.apimachinery.schema import Schema
 from kubette.apimachinery.validation import copy
 
@@ -227,14 +227,14 @@ def strategic_merge_patch(doc: dict[str, Any], patch: dict[str, Any], schema: Sc
 def _merge_map(original: dict[str, Any], patch: dict[str, Any], schema: Schema | None) -> dict[str, Any]:
     directive = patch.get(_DIRECTIVE)
     if directive == "replace":
-        return {key: _plain(value) for key, value in patch.items() if value is not None and not _is_directive(key)}
+        return {key: copy(value) for key, value in patch.items() if value is not None and key != _DIRECTIVE}
     if directive == "delete":
         return {}
-    if directive not in (None, "merge"):
+    if _DIRECTIVE in patch:
         raise PatchError(f"unknown patch type: {go_values.text(directive)} in map: {go_values.text(patch)}")
     out = dict(original)
     retained = patch.get(_RETAIN_KEYS)
-    if retained is not None:
+    if _RETAIN_KEYS in patch:
         _check_retain_keys(patch, retained)
         out = {key: value for key, value in out.items() if key in retained}
     orders: dict[str, list[Any]] = {}
@@ -242,6 +242,7 @@ def _merge_map(original: dict[str, Any], patch: dict[str, Any], schema: Schema |
     for key, value in patch.items():
         if key.startswith(_SET_ORDER):
             orders[key.removeprefix(_SET_ORDER)] = _list(value, key)
+            _list(patch.get(key.removeprefix(_SET_ORDER), []), key)
         elif key.startswith(_DELETE_FROM):
             deletions[key.removeprefix(_DELETE_FROM)] = _list(value, key)
     for key, value in patch.items():
@@ -251,7 +252,18 @@ def _merge_map(original: dict[str, Any], patch: dict[str, Any], schema: Schema |
             out.pop(key, None)
             continue
         field = schema.property(key) if schema is not None else None
-        out[key] = _merge_value(out.get(key), value, field, orders.get(key))
+        before = out.get(key)
+        if (
+            before is None
+            and isinstance(value, dict)
+            and schema is not None
+            and zero_values.is_always_struct(schema, key)
+        ):
+            before = {}
+        if _has_directive(value) and not isinstance(before, dict):
+            out.pop(key, None)  # As upstream, even `$patch: replace` adds nothing where there is nothing to replace.
+        else:
+            out[key] = _merge_value(before, value, field, orders.get(key))
     for key, gone in deletions.items():
         if isinstance(out.get(key), list):
             out[key] = [item for item in out[key] if item not in gone]
@@ -259,14 +271,16 @@ def _merge_map(original: dict[str, Any], patch: dict[str, Any], schema: Schema |
         # An order without a patch of the list itself only sorts what is there.
         if key not in patch and isinstance(out.get(key), list):
             field = schema.property(key) if schema is not None else None
-            if field is not None and "merge" in field.patch_strategies:
+            if field is not None:
+                _check_keys(order, field.patch_merge_key)
                 out[key] = _ordered(out[key], order, out[key], field.patch_merge_key)
     return out
 
 
 def _list(value: Any, key: str) -> list[Any]:
     if not isinstance(value, list):
-        raise PatchError(f"expected a []interface {{}}, but received a {go_values.TYPES[type(value)]}")
+        found = "%!s(<nil>)" if value is None else go_values.TYPES[type(value)]
+        raise PatchError(f"expected a []interface {{}}, but received a {found}")
     return value
 
 
@@ -282,87 +296,87 @@ def _check_order(patch: list[Any], order: list[Any], merge_key: str) -> None:
     def identity(item: Any) -> Any:
         return item.get(merge_key) if merge_key and isinstance(item, dict) else item
 
-    given = [item for item in patch if not (isinstance(item, dict) and _DIRECTIVE in item)]
+    given = [item for item in patch if not _has_directive(item)]
     rest = iter([identity(item) for item in order])
-    if not all(identity(item) in rest for item in given):
-        lists = go_values.text(given), go_values.text(order)
+    if order and not all(identity(item) in rest for item in given):
+        lists = go_values.text(patch), go_values.text(order)
         raise PatchError(f"The order in patch list:\n{lists[0]}\n doesn't match $setElementOrder list:\n{lists[1]}\n")
 
 
+def _check_keys(items: list[Any], merge_key: str) -> None:
+    for item in items if merge_key else ():
+        if not isinstance(item, dict):
+            raise PatchError(f"value for key {items.index(item)} is not a map")
+        if merge_key not in item:
+            raise PatchError(f"map: {go_values.text(item)} does not contain declared merge key: {merge_key}")
+
+
 def _merge_value(original: Any, patch: Any, schema: Schema | None, order: list[Any] | None) -> Any:
-    if isinstance(patch, dict):
-        if isinstance(original, dict) and not (schema is not None and "replace" in schema.patch_strategies):
-            return _merge_map(original, patch, schema)
-        return _plain(patch) if patch.get(_DIRECTIVE) != "delete" else {}
-    if isinstance(patch, list) and schema is not None and "merge" in schema.patch_strategies:
+    """Return a field's new value. Directives stay in what replaces a value, and are unknown fields there."""
+    strategies = schema.patch_strategies if schema is not None else ()
+    if isinstance(patch, dict) and isinstance(original, dict):
+        return copy(patch) if "replace" in strategies else _merge_map(original, patch, schema)
+    if isinstance(patch, list) and schema is not None and "merge" in strategies:
         # A list that is new is taken as it is, whatever its keys.
         if isinstance(original, list) or order is not None:
             return _merge_list(original if isinstance(original, list) else [], patch, schema, order)
-    return _plain(patch, keeps_nulls=isinstance(original, list))
+    return copy(patch) if isinstance(original, list) else _plain(patch)
 
 
-def _plain(value: Any, keeps_nulls: bool = False) -> Any:
-    """Strip nulls and directives from a patch's value for a field that did not exist.
-
-    Upstream keeps the nulls in new items of an existing list.
-    """
+def _plain(value: Any) -> Any:
+    """Strip nulls, and maps that have a `$patch`, from a patch's value for a field that did not exist."""
     if isinstance(value, dict):
-        return {
-            key: _plain(item, keeps_nulls)
-            for key, item in value.items()
-            if (keeps_nulls or item is not None) and not _is_directive(key)
-        }
+        return {key: _plain(item) for key, item in value.items() if item is not None and not _has_directive(item)}
     if isinstance(value, list):
-        kept = [
-            item for item in value if not (isinstance(item, dict) and item.get(_DIRECTIVE) in ("delete", "replace"))
-        ]
-        return [_plain(item, keeps_nulls) for item in kept]
+        return [_plain(item) for item in value if not _has_directive(item)]
     return value
 
 
-def _is_directive(key: str) -> bool:
-    return key in (_DIRECTIVE, _RETAIN_KEYS) or key.startswith((_SET_ORDER, _DELETE_FROM))
+def _has_directive(value: object) -> bool:
+    return isinstance(value, dict) and _DIRECTIVE in value
 
 
 def _merge_list(original: list[Any], patch: list[Any], schema: Schema, order: list[Any] | None) -> list[Any]:
     merge_key = schema.patch_merge_key
-    items = schema.items
     if order is not None:
+        _check_keys(order, merge_key)
         _check_order(patch, order, merge_key)
+    if len({*map(type, original), *map(type, patch)}) > 1:
+        raise PatchError(f"list element types are not identical: [{go_values.text(original)} {go_values.text(patch)}]")
     if not merge_key:
-        merged = list(original)
-        for item in patch:
+        merged: list[Any] = []
+        for item in (*original, *patch):
             if item not in merged:
                 merged.append(item)
-        return _ordered(merged, order if order is not None else patch, original, "")
-    for item in patch:
-        if not isinstance(item, dict):
-            raise PatchError(
-                f"list element types are not identical: [{go_values.text(original)} {go_values.text(patch)}]"
-            )
-        if item.get(_DIRECTIVE) == "replace":
-            return [_plain(one) for one in patch if one.get(_DIRECTIVE) != "replace"]
-    merged = list(original)
-    plain: list[Any] = []
-    for item in patch:
-        if merge_key not in item:
-            raise PatchError(f"map: {go_values.text(item)} does not contain declared merge key: {merge_key}")
-        wanted = item[merge_key]
-        position = next(
-            (index for index, one in enumerate(merged) if isinstance(one, dict) and one.get(merge_key) == wanted), None
-        )
-        directive = item.get(_DIRECTIVE)
-        if directive == "delete":
-            merged = [one for one in merged if not (isinstance(one, dict) and one.get(merge_key) == wanted)]
-            continue
-        if directive not in (None, "merge"):
-            raise PatchError(f"unknown patch type: {go_values.text(directive)} in map: {go_values.text(item)}")
-        plain.append(item)
+        return _ordered(merged, order or patch, original, "")
+    merged = _without_deleted(original, patch, merge_key)
+    plain = [item for item in patch if not _has_directive(item)]
+    _check_keys(plain, merge_key)
+    if any(_has_directive(item) and item[_DIRECTIVE] == "replace" for item in patch):
+        return list(map(copy, plain))
+    remaining = list(merged)
+    for item in plain:
+        position = next((index for index, one in enumerate(merged) if one.get(merge_key) == item[merge_key]), None)
         if position is None:
-            merged.append(_plain(item, keeps_nulls=True))
+            merged.append(copy(item))
         else:
-            merged[position] = _merge_map(merged[position], item, items)
-    return _ordered(merged, order if order is not None else plain, original, merge_key)
+            merged[position] = _merge_map(merged[position], item, schema.items)
+    return _ordered(merged, order or plain, remaining, merge_key)
+
+
+def _without_deleted(original: list[Any], patch: list[Any], merge_key: str) -> list[Any]:
+    """Check the directives of a list and carry out its deletions, which come first wherever they stand."""
+    kept = list(original)
+    for item in filter(_has_directive, patch):
+        directive = item[_DIRECTIVE]
+        if directive == "delete":
+            _check_keys([item], merge_key)
+            kept = [one for one in kept if one.get(merge_key) != item[merge_key]]
+        elif directive == "merge":
+            raise PatchError("merging lists cannot yet be specified in the patch")
+        elif directive != "replace":
+            raise PatchError(f"unknown patch type: {go_values.text(directive)} in map: {go_values.text(item)}")
+    return kept
 
 
 def _ordered(merged: list[Any], order: list[Any], original: list[Any], merge_key: str) -> list[Any]:

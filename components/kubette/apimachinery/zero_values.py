@@ -111,6 +111,12 @@ def layout_of(schema: Schema, minor: int) -> Layout:
     return _compile(schema, minor, {})
 
 
+def is_always_struct(schema: Schema, name: str) -> bool:
+    """Return whether Go writes this field of a struct as `{}` when it is unset."""
+    struct = f"{schema.group}.{schema.package}.{schema.name}"
+    return schema.type == "object" and _zeros(struct, schema, _OMITS_CREATION_TIMESTAMP_SINCE).get(name) == {}
+
+
 def _compile(schema: Schema, minor: int, known: dict[str, Layout]) -> Layout:
     """Build the layout of a struct. `known` ends the recursion in structs that contain themselves."""
     struct = f"{schema.group}.{schema.package}.{schema.name}"
