@@ -6,7 +6,7 @@ same pass.
 
 import json
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -162,6 +162,18 @@ def duplicate_keys(body: bytes) -> tuple[str, ...]:
     paths: dict[int, str] = {}
     _paths(root, "", paths)
     return tuple(dict.fromkeys(f"{paths.get(holder, '')}.{key}".lstrip(".") for holder, key in repeated))
+
+
+def decode_merging(body: bytes) -> Any:
+    """Decode valid JSON as Go decodes it into structs, where the objects of a repeated key add up."""
+    return json.loads(_mended(body), object_pairs_hook=lambda items: _added({}, items), parse_int=orjson.loads)
+
+
+def _added(obj: dict[str, Any], items: Iterable[tuple[str, Any]]) -> dict[str, Any]:
+    for key, value in items:
+        adds_up = isinstance(value, dict) and isinstance(obj.get(key), dict)
+        obj[key] = _added(obj[key], value.items()) if adds_up else value
+    return obj
 
 
 def key_paths(body: bytes) -> Iterator[str]:

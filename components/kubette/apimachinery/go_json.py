@@ -69,9 +69,13 @@ def _value(text: str, at: int) -> int:
         return at + len(word)
     if char and char in "-0123456789":
         matched = _NUMBER.match(text, at)
+        begun = _NUMBER_BEGUN.match(text, at)
+        if matched and begun and begun.end() > matched.end():
+            if text[matched.end()] == ".":
+                raise _stop(text, matched.end() + 1, "after decimal point in numeric literal")
+            raise _stop(text, begun.end(), "in exponent of numeric literal")
         if matched:
             return matched.end()
-        begun = _NUMBER_BEGUN.match(text, at)
         raise _stop(text, begun.end() if begun else at, "in numeric literal")
     raise _stop(text, at, "looking for beginning of value")
 

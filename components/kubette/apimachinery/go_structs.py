@@ -14,8 +14,13 @@ from importlib import resources
 from itertools import starmap
 from typing import Any, NamedTuple
 
+from kubette.apimachinery import quantity
 from kubette.apimachinery.field_errors import FieldError, Struct
 from kubette.apimachinery.objects import Object
+
+# Fields that hold quantities, and maps in which a user may have chosen the same names.
+_AMOUNTS = frozenset({"capacity", "divisor", "limits", "overhead", "requests", "sizeLimit"})
+_FREE_MAPS = frozenset({"metadata", "matchLabels", "nodeSelector", "options", "parameters", "volumeAttributes"})
 
 
 class Field(NamedTuple):
@@ -119,10 +124,33 @@ def with_printed_values(errors: Sequence[FieldError], obj: Mapping[str, Any], st
 
 
 def same(one: Any, other: Any, struct: str) -> bool:
-    """Return whether two values are equal as Go structs. `metadata: {}` equals absence; `emptyDir: {}` does not."""
+    """Return whether two values are equal as Go structs.
+
+    `metadata: {}` equals absence, but `emptyDir: {}` does not. The quantities 1Gi and 1073741824 are equal.
+    """
     if one == other:
         return True
+    one = _with_spellings_of(other, one)
     return _said(one) == _said(other) and printed(one or {}, struct) == printed(other or {}, struct)
+
+
+def _with_spellings_of(model: Any, value: Any, is_amount: bool = False) -> Any:
+    """Return the value with each quantity spelt as the equal one in the model's same place."""
+    if value == model or type(value) is not type(model):
+        return value
+    if isinstance(value, dict):
+        return {
+            name: _with_spellings_of(model.get(name), item, name in _AMOUNTS or is_amount)
+            if name not in _FREE_MAPS
+            else item
+            for name, item in value.items()
+        }
+    if isinstance(value, list):
+        return list(map(_with_spellings_of, model, value)) if len(value) == len(model) else value
+    try:
+        return model if is_amount and quantity.parse(value) == quantity.parse(model) else value
+    except ValueError:
+        return value
 
 
 def _said(value: Any) -> Any:

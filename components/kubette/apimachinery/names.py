@@ -58,6 +58,10 @@ def max_length(limit: int) -> str:
     return f"must be no more than {limit} bytes"
 
 
+def _max_characters(limit: int) -> str:
+    return f"must be no more than {limit} characters"
+
+
 def between(low: int, high: int) -> str:
     return f"must be between {low} and {high}, inclusive"
 
@@ -77,7 +81,7 @@ def _matches(pattern: str, value: str) -> bool:
 
 
 def dns1123_label(value: str) -> list[str]:
-    problems = [max_length(LABEL_LENGTH_MAX)] if len(value) > LABEL_LENGTH_MAX else []
+    problems = [_max_characters(LABEL_LENGTH_MAX)] if len(value) > LABEL_LENGTH_MAX else []
     if not _matches(_LABEL_1123, value):
         # A dotted name gets the hint that it would have been fine as a subdomain.
         if _matches(_SUBDOMAIN_1123, value):
@@ -88,21 +92,21 @@ def dns1123_label(value: str) -> list[str]:
 
 
 def dns1123_subdomain(value: str) -> list[str]:
-    problems = [max_length(SUBDOMAIN_LENGTH_MAX)] if len(value) > SUBDOMAIN_LENGTH_MAX else []
+    problems = [_max_characters(SUBDOMAIN_LENGTH_MAX)] if len(value) > SUBDOMAIN_LENGTH_MAX else []
     if not _matches(_SUBDOMAIN_1123, value):
         problems.append(regex_error(_SUBDOMAIN_1123_TEXT, _SUBDOMAIN_1123, "example.com"))
     return problems
 
 
 def dns1035_label(value: str) -> list[str]:
-    problems = [max_length(LABEL_LENGTH_MAX)] if len(value) > LABEL_LENGTH_MAX else []
+    problems = [_max_characters(LABEL_LENGTH_MAX)] if len(value) > LABEL_LENGTH_MAX else []
     if not _matches(_LABEL_1035, value):
         problems.append(regex_error(_LABEL_1035_TEXT, _LABEL_1035, "my-name", "abc-123"))
     return problems
 
 
 def wildcard_subdomain(value: str) -> list[str]:
-    problems = [max_length(SUBDOMAIN_LENGTH_MAX)] if len(value) > SUBDOMAIN_LENGTH_MAX else []
+    problems = [_max_characters(SUBDOMAIN_LENGTH_MAX)] if len(value) > SUBDOMAIN_LENGTH_MAX else []
     if not _matches(_WILDCARD, value):
         problems.append(regex_error(_WILDCARD_TEXT, _WILDCARD, "*.example.com"))
     return problems
@@ -120,7 +124,9 @@ def qualified_name(value: str) -> list[str]:
         if not parts[0]:
             problems.append("prefix part must be non-empty")
         else:
-            problems += ["prefix part " + text for text in dns1123_subdomain(parts[0])]
+            problems += [
+                "prefix part " + text.replace("253 characters", "253 bytes") for text in dns1123_subdomain(parts[0])
+            ]
     if not name:
         problems.append("name part must be non-empty")
     elif len(name) > LABEL_LENGTH_MAX:
@@ -154,7 +160,7 @@ def port_name(value: str) -> list[str]:
     """Validate an IANA service name, such as `http` or `my-port`."""
     problems: list[str] = []
     if len(value) > 15:
-        problems.append("must be no more than 15 characters")
+        problems.append(_max_characters(15))
     if not re.fullmatch("[-a-z0-9]+", value):
         problems.append("must contain only alpha-numeric characters (a-z, 0-9), and hyphens (-)")
     if not re.search("[a-z]", value):
@@ -171,11 +177,11 @@ def env_name(value: str) -> list[str]:
 
     Since v1.30 (RelaxedEnvironmentVariableValidation), any printable ASCII except `=` is allowed.
     """
-    return [] if re.fullmatch("[ -<>-~]+", value) else [regex_error(_ENV_NAME_TEXT, "[ -<>-~]+")]
+    return [] if re.fullmatch("[ -<>-~]+", value) else [_ENV_NAME_TEXT]
 
 
 def config_key(value: str) -> list[str]:
-    problems = [max_length(SUBDOMAIN_LENGTH_MAX)] if len(value) > SUBDOMAIN_LENGTH_MAX else []
+    problems = [_max_characters(SUBDOMAIN_LENGTH_MAX)] if len(value) > SUBDOMAIN_LENGTH_MAX else []
     if not _matches(_CONFIG_KEY, value):
         problems.append(regex_error(_CONFIG_KEY_TEXT, _CONFIG_KEY, "key.name", "KEY_NAME", "key-name"))
     return problems + _no_parent_directory(value)

@@ -45,6 +45,12 @@ def validate(
             errors += field_errors.malformed(child(path, "namespace"), namespace, names.dns1123_label)
     elif namespace:
         errors.append(field_errors.forbidden(child(path, "namespace"), "not allowed on this type"))
+    if metadata.get("generation", 0) < 0:
+        errors.append(
+            field_errors.invalid(
+                child(path, "generation"), metadata["generation"], "must be greater than or equal to 0"
+            )
+        )
     errors += labels(metadata.get("labels"), child(path, "labels"))
     errors += annotations(metadata.get("annotations"), child(path, "annotations"))
     errors += _owner_references(metadata.get("ownerReferences") or [], child(path, "ownerReferences"))
@@ -80,9 +86,13 @@ def validate_update(obj: Mapping[str, Any], old: Mapping[str, Any], path: str = 
     ]
     errors += labels(metadata.get("labels"), child(path, "labels"))
     errors += annotations(metadata.get("annotations"), child(path, "annotations"))
-    errors += _owner_references(metadata.get("ownerReferences") or [], child(path, "ownerReferences"))
+    # An earlier kubette may have stored owners and managers that are refused now.
+    if metadata.get("ownerReferences") != old_metadata.get("ownerReferences"):
+        errors += _owner_references(metadata.get("ownerReferences") or [], child(path, "ownerReferences"))
     errors += _finalizers(metadata.get("finalizers") or [], child(path, "finalizers"))
-    errors += _managed_fields(metadata.get("managedFields") or [], path)
+    of_managers = _managed_fields(metadata.get("managedFields") or [], path)
+    if of_managers and not _managed_fields(old_metadata.get("managedFields") or [], path):
+        errors += of_managers
     return errors
 
 
@@ -229,7 +239,7 @@ def of_template(metadata: Mapping[str, Any], path: str) -> list[FieldError]:
         metadata.get("labels"), child(path, "labels")
     )
     return errors + [
-        field_errors.forbidden(child(path, name), "cannot be set")
+        field_errors.forbidden(child(path, "uID" if name == "uid" else name), "cannot be set")
         for name in metadata
         if name not in ("annotations", "labels")
     ]

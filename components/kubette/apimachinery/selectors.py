@@ -216,7 +216,7 @@ def _requirement(key: str, operator: str, values: tuple[str, ...]) -> Requiremen
             )
         if operator in (GREATER_THAN, LESS_THAN) and not value.lstrip("-").isdigit():
             raise SelectorError(
-                f"unable to parse requirement: values[0][{key}]: Invalid value: \"{value}\": for 'Gt', 'Lt' operators, "
+                f"unable to parse requirement: values[0]: Invalid value: \"{value}\": for 'Gt', 'Lt' operators, "
                 "the value must be an integer"
             )
     return Requirement(key, operator, values)

@@ -16,7 +16,7 @@ OPTIMISTIC_LOCK = "the object has been modified; please apply your changes to th
 
 
 # A Status with one of these reasons has `details` even if they are empty.
-_DETAILED = frozenset({"Invalid", "MethodNotAllowed", "NotAcceptable", "NotFound", "UnsupportedMediaType"})
+_DETAILED = frozenset({"Invalid", "MethodNotAllowed", "NotFound", "UnsupportedMediaType"})
 
 
 class ApiError(KubetteError):
@@ -53,6 +53,11 @@ class ApiError(KubetteError):
             status["details"] = self.details
         status["code"] = self.code
         return status
+
+
+class _Detailed(ApiError):
+    def to_status(self) -> dict[str, Any]:
+        return {**super().to_status(), "details": self.details}
 
 
 class _Undetailed(ApiError):
@@ -170,7 +175,7 @@ def method_not_allowed() -> ApiError:
 
 
 def not_acceptable(accepted: Sequence[str]) -> ApiError:
-    return ApiError(406, "NotAcceptable", f"406: Not Acceptable\n\nAvailable representations: {', '.join(accepted)}")
+    return _Detailed(406, "NotAcceptable", f"406: Not Acceptable\n\nAvailable representations: {', '.join(accepted)}")
 
 
 def unsupported_media_type(accepted: Sequence[str]) -> ApiError:
@@ -180,7 +185,7 @@ def unsupported_media_type(accepted: Sequence[str]) -> ApiError:
 
 def request_entity_too_large(why: str) -> ApiError:
     """Return a 413 with a reason such as `limit is 3145728`."""
-    return ApiError(413, "RequestEntityTooLarge", f"Request entity is too large: {why}")
+    return ApiError(413, "RequestEntityTooLarge", f"Request entity too large: {why}")
 
 
 def expired(message: str = "The resourceVersion for the provided watch is too old.") -> ApiError:

@@ -273,7 +273,7 @@ def _value(value: Any, schema: Schema, struct: Schema, path: str, unknown: list[
             return _time(value, schema, struct, path)
         case "items-or-boolean" | "items-or-array":
             return _items_or(value, schema, struct, path)
-        case "any-object":
+        case "any-object" if schema.name != "RawExtension":  # That one takes anything, and validation judges it.
             if not isinstance(value, dict):
                 raise _mismatch(value, schema, struct, path)
     return value

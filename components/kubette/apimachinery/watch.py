@@ -18,7 +18,7 @@ def frame(type: str, encoded_object: bytes) -> bytes:
 
 def bookmark(api_version: str, kind: str, resource_version: str, *, initial_events_end: bool = False) -> dict[str, Any]:
     """Return the object of a bookmark, which carries only the progress of the watch."""
-    metadata: dict[str, Any] = {"resourceVersion": resource_version, "creationTimestamp": None}
+    metadata: dict[str, Any] = {"resourceVersion": resource_version}
     if initial_events_end:
         metadata["annotations"] = {"k8s.io/initial-events-end": "true"}
     return {"kind": kind, "apiVersion": api_version, "metadata": metadata}

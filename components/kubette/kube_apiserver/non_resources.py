@@ -116,10 +116,10 @@ class NonResources:
         elif parts[1:2] == ["v3"]:
             document = self._core.resources.openapi.v3("/".join(parts[2:]))
             if document is None:
-                raise status.path_not_found()
+                return Answer(b"", 404, content_type="")
             found = document
         else:
-            raise status.path_not_found()
+            return answer.text(NO_PAGE, 404)
         headers = {"ETag": found.etag, "Vary": "Accept-Encoding,Accept"}
         if "hash" in request.query:
             # the index names the hash, so the document behind it never changes

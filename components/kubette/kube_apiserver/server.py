@@ -14,7 +14,8 @@ from typing import cast
 
 from aiohttp import web
 
-from kubette.apimachinery import request_info, status
+from kubette.apimachinery import names, request_info, status
+from kubette.apimachinery.go_values import quoted
 from kubette.apimachinery.request_info import RequestInfo
 from kubette.apimachinery.status import ApiError
 from kubette.component_base import logs
@@ -126,7 +127,9 @@ class Server:
         core = self._core
         request = _as_text(request)
         if (expected := request.headers.get("Expect")) and "100-continue" not in expected.lower():
-            return web.Response(status=417)
+            refusal = web.Response(status=417)
+            refusal.force_close()
+            return refusal
         audit_id = request.headers.get("Audit-Id", "")[:AUDIT_ID_MAX] or core.new_uid()
         started = core.clock.monotonic()
         progress = _Progress(audit_id)
@@ -205,9 +208,13 @@ class Server:
             trail.impersonated(attrs.user)
         progress.recorded = self._recent.begin(attrs, request.headers.get("User-Agent", ""))
         if long_running:
-            request[answer.STREAM_HEADERS] = {"Audit-Id": audit_id, "Cache-Control": "no-cache, private"}
             if info.verb == "watch" and self._gate is not None:
-                request[answer.STREAM_HEADERS].update(self._gate.classify(attrs).headers)
+                progress.classified = self._gate.classify(attrs).headers
+            request[answer.STREAM_HEADERS] = {
+                "Audit-Id": audit_id,
+                "Cache-Control": "no-cache, private",
+                **(progress.classified or {}),
+            }
             self._long_running.enter(user.name)  # Count the real user, who could impersonate any number of others.
             try:
                 return await self._authorized(request, info, attrs, progress)
@@ -266,7 +273,7 @@ class Server:
         try:
             seconds = flags.parse_duration(asked)
         except ValueError as error:
-            raise status.bad_request(f"invalid timeout specified in the request URL - parse error: {error}") from None
+            raise status.bad_request(f"invalid timeout specified in the request URL - {error}") from None
         return min(seconds, self._deadline_s or seconds) if seconds > 0 else self._deadline_s or None
 
     async def _authorized(
@@ -296,14 +303,12 @@ class Server:
         if resource is None or (resource.kind.is_custom and not is_in_scope(info, resource)):
             return await self._others.unknown_resource(request, info, user)
         handler = self._handler(info, resource)
+        _check_target(request.method, info, resource)
         if resource.deprecation:
             progress.warnings.append(resource.deprecation)
             trail.annotate("k8s.io/deprecated", "true")
             self._metrics.deprecated(info)
-        transforms = info.verb in ("get", "list", "watch", "create", "update", "patch")
-        form = negotiation.negotiate(
-            request.headers.get("Accept", ""), transforms, resource.kind.is_custom, has_table(info, resource)
-        )
+        form = _form(request.headers.get("Accept", ""), info, resource)
         call = progress.call = Call(
             core,
             request,
@@ -369,11 +374,13 @@ class Server:
             and kind.resource != "namespaces"
         ):
             # A cluster-scoped kind inside a namespace, or a namespaced object without one, is no path at all.
-            raise status.path_not_found()
+            is_of_all_namespaces = kind.namespaced and not info.name and "list" in kind.verbs
+            raise status.method_not_allowed() if is_of_all_namespaces else status.path_not_found()
         if info.namespace and not kind.namespaced and kind.resource != "namespaces":
             raise status.path_not_found()
         deletes_everywhere = info.verb == "deletecollection" and kind.namespaced and not info.namespace
-        if info.verb not in kind.verbs or deletes_everywhere:
+        is_misdirected = info.verb == "create" if info.name else info.verb in ("update", "patch")
+        if info.verb not in kind.verbs or deletes_everywhere or is_misdirected:
             raise status.method_not_allowed()
         if not kind.stored:
             found = self._subresources.get((kind.resource, "", info.verb))
@@ -381,6 +388,24 @@ class Server:
                 raise status.path_not_found()
             return found
         return VERBS[info.verb]
+
+
+def _check_target(method: str, info: RequestInfo, resource: Definition) -> None:
+    if method == "HEAD" and info.subresource != "proxy" and not resource.kind.is_custom:
+        raise status.method_not_allowed()
+    if info.name and (problems := names.path_segment(info.name)):
+        raise status.bad_request(f"Name parameter invalid: {quoted(info.name)}: {';'.join(problems)}")
+
+
+def _form(accept: str, info: RequestInfo, resource: Definition) -> negotiation.Form:
+    offered: tuple[str, ...] = negotiation.ENCODABLE
+    if info.verb in ("list", "watch"):
+        offered = negotiation.OF_LISTS
+    elif info.subresource == "log":
+        offered = negotiation.OF_LOGS
+    elif info.subresource in LONG_SUBRESOURCES:
+        return negotiation.PLAIN  # The header is meant for the backend.
+    return negotiation.negotiate(accept, True, resource.kind.is_custom, has_table(info, resource), offered)
 
 
 def _as_text(request: web.BaseRequest) -> web.BaseRequest:

@@ -36,7 +36,7 @@ VALUES_MAX = 1_000_000
 _DEPTH_MAX = 1000
 _TOO_MANY = "yaml: the input has more than the limit of {:,} keys and values"
 _JSON_VALUE = re.compile(r""""(?:[^"\\]++|\\.)*+"?|[\[{]|[^\s"\[\]{},:]++""")
-_ONLY_IN_JSON = re.compile(r"\\/|\\u[dD][89a-fA-F]|[\x7f-\x9f\ufffe\uffff]")
+_ONLY_IN_JSON = re.compile(r"\\/|\\u[dD][89a-fA-F]|[\x7f-\x9f\ufffe\uffff]|\A\s*\t|\" *[\r\n]\s*:")
 _ESCAPE = re.compile(r"\\.")
 # go-yaml knows the escape `\'` and not `\/`. With libyaml it is the other way round, and neither knows `\?`.
 _ESCAPES_OF_FILES = {r"\'": "'"}
@@ -288,7 +288,7 @@ class _Construction:
                 continue
             key = _key(self.value(key_node))
             if key in given:
-                self.repeated.append(f'line {key_node.start_mark.line + 1}: key "{key}" already set in map')
+                self.repeated.append(f'line {value_node.start_mark.line + 1}: key "{key}" already set in map')
             given.add(key)
             made[key] = self.value(value_node)
         return made
@@ -319,7 +319,7 @@ def _scalar(text: str) -> object:
     """Resolve an unquoted scalar (go-yaml v2, resolve.go). Raises YamlError for a number that JSON cannot express."""
     if text in _WORDS:
         return _WORDS[text]
-    if text[0] not in "+-.0123456789":
+    if text[0] not in "+-.0123456789" or text.startswith("._"):
         return text
     if text.lower() in _INFINITE and text.lstrip("+-")[1:] in ("nan", "NaN", "NAN", "inf", "Inf", "INF"):
         raise YamlError(f"json: unsupported value: {_INFINITE[text.lower()]}")

@@ -286,21 +286,20 @@ async def site(server, kubelet, tmp_path_factory):
         await server("PATCH", f"{PODS}/site/status", {"status": {"podIP": "127.0.0.1"}}, content_type=MERGE)
         ports = [{"name": "idle", "port": 1}, {"name": "web", "port": 2}]
         await server("POST", SERVICES, {"metadata": {"name": "site"}, "spec": {"ports": ports}})
-        # Validation refuses an endpoint on loopback, so the slices go straight into the store.
-        store = server.app.core.resources.by_group("discovery.k8s.io", "endpointslices").store
-        for name, service, port, is_ready in (
-            ("a", "other", "idle", True),
-            ("b", "site", "idle", False),
-            ("c", "site", "web", True),
+        # Validation refuses an endpoint on loopback, so the Endpoints go straight into the store.
+        store = server.app.core.resources.by_group("", "endpoints").store
+        subsets = []
+        for port, field, pod in (
+            ("idle", "notReadyAddresses", "site"),
+            ("forged", "addresses", "web"),
+            ("web", "addresses", "site"),
         ):
-            endpoints = {
-                "kind": "EndpointSlice",
-                "apiVersion": "discovery.k8s.io/v1",
-                "metadata": {"name": name, "namespace": "default", "labels": {"kubernetes.io/service-name": service}},
-                "ports": [{"name": port, "port": other.server_port}],
-                "endpoints": [{"addresses": ["127.0.0.1"], "conditions": {} if is_ready else {"ready": False}}],
-            }
-            await store.create("default", name, endpoints)
+            address = {"ip": "127.0.0.1", "targetRef": {"namespace": "default", "name": pod}}
+            subsets.append({"ports": [{"name": port, "port": other.server_port}], field: [address]})
+        metadata = {"name": "site", "namespace": "default"}
+        await store.create(
+            "default", "site", {"kind": "Endpoints", "apiVersion": "v1", "metadata": metadata, "subsets": subsets}
+        )
         await store.consistent()
         yield other
 
@@ -355,13 +354,15 @@ async def test_links_and_redirects_stay_below_the_proxy(session, site, proxies_t
 async def test_the_proxy_says_why_it_has_no_target(session, site, proxies_to_loopback):
     for path, code, message in (
         (f"{PODS}/web", 400, "address not allowed"),
-        (f"{PODS}/ftp:web:1", 400, "invalid request"),
+        (f"{PODS}/ftp:web:1", 400, "invalid pod request"),
         (f"{PODS}/site:0", 400, "invalid port"),
         (f"{PODS}/site:65536", 400, "invalid port"),
         (f"{PODS}/site:web", 400, "invalid port"),
         (f"{PODS}/site:{site.deaf.getsockname()[1]}", 503, "connect: connection refused"),
         (f"{SERVICES}/site:3", 503, "no service port"),
-        (f"{SERVICES}/site:idle", 503, 'no endpoints available for service "site"'),
+        (f"{SERVICES}/site:idle", 503, 'no endpoints available for service "site:idle"'),
+        (f"{SERVICES}/site:forged", 503, "no endpoints available"),
+        (f"{SERVICES}/site", 503, "no endpoints available"),
         ("/api/v1/nodes/none", 404, 'nodes "none" not found'),
     ):
         async with session.get(f"{path}/proxy/") as response:

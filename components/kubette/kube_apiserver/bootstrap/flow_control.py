@@ -1,9 +1,15 @@
 """Pure: defines every cluster's initial flow schemas and priority levels (upstream's `flowcontrol/bootstrap`)."""
 
-from kubette.apimachinery import k8s
+from collections.abc import Mapping
+from typing import Any
+
+from kubette.apimachinery import k8s, meta
+from kubette.apimachinery.objects import Object
+from kubette.stdx import go_booleans
 
 _API_VERSION = "flowcontrol.apiserver.k8s.io/v1"
-_ANNOTATIONS = {"apf.kubernetes.io/autoupdate-spec": "true"}
+_AUTOUPDATE = "apf.kubernetes.io/autoupdate-spec"
+_ANNOTATIONS = {_AUTOUPDATE: "true"}
 
 # Name, shares, lendable percent, and the queues with their hand size (none: excess requests are rejected).
 _LEVELS = (
@@ -58,6 +64,20 @@ def flow_schemas() -> list[k8s.FlowSchema]:
         spec["rules"] = [{"subjects": [_subject(one) for one in subjects], **_requests(requests)}]
         schemas.append({"apiVersion": _API_VERSION, "kind": "FlowSchema", "metadata": _metadata(name), "spec": spec})
     return schemas
+
+
+def restored(default: Mapping[str, Any], stored: Object) -> Object:
+    """Return a stored default object with its edits undone, unless its annotation says that they are to stay."""
+    is_mandatory = meta.name(default) in ("catch-all", "exempt")
+    wish = meta.annotations(stored).get(_AUTOUPDATE, "")
+    is_ours = is_mandatory or go_booleans.WORDS.get(wish, meta.generation(stored) == 1)
+    result = dict(stored)
+    if is_ours and not (is_mandatory and "exempt" in stored["spec"]):  # The exempt level's shares may be tuned.
+        result["spec"] = default["spec"]
+    if go_booleans.WORDS.get(wish) != is_ours:
+        annotations = {**meta.annotations(stored), _AUTOUPDATE: "true" if is_ours else "false"}
+        result["metadata"] = stored["metadata"] | {"annotations": annotations}
+    return result
 
 
 def dangling(schema: k8s.FlowSchema, now: str, *, is_found: bool) -> k8s.FlowSchemaCondition:

@@ -4,7 +4,7 @@ and its health check fails until then.
 
 import asyncio
 import socket
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -51,6 +51,8 @@ STARTED_WITH_THE_SERVER = (
     "apiservice-openapiv3-controller",
 )
 STORAGE_READINESS_SINCE = 36
+_FLOW_CONTROL_HOOK = "priority-and-fairness-config-producer"
+_FLOW_CONTROL_PERIOD_S = 60.0
 NAMESPACES_HOOK = "start-system-namespaces-controller"
 SERVICE_CIDR_HOOK = "start-kubernetes-service-cidr-controller"
 SERVICE_HOOKS = (SERVICE_CIDR_HOOK, "bootstrap-controller")  # The Service needs its range.
@@ -85,7 +87,7 @@ class PostStart:
         if core.identity.rbac is not None:
             self._hooks["rbac/bootstrap-roles"] = self._rbac
         self._hooks["scheduling/bootstrap-system-priority-classes"] = self._priority_classes
-        self._hooks["priority-and-fairness-config-producer"] = self._flow_control
+        self._hooks[_FLOW_CONTROL_HOOK] = self._flow_control
         self._hooks["apiservice-registration-controller"] = self._api_services
         self._hooks["start-cluster-authentication-info-controller"] = self._authentication_info
         self._hooks["start-legacy-token-tracking-controller"] = self._legacy_tokens
@@ -119,6 +121,7 @@ class PostStart:
         scope.start(self._run(scope), "post-start-hooks")
         scope.start(self._limit_hold(), "post-start-hold")
         scope.start(self._keep(NAMESPACES_HOOK, NAMESPACES_PERIOD_S), "system-namespaces")
+        scope.start(self._keep(_FLOW_CONTROL_HOOK, _FLOW_CONTROL_PERIOD_S), "default-flow-control")
         if SERVICE_CIDR_HOOK in self._hooks:
             scope.start(self._keep(SERVICE_CIDR_HOOK, SERVICE_CIDR_PERIOD_S), "default-service-cidr")
         if "bootstrap-controller" in self._hooks:
@@ -192,9 +195,19 @@ class PostStart:
         await self._loopback.ensure_all("scheduling.k8s.io", "priorityclasses", objects.priority_classes())
 
     async def _flow_control(self) -> None:
+        await self._restore_flow_control("prioritylevelconfigurations", flow_control.priority_levels())
+        await self._restore_flow_control("flowschemas", flow_control.flow_schemas())
+
+    async def _restore_flow_control(self, resource: str, defaults: Sequence[Mapping[str, Any]]) -> None:
         group = "flowcontrol.apiserver.k8s.io"
-        await self._loopback.ensure_all(group, "prioritylevelconfigurations", flow_control.priority_levels())
-        await self._loopback.ensure_all(group, "flowschemas", flow_control.flow_schemas())
+
+        async def write(default: Mapping[str, Any], stored: dict[str, Any] | None) -> None:
+            if stored is None:
+                await self._loopback.create_unless_taken(group, resource, default)
+            elif (restored := flow_control.restored(default, stored)) != stored:
+                await self._loopback.update(group, resource, restored)
+
+        await together(map(write, defaults, await self._loopback.get_all(group, resource, defaults)))
 
     async def _rbac(self) -> None:
         defaults = default_roles.load(self._core.resources.table.minor)

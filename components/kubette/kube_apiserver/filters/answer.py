@@ -6,7 +6,7 @@ from dataclasses import dataclass, field, replace
 import orjson
 from aiohttp import HttpVersion11, web
 
-from kubette.apimachinery import protobuf_encoding
+from kubette.apimachinery import codec, protobuf_encoding
 from kubette.apimachinery.status import ApiError
 from kubette.kube_apiserver.filters import browser_headers, in_flight, negotiation
 from kubette.stdx import go_booleans
@@ -37,7 +37,7 @@ class Answer:
 
 
 def text(body: str, status: int = 200) -> Answer:
-    return Answer(body.encode(), status, TEXT)
+    return Answer(body.encode(), status, TEXT, {"X-Content-Type-Options": "nosniff"})
 
 
 def error(failure: ApiError) -> Answer:
@@ -67,7 +67,12 @@ def indented(answer: Answer) -> Answer:
 
 
 def _as_preferred(answer: Answer, request: web.BaseRequest) -> Answer:
-    if not answer.body.startswith(_UNVERSIONED) or not negotiation.prefers_protobuf(request.headers.get("Accept", "")):
+    if not answer.body.startswith(_UNVERSIONED):
+        return answer
+    accept = request.headers.get("Accept", "")
+    if accept.partition(",")[0] == negotiation.YAML:
+        return replace(answer, body=codec.to_yaml(orjson.loads(answer.body)).encode(), content_type=negotiation.YAML)
+    if not negotiation.prefers_protobuf(accept):
         return answer
     obj = {"apiVersion": "v1", **orjson.loads(answer.body)}
     return (

@@ -7,7 +7,6 @@ from kubette.apimachinery import status
 BODY_BYTES_MAX = 3 * 1024 * 1024  # upstream's MaxRequestBodyBytes
 PROTOBUF = "application/vnd.kubernetes.protobuf"
 DECODABLE = ("application/json", "application/yaml", PROTOBUF)
-_YAML_NAMES = frozenset({"application/yaml", "application/x-yaml", "text/yaml"})
 
 
 def invite(request: web.BaseRequest) -> None:
@@ -39,11 +38,8 @@ async def read(request: web.BaseRequest) -> bytes:
 
 def media_type(request: web.BaseRequest) -> str:
     """Return the body's media type: JSON (the default), YAML or Protobuf. Any other is refused with 415."""
-    given = request.headers.get("Content-Type", "").partition(";")[0].strip().lower()
-    if given in ("", "application/json", "*/*"):
-        return "application/json"
-    if given == PROTOBUF:
-        return PROTOBUF
-    if given in _YAML_NAMES:
-        return "application/yaml"
+    given, _, parameters = (request.headers.get("Content-Type") or "application/json").partition(";")
+    given = given.strip().lower()
+    if given in DECODABLE and ("=" in parameters or not parameters.strip()):
+        return given
     raise status.unsupported_media_type(DECODABLE)

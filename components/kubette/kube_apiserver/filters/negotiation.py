@@ -12,6 +12,8 @@ JSON = "application/json"
 YAML = "application/yaml"
 PROTOBUF = protobuf.MEDIA_TYPE
 ENCODABLE = (JSON, YAML, PROTOBUF)
+OF_LISTS = (*ENCODABLE, f"{JSON};stream=watch", f"{PROTOBUF};stream=watch")
+OF_LOGS = ("text/plain", *ENCODABLE)
 META = "meta.k8s.io"
 TRANSFORMS = frozenset({"Table", "PartialObjectMetadata", "PartialObjectMetadataList"})
 
@@ -36,8 +38,14 @@ class Form:
 PLAIN = Form()
 
 
-def negotiate(accept: str, transforms: bool = True, is_custom: bool = False, has_table: bool = True) -> Form:
-    """Return the supported format that the client prefers. Raises NotAcceptable."""
+def negotiate(
+    accept: str,
+    transforms: bool = True,
+    is_custom: bool = False,
+    has_table: bool = True,
+    offered: tuple[str, ...] = ENCODABLE,
+) -> Form:
+    """Return the supported format that the client prefers. Raises NotAcceptable, which may list `offered`."""
     if not accept or accept in ("*/*", JSON):
         return PLAIN
     clauses = []
@@ -57,11 +65,12 @@ def negotiate(accept: str, transforms: bool = True, is_custom: bool = False, has
         # For a custom kind, only the metadata has a Protobuf form.
         if form is not None and not (is_custom and form.is_protobuf and not form.transform):
             return form
-    if is_custom or not has_table:  # These requests bypass upstream's router, which has a different message.
+    # Upstream's router looks only at the media types of built-in kinds, and has a different message.
+    if is_custom or not has_table or any(media in offered for _, _, media, _ in clauses):
         raise status.ApiError(
             406, "NotAcceptable", f"only the following media types are accepted: {', '.join(ENCODABLE)}"
         )
-    raise status.not_acceptable(ENCODABLE)
+    raise status.not_acceptable(offered)
 
 
 def prefers_protobuf(accept: str) -> bool:

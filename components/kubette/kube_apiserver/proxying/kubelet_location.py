@@ -48,7 +48,8 @@ def node_address(node: k8s.Node, preferred: Sequence[str]) -> str:
         for one in addresses:
             if one.get("type") == kind and one.get("address"):
                 return one["address"]
-    raise status.internal(f"no preferred addresses found; known addresses: {[one.get('address') for one in addresses]}")
+    known = " ".join(f"{{{one.get('type', '')} {one.get('address', '')}}}" for one in addresses)
+    raise status.untyped(f"no preferred addresses found; known addresses: [{known}]")
 
 
 def kubelet_port(node: k8s.Node) -> int:

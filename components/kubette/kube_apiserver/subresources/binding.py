@@ -48,6 +48,8 @@ async def bind(call: Call, binding: Object, dry_run: bool) -> None:
     if errors:
         raise status.invalid("Binding", call.info.name, errors)
     await call.core.chain.validate(attrs)
+    if not call.info.name:
+        raise status.bad_request("Name parameter required.")
     labels = meta.labels(binding) if call.core.features["PodTopologyLabelsAdmission"] else {}
     uid = meta.uid(binding)
     version = meta.resource_version(binding)

@@ -3,7 +3,18 @@
 from collections.abc import Callable
 from typing import Any
 
-from kubette.apimachinery import apply, field_errors, field_set, meta, names, object_meta, selectors, status, validation
+from kubette.apimachinery import (
+    apply,
+    field_errors,
+    field_set,
+    meta,
+    names,
+    object_meta,
+    selectors,
+    status,
+    timestamps,
+    validation,
+)
 from kubette.apimachinery.objects import Object
 from kubette.apimachinery.schema import ANY, Schema
 from kubette.kube_apiserver.admission.interfaces import Operation
@@ -19,6 +30,7 @@ from kubette.stdx.mappings import get_in
 
 API_VERSION = "autoscaling/v1"
 _UNSET = -(2**31)  # marks unset replicas in a patched Scale, where zero and absence look alike
+_COLUMNS = (("Name", "string"), ("Desired", "integer"), ("Available", "integer"), ("Age", "string"))
 _BUILT_IN = ScalePaths(".spec.replicas", ".status.replicas", "")
 
 
@@ -71,7 +83,21 @@ async def read(call: Call) -> Answer:
     obj = (await call.resource.read_one(await store.get(call.info.namespace, call.info.name))).object()
     if _lacks_replicas(call, obj):
         raise status.internal(f'the spec replicas field "{_paths(call).spec}" does not exist')
-    return render.plain(call, scale_of(call, obj))
+    return _response(call, scale_of(call, obj))
+
+
+def _response(call: Call, scale: Object) -> Answer:
+    if call.form.transform != "Table":
+        return render.plain(call, scale)
+    version = f"meta.k8s.io/{call.form.version}"
+    age = timestamps.age(meta.creation_timestamp(scale), call.core.clock.wall())
+    row = {
+        "cells": [meta.name(scale), scale["spec"].get("replicas", 0), scale["status"]["replicas"], age],
+        "object": render.partial_metadata(scale, version),
+    }
+    table = {"kind": "Table", "apiVersion": version, "metadata": {"resourceVersion": meta.resource_version(scale)}}
+    columns = [{"name": name, "type": type, "format": "", "description": "", "priority": 0} for name, type in _COLUMNS]
+    return render.finish(call, render.encode(table | {"columnDefinitions": columns, "rows": [row]}))
 
 
 def _lacks_replicas(call: Call, obj: Object) -> bool:
@@ -142,7 +168,7 @@ async def _write(
         return prepared
 
     found = await persist.update(call, set_replicas, opts.dry_run)
-    return render.plain(call, scale_of(call, found.object()))
+    return _response(call, scale_of(call, found.object()))
 
 
 def _checked_replicas(call: Call, scale: Object, workload: Object) -> int:
@@ -156,7 +182,8 @@ def _checked_replicas(call: Call, scale: Object, workload: Object) -> int:
     if replicas == _UNSET and _lacks_replicas(call, workload):
         raise status.bad_request(f'the spec replicas field "{_paths(call).spec}" cannot be empty')
     if not kind.is_custom:
-        errors = object_meta.validate(scale, True, names.dns1123_subdomain)
+        unmanaged = {"metadata": scale["metadata"] | {"managedFields": []}}
+        errors = object_meta.validate(unmanaged, True, names.dns1123_subdomain)
         if replicas < 0:
             errors.append(field_errors.invalid("spec.replicas", replicas, "must be greater than or equal to 0"))
         if errors:

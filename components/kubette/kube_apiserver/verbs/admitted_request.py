@@ -2,12 +2,13 @@
 
 from dataclasses import dataclass
 
-from kubette.apimachinery import gvk, status, validation, zero_values
+from kubette.apimachinery import apply, gvk, status, validation, zero_values
 from kubette.apimachinery.gvk import GroupVersionKind, GroupVersionResource
 from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.admission.interfaces import Operation, Version
 from kubette.kube_apiserver.catalogue.definition import Definition
 from kubette.kube_apiserver.core import Call
+from kubette.kube_apiserver.kinds.strategy import restore
 from kubette.kube_apiserver.verbs import render
 
 
@@ -100,12 +101,25 @@ class AdmittedRequest:
         except validation.DecodeError as error:
             raise status.internal(str(error)) from None
         if self.body_kind is None:
+            _restore_broken_managers(self.call, changed, before or {})
             changed = await resource.convert(changed, self.call.resource.stored)
             _drop_zero_values(self.call, changed, before or {})
             self.call.resource.strategy.default(changed)
             if self._always_has_status and self.call.resource.strategy.initial_status is not None:
                 changed.pop("status", None)
         return changed
+
+
+def _restore_broken_managers(call: Call, new: Object, old: Object) -> None:
+    try:
+        apply.decode(new["metadata"].get("managedFields"))
+    except (ValueError, AttributeError, TypeError) as error:
+        if new["metadata"].get("managedFields") != old.get("metadata", {}).get("managedFields"):
+            restore(new["metadata"], old.get("metadata", {}), "managedFields")
+            call.warn(
+                ".metadata.managedFields was in an invalid state after admission; this could be caused by an outdated "
+                f"mutating admission controller; please fix your requests: {error}"
+            )
 
 
 def _drop_zero_values(call: Call, new: Object, old: Object) -> None:

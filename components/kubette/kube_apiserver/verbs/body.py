@@ -2,6 +2,7 @@
 the client asks.
 """
 
+import contextlib
 from collections.abc import Callable, Collection
 from typing import Any
 
@@ -35,6 +36,9 @@ async def read_object(call: Call, api_version: str, kind: str, schema: Schema | 
             f"the object provided is unrecognized (must be of type {kind}): {why} ({_summary(raw)})"
         ) from None
     obj = decoded.obj
+    if decoded.duplicates and media_type == codec.JSON and not call.resource.kind.is_custom:
+        with contextlib.suppress(RecursionError):
+            obj = codec.decode_merging(raw)
     if call.resource.kind.is_custom and schema is call.resource.schema:
         if not obj.get("kind"):
             why = f"Object 'Kind' is missing in '{raw.decode(errors='replace')}'"
@@ -74,7 +78,7 @@ def unreadable(error: ValueError) -> str:
     why = str(error).removeprefix("error converting YAML to JSON: ")
     return (
         why
-        if why.startswith(("yaml:", "proto:", "unexpected GroupVersion"))
+        if why != str(error) or why.startswith(("proto:", "provided data", "unexpected GroupVersion"))
         else f"couldn't get version/kind; json parse error: {why}"
     )
 
@@ -95,21 +99,18 @@ def check_kind(call: Call, obj: Object, api_version: str, kind: str) -> None:
     if (given_version, kind) == ("policy/v1beta1", "Eviction"):  # Old drain tools send it, and it has the same fields.
         given_version = api_version
     if (given_version, given_kind) != (api_version, kind):
-        raise status.bad_request(
-            _cannot(kind, given_kind, given_version, _why_not(call, given_version, given_kind, kind))
-        )
+        group, _, version = given_version.rpartition("/")
+        is_known = call.core.resources.schemas.for_gvk(group, version, given_kind) is not None
+        if is_known and given_kind == kind:
+            raise status.bad_request(
+                f"the API version in the data ({given_version}) does not match the expected API version ({api_version})"
+            )
+        internal = api_version.rpartition("/")[0].partition(".")[0] or "core"
+        unconvertible = f"converting ({version}.{given_kind}) to ({internal}.{kind}): unknown conversion"
+        why = unconvertible if is_known else not_registered(given_version, given_kind)
+        raise status.bad_request(_cannot(kind, given_kind, given_version, why))
     obj["apiVersion"] = api_version
     obj["kind"] = kind
-
-
-def _why_not(call: Call, api_version: str, kind: str, wanted: str) -> str:
-    group, _, version = api_version.rpartition("/")
-    if call.core.resources.schemas.for_gvk(group, version, kind) is None:
-        return not_registered(api_version, kind)
-    row = call.resource.kind.subresource(call.info.subresource)
-    wanted_group = row.group if row is not None and row.group else call.resource.kind.group
-    internal = wanted_group.partition(".")[0] or "core"
-    return f"converting ({version}.{kind}) to ({internal}.{wanted}): unknown conversion"
 
 
 def not_registered(api_version: str, kind: str) -> str:
@@ -141,6 +142,12 @@ def conform(
     check_containers(call, obj)
     if kind == "Pod" and isinstance(spec := obj.get("spec"), dict):
         call.has_empty_overhead = spec.get("overhead") == {}
+    if (
+        call.info.verb != "create"
+        and isinstance(obj.get("metadata"), dict)
+        and obj["metadata"].get("managedFields") == []
+    ):
+        obj["metadata"]["managedFields"] = [{}]  # Both clear the managers, but decoding would drop an empty list.
     unknown: list[str] = []
     if schema is not None:
         try:

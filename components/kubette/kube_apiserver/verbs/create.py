@@ -15,8 +15,6 @@ async def handle(call: Call) -> Answer:
     kind = call.resource.kind
     opts = options.write_options(call.query, call.request.headers.get("User-Agent", ""))
     obj = await body.read_object(call, kind.api_version, kind.kind, call.resource.schema, opts.validation)
-    if call.info.name:
-        raise status.method_not_allowed()
     if call.recorded is not None and isinstance(metadata := obj.get("metadata"), dict):
         call.recorded.add_name(str(metadata.get("name") or metadata.get("generateName") or ""))
     return render.one(call, await create(call, obj, opts), 201)

@@ -172,6 +172,10 @@ def parse_options(given: Object) -> DeleteOptions:
 
 async def handle(call: Call) -> Answer:
     opts = await read_options(call)
+    is_priority_class = call.resource.stored.group_resource == "priorityclasses.scheduling.k8s.io"
+    if is_priority_class and call.info.name in ("system-cluster-critical", "system-node-critical"):
+        why = "this is a system priority class and cannot be deleted"
+        raise status.forbidden(call.resource.stored.group_resource, call.info.name, why)
     if opts.ignores_read_error:
         return await _erase(call, opts)
     obj, removed = await delete(call, opts)
@@ -282,9 +286,10 @@ def plan_delete(call: Call, old: Object, opts: DeleteOptions) -> Object | Remove
     finalizers = planned_finalizers(call, old, opts)
     grace = graceful_period(call, old, opts)
     is_namespace = (call.resource.stored.group, call.resource.stored.kind) == ("", "Namespace")
-    kept_by_spec = is_namespace and bool(get_in(old, "spec", "finalizers"))
-    needs_mark = call.resource.stored.graceful and not _has_no_grace(old)
-    if grace == 0 and not finalizers and not kept_by_spec and not needs_mark:
+    if is_namespace and meta.is_being_deleted(old) and get_in(old, "spec", "finalizers"):
+        return old
+    needs_mark = (call.resource.stored.graceful or is_namespace) and not _has_no_grace(old)
+    if grace == 0 and not finalizers and not needs_mark:
         return Remove(old)
     if finalizers:
         metadata["finalizers"] = finalizers

@@ -20,4 +20,4 @@ async def handle(call: Call) -> Answer:
         except status.ApiError as error:
             if not status.is_not_found(error):
                 raise
-    return render.many(call, page.records, {"resourceVersion": str(page.revision)})
+    return render.many(call, page.records, page.metadata())

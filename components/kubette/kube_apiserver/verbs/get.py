@@ -1,6 +1,7 @@
 """GET of one object."""
 
 from kubette.apimachinery import status
+from kubette.apimachinery.request_info import is_true
 from kubette.kube_apiserver.core import Call
 from kubette.kube_apiserver.filters.answer import Answer
 from kubette.kube_apiserver.storage import keys
@@ -12,6 +13,8 @@ async def handle(call: Call) -> Answer:
     store = call.resource.store
     info = call.info
     assert store is not None
+    if is_true(call.query.get("export")):
+        raise status.bad_request("the export parameter, deprecated since v1.14, is no longer supported")
     given = call.query.get("resourceVersion", "")
     if not given:
         return render.one(call, await call.resource.read_one(await store.get(info.namespace, info.name)))

@@ -11,10 +11,11 @@ API concepts, "Resource versions"; upstream's cacher.GetList.
 """
 
 import bisect
+import re
 from collections.abc import Sequence
 from typing import Any
 
-from kubette.apimachinery import status
+from kubette.apimachinery import selectors, status
 from kubette.apimachinery.status import ApiError
 from kubette.kube_apiserver.core import Call
 from kubette.kube_apiserver.filters.answer import Answer
@@ -38,6 +39,11 @@ SCAN_PAGE = 500  # objects read from etcd at a time while a selector looks for `
 def selection_of(call: Call, opts: options.ListOptions) -> Selection:
     """Return which objects a request selects. Raises BadRequest for a field the resource cannot be selected by."""
     fields = field_selectors.stored(opts.fields, call.resource.kind, call.resource.strategy.selectable)
+    if name := call.info.name:  # This is a watch of one object, under the old prefix `/watch/`.
+        if not fields.terms:
+            fields = selectors.parse_field_selector("metadata.name=" + re.sub(r"[\\,=]", r"\\\g<0>", name))
+        elif fields.required_value("metadata.name") != name:
+            raise status.bad_request("fieldSelector metadata.name doesn't match requested name")
     return Selection(call.info.namespace, opts.labels, fields, call.resource.strategy.selectable_fields)
 
 

@@ -3,7 +3,7 @@
 import base64
 import re
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 import orjson
 
@@ -84,6 +84,9 @@ def list_options(query: Mapping[str, str], watching: bool, has_watch_list: bool 
         is_true(query.get("allowWatchBookmarks")),
         is_true(query["sendInitialEvents"]) if "sendInitialEvents" in query else None,
     )
+    is_plain = options.send_initial_events is None and not options.match and options.resource_version in ("", "0")
+    if watching and has_watch_list and is_plain:
+        options = replace(options, send_initial_events=True, match=NOT_OLDER_THAN)
     errors = _check_watch(options, has_watch_list) if watching else _check_list(options)
     if errors:
         raise status.invalid("ListOptions.meta.k8s.io", "", errors)
@@ -137,8 +140,7 @@ def _check_watch(options: ListOptions, has_watch_list: bool) -> list[FieldError]
         )
     if options.match not in ("", NOT_OLDER_THAN):
         errors.append(field_errors.not_supported(path, options.match, (NOT_OLDER_THAN,)))
-    has_default_match = has_watch_list and options.send_initial_events is None and options.resource_version in ("", "0")
-    if options.continue_token and (options.match or has_default_match):
+    if options.continue_token and options.match:
         errors.append(field_errors.forbidden(path, f"{path} is forbidden when continue is provided"))
     return errors
 
@@ -152,26 +154,30 @@ def encode_continue(revision: int, start: str) -> str:
 def decode_continue(token: str) -> tuple[int, str]:
     """Return a continue token's revision and start key. A revision of -1 asks for the rest at the current revision."""
     prefix = "invalid continue token: continue key is not valid: "
+    if odd := re.search("[^A-Za-z0-9_-]", token):
+        raise status.bad_request(f"{prefix}illegal base64 data at input byte {odd.start()}")
     try:
         text = base64.urlsafe_b64decode(token + "=" * (-len(token) % 4))
     except ValueError:
         raise status.bad_request(f"{prefix}illegal base64 data at input byte {len(token) // 4 * 4}") from None
     try:
         body = codec.decode_json(text)
-        version = body["v"]
-        revision = int(body["rv"])
-        start = str(body["start"])
+        version = body.get("v", "")
+        revision = int(body.get("rv", 0))
+        start = str(body.get("start", ""))
     except codec.CodecError as error:
         raise status.bad_request(f"{prefix}{error}") from None
-    except (ValueError, KeyError, TypeError):
+    except (ValueError, AttributeError, TypeError):
         raise status.bad_request(prefix + "it has no position") from None
     if version != CONTINUE_VERSION:
-        raise status.bad_request(f"{prefix}server does not recognize this encoded version {version!r}")
-    if revision == 0 or not start:
+        raise status.bad_request(f"{prefix}server does not recognize this encoded version {version}")
+    if revision and not start:
+        raise status.bad_request(f"{prefix}encoded start key empty (version meta.k8s.io/v1)")
+    if revision == 0:
         raise status.bad_request(f"{prefix}incorrect encoded start resourceVersion (version meta.k8s.io/v1)")
     # Keys are paths: a token must not lead out of the list it came from.
     if start.startswith("/") or any(part in ("..", ".") for part in start.rstrip("\0").split("/")):
-        raise status.bad_request(f"{prefix}{start!r}")
+        raise status.bad_request(f"{prefix}{start}")
     return revision, start
 
 

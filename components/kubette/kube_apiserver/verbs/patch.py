@@ -104,6 +104,8 @@ async def read(call: Call, field_validation: str) -> Change:
     prefix = "" if patch_type == STRATEGIC else "error decoding patch: "
     try:
         document = codec.decode_json(raw)
+        if document is None and patch_type != MERGE_PATCH:
+            document = [] if patch_type == JSON_PATCH else {}
         if patch_type == JSON_PATCH:
             patch.check_operations(document)
         elif not isinstance(document, dict):

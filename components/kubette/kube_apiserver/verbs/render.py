@@ -6,7 +6,7 @@ import orjson
 
 from kubette.apimachinery import codec, field_errors, gvk, protobuf_encoding, validation, zero_values
 from kubette.apimachinery.objects import Object
-from kubette.apimachinery.status import bad_request
+from kubette.apimachinery.status import ApiError, bad_request
 from kubette.kube_apiserver.core import Call
 from kubette.kube_apiserver.filters.answer import Answer
 from kubette.kube_apiserver.storage import record
@@ -94,6 +94,8 @@ def one_bytes(call: Call, found: Record) -> bytes:
 
 
 def one(call: Call, found: Record, status: int = 200) -> Answer:
+    if call.form.transform == "PartialObjectMetadataList":
+        raise _wrong_shape(call, "not a list", call.resource.kind.kind)
     return finish(call, one_bytes(call, found), status)
 
 
@@ -101,6 +103,8 @@ def many(call: Call, records: Sequence[Record], metadata: Object) -> Answer:
     """Return a response with a list in the requested format."""
     if call.form.transform == "Table":
         return finish(call, orjson.dumps(table(call, records, metadata)))
+    if call.form.transform == "PartialObjectMetadata":
+        raise _wrong_shape(call, "a list", call.resource.kind.list_kind)
     api_version, _ = named(call)
     kind = "PartialObjectMetadataList" if call.form.transform else call.resource.kind.list_kind
     if call.form.is_protobuf:
@@ -114,6 +118,12 @@ def many(call: Call, records: Sequence[Record], metadata: Object) -> Answer:
         items = _without_type_meta(call, items)
     parts = (kind.encode(), api_version.encode(), orjson.dumps(metadata), b",".join(items))
     return finish(call, b'{"kind":"%b","apiVersion":"%b","metadata":%b,"items":[%b]}' % parts)
+
+
+def _wrong_shape(call: Call, shape: str, kind: str) -> ApiError:
+    package = call.resource.stored.group.partition(".")[0] or "core"
+    why = f"you requested {call.form.transform}, but the requested object is {shape} (*{package}.{kind})"
+    return ApiError(406, "NotAcceptable", why)
 
 
 def _without_type_meta(call: Call, items: list[bytes]) -> list[bytes]:

@@ -15,10 +15,8 @@ async def handle(call: Call, subresource: str = "") -> Answer:
     info = call.info
     opts = options.write_options(call.query, call.request.headers.get("User-Agent", ""), "UpdateOptions")
     obj = await body.read_object(call, kind.api_version, kind.kind, call.resource.schema, opts.validation)
-    if not info.name:
-        raise status.method_not_allowed()
-    check_name(call, obj)
     write.settle_metadata(call, obj)
+    check_name(call, obj)
     wanted = call.resource.to_stored(obj)
     creates = call.resource.strategy.allow_create_on_update and not subresource
     created = False

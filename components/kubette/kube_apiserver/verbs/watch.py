@@ -328,4 +328,6 @@ class Watcher:
         obj = watch.bookmark(*render.named(self._call), str(revision), initial_events_end=initial_events_end)
         if self._call.form.transform == "Table":
             obj = render.bookmark_table(self._call, obj["metadata"])
+        elif not self._call.form.is_protobuf:
+            obj = render.with_zero_values(self._call, obj)
         return self._plain(watch.BOOKMARK, obj)

@@ -130,16 +130,14 @@ async def test_a_runtime_class_brings_its_overhead_and_its_nodes() -> None:
             "pod rejected: Pod's Overhead doesn't match RuntimeClass's defined Overhead",
         ),
         (
-            {"runtimeClassName": "plain", "overhead": {"cpu": "1"}},
-            "Pod Overhead set without corresponding RuntimeClass defined Overhead",
-        ),
-        (
             {"runtimeClassName": "vm", "nodeSelector": {"vm": "no"}},
             r"conflict: runtimeClass.scheduling.nodeSelector\[vm\] = yes; pod.spec.nodeSelector",
         ),
     ):
         with pytest.raises(ApiError, match=why):
             await RuntimeClass(found).admit(pod_create(spec))
+    with pytest.raises(ApiError, match="Pod Overhead set without corresponding RuntimeClass defined Overhead"):
+        await RuntimeClass(found).validate(pod_create({"runtimeClassName": "plain", "overhead": {"cpu": "1"}}))
 
 
 async def test_a_claim_grows_where_its_class_lets_it() -> None:
@@ -163,7 +161,7 @@ async def test_a_claim_grows_where_its_class_lets_it() -> None:
 
     await grow("growing", "Bound")
     await grow("fixed", "Pending", size="1Gi")
-    with pytest.raises(ApiError, match="only bound persistent volume claims can be expanded"):
+    with pytest.raises(ApiError, match="Only bound persistent volume claims can be expanded"):
         await grow("growing", "Pending")
     with pytest.raises(ApiError, match="only dynamically provisioned pvc can be resized"):
         await grow("fixed", "Bound")
@@ -200,7 +198,7 @@ async def test_a_pod_learns_the_zone_of_its_node() -> None:
     await PodTopologyLabels(Objects(node)).admit(attrs)
     assert binding["metadata"]["labels"] == {
         "topology.kubernetes.io/zone": "a",
-        "topology.kubernetes.io/region": "mine",
+        "topology.kubernetes.io/region": "b",
     }
 
 
@@ -442,6 +440,7 @@ def test_flags_and_releases_say_which_plugins_are_on() -> None:
             "CertificateSubjectRestriction",
             "DefaultIngressClass",
             "PodTopologyLabels",
+            "NodeDeclaredFeatureValidator",
         ),
         *(
             "PodResizeValidator",
