@@ -112,7 +112,7 @@ def test_a_document_tells_where_it_is_and_what_is_odd() -> None:
         "a: !!int x\n": "yaml: cannot decode !!str `x` as a !!int",
         "<<: 3\n": "yaml: map merge requires map or sequence of maps as the value",
         "a: 1\nb: \x01\n": "yaml: line 2: control characters are not allowed",
-        "a: &x [*x]\n": "yaml: exceeded max depth",
+        "a: &x [*x]\n": "yaml: anchor 'x' value contains itself",
         "a: &a [x, x, x, x, x, x, x, x, x, x]\n"
         + "".join(
             f"{b}: &{b} [{', '.join([f'*{a}'] * 10)}]\n" for a, b in pairwise("abcdefg")

@@ -96,7 +96,7 @@ def _response(call: Call, scale: Object) -> Answer:
         "object": render.partial_metadata(scale, version),
     }
     table = {"kind": "Table", "apiVersion": version, "metadata": {"resourceVersion": meta.resource_version(scale)}}
-    columns = [{"name": name, "type": type, "format": "", "description": "", "priority": 0} for name, type in _COLUMNS]
+    columns = [{"name": name, "type": form, "format": "", "description": "", "priority": 0} for name, form in _COLUMNS]
     return render.finish(call, render.encode(table | {"columnDefinitions": columns, "rows": [row]}))
 
 
