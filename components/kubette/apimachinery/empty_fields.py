@@ -5,6 +5,8 @@ keeps what it was given. The schemas do not tell the two apart, though "" or 0 i
 find. So this module lists the fields that matter by name. Few names are used for both a value and a pointer.
 """
 
+import re
+
 # Numbers and booleans that are values.
 _ZERO_OMITTED = frozenset(
     [
@@ -203,6 +205,12 @@ _POINTERS = frozenset(
         "VolumeNodeResources.count",
     ]
 )
+# Fields that may not be set in these places. Clients in Java send them empty, which counts as set.
+_FORBIDDEN_LISTS = re.compile(
+    r"(^spec|\.volumeClaimTemplate)\.metadata\.(finalizers|managedFields|ownerReferences)$"
+    r"|(^|\.)spec\.resources\.claims$"
+    r"|^spec\.ephemeralContainers\[\d+\]\.(ports|resizePolicy|resources\.\w+)$"
+)
 
 
 def keeps_zero(struct: str, field: str) -> bool:
@@ -217,3 +225,8 @@ def keeps_empty_string(struct: str, field: str) -> bool:
 def keeps_empty_list(struct: str, field: str) -> bool:
     """Return whether an empty list must be kept, because it is invalid in this field while an absent one is valid."""
     return (struct, field) in (("HPAScalingRules", "policies"), ("JSONSchemaProps", "dependencies"))
+
+
+def is_forbidden_list(path: str) -> bool:
+    """Return whether an empty list or map must be kept for validation, which refuses it at this path."""
+    return _FORBIDDEN_LISTS.search(path) is not None

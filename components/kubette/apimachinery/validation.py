@@ -194,13 +194,13 @@ def _struct(obj: dict[str, Any], schema: Schema, path: str, unknown: list[str], 
             continue
         where = f"{path}.{name}" if path else name
         value = obj[name] = _value(value, field, schema, where, unknown)
-        if not value and _is_omitted(name, value, field, schema):
+        if not value and _is_omitted(name, value, field, schema, where):
             dropped.append(name)
     for name in dropped:
         del obj[name]
 
 
-def _is_omitted(name: str, value: object, field: Schema, owner: Schema) -> bool:
+def _is_omitted(name: str, value: object, field: Schema, owner: Schema, path: str) -> bool:
     """Return whether an empty value of this field is left out when it is encoded again."""
     if field.type in ("time", "micro-time"):
         return True
@@ -210,7 +210,9 @@ def _is_omitted(name: str, value: object, field: Schema, owner: Schema) -> bool:
         return not empty_fields.keeps_empty_string(owner.name, name) and field.type == "string"
     if isinstance(value, bool | int):
         return not empty_fields.keeps_zero(owner.name, name)
-    return field.type in ("array", "map") and not empty_fields.keeps_empty_list(owner.name, name)
+    if field.type not in ("array", "map"):
+        return False
+    return not empty_fields.keeps_empty_list(owner.name, name) and not empty_fields.is_forbidden_list(path)
 
 
 def _value(value: Any, schema: Schema, struct: Schema, path: str, unknown: list[str]) -> Any:

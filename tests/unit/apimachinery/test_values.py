@@ -7,7 +7,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kubette.apimachinery import names, quantity, selectors, timestamps
+from kubette.apimachinery import go_structs, names, quantity, selectors, timestamps
 
 
 @pytest.mark.parametrize(
@@ -85,7 +85,7 @@ def test_times_are_utc_whatever_their_offset() -> None:
 def test_names() -> None:
     assert names.dns1123_label("web-1") == []
     assert "RFC 1123 label" in names.dns1123_label("Web")[0]
-    assert names.dns1123_label("a" * 64) == ["must be no more than 63 bytes"]
+    assert names.dns1123_label("a" * 64) == ["must be no more than 63 characters"]
     assert names.qualified_name("example.com/name") == []
     assert names.qualified_name("/name") == ["prefix part must be non-empty"]
     generated = names.generate("web-" + "x" * 100, random.Random(1))
@@ -156,3 +156,12 @@ def test_an_age_changes_its_units_at_each_limit() -> None:
     ages = {-2: "<invalid>", -1: "0s", 119: "119s", 120: "2m", 599: "9m59s", 601: "10m", 3 * hour: "3h"}
     ages |= {8 * hour + 60: "8h", 2 * day: "2d", 8 * day + hour: "8d", 730 * day: "2y", 731 * day: "2y1d"}
     assert {seconds: timestamps.human_duration(seconds) for seconds in ages} == ages
+
+
+def test_structs_are_the_same_if_only_the_spelling_of_a_quantity_differs():
+    def spec(memory, label="1Gi"):
+        return {"containers": [{"resources": {"limits": {"memory": memory}}}], "nodeSelector": {"limits": label}}
+
+    assert go_structs.same(spec("1Gi"), spec("1073741824"), "core.PodSpec")
+    assert not go_structs.same(spec("1Gi"), spec("1G"), "core.PodSpec")
+    assert not go_structs.same(spec("1Gi"), spec("1Gi", label="1024Mi"), "core.PodSpec")

@@ -12,7 +12,7 @@ import pytest
 from harness.kube_api import api_in_process
 from harness.kube_api.api_in_process import Api
 from kubette.api.default_roles import AUTOUPDATE
-from kubette.kube_apiserver.bootstrap import hooks, identity_lease
+from kubette.kube_apiserver.bootstrap import flow_control, hooks, identity_lease
 from kubette.kube_apiserver.server_id import api_server_id
 from kubette.stdx import polling
 from kubette.stdx.tasks import Scope
@@ -139,3 +139,16 @@ async def test_a_server_keeps_its_lease_and_collects_those_of_dead_servers(tmp_p
             await wait_for_names(own, "alive", "other")
             assert (await api("DELETE", f"{leases}/{own}")).status == 200
             await wait_for_names(own, "alive", "other")
+
+
+async def test_an_edit_of_a_default_flow_schema_stays_only_with_its_annotation(tmp_path: Path) -> None:
+    schemas = "/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas"
+    wishes = {"probes": "true", "system-nodes": "False"}
+    defaults = {one["metadata"]["name"]: one["spec"] for one in flow_control.flow_schemas()}
+    async with api_in_process.serving(tmp_path) as api:
+        for name, wish in wishes.items():
+            metadata = {"name": name, "annotations": {"apf.kubernetes.io/autoupdate-spec": wish}}
+            await api("POST", schemas, {"metadata": metadata, "spec": defaults[name] | {"matchingPrecedence": 7}})
+        async with started(api):
+            found = [(await api("GET", f"{schemas}/{name}")).body for name in wishes]
+    assert [one["spec"]["matchingPrecedence"] for one in found] == [2, 7]

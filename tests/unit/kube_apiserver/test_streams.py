@@ -4,6 +4,7 @@ asked.
 
 import asyncio
 import base64
+import contextlib
 import json
 import ssl
 from collections.abc import AsyncIterator
@@ -83,6 +84,7 @@ async def _request(server: Api, method: str, path: str, body: Any = None) -> tup
             return response.status, await response.read()
 
 
+QUIET = "/api/v1/secrets?watch=1&allowWatchBookmarks=true"
 PODS = "/api/v1/namespaces/default/pods"
 
 
@@ -242,11 +244,55 @@ async def test_a_watch_begins_with_the_state_only_if_asked(server, session, monk
 async def test_an_idle_watch_gets_bookmarks_of_the_current_revision(server, session, monkeypatch):
     monkeypatch.setattr(watch_verb, "BOOKMARK_S", 0.01)
     before = server.app.feed.revision
-    async with session.get("/api/v1/secrets?watch=1&allowWatchBookmarks=true") as response:
+    async with session.get(f"{QUIET}&resourceVersionMatch=NotOlderThan&sendInitialEvents=false") as response:
         event = json.loads(await response.content.readline())
     assert before <= int(event["object"]["metadata"].pop("resourceVersion")) <= server.app.feed.revision
     assert (event["type"], event["object"]["kind"]) == ("BOOKMARK", "Secret")
     assert "annotations" not in event["object"]["metadata"]
+
+
+async def test_a_watch_gets_a_last_bookmark_before_its_timeout(session, monkeypatch):
+    monkeypatch.setattr(watch_verb, "_LAST_BOOKMARK_S", 29.5)
+    async with session.get(f"{QUIET}&timeoutSeconds=30") as response:
+        events = [json.loads(await response.content.readline()) for _ in range(2)]
+    assert [event["type"] for event in events] == ["BOOKMARK", "BOOKMARK"]
+    assert ["annotations" in event["object"]["metadata"] for event in events] == [True, False]
+
+
+@contextlib.asynccontextmanager
+async def _raw(server, *lines):
+    host, port = server.url.removeprefix("https://").split(":")
+    reader, writer = await asyncio.open_connection(host, int(port), ssl=ssl._create_unverified_context())
+    with contextlib.closing(writer):
+        writer.write("\r\n".join([*lines, "Host: x", f"Authorization: Bearer {TOKEN}", "", ""]).encode())
+        async with asyncio.timeout(20):
+            yield reader, writer
+
+
+@pytest.mark.parametrize(
+    ("path", "start"), [(f"{PODS}/web/log", b"one\n"), (f"{PODS}?watch=1&resourceVersion=1", b'{"type"')]
+)
+async def test_a_stream_over_http_1_0_ends_with_its_connection(server, kubelet, path, start):
+    async with _raw(server, f"GET {path} HTTP/1.0", "Connection: keep-alive") as (reader, _):
+        head, _, body = (await reader.read()).partition(b"\r\n\r\n")
+    assert head.startswith(b"HTTP/1.0 200")
+    assert b"Audit-Id" in head
+    assert body.startswith(start)
+
+
+async def test_a_waiting_client_is_asked_for_its_body_unless_it_is_refused(server):
+    headers = ("Expect: 100-continue", "Content-Length: 2")
+    async with _raw(server, "POST /apis/authentication.k8s.io/v1/selfsubjectreviews HTTP/1.1", *headers) as (
+        reader,
+        writer,
+    ):
+        assert await reader.readuntil(b"\r\n\r\n") == b"HTTP/1.1 100 Continue\r\n\r\n"
+        writer.write(b"{}")
+        assert await reader.readline() == b"HTTP/1.1 201 Created\r\n"
+    async with _raw(server, "POST /api/v1/none HTTP/1.1", *headers) as (reader, _):
+        head = await reader.readuntil(b"\r\n\r\n")
+    assert head.startswith(b"HTTP/1.1 404")
+    assert b"Connection: close" in head
 
 
 @pytest.mark.parametrize(("version", "code"), [(1, 410), (999999, 504)])

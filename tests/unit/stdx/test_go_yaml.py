@@ -157,3 +157,22 @@ def test_a_long_string_is_one_value(monkeypatch) -> None:
 def test_deep_nesting_does_not_overflow_the_stack_of_c() -> None:
     with pytest.raises(go_yaml.YamlError, match="exceeded max.* depth"):
         go_yaml.load("- " * 200_000)
+
+
+def test_an_alias_means_the_latest_definition_of_its_anchor():
+    assert go_yaml.load("[&a 1, *a, &a [2], *a]") == [1, 1, [2], [2]]
+
+
+def test_an_apostrophe_may_be_escaped_between_double_quotes():
+    assert go_yaml.load(r"""[é😀, "a\'b", "a\\'b", 'a\', "\'"]""") == ["é😀", "a'b", r"a\'b", "a\\", "'"]
+
+
+@pytest.mark.parametrize("text", [r'{"a": "\/"}', r'["\ud83d\ude00"]', "a: [b?c]", "%YAML 1.2\n---\na: b"])
+def test_a_request_may_not_use_all_that_a_file_may(text):
+    assert go_yaml.load(text)
+    with pytest.raises(go_yaml.YamlError):
+        next(go_yaml.documents(text, is_request=True))
+
+
+def test_strings_that_only_go_would_take_for_other_values_are_quoted():
+    assert go_yaml.dump(["y", "1e3", "0o7", "1Gi"]) == '- "y"\n- "1e3"\n- "0o7"\n- 1Gi\n'

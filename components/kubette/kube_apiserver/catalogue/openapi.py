@@ -369,12 +369,11 @@ def _operation_id(operation: Operation) -> str:
     kind = operation.kind
     action = operation.action
     verb = {"get": "read", "post": "create", "put": "replace", "deletecollection": "delete"}.get(action, action)
-    if action == "connect":
-        verb = "connect" + operation.method.capitalize()
+    method = operation.method.capitalize() if action == "connect" else ""
     scope = ("Collection" if action == "deletecollection" else "") + ("Namespaced" if operation.namespaced else "")
     rest = "".join(part.capitalize() for part in operation.subresource.name.split()) if operation.subresource else ""
     everywhere = "ForAllNamespaces" if kind.namespaced and not operation.namespaced else ""
-    return f"{verb}{_group_word(kind)}{kind.version.capitalize()}{scope}{kind.kind}{rest}{everywhere}"
+    return f"{verb}{_group_word(kind)}{kind.version.capitalize()}{method}{scope}{kind.kind}{rest}{everywhere}"
 
 
 def _head(operation: Operation) -> Object:

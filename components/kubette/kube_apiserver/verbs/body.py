@@ -140,14 +140,8 @@ def conform(
     refuse = refusal or (lambda why, _: status.bad_request(_cannot(kind, kind, version, why)))
     check_depth(call, obj)
     check_containers(call, obj)
-    if kind == "Pod" and isinstance(spec := obj.get("spec"), dict):
-        call.has_empty_overhead = spec.get("overhead") == {}
-    if (
-        call.info.verb != "create"
-        and isinstance(obj.get("metadata"), dict)
-        and obj["metadata"].get("managedFields") == []
-    ):
-        obj["metadata"]["managedFields"] = [{}]  # Both clear the managers, but decoding would drop an empty list.
+    if not call.resource.kind.is_custom:
+        _note_empty_values(call, obj)
     unknown: list[str] = []
     if schema is not None:
         try:
@@ -165,6 +159,15 @@ def conform(
         raise refuse(validation.strict_decoding_error(texts), None)
     for text in texts:
         call.warn(text)
+
+
+def _note_empty_values(call: Call, obj: Object) -> None:
+    """Keep the meaning of the two empty values that matter although decoding drops them."""
+    if obj["kind"] == "Pod" and isinstance(spec := obj.get("spec"), dict):
+        call.has_empty_overhead = spec.get("overhead") == {}
+    metadata = obj.get("metadata")
+    if call.info.verb != "create" and isinstance(metadata, dict) and metadata.get("managedFields") == []:
+        metadata["managedFields"] = [{}]  # This clears the managers too.
 
 
 def _in_order_of_text(texts: list[str], raw: bytes) -> list[str]:

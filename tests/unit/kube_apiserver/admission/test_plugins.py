@@ -12,6 +12,7 @@ from kubette.component_base.monitoring.metrics import Registry
 from kubette.component_base.run import StartupError
 from kubette.kube_apiserver import admission_plugins
 from kubette.kube_apiserver.admission import nodes, optional, pod_tolerations
+from kubette.kube_apiserver.admission.declared_features import NodeDeclaredFeatureValidator
 from kubette.kube_apiserver.admission.defaults import newest_default
 from kubette.kube_apiserver.admission.event_rate_limit import EventRateLimit
 from kubette.kube_apiserver.admission.grants import OwnerReferencesPermissionEnforcement
@@ -466,3 +467,28 @@ def test_flags_and_releases_say_which_plugins_are_on() -> None:
     )
     with pytest.raises(StartupError, match='plugin "PodPresets" is unknown'):
         build("--enable-admission-plugins=PodPresets")
+
+
+async def test_a_resize_needs_the_feature_that_its_node_declares() -> None:
+    feature = "InPlacePodLevelResourcesVerticalScaling"
+    nodes = Objects(obj("Node", "old"), obj("Node", "new", status={"declaredFeatures": [feature]}))
+
+    async def resize(node: str) -> None:
+        attrs = pod_create({"nodeName": node, "resources": {"limits": {"cpu": "2"}}})
+        attrs.old_object = {"spec": {"nodeName": node, "resources": {"limits": {"cpu": "1"}}}}
+        await NodeDeclaredFeatureValidator(nodes).validate(attrs)
+
+    await resize("new")
+    with pytest.raises(ApiError, match=f'requires features {feature} which are not available on node "old"'):
+        await resize("old")
+
+
+async def test_an_ephemeral_container_may_use_only_the_secrets_that_its_account_lists() -> None:
+    account = obj("ServiceAccount", "default", "default", secrets=[{"name": "own"}])
+    account["metadata"]["annotations"] = {"kubernetes.io/enforce-mountable-secrets": "true"}
+    containers = [{"name": name, "envFrom": [{"secretRef": {"name": name}}]} for name in ("own", "other")]
+    attrs = pod_create({"serviceAccountName": "default", "ephemeralContainers": containers})
+    attrs.operation = Operation.update
+    attrs.subresource = "ephemeralcontainers"
+    with pytest.raises(ApiError, match="ephemeral container other with envFrom"):
+        await Chain([ServiceAccount(Objects(account), random.Random())]).validate(attrs)

@@ -181,6 +181,13 @@ class MutatingAdmissionWebhook(_Webhooks):
                 again.invoked(who, changed=changed, if_needed=hook["reinvocationPolicy"] == "IfNeeded")
         again.end(attrs.object)
 
+    async def _with_patch(self, attrs: AdmissionAttributes, invocation: Invocation, operations: list[Object]) -> Object:
+        try:
+            return await attrs.request.taken(_patched(invocation, operations), invocation.version, attrs.object)
+        except status.ApiError:
+            self._means.metrics.unusable_patch(invocation.hook["name"], attrs.operation)
+            raise
+
     async def _mutate(self, attrs: AdmissionAttributes, invocation: Invocation, owner: str, key: str) -> bool:
         """Call a mutating webhook, apply its patch, and return whether the object changed."""
         before = attrs.object
@@ -189,7 +196,7 @@ class MutatingAdmissionWebhook(_Webhooks):
             with self._waiting(attrs):
                 operations = await self._call(attrs, invocation, f"failed-open.mutation.{key}")
             if operations:
-                attrs.object = await attrs.request.taken(_patched(invocation, operations), invocation.version, before)
+                attrs.object = await self._with_patch(attrs, invocation, operations)
                 if attrs.records_bodies:
                     attrs.annotate(
                         f"patch.{key}",

@@ -34,5 +34,8 @@ class Metrics:
         if rejection:
             self._rejections.inc(rejection, name, operation, shown, step)
 
+    def unusable_patch(self, name: str, operation: str) -> None:
+        self._rejections.inc("apiserver_internal_error", name, operation, "0", "admit")
+
     def failed_open(self, name: str, step: str) -> None:
         self._failed_open.inc(name, step)
