@@ -15,8 +15,7 @@ _TERM = rf"([0-9]{{1,{_DIGITS_MAX}}}(?:\.[0-9]*)?|\.[0-9]+)({'|'.join(UNITS)})"
 def parse(text: str) -> int:
     """Return a duration in nanoseconds. Raises ValueError with Go's words."""
     if not re.fullmatch(rf"[+-]?(?:0|(?:{_TERM})+)", text):
-        problem = "missing unit in" if re.fullmatch(r"[+-]?[0-9.]+", text) else "invalid"
-        raise ValueError(f'time: {problem} duration "{text}"')
+        raise ValueError(f'time: {_problem(text)} duration "{text}"')
     nanoseconds = 0
     for number, unit in re.findall(_TERM, text):
         whole, _, fraction = number.partition(".")
@@ -27,6 +26,16 @@ def parse(text: str) -> int:
     if not -(2**63) <= nanoseconds < 2**63:
         raise ValueError(f'time: invalid duration "{text}"')
     return nanoseconds
+
+
+def _problem(text: str) -> str:
+    """Describe the first wrong term of a duration."""
+    for number, unit in re.findall(r"(?=.)([0-9]*\.?[0-9]*)([^0-9.]*)", re.sub(r"^[+-]", "", text)):
+        if number in ("", "."):
+            break
+        if unit not in UNITS:
+            return f'unknown unit "{unit}" in' if unit else "missing unit in"
+    return "invalid"
 
 
 def to_text(nanoseconds: int) -> str:

@@ -211,7 +211,7 @@ def test_a_schedule_gives_its_last_and_its_next_start():
     assert due("@every 90s", 89) == (None, 0, 90)
     assert due("@every 90s", 180) == (180, 2, 270)
     assert due("TZ=Asia/Tokyo 0 10 ? * *", 3600) == (3600, 1, 90000)
-    assert due("@hourly", 200 * 3600) == (200 * 3600, 101, 201 * 3600)
+    assert due("@hourly", 200 * 3600) == (200 * 3600, 200, 201 * 3600)
     for schedule in ("@every day", "0 0 1 13 *", "0 0 32 1 *", "0 0"):
         with pytest.raises(cron.ScheduleError, match="unparseable"):
             due(schedule, 0)

@@ -293,6 +293,22 @@ def test_a_cron_job_is_due_at_the_last_of_its_missed_times() -> None:
     assert cron.new_job(cron_job("@hourly", noon), noon)["metadata"]["name"] == f"tick-{int(noon) // 60}"
 
 
+@pytest.mark.parametrize(
+    ("schedule", "zone", "times"),
+    [
+        ("0 0 */2 * mon", "UTC", "05-02T00:00 05-03T00:00 05-04T00:00 05-05T00:00"),
+        ("0 0 */1 * mon", "UTC", "05-02T00:00 05-04T00:00 05-11T00:00"),
+        ("+0 0,12, ? * *-3", "UTC", "05-02T00:00 05-02T12:00 05-03T00:00"),
+        ("0 0 * * 5/2", "UTC", "05-01T00:00 05-08T00:00"),
+        ("30 2 * * *", "America/New_York", "03-07T07:30 03-09T06:30"),
+        ("30 1 * * *", "America/New_York", "10-31T05:30 11-01T05:30 11-01T06:30 11-02T06:30"),
+    ],
+)
+def test_a_schedule_starts_when_upstreams_does(schedule: str, zone: str, times: str) -> None:
+    starts = [timestamps.parse_time(f"2026-{one}:00Z") for one in times.split()]
+    assert [cron.due(cron_job(schedule, last, timeZone=zone), last).next_at for last in starts[:-1]] == starts[1:]
+
+
 def test_a_cron_job_lives_in_its_time_zone_and_does_not_drown_in_missed_starts() -> None:
     start = timestamps.parse_time("2026-05-01T00:00:00Z")
     berlin = cron.due(cron_job("0 12 * * *", start, timeZone="Europe/Berlin"), start)
