@@ -58,6 +58,7 @@ nav:
   - docs/upgrading.md
   - CHANGELOG.md
 - Differences from Kubernetes:
+  - docs/production.md
   - docs/what-works.md
   - docs/flags.md
   - components/kubette/api/FIELDS.md

@@ -28,6 +28,7 @@ type Cluster struct {
 	kubette string
 	kubectl string
 	reports reports
+	caveats caveatLog
 }
 
 // An Option changes the cluster that [Start] creates.
@@ -51,6 +52,8 @@ func Start(t T, options ...Option) *Cluster {
 	program, err := findKubette()
 	must(t, err)
 	followRunner.Do(exitWithRunner)
+	// kubette reads this variable. Looking at it makes it a key of go test's cache.
+	os.LookupEnv("KUBETTE_FAIL_ON_CAVEATS")
 
 	args := []string{"temporary", "--output=json"}
 	for _, option := range options {
@@ -94,6 +97,8 @@ func (h *holder) awaitCluster() (*Cluster, error) {
 	var ready struct {
 		Name, Server, Kubeconfig, Kubectl string
 		Env                               map[string]string
+		Caveats                           string
+		FailOnCaveats                     []string
 	}
 	line, _ := bufio.NewReader(h.stdout).ReadBytes('\n') // Without a line, the exit status says why.
 	if err := json.Unmarshal(line, &ready); err != nil {
@@ -107,6 +112,7 @@ func (h *holder) awaitCluster() (*Cluster, error) {
 		return nil, failure
 	}
 	c := &Cluster{Name: ready.Name, Server: ready.Server, Kubeconfig: ready.Kubeconfig, kubectl: ready.Kubectl}
+	c.caveats = caveatLog{path: ready.Caveats, failing: ready.FailOnCaveats, listed: map[caveat]bool{}}
 	for name, value := range ready.Env {
 		c.Env = append(c.Env, name+"="+value)
 	}

@@ -39,6 +39,7 @@ func TestOnARealCluster(t *testing.T) {
 			t.Errorf("%s is left", kubeconfig)
 		}
 	})
+	t.Setenv("KUBETTE_FAIL_ON_CAVEATS", "true,-StandInImage")
 	c := Start(t, Workers(0))
 	kubeconfig = c.Kubeconfig
 	op := c.SpawnWith(t, SpawnOptions{Name: "operator", Env: []string{"GREETING=hello"}}, "sh", "-c", operator)
@@ -90,6 +91,20 @@ func TestOnARealCluster(t *testing.T) {
 		}, `"two" not found`, "widgets.test.example ---", "chaos pause program/operator", "started with hello")
 		if reports := strings.Count(log, "the state of the cluster"); reports != 1 {
 			t.Errorf("it got %d reports", reports)
+		}
+	})
+
+	t.Run("a caveat fails a test only if the setting selects it", func(t *testing.T) {
+		run := func(t T, image string) {
+			c.ReportOnFailure(t)
+			c.Kubectl(t, "run", "job", "--image="+image, "--restart=Never", "--command", "--", "true")
+			c.Kubectl(t, "wait", "--for=jsonpath={.status.phase}=Succeeded", "pod/job")
+			clean.Rollback(t)
+		}
+		wantFailure(t, func(t T) { run(t, "registry.k8s.io/etcd:3.6.5-0") }, "ProgramNotInImage: pod default/job")
+		t.Run("tolerated", func(t *testing.T) { run(t, "busybox") })
+		if len(c.caveats.listed) != 1 {
+			t.Errorf("these caveats were listed: %v", c.caveats.listed)
 		}
 	})
 

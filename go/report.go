@@ -28,6 +28,7 @@ func (c *Cluster) cleanup(t T, undo func() error) {
 		if t.Failed() && c.reports.claim(name) {
 			c.logReport(t, began)
 		}
+		c.caveats.report(t)
 		if err := undo(); err != nil {
 			t.Errorf("%v", err)
 		}

@@ -146,6 +146,12 @@ def event(mine: Cluster, pod: str, reason: str) -> str:
     )
 
 
+def warned(mine: Cluster, reason: str) -> list[str]:
+    return mine.kubectl.jsonpath(
+        "{.items[*].involvedObject.name}", "events", f"--field-selector=reason={reason}"
+    ).split()
+
+
 def images(mine: Cluster, *flags: str) -> str:
     return subprocess.run(
         [*mine.as_user, mine.program, "images", *flags],
@@ -445,6 +451,45 @@ class Once:
         )
         run(mine, "by-login", image, always)
         assert output(mine, "by-login") == "private\n"
+        assert "The pod needs a pull secret" in event(mine, "by-login", "HostLoginUsed")
+        assert warned(mine, "HostLoginUsed") == ["by-login"]
+
+        mine.on("controlplane", "systemctl", "restart", "containerd", "kubelet")
+        kubectl("create", "secret", "docker-registry", "old", *login[:2], "--docker-password=old")
+        for secret in ("key", "kee", "old"):
+            run(mine, f"present-{secret}", image, imagePullSecrets=[{"name": secret}])
+            assert output(mine, f"present-{secret}") == "private\n"
+        assert "pull secrets (old)" in event(mine, "present-old", "PrivateImageReused")
+        assert warned(mine, "PrivateImageReused") == ["present-kee", "present-old"]
+        assert warned(mine, "FilePermissionsNotEnforced") == []
+
+    def test_a_public_image_fails_with_an_expired_secret_and_has_no_caveat_with_the_hosts_login(
+        self, mine: Cluster, world: World
+    ) -> None:
+        registries.push(debian_images.app(world.layout, "public"), f"{LOCAL}/library/public:1")
+        login = (f"--docker-username={registries.USER}", "--docker-password=old")
+        mine.kubectl("create", "secret", "docker-registry", "expired", *login)
+        run(mine, "expired", "public:1", imagePullSecrets=[{"name": "expired"}])
+        assert "failed to fetch oauth token" in event(mine, "expired", "Failed")
+        mine.kubectl("delete", "pod", "expired")
+        config = mine.directory / ".docker/config.json"
+        config.parent.mkdir(exist_ok=True)
+        config.write_text(json.dumps({"auths": {"docker.io": {"auth": registries.AUTH}}}))
+        for name in ("public-pulled", "public-present"):
+            run(mine, name, "public:1")
+            assert output(mine, name) == "public\n"
+        config.unlink()
+        assert "pod/public-" not in mine.kubectl("get", "events", "--selector=kubette.dev/caveat")
+
+    def test_a_loaded_image_has_a_caveat_only_if_its_pod_must_pull_it(self, mine: Cluster, world: World) -> None:
+        archive = world.folder / "unpushed.tar"
+        skopeo("copy", debian_images.app(world.layout, "unpushed"), f"oci-archive:{archive}")
+        mine("load", "--tag=unpushed:1", str(archive))
+        for name, policy in {"always": "Always", "if-absent": "IfNotPresent"}.items():
+            run(mine, name, "unpushed:1", {"imagePullPolicy": policy})
+            assert output(mine, name) == "unpushed\n"
+        assert "With imagePullPolicy Always" in event(mine, "always", "ImageNotPulled")
+        assert "if-absent" not in warned(mine, "ImageNotPulled")
 
     def test_a_registry_on_the_host_is_reached_by_its_name_there_and_a_new_push_counts(
         self, mine: Cluster, world: World
@@ -544,6 +589,9 @@ class Offline:
         )
         assert output(mine, "local") == "private\n"
         assert log.read_text() == asked
+        assert "user 65532 owns every file" in event(mine, "local", "FilePermissionsNotEnforced")
+        caveats = mine.kubectl.jsonpath("{.items[*].involvedObject.name}", "events", "-A", "-l", "kubette.dev/caveat")
+        assert set(caveats.split()) - {"played"} == {"local"}
 
 
 # pytest runs the tests of the last base first.

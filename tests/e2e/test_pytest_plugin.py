@@ -4,6 +4,7 @@ All share one home, and so the prepared states.
 """
 
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -84,6 +85,36 @@ def test_tools(kubette_cluster, helm):
     assert cluster.load("image", tag="app:1") == ["docker.io/library/app:1"]
     cluster.kubette("load", "image", "--tag=app:2")
     assert "app:2" in cluster.machines["controlplane"].run("crictl images --output=json").stdout
+"""
+CAVEATS = """
+import pytest
+
+def run(kubectl, image):
+    kubectl("create", "namespace", "brief")
+    kubectl("-n", "brief", "wait", "--for=create", "serviceaccount/default")
+    kubectl("-n", "brief", "run", "job", f"--image={image}", "--restart=Never", "--command", "--", "true")
+    kubectl("-n", "brief", "wait", "--for=jsonpath={.status.phase}=Succeeded", "pod/job")
+
+def test_deleted(kubectl):
+    run(kubectl, "busybox")
+    kubectl("delete", "namespace", "brief")
+
+def test_rolled_back(kubette_cluster, kubectl):
+    cluster = kubette_cluster()
+    clean = cluster.checkpoint()
+    run(kubectl, "registry.k8s.io/etcd:3.6.5-0")
+    cluster.rollback(clean, reboot=True)
+
+def test_innocent(kubectl):
+    kubectl("get", "nodes")
+
+@pytest.fixture
+def untidy(kubectl):
+    yield
+    run(kubectl, "alpine")
+
+def test_last(untidy):
+    pass
 """
 REUSED = """
 import pytest
@@ -168,6 +199,21 @@ def test_the_operator_of_the_example_survives_a_new_leader(tmp_path: Path, home:
     shutil.copytree(EXAMPLE, tmp_path, dirs_exist_ok=True)
     printed = run_pytest(tmp_path, home, "tests/test_failover.py")
     assert "1 passed" in printed, printed
+
+
+def test_caveats_are_listed_after_their_events_are_gone_and_fail_a_test_on_request(
+    tmp_path: Path, home: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (tmp_path / "test_it.py").write_text(CAVEATS)
+    monkeypatch.setenv("KUBETTE_FAIL_ON_CAVEATS", "true,-StandInImage")
+    printed = run_pytest(tmp_path, home, "--numprocesses=1")
+    assert "FAILED test_it.py::test_rolled_back" in printed, printed
+    assert "1 failed, 3 passed" in printed, printed
+    assert sorted(re.findall(r"(\w+): pod brief/job: .*\n    in test_it.py::(.*)", printed)) == [
+        ("ProgramNotInImage", "test_rolled_back"),
+        ("StandInImage", "test_deleted"),
+        ("StandInImage", "test_last"),
+    ], printed
 
 
 def test_the_manuals_tests_pass_and_one_that_fails_tells_of_its_cluster(tmp_path: Path, home: Path) -> None:

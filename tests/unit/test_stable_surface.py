@@ -29,7 +29,7 @@ from kubette.testing.clusters import Clusters
 pytestmark = pytest.mark.slow
 
 LIST = Path(__file__).with_name("stable_surface.txt")
-VARIABLES = ("CLUSTER", "ETCD_MIRROR", "HOME", "KUBERNETES_MIRROR", "OFFLINE", "TRACEBACK")
+VARIABLES = ("CLUSTER", "ETCD_MIRROR", "FAIL_ON_CAVEATS", "HOME", "KUBERNETES_MIRROR", "OFFLINE", "TRACEBACK")
 SPECIAL_METHODS = ("__call__", "__enter__", "__exit__", "__iter__", "__next__")
 
 

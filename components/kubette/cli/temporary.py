@@ -13,6 +13,7 @@ import threading
 from collections.abc import Mapping, Sequence
 from typing import NoReturn
 
+from kubette.api import caveats
 from kubette.cli import common_flags, up
 from kubette.cluster import config_file
 from kubette.cluster.config import ClusterConfig
@@ -26,10 +27,10 @@ from kubette.library.cluster_programs import HELM_OVERRIDES, own_variables
 from kubette.library.keeper import runs
 from kubette.library.keeper.orders import Orders
 from kubette.library.process_tree import ProcessTree
-from kubette.machines import confinement
+from kubette.machines import caveat_log, confinement
 from kubette.machines.host import official_kubectl
 from kubette.stdx import forking
-from kubette.testing import shape, spawner_client
+from kubette.testing import shape, spawner_client, strictness
 from kubette.testing.spawner import Served, Spawner
 
 USAGE = "kubette temporary [FLAGS] [-- COMMAND...]"
@@ -55,6 +56,7 @@ def run(options: Options) -> int:
     common_flags.check_output(options.output)
     confinement.refuse("create a temporary cluster")
     config = _config(options)
+    failing = strictness.failing_reasons()
     if options.args and not shutil.which(options.args[0], path=programs.host_environment()["PATH"]):
         raise CommandError(f"cannot run {options.args[0]}: it is not an executable file, or not on the PATH")
     for which in _ENDING:
@@ -63,7 +65,9 @@ def run(options: Options) -> int:
     with contextlib.closing(Orders(prefix=runs.EXPLORER)) as orders:
         try:
             with Served(orders.start(config).wait(), orders) as cluster:
-                return _serve(cluster, options)
+                code = _serve(cluster, options, failing)
+                # With -o json, the caller reads the caveats itself, and knows which of its tests has met them.
+                return code if options.output else _report_caveats(cluster, failing, code)
         finally:
             _ignore_signals()
 
@@ -77,12 +81,12 @@ def _config(options: Options) -> ClusterConfig:
     return shape.config(settings | options.given_settings())
 
 
-def _serve(cluster: Served, options: Options) -> int:
+def _serve(cluster: Served, options: Options, failing: set[str]) -> int:
     variables = {**own_variables(cluster.cluster_dir), common_flags.CLUSTER_VARIABLE: cluster.name}
     with spawner_client.listen(cluster.cluster_dir) as listener:
         spawner = Spawner(cluster, listener)
         if options.output:
-            print(json.dumps(_description(cluster, variables)), flush=True)
+            print(json.dumps(_description(cluster, variables, failing)), flush=True)
         if options.args:
             return _run_command(options.args, variables, spawner)
         if not options.output:
@@ -93,13 +97,26 @@ def _serve(cluster: Served, options: Options) -> int:
     return 0
 
 
-def _description(cluster: Served, variables: Mapping[str, str]) -> dict[str, object]:
+def _report_caveats(cluster: Served, failing: set[str], code: int) -> int:
+    """List the cluster's caveats, and return the exit code."""
+    found = caveats.merged(caveat_log.Reader(cluster.cluster_dir.caveat_log).take())
+    for caveat in found:
+        print(f"This may fail in production: {caveat}", file=sys.stderr)
+    if code == 0 and any(caveat.reason in failing for caveat in found):
+        print(f"{strictness.VARIABLE} makes this a failure.", file=sys.stderr)
+        return 1
+    return code
+
+
+def _description(cluster: Served, variables: Mapping[str, str], failing: set[str]) -> dict[str, object]:
     return {
         "name": cluster.name,
         "server": cluster.server,
         "kubeconfig": str(cluster.kubeconfig),
         "kubectl": str(official_kubectl.checked()),
         "env": variables,
+        "caveats": str(cluster.cluster_dir.caveat_log),
+        "failOnCaveats": sorted(failing),
     }
 
 

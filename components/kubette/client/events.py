@@ -5,9 +5,11 @@ scheduler does. `event` never waits and never fails: it puts the event into a bo
 """
 
 import asyncio
+import hashlib
 from collections.abc import Mapping
 from typing import Generic, cast
 
+from kubette.api import caveats
 from kubette.apimachinery import k8s, meta, status, timestamps
 from kubette.apimachinery.objects import Kind
 from kubette.client import resources
@@ -28,6 +30,8 @@ SEND_ATTEMPTS = 12
 # Upstream waits 10 s from the first retry on, which would hold up all events of a boot behind the first one.
 SEND_RETRIES = Backoff(base_s=0.5, cap_s=10.0)
 SERIES_ENTRIES_MAX = 1024
+_CAVEATS_REMEMBERED = 4096
+_NAME_PREFIX_MAX = 236  # With a dot and 16 digits, this gives the longest name that an object may have.
 SERIES_REFRESH_S = 360.0  # a series that stays quiet for this long is over
 
 log = logs.logger(__name__)
@@ -177,6 +181,42 @@ class Recorder(_Sender[k8s.Event]):
             # There is no event to patch, so the next repetition must create it.
             self._correlator.forget(decision.key)
             raise
+
+
+class CaveatRecorder(Recorder):
+    """Writes caveats (`api/caveats.py`), one for each object and reason.
+
+    The event's name follows from those two, so the API server refuses a second one from a restarted component or from
+    another node. Caveats have a queue of their own and no rate limit, so that other events cannot crowd them out.
+    """
+
+    def __init__(self, client: Client, component: str, host: str = "") -> None:
+        super().__init__(client, component, host)
+        self._recorded = derived.Dict[str, None]()  # An event expires after an hour, and its object may live on.
+
+    def caveat(self, obj: Mapping[str, object], reason: str, message: str, field_path: str = "") -> None:
+        name = _caveat_name(_as_reference(obj), reason)
+        if name in self._recorded:
+            return
+        self._recorded[name] = None
+        if len(self._recorded) > _CAVEATS_REMEMBERED:
+            self._recorded.popitem(last=False)
+        self.event(obj, WARNING, caveats.Reason(reason).value, message, field_path=field_path)
+
+    async def _send(self, event: k8s.Event) -> None:
+        name = _caveat_name(event["involvedObject"], event["reason"])
+        metadata: k8s.ObjectMeta = {**event["metadata"], "name": name, "labels": {caveats.LABEL: "true"}}
+        try:
+            await self._client.create(resources.EVENTS, metadata["namespace"], {**event, "metadata": metadata})
+        except FAILURES as error:
+            if not (isinstance(error, status.ApiError) and status.is_already_exists(error)):
+                self._recorded.pop(name, None)  # The next occasion tries again.
+                raise
+
+
+def _caveat_name(about: k8s.ObjectReference, reason: str) -> str:
+    digest = hashlib.sha256(f"{about.get('uid')}/{reason}".encode()).hexdigest()
+    return f"{about['name'][:_NAME_PREFIX_MAX].rstrip('.-')}.{digest[:16]}"
 
 
 class NewRecorder(_Sender[k8s.EventsEvent]):

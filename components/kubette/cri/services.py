@@ -17,6 +17,11 @@ IMAGE_SERVICE = "runtime.v1.ImageService"
 # Marks an image that only stands in for the real one, and its containers. The value says what runs instead.
 STAND_IN = "kubette.dev/stand-in"
 PROVIDED_BY = "kubette.dev/provided-by"  # This annotation says where the embedded runtime got an image.
+# The embedded runtime sets the next three on an image. The first two describe its last pull.
+HOST_LOGIN = "kubette.dev/host-login"  # Only the host's login was accepted.
+PULL_FAILURE = "kubette.dev/pull-failure"  # The store's copy was used after this error.
+HAD_LOGIN = "kubette.dev/had-login"  # The image was pulled with credentials, so it may be private.
+CHECK_ONLY = "kubette.dev/check-only"  # A pull with this annotation only tries its credentials.
 # Where a kubeadm node's kubelet looks for its runtime.
 SOCKET = "unix:///run/containerd/containerd.sock"
 

@@ -8,6 +8,7 @@ was allowed last stays allowed. A node that cannot enforce says so in an event o
 import asyncio
 import contextlib
 
+from kubette.api.caveats import Reason
 from kubette.apimachinery import k8s, meta
 from kubette.client import resources
 from kubette.client.informer import Handler, Informer
@@ -148,19 +149,17 @@ class PolicyAgent:
                 await asyncio.to_thread(each.remove)
 
     async def _report(self, refused: list[tuple[k8s.NetworkPolicy, str]]) -> None:
-        """Record an event on each policy that has no effect, once for each reason, so that nobody relies on it."""
+        """Record a caveat on each policy that has no effect, so that nobody relies on it."""
         before = self._refused
         self._refused = {meta.key(policy): reason for policy, reason in refused}
         new = [(policy, reason) for policy, reason in refused if before.get(meta.key(policy)) != reason]
         if not new:
             return
-        from kubette.client.events import WARNING, Recorder
+        from kubette.client.events import CaveatRecorder
 
-        recorder = Recorder(self._client, "kube-proxy", self._node)
+        recorder = CaveatRecorder(self._client, "kube-proxy", self._node)
         for policy, reason in new:
             log.error("Failed to enforce network policy", err=reason, policy=meta.key(policy))
             about = {"apiVersion": NETWORK_POLICIES.api_version, "kind": NETWORK_POLICIES.kind, **policy}
-            recorder.event(
-                about, WARNING, "NetworkPolicyNotEnforced", f"{self._node} does not enforce this policy: {reason}"
-            )
+            recorder.caveat(about, Reason.NETWORK_POLICY, f"{self._node} does not enforce this policy: {reason}")
         await recorder.flush()

@@ -8,10 +8,12 @@ import asyncio
 from collections.abc import Callable
 from dataclasses import dataclass
 
+from kubette.api.caveats import Reason
 from kubette.apimachinery import k8s, timestamps
 from kubette.client.rest import Client
 from kubette.component_base import logs
 from kubette.component_base.feature_gates import FeatureGates
+from kubette.kubelet.containers import shortfalls
 from kubette.kubelet.containers.container_inputs import ContainerInputs
 from kubette.kubelet.containers.object_cache import ObjectCache
 from kubette.kubelet.containers.pod_groups import PodGroups
@@ -34,6 +36,7 @@ from kubette.kubelet.probes.prober import Prober
 from kubette.kubelet.status import container_statuses, pod_status, status_patch
 from kubette.kubelet.status.status_manager import StatusManager
 from kubette.kubelet.volumes import failure_line
+from kubette.kubelet.volumes.claim_sizes import ClaimSizes
 from kubette.kubelet.volumes.csi_volumes import AttachLimitError
 from kubette.kubelet.volumes.manager import VolumeManager
 from kubette.kubelet.volumes.stats import VolumeStats
@@ -94,6 +97,7 @@ class Reporting:
     recorder: EventRecorder
     measures: Measures
     mirrors_changed: Callable[[], None]
+    claim_sizes: ClaimSizes | None = None
 
 
 class Agent:
@@ -123,6 +127,7 @@ class Agent:
         self._objects = prerequisites.objects
         self._inputs = prerequisites.inputs
         self._recorder = reporting.recorder
+        self._claim_sizes = reporting.claim_sizes
         self._mirrors_changed = reporting.mirrors_changed
         self._runtime: dict[str, PodRuntime] = {}
         self._cluster_clock = ClusterClock(kubelet.clock)
@@ -212,6 +217,9 @@ class Agent:
         if verdict.rejection is not None:
             self._reject(pod, verdict.rejection)
             return False
+        if verdict.waived is not None:
+            message = f"A real kubelet would reject this static pod: {verdict.waived.message}"
+            self._recorder.caveat(pod, Reason.STATIC_POD, message)
         for victim in verdict.victims:
             self.measures.preemptions.inc(verdict.resource)
             self._recorder.pod(victim, WARNING, preemption.REASON, preemption.MESSAGE)
@@ -251,6 +259,12 @@ class Agent:
         if termination.reason is not None:
             self._recorder.pod(pod, WARNING, *termination.reason, annotations=annotations)
         self.workers.terminate(pod_spec.uid(pod), termination)
+
+    def note_exec(self, pod: k8s.Pod, name: str, command: list[str]) -> None:
+        """Record a caveat if a client runs a command that the container's real image lacks."""
+        if container := pod_spec.find_container(pod, name):
+            for found in shortfalls.of_command(container, command):
+                self._recorder.caveat(pod, found.reason, found.message, name)
 
     def knows(self, uid: str) -> bool:
         """Return whether a source has the pod, or a part of the pod may still be running."""
@@ -496,6 +510,8 @@ class Agent:
                 "Unknown", f"detected running containers after a successful KillPod, CRI violation: [{names}]"
             )
         self.prober.remove_pod(uid)
+        if self._claim_sizes is not None:
+            await self._claim_sizes.check_pod(uid)
         if self._devices is not None:
             await self._devices.release(pod)
         self._set_status(pod, runtime, termination, is_terminal=True)

@@ -5,7 +5,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from kubette.client import resources
-from kubette.client.events import Recorder
+from kubette.client.events import CaveatRecorder, Recorder
 from kubette.client.informer import Informer
 from kubette.client.rest import Client
 from kubette.component_base import logs, version
@@ -46,6 +46,7 @@ from kubette.kubelet.upkeep.garbage_collection import GarbageCollector
 from kubette.kubelet.upkeep.log_rotation import LogRotation
 from kubette.kubelet.upkeep.node_shutdown import NodeShutdown
 from kubette.kubelet.volumes.certificates import CertificateManager
+from kubette.kubelet.volumes.claim_sizes import ClaimSizes
 from kubette.kubelet.volumes.claims import ClaimReader
 from kubette.kubelet.volumes.manager import VolumeManager
 from kubette.kubelet.volumes.tokens import TokenManager
@@ -149,7 +150,8 @@ class _Kubelet:
         self.scope = scope
         self.node = node
         self.events = Recorder(client, "kubelet", settings.node_name) if client else None
-        self.recorder = EventRecorder(self.events, settings.node_name)
+        self.caveats = CaveatRecorder(client, "kubelet", settings.node_name) if client else None
+        self.recorder = EventRecorder(self.events, settings.node_name, self.caveats)
         self.pods = PodManager()
         self.services = Informer(client, resources.SERVICES) if client else None
         self.objects = ObjectCache(client, scope, self._wake)
@@ -166,6 +168,7 @@ class _Kubelet:
             self.csi,
             self._certificates(client, metrics) if client else None,
         )
+        self.claim_sizes = ClaimSizes(client, self.recorder, self.volumes.claims_in_use) if client else None
         self.placer = self._placer(metrics)
         self.devices = self._devices(metrics)
         cgroups = Tree.of_machine()
@@ -266,13 +269,20 @@ class _Kubelet:
             lambda uid: self.agent.workers.uninterrupted(uid),
             lambda pod: self.agent.sandbox_ready(pod),
             self.devices.configure,
+            self.volumes.open_to_all,
         )
         return Agent(
             self.pods,
             KubeletContext(self.node, release, settings.features, settings.sync_frequency_s, SYSTEM_CLOCK, self.scope),
             Containers(self.cri, runner, self.groups),
             Prerequisites(self.volumes, self.objects, inputs, self.devices),
-            Reporting(self.client, self.recorder, measures, self.mirrors.poke if self.mirrors else lambda: None),
+            Reporting(
+                self.client,
+                self.recorder,
+                measures,
+                self.mirrors.poke if self.mirrors else lambda: None,
+                self.claim_sizes,
+            ),
         )
 
     def start(self) -> None:
@@ -330,12 +340,16 @@ class _Kubelet:
     def _start_api_clients(self, api: ApiSource, mirrors: MirrorPods, reporter: NodeAgent) -> None:
         assert self.services is not None
         assert self.events is not None
+        assert self.caveats is not None
+        assert self.claim_sizes is not None
         assert self.node.informer is not None
         api.informer.on_change(lambda _: mirrors.poke())
         self.node.informer.on_change(lambda _: mirrors.poke())
         self.scope.start(self.node.informer.run(), name="node informer")
         self.scope.start(self.services.run(), name="services informer")
         self.scope.start(self.events.run(), name="events")
+        self.scope.start(self.caveats.run(), name="caveats")
+        self.scope.start(self.claim_sizes.run(), name="claim sizes")
         self.scope.start(reporter.run(), name="node status")
         self.scope.start(reporter.heartbeat(), name="lease")
         self.scope.start(self.agent.statuses.run(), name="status manager")

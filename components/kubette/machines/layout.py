@@ -79,6 +79,10 @@ class Layout:
         return self.root / "logs" / "up.log"
 
     @property
+    def caveat_log(self) -> Path:
+        return self.root / "logs" / "caveats.jsonl"
+
+    @property
     def gateway_log(self) -> Path:
         return self.root / "logs" / "gateway.log"
 

@@ -39,6 +39,7 @@ class Index:
     names: dict[str, str] = field(default_factory=dict)  # the image that each name meant last
     # a machine's images, with the names they have there
     machines: dict[str, dict[str, list[str]]] = field(default_factory=dict)
+    had_login: list[str] = field(default_factory=list)  # the names by digest that were pulled with credentials
 
     def add(self, image: Image, names: list[str], machines: list[str]) -> None:
         """Add an image. A name of another image moves to this one, and the other image stays, maybe without a name."""
@@ -63,6 +64,7 @@ class Index:
         for held in self.machines.values():
             held.pop(image_id, None)
         self.names = {name: meant for name, meant in self.names.items() if meant != image_id}
+        self.had_login = [name for name in self.had_login if name in self.names]
 
     def meant_by(self, name: str, machines: Collection[str] = ()) -> str | None:
         """Return the image that a name means to a cluster's machines. What was loaded into them comes first."""
@@ -86,7 +88,7 @@ def read(store: Path) -> Index:
             key: Image(**{**one, "configuration": manifests.Configuration(**one["configuration"])})
             for key, one in found["images"].items()
         }
-        return Index(images, found["names"], found["machines"])
+        return Index(images, found["names"], found["machines"], found.get("had_login", []))
     except FileNotFoundError:
         return Index()
     except (ValueError, KeyError, TypeError, AttributeError) as error:

@@ -24,6 +24,8 @@ class Outcome:
     image_id: str
     source: str  # in words, for the pull's event
     silent: bool = False  # The registry has timed out.
+    host_login: str = ""  # This registry has accepted the host's login, and refuses the image without it.
+    failure: str = ""  # A real node would have failed with this error.
 
 
 def repositories(
@@ -40,7 +42,7 @@ def repositories(
         return docker_config.lookup(f"{host_name}/{image.path}")
 
     def credentials(host: hosts.Host) -> Credentials:
-        return given or (logins or {}).get(host.name) or login(host.name)
+        return given or (logins or {}).get(host.name) or Credentials()
 
     return [registry.Repository(way, host, image, functools.partial(credentials, host), login) for host in places]
 
@@ -57,9 +59,22 @@ def may_be_at_hand(kept: store.Store, image: Reference, urls: Sequence[str]) -> 
     return has_mirror or kept.find(image.key) is not None
 
 
+def _resolvers(image: Reference, places: Sequence[registry.Repository]) -> list[registry.Repository]:
+    return [place for place in places if ("pull" if image.digest else "resolve") in place.host.capabilities]
+
+
+def is_denied(image: Reference, places: Sequence[registry.Repository]) -> bool:
+    """Return whether a node would be refused the image without the host's login. Some registries say "not found"."""
+    try:
+        _first(_resolvers(image, places), lambda place: place.without_login().resolve(image.digest or image.tag))
+    except ImageError as error:
+        return isinstance(error, Denied | NotFound)
+    return False
+
+
 def pull(kept: store.Store, image: Reference, places: Sequence[registry.Repository], machine: str) -> Outcome:
     """Pull an image for a machine. Raises ImageError, which is Unreachable only if no registry has responded."""
-    resolvers = [place for place in places if ("pull" if image.digest else "resolve") in place.host.capabilities]
+    resolvers = _resolvers(image, places)
     try:
         answering, digest = _first(resolvers, lambda place: (place, place.resolve(image.digest or image.tag)))
     except ImageError as error:
@@ -75,10 +90,15 @@ def pull(kept: store.Store, image: Reference, places: Sequence[registry.Reposito
             raise ImageError(f"failed to copy: {error}") from error
         with kept.editing() as contents:
             contents.add(found, list(dict.fromkeys([image.key, by_digest])), [machine])
+            if answering.has_sent_credentials and by_digest not in contents.had_login:
+                contents.had_login.append(by_digest)
+    # The login is tried first even for a public image, because it raises the registry's rate limit.
+    needs_login = answering.has_used_login and is_denied(image, resolvers[len(failed) :])
     waited_s = sum(place.waited_s for place in places)
     return Outcome(
         found.id,
         answering.host.name + (f", after waiting {waited_s:.0f}s for its 429 Too Many Requests" if waited_s else ""),
+        host_login=answering.host.name if needs_login else "",
     )
 
 
@@ -99,7 +119,10 @@ def stored_copy(kept: store.Store, image: Reference, machine: str, failure: Imag
         contents.hold(found.id, list(dict.fromkeys([image.key, *digests])), machine)
     why = network.OFFLINE if isinstance(failure, Offline) else f"{image.registry} cannot be reached"
     source = "kubette load" if found.loaded else f"the image store, because {why}"
-    return Outcome(found.id, source, isinstance(failure, Silent))
+    # An image that its registry has served before is not at fault if the whole computer is cut off.
+    is_excused = not found.loaded and isinstance(failure, Offline | NoRoute)
+    told = "" if is_excused else str(failure).encode(errors="replace").decode()
+    return Outcome(found.id, source, isinstance(failure, Silent), failure=told)
 
 
 def _first(places: Sequence[registry.Repository], ask: Callable[[registry.Repository], T]) -> T:

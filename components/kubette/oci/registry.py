@@ -32,8 +32,9 @@ Response = http.client.HTTPResponse
 class Repository:
     """A client of one repository, which several threads may share.
 
-    `credentials` is called when the registry asks who we are. `login` is called with the name of another host that the
-    registry has redirected to, if that host asks too: like containerd, we authenticate against each host by itself.
+    `credentials` is called when the registry asks who we are. If it has none, `login` is called with the registry's
+    name, for the login of kubette's user. It is also called for another host that the registry has redirected to, if
+    that host asks too: like containerd, we authenticate against each host by itself.
     """
 
     def __init__(
@@ -46,6 +47,8 @@ class Repository:
     ) -> None:
         self.host = host
         self.waited_s = 0.0  # because of 429
+        self.has_sent_credentials = False
+        self.has_used_login = False
         self._transport = way
         self._image = image
         self._credentials = credentials
@@ -58,6 +61,10 @@ class Repository:
         self._authorizations: dict[str, str] = {}  # by origin; no other origin ever sees one
         self._credentials_trouble = ""
         self._authorizing = threading.Lock()
+
+    def without_login(self) -> "Repository":
+        """Return a client that has only the credentials which a real node would have."""
+        return Repository(self._transport, self.host, self._image, self._credentials)
 
     def resolve(self, tag_or_digest: str) -> str:
         """Return a manifest's digest. Docker Hub does not count HEAD as a pull, but only GET says why it fails."""
@@ -167,26 +174,33 @@ class Repository:
                 raise ImageError(f"failed to parse Location header: {error}") from error
         raise ImageError(f"stopped after {REDIRECTS_MAX} redirects")
 
-    def _credentials_for(self, origin: str) -> Credentials:
+    def _login_for(self, origin: str) -> Credentials:
         if origin == _origin(self._base):
-            return self._credentials()
+            return self._login(self.host.name)
         scheme, _, host_name = origin.partition("://")
         if scheme != "https" and self._base.startswith("https:"):
             return Credentials()  # A redirect must not make us send a password in plain text.
         return self._login(host_name)
 
     def _authorize(self, origin: str, challenges: list[str]) -> str:
+        given = Credentials()
         try:
-            known = self._credentials_for(origin)
+            if origin == _origin(self._base):
+                given = self._credentials()
+            known = given or self._login_for(origin)
         except ImageError as error:  # a broken helper is no reason to go without public images
             known = Credentials()
             self._credentials_trouble = f" ({error})"
+        self.has_sent_credentials |= bool(known)
+        self.has_used_login |= bool(known and not given)
+        # A pod's refused credentials fail the pull, as on a real node. That node would not have the user's login.
+        fetch_token = self._token if given else self._token_or_anonymous
         if known.registry_token:
             return f"Bearer {known.registry_token}"
         for challenge in challenges:
             if challenge.lower().startswith("bearer "):
                 parameters = {name.lower(): quoted or bare for name, quoted, bare in _PARAMETER.findall(challenge)}
-                return f"Bearer {self._token_or_anonymous(parameters, known)}"
+                return f"Bearer {fetch_token(parameters, known)}"
         if not known.username:
             raise Denied(f"{_DENIED}: authorization failed: no basic auth credentials{self._credentials_trouble}")
         return http_client.basic(known.username, known.password)

@@ -87,6 +87,7 @@ class RuntimeService:
                     "enforcedLimits": self._enforced,
                     "seccomp": profiles,
                     "userNamespaceRefusal": users_refusal,
+                    "fileOwners": "supported" if id_maps.is_mapped(1) else "unsupported",
                     "idmappedVolumes": "supported" if id_maps.is_whole() else "unsupported",
                 }
             )

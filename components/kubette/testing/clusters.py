@@ -17,7 +17,7 @@ from kubette.cluster.errors import ClusterError, NotReadyError
 from kubette.library.checkpoint import Checkpoint
 from kubette.library.keeper.orders import Order, Orders
 from kubette.machines import confinement, layout
-from kubette.testing import report, shape
+from kubette.testing import caveat_summary, report, shape
 from kubette.testing.cluster import Cluster
 from kubette.tools.chaos.api import Chaos
 
@@ -93,6 +93,8 @@ class Clusters:
         self._configs: dict[Cluster, ClusterConfig] = {}  # A fork has none, and is never used again.
         self._expects_boot = not rolls_back
         self._starts: list[tuple[Cluster, Checkpoint]] = []  # from `rollback_between_tests`
+        with _in_one_line():
+            self.caveats = caveat_summary.Collector(lambda item: EXPLORER in item.stash)
 
     def __repr__(self) -> str:
         return "<kubette_cluster>"
@@ -158,6 +160,7 @@ class Clusters:
     def close(self) -> None:
         for cluster in self._alive:
             cluster.close()
+            self.caveats.release(cluster.cluster_dir)
         self._alive.clear()
         if self._orders is not None:
             self._orders.close()
@@ -230,6 +233,7 @@ class Clusters:
         return self._hand_out(cluster)
 
     def _made(self, cluster_dir: layout.Layout) -> Cluster:
+        self.caveats.follow(cluster_dir)
         self._alive.append(Cluster(cluster_dir, self._project, self._fork, self))
         return self._alive[-1]
 
@@ -262,7 +266,9 @@ class Clusters:
         self._alive.remove(cluster)
         cluster.close()
         is_wanted = self._configs.pop(cluster, None) == self._last_config and self._is_wanted_after(self._position.item)
-        if self._rolls_back and is_wanted and self._maybe_refresh(cluster):
+        is_kept = self._rolls_back and is_wanted and self._maybe_refresh(cluster)
+        self.caveats.release(cluster.cluster_dir)
+        if is_kept:
             self._idle.append(cluster.cluster_dir)
         else:
             self._daemon().remove(cluster.cluster_dir).wait()

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import argparse
+import itertools
 from collections.abc import Generator, Iterator
 from typing import TYPE_CHECKING, Any, cast
 
 import pytest
 
 from kubette.explorer.decisions import options as explorer_options
+from kubette.testing import CAVEATS_ATTRIBUTE
 
 if TYPE_CHECKING:
     from kubette.library.programs import Kubectl, Program
@@ -92,6 +94,16 @@ def pytest_runtest_protocol(item: pytest.Item) -> bool | None:
     return None
 
 
+def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
+    everything = itertools.chain.from_iterable(terminalreporter.stats.values())
+    if reports := [report for report in everything if hasattr(report, CAVEATS_ATTRIBUTE)]:
+        from kubette.testing import caveat_summary
+
+        terminalreporter.section("kubette: this may fail in production", yellow=True)
+        for line in caveat_summary.lines(reports):
+            terminalreporter.line(line)
+
+
 def _upstream(config: pytest.Config) -> str:
     """Return the upstream setting. A relative path starts where pytest was called, or at the file that sets it."""
     from kubette.cluster.upstream import source
@@ -121,6 +133,8 @@ def kubette_cluster(pytestconfig: pytest.Config) -> Iterator[Clusters]:
     rolls_back = pytestconfig.getini("kubette_rollback") and not pytestconfig.getoption("kubette_no_rollback")
     clusters = Clusters(position, pytestconfig.rootpath, boots_ahead, _upstream(pytestconfig), rolls_back)
     pytestconfig.pluginmanager.register(clusters)
+    # It stays registered, because the last report is made after this fixture has ended.
+    pytestconfig.pluginmanager.register(clusters.caveats)
     yield clusters
     pytestconfig.pluginmanager.unregister(clusters)
     clusters.close()

@@ -6,6 +6,7 @@ import json
 from collections.abc import Awaitable, Callable
 from dataclasses import asdict, dataclass
 
+from kubette.api.caveats import Reason
 from kubette.apimachinery import k8s
 from kubette.component_base import logs
 from kubette.cri import api_pb2, services
@@ -15,6 +16,7 @@ from kubette.kubelet.cri.cri_client import CriClient, CriError
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.recorder import NORMAL, WARNING, EventRecorder
 from kubette.kubelet.pods.start_error import StartError
+from kubette.kubelet.status import container_statuses
 from kubette.oci import credentials, errors, reference, store_client
 from kubette.stdx import cluster_time, derived
 from kubette.stdx.clock import Clock
@@ -22,6 +24,8 @@ from kubette.stdx.token_bucket import TokenBucket
 
 log = logs.logger(__name__)
 PULLS_UNLIMITED = 64  # This limit applies if maxParallelImagePulls is unset.
+_CHECK_TIMEOUT_S = 5.0  # A registry that is down must not hold up a pod whose image is present.
+_CHECKS_REMEMBERED = 1000
 
 ProvidedCredentials = Callable[[k8s.Pod, str], Awaitable[list[credentials.Credentials]]]
 
@@ -61,6 +65,7 @@ class ImageManager:
         self._secret = secret
         self._backoff = KeyedBackoff()
         self._errors = derived.Dict[str, str]()
+        self._is_denied = derived.Dict[tuple[str, bytes], bool]()  # by image and credentials
         self._limit = limit
         self._turn = asyncio.Semaphore(pulls_max or PULLS_UNLIMITED)
 
@@ -85,6 +90,8 @@ class ImageManager:
             self._recorder.pod(
                 pod, NORMAL, "Pulled", _with_origin(event_texts.already_present(self._release, wanted), image), name
             )
+            if services.HAD_LOGIN in image.spec.annotations and not _has_run(pod, wanted):
+                await self._check_access(pod, container)
             return _info(image, image.id)
         if policy == "Never":
             text = event_texts.never_present(wanted)
@@ -125,10 +132,45 @@ class ImageManager:
             self._cri.measures.pulled(now - asked_at, image.size if image else 0)
         text = event_texts.pulled(self._release, wanted, now - began_at, now - asked_at, image.size if image else 0)
         self._recorder.pod(pod, NORMAL, "Pulled", _with_origin(text, image), name)
+        if image is not None:
+            self._report_caveats(pod, container, image)
         return ref
 
-    async def _pull_with_secrets(self, pod: k8s.Pod, image: str, sandbox: api_pb2.PodSandboxConfig) -> str:
-        """Try every credential that fits the repository; the last error counts."""
+    def _report_caveats(self, pod: k8s.Pod, container: k8s.Container, image: api_pb2.Image) -> None:
+        """Say so if a pull has succeeded only with the host's help."""
+        wanted = container["image"]
+        if services.HOST_LOGIN in image.spec.annotations:
+            message = (
+                f'Image "{wanted}" was pulled with your computer\'s login, which a real node lacks. {_advice(pod)}'
+            )
+            self._recorder.caveat(pod, Reason.HOST_LOGIN, message, container["name"])
+        if failure := image.spec.annotations.get(services.PULL_FAILURE):
+            message = (
+                f'Image "{wanted}" came from kubette\'s image store, because its pull failed. With imagePullPolicy '
+                f"{container.get('imagePullPolicy')}, a real node would report ErrImagePull: {failure}"
+            )
+            self._recorder.caveat(pod, Reason.IMAGE_NOT_PULLED, message, container["name"])
+
+    async def _check_access(self, pod: k8s.Pod, container: k8s.Container) -> None:
+        """Say so if the pod could not have pulled an image that is present."""
+        image = with_tag(container["image"])
+        fitting, _ = await self._credentials(pod, image)
+        if len(self._is_denied) >= _CHECKS_REMEMBERED:
+            self._is_denied.clear()
+        for auth in fitting or [None]:
+            key = (image, auth.SerializeToString() if auth else b"")
+            if key not in self._is_denied:
+                self._is_denied[key] = await self._cri.is_pull_denied(image, auth, _CHECK_TIMEOUT_S)
+            if not self._is_denied[key]:
+                return
+        message = (
+            f'Image "{container["image"]}" is on this node only because it was pulled earlier with a login. '
+            f"Its registry refuses it to this pod. {_advice(pod)}"
+        )
+        self._recorder.caveat(pod, Reason.PRIVATE_IMAGE, message, container["name"])
+
+    async def _credentials(self, pod: k8s.Pod, image: str) -> tuple[list[api_pb2.AuthConfig | None], list[str]]:
+        """Return the credentials that fit the repository, and the names of the pull secrets that are missing."""
         fitting: list[api_pb2.AuthConfig | None] = []
         missing = []
         for entry in pod["spec"].get("imagePullSecrets") or []:
@@ -141,6 +183,11 @@ class ImageManager:
         if self._provided is not None:
             provided = await self._provided(pod, reference.parse(image).repository)
             fitting += [api_pb2.AuthConfig(**asdict(one)) for one in provided]
+        return fitting, missing
+
+    async def _pull_with_secrets(self, pod: k8s.Pod, image: str, sandbox: api_pb2.PodSandboxConfig) -> str:
+        """Try every credential that fits the repository; the last error counts."""
+        fitting, missing = await self._credentials(pod, image)
         reports_only_failures = self._release >= (1, 37)
         if not reports_only_failures:
             self._report_missing_secrets(pod, missing)
@@ -165,6 +212,20 @@ class ImageManager:
         self._backoff.forget(f"{uid}_")
         for key in [k for k in self._errors if k.startswith(f"{uid}_")]:
             del self._errors[key]
+
+
+def _has_run(pod: k8s.Pod, image: str) -> bool:
+    """Return whether a container with this image has run in the pod, so that its access was checked then."""
+    names = {one["name"] for one in pod_spec.all_containers(pod) if one["image"] == image}
+    return any(
+        one["name"] in names and one.get("imageID") for one in container_statuses.all_of(pod.get("status") or {})
+    )
+
+
+def _advice(pod: k8s.Pod) -> str:
+    if names := [entry.get("name", "") for entry in pod["spec"].get("imagePullSecrets") or ()]:
+        return f"The pod's pull secrets ({', '.join(names)}) do not exist, or have no valid login for it."
+    return "The pod needs a pull secret."
 
 
 async def _must_give_way(image: api_pb2.Image, wanted: str, policy: str) -> bool:

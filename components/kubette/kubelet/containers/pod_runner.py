@@ -68,7 +68,7 @@ class PodRunner:
     """Starts and stops containers. `environment_of` and `mounts_of` may raise StartError.
 
     `uninterrupted(uid)` keeps a deletion from cancelling a block. `sandbox_ready(pod)` is called when a new sandbox is
-    up.
+    up. `open_volumes(uid)` names the pod's volumes to which everybody may write.
     """
 
     def __init__(
@@ -87,7 +87,9 @@ class PodRunner:
         uninterrupted: Callable[[str], contextlib.AbstractContextManager[object]] = contextlib.nullcontext,
         sandbox_ready: Callable[[k8s.Pod], None] = lambda pod: None,
         add_devices: Callable[[k8s.Pod, k8s.Container, api_pb2.ContainerConfig], Awaitable[None]] | None = None,
+        open_volumes: Callable[[str], Collection[str]] = lambda uid: (),
     ) -> None:
+        self._open_volumes = open_volumes
         self._add_devices = add_devices
         self._cri = cri
         self._images = images
@@ -106,13 +108,11 @@ class PodRunner:
         self._stopper = ContainerStopper(cri, recorder, clock)
         # uid -> container name -> why it waits
         self.waiting: dict[str, dict[str, tuple[str, str]]] = {}
-        self._told = derived.Dict[str, set[shortfalls.Shortfall]]()  # by uid
         self._sandbox_failures = derived.Dict[str, int]()  # by uid
 
     def forget(self, uid: str) -> None:
         """Drop the state that was kept for a removed pod."""
         self.waiting.pop(uid, None)
-        self._told.pop(uid, None)
         self._sandbox_failures.pop(uid, None)
         self._backoff.forget(f"{uid}/")
         self._images.forget(uid)
@@ -266,13 +266,13 @@ class PodRunner:
         try:
             await self._remove_unstarted(runtime.latest(name))
             config = await self._configure(pod, container, runtime, sandbox, image, volume_images)
+            # This comes first, because a test may end as soon as the container has run.
+            self._warn(pod, name, self._shortfalls(pod, container, image))
             with self._uninterrupted(pod_spec.uid(pod)):
                 container_id = await self._create_and_start(pod, config, sandbox)
         except StartError as error:
             self._recorder.pod(pod, WARNING, "Failed", f"Error: {error.message}", name)
             raise
-        self._warn(pod, name, shortfalls.of_image(container["image"], image.stand_in))
-        self._warn(pod, name, shortfalls.of_container(pod, container, self._cri.abilities))
         if hook := get_in(container, "lifecycle", "postStart"):
             await self._post_start(pod, container, container_id, hook, sandbox)
 
@@ -290,12 +290,18 @@ class PodRunner:
                 raise StartError("CreateContainerError", error.message) from error
 
     def _warn(self, pod: k8s.Pod, container: str, found: Iterable[shortfalls.Shortfall]) -> None:
-        """Record each warning once per pod. Repeating them at every restart would use up the pod's share of events."""
         for shortfall in found:
-            told = self._told.setdefault(pod_spec.uid(pod), set())
-            if shortfall not in told:
-                told.add(shortfall)
-                self._recorder.pod(pod, WARNING, shortfall.reason, shortfall.message, container)
+            self._recorder.caveat(pod, shortfall.reason, shortfall.message, container)
+
+    def _shortfalls(self, pod: k8s.Pod, container: k8s.Container, image: ImageInfo) -> Iterable[shortfalls.Shortfall]:
+        yield from shortfalls.of_image(container["image"], image.stand_in)
+        yield from shortfalls.of_commands(container)
+        if shortfalls.is_built_in(pod, container):
+            return
+        abilities = self._cri.abilities
+        yield from shortfalls.of_container(pod, container, abilities)
+        user = image.user or str(image.uid or 0)
+        yield from shortfalls.of_user(pod, container, user, abilities, self._open_volumes(pod_spec.uid(pod)))
 
     async def _volume_images(
         self, pod: k8s.Pod, container: k8s.Container, sandbox: _Sandbox

@@ -130,6 +130,7 @@ class CriClient:
             else tuple(name for name in ("cpu", "memory") if name not in enforced),
             user_namespace_refusal=str(_detail(settings, "userNamespaceRefusal") or ""),
             lacks_idmapped_volumes=_detail(settings, "idmappedVolumes") == "unsupported",
+            lacks_file_owners=_detail(settings, "fileOwners") == "unsupported",
             lacks_seccomp=_detail(settings, "seccomp") == "unsupported",
         )
         return {c.type: (c.status, c.reason, c.message) for c in answer.status.conditions}
@@ -317,6 +318,15 @@ class CriClient:
         spec = api_pb2.ImageSpec(image=reference, user_specified_image=reference)
         request = api_pb2.PullImageRequest(image=spec, auth=auth, sandbox_config=sandbox)
         return str((await self._call(self._images.PullImage, request, PULL_TIMEOUT_S)).image_ref)
+
+    async def is_pull_denied(self, reference: str, auth: api_pb2.AuthConfig | None, timeout_s: float) -> bool:
+        """Ask the embedded runtime whether the registry would refuse these credentials. Nothing is pulled."""
+        spec = api_pb2.ImageSpec(image=reference, annotations={services.CHECK_ONLY: "true"})
+        try:
+            await self._images.PullImage(api_pb2.PullImageRequest(image=spec, auth=auth), timeout=timeout_s)
+        except grpc.RpcError as error:
+            return _error(error).code == "PermissionDenied"
+        return False
 
     async def image_usage(self) -> api_pb2.FilesystemUsage:
         answer = await self._call(self._images.ImageFsInfo, api_pb2.ImageFsInfoRequest())

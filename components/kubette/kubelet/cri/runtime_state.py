@@ -50,6 +50,7 @@ class Abilities:
     lacks_seccomp: bool = False
     user_namespace_refusal: str = ""
     lacks_idmapped_volumes: bool = False
+    lacks_file_owners: bool = False
 
     @property
     def has_recursive_read_only(self) -> bool:

@@ -52,9 +52,18 @@ def admit(
 
     `others` are the pods that are admitted and not finished; `allocatable` is asked of a live node, not of the API.
     """
+    return None if pod_spec.is_static(pod) else misfit(pod, others, node, allocatable, unsafe_sysctls)
+
+
+def misfit(
+    pod: k8s.Pod,
+    others: Iterable[k8s.Pod],
+    node: k8s.Node,
+    allocatable: Mapping[str, str],
+    unsafe_sysctls: Collection[str],
+) -> Rejection | None:
+    """Return why upstream's kubelet would reject a pod, even a static one."""
     active = [p for p in others if pod_spec.uid(p) != pod_spec.uid(pod)]
-    if pod_spec.is_static(pod):
-        return None
     if refusal := sysctls.refusal(pod, unsafe_sysctls):
         return Rejection("SysctlForbidden", f"forbidden sysctl: {refusal}")
     if rejection := _operating_system(pod) or room(pod, active, allocatable):
@@ -64,6 +73,8 @@ def admit(
         return _failed("NodeAffinity", "node(s) didn't match Pod's node affinity/selector")
     if _ports_collide(pod, active):
         return _failed("NodePorts", "node(s) didn't have free ports for the requested pod ports")
+    if pod_spec.is_static(pod):
+        return None
     for taint in get_in(node, "spec", "taints") or []:
         if taint.get("effect") == "NoExecute" and not taints.tolerates(pod, taint):
             return _failed("TaintToleration", "node(s) had taints that the pod didn't tolerate")

@@ -3,7 +3,7 @@
 A restarted kubelet checks its running pods again, as upstream's does.
 """
 
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from kubette.apimachinery import k8s
 from kubette.component_base import version
@@ -27,10 +27,20 @@ class Verdict:
     rejection: Rejection | None = None
     victims: list[k8s.Pod] = field(default_factory=list)
     resource: str = ""
+    waived: Rejection | None = None  # Upstream would reject the pod for this, but it is static and runs here.
 
 
 def judge(node: NodeState, pod: k8s.Pod, active: list[k8s.Pod], now: float) -> Verdict:
     """Decide whether to admit a pod. Pods carry their allocated resources. `now` is the cluster's monotonic time."""
+    verdict = _judge(node, pod, active, now)
+    if not pod_spec.is_static(pod):
+        return verdict
+    # An edited manifest gives a new pod, which may arrive while the one that it replaces is still there.
+    others = [one for one in active if one not in verdict.victims and pod_spec.key(one) != pod_spec.key(pod)]
+    return replace(verdict, waived=node.misfit(pod, others))
+
+
+def _judge(node: NodeState, pod: k8s.Pod, active: list[k8s.Pod], now: float) -> Verdict:
     if pod_spec.is_deleted(pod):
         return Verdict()
     if not pod_spec.has_begun(pod) and (rejection := _first_start(node, pod, now)):

@@ -75,6 +75,13 @@ class NodeState:
         """Return why the pod cannot run here beside the others, or None."""
         if self.shutting_down:
             return SHUTTING_DOWN
+        return admission.admit(pod, others, *self._offer())
+
+    def misfit(self, pod: k8s.Pod, others: list[k8s.Pod]) -> admission.Rejection | None:
+        return admission.misfit(pod, others, *self._offer())
+
+    def _offer(self) -> tuple[k8s.Node, Mapping[str, str], list[str]]:
+        """Return the Node, its allocatable resources and its allowed sysctls."""
         node = self.registered() or {"metadata": {"name": self.name, "labels": dict(self.labels())}}
         allowed_sysctls = [*self._config.unsafe_sysctls, *sysctls.added_in(version.major_minor())]
-        return admission.admit(pod, others, node, self.allocatable(), allowed_sysctls)
+        return node, self.allocatable(), allowed_sysctls

@@ -310,6 +310,20 @@ class VolumeManager:
         held = get_in(self._in_use, uid, name)
         return held[0] if held else None
 
+    def claims_in_use(self, uid: str | None = None) -> list[tuple[Claimed, Path]]:
+        """Return the claims of one pod or of all pods, each with the path of its volume."""
+        of_pods = self._in_use.values() if uid is None else [self._in_use.get(uid, {})]
+        return list(itertools.chain.from_iterable(of_pod.values() for of_pod in of_pods))
+
+    def open_to_all(self, uid: str) -> list[str]:
+        """Return the pod's volumes that still have the owner and the mode that the provisioner gave them."""
+        found = []
+        for name, (held, path) in self._in_use.get(uid, {}).items():
+            with contextlib.suppress(OSError):
+                if held.is_provisioned_directory and path.stat().st_uid == 0 and path.stat().st_mode & 0o7777 == 0o777:
+                    found.append(name)
+        return found
+
     def claimed_volumes(self, uid: str) -> dict[str, str]:
         """Return the names of the pod's PersistentVolumes, by the names that its volumes have in the pod."""
         return {name: held.name for name, (held, _) in self._in_use.get(uid, {}).items()}

@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from kubette.api import node_selectors
+from kubette.api import node_selectors, volumes
 from kubette.apimachinery import k8s, meta
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.volumes.payloads import VolumeError
@@ -27,6 +27,11 @@ class Claimed:
     @property
     def is_local(self) -> bool:
         return "local" in self.volume["spec"]
+
+    @property
+    def is_provisioned_directory(self) -> bool:
+        """Return whether the volume is a directory that takes the place of a real cluster's disk."""
+        return meta.annotations(self.volume).get(volumes.PROVISIONED_BY) == volumes.LOCAL_PATH_PROVISIONER
 
     @property
     def is_csi(self) -> bool:

@@ -2,14 +2,14 @@
 
 from collections.abc import Callable
 
-from kubette.api import hollow_nodes
+from kubette.api import caveats, hollow_nodes
 from kubette.apimachinery import k8s
 from kubette.client import resources
 from kubette.client.informer import Informer
 from kubette.client.rest import Client
 from kubette.component_base import logs
 from kubette.component_base.node import load_balancer_network
-from kubette.machines import layout, spec
+from kubette.machines import caveat_log, layout, spec
 from kubette.machines.gateway.local_path.provisioner import Provisioner
 from kubette.machines.gateway.resource_metrics.server import MetricsServer
 from kubette.machines.gateway.service_balancers import bindings
@@ -39,6 +39,8 @@ class ApiSession:
         self.provisioner = Provisioner(client, cluster_dir, cluster)
         block = load_balancer_network.block_of(cluster.api_port)
         self.service_controller = ServiceController(client, self.services, block)
+        self._caveats = Informer(client, resources.EVENTS, label_selector=caveats.LABEL)
+        self._caveats.on_change(caveat_log.Writer(cluster_dir.caveat_log).add)
         self._watches_slices = False
         for informer in (self.nodes, self.services, self.slices):
             informer.on_change(lambda _object: changed())
@@ -49,6 +51,7 @@ class ApiSession:
         self._scope.start(self.services.run(), "services")
         self._scope.start(self.provisioner.run(), "storage")
         self._scope.start(self.service_controller.run(), "load balancers")
+        self._scope.start(self._caveats.run(), "caveats")
         metrics = MetricsServer(self._client, self._address, spec.METRICS_PORT)
         serving = tasks.guard(metrics.run, lambda error: log.error("Failed to serve resource metrics", err=error))
         self._scope.start(serving, "metrics")

@@ -18,7 +18,7 @@ from typing import Any
 from kubette.machines import layout, spec
 from kubette.machines.isolation import namespaces
 from kubette.machines.supervision import image_users
-from kubette.oci import archive, errors, hosts, network, pull, reference, store, transport
+from kubette.oci import archive, errors, hosts, network, pull, reference, registry, store, transport
 from kubette.oci.credentials import Credentials
 from kubette.stdx import ip_family, peers, system_errors
 from kubette.stdx.ip_family import IPV4, Family
@@ -61,6 +61,9 @@ def _serve(kept: store.Store, request: dict[str, Any], connection: socket.socket
     match request["method"]:
         case "pull":
             return asdict(_pull(kept, request, pid, cluster))
+        case "check":
+            image = reference.parse(request["image"])
+            return {"denied": pull.is_denied(image, _repositories(image, request, pid, cluster))}
         case "load":
             path = f"/proc/{pid}/fd/{int(request['descriptor'])}"
             return {"names": _load(kept, path, request["machine"], request.get("digest_repository", ""))}
@@ -120,16 +123,21 @@ def _pull(kept: store.Store, request: dict[str, Any], pid: int, cluster: spec.Cl
     if request["silence"]:
         with contextlib.suppress(errors.Unreachable):  # Without a copy the registry is asked again.
             return pull.stored_copy(kept, image, request["machine"], errors.Unreachable(request["silence"]))
+    return pull.pull(kept, image, _repositories(image, request, pid, cluster), request["machine"])
+
+
+def _repositories(
+    image: reference.Reference, request: dict[str, Any], pid: int, cluster: spec.Cluster
+) -> list[registry.Repository]:
     logins = {name: Credentials(**login) for name, login in request.get("logins", {}).items()}
     inner = functools.partial(_inner, cluster, pid, request["names"])
     node_socket = functools.partial(_socket_of, pid)
     way = transport.Transport(
         cluster.offline, request["patience_s"], inner, node_socket, request.get("authorities", ())
     )
-    places = pull.repositories(
+    return pull.repositories(
         image, way, [hosts.Host(**host) for host in request["hosts"]], Credentials(**request["credentials"]), logins
     )
-    return pull.pull(kept, image, places, request["machine"])
 
 
 def _inner(cluster: spec.Cluster, pid: int, names: dict[str, str], name: str) -> tuple[socket.socket, str] | None:

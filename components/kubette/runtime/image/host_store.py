@@ -6,6 +6,7 @@ from pathlib import Path
 from typing import Any
 
 from kubette.component_base import logs
+from kubette.cri import services
 from kubette.oci import errors, index, layers, store_client, store_protocol
 from kubette.oci.credentials import Credentials
 from kubette.oci.reference import Reference
@@ -37,6 +38,8 @@ class HostStore:
         self._machine = _text(store_protocol.MACHINE_ID).strip()
         self._version: object = None
         self._images: list[tuple[index.Image, list[str]]] = []
+        self._had_login: list[str] = []
+        self._last_pulls = derived.Dict[str, dict[str, str]]()  # annotations, by the image's ID
         self._silent_until: dict[str, float] = {}
         self._authorities: list[str] | None = None
         derived.register(self._forget_derived)
@@ -57,6 +60,7 @@ class HostStore:
             self._images = []
             try:
                 contents = index.read(self._root)
+                self._had_login = contents.had_login
                 owners = id_maps.fingerprint()
                 held = [
                     (contents.images[key], names) for key, names in contents.machines.get(self._machine, {}).items()
@@ -65,6 +69,13 @@ class HostStore:
             except errors.ImageError as error:  # the cluster's own images do not depend on it
                 log.error("Image store was not read", err=error)
         return self._images
+
+    def annotations(self, image: index.Image, names: list[str]) -> dict[str, str]:
+        """Return what the kubelet must know to record an image's caveats."""
+        found = dict(self._last_pulls.get(image.id, {}))
+        if any(name in self._had_login for name in names):
+            found[services.HAD_LOGIN] = "true"
+        return found
 
     def layers(self, image: index.Image) -> list[str]:
         return [str(index.layer_path(self._root, name)) for name in image.layers]
@@ -81,18 +92,10 @@ class HostStore:
             name: until for name, until in self._silent_until.items() if until > self._clock.monotonic()
         }
         known_silent = image.registry in self._silent_until and not insisting
-        if self._authorities is None:  # containerd reads them only once too, so a new CA needs its restart.
-            self._authorities = node_trust.authorities()
-        lines = [line.partition("#")[0].split() for line in _text("/etc/hosts").splitlines()]
         try:
             answer = await self._ask(
                 method="pull",
-                image=str(image),
-                credentials=asdict(credentials),
-                hosts=[asdict(host) for host in self._registries.hosts_of(image.registry)],
-                authorities=self._authorities,
-                logins={name: asdict(login) for name, login in self._registries.logins.items()},
-                names={name: words[0] for words in reversed(lines) for name in words[1:]},
+                **self._access(image, credentials),
                 patience_s=SECOND_PATIENCE_S if insisting else PATIENCE_S,
                 silence=f'failed to resolve reference "{image}": dial tcp {image.registry}: i/o timeout'
                 if known_silent
@@ -103,9 +106,31 @@ class HostStore:
             raise
         if answer["silent"]:
             self._silent_until[image.registry] = self._clock.monotonic() + SILENCE_S
+        told = {services.HOST_LOGIN: answer.get("host_login"), services.PULL_FAILURE: answer.get("failure")}
+        self._last_pulls[answer["image_id"]] = {key: value for key, value in told.items() if value}
         return answer["image_id"], answer["source"]
 
+    async def is_denied(self, image: Reference, credentials: Credentials) -> bool:
+        """Return whether the registry refuses the image to this machine, without the host's login."""
+        answer = await self._ask(method="check", **self._access(image, credentials), patience_s=PATIENCE_S)
+        return bool(answer["denied"])
+
+    def _access(self, image: Reference, credentials: Credentials) -> dict[str, object]:
+        """Return the fields of a request that say how this machine reaches an image's registry."""
+        if self._authorities is None:  # containerd reads them only once too, so a new CA needs its restart.
+            self._authorities = node_trust.authorities()
+        lines = [line.partition("#")[0].split() for line in _text("/etc/hosts").splitlines()]
+        return {
+            "image": str(image),
+            "credentials": asdict(credentials),
+            "hosts": [asdict(host) for host in self._registries.hosts_of(image.registry)],
+            "authorities": self._authorities,
+            "logins": {name: asdict(login) for name, login in self._registries.logins.items()},
+            "names": {name: words[0] for words in reversed(lines) for name in words[1:]},
+        }
+
     async def remove(self, image_id: str) -> None:
+        self._last_pulls.pop(image_id, None)
         await self._ask(method="remove", image_id=image_id)
 
     async def load(self, descriptor: int, digest_repository: str = "") -> list[str]:

@@ -10,8 +10,8 @@ The store records which of its images this machine has. A local file does the sa
 
 import json
 from collections import deque
-from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from kubette.component_base.installation import replacement
@@ -35,6 +35,7 @@ class Pulled:
     tag: str = ""
     stored: index.Image | None = None
     layers: Sequence[str] = ()
+    annotations: Mapping[str, str] = field(default_factory=dict)
 
     @property
     def tags(self) -> list[str]:
@@ -68,6 +69,7 @@ class Pulled:
         ]
         told = "; ".join(words).encode(errors="replace").decode()  # File names may contain any bytes.
         annotations = {services.PROVIDED_BY: told} if told else {}
+        annotations.update(self.annotations)
         if self.stored is None and not image_catalogue.is_the_clusters_own(self.entry):
             annotations[services.STAND_IN] = self.entry.described
         return api_pb2.Image(
@@ -151,7 +153,14 @@ class Images:
             size=image.size,
             described=self._sources.get(image.id, ""),
         )
-        return Pulled(image.id, names, entry, stored=image, layers=self.host.layers(image))
+        return Pulled(
+            image.id,
+            names,
+            entry,
+            stored=image,
+            layers=self.host.layers(image),
+            annotations=self.host.annotations(image, names),
+        )
 
     def _unpinned(self, text: str) -> str:
         """Drop upstream's digest from the name of one of the cluster's own images. Ours has another digest."""
@@ -186,6 +195,15 @@ class Images:
             code = "NOT_FOUND" if isinstance(error, errors.NotFound) else "UNKNOWN"
             told = str(error).encode(errors="replace").decode()
             raise CriError(code, f'failed to pull and unpack image "{wanted}": {told:.2000}') from error
+
+    async def check_access(self, text: str, credentials: Credentials) -> None:
+        """Raise CriError if the image's registry refuses these credentials, or cannot be asked."""
+        try:
+            is_denied = await self.host.is_denied(reference.parse(text), credentials)
+        except (reference.InvalidReference, errors.ImageError) as error:
+            raise CriError("UNKNOWN", f'cannot check the access to image "{text}": {error}') from error
+        if is_denied:
+            raise CriError("PERMISSION_DENIED", f'pull access denied for image "{text}"')
 
     async def _choose(self, wanted: reference.Reference, credentials: Credentials) -> str:
         known = self._catalogue.get(wanted.repository)

@@ -10,7 +10,7 @@ from kubette.machines.gateway.local_path.settings import DEFAULT, Settings
 from kubette.machines.gateway.local_path.settings import Refused as Refused
 from kubette.stdx.mappings import get_in
 
-PROVISIONER = "rancher.io/local-path"
+PROVISIONER = volumes.LOCAL_PATH_PROVISIONER
 DEFAULT_CLASS = "standard"
 SELECTED_NODE = "local.path.provisioner/selected-node"
 HOSTNAME = "kubernetes.io/hostname"
@@ -47,8 +47,14 @@ def _settings_for(claim: k8s.PersistentVolumeClaim, settings: Settings) -> Setti
 
     Upstream refuses a multi-node claim without a shared path, but we use SHARED_VOLUMES.
     """
-    is_for_one_node = all(mode in _OF_ONE_NODE for mode in claim["spec"].get("accessModes") or ())
-    return settings if is_for_one_node or settings.shared_path else Settings(shared_path=spec.SHARED_VOLUMES)
+    return Settings(shared_path=spec.SHARED_VOLUMES) if modes_beyond(claim, settings) else settings
+
+
+def modes_beyond(claim: k8s.PersistentVolumeClaim, settings: Settings) -> list[str]:
+    """Return the claim's access modes that upstream's provisioner would refuse with these settings."""
+    if settings.shared_path:
+        return []
+    return [mode for mode in claim["spec"].get("accessModes") or () if mode not in _OF_ONE_NODE]
 
 
 def path_of(claim: k8s.PersistentVolumeClaim, storage_class: k8s.StorageClass, settings: Settings = DEFAULT) -> str:

@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import cast
 
 from kubette.api import volumes
+from kubette.api.caveats import Reason
 from kubette.apimachinery import k8s, meta, status, timestamps
 from kubette.apimachinery.objects import Kind
 from kubette.client import events, resources
@@ -34,6 +35,7 @@ class Provisioner:
         self._cluster = cluster
         # As in upstream's pods, the name consists of the provisioner, the host and an ID for this run.
         self._recorder = events.Recorder(client, f"{plan.PROVISIONER}_local-path-provisioner_{uuid.uuid4()}")
+        self._caveats = events.CaveatRecorder(client, plan.PROVISIONER)
         self._factory = InformerFactory(client)
         self._claims = self._factory.informer(resources.PERSISTENTVOLUMECLAIMS)
         self._volumes = self._factory.informer(resources.PERSISTENTVOLUMES)
@@ -49,6 +51,7 @@ class Provisioner:
         async with Scope() as scope:
             self._factory.start(scope)
             scope.start(self._recorder.run(), "events")
+            scope.start(self._caveats.run(), "caveats")
             scope.start(self._controller.run(), "controller")
             await scope.wait()
 
@@ -99,6 +102,12 @@ class Provisioner:
             message = f'failed to provision volume with StorageClass "{meta.name(storage_class)}": {error}'
             self._recorder.event(claim, events.WARNING, "ProvisioningFailed", message)
             raise NotYetError(str(error)) from error
+        if modes := plan.modes_beyond(claim, wanted):
+            message = (
+                f'StorageClass "{meta.name(storage_class)}" provides {" and ".join(modes)} only in kubette. With '
+                "kind's default class or a cloud's disks, the claim stays Pending. It needs a shared file system."
+            )
+            self._caveats.caveat(claim, Reason.SHARED_VOLUME, message)
         try:
             await self._client.create(resources.PERSISTENTVOLUMES, "", volume)
         except status.ApiError as error:

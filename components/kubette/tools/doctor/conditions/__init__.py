@@ -6,6 +6,7 @@ Causes come before their effects. For example, a stopped machine comes before th
 from kubette.tools.doctor.conditions import (
     api_configuration,
     budgets,
+    caveats,
     certificates,
     control_plane,
     deletions,
@@ -64,4 +65,5 @@ TABLE: tuple[Condition, ...] = (
     *programs.CONDITIONS,
     *stated.CONDITIONS,
     *stand_ins.CONDITIONS,
+    *caveats.CONDITIONS,
 )

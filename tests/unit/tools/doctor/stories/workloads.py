@@ -45,6 +45,12 @@ def warned(kind: str, count: int = 3, ago_s: float = 5) -> Break:
     return listed("events", obj("e", "shop", involvedObject=about, **told))
 
 
+def caveat() -> Break:
+    event = obj("e", "shop", involvedObject={"kind": "Pod", "name": "a"}, reason="HostLoginUsed", message="Text.")
+    event["metadata"]["labels"] = {"kubette.dev/caveat": "true"}
+    return listed("events", event)
+
+
 def budget(name: str) -> Break:
     counts = {"expectedPods": 2, "currentHealthy": 1, "desiredHealthy": 1}
     return listed("poddisruptionbudgets", obj(name, "default", spec={"minAvailable": 1, "selector": {}}, status=counts))
@@ -66,6 +72,7 @@ STORIES: list[tuple[str, Break, str]] = [
     ("pods-refused", refused("daemonsets", desiredNumberScheduled=2), "daemonset/a"),
     ("autoscaler-failing", autoscaler("FailedGetResourceMetric", "missing request for cpu"), "share of the request"),
     ("warning-repeats", warned("Certificate", count=30, ago_s=200), "kubectl describe certificate/a -n shop"),
+    ("caveat", caveat(), "HostLoginUsed: Text."),
     ("rollout-paused", spec("deployments", "coredns", paused=True), "do not follow its template"),
     ("budgets-overlap", both(budget("a"), budget("b")), "poddisruptionbudget/a, b"),
     ("budget-blocks-drain", both(budget("a"), spec("nodes", "node01", unschedulable=True)), "web-1 stays on its"),

@@ -1,0 +1,68 @@
+package kubette
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"os"
+	"sync"
+)
+
+// A caveat says that something works here and may fail on a real cluster.
+type caveat struct{ Reason, Object, Message string }
+
+// caveatLog follows the file in which a cluster keeps its caveats. Unlike the
+// events, the file outlasts a rollback and the deletion of a namespace.
+type caveatLog struct {
+	path    string
+	failing []string // the reasons that KUBETTE_FAIL_ON_CAVEATS selects
+
+	mu       sync.Mutex
+	position int
+	listed   map[caveat]bool // without their objects
+}
+
+// report lists the caveats since its last call, or fails t for them.
+func (l *caveatLog) report(t T) {
+	t.Helper()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, found := range l.take() {
+		text := fmt.Sprintf("%s: %s: %s", found.Reason, found.Object, found.Message)
+		if l.fails(found.Reason) {
+			t.Errorf("%s\nKUBETTE_FAIL_ON_CAVEATS makes this a failure.", text)
+			continue
+		}
+		found.Object = "" // The pods of a Deployment get one line.
+		if !l.listed[found] {
+			l.listed[found] = true
+			// The log of a test that passes is shown only with -v.
+			fmt.Fprintf(os.Stderr, "kubette: %s may fail in production: %s\n", t.Name(), text)
+		}
+	}
+}
+
+func (l *caveatLog) take() (found []caveat) {
+	content, _ := os.ReadFile(l.path) // The first caveat creates the file.
+	for l.position < len(content) {
+		line, _, isWhole := bytes.Cut(content[l.position:], []byte("\n"))
+		if !isWhole {
+			break
+		}
+		l.position += len(line) + 1
+		var next caveat
+		if json.Unmarshal(line, &next) == nil {
+			found = append(found, next)
+		}
+	}
+	return found
+}
+
+func (l *caveatLog) fails(reason string) bool {
+	for _, failing := range l.failing {
+		if failing == reason {
+			return true
+		}
+	}
+	return false
+}

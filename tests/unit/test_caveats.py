@@ -1,0 +1,42 @@
+"""The file of caveats, the setting that lets them fail a test, and the page that explains them."""
+
+from pathlib import Path
+
+import pytest
+
+from kubette.api import caveats
+from kubette.cluster.errors import ClusterError
+from kubette.machines import caveat_log
+from kubette.testing import strictness
+
+
+def test_each_event_is_read_once_even_if_a_new_gateway_lists_it_again(tmp_path):
+    path = tmp_path / "caveats"
+    reader = caveat_log.Reader(path)
+
+    def listed(names):
+        writer = caveat_log.Writer(path)
+        for name in names:
+            about = {"kind": "Pod", "namespace": "n", "name": name}
+            writer.add({"metadata": {"uid": name}, "involvedObject": about, "reason": "Why", "message": "Text."})
+        return [str(one) for one in caveats.merged(reader.take())]
+
+    assert listed("") == []
+    assert listed("a") == ["Why: pod n/a: Text."]
+    assert listed("abcde") == ["Why: pod n/b, pod n/c, pod n/d and 1 more: Text."]
+
+
+def test_the_setting_selects_reasons_and_refuses_a_misspelt_one(monkeypatch):
+    def selected(value):
+        monkeypatch.setenv(strictness.VARIABLE, value)
+        return strictness.failing_reasons()
+
+    assert selected("") == selected("false") == set()
+    assert selected("true") - selected("true, -StandInImage") == selected("StandInImage") == {"StandInImage"}
+    with pytest.raises(ClusterError, match='"StandIn" is not true, false or one of'):
+        selected("StandIn")
+
+
+def test_the_manual_explains_every_reason():
+    page = (Path(__file__).parents[2] / "docs/production.md").read_text()
+    assert [reason for reason in caveats.Reason if f"`{reason}`" not in page] == []
