@@ -219,7 +219,8 @@ class KubeletServer:
                 return False
 
         response = web.StreamResponse(headers={"Content-Type": "text/plain", "X-Content-Type-Options": "nosniff"})
-        response.enable_chunked_encoding()
+        if request.version < (1, 1):  # Without chunks, only the end of the connection can end the log.
+            response.force_close()
         try:
             pieces = log_reader.read(path, options, is_running, is_notified=self._streams <= NOTIFIED_STREAMS_MAX)
             first = await anext(pieces, b"")
