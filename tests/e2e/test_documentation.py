@@ -23,7 +23,7 @@ from harness.documents.documentation import ROOT, Step, blocks, documents, menti
 from harness.documents.shell import BASH, COLD_BUILD_TIMEOUT_S, ZSH, Shell, leaving_no_cluster, path_before_installation
 from harness.processes.eventually import eventually
 from harness.session import go_tools, judges, rotation
-from kubette.machines import layout
+from kubette.machines import caveat_log, layout
 
 pytestmark = [pytest.mark.root, pytest.mark.needs("unshare", "curl", "etcdctl", "helm", "umoci", "zsh")]
 
@@ -164,6 +164,10 @@ def ask_doctor(shell: Shell, root: Path) -> None:
     if layout.Layout(root).is_running():
         command = f"kubette doctor --name {root.name} -o json"
         doctor_visits.wait_for_report(lambda: shell.run(command)[1], doctor_visits.has_no_error)
+    # Ordinary steps give no caveat, except that these clusters are offline.
+    assert [
+        one for one in caveat_log.Reader(layout.Layout(root).caveat_log).take() if one.reason != "StandInImage"
+    ] == []
 
 
 @cache

@@ -364,6 +364,8 @@ class ForEveryUser:
             assert output(mine, machine["name"]) == "loaded\n"
         run(mine, "always", "app")
         assert event(mine, "always", "Pulled").endswith("Provided by kubette load.")
+        assert "With imagePullPolicy Always" in event(mine, "always", "ImageNotPulled")
+        assert warned(mine, "ImageNotPulled") == ["always"]
 
 
 class AtTheEnd:
@@ -481,16 +483,6 @@ class Once:
         config.unlink()
         assert "pod/public-" not in mine.kubectl("get", "events", "--selector=kubette.dev/caveat")
 
-    def test_a_loaded_image_has_a_caveat_only_if_its_pod_must_pull_it(self, mine: Cluster, world: World) -> None:
-        archive = world.folder / "unpushed.tar"
-        skopeo("copy", debian_images.app(world.layout, "unpushed"), f"oci-archive:{archive}")
-        mine("load", "--tag=unpushed:1", str(archive))
-        for name, policy in {"always": "Always", "if-absent": "IfNotPresent"}.items():
-            run(mine, name, "unpushed:1", {"imagePullPolicy": policy})
-            assert output(mine, name) == "unpushed\n"
-        assert "With imagePullPolicy Always" in event(mine, "always", "ImageNotPulled")
-        assert "if-absent" not in warned(mine, "ImageNotPulled")
-
     def test_a_registry_on_the_host_is_reached_by_its_name_there_and_a_new_push_counts(
         self, mine: Cluster, world: World
     ) -> None:
@@ -592,6 +584,8 @@ class Offline:
         assert "user 65532 owns every file" in event(mine, "local", "FilePermissionsNotEnforced")
         caveats = mine.kubectl.jsonpath("{.items[*].involvedObject.name}", "events", "-A", "-l", "kubette.dev/caveat")
         assert set(caveats.split()) - {"played"} == {"local"}
+        run(mine, "limited", "nginx:1.27", {"resources": {"limits": {"memory": "1Gi"}}})
+        assert "Limits for memory" in event(mine, "limited", "LimitNotEnforced")
 
 
 # pytest runs the tests of the last base first.

@@ -53,6 +53,15 @@ def test_commands_side_by_side_each_get_a_cluster_that_ends_with_them(environmen
     eventually(lambda: host_leftovers.of(home), lambda left: left == [])
 
 
+def test_a_caveat_fails_a_command_on_request(environment):
+    script = "kubectl -n kube-system exec deployment/coredns -- sleep 1"
+    process = start({**environment, "KUBETTE_FAIL_ON_CAVEATS": "true"}, "kubette", "temporary", "--", *script.split())
+    errors = process.communicate(timeout=2 * UP_TIMEOUT_S)[1]
+    assert "This may fail in production: ProgramNotInImage: pod kube-system/coredns-" in errors
+    assert errors.endswith("KUBETTE_FAIL_ON_CAVEATS makes this a failure.\n")
+    assert process.returncode == 1
+
+
 @pytest.mark.parametrize("victim", ["its caller", "itself"])
 def test_nothing_is_left_after_a_sigkill(environment, home, victim, tmp_path):
     with start(environment, "sh", "-c", "kubette temporary -o json & echo $! >&2; exec sleep 1000") as caller:

@@ -147,7 +147,7 @@ class ImageManager:
         if failure := image.spec.annotations.get(services.PULL_FAILURE):
             message = (
                 f'Image "{wanted}" came from kubette\'s image store, because its pull failed. With imagePullPolicy '
-                f"{container.get('imagePullPolicy')}, a real node would report ErrImagePull: {failure}"
+                f"{container.get('imagePullPolicy')}, a real node must get it from its registry: {failure}"
             )
             self._recorder.caveat(pod, Reason.IMAGE_NOT_PULLED, message, container["name"])
 
