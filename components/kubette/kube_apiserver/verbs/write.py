@@ -100,18 +100,18 @@ def _drop_repeated_owners(call: Call, metadata: Object) -> None:
     kept: dict[str, Object] = {}
     repeated = []
     for owner in owners:
-        uid = owner.get("uid", "")
-        if uid in kept:
-            repeated.append(uid)
+        identity = repr(sorted(owner.items()))
+        if identity in kept:
+            repeated.append(owner.get("uid", ""))
         else:
-            kept[uid] = owner
+            kept[identity] = owner
     if repeated:
         metadata["ownerReferences"] = list(kept.values())
         when = " after mutating admission happens" if call.info.verb == "patch" else ""
         call.warn(
             f".metadata.ownerReferences contains duplicate entries{when}; API server dedups owner references in 1.20+, "
             "and may reject such requests as early as 1.24; please fix your requests; duplicate UID(s) observed: "
-            f"{', '.join(dict.fromkeys(repeated))}"
+            f"{', '.join(repeated)}"
         )
 
 
@@ -121,6 +121,12 @@ async def _measured(call: Call, work: Awaitable[T]) -> T:
     prepared = await work
     call.trail.prepared(call.core.clock.monotonic() - began)
     return prepared
+
+
+def wipe_system_fields(obj: Object) -> None:
+    metadata = meta.metadata(obj)
+    for name in ("creationTimestamp", "deletionGracePeriodSeconds", "deletionTimestamp", "selfLink", "uid"):
+        metadata.pop(name, None)
 
 
 def track_create(call: Call, obj: Object, options: WriteOptions) -> None:
@@ -156,16 +162,7 @@ def admit_create(call: Call, obj: Object, options: WriteOptions) -> Awaitable[Ob
 
 
 async def _admit_create(call: Call, obj: Object, options: WriteOptions) -> Object:
-    metadata = meta.metadata(obj)
-    for name in (
-        "deletionTimestamp",
-        "deletionGracePeriodSeconds",
-        "selfLink",
-        "uid",
-        "creationTimestamp",
-        "generation",
-    ):
-        metadata.pop(name, None)
+    wipe_system_fields(obj)
     call.resource.strategy.default(obj)  # Default the dropped status too, so that webhooks see its defaults.
     return await _mutated(call, attributes(call, Operation.create, obj, None, options.dry_run))
 
@@ -292,9 +289,11 @@ def _check_uid(call: Call, obj: Object, old: Object) -> None:
 
 
 def precondition_failed(call: Call, name: str, what: str, wanted: str, found: str) -> status.ApiError:
-    """Return the conflict for a failed precondition, worded as by upstream's storage, which omits the key's prefix."""
+    """Return the conflict for a failed precondition, worded as by upstream's storage."""
     kind = call.resource.stored
-    key = kind.storage_key(call.info.namespace, name).removeprefix("/registry")
+    key = kind.storage_key(call.info.namespace, name)
+    if "dryRun" in call.query:
+        key = key.removeprefix("/registry")
     failed = f"Precondition failed: {what} in precondition: {wanted}, {what} in object meta: {found}"
     why = f"StorageError: invalid object, Code: 4, Key: {key}, ResourceVersion: 0, AdditionalErrorMsg: {failed}"
     return status.conflict(call.resource.kind.group_resource, name, why)
@@ -356,8 +355,10 @@ def _validate_update(call: Call, obj: Object, old: Object, subresource: str, kno
         raise status.invalid(
             resource.stored.group_kind, meta.name(old), strategy.worded(errors, obj, call.context().minor)
         )
-    for text in strategy.warnings(obj, old):
-        call.warn(text)
+    # The warnings of built-in kinds are about the spec, which the writer of a status cannot change.
+    if subresource != "status" or resource.kind.is_custom:
+        for text in strategy.warnings(obj, old):
+            call.warn(text)
 
 
 def _policy_errors(call: Call, obj: Object) -> list[FieldError]:

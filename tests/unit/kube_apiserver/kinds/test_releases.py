@@ -295,12 +295,12 @@ async def test_a_template_may_leave_out_what_a_pod_needs(api, minor):
     assert "image.reference: Required value" in (await create(api, f"{CORE}/pods", no_reference, "b")).body["message"]
 
 
-@pytest.mark.parametrize("minor", [34, 36])
-async def test_a_resize_may_change_the_resize_policy_only_in_older_releases(api, minor):
-    made = (await create(api, f"{CORE}/pods", pod())).body
-    made["spec"]["containers"][0]["resizePolicy"] = [{"resourceName": "cpu", "restartPolicy": "NotRequired"}]
+@pytest.mark.parametrize("minor", [33, 34])
+async def test_a_memory_limit_can_be_lowered_without_a_restart_only_in_newer_releases(api, minor):
+    made = (await create(api, f"{CORE}/pods", pod(resources={"limits": {"memory": "2Gi"}}))).body
+    made["spec"]["containers"][0]["resources"] = {"limits": {"memory": "1Gi"}}
     answer = await api("PUT", f"{CORE}/pods/a/resize", made)
-    assert answer.status == (422 if minor >= 36 else 200), answer.body
+    assert answer.status == (200 if minor >= 34 else 422), answer.body
 
 
 @pytest.mark.parametrize("minor", [36])

@@ -2,7 +2,6 @@
 
 from kubette.apimachinery import k8s, meta, names, object_meta
 from kubette.apimachinery.field_errors import Errors
-from kubette.apimachinery.validation import copy
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Strategy, restore
@@ -37,10 +36,6 @@ class NamespaceStrategy(Strategy[k8s.Namespace]):
         super().prepare_for_update(obj, old, subresource, context)
         if subresource == "finalize":
             restore(obj, old, "status")
-            metadata = obj.get("metadata")
-            # Only spec.finalizers is written by this subresource; the rest is as it was.
-            obj["metadata"] = copy(old.get("metadata") or {})
-            obj["metadata"]["resourceVersion"] = (metadata or {}).get("resourceVersion") or meta.resource_version(old)
         elif not subresource:
             restore(obj, old, "spec")
 

@@ -117,8 +117,6 @@ class PersistentVolumeStrategy(Strategy[k8s.PersistentVolume]):
         return errors
 
     def warnings(self, obj: k8s.PersistentVolume, old: k8s.PersistentVolume | None = None) -> list[str]:
-        if old is not None and self.differs(obj, old, "status"):
-            return []  # A controller that writes the status cannot act on them.
         spec = Field(obj)["spec"]
         texts: list[str] = []
         for name, advice in _DEPRECATED_ANNOTATIONS.items():

@@ -253,8 +253,6 @@ class PersistentVolumeClaimStrategy(Strategy[k8s.PersistentVolumeClaim]):
         )
 
     def warnings(self, obj: k8s.PersistentVolumeClaim, old: k8s.PersistentVolumeClaim | None = None) -> list[str]:
-        if old is not None and self.differs(obj, old, "status"):
-            return []  # A controller that writes the status cannot act on them.
         claim = Field(obj)
         texts: list[str] = []
         annotation = claim["metadata"]["annotations"].entry(_CLASS_ANNOTATION)

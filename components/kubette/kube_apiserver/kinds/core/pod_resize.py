@@ -3,7 +3,7 @@
 from typing import Literal
 
 from kubette.api import qos
-from kubette.apimachinery import k8s, meta
+from kubette.apimachinery import k8s, meta, quantity
 from kubette.apimachinery.field_errors import Errors
 from kubette.apimachinery.validation import copy
 from kubette.component_base.feature_gates import FeatureGates
@@ -16,7 +16,7 @@ _RESIZABLE = ("cpu", "memory")
 _SIDES: tuple[Literal["requests", "limits"], ...] = ("requests", "limits")
 _LISTS: tuple[ContainerList, ...] = ("containers", "initContainers")
 _INIT_CONTAINERS_SINCE_MINOR = 36
-_FIXED_POLICY_SINCE_MINOR = 36
+_LOWER_MEMORY_SINCE_MINOR = 34
 _POD_LEVEL_SINCE_MINOR = 36
 _ONLY_CPU_AND_MEMORY = "only cpu and memory resources are mutable"
 
@@ -142,9 +142,22 @@ def _container(container: Field, before: k8s.Container, minor: int, if_more_chan
     old_resources = before.get("resources", {})
     errors = _removed(wanted, old_resources, "resource")
     changes_policy = container["resizePolicy"].value != before.get("resizePolicy")
-    if _fixed(wanted.value) != _fixed(old_resources) or (changes_policy and minor >= _FIXED_POLICY_SINCE_MINOR):
+    if _fixed(wanted.value) != _fixed(old_resources) or changes_policy:
         errors += if_more_changed
+    if minor < _LOWER_MEMORY_SINCE_MINOR:
+        errors += _no_less_memory(container, get_in(before, "resources", "limits", "memory"))
     return errors
+
+
+def _no_less_memory(container: Field, old_limit: str | None) -> Errors:
+    limit = container["resources"]["limits"].entry("memory")
+    restart = {"resourceName": "memory", "restartPolicy": "RestartContainer"}
+    if not limit.is_set or restart in (container["resizePolicy"].value or ()):
+        return []
+    if old_limit is not None and quantity.parse(limit.value) >= quantity.parse(old_limit):
+        return []
+    change = "added" if old_limit is None else "decreased"
+    return limit.forbidden(f"memory limits cannot be {change} unless resizePolicy is RestartContainer")
 
 
 def _removed(wanted: Field, before: k8s.ResourceRequirements, what: str) -> Errors:

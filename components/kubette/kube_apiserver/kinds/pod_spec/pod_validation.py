@@ -207,7 +207,7 @@ def _dns_config(spec: k8s.PodSpec, path: str) -> Errors:
 
 def _search(domain: str) -> list[str]:
     """Check a search domain, which may contain underscores."""
-    problems = [names.max_length(_SEARCH_LENGTH_MAX)] if len(domain) > _SEARCH_LENGTH_MAX else []
+    problems = [f"must be no more than {_SEARCH_LENGTH_MAX} characters"] if len(domain) > _SEARCH_LENGTH_MAX else []
     if not re.fullmatch(_SEARCH, domain):
         problems.append(names.regex_error(_SEARCH_TEXT, _SEARCH, "example.com"))
     return problems

@@ -6,10 +6,9 @@ from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import k8s, meta, names
 from kubette.apimachinery.go_values import quoted
 from kubette.kube_apiserver.kinds.pod_spec import label_keys, pod_annotations, release_rules
-from kubette.kube_apiserver.kinds.shared import addresses, field_checks
+from kubette.kube_apiserver.kinds.shared import addresses, field_checks, node_labels
 from kubette.kube_apiserver.kinds.shared.walk import Field
 
-_MORE_NODE_LABELS_SINCE_MINOR = 31
 _LABEL_VALUES_SINCE_MINOR = 33
 _PORT_NAMES_SINCE_MINOR = 33
 _NO_GIT_REPO_SINCE_MINOR = 33
@@ -20,19 +19,6 @@ _DEPRECATED_ANNOTATIONS = {
     "security.alpha.kubernetes.io/sysctls": _NO_SYSCTLS,
     "security.alpha.kubernetes.io/unsafe-sysctls": _NO_SYSCTLS,
 }
-_DEPRECATED_NODE_LABELS = {
-    "beta.kubernetes.io/arch": 'deprecated since v1.14; use "kubernetes.io/arch" instead',
-    "beta.kubernetes.io/os": 'deprecated since v1.14; use "kubernetes.io/os" instead',
-    "failure-domain.beta.kubernetes.io/region": 'deprecated since v1.17; use "topology.kubernetes.io/region" instead',
-    "failure-domain.beta.kubernetes.io/zone": 'deprecated since v1.17; use "topology.kubernetes.io/zone" instead',
-    "beta.kubernetes.io/instance-type": 'deprecated since v1.17; use "node.kubernetes.io/instance-type" instead',
-}
-_MORE_DEPRECATED_NODE_LABELS = _DEPRECATED_NODE_LABELS | {
-    "app.kubernetes.io/created-by": "deprecated since v1.9",
-    "scheduler.alpha.kubernetes.io/preferAvoidPods": "deprecated since v1.22; use Taints and Tolerations instead",
-    "node-role.kubernetes.io/master": 'use "node-role.kubernetes.io/control-plane" instead',
-}
-
 _NO_SELECTOR = "a null labelSelector results in matching no pod"
 _REMOVED_VOLUMES = {
     "gitRepo": "deprecated in v1.11, and disabled by default in v1.33+",
@@ -83,7 +69,7 @@ def _warnings(spec: Field, annotations: Field, minor: int) -> list[str]:
 def _placement_warnings(spec: Field, minor: int) -> list[str]:
     if not spec.has_any("nodeSelector", "affinity", "topologySpreadConstraints"):
         return []
-    deprecated = _deprecated_labels(minor)
+    deprecated = node_labels.deprecated(minor)
     texts: list[str] = []
     for label in spec["nodeSelector"].value or ():
         if label in deprecated:
@@ -101,15 +87,11 @@ def _placement_warnings(spec: Field, minor: int) -> list[str]:
 def of_node_selector_term(term: Field, minor: int) -> list[str]:
     texts: list[str] = []
     for requirement in term["matchExpressions"]:
-        texts += _deprecated_key(requirement["key"], _deprecated_labels(minor))
+        texts += _deprecated_key(requirement["key"], node_labels.deprecated(minor))
         if minor >= _LABEL_VALUES_SINCE_MINOR:
             for value in requirement["values"]:
                 texts += (f"{value.path}: {value.value} is invalid, {text}" for text in names.label_value(value.value))
     return texts
-
-
-def _deprecated_labels(minor: int) -> dict[str, str]:
-    return _MORE_DEPRECATED_NODE_LABELS if minor >= _MORE_NODE_LABELS_SINCE_MINOR else _DEPRECATED_NODE_LABELS
 
 
 def _deprecated_key(key: Field, deprecated: dict[str, str]) -> list[str]:
