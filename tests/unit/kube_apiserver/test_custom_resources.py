@@ -77,6 +77,17 @@ async def redefine(api: Api, *versions: Object) -> None:
     await api("GET", f"/apis/{GROUP}/v1/others")  # the server catches up before it denies a resource
 
 
+async def test_a_stored_number_that_exceeds_its_format_blocks_only_its_own_change(api: Api) -> None:
+    await define(api, definition(GROUP))
+    stored = await done(api, "POST", widgets(V1), widget(V1, spec={"a": 2**31}))
+    path = f"{widgets(V1)}/{meta.name(stored)}"
+    await redefine(api, version(spec="{type: object, additionalProperties: {type: integer, format: int32}}"))
+    await done(api, "PATCH", path, {"spec": {"b": 2**31 - 1}})
+    refused = await api("PATCH", path, {"spec": {"a": 2**31 + 1}}, content_type=MERGE)
+    assert refused.body["message"].endswith("Checked value must be of type integer with format int32 in spec.a")
+    await done(api, "DELETE", path)
+
+
 async def test_a_new_schema_prunes_and_defaults_old_objects_and_spares_what_does_not_change(api: Api) -> None:
     await define(api, definition(GROUP))
     await done(api, "POST", widgets(V1), widget(V1, spec={"size": 10, "odd": 1}))

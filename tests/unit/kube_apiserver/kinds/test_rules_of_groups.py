@@ -7,7 +7,7 @@ import pytest
 import pytest_asyncio
 
 from harness.kube_api import api_answers, api_in_process
-from harness.kube_api.custom_resources import MERGE, define, definition, read, version, widget, widgets
+from harness.kube_api.custom_resources import definition, read, version
 from harness.kube_api.request_tables import expanded
 from kubette.api.cel import regex
 from kubette.api.releases import NEWEST_MINOR
@@ -51,20 +51,6 @@ async def test_a_mistake_gets_a_refusal_or_a_warning(api, row):
     kind, change, expected = row.split(" | ")
     answer = await OF[kind].ask(api, "create", merge_patch(copy(OF[kind].obj), read(expanded(change))))
     assert expected in answer.body.get("message", "".join(answer.warnings))
-
-
-async def test_a_stored_number_that_exceeds_its_format_blocks_only_its_own_change(api):
-    async def patched(change):
-        return (await api("PATCH", path, change, content_type=MERGE)).status
-
-    schema = "{type: object, additionalProperties: {type: integer, format: %s}}"
-    await define(api, definition("a.example", version(spec=schema % "int64")))
-    created = await api("POST", widgets("a.example/v1"), widget("a.example/v1") | {"spec": {"a": 2**31}})
-    path = f"{widgets('a.example/v1')}/{created.body['metadata']['name']}"
-    await define(api, definition("a.example", version(spec=schema % "int32")))
-    assert await patched({"spec": {"b": 2**31 - 1}}) == 200
-    assert await patched({"spec": {"a": 2**31 + 1}}) == 422
-    assert (await api("DELETE", path)).status == 200
 
 
 @pytest.mark.parametrize(
