@@ -1,9 +1,10 @@
 """Pure: device classes: which devices a request may mean."""
 
-from kubette.apimachinery import k8s, names
+from kubette.apimachinery import k8s
 from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.resource import devices, limited
+from kubette.kube_apiserver.kinds.shared.field_checks import is_extended_resource
 from kubette.kube_apiserver.kinds.shared.rules import (
     holds,
     optional,
@@ -12,17 +13,7 @@ from kubette.kube_apiserver.kinds.shared.rules import (
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
 
-
-def _is_extended_resource(name: str) -> bool:
-    return (
-        "/" in name
-        and "kubernetes.io/" not in name
-        and not name.startswith("requests.")
-        and not names.qualified_name(f"requests.{name}")
-    )
-
-
-_RESOURCE_NAME = optional(holds(_is_extended_resource, "must be a valid extended resource name"))
+_RESOURCE_NAME = optional(holds(is_extended_resource, "must be a valid extended resource name"))
 
 
 class DeviceClassStrategy(Strategy[k8s.DeviceClass]):

@@ -7,7 +7,7 @@ import re
 from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import codec, field_errors, k8s, names
 from kubette.apimachinery.field_errors import Errors
-from kubette.kube_apiserver.kinds.pod_spec import volume_sources
+from kubette.kube_apiserver.kinds.pod_spec import release_rules, scheduling_validation, volume_sources
 from kubette.kube_apiserver.kinds.resource import limited
 from kubette.kube_apiserver.kinds.shared.rules import (
     LABEL_VALUE,
@@ -59,6 +59,11 @@ def taint(minor: int) -> Rule:
 
 def driver(name: str | None, path: str) -> Errors:
     return volume_sources.csi_driver(name or "", path)
+
+
+def node_selector(value: k8s.NodeSelector, path: str) -> Errors:
+    selector = Field(value, path)
+    return selector.check(scheduling_validation.node_selector) + release_rules.node_label_values(selector)
 
 
 def attribute_name(name: str, path: str, minor: int = NEWEST_MINOR) -> Errors:

@@ -5,7 +5,6 @@ import re
 from kubette.apimachinery import field_errors, k8s, meta
 from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.pod_spec import scheduling_validation
 from kubette.kube_apiserver.kinds.resource import device_requests, devices, limited
 from kubette.kube_apiserver.kinds.shared import canonical_addresses
 from kubette.kube_apiserver.kinds.shared.conditions import CONDITIONS
@@ -26,8 +25,6 @@ from kubette.kube_apiserver.kinds.strategy import USER_METADATA, Strategy
 
 _DEVICE = struct(driver=devices.driver, pool=devices.POOL, device=LABEL)
 _USER = struct(resource=required(), name=required(), uid=required())
-# upstream prints a struct whose parts are private
-_UNPRINTED_DEVICE = field_errors.Struct(Driver={}, Pool={}, Device={}, ShareID={})
 _UUID = "[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}"
 _RESULT = "status.allocation.devices.results"
 _GATED = device_requests.gated("spec")
@@ -114,13 +111,23 @@ def _device_statuses(statuses: Field, allocated: set[str], minor: int) -> Errors
         identity = _identity(device.value)
         errors += device.check(_DEVICE) + device["shareID"].check(optional(_share_id))
         if identity not in allocated:
-            errors += device.showing(_UNPRINTED_DEVICE).invalid("must be an allocated device in the claim")
+            errors += device.showing(_printed(device, minor)).invalid("must be an allocated device in the claim")
         errors += device.check(details)
         if identity in seen:
             blamed = device if minor >= limited.REWORDED_SINCE_MINOR else device["deviceID"]
-            duplicates += blamed.showing(_UNPRINTED_DEVICE).duplicate()
+            duplicates += blamed.showing(_printed(device, minor)).duplicate()
         seen.add(identity)
     return errors + duplicates
+
+
+def _printed(device: Field, minor: int) -> field_errors.Struct:
+    """Return a device's identity as errors print it. Earlier releases print only the names of its parts."""
+    printed = field_errors.Struct()
+    for name in ("driver", "pool", "device", "shareID"):
+        printed[name[0].upper() + name[1:]] = (
+            device.value.get(name, "") if minor >= limited.REWORDED_SINCE_MINOR else {}
+        )
+    return printed
 
 
 def _allocation(spec: k8s.ResourceClaimSpec, minor: int) -> Rule:
@@ -137,7 +144,7 @@ def _allocation(spec: k8s.ResourceClaimSpec, minor: int) -> Rule:
     )
     return struct(
         devices=struct(results=limited.items(minor, 32, result), config=limited.items(minor, 64, config)),
-        nodeSelector=optional(scheduling_validation.node_selector),
+        nodeSelector=optional(devices.node_selector),
     )
 
 

@@ -9,9 +9,8 @@ from kubette.apimachinery import field_errors, k8s, names, quantity
 from kubette.apimachinery.field_errors import Errors
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.pod_spec import scheduling_validation
 from kubette.kube_apiserver.kinds.resource import counters, devices, limited, request_policy
-from kubette.kube_apiserver.kinds.shared import gated_fields
+from kubette.kube_apiserver.kinds.shared import field_checks, gated_fields
 from kubette.kube_apiserver.kinds.shared.rules import (
     LABEL,
     all_of,
@@ -181,7 +180,7 @@ def _node_resources(device: Field) -> Errors:
         mapping = mappings.entry(name)
         multiplier = mapping["allocationMultiplier"]
         key = mapping["capacityKey"]
-        if "/" in name and "kubernetes.io/" not in name:
+        if not field_checks.is_native_resource(name):
             errors += mapping.showing(name).invalid("must be a node allocatable resource name")
         if multiplier and quantity.parse(multiplier.value).nanos <= 0:
             errors += multiplier.invalid("must be positive")
@@ -260,7 +259,7 @@ _PLACE = struct(
         )
     ),
     nodeSelector=optional(
-        scheduling_validation.node_selector,
+        devices.node_selector,
         struct(
             nodeSelectorTerms=holds(lambda terms: len(terms or ()) == 1, "must have exactly one node selector term")
         ),
@@ -281,6 +280,6 @@ _VALUE = struct(
 )
 _PLACE_OF_DEVICE = struct(
     nodeName=optional(text(lambda name: names.dns1123_subdomain(name) if name else ["must not be empty"])),
-    nodeSelector=optional(scheduling_validation.node_selector),
+    nodeSelector=optional(devices.node_selector),
     allNodes=_TRUE,
 )
