@@ -267,6 +267,7 @@ async def test_field_validation_decides_about_a_repeated_key_of_yaml(
         ({"keyPath": "a", "maxExpirationSeconds": 7862401}, "must be <= 7862400"),
         ({"keyPath": "a", "certificateChainPath": "a"}, "conflicting duplicate paths"),
         ({}, "specify at least one of"),
+        ({"keyPath": "a", "userAnnotations": {"a.test/b/c": ""}}, "userAnnotations: Invalid value"),
     ],
 )
 async def test_a_projected_certificate_needs_a_file_and_a_limited_life(

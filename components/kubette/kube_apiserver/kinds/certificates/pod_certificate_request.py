@@ -32,7 +32,7 @@ _OUTCOMES = ("Issued", "Denied", "Failed")
 _UID = all_of(text(lambda uid: [] if uid else ["must not be empty"]), bytes_at_most(128))
 
 
-def _annotations(found: dict[str, str], path: str) -> Errors:
+def user_annotations(found: dict[str, str], path: str) -> Errors:
     errors: Errors = []
     for name in found:
         key = Field(name.lower(), path)
@@ -45,7 +45,7 @@ def _annotations(found: dict[str, str], path: str) -> Errors:
 
 _WHOSE = struct(
     signerName=signer_name,
-    unverifiedUserAnnotations=optional(_annotations),
+    unverifiedUserAnnotations=optional(user_annotations),
     podName=SUBDOMAIN,
     podUID=_UID,
     serviceAccountName=SUBDOMAIN,

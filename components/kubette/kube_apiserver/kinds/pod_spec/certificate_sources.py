@@ -1,13 +1,12 @@
 """Pure: validates the `podCertificate` sources of a projected volume (part of upstream's validateProjectionSources)."""
 
 from kubette.api import pod_certificates
-from kubette.apimachinery import field_errors, prefixed_paths
+from kubette.apimachinery import field_errors
 from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds.certificates.certificate_signing_request import signer_name
+from kubette.kube_apiserver.kinds.certificates.pod_certificate_request import user_annotations
 from kubette.kube_apiserver.kinds.pod_spec import volume_sources
 from kubette.kube_apiserver.kinds.shared.walk import Field
-
-_ANNOTATIONS_BYTES_MAX = 256 * 1024
 
 
 def validate(projected: Field) -> Errors:
@@ -46,11 +45,7 @@ def _paths_of_other_sources(projected: Field) -> set[str]:
 def _request(certificate: Field) -> Errors:
     signer = certificate["signerName"].otherwise("")
     errors = signer.check(signer_name)
-    annotations = certificate["userAnnotations"].otherwise({})
-    for key in annotations.value:
-        errors += prefixed_paths.domain_prefixed_path(key.lower(), annotations.path)
-    if sum(len((key + value).encode()) for key, value in annotations.value.items()) > _ANNOTATIONS_BYTES_MAX:
-        errors += annotations.too_long(_ANNOTATIONS_BYTES_MAX)
+    errors += certificate["userAnnotations"].otherwise({}).check(user_annotations)
     errors += certificate["keyType"].otherwise("").one_of(*pod_certificates.KEY_TYPES)
     life = certificate["maxExpirationSeconds"]
     longest = pod_certificates.life_s_max(signer.value)
