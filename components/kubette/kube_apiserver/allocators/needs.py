@@ -95,7 +95,7 @@ def missing_node_ports(service: k8s.Service) -> list[k8s.ServicePort]:
         return []
     if spec.get("type") not in ("NodePort", "LoadBalancer"):
         return []
-    missing = {p["port"]: p for p in reversed(spec.get("ports") or ()) if not p.get("nodePort")}
+    missing = {p.get("port"): p for p in reversed(spec.get("ports") or ()) if not p.get("nodePort")}
     return list(reversed(missing.values()))
 
 
@@ -103,12 +103,12 @@ def share_node_ports(service: k8s.Service) -> None:
     """Give the TCP and UDP entries of one port the same node port."""
     ports = service["spec"].get("ports") or ()
     if service["spec"].get("type") in ("NodePort", "LoadBalancer"):
-        held = {(p["port"], p.get("protocol", "TCP")): p["nodePort"] for p in ports if p.get("nodePort")}
+        held = {(p.get("port"), p.get("protocol", "TCP")): p["nodePort"] for p in ports if p.get("nodePort")}
         for port in ports:
             others = [
                 number
                 for (of, protocol), number in held.items()
-                if of == port["port"] and protocol != port.get("protocol", "TCP")
+                if of == port.get("port") and protocol != port.get("protocol", "TCP")
             ]
             if not port.get("nodePort") and others:
                 port["nodePort"] = others[0]

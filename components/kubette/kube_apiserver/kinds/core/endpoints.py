@@ -19,7 +19,7 @@ class EndpointsStrategy(Strategy[k8s.Endpoints]):
     def default(self, obj: k8s.Endpoints) -> None:
         for subset in obj.get("subsets") or []:
             for port in subset.get("ports") or []:
-                port.setdefault("protocol", "TCP")
+                port["protocol"] = port.get("protocol") or "TCP"
 
     def validate_spec(self, obj: k8s.Endpoints) -> Errors:
         errors: Errors = []

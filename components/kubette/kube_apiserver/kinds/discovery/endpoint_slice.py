@@ -40,7 +40,7 @@ class EndpointSliceStrategy(Strategy[k8s.EndpointSlice]):
             _drop_topology(obj)
 
     def generation_changes(self, obj: k8s.EndpointSlice, old: k8s.EndpointSlice) -> bool:
-        is_changed = any(obj.get(name) != old.get(name) for name in ("endpoints", "ports", "addressType"))
+        is_changed = any(self.differs(obj, old, name) for name in ("endpoints", "ports", "addressType"))
         return is_changed or meta.labels(obj) != meta.labels(old)
 
     def warnings(self, obj: k8s.EndpointSlice, old: k8s.EndpointSlice | None = None) -> list[str]:

@@ -68,8 +68,12 @@ def network(cidr: str) -> ipaddress.IPv4Network | ipaddress.IPv6Network | None:
 def cidr_warnings(cidr: str, path: str) -> list[str]:
     found = network(cidr)
     address = cidr.partition("/")[0]
-    if found is None or found.network_address == ipaddress.ip_address(address):
+    if found is None:
         return []
+    if found.network_address == ipaddress.ip_address(address):
+        is_canonical = "." in cidr or cidr == str(found)
+        why = f'IPv6 CIDR value "{cidr}" should be in RFC 5952 canonical format ("{found}")'
+        return [] if is_canonical else [f"{path}: {why}"]
     return [
         (
             f'{path}: CIDR value "{cidr}" is ambiguous in this context (should be "{found}" or '
