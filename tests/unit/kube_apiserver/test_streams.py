@@ -270,7 +270,7 @@ async def _raw(server, *lines):
 
 
 @pytest.mark.parametrize(
-    ("path", "start"), [(f"{PODS}/web/log", b"one\n"), (f"{PODS}?watch=1&resourceVersion=1", b'{"type"')]
+    ("path", "start"), [(f"{PODS}/web/log", b"one\n"), (f"{PODS}?watch=1&timeoutSeconds=1", b'{"type"')]
 )
 async def test_a_stream_over_http_1_0_ends_with_its_connection(server, kubelet, path, start):
     async with _raw(server, f"GET {path} HTTP/1.0", "Connection: keep-alive") as (reader, _):
