@@ -224,7 +224,10 @@ def keeps_empty_string(struct: str, field: str) -> bool:
 
 def keeps_empty_list(struct: str, field: str) -> bool:
     """Return whether an empty list must be kept, because it is invalid in this field while an absent one is valid."""
-    return (struct, field) in (("HPAScalingRules", "policies"), ("JSONSchemaProps", "dependencies"))
+    return struct == "DeviceAttribute" or (struct, field) in (
+        ("HPAScalingRules", "policies"),
+        ("JSONSchemaProps", "dependencies"),
+    )
 
 
 def is_forbidden_list(path: str) -> bool:

@@ -29,6 +29,7 @@ _LAYOUT = (*_DATE_AND_TIME, ("", r"(?:[.,](?P<fraction>\d+))?"), _ZONE)
 _MICRO_LAYOUT = (*_DATE_AND_TIME, (".000000", r"[.,](?P<fraction>\d{6})"), _ZONE)
 _TIME = re.compile("".join(pattern for _, pattern in _LAYOUT), re.ASCII)
 _MICRO_TIME = re.compile("".join(pattern for _, pattern in _MICRO_LAYOUT), re.ASCII)
+_PLAINLY_IN_RANGE = re.compile(r"....-(0[1-9]|1[012])-..T([01].|2[0-3]):[0-5].:[0-5].*Z")  # a shortcut for most times
 _RANGES = {
     "month": range(1, 13),
     "hour": range(24),
@@ -45,7 +46,7 @@ def parse(text: str, is_micro: bool = False) -> tuple[int, str]:
     A MicroTime must have exactly six of those.
     """
     found = (_MICRO_TIME if is_micro else _TIME).fullmatch(text)
-    if found is None or _out_of_range(found):
+    if found is None or not _is_in_range(found):
         raise ValueError(f"parsing time {quoted(text)}{_fault(text, _MICRO_LAYOUT if is_micro else _LAYOUT)}")
     year, month, day, hour, minute, second = map(int, found.groups()[:6])
     try:
@@ -56,6 +57,10 @@ def parse(text: str, is_micro: bool = False) -> tuple[int, str]:
         offset = int(found["time_zone_offset_hour"]) * 60 + int(found["time_zone_offset_minute"])
         minute -= offset if found["sign"] == "+" else -offset
     return days * 86400 + hour * 3600 + minute * 60 + second, found["fraction"] or ""
+
+
+def _is_in_range(found: re.Match[str]) -> bool:
+    return _PLAINLY_IN_RANGE.fullmatch(found[0]) is not None or not _out_of_range(found)
 
 
 def _out_of_range(found: re.Match[str]) -> str:

@@ -1,7 +1,6 @@
 """Each part of a ResourceClaim's status needs a permission of its own (DRAResourceClaimGranularStatusAuthorization).
 
-Upstream does this in the validation of claims. Admission does not know whether the request was an update or a patch,
-so the permission for either verb is enough here.
+Upstream does this in the validation of claims. The verb is that of the request, so `update` or `patch`.
 """
 
 from collections.abc import Sequence
@@ -13,7 +12,6 @@ from kubette.kube_apiserver.auth.interfaces import Authorizer, AuthzAttributes, 
 from kubette.stdx.mappings import get_in
 
 _GROUP = "resource.k8s.io"
-_VERBS = ("update", "patch")
 _NODE_NAME = "authentication.kubernetes.io/node-name"
 
 
@@ -30,20 +28,20 @@ class ClaimStatusAccess(Plugin):
         new = attrs.object or {}
         old = attrs.old_object or {}
         errors = []
-        if _binding(new) != _binding(old) and not await self._may(attrs.user, _VERBS, "binding"):
+        if _binding(new) != _binding(old) and not await self._may(attrs.user, [attrs.verb], "binding"):
             why = (
                 'changing status.allocation or status.reservedFor requires resource="resourceclaims/binding", '
-                f'verb="update" permission: {_refusal(attrs.user, "update", "binding", "at the cluster scope")}'
+                f'verb="{attrs.verb}" permission: {_refusal(attrs.user, attrs.verb, "binding", "at the cluster scope")}'
             )
             errors.append(field_errors.forbidden("status.allocation", why))
         scopes = ["associated-node", "arbitrary-node"] if _is_on_node(attrs.user, new) else ["arbitrary-node"]
-        verbs = [f"{scope}:{verb}" for verb in _VERBS for scope in scopes]
+        verbs = [f"{scope}:{attrs.verb}" for scope in scopes]
         for driver in _changed_drivers(new, old):
             if not await self._may(attrs.user, verbs, "driver", attrs.namespace, driver):
                 refusal = _refusal(attrs.user, verbs[0], "driver", f'in the namespace "{attrs.namespace}"', driver)
                 why = (
                     'changing status.devices requires resource="resourceclaims/driver", '
-                    f'verb="[{" ".join(verbs[: len(scopes)])}]" permission: {refusal}'
+                    f'verb="[{" ".join(verbs)}]" permission: {refusal}'
                 )
                 errors.append(field_errors.forbidden("status.devices", why))
         if errors:

@@ -64,7 +64,9 @@ class ServiceAccount(OnPodCreate):
             spec["imagePullSecrets"] = list(account["imagePullSecrets"])
 
     async def validate(self, attrs: AdmissionAttributes[k8s.Pod]) -> None:
-        """Check ephemeral containers. Check a new pod again, because a webhook may have had the last word."""
+        """Check ephemeral containers. Check a new pod again if a webhook or a policy may have changed it."""
+        if not attrs.subresource and not attrs.reinvocations:
+            return
         pod = attrs.object
         assert pod is not None
         spec = pod["spec"]

@@ -1,10 +1,11 @@
 """Pure: what the administrator forbids to every pod, by flags of this server (upstream's capabilities)."""
 
-from typing import Any
+from typing import Any, cast
 
-from kubette.apimachinery import field_errors
+from kubette.apimachinery import field_errors, k8s
 from kubette.apimachinery.field_errors import FieldError
 from kubette.apimachinery.objects import Object
+from kubette.kube_apiserver.kinds.pod_spec import operating_system
 from kubette.stdx.mappings import get_in
 
 DISALLOWED = "disallowed by cluster policy"
@@ -31,4 +32,6 @@ def privileged_errors(obj: Object) -> list[FieldError]:
             if get_in(container, "securityContext", "privileged"):
                 where = f"{'.'.join(path)}.{field}[{index}].securityContext.privileged"
                 errors.append(field_errors.forbidden(where, DISALLOWED))
+    if operating_system.has_host_processes(cast(k8s.PodSpec, spec)):
+        errors.append(field_errors.forbidden(".".join(path), f"hostProcess containers are {DISALLOWED}"))
     return errors

@@ -219,5 +219,7 @@ def dry_runs(query: Mapping[str, str]) -> list[str]:
 
 
 def dry_run_errors(query: Mapping[str, str]) -> list[FieldError]:
+    if "dryRun" not in query:
+        return []
     given = dry_runs(query)
     return [] if set(given) <= {"All"} else [field_errors.not_supported("dryRun", given, ("All",))]

@@ -36,6 +36,7 @@ async def test_each_part_of_the_status_needs_its_own_permission(tmp_path: Path) 
         device = {"driver": "gpu.test", "pool": "p", "device": "d"}
         allocated = {"allocation": {"devices": {"results": [{"request": "r", **device}]}}}
         await grant("status", "status", "patch")
+        await grant("other-verb", "binding", "update")
         assert 'requires resource="resourceclaims/binding"' in await write(allocated)
         await grant("binding", "binding", "patch")
         assert await write(allocated) == ""
