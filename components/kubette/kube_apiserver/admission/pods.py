@@ -7,7 +7,14 @@ from kubette.api.mirror_pod import MIRROR_ANNOTATION
 from kubette.api.pod_containers import without_ephemeral
 from kubette.api.pod_references import api_resources
 from kubette.apimachinery import k8s, meta
-from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, ListerPlugin, Operation, Plugin, forbidden
+from kubette.kube_apiserver.admission.interfaces import (
+    AdmissionAttributes,
+    ListerPlugin,
+    Operation,
+    Phase,
+    Plugin,
+    forbidden,
+)
 from kubette.kube_apiserver.lister import Lister
 from kubette.stdx import go_booleans, polling
 from kubette.stdx.mappings import get_in
@@ -36,6 +43,7 @@ class ServiceAccount(OnPodCreate):
     """Every Pod runs as a ServiceAccount that exists, and gets its token unless automounting is turned off."""
 
     name = "ServiceAccount"
+    phase = Phase.after_mutations  # Only until then do the attributes tell whether a webhook was asked.
 
     def __init__(self, lister: Lister, rng: random.Random) -> None:
         self._lister = lister
