@@ -12,8 +12,6 @@ from kubette.kube_apiserver.core import Call
 from kubette.kube_apiserver.filters.answer import Answer
 from kubette.kube_apiserver.verbs import body, options, render, write
 
-_SYSTEM_FIELDS = ("creationTimestamp", "deletionGracePeriodSeconds", "deletionTimestamp", "selfLink", "uid")
-
 
 async def read(call: Call, kind: GroupVersionKind) -> tuple[Object, options.WriteOptions]:
     """Return the decoded body and the request's options."""
@@ -22,8 +20,7 @@ async def read(call: Call, kind: GroupVersionKind) -> tuple[Object, options.Writ
     obj = await body.read_object(call, kind.api_version, kind.kind, schema, opts.validation)
     write.settle_metadata(call, obj)
     if call.info.subresource not in ("binding", "token"):  # For these two, the UID is a precondition.
-        for name in _SYSTEM_FIELDS:
-            obj["metadata"].pop(name, None)
+        write.wipe_system_fields(obj)
     return obj, opts
 
 

@@ -24,6 +24,7 @@ async def create(call: Call, obj: dict[str, Any], opts: options.WriteOptions) ->
     """Admit, validate and store a decoded object of the served version."""
     write.settle_metadata(call, obj)
     obj = call.resource.to_stored(obj)
+    write.wipe_system_fields(obj)
     write.track_create(call, obj, opts)
     obj = await write.admit_create(call, obj, opts)
     prefix = meta.metadata(obj).get("generateName") if not meta.name(obj) else ""
