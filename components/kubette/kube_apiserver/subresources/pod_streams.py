@@ -1,6 +1,5 @@
 """`pods/log`, `pods/exec`, `pods/attach`, `pods/portforward`, and the proxies of pods, services and nodes."""
 
-from kubette.kube_apiserver.subresources import log_options
 from dataclasses import replace
 from typing import cast
 from urllib.parse import quote, unquote
@@ -18,6 +17,7 @@ from kubette.kube_apiserver.core import Call
 from kubette.kube_apiserver.filters.answer import Answer
 from kubette.kube_apiserver.proxying import kubelet_location, node_proxy, websocket_log
 from kubette.kube_apiserver.proxying.kubelet_location import Location
+from kubette.kube_apiserver.subresources import log_options
 from kubette.kube_apiserver.verbs import write
 from kubette.stdx.mappings import get_in
 
