@@ -214,7 +214,7 @@ def field_value(pod: k8s.Pod, path: str) -> str:
         "metadata.namespace": pod_spec.namespace(pod),
         "metadata.uid": metadata.get("uid", ""),
         "spec.nodeName": spec.get("nodeName", ""),
-        "spec.host": spec.get("nodeName", ""),  # The API still accepts this former name.
+        "spec.host": spec.get("nodeName", ""),  # Upstream accepts this alias.
         "spec.serviceAccountName": spec.get("serviceAccountName", ""),
         "status.hostIP": status.get("hostIP", ""),
         "status.hostIPs": ",".join(e["ip"] for e in status.get("hostIPs") or []),

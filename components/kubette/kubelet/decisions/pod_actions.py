@@ -8,6 +8,7 @@ containers run again. Only containers of the present sandbox count as initialisa
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 
+from kubette.api import pod_containers
 from kubette.apimachinery import k8s
 from kubette.kubelet.cri.runtime_state import Container, ContainerState, PodRuntime
 from kubette.kubelet.decisions.probe_state import Result
@@ -145,7 +146,7 @@ def restarting_all(pod: k8s.Pod, runtime: PodRuntime) -> str:
         if (
             latest is not None
             and latest.state is ContainerState.EXITED
-            and pod_spec.restart_action(container, latest.exit_code) == pod_spec.RESTART_ALL
+            and pod_containers.restart_action(container, latest.exit_code) == pod_spec.RESTART_ALL
         ):
             return str(container["name"])
     return ""

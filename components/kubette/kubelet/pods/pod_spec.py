@@ -170,22 +170,13 @@ def is_critical(pod: k8s.Pod) -> bool:
 
 def container_wants_restart(pod: k8s.Pod, container: k8s.Container, exit_code: int) -> bool:
     """Return whether this exit code restarts the container, by its own rules, its own policy or the pod's policy."""
-    if restart_action(container, exit_code):
+    if pod_containers.restart_action(container, exit_code):
         return True
     policy = container.get("restartPolicy") or restart_policy(pod)
     return policy == "Always" or (policy == "OnFailure" and exit_code != 0)
 
 
 RESTART_ALL = "RestartAllContainers"
-
-
-def restart_action(container: k8s.Container, exit_code: int) -> str:
-    """Return the action of the first restart rule that matches the exit code, or an empty string."""
-    for rule in container.get("restartPolicyRules") or []:
-        codes = rule.get("exitCodes") or {}
-        if (exit_code in (codes.get("values") or [])) == (codes.get("operator") == "In"):
-            return str(rule["action"])
-    return ""
 
 
 def could_restart_all(pod: k8s.Pod) -> bool:
