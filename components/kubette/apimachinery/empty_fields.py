@@ -170,6 +170,7 @@ _POINTERS = frozenset(
         "Endpoint.hostname",
         "Endpoint.nodeName",
         "EndpointAddress.nodeName",
+        "EndpointPort.protocol",
         "EphemeralContainer.restartPolicy",
         "HTTPGetAction.protocol",
         "HorizontalPodAutoscalerCondition.observedGeneration",

@@ -33,7 +33,7 @@ AREAS = {
     "kubelet": """
         unit/kubelet/* component/test_kubelet e2e/test_containerd e2e/test_csi e2e/test_devices e2e/test_hollow_nodes
         e2e/test_limits e2e/test_node_* e2e/test_pod_fields e2e/test_resource_* e2e/test_streams e2e/test_survival
-        e2e/test_volumes e2e/test_workloads e2e/course/test_kubelet_proxy
+        e2e/test_volumes e2e/test_workloads e2e/course/test_kubelet_proxy e2e/test_caveats
     """,
     "runtime": """
         unit/oci/* unit/runtime/* component/test_host_ports component/test_image_pull component/test_runtime
@@ -68,7 +68,7 @@ AREAS = {
     "library": """
         unit/checkpoints/* unit/library/* unit/testing/* component/test_envtest e2e/test_fork e2e/test_library
         e2e/test_pytest_plugin e2e/test_rollback* e2e/test_go_package e2e/test_go_projects
-        component/test_process_tree e2e/test_spawn* e2e/test_temporary
+        component/test_process_tree e2e/test_spawn* e2e/test_temporary unit/test_caveats
     """,
     "explorer": """
         unit/explorer/* unit/tools/chaos/* e2e/test_client_faults e2e/test_explore* e2e/main/test_finding

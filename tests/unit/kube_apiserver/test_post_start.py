@@ -152,3 +152,15 @@ async def test_an_edit_of_a_default_flow_schema_stays_only_with_its_annotation(t
         async with started(api):
             found = [(await api("GET", f"{schemas}/{name}")).body for name in wishes]
     assert [one["spec"]["matchingPrecedence"] for one in found] == [2, 7]
+
+
+async def test_an_edited_flow_schema_of_an_earlier_kubette_stays_as_it_is(tmp_path):
+    schemas = "/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas"
+    [default] = (one for one in flow_control.flow_schemas() if one["metadata"]["name"] == "probes")
+    edited = default | {"spec": default["spec"] | {"matchingPrecedence": 7}}
+    async with api_in_process.serving(tmp_path) as api:
+        await api("POST", schemas, edited, query={"fieldManager": "kube-apiserver"})
+        async with started(api):
+            assert (await api("GET", f"{schemas}/probes")).body["spec"]["matchingPrecedence"] == 7
+            new = (await api("GET", f"{schemas}/global-default")).body
+    assert flow_control.restored(new, new | {"spec": edited["spec"]}) == new

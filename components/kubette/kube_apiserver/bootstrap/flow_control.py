@@ -68,6 +68,8 @@ def flow_schemas() -> list[k8s.FlowSchema]:
 
 def restored(default: Mapping[str, Any], stored: Object) -> Object:
     """Return a stored default object with its edits undone, unless its annotation says that they are to stay."""
+    if _is_of_earlier_kubette(stored):
+        return stored
     is_mandatory = meta.name(default) in ("catch-all", "exempt")
     wish = meta.annotations(stored).get(_AUTOUPDATE, "")
     is_ours = is_mandatory or go_booleans.WORDS.get(wish, meta.generation(stored) == 1)
@@ -78,6 +80,12 @@ def restored(default: Mapping[str, Any], stored: Object) -> Object:
         annotations = {**meta.annotations(stored), _AUTOUPDATE: "true" if is_ours else "false"}
         result["metadata"] = stored["metadata"] | {"annotations": annotations}
     return result
+
+
+def _is_of_earlier_kubette(stored: Object) -> bool:
+    """Return whether a server that kept edits has made the object. An upgrade must not undo its user's work."""
+    entries = stored["metadata"].get("managedFields", ())
+    return any(entry.get("manager") == "kube-apiserver" and not entry.get("subresource") for entry in entries)
 
 
 def dangling(schema: k8s.FlowSchema, now: str, *, is_found: bool) -> k8s.FlowSchemaCondition:

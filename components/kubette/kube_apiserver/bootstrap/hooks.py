@@ -5,6 +5,7 @@ and its health check fails until then.
 import asyncio
 import socket
 from collections.abc import Awaitable, Callable, Mapping, Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -16,7 +17,7 @@ from kubette.etcd_client import Client, EtcdError
 from kubette.kube_apiserver.bootstrap import dangling_flow_schemas, flow_control, identity_lease, objects
 from kubette.kube_apiserver.bootstrap.default_service_cidr import DefaultServiceCIDR
 from kubette.kube_apiserver.bootstrap.kubernetes_service import KubernetesService
-from kubette.kube_apiserver.bootstrap.loopback import Loopback
+from kubette.kube_apiserver.bootstrap.loopback import OPTIONS, Loopback
 from kubette.kube_apiserver.bootstrap.master_leases import REFRESH_S
 from kubette.kube_apiserver.config import Config
 from kubette.kube_apiserver.core import Core
@@ -53,6 +54,7 @@ STARTED_WITH_THE_SERVER = (
 STORAGE_READINESS_SINCE = 36
 _FLOW_CONTROL_HOOK = "priority-and-fairness-config-producer"
 _FLOW_CONTROL_PERIOD_S = 60.0
+_OF_PRODUCER = replace(OPTIONS, manager="api-priority-and-fairness-config-producer-v1")
 NAMESPACES_HOOK = "start-system-namespaces-controller"
 SERVICE_CIDR_HOOK = "start-kubernetes-service-cidr-controller"
 SERVICE_HOOKS = (SERVICE_CIDR_HOOK, "bootstrap-controller")  # The Service needs its range.
@@ -203,9 +205,9 @@ class PostStart:
 
         async def write(default: Mapping[str, Any], stored: dict[str, Any] | None) -> None:
             if stored is None:
-                await self._loopback.create_unless_taken(group, resource, default)
+                await self._loopback.create_unless_taken(group, resource, default, _OF_PRODUCER)
             elif (restored := flow_control.restored(default, stored)) != stored:
-                await self._loopback.update(group, resource, restored)
+                await self._loopback.update(group, resource, restored, opts=_OF_PRODUCER)
 
         await together(map(write, defaults, await self._loopback.get_all(group, resource, defaults)))
 

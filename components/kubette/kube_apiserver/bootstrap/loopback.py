@@ -64,9 +64,9 @@ class Loopback:
         records = [store.cacher.items.get(name) for name in names]
         return [found.object() if found is not None else None for found in records]
 
-    async def create(self, group: str, resource: str, obj: Kind) -> Kind:
+    async def create(self, group: str, resource: str, obj: Kind, opts: options.WriteOptions = OPTIONS) -> Kind:
         call = self._call("create", group, resource, meta.namespace(obj), "")
-        return cast(Kind, (await create.create(call, copy(obj), OPTIONS)).object())
+        return cast(Kind, (await create.create(call, copy(obj), opts)).object())
 
     async def ensure(self, group: str, resource: str, obj: Kind) -> Kind | None:
         """Create the object if it is missing, and return what was created."""
@@ -80,21 +80,25 @@ class Loopback:
         missing = [obj for obj, current in zip(wanted, stored, strict=True) if current is None]
         await together(self.create_unless_taken(group, resource, obj) for obj in missing)
 
-    async def create_unless_taken(self, group: str, resource: str, obj: Kind) -> Kind | None:
+    async def create_unless_taken(
+        self, group: str, resource: str, obj: Kind, opts: options.WriteOptions = OPTIONS
+    ) -> Kind | None:
         """Return what was made, or None if another server was faster."""
         try:
-            return await self.create(group, resource, obj)
+            return await self.create(group, resource, obj, opts)
         except status.ApiError as error:
             if status.is_already_exists(error):
                 return None
             raise
 
-    async def update(self, group: str, resource: str, obj: Kind, subresource: str = "") -> Kind:
+    async def update(
+        self, group: str, resource: str, obj: Kind, subresource: str = "", opts: options.WriteOptions = OPTIONS
+    ) -> Kind:
         """Replace it; a resourceVersion in `obj` must be the current one."""
         call = self._call("update", group, resource, meta.namespace(obj), meta.name(obj), subresource)
 
         async def change(old: Object) -> Object | Remove:
-            return await write.prepare_update(call, copy(obj), old, OPTIONS, subresource)
+            return await write.prepare_update(call, copy(obj), old, opts, subresource)
 
         return cast(Kind, (await persist.update(call, change, False)).object())
 
