@@ -125,13 +125,14 @@ def test_each_volume_says_why_it_cannot_be_mounted(node):
         "no volume plugin matched": {"nfs": {"server": "nfs.test", "path": "/"}},
         "hugepages are not available": {"emptyDir": {"medium": "HugePages"}},
         "failed to fetch PVC from API server": {"persistentVolumeClaim": {"claimName": "none"}},
-        "PVC is not bound": bound(node, "web-v0", "Pending", **host),
+        "PVC is not bound": bound(node, "unbound", "Pending", **host),
         "PVC is being deleted": bound(node, "deleted", **host),
         "claimRef does not point to this claim": bound(node, "taken", claimRef={"uid": "other"}, **host),
         '"pv-options" : Mount options are not supported': bound(node, "options", mountOptions=["ro"], **host),
         'none" does not exist': bound(node, "lost", local={"path": f"{node.directory}/none"}),
         'volume mode "Ephemeral" not supported by driver d (no CSIDriver object)': {"csi": {"driver": "d"}},
     }
+    bound(node, "web-v0", **host)  # It has the name of the ephemeral volume's claim.
     node.delete("deleted", kind="PersistentVolumeClaim")
     node.create(mounting({f"v{number}": source for number, source in enumerate(cases.values())}))
     assert [text for words, text in zip(cases, node.warnings(), strict=True) if words not in text] == []
