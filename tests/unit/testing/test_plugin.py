@@ -25,12 +25,16 @@ from kubette.testing import shape
 
 # Clusters that are names only; what is done to them is written down.
 STAGE = """
+import pathlib
 import pytest
 from kubette.machines import layout
 from kubette.testing import clusters
 
 done = []
 spoilt = set()
+
+class Place(int):
+    caveat_log = pathlib.Path("no-caveats")
 
 class Order:
     def __init__(self, place): self.cluster_dir = place
@@ -42,7 +46,7 @@ class Orders:
     def start(self, flags, is_reused):
         self.count += 1
         done.append(f"+{self.count}")
-        return Order(self.count)
+        return Order(Place(self.count))
     def remove(self, place):
         done.append(f"-{place}")
         return Order(place)

@@ -78,8 +78,9 @@ class ServiceAccount(OnPodCreate):
         pod = attrs.object
         assert pod is not None
         spec = pod["spec"]
-        if is_mirror(pod) and not attrs.subresource:
-            _check_mirror(attrs, pod)
+        if is_mirror(pod):
+            if not attrs.subresource:  # Validation refuses every ephemeral container of a mirror pod.
+                _check_mirror(attrs, pod)
             return
         if not spec.get("serviceAccountName"):
             raise forbidden(attrs, f"no service account specified for pod {attrs.namespace}/{meta.name(pod)}")
