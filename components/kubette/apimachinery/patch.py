@@ -233,7 +233,7 @@ def _merge_map(original: dict[str, Any], patch: dict[str, Any], schema: Schema |
     if _DIRECTIVE in patch:
         raise PatchError(f"unknown patch type: {go_values.text(directive)} in map: {go_values.text(patch)}")
     out = dict(original)
-    retained = patch.get(_RETAIN_KEYS)
+    retained: Any = patch.get(_RETAIN_KEYS)
     if _RETAIN_KEYS in patch:
         _check_retain_keys(patch, retained)
         out = {key: value for key, value in out.items() if key in retained}

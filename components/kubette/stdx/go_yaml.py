@@ -183,7 +183,7 @@ def _with_escapes(text: str, replacements: dict[str, str]) -> str:
     done = 0
     with contextlib.suppress(yaml.YAMLError):  # The second reading meets the same error.
         for event in _events(readable):
-            if isinstance(event, yaml.ScalarEvent) and event.style == '"':
+            if getattr(event, "style", None) == '"':
                 pieces.append(text[done : event.start_mark.index])
                 done = event.end_mark.index
                 scalar = text[event.start_mark.index : done]
@@ -233,12 +233,13 @@ def _node(event: Any) -> Any:
     """Return the node that an event begins."""
     import yaml
 
+    start = event.start_mark
     if isinstance(event, yaml.SequenceStartEvent):
-        return yaml.SequenceNode(_TAG + "seq", [], event.start_mark, None, event.flow_style)
+        return yaml.SequenceNode(_TAG + "seq", [], start, None, event.flow_style)
     if isinstance(event, yaml.MappingStartEvent):
-        return yaml.MappingNode(_TAG + "map", [], event.start_mark, None, event.flow_style)
+        return yaml.MappingNode(_TAG + "map", [], start, None, event.flow_style)
     tag = event.tag or (_TAG + "str" if event.style else _PLAIN)
-    return yaml.ScalarNode(tag, event.value, event.start_mark, event.end_mark, event.style)
+    return yaml.ScalarNode(tag, event.value, start, event.end_mark, event.style)
 
 
 def _aliased(name: Any, anchors: dict[str, Any]) -> Any:

@@ -68,7 +68,7 @@ async def create(
     reference = spec.get("boundObjectRef")
     if reference is not None:
         bound = await _bound(reference, namespace, name, lister)
-    token, expires = issuer.issue(namespace, account, spec["audiences"], spec["expirationSeconds"], bound)
+    token, expires = issuer.issue(namespace, account, spec["audiences"] or (), spec["expirationSeconds"], bound)
     return obj | {"spec": spec, "status": {"token": token, "expirationTimestamp": timestamps.format_time(expires)}}
 
 

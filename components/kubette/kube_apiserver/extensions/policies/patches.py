@@ -28,7 +28,7 @@ def with_json_patch(obj: Object, operations: Any, schema: Schema) -> Object:
         if isinstance(value := operation.get("value"), Constructed):
             _check_type_names(value)
     try:
-        patched = patch.json_patch(obj, plain)
+        patched: Object = patch.json_patch(obj, plain)
     except patch.PatchTestFailed:
         return obj
     except patch.PatchError as error:

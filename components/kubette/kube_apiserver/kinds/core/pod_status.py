@@ -200,7 +200,7 @@ def _may_restart(spec: k8s.PodSpec, listed_in: _Statuses, name: str | None, exit
     for container in pod_containers.without_ephemeral(spec):
         if any(rule["action"] == "RestartAllContainers" for rule in container.get("restartPolicyRules", ())):
             return True
-    own: k8s.Container = next((one for one in spec.get(_LISTS[listed_in], ()) if one.get("name") == name), {})
+    own = next((one for one in spec.get(_LISTS[listed_in], ()) if one.get("name") == name), k8s.Container())
     if pod_containers.restart_action(own, exit_code):
         return True
     policy = own.get("restartPolicy") or spec.get("restartPolicy")

@@ -36,7 +36,7 @@ def validate(annotations: Field, spec: Field) -> Errors:
     for name in annotations.value:
         if name == _POD_SECCOMP or name.startswith(_CONTAINER_SECCOMP):
             errors += _seccomp_profile(annotations[name])
-    return errors + app_armor.formats(annotations.value, spec.value or {}, annotations.path)
+    return errors + app_armor.formats(annotations.value, spec.otherwise({}).value, annotations.path)
 
 
 def contradictions(annotations: Field, spec: Field) -> Errors:
@@ -46,7 +46,7 @@ def contradictions(annotations: Field, spec: Field) -> Errors:
     errors: Errors = []
     for name, profile in seccomp_profiles(annotations, spec).items():
         errors += _same_seccomp_profile(annotations.value[name], profile)
-    return errors + app_armor.contradictions(annotations.value, spec.value or {}, spec.path)
+    return errors + app_armor.contradictions(annotations.value, spec.otherwise({}).value, spec.path)
 
 
 def seccomp_profiles(annotations: Field, spec: Field) -> dict[str, Field]:

@@ -22,9 +22,9 @@ def _fitted(value: Any, shape: Any, go_type: str) -> Any:
         return wanted()
     if type(value) is not wanted:
         raise ValueError(f"json: cannot unmarshal {go_values.kind(value)} into Go value of type {go_type}")
-    if wanted is list:
+    if isinstance(value, list):
         return [_fitted(item, shape[0], go_type.removeprefix("[]")) for item in value]
-    if wanted is dict:
+    if isinstance(value, dict):
         given = {name.lower(): item for name, item in value.items() if item is not None}
         return {name: _fitted(given[name.lower()], shape[name], go_type) for name in shape if name.lower() in given}
     return value
