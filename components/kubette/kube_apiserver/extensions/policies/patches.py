@@ -28,12 +28,12 @@ def with_json_patch(obj: Object, operations: Any, schema: Schema) -> Object:
         if isinstance(value := operation.get("value"), Constructed):
             _check_type_names(value)
     try:
-        patched: Object = patch.json_patch(obj, plain)
+        unfitted = patch.json_patch(obj, plain)
     except patch.PatchTestFailed:
         return obj
     except patch.PatchError as error:
         raise MutationError(f"JSON Patch: {error}") from None
-    patched = validation.overflowed(patched, schema)  # Go writes the double 3.0 as 3.
+    patched: Object = validation.overflowed(unfitted, schema)  # Go writes the double 3.0 as 3.
     try:
         unknown = validation.conform(patched, schema) if schema.conform is None and schema.properties else []
     except validation.DecodeError as error:
