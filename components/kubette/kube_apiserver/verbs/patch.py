@@ -68,6 +68,9 @@ class Change:
             type_meta.check(patched, call.resource.kind)
             shown = keywords.canonical(patched).decode()
         else:
+            if patched.get("apiVersion") in (None, "") and not call.resource.kind.is_custom:
+                # Upstream decodes such an object as its internal type, and so loses the metadata.
+                update.check_name(call, {"metadata": {}})
             patched |= {name: text for name, text in own.items() if patched.get(name) in (None, "")}
             shown = codec.encode(dict(sorted(patched.items()))).decode()
 
