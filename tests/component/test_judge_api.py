@@ -17,10 +17,14 @@ pytestmark = pytest.mark.slow
 @pytest.mark.root
 @pytest.mark.needs("kube-apiserver", "current-etcd")
 def test_both_servers_have_the_same_resources_and_print_the_same() -> None:
-    report = subprocess.check_output([sys.executable, ROOT / "scripts/judge-api", "Pod", "--changes=2"], text=True)
+    command = [sys.executable, ROOT / "scripts/judge-api", "Pod", "--changes=2"]
+    judged = subprocess.run(command, stdout=subprocess.PIPE, text=True, check=False)
+    report = judged.stdout
     rows = {way: figures for way, _, *figures in map(str.split, report.splitlines()[-8:])}
     assert list(rows) == ["resources", "create", "merge", "strategic", "apply", "status", "get", "table"]
     assert rows["resources"] == rows["get"] == rows["table"] == ["100.00"] * 4, report
+    all_agree = all(figures == ["100.00"] * 4 for figures in rows.values())
+    assert judged.returncode == (0 if all_agree else 1), report
 
 
 @pytest.mark.needs("kube-apiserver")
