@@ -87,8 +87,13 @@ LESS = (
 )
 # What changes nothing is typed again by a reader who comes too early: events and caches follow what they tell of.
 LOOKS = re.compile(r"(kubectl (get|describe|auth can-i|logs|top)|kubette (trace|status|doctor)|crictl logs)\b[^&;]*")
-# These documents make a node or a pod fail on purpose, and delete its cluster without repairing it.
-LEFT_BROKEN = {("README.md", "ha"), ("docs/scale.md", "large"), ("docs/monitoring.md", "monitored")}
+# These documents break a part of a cluster on purpose, and delete the cluster without repairing it.
+LEFT_BROKEN = {
+    ("README.md", "ha"),
+    ("docs/fork.md", "trial"),
+    ("docs/scale.md", "large"),
+    ("docs/monitoring.md", "monitored"),
+}
 STOPS = re.compile(r"(?:kubette |scripts/)down\b(?:[^&;]*--name[ =](\S+))?")
 
 
