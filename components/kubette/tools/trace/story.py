@@ -12,6 +12,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import cast
 
+from kubette.api.caveats import LABEL as CAVEAT_LABEL
 from kubette.apimachinery import k8s, meta, timestamps
 from kubette.apimachinery.objects import Object
 from kubette.stdx import tables
@@ -389,7 +390,8 @@ def _all_running(pod: k8s.Pod) -> bool:
 def _events(records: Records, *reasons: str) -> list[k8s.Event]:
     """Return the pod's own events, in order."""
     mine = [event for event in records.events if get_in(event, "involvedObject", "uid") == meta.uid(records.pod)]
-    return sorted((event for event in mine if not reasons or event["reason"] in reasons), key=event_time)
+    steps = filter(is_step, mine)
+    return sorted((event for event in steps if not reasons or event["reason"] in reasons), key=event_time)
 
 
 def _reporter(event: k8s.Event) -> str:
@@ -402,6 +404,11 @@ def _message(event: k8s.Event) -> str:
     return f"{event.get('message', '')}" + (
         f" ({count} times until {event['lastTimestamp'][11:19]})" if count > 1 else ""
     )
+
+
+def is_step(event: k8s.Event) -> bool:
+    """Return whether an event belongs in a timeline. A caveat does not, because its time has only whole seconds."""
+    return CAVEAT_LABEL not in meta.labels(event)
 
 
 def event_time(event: k8s.Event) -> float:

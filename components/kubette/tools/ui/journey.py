@@ -296,7 +296,7 @@ def _of_events(records: Records, family: set[Ref]) -> Iterator[Step]:
             lane = "scheduler"
             process = "kube-scheduler"
             machine = records.leaders.get("kube-scheduler", "")
-        elif get_in(event, "source", "component") == "kubelet":
+        elif get_in(event, "source", "component") == "kubelet" and story.is_step(event):
             lane = "kubelet"
             process = "kubelet"
             machine = event["source"].get("host", "")
