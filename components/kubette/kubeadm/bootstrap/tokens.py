@@ -5,17 +5,19 @@ import datetime
 import secrets
 import string
 from dataclasses import dataclass
+from typing import TYPE_CHECKING
 
 from kubette.apimachinery import k8s
 from kubette.apimachinery.status import ApiError
 from kubette.client import resources
-from kubette.client.rest import Client
 from kubette.component_base.cli import flags
-from kubette.kubeadm import cluster_api
 from kubette.kubeadm.bootstrap import rbac
 from kubette.kubeadm.configuration import config
 from kubette.kubeadm.configuration.config import ConfigError
 from kubette.kubeadm.configuration.parts import BootstrapToken
+
+if TYPE_CHECKING:
+    from kubette.client.rest import Client
 
 USAGES = ("signing", "authentication")
 TYPE = "bootstrap.kubernetes.io/token"
@@ -110,13 +112,14 @@ def parse(secret: k8s.Secret) -> Token | None:
     )
 
 
-async def list_tokens(client: Client) -> list[Token]:
+async def list_tokens(client: "Client") -> list[Token]:
     items, _ = await client.list_all(resources.SECRETS, "kube-system", field_selector=f"type={TYPE}")
     return [token for token in map(parse, items) if token is not None]
 
 
-async def create(client: Client, body: k8s.Secret) -> None:
+async def create(client: "Client", body: k8s.Secret) -> None:
     """Create a token's Secret. A taken ID raises ConfigError, because its holder would lose the token."""
+
     try:
         await client.create(resources.SECRETS, "kube-system", body)
     except ApiError as error:
@@ -127,5 +130,5 @@ async def create(client: Client, body: k8s.Secret) -> None:
         ) from error
 
 
-async def delete(client: Client, token_id: str) -> None:
+async def delete(client: "Client", token_id: str) -> None:
     await client.delete(resources.SECRETS, "kube-system", f"bootstrap-token-{token_id}")

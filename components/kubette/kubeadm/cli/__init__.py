@@ -1,4 +1,4 @@
-"""Dispatches kubeadm's commands. A command's module is imported only when it runs, to keep the start quick."""
+"""Dispatches kubeadm's commands."""
 
 import contextlib
 import functools
@@ -15,6 +15,7 @@ from kubette.component_base.cli import subcommands
 from kubette.component_base.cli.flags import FlagError, FlagSet, HelpRequested
 from kubette.component_base.version import major_minor
 from kubette.kubeadm import release_words
+from kubette.kubeadm.cli import certs, command_line, completion, config, init_join, reset, token, upgrade, version
 from kubette.kubeadm.configuration.config import ConfigError
 
 if TYPE_CHECKING:
@@ -29,100 +30,15 @@ _GROUPS = {
     "token": "Manage the tokens with which new nodes join",
     "upgrade": "Move a cluster to a later release, one node at a time",
 }
-# command -> (module, function, what --help says)
 _COMMANDS = {
-    "certs certificate-key": ("certs", "certificate_key", "Print a random key for --certificate-key"),
-    "certs check-expiration": (
-        "certs",
-        "check_expiration",
-        "Show how long each certificate on this node remains valid",
-    ),
-    "certs generate-csr": (
-        "certs",
-        "generate_csr",
-        "Write keys and signing requests, for a CA whose key you keep elsewhere",
-    ),
-    "certs renew": (
-        "certs",
-        "renew",
-        "Sign this node's certificates again; restart the control plane's pods afterwards",
-    ),
-    "completion": ("completion", "show", "Print a script for Tab completion in bash or zsh"),
-    "config images list": ("config", "images_list", "Name the images that a control plane of this release runs"),
-    "config images pull": (
-        "config",
-        "images_pull",
-        "Download the control plane's images now, so that init or an upgrade need not wait",
-    ),
-    "config migrate": (
-        "config",
-        "migrate",
-        "Convert a configuration file to the newest apiVersion that this kubeadm knows",
-    ),
-    "config print init-defaults": (
-        "config",
-        "print_init_defaults",
-        "Print an InitConfiguration and a ClusterConfiguration to edit for 'init --config'",
-    ),
-    "config print join-defaults": (
-        "config",
-        "print_join_defaults",
-        "Print a JoinConfiguration to edit for 'join --config'",
-    ),
-    "config print reset-defaults": (
-        "config",
-        "print_reset_defaults",
-        "Print a ResetConfiguration to edit for 'reset --config'",
-    ),
-    "config print upgrade-defaults": (
-        "config",
-        "print_upgrade_defaults",
-        "Print an UpgradeConfiguration to edit for 'upgrade apply --config'",
-    ),
-    "config validate": ("config", "validate", "Find the mistakes in a configuration file before you use it"),
-    "init": ("init_join", "init", "Start a new cluster, with this machine as its first control plane node"),
-    "init phase": ("init_join", "init_phase", "Run one step of init alone, for example to replace a lost file"),
-    "join": ("init_join", "join", "Add this machine to a cluster, as a worker or as another control plane node"),
-    "join phase": ("init_join", "join_phase", "Run one step of join alone"),
-    "kubeconfig user": (
-        "certs",
-        "kubeconfig_user",
-        "Print a kubeconfig for a new user, who still needs a role binding",
-    ),
-    "reset": ("reset", "reset", "Undo init or join on this machine, and delete its certificates and etcd data"),
-    "reset phase": ("reset", "reset_phase", "Run one step of reset alone"),
-    "token create": (
-        "token",
-        "create",
-        "Make a token with which a node can join, for example when the first has expired",
-    ),
-    "token delete": ("token", "delete", "Withdraw tokens; the nodes that joined with them stay"),
-    "token generate": ("token", "generate", "Print a random token for a later --token, without contacting a cluster"),
-    "token list": ("token", "list_all", "Show the cluster's tokens and when they expire"),
-    "upgrade apply": (
-        "upgrade",
-        "apply",
-        "Upgrade the first control plane node, and the settings that all nodes share",
-    ),
-    "upgrade apply phase": ("upgrade", "apply_phase", "Run one step of 'upgrade apply' alone"),
-    "upgrade diff": ("upgrade", "diff", "Preview how an upgrade would change the files in /etc/kubernetes/manifests"),
-    "upgrade node": (
-        "upgrade",
-        "node",
-        "Upgrade a worker or a further control plane node, after 'upgrade apply' on the first",
-    ),
-    "upgrade node phase": ("upgrade", "node_phase", "Run one step of 'upgrade node' alone"),
-    "upgrade node config": (
-        "upgrade",
-        "node_config",
-        "Rewrite this kubelet's config.yaml from the settings stored in the cluster",
-    ),
-    "upgrade plan": (
-        "upgrade",
-        "plan",
-        "Show the releases that you can upgrade to and what would change; run this first",
-    ),
-    "version": ("version", "show", "Show which release this kubeadm is"),
+    **certs.COMMANDS,
+    **completion.COMMANDS,
+    **config.COMMANDS,
+    **init_join.COMMANDS,
+    **reset.COMMANDS,
+    **token.COMMANDS,
+    **upgrade.COMMANDS,
+    **version.COMMANDS,
 }
 _TRACE_HINT = "To see the stack trace of this error execute with --v=5 or higher"
 
@@ -208,8 +124,6 @@ def _group(words: list[str]) -> int:
 
     node, rest = command_tree.find(_tree(), words)
     if rest and rest[0].startswith("-"):
-        from kubette.kubeadm.cli import command_line
-
         try:
             flag_set = FlagSet(" ".join(node.path), positional=True)
             if node.path[1:] in (("config",), ("token",)):
@@ -232,16 +146,15 @@ def _group(words: list[str]) -> int:
 
 
 def _run(command: str, words: list[str]) -> int:
-    module, function, text = _COMMANDS[command]
     if command.endswith(("phase", "renew")):
         from kubette.kubeadm.cli import command_tree
 
         node, rest = command_tree.find(_tree(), [*command.split(), *words])
         if node.children and (not rest or rest[0] in ("-h", "--help")):
             return _group([*command.split(), *words])
-    flag_set = FlagSet(f"kubeadm {command}", text, positional=True)
+    flag_set = FlagSet(f"kubeadm {command}", _COMMANDS[command].help, positional=True)
     try:
-        return int(getattr(importlib.import_module(f"{__name__}.{module}"), function)(flag_set, words))
+        return _COMMANDS[command].run(flag_set, words)
     except HelpRequested:
         return _help([*command.split(), *(word for word in words if not word.startswith("-"))])
 
@@ -274,18 +187,15 @@ def _help(words: list[str]) -> int:
 
 def _flags(node: "command_tree.Node") -> tuple[FlagSet, FlagSet]:
     """Return the command's own flags and the global flags."""
-    from kubette.kubeadm.cli import command_line
-
     own = FlagSet(" ".join(node.path), positional=True)
     everywhere = FlagSet("kubeadm")
     command = _find(list(node.path[1:]))
-    if node.runs and command is not None:
-        module, function, _ = _COMMANDS[command]
+    if node.runs and command and (declare := _COMMANDS[command].declare):
         own.program = f"kubeadm {command}"
-        words = list(node.path[1 + len(command.split()) :])
-        with contextlib.suppress(HelpRequested):
-            getattr(importlib.import_module(f"{__name__}.{module}"), function)(own, [*words, "--help"])
-    own.flags = {name: flag for name, flag in own.flags.items() if name not in ("v", "rootfs")}
+        declare(own)
+        if command.endswith(" phase"):
+            phase = node.path[node.path.index("phase") + 1 :]
+            command_line.only_of_phase(own, command.removesuffix(" phase"), phase)
     shown = own if len(node.path) == 1 else everywhere
     command_line.global_flags(shown)
     shown.flags["v"].kind = "Level"

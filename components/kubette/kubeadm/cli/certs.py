@@ -6,7 +6,7 @@ from pathlib import Path
 from kubette.component_base.cli.flags import FlagError, FlagSet, format_duration
 from kubette.kubeadm.cli import command_line
 from kubette.kubeadm.cli import config as config_commands
-from kubette.kubeadm.cli.command_line import say
+from kubette.kubeadm.cli.command_line import Command, say
 from kubette.kubeadm.cli.options import Options
 from kubette.kubeadm.configuration import config
 from kubette.kubeadm.configuration.config import Cluster, ConfigError
@@ -21,9 +21,7 @@ _RESTART = (
 
 def _flags(flag_set: FlagSet) -> None:
     command_line.admin_flags(flag_set)
-    flag_set.string(
-        "config", "", "Read the settings from this YAML file. 'kubeadm config print' gives you one to start from."
-    )
+    command_line.config_flag(flag_set)
     flag_set.string("cert-dir", config.PKI_DIR, "The directory with the cluster's CAs, certificates and keys.")
 
 
@@ -41,9 +39,13 @@ def _directory(options: Options, cluster: Cluster) -> Path:
     return Path(options.cert_dir if "cert-dir" in options.changed else cluster.certificates_dir)
 
 
-def check_expiration(flag_set: FlagSet, words: list[str]) -> int:
+def _check_expiration_flags(flag_set: FlagSet) -> None:
     _flags(flag_set)
     command_line.output_flag(flag_set)
+
+
+def check_expiration(flag_set: FlagSet, words: list[str]) -> int:
+    _check_expiration_flags(flag_set)
     options = command_line.parse(flag_set, words)
     command_line.check_output(options)
     text = options.output == "text"
@@ -80,12 +82,10 @@ def renew(flag_set: FlagSet, words: list[str]) -> int:
     return 0
 
 
-def kubeconfig_user(flag_set: FlagSet, words: list[str]) -> int:
+def _kubeconfig_user_flags(flag_set: FlagSet) -> None:
     command_line.admin_flags(flag_set)
     flag_set.string("client-name", "", "Who the user is. RBAC sees this name, which becomes the certificate's CN.")
-    flag_set.string(
-        "config", "", "Read the settings from this YAML file. 'kubeadm config print' gives you one to start from."
-    )
+    command_line.config_flag(flag_set)
     flag_set.strings("org", (), "The user's groups, for role bindings. Each becomes an O in the certificate.")
     flag_set.string("token", "", "Put this bearer token into the kubeconfig, and sign no certificate.")
     flag_set.duration(
@@ -93,6 +93,10 @@ def kubeconfig_user(flag_set: FlagSet, words: list[str]) -> int:
         8760 * 3600.0,
         "How long the user can log in. Keep it short, because Kubernetes cannot revoke a certificate.",
     )
+
+
+def kubeconfig_user(flag_set: FlagSet, words: list[str]) -> int:
+    _kubeconfig_user_flags(flag_set)
     options = command_line.parse(flag_set, words)
     command_line.required(options, "client-name")
     if options.validity_period <= 0:
@@ -125,16 +129,18 @@ def kubeconfig_user(flag_set: FlagSet, words: list[str]) -> int:
     return 0
 
 
-def generate_csr(flag_set: FlagSet, words: list[str]) -> int:
+def _generate_csr_flags(flag_set: FlagSet) -> None:
     flag_set.string("cert-dir", config.PKI_DIR, "The directory that receives the keys and the signing requests.")
-    flag_set.string(
-        "config", "", "Read the settings from this YAML file. 'kubeadm config print' gives you one to start from."
-    )
+    command_line.config_flag(flag_set)
     flag_set.string(
         "kubeconfig-dir",
         config.KUBERNETES_DIR,
         "The directory that receives admin.conf and the components' kubeconfigs.",
     )
+
+
+def generate_csr(flag_set: FlagSet, words: list[str]) -> int:
+    _generate_csr_flags(flag_set)
     options = command_line.parse(flag_set, words)
     import dataclasses
     import socket
@@ -161,3 +167,20 @@ def certificate_key(flag_set: FlagSet, words: list[str]) -> int:
 
     say(shared_certs.new_key())
     return 0
+
+
+COMMANDS = {
+    "certs certificate-key": Command(certificate_key, None, "Print a random key for --certificate-key"),
+    "certs check-expiration": Command(
+        check_expiration, _check_expiration_flags, "Show how long each certificate on this node remains valid"
+    ),
+    "certs generate-csr": Command(
+        generate_csr, _generate_csr_flags, "Write keys and signing requests, for a CA whose key you keep elsewhere"
+    ),
+    "certs renew": Command(
+        renew, _flags, "Sign this node's certificates again; restart the control plane's pods afterwards"
+    ),
+    "kubeconfig user": Command(
+        kubeconfig_user, _kubeconfig_user_flags, "Print a kubeconfig for a new user, who still needs a role binding"
+    ),
+}

@@ -7,7 +7,7 @@ import os
 import sys
 from collections.abc import Callable, Coroutine, Sequence
 from dataclasses import replace
-from typing import TypeVar
+from typing import NamedTuple, TypeVar
 
 from kubette.api import releases
 from kubette.api.releases import Release
@@ -30,6 +30,14 @@ CRI_SOCKET = (
     "Where the container runtime listens, such as unix:///run/containerd/containerd.sock. You rarely need to say."
 )
 IGNORED = "Go on although these checks fail. Take their names from the [ERROR NAME] lines, or say 'all'."
+
+
+class Command(NamedTuple):
+    """A command's function, and its line in the help. Help and completion call only `declare`, as `run` does first."""
+
+    run: Callable[[FlagSet, list[str]], int]
+    declare: Callable[[FlagSet], None] | None
+    help: str
 
 
 def say(line: str) -> None:
@@ -117,6 +125,18 @@ def required(options: Options, *names: str) -> None:
 def admin_flags(flag_set: FlagSet) -> None:
     flag_set.string(
         "kubeconfig", f"{config.KUBERNETES_DIR}/admin.conf", "The kubeconfig with which kubeadm reaches the API server."
+    )
+
+
+def config_flag(flag_set: FlagSet) -> None:
+    flag_set.string(
+        "config", "", "Read the settings from this YAML file. 'kubeadm config print' gives you one to start from."
+    )
+
+
+def dry_run_flag(flag_set: FlagSet) -> None:
+    flag_set.bool(
+        "dry-run", False, "Rehearse the command: report each step, and leave the node and the cluster as they are."
     )
 
 

@@ -1,13 +1,12 @@
-"""Builds the tree of commands for help and completion, in cobra's layout.
-
-A command's flags are found by calling it with `--help`: it declares them, and stops when it parses that flag.
-"""
+"""Builds the tree of commands for help and completion, in cobra's layout."""
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
+from typing import Any
 
 from kubette.component_base.cli.flags import FlagSet
 from kubette.kubeadm.cli import phase_words
+from kubette.kubeadm.cli.command_line import Command
 from kubette.kubeadm.phases.workflow import Phase
 
 ROOT = """
@@ -40,8 +39,6 @@ Example usage:
 
     If you lose it, run "kubeadm token create --print-join-command".
 """
-
-_WORKFLOWS = {"init": "init", "join": "join", "reset": "reset", "upgrade apply": "upgrade", "upgrade node": "upgrade"}
 
 
 @dataclass(slots=True)
@@ -81,7 +78,7 @@ class Node:
 HELP = "Explain a command and its flags"
 
 
-def tree(groups: dict[str, str], commands: dict[str, tuple[str, str, str]]) -> Node:
+def tree(groups: dict[str, str], commands: dict[str, Command]) -> Node:
     """Return the tree of all commands, in which each phase of a workflow is a subcommand."""
     root = Node(("kubeadm",), "", ROOT)
     for name, text in sorted({**groups, **{name: text for name, (_, _, text) in commands.items()}}.items()):
@@ -93,7 +90,7 @@ def tree(groups: dict[str, str], commands: dict[str, tuple[str, str, str]]) -> N
             ("kubeadm", *words), text, arguments=_ARGUMENTS.get(name, ""), runs=name in commands
         )
         workflow = name.removesuffix(" phase")
-        if workflow in _WORKFLOWS:
+        if workflow in phase_words.USES:
             phases = _phases(workflow)
             if name.endswith(" phase"):
                 node.runs = False
@@ -119,12 +116,16 @@ _ARGUMENTS = {
 
 
 def _phases(workflow: str) -> Sequence[Phase[object]]:
-    import importlib
+    from kubette.kubeadm.phases import init, join, reset, upgrade
 
-    module = importlib.import_module(f"kubette.kubeadm.phases.{_WORKFLOWS[workflow]}")
-    name = {"upgrade apply": "APPLY", "upgrade node": "NODE"}.get(workflow, "PHASES")
-    found: Sequence[Phase[object]] = getattr(module, name)
-    return [phase for phase in found if phase.short]
+    workflows: dict[str, Sequence[Phase[Any]]] = {
+        "init": init.PHASES,
+        "join": join.PHASES,
+        "reset": reset.PHASES,
+        "upgrade apply": upgrade.APPLY,
+        "upgrade node": upgrade.NODE,
+    }
+    return [phase for phase in workflows[workflow] if phase.short]
 
 
 def _add_phases(node: Node, phases: Sequence[Phase[object]]) -> None:

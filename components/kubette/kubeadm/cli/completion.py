@@ -3,6 +3,7 @@
 from kubette.component_base.cli import shell_scripts
 from kubette.component_base.cli.flags import FlagError, FlagSet
 from kubette.kubeadm.cli import command_line
+from kubette.kubeadm.cli.command_line import Command
 
 SHELLS = ("bash", "zsh")
 
@@ -17,3 +18,8 @@ def show(flag_set: FlagSet, words: list[str]) -> int:
         raise FlagError(f'unsupported shell type "{options.args[0]}"')
     print(shell_scripts.script(options.args[0], "kubeadm", "__complete"), end="")
     return 0
+
+
+COMMANDS = {
+    "completion": Command(show, None, "Print a script for Tab completion in bash or zsh"),
+}

@@ -9,7 +9,7 @@ from typing import Any
 from kubette.component_base import logs, version
 from kubette.component_base.cli.flags import FlagSet
 from kubette.kubeadm.cli import command_line
-from kubette.kubeadm.cli.command_line import say
+from kubette.kubeadm.cli.command_line import Command, say
 from kubette.kubeadm.cli.options import Options
 from kubette.kubeadm.configuration import config, documents, recommendations, schemas, validation
 from kubette.kubeadm.configuration.config import Cluster, ConfigError
@@ -22,11 +22,8 @@ _OF_INIT = ("InitConfiguration", "ClusterConfiguration")
 log = logs.logger(__name__)
 
 
-def _images(flag_set: FlagSet, words: list[str]) -> tuple[list[str], str, Options]:
-    """Parse the command line, and return the required images, the CRI socket and the options."""
-    flag_set.string(
-        "config", "", "Read the settings from this YAML file. 'kubeadm config print' gives you one to start from."
-    )
+def _images_flags(flag_set: FlagSet) -> None:
+    command_line.config_flag(flag_set)
     command_line.version_flag(flag_set)
     flag_set.string(
         "image-repository",
@@ -35,8 +32,10 @@ def _images(flag_set: FlagSet, words: list[str]) -> tuple[list[str], str, Option
     )
     command_line.feature_gates_flag(flag_set)
     command_line.admin_flags(flag_set)
-    if flag_set.program.endswith("pull"):
-        flag_set.string("cri-socket", "", command_line.CRI_SOCKET)
+
+
+def _images(flag_set: FlagSet, words: list[str]) -> tuple[list[str], str, Options]:
+    """Parse the command line, and return the required images, the CRI socket and the options."""
     options = command_line.parse(flag_set, words)
     if options.config:
         loaded = load(options.config)
@@ -103,14 +102,25 @@ def load_beside(options: Options, allowed: Collection[str], kind: str = "") -> d
     return loaded
 
 
-def images_list(flag_set: FlagSet, words: list[str]) -> int:
+def _images_list_flags(flag_set: FlagSet) -> None:
+    _images_flags(flag_set)
     command_line.output_flag(flag_set)
+
+
+def images_list(flag_set: FlagSet, words: list[str]) -> int:
+    _images_list_flags(flag_set)
     wanted, _, options = _images(flag_set, words)
     command_line.print_as(options, "\n".join(wanted), lambda: command_line.output("Images", images=wanted))
     return 0
 
 
+def _images_pull_flags(flag_set: FlagSet) -> None:
+    _images_flags(flag_set)
+    flag_set.string("cri-socket", "", command_line.CRI_SOCKET)
+
+
 def images_pull(flag_set: FlagSet, words: list[str]) -> int:
+    _images_pull_flags(flag_set)
     wanted, socket, _ = _images(flag_set, words)
     from kubette.kubeadm.host import container_runtime
 
@@ -123,11 +133,15 @@ def images_pull(flag_set: FlagSet, words: list[str]) -> int:
     return 0
 
 
-def print_init_defaults(flag_set: FlagSet, words: list[str]) -> int:
+def _print_init_defaults_flags(flag_set: FlagSet) -> None:
     command_line.admin_flags(flag_set)
     flag_set.strings(
         "component-configs", (), "Also print these kinds: KubeletConfiguration, KubeProxyConfiguration or both."
     )
+
+
+def print_init_defaults(flag_set: FlagSet, words: list[str]) -> int:
+    _print_init_defaults_flags(flag_set)
     options = command_line.parse(flag_set, words)
     found = documents.init_defaults(version.git_version())
     for kind in options.component_configs:
@@ -192,12 +206,16 @@ def _complete(path: str, flag: str, allow_experimental: bool) -> list[dict[str, 
     )
 
 
-def validate(flag_set: FlagSet, words: list[str]) -> int:
+def _validate_flags(flag_set: FlagSet) -> None:
     command_line.admin_flags(flag_set)
     flag_set.bool(
         "allow-experimental-api", False, "Accept an apiVersion that this release still calls experimental."
     )  # v1beta4 is experimental in v1.30.
     flag_set.string("config", "", "The YAML file to check.")
+
+
+def validate(flag_set: FlagSet, words: list[str]) -> int:
+    _validate_flags(flag_set)
     options = command_line.parse(flag_set, words)
     for part in _complete(options.config, "config", options.allow_experimental_api):
         joining_key = get_in(part, "controlPlane", "certificateKey", default="")
@@ -207,13 +225,17 @@ def validate(flag_set: FlagSet, words: list[str]) -> int:
     return 0
 
 
-def migrate(flag_set: FlagSet, words: list[str]) -> int:
+def _migrate_flags(flag_set: FlagSet) -> None:
     command_line.admin_flags(flag_set)
     flag_set.bool(
         "allow-experimental-api", False, "Accept an apiVersion that this release still calls experimental."
     )  # v1beta4 is experimental in v1.30.
     flag_set.string("old-config", "", "The file to convert.")
     flag_set.string("new-config", "", "Write the result to this file, and do not print it.")
+
+
+def migrate(flag_set: FlagSet, words: list[str]) -> int:
+    _migrate_flags(flag_set)
     options = command_line.parse(flag_set, words)
     allowed = options.allow_experimental_api
     text = documents.dump(_complete(options.old_config, "old-config", allowed), _version(allowed))
@@ -222,3 +244,37 @@ def migrate(flag_set: FlagSet, words: list[str]) -> int:
     else:
         say(text.rstrip())
     return 0
+
+
+COMMANDS = {
+    "config images list": Command(
+        images_list, _images_list_flags, "Name the images that a control plane of this release runs"
+    ),
+    "config images pull": Command(
+        images_pull,
+        _images_pull_flags,
+        "Download the control plane's images now, so that init or an upgrade need not wait",
+    ),
+    "config migrate": Command(
+        migrate, _migrate_flags, "Convert a configuration file to the newest apiVersion that this kubeadm knows"
+    ),
+    "config print init-defaults": Command(
+        print_init_defaults,
+        _print_init_defaults_flags,
+        "Print an InitConfiguration and a ClusterConfiguration to edit for 'init --config'",
+    ),
+    "config print join-defaults": Command(
+        print_join_defaults, command_line.admin_flags, "Print a JoinConfiguration to edit for 'join --config'"
+    ),
+    "config print reset-defaults": Command(
+        print_reset_defaults, command_line.admin_flags, "Print a ResetConfiguration to edit for 'reset --config'"
+    ),
+    "config print upgrade-defaults": Command(
+        print_upgrade_defaults,
+        command_line.admin_flags,
+        "Print an UpgradeConfiguration to edit for 'upgrade apply --config'",
+    ),
+    "config validate": Command(
+        validate, _validate_flags, "Find the mistakes in a configuration file before you use it"
+    ),
+}

@@ -9,7 +9,7 @@ from kubette.component_base import logs, version
 from kubette.component_base.cli.flags import FlagSet
 from kubette.kubeadm.cli import command_line, phase_flags
 from kubette.kubeadm.cli import config as config_commands
-from kubette.kubeadm.cli.command_line import say
+from kubette.kubeadm.cli.command_line import Command, say
 from kubette.kubeadm.cli.options import Options
 from kubette.kubeadm.configuration import config, joining, patches, timeouts, validation
 from kubette.kubeadm.configuration.config import Cluster, Local
@@ -41,9 +41,7 @@ _BESIDE_CONFIG = {
 def _local_flags(flag_set: FlagSet) -> None:
     joins = " join" in flag_set.program
     only_control_plane = " It counts only with --control-plane." if joins else ""
-    flag_set.string(
-        "config", "", "Read the settings from this YAML file. 'kubeadm config print' gives you one to start from."
-    )
+    command_line.config_flag(flag_set)
     flag_set.string("node-name", "", "What this machine's Node is called, if not by its hostname.")
     flag_set.string(
         "apiserver-advertise-address",
@@ -55,9 +53,7 @@ def _local_flags(flag_set: FlagSet) -> None:
         "apiserver-bind-port", config.API_PORT, f"The HTTPS port of this node's API server.{only_control_plane}"
     )
     flag_set.string("cri-socket", "", command_line.CRI_SOCKET)
-    flag_set.bool(
-        "dry-run", False, "Rehearse the command: report each step, and leave the node and the cluster as they are."
-    )
+    command_line.dry_run_flag(flag_set)
     flag_set.strings("ignore-preflight-errors", (), command_line.IGNORED)
     flag_set.string(
         "patches",
@@ -113,6 +109,7 @@ def _socket(text: str) -> str:
 
 
 def init(flag_set: FlagSet, words: list[str]) -> int:
+    _init_flags(flag_set)
     context, options = _init_context(flag_set, words)
     from kubette.kubeadm.phases import init as phases
     from kubette.kubeadm.phases import workflow
@@ -126,6 +123,7 @@ def init_phase(flag_set: FlagSet, words: list[str]) -> int:
     from kubette.kubeadm.phases import upload, workflow
 
     phase, rest = workflow.split(phases.PHASES, words)
+    _init_phase_flags(flag_set)
     context, options = _init_context(flag_set, rest, phase)
     if options.print_manifest:
         say(upload.manifest(context, phase[-1]))
@@ -134,7 +132,7 @@ def init_phase(flag_set: FlagSet, words: list[str]) -> int:
     return 0
 
 
-def _init_flags(flag_set: FlagSet, phase: Sequence[str]) -> None:
+def _init_flags(flag_set: FlagSet) -> None:
     _local_flags(flag_set)
     flag_set.strings(
         "apiserver-cert-extra-sans",
@@ -192,21 +190,21 @@ def _init_flags(flag_set: FlagSet, phase: Sequence[str]) -> None:
     )
     flag_set.bool("skip-token-print", False, "Keep the token out of the output, for example if that goes to a log.")
     command_line.feature_gates_flag(flag_set)
-    if phase:
-        command_line.admin_flags(flag_set)
-        flag_set.string(
-            "kubeconfig-dir",
-            config.KUBERNETES_DIR,
-            "The directory that receives admin.conf and the components' kubeconfigs.",
-        )
-        flag_set.bool(
-            "print-manifest", False, "Only show the addon's YAML, so that you can edit and apply it yourself."
-        )
-    command_line.only_of_phase(flag_set, "init", phase)
+
+
+def _init_phase_flags(flag_set: FlagSet) -> None:
+    _init_flags(flag_set)
+    command_line.admin_flags(flag_set)
+    flag_set.string(
+        "kubeconfig-dir",
+        config.KUBERNETES_DIR,
+        "The directory that receives admin.conf and the components' kubeconfigs.",
+    )
+    flag_set.bool("print-manifest", False, "Only show the addon's YAML, so that you can edit and apply it yourself.")
 
 
 def _init_context(flag_set: FlagSet, words: list[str], phase: Sequence[str] = ()) -> "tuple[Context, Options]":
-    _init_flags(flag_set, phase)
+    command_line.only_of_phase(flag_set, "init", phase)
     options = command_line.parse(flag_set, words)
     from kubette.kubeadm.configuration import cluster_config
     from kubette.kubeadm.phases.context import Context
@@ -291,7 +289,7 @@ def join_phase(flag_set: FlagSet, words: list[str]) -> int:
     return 0
 
 
-def _join_context(flag_set: FlagSet, words: list[str], phase: Sequence[str] = ()) -> "tuple[Context, Options]":
+def _join_flags(flag_set: FlagSet) -> None:
     _local_flags(flag_set)
     flag_set.bool(
         "control-plane", False, "Also run the control plane's components here. Otherwise the machine becomes a worker."
@@ -327,6 +325,10 @@ def _join_context(flag_set: FlagSet, words: list[str], phase: Sequence[str] = ()
         False,
         "Join without the CA's fingerprint. Anyone who knows the token could then pose as the cluster.",
     )
+
+
+def _join_context(flag_set: FlagSet, words: list[str], phase: Sequence[str] = ()) -> "tuple[Context, Options]":
+    _join_flags(flag_set)
     command_line.only_of_phase(flag_set, "join", phase)
     options = command_line.parse(flag_set, words, arguments=1)
     from kubette.kubeadm.phases import join as phases
@@ -389,3 +391,13 @@ def _join_document(options: Options) -> dict[str, Any]:
     if options.control_plane:
         document["controlPlane"] = {"certificateKey": options.certificate_key}
     return document
+
+
+COMMANDS = {
+    "init": Command(init, _init_flags, "Start a new cluster, with this machine as its first control plane node"),
+    "init phase": Command(
+        init_phase, _init_phase_flags, "Run one step of init alone, for example to replace a lost file"
+    ),
+    "join": Command(join, _join_flags, "Add this machine to a cluster, as a worker or as another control plane node"),
+    "join phase": Command(join_phase, _join_flags, "Run one step of join alone"),
+}

@@ -9,7 +9,7 @@ from kubette.component_base.cli.flags import FlagSet
 from kubette.kubeadm import release_words
 from kubette.kubeadm.cli import command_line
 from kubette.kubeadm.cli import config as config_commands
-from kubette.kubeadm.cli.command_line import say
+from kubette.kubeadm.cli.command_line import Command, say
 from kubette.kubeadm.cli.options import Options
 from kubette.kubeadm.configuration import config
 from kubette.kubeadm.configuration.config import Cluster
@@ -42,23 +42,23 @@ def reset_phase(flag_set: FlagSet, words: list[str]) -> int:
     return 0
 
 
-def _options(flag_set: FlagSet, words: list[str], phase: Sequence[str] = ()) -> "tuple[Reset, Options]":
+def _flags(flag_set: FlagSet) -> None:
     command_line.admin_flags(flag_set)
     flag_set.string("cert-dir", config.PKI_DIR, "The directory whose certificates and keys are deleted.")
     flag_set.bool(
         "cleanup-tmp-dir", False, f"Also empty {config.KUBERNETES_DIR}/tmp, where upgrades leave their backups."
     )
-    flag_set.string(
-        "config", "", "Read the settings from this YAML file. 'kubeadm config print' gives you one to start from."
-    )
+    command_line.config_flag(flag_set)
     flag_set.string("cri-socket", "", command_line.CRI_SOCKET)
-    flag_set.bool(
-        "dry-run", False, "Rehearse the command: report each step, and leave the node and the cluster as they are."
-    )
+    command_line.dry_run_flag(flag_set)
     flag_set.bool("force", False, "Do not ask whether you are sure. Scripts need this.", shorthand="f")
     flag_set.strings("ignore-preflight-errors", (), command_line.IGNORED)
     if not flag_set.program.endswith("phase"):
         flag_set.strings("skip-phases", (), "Leave out these steps, by their names in the list above.")
+
+
+def _options(flag_set: FlagSet, words: list[str], phase: Sequence[str] = ()) -> "tuple[Reset, Options]":
+    _flags(flag_set)
     command_line.only_of_phase(flag_set, "reset", phase)
     options = command_line.parse(flag_set, words)
     from kubette.kubeadm.phases.reset import Reset
@@ -107,3 +107,9 @@ def _cluster(kubeconfig: Path) -> Cluster | None:
 def _confirm() -> None:
     log.line("W", "[reset] WARNING: Changes made to this host by 'kubeadm init' or 'kubeadm join' will be reverted.")
     command_line.confirm("reset")
+
+
+COMMANDS = {
+    "reset": Command(reset, _flags, "Undo init or join on this machine, and delete its certificates and etcd data"),
+    "reset phase": Command(reset_phase, _flags, "Run one step of reset alone"),
+}

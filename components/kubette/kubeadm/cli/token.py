@@ -12,7 +12,7 @@ from kubette.kubeadm import tables
 from kubette.kubeadm.bootstrap import rbac, tokens
 from kubette.kubeadm.cli import command_line
 from kubette.kubeadm.cli import config as config_commands
-from kubette.kubeadm.cli.command_line import say
+from kubette.kubeadm.cli.command_line import Command, say
 from kubette.kubeadm.cli.options import Options
 from kubette.kubeadm.configuration import config
 from kubette.kubeadm.configuration.config import ConfigError
@@ -26,9 +26,7 @@ _FORMS = r'"\\A([a-z0-9]{6})\\.([a-z0-9]{16})\\z" or "\\A([a-z0-9]{6})\\z"'
 def _flags(flag_set: FlagSet) -> None:
     """Declare the flags that all token commands have."""
     command_line.admin_flags(flag_set)
-    flag_set.bool(
-        "dry-run", False, "Rehearse the command: report each step, and leave the node and the cluster as they are."
-    )
+    command_line.dry_run_flag(flag_set)
 
 
 def _kubeconfig(options: Options) -> Path:
@@ -42,7 +40,7 @@ def _kubeconfig(options: Options) -> Path:
     return next((candidate for candidate in candidates if candidate.exists()), candidates[0])
 
 
-def create(flag_set: FlagSet, words: list[str]) -> int:
+def _create_flags(flag_set: FlagSet) -> None:
     _flags(flag_set)
     flag_set.duration("ttl", config.DEFAULT_TOKEN_TTL_S, "How long nodes can join with the token. 0 sets no limit.")
     flag_set.strings(
@@ -57,9 +55,7 @@ def create(flag_set: FlagSet, words: list[str]) -> int:
         "With 'signing', a node can verify the cluster by the token. With 'authentication', it can log in. A join "
         "needs both.",
     )
-    flag_set.string(
-        "config", "", "Read the settings from this YAML file. 'kubeadm config print' gives you one to start from."
-    )
+    command_line.config_flag(flag_set)
     flag_set.string("description", "", "A note for yourself, which 'kubeadm token list' shows.")
     flag_set.bool(
         "print-join-command",
@@ -71,6 +67,10 @@ def create(flag_set: FlagSet, words: list[str]) -> int:
         "",
         "Put this key from --upload-certs into the printed command, so that it joins a control plane node.",
     )
+
+
+def create(flag_set: FlagSet, words: list[str]) -> int:
+    _create_flags(flag_set)
     options = command_line.parse(flag_set, words, arguments=1)
     if options.certificate_key and not options.print_join_command:
         raise ConfigError("cannot use --certificate-key without --print-join-command")
@@ -116,9 +116,13 @@ def _wishes(options: Options) -> list[BootstrapToken]:
     return [{"token": token, "description": options.description, "groups": options.groups, "usages": options.usages}]
 
 
-def list_all(flag_set: FlagSet, words: list[str]) -> int:
+def _list_flags(flag_set: FlagSet) -> None:
     _flags(flag_set)
     command_line.output_flag(flag_set)
+
+
+def list_all(flag_set: FlagSet, words: list[str]) -> int:
+    _list_flags(flag_set)
     options = command_line.parse(flag_set, words)
     command_line.check_output(options)
     from kubette.kubeadm import cluster_api
@@ -179,3 +183,15 @@ def generate(flag_set: FlagSet, words: list[str]) -> int:
     command_line.parse(flag_set, words)
     say(tokens.new())
     return 0
+
+
+COMMANDS = {
+    "token create": Command(
+        create, _create_flags, "Make a token with which a node can join, for example when the first has expired"
+    ),
+    "token delete": Command(delete, _flags, "Withdraw tokens; the nodes that joined with them stay"),
+    "token generate": Command(
+        generate, _flags, "Print a random token for a later --token, without contacting a cluster"
+    ),
+    "token list": Command(list_all, _list_flags, "Show the cluster's tokens and when they expire"),
+}

@@ -14,7 +14,7 @@ from kubette.component_base import logs, version
 from kubette.component_base.cli.flags import FlagError, FlagSet
 from kubette.kubeadm import release_words
 from kubette.kubeadm.cli import command_line
-from kubette.kubeadm.cli.command_line import say
+from kubette.kubeadm.cli.command_line import Command, say
 from kubette.kubeadm.cli.options import Options
 from kubette.kubeadm.configuration.config import Cluster, ConfigError
 from kubette.kubeadm.upgrade import upgrade_policy, upgrade_report
@@ -48,12 +48,6 @@ def _policy_flags(flag_set: FlagSet) -> None:
     )
 
 
-def _config_flag(flag_set: FlagSet) -> None:
-    flag_set.string(
-        "config", "", "Read the settings from this YAML file. 'kubeadm config print' gives you one to start from."
-    )
-
-
 def _work_flags(flag_set: FlagSet) -> None:
     flag_set.string(
         "patches",
@@ -66,9 +60,7 @@ def _work_flags(flag_set: FlagSet) -> None:
         True,
         "Also renew the certificates of each upgraded component. Turn it off if you manage them yourself.",
     )
-    flag_set.bool(
-        "dry-run", False, "Rehearse the command: report each step, and leave the node and the cluster as they are."
-    )
+    command_line.dry_run_flag(flag_set)
     flag_set.bool(
         "etcd-upgrade", True, "Include the etcd that kubeadm runs on this node. Turn it off to keep etcd's release."
     )
@@ -133,14 +125,18 @@ def _version(text: str) -> Release:
     return cluster_config.release_named(text)
 
 
-def plan(flag_set: FlagSet, words: list[str]) -> int:
+def _plan_flags(flag_set: FlagSet) -> None:
     _common_flags(flag_set)
     _policy_flags(flag_set)
-    _config_flag(flag_set)
+    command_line.config_flag(flag_set)
     flag_set.bool(
         "etcd-upgrade", True, "Include the etcd that kubeadm runs on this node. Turn it off to keep etcd's release."
     )
     command_line.output_flag(flag_set)
+
+
+def plan(flag_set: FlagSet, words: list[str]) -> int:
+    _plan_flags(flag_set)
     options = command_line.parse(flag_set, words, arguments=1)
     command_line.check_output(options)
     _configure(options, "plan")
@@ -213,10 +209,10 @@ def apply_phase(flag_set: FlagSet, words: list[str]) -> int:
     return 0
 
 
-def _apply_options(flag_set: FlagSet, words: list[str], phase: Sequence[str] = ()) -> Options:
+def _apply_flags(flag_set: FlagSet) -> None:
     _common_flags(flag_set)
     _policy_flags(flag_set)
-    _config_flag(flag_set)
+    command_line.config_flag(flag_set)
     _work_flags(flag_set)
     flag_set.bool("yes", False, "Do not ask whether you are sure. Scripts need this.", shorthand="y")
     flag_set.bool(
@@ -225,6 +221,10 @@ def _apply_options(flag_set: FlagSet, words: list[str], phase: Sequence[str] = (
         "Go on despite the version errors that can be bypassed, and do not ask first.",
         shorthand="f",
     )
+
+
+def _apply_options(flag_set: FlagSet, words: list[str], phase: Sequence[str] = ()) -> Options:
+    _apply_flags(flag_set)
     command_line.only_of_phase(flag_set, "upgrade apply", phase)
     options = command_line.parse(flag_set, words, arguments=1)
     _configure(options, "apply")
@@ -315,6 +315,7 @@ def _fatal(part: str) -> str:
 def node(flag_set: FlagSet, words: list[str]) -> int:
     from kubette.kubeadm.phases import upgrade, workflow
 
+    _node_flags(flag_set)
     options = _node_options(flag_set, words)
     _node(options, lambda run: workflow.run(upgrade.NODE, run, options.skip_phases))
     if options.dry_run:
@@ -329,27 +330,36 @@ def node_phase(flag_set: FlagSet, words: list[str]) -> int:
     from kubette.kubeadm.phases import upgrade, workflow
 
     phase, rest = workflow.split(upgrade.NODE, words)
+    _node_flags(flag_set)
     options = _node_options(flag_set, rest, phase)
     _node(options, lambda run: workflow.run_one(upgrade.NODE, phase, run))
     return 0
 
 
-def _node_options(flag_set: FlagSet, words: list[str], phase: Sequence[str] = ()) -> Options:
+def _node_flags(flag_set: FlagSet) -> None:
     flag_set.string("kubeconfig", "", "The kubeconfig with which kubeadm reaches the API server.")
     flag_set.strings("ignore-preflight-errors", (), command_line.IGNORED)
-    _config_flag(flag_set)
+    command_line.config_flag(flag_set)
     _work_flags(flag_set)
+
+
+def _node_options(flag_set: FlagSet, words: list[str], phase: Sequence[str] = ()) -> Options:
     command_line.only_of_phase(flag_set, "upgrade node", phase)
     options = command_line.parse(flag_set, words)
     _configure(options, "node")
     return options
 
 
+def _node_config_flags(flag_set: FlagSet) -> None:
+    flag_set.string("kubelet-version", "", "The release that this node's kubelet is going to run.")
+    _node_flags(flag_set)
+
+
 def node_config(flag_set: FlagSet, words: list[str]) -> int:
     """Upgrade only the kubelet's configuration, as this command did before v1.15."""
     from kubette.kubeadm.phases import upgrade, workflow
 
-    flag_set.string("kubelet-version", "", "The release that this node's kubelet is going to run.")
+    _node_config_flags(flag_set)
     options = _node_options(flag_set, words)
     command_line.required(options, "kubelet-version")
     _node(
@@ -387,10 +397,14 @@ def _node(options: Options, work: "Callable[[Upgrade], Awaitable[None]]", kubele
     command_line.run(run())
 
 
-def diff(flag_set: FlagSet, words: list[str]) -> int:
+def _diff_flags(flag_set: FlagSet) -> None:
     command_line.admin_flags(flag_set)
-    _config_flag(flag_set)
+    command_line.config_flag(flag_set)
     flag_set.int("context-lines", 3, "Show this many unchanged lines around each change.", shorthand="c")
+
+
+def diff(flag_set: FlagSet, words: list[str]) -> int:
+    _diff_flags(flag_set)
     options = command_line.parse(flag_set, words, arguments=1)
     _configure(options, "diff")
     command_line.run(_diff(options))
@@ -413,3 +427,24 @@ async def _diff(options: Options) -> None:
         new = go_yaml.dump(static_pods.wanted(context, component)).splitlines()
         for line in difflib.unified_diff(old, new, str(path), "new manifest", n=options.context_lines, lineterm=""):
             say(line)
+
+
+COMMANDS = {
+    "upgrade apply": Command(
+        apply, _apply_flags, "Upgrade the first control plane node, and the settings that all nodes share"
+    ),
+    "upgrade apply phase": Command(apply_phase, _apply_flags, "Run one step of 'upgrade apply' alone"),
+    "upgrade diff": Command(
+        diff, _diff_flags, "Preview how an upgrade would change the files in /etc/kubernetes/manifests"
+    ),
+    "upgrade node": Command(
+        node, _node_flags, "Upgrade a worker or a further control plane node, after 'upgrade apply' on the first"
+    ),
+    "upgrade node phase": Command(node_phase, _node_flags, "Run one step of 'upgrade node' alone"),
+    "upgrade node config": Command(
+        node_config, _node_config_flags, "Rewrite this kubelet's config.yaml from the settings stored in the cluster"
+    ),
+    "upgrade plan": Command(
+        plan, _plan_flags, "Show the releases that you can upgrade to and what would change; run this first"
+    ),
+}

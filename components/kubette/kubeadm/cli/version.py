@@ -5,14 +5,18 @@ import json
 from kubette.component_base import version
 from kubette.component_base.cli.flags import FlagSet
 from kubette.kubeadm.cli import command_line
-from kubette.kubeadm.cli.command_line import say
+from kubette.kubeadm.cli.command_line import Command, say
 from kubette.kubeadm.configuration.config import ConfigError
 
 
-def show(flag_set: FlagSet, words: list[str]) -> int:
+def _flags(flag_set: FlagSet) -> None:
     flag_set.string(
         "output", "", "Print only the number with 'short', or all details as 'json' or 'yaml'.", shorthand="o"
     )
+
+
+def show(flag_set: FlagSet, words: list[str]) -> int:
+    _flags(flag_set)
     options = command_line.parse(flag_set, words)
     info = version.version_info()
     match options.output:
@@ -28,3 +32,8 @@ def show(flag_set: FlagSet, words: list[str]) -> int:
         case other:
             raise ConfigError(f"invalid output format: {other}")
     return 0
+
+
+COMMANDS = {
+    "version": Command(show, _flags, "Show which release this kubeadm is"),
+}
