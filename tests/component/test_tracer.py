@@ -16,7 +16,7 @@ from kubette.cluster.clock.api import Clock
 from kubette.component_base import version
 from kubette.library import followed_process
 from kubette.machines import layout, spec
-from kubette.stdx import tracer_client
+from kubette.stdx import tracer_client, unix_sockets
 
 WRITES = {"write", "writev", "deleted", "child", "chroot", "sendfile", "copy_file_range", "splice", "fallocate"}
 SYNCED_WRITES = {"O_SYNC", "O_DSYNC", "RWF_DSYNC", "msync"}
@@ -53,7 +53,7 @@ class Machine:
 
     def connect(self):
         (path,) = self.cluster_dir.root.glob("clock/followers/*")
-        with layout.in_directory_of(path) as name:
+        with unix_sockets.in_directory_of(path) as name:
             return tracer_client.connect(name)
 
     @contextlib.contextmanager

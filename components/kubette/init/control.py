@@ -20,7 +20,6 @@ import asyncio
 import base64
 import fnmatch
 import functools
-import json
 import os
 import signal
 from collections.abc import Awaitable, Callable
@@ -41,7 +40,7 @@ from kubette.init.units import unit_events
 from kubette.init.units.service_runner import ServiceRunner
 from kubette.init.units.unit import Unit
 from kubette.init.units.unit_graph import ISOLATE, RELOAD, RESTART, START, STOP
-from kubette.stdx import peers, tasks
+from kubette.stdx import json_lines, peers, tasks
 
 log = logs.logger(__name__)
 
@@ -107,10 +106,10 @@ def _invalid(cause: object) -> MethodError:
 
 def _parse_request(line: bytes) -> dict[str, object]:
     try:
-        request = json.loads(line)
-    except (ValueError, RecursionError):
-        raise _invalid("the request is not JSON") from None
-    if not isinstance(request, dict) or "id" not in request:
+        request = json_lines.decode(line)
+    except ValueError:
+        raise _invalid("the request is not a JSON object") from None
+    if "id" not in request:
         raise _invalid("the request has no id")
     return request
 
@@ -192,7 +191,7 @@ class Connection:
             )
             transport.abort()
             return
-        self._writer.write(json.dumps(message).encode() + b"\n")
+        self._writer.write(json_lines.encode(message))
 
     async def subscribe(self, params: Params) -> None:
         if self._subscribed:

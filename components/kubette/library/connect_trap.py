@@ -26,7 +26,7 @@ from kubette.library import socket_calls
 from kubette.library.api import Api
 from kubette.library.socket_calls import Target
 from kubette.machines import layout
-from kubette.stdx import ip_family
+from kubette.stdx import ip_family, unix_sockets
 from kubette.tools.chaos import daemon_client
 
 DNS_PORT = 53
@@ -87,7 +87,7 @@ class ConnectTrap:
         """Get a socket from the chaos daemon, which can enter the nodes' networks."""
         with tempfile.TemporaryDirectory() as directory, socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as handover:
             path = Path(directory, "handover.sock")
-            with layout.in_directory_of(path) as name:
+            with unix_sockets.in_directory_of(path) as name:
                 handover.bind(name)
             daemon_client.call(self._cluster_dir, "Socket", node=node, family=family, kind=kind, handover=str(path))
             _, (fd,), _, _ = socket.recv_fds(handover, 1, 1)

@@ -15,7 +15,7 @@ from kubette.library.process_tree import ProcessTree
 from kubette.machines import layout
 from kubette.machines.disk import clocks
 from kubette.machines.tracing.tracer import Tracer
-from kubette.stdx import tracer_client
+from kubette.stdx import tracer_client, unix_sockets
 from kubette.stdx.clock_setting import UNSET
 from kubette.tools.chaos.targets import with_descendants
 
@@ -44,7 +44,11 @@ def start(cluster_dir: layout.Layout, command: Sequence[str], **options: Any) ->
 
 
 def _begin_tracing(path: Path) -> None:
-    with contextlib.suppress(OSError), layout.in_directory_of(path) as name, tracer_client.connect(name) as connection:
+    with (
+        contextlib.suppress(OSError),
+        unix_sockets.in_directory_of(path) as name,
+        tracer_client.connect(name) as connection,
+    ):
         tracer_client.ask(connection, tracer_client.MOVED, 0)
 
 

@@ -5,13 +5,12 @@ with client.Control(layout.of("kubette")) as control:
     control.machine("node01")["pid"]
 """
 
-import json
-import socket
 from typing import Any
 
 from kubette.machines import layout, os_errors
 from kubette.machines.errors import ControlError
 from kubette.machines.statuses import MachineStatus, SupervisorStatus
+from kubette.stdx import json_lines, unix_sockets
 
 __all__ = ["ANSWER_TIMEOUT_S", "Control", "ControlError"]
 
@@ -22,13 +21,9 @@ class Control:
     """One connection to the supervisor. Responses arrive in the order of the calls."""
 
     def __init__(self, cluster_dir: layout.Layout) -> None:
-        self._sock = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
-        self._sock.settimeout(ANSWER_TIMEOUT_S)
         try:
-            with layout.in_directory_of(cluster_dir.control_socket) as name:
-                self._sock.connect(name)
+            self._sock = unix_sockets.connect(cluster_dir.control_socket, ANSWER_TIMEOUT_S)
         except OSError as error:
-            self._sock.close()
             if isinstance(error, PermissionError) or error.errno in os_errors.SHORTAGES:
                 error.filename = cluster_dir.control_socket
                 raise ControlError(os_errors.describe(error, cluster_dir.root)) from None
@@ -39,7 +34,6 @@ class Control:
             )
             extra = "" if cluster_dir.root.name == "kubette" else f" --name {cluster_dir.root.name}"
             raise ControlError(f'cluster "{cluster_dir.root.name}" {what}{extra}') from None
-        self._file = self._sock.makefile("rb")
         self._last_id = 0
 
     def __enter__(self) -> "Control":
@@ -49,27 +43,22 @@ class Control:
         self.close()
 
     def close(self) -> None:
-        self._file.close()
         self._sock.close()
 
     def send(self, method: str, **params: object) -> int:
         """Send a request without waiting; returns its id."""
         self._last_id += 1
-        self._sock.sendall(json.dumps({"id": self._last_id, "method": method, "params": params}).encode() + b"\n")
+        json_lines.send(self._sock, {"id": self._last_id, "method": method, "params": params})
         return self._last_id
 
     def receive(self) -> dict[str, Any]:
         """Return the next response, whichever request it belongs to."""
         try:
-            line = self._file.readline()
+            return json_lines.receive(self._sock)
         except TimeoutError:
             raise ControlError("the cluster's supervisor does not respond") from None
         except OSError:
-            line = b""
-        if not line:
-            raise ControlError("the cluster's supervisor closed the connection")
-        answer: dict[str, Any] = json.loads(line)
-        return answer
+            raise ControlError("the cluster's supervisor closed the connection") from None
 
     def call(self, method: str, **params: object) -> Any:
         """Send a request and return its result. Raises ControlError with the supervisor's message."""

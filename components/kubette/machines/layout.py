@@ -4,7 +4,6 @@ import contextlib
 import fcntl
 import json
 import os
-from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -196,13 +195,3 @@ def clusters(directory: Path | None = None) -> list[Layout]:
         roots = sorted((directory or home()).glob("[!.]*"))
         return [Layout(root) for root in roots if os.path.exists(root / "cluster.json") and ownership.is_ours(root)]
     return []
-
-
-@contextlib.contextmanager
-def in_directory_of(path: Path) -> Iterator[str]:
-    """Yield a short name for a socket whose full path may exceed the 108 bytes of sockaddr_un."""
-    fd = os.open(path.parent, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
-    try:
-        yield f"/proc/self/fd/{fd}/{path.name}"
-    finally:
-        os.close(fd)

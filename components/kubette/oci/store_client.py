@@ -2,12 +2,11 @@
 
 import asyncio
 import contextlib
-import json
 from typing import Any
 
 from kubette.oci import errors, hosts, network, store_protocol
 from kubette.oci.reference import Reference
-from kubette.stdx import system_errors
+from kubette.stdx import json_lines, system_errors
 
 _ANSWER_BYTES_MAX = 4 << 20
 _QUESTION_TIMEOUT_S = 60.0
@@ -21,11 +20,11 @@ async def ask(request: dict[str, Any], socket: str = store_protocol.SOCKET) -> A
     except OSError as error:
         raise errors.Offline(f"dial unix {socket}: {system_errors.of_transfer(error)}") from error
     with contextlib.closing(writer):
-        writer.write(json.dumps(request).encode() + b"\n")
+        writer.write(json_lines.encode(request))
         line = await reader.readline()
     if not line:
         raise errors.ImageError("the host's process for images ended without an answer")
-    answer = json.loads(line)
+    answer = json_lines.decode(line)
     if "error" in answer:
         kind = next((kind for kind in _KINDS if kind.__name__ == answer["kind"]), errors.ImageError)
         raise kind(answer["error"])

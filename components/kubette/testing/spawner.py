@@ -14,13 +14,12 @@ A request is one line of JSON with a `method` and its `params`. Lines with `outp
 import contextlib
 import io
 import itertools
-import json
 import os
 import re
 import select
 import socket
 import sys
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any, TextIO, cast
 
@@ -33,6 +32,7 @@ from kubette.library.cluster import Cluster
 from kubette.library.keeper.orders import Orders
 from kubette.library.programs import GRACE_S
 from kubette.machines import layout
+from kubette.stdx import json_lines
 from kubette.testing import report
 from kubette.tools import host_view
 from kubette.tools.chaos import names, targets
@@ -58,6 +58,28 @@ class Served(Cluster):
             self._output.write(f"The checkpoint's disks were booted, because {reason}.\n")
         return reason
 
+    @contextlib.contextmanager
+    def reporting_to(self, output: TextIO) -> Iterator[None]:
+        """Write the progress of operations to `output` during the block."""
+        self._output = output
+        try:
+            yield
+        finally:
+            self._output = None
+
+    def inherit(self, environment: Mapping[str, str]) -> None:
+        """Give the next programs the environment of the command that asks for them, instead of the spawner's."""
+        self._inherited = environment
+
+    def stop_all(self, grace_s: float = GRACE_S) -> None:
+        """Stop all programs, and forget them, so that no rollback starts one again."""
+        for started in self.started:
+            started.stop(grace_s)
+        self.close()
+        self.started.clear()
+        self._at_checkpoints.clear()
+        self._forget_clients()
+
 
 class _Client(io.TextIOBase):
     """The connection to one command. Text that is written to it appears on the command's standard error."""
@@ -66,16 +88,9 @@ class _Client(io.TextIOBase):
         self._connection = connection
 
     def write(self, text: str) -> int:
-        self.maybe_send(output=text)
+        # After Ctrl-C the command is gone, but its request is still finished.
+        json_lines.maybe_send(self._connection, {"output": text})
         return len(text)
-
-    def maybe_send(self, **message: object) -> bool:
-        """Send a message if the command is still there. After Ctrl-C it is gone, but its request is still finished."""
-        try:
-            self._connection.sendall(json.dumps(message).encode() + b"\n", socket.MSG_NOSIGNAL)
-        except OSError:
-            return False
-        return True
 
 
 class Spawner:
@@ -88,7 +103,7 @@ class Spawner:
         self._methods: dict[str, Callable[..., object]] = {
             "Spawn": self._spawn,
             "Stop": self._stop,
-            "StopAll": self._stop_all,
+            "StopAll": cluster.stop_all,
             "Checkpoint": lambda name: cluster.checkpoint(name).name,
             "Rollback": lambda name, reboot: cluster.rollback(name, reboot=reboot),
             "Report": lambda since: report.sections_since(cluster, since, since),
@@ -112,7 +127,7 @@ class Spawner:
             if set(ready) & set(until):
                 return
             if supervisor in ready:
-                self._stop_all(grace_s=0)
+                self._cluster.stop_all(grace_s=0)
                 if self._cluster.orders is None:
                     return
             elif ready:
@@ -126,29 +141,19 @@ class Spawner:
 
     def _answer(self, connection: socket.socket) -> None:
         connection.settimeout(CLIENT_TIMEOUT_S)
-        with connection, connection.makefile("rb") as lines:
-            try:
-                request = json.loads(lines.readline(REQUEST_BYTES_MAX))
-            except (OSError, ValueError):  # The command has ended before it asked.
-                return
-            client = _Client(connection)
-            self._cluster._output = cast(TextIO, client)
-            try:
-                result = self._methods[request["method"]](**request["params"])
-            except Exception as error:
-                explained = failure.explained(error, self._cluster.name)
-                client.maybe_send(error="\n".join([str(explained), *getattr(explained, "__notes__", ())]))
-                return
-            finally:
-                self._cluster._output = None
-            if not client.maybe_send(result=result) and request["method"] == "Spawn":
-                self._cluster.started[-1].stop()  # Nobody has learnt of it, so nobody would stop it.
+        undo = {"Spawn": lambda result: self._stop(result["name"])}
+        with connection, self._cluster.reporting_to(cast(TextIO, _Client(connection))):
+            json_lines.serve_call(connection, REQUEST_BYTES_MAX, self._methods, self._explain, undo)
+
+    def _explain(self, error: Exception) -> str:
+        explained = failure.explained(error, self._cluster.name)
+        return "\n".join([str(explained), *getattr(explained, "__notes__", ())])
 
     def _spawn(
         self, command: Sequence[str], name: str, environment: dict[str, str], **options: Any
     ) -> dict[str, object]:
         name = name or self._free_name(command[0])
-        self._cluster._inherited = environment
+        self._cluster.inherit(environment)
         started = self._cluster.spawn(*command, name=name, **options)
         self._names.add(name)
         return {"name": name, "target": started.target, "pid": started.process.pid, "log": str(started.log)}
@@ -167,14 +172,6 @@ class Spawner:
         for started in self._cluster.started:
             if started.target == names.PROGRAM + name:
                 started.stop()
-
-    def _stop_all(self, grace_s: float = GRACE_S) -> None:
-        for started in self._cluster.started:
-            started.stop(grace_s)
-        self._cluster.close()
-        self._cluster.started.clear()
-        self._cluster._at_checkpoints.clear()
-        self._cluster._forget_clients()
 
 
 def main(root: str, listener_fd: str) -> None:

@@ -1,6 +1,5 @@
 """The commands' side of a cluster's `spawner`. It imports little, because a test calls it after every case."""
 
-import json
 import os
 import socket
 import subprocess
@@ -12,6 +11,7 @@ from kubette.cluster import fault_journal
 from kubette.cluster.errors import CommandError
 from kubette.machines import layout
 from kubette.machines.isolation import apparmor
+from kubette.stdx import json_lines, unix_sockets
 
 _MODULE = "kubette.testing.spawner"
 
@@ -25,32 +25,28 @@ class Connection:
 
     def call(self, method: str, **params: object) -> Any:
         """Return the result, and print the progress. Each of the spawner's steps has a time limit, so this has none."""
-        with self._socket, self._socket.makefile("rb") as lines:
+        with self._socket:
             try:
-                self._socket.sendall(json.dumps({"method": method, "params": params}).encode() + b"\n")
-                for line in lines:
-                    message = json.loads(line)
+                json_lines.send(self._socket, {"method": method, "params": params})
+                while True:
+                    message = json_lines.receive(self._socket)
                     if "error" in message:
                         raise CommandError(message["error"])
                     if "result" in message:
                         return message["result"]
                     sys.stderr.write(message["output"])
             except ConnectionError:
-                pass  # It is reported like the end of the stream.
-        raise CommandError(
-            f'the process that holds the programs of cluster "{self._cluster_dir.root.name}" has ended: '
-            "the cluster went down, or the process was killed"
-        )
+                raise CommandError(
+                    f'the process that holds the programs of cluster "{self._cluster_dir.root.name}" has ended: '
+                    "the cluster went down, or the process was killed"
+                ) from None
 
 
 def connect(cluster_dir: layout.Layout) -> Connection | None:
     """Connect to the cluster's spawner, if it has one."""
-    connection = socket.socket(socket.AF_UNIX)
     try:
-        with layout.in_directory_of(_socket_path(cluster_dir)) as name:
-            connection.connect(name)
+        connection = unix_sockets.connect(_socket_path(cluster_dir))
     except (FileNotFoundError, NotADirectoryError, ConnectionRefusedError):
-        connection.close()
         return None
     return Connection(cluster_dir, connection)
 
@@ -82,12 +78,7 @@ def listen(cluster_dir: layout.Layout) -> socket.socket:
     """Return the socket for a new spawner. The cluster must have none."""
     path = _socket_path(cluster_dir)
     path.parent.mkdir(mode=0o700, exist_ok=True)
-    path.unlink(missing_ok=True)
-    listener = socket.socket(socket.AF_UNIX)
-    with layout.in_directory_of(path) as name:
-        listener.bind(name)
-    listener.listen()
-    return listener
+    return unix_sockets.listen(path)
 
 
 def _socket_path(cluster_dir: layout.Layout) -> Path:

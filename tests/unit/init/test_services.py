@@ -414,7 +414,7 @@ def test_a_malformed_request_gets_an_error_and_the_connection_stays(box):
         client.settimeout(TIMEOUT_S)
         client.connect(box.socket)
         for line, message in (
-            ("{", "is not JSON"),
+            ("{", "is not a JSON object"),
             ("{}", "has no id"),
             ('{"id": 1, "method": 2}', "Invalid arguments"),
             (call("Dance"), "Unknown method Dance."),

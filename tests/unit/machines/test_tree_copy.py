@@ -11,9 +11,9 @@ from typing import Any
 
 import pytest
 
-from kubette.machines import layout
 from kubette.machines.host import packed_tree, tree_copy
 from kubette.machines.host.tree_copy import TreeCopy
+from kubette.stdx import unix_sockets
 
 
 def described(root: Path) -> dict[str, Any]:
@@ -47,7 +47,7 @@ def test_modes_links_and_pipes_are_kept_and_no_link_is_followed(source: Path, tm
     (source / "outside").symlink_to(tmp_path)
     os.mkfifo(source / "pipe")
     expected = described(source)
-    with socket.socket(socket.AF_UNIX) as listener, layout.in_directory_of(source / "socket") as name:
+    with socket.socket(socket.AF_UNIX) as listener, unix_sockets.in_directory_of(source / "socket") as name:
         listener.bind(name)
     TreeCopy(source, tmp_path / "copy").finish()
     assert described(tmp_path / "copy") == expected

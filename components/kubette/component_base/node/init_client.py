@@ -14,11 +14,10 @@ The output of an attached unit is not buffered here. It is read only as fast as 
 import asyncio
 import base64
 import contextlib
-import json
 from collections.abc import AsyncIterator
 from typing import Any
 
-from kubette.stdx import tasks
+from kubette.stdx import json_lines, tasks
 
 SOCKET_PATH = "/run/systemd/private"
 # A line carries at most one unit's properties or one chunk of output.
@@ -75,7 +74,7 @@ class Connection:
         answer: asyncio.Future[Any] = asyncio.get_running_loop().create_future()
         self._calls[call_id] = answer
         try:
-            self._writer.write(json.dumps({"id": call_id, "method": method, "params": params}).encode() + b"\n")
+            self._writer.write(json_lines.encode({"id": call_id, "method": method, "params": params}))
             async with asyncio.timeout(timeout_s):
                 await self._writer.drain()
                 return await answer
@@ -101,7 +100,7 @@ class Connection:
     async def _read(self) -> None:
         try:
             while line := await self._reader.readline():
-                self._deliver(json.loads(line))
+                self._deliver(json_lines.decode(line))
                 while self._is_paced and self._events.qsize() >= PACED_EVENTS_MAX:
                     self._event_taken.clear()
                     await self._event_taken.wait()

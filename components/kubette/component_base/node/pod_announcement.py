@@ -8,9 +8,10 @@ not listening, the runtime does not wait. The request is one JSON line, `{"pod":
 
 import asyncio
 import contextlib
-import json
 import socket
 from collections.abc import AsyncIterator, Awaitable, Callable
+
+from kubette.stdx import json_lines
 
 _ADDRESS = "\0kubette-network-agent"
 _TIMEOUT_S = 2.0  # After this time the pod starts anyway.
@@ -29,7 +30,7 @@ async def announce(pod: str, address: str) -> None:
         async with asyncio.timeout(_TIMEOUT_S):
             reader, writer = await asyncio.open_unix_connection(sock=sock)
             try:
-                writer.write(json.dumps({"pod": pod, "address": address}).encode() + b"\n")
+                writer.write(json_lines.encode({"pod": pod, "address": address}))
                 await reader.readline()
             finally:
                 writer.close()
@@ -42,7 +43,7 @@ async def listening(announced: Callable[[str, str], Awaitable[None]]) -> AsyncIt
     async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         try:
             async with asyncio.timeout(_TIMEOUT_S):
-                message = json.loads(await reader.readline())
+                message = json_lines.decode(await reader.readline())
                 await announced(str(message["pod"]), str(message["address"]))
                 writer.write(b"\n")
         except (OSError, TimeoutError, ValueError, LookupError, TypeError):

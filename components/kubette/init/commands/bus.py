@@ -3,9 +3,10 @@
 The calls block, because a command has nothing else to do and starts faster without asyncio.
 """
 
-import json
 import socket
 from typing import Any
+
+from kubette.stdx import json_lines
 
 SOCKET_PATH = "/run/systemd/private"
 
@@ -32,20 +33,16 @@ class Bus:
             self._socket.connect(path)
         except OSError as error:
             raise NotBooted(str(error)) from None
-        self._lines = self._socket.makefile("rb")
         self._id = 0
 
     def call(self, method: str, **params: Any) -> Any:
         """Call a method and return its result. Raises BusError if init refuses, and NotBooted if it has gone away."""
         self._id += 1
         try:
-            self._socket.sendall(json.dumps({"id": self._id, "method": method, "params": params}).encode() + b"\n")
-            line = self._lines.readline()
+            json_lines.send(self._socket, {"id": self._id, "method": method, "params": params})
+            answer = json_lines.receive(self._socket)
         except OSError as error:
             raise NotBooted(str(error)) from None
-        if not line:
-            raise NotBooted("the connection was closed")
-        answer = json.loads(line)
         if "error" in answer:
             raise BusError(answer["error"]["name"], answer["error"]["message"])
         return answer["result"]

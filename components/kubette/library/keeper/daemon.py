@@ -27,7 +27,7 @@ from kubette.library.keeper import booting, prepared, runs
 from kubette.machines import layout
 from kubette.machines.isolation import namespaces
 from kubette.machines.supervision import warm
-from kubette.stdx import forking
+from kubette.stdx import forking, json_lines
 
 ORDER_BYTES_MAX = 1 << 16
 _EXPLAINED = (ClusterError, OSError)
@@ -64,7 +64,7 @@ class Daemon:
             forking.close_all_but({0, 1, 2, answer_fd})
             outcome = self._outcome(order)
             with contextlib.suppress(BrokenPipeError):
-                os.write(answer_fd, json.dumps(outcome).encode() + b"\n")
+                os.write(answer_fd, json_lines.encode(outcome))
             if order["do"] == "remove" and outcome is None:
                 booting.remove(layout.of(order["name"]))  # its ports are free, and no test need wait for the disk
 

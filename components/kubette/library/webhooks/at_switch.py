@@ -11,7 +11,7 @@ from kubette.cluster.access import cluster_network
 from kubette.cluster.errors import ClusterError
 from kubette.cluster.progress import Progress
 from kubette.machines import layout
-from kubette.stdx import ip_family
+from kubette.stdx import ip_family, unix_sockets
 
 BACKLOG = 1024
 TIMEOUT_S = 60.0
@@ -20,7 +20,7 @@ TIMEOUT_S = 60.0
 def listen(cluster_dir: layout.Layout, address: str, port: int, handover: Path, _: Progress) -> None:
     """Open a listening socket, and send it to the Unix socket `handover`."""
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as caller:
-        with layout.in_directory_of(handover) as name:
+        with unix_sockets.in_directory_of(handover) as name:
             caller.connect(name)
         cluster_network.enter(cluster_dir)
         try:

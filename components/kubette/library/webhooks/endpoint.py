@@ -14,7 +14,7 @@ from kubette.library import worker
 from kubette.library.webhooks import at_switch
 from kubette.machines import layout
 from kubette.machines.host import ownership
-from kubette.stdx import files, ip_family
+from kubette.stdx import files, ip_family, unix_sockets
 from kubette.tools import host_view
 
 FIRST_PORT = 19443  # This is below the node ports, and below those that the kernel gives to clients.
@@ -80,7 +80,7 @@ class Endpoint:
         """Open the socket in a worker, because only a single-threaded process can enter the cluster's network."""
         path = self.directory / "handover.sock"
         with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as handover:
-            with layout.in_directory_of(path) as name:
+            with unix_sockets.in_directory_of(path) as name:
                 handover.bind(name)
             try:
                 job = functools.partial(at_switch.listen, self.cluster_dir, self.address, self.port, path)

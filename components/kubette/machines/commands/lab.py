@@ -1,9 +1,10 @@
 """`kubette` on a machine. It sends its arguments to the host, which serves only a few verbs of `kubette lab`."""
 
-import json
 import shutil
 import socket
 import sys
+
+from kubette.stdx import json_lines
 
 SOCKET = "/run/kubette/lab.sock"
 
@@ -13,8 +14,8 @@ def main(words: list[str]) -> int:
     try:
         with socket.socket(socket.AF_UNIX) as connection:
             connection.connect(SOCKET)
-            connection.sendall(json.dumps({"words": words, "columns": columns}).encode() + b"\n")
-            for response in map(json.loads, connection.makefile("rb")):
+            json_lines.send(connection, {"words": words, "columns": columns})
+            for response in map(json_lines.decode, connection.makefile("rb")):
                 print(response.get("output", ""), end="", flush=True)
                 print(response.get("errors", ""), end="", file=sys.stderr, flush=True)
                 if "code" in response:

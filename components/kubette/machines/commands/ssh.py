@@ -5,7 +5,6 @@ ports here.
 """
 
 import contextlib
-import json
 import os
 import pwd
 import signal
@@ -15,7 +14,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from kubette.stdx import ip_family
+from kubette.stdx import ip_family, json_lines
 
 SOCKET = "/run/kubette/ssh.sock"
 FAILED = 255
@@ -133,11 +132,12 @@ def run(destination: Destination, environment: Mapping[str, str]) -> int:
             "term": environment.get("TERM", "dumb"),
             "terminal": terminal,
         }
-        socket.send_fds(connection, [json.dumps(request).encode()], [stdin, 1, 2])
+        socket.send_fds(connection, [json_lines.encode(request)], [stdin, 1, 2])
         signal.signal(signal.SIGWINCH, lambda *_: connection.send(b"w"))
-        with connection.makefile("rb") as answers:
-            line = answers.readline()
-    answer = json.loads(line) if line else {"error": "closed"}
+        try:
+            answer = json_lines.receive(connection)
+        except ConnectionError:
+            answer = {"error": "closed"}
     match answer.get("error"):
         case "resolve":
             return _fail(f"ssh: Could not resolve hostname {destination.host}: Name or service not known")

@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from kubette.machines import layout, spec
-from kubette.stdx import bell, clock_setting, files, system_errors, tracer_client
+from kubette.stdx import bell, clock_setting, files, system_errors, tracer_client, unix_sockets
 from kubette.stdx.clock import BELL, FORGET_BELL, SETTING, SYSTEM_CLOCK
 from kubette.stdx.clock_setting import UNSET, Setting
 
@@ -131,14 +131,7 @@ def follower_socket(cluster_dir: layout.Layout, name: str) -> Path:
 def listen_as_follower(path: Path) -> socket.socket:
     """Create a tracer's socket. Raises OSError."""
     path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
-    path.unlink(missing_ok=True)
-    with contextlib.ExitStack() as on_failure, layout.in_directory_of(path) as name:
-        listener = on_failure.enter_context(tracer_client.new_socket())
-        listener.bind(name)
-        path.chmod(0o600)
-        listener.listen()
-        on_failure.pop_all()
-    return listener
+    return unix_sockets.listen(path, socket.SOCK_SEQPACKET)
 
 
 def tell_followers(cluster_dir: layout.Layout, step_s: float = 0.0, name: str = "*") -> set[int]:
@@ -152,7 +145,7 @@ def ask_tracers(cluster_dir: layout.Layout, step_s: float = 0.0, name: str = "*"
     pattern = follower_socket(cluster_dir, name)
     for path in sorted(pattern.parent.glob(pattern.name)):
         try:
-            with layout.in_directory_of(path) as short_name, tracer_client.connect(short_name) as connection:
+            with unix_sockets.in_directory_of(path) as short_name, tracer_client.connect(short_name) as connection:
                 response = tracer_client.ask(connection, tracer_client.MOVED, step_s)
         except OSError as error:  # Its process may have been killed or stopped.
             programs.silent_tracers[path.stem] = system_errors.of_transfer(error)

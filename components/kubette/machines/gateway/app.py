@@ -14,7 +14,6 @@ import concurrent.futures
 import contextlib
 import dataclasses
 import itertools
-import json
 import os
 import resource
 import signal
@@ -34,7 +33,7 @@ from kubette.machines.gateway.node_health import NodeHealth
 from kubette.machines.gateway.service_balancers import bindings
 from kubette.machines.isolation import namespaces
 from kubette.machines.statuses import GatewayStatus, PortStatus
-from kubette.stdx import nftables, tasks, tcp_keepalive
+from kubette.stdx import json_lines, nftables, tasks, tcp_keepalive
 
 if TYPE_CHECKING:
     from kubette.machines.gateway.api_session import ApiSession
@@ -177,7 +176,7 @@ class Gateway:
 
     async def _listen_to_supervisor(self, reader: asyncio.StreamReader, stop: asyncio.Event) -> None:
         while line := await reader.readline():
-            message = json.loads(line)
+            message = json_lines.decode(line)
             if "cluster" in message:
                 self._set_cluster(observed.cluster(spec.from_json(message["cluster"]), self._layout.machine_root))
             if "pids" in message:
@@ -235,7 +234,7 @@ class Gateway:
             cluster = observed.cluster(self._cluster, self._layout.machine_root)
             if observed.differ(cluster, self._cluster):
                 self._set_cluster(cluster)
-                self._writer.write(json.dumps(MACHINES_CHANGED).encode() + b"\n")
+                self._writer.write(json_lines.encode(MACHINES_CHANGED))
             before = seen
             seen = _changed_at(self._admin)
             if seen != before:
@@ -297,4 +296,4 @@ class Gateway:
                 status["nodePorts"].append(port)
         if self._session is not None:
             self._session.service_controller.tell_ports(status["ports"])
-        self._writer.write(json.dumps(status).encode() + b"\n")
+        self._writer.write(json_lines.encode(status))

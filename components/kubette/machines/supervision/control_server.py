@@ -4,7 +4,6 @@ Each line is one JSON object. A request is `{"id", "method", "params"}`. Its res
 `{"id", "error": {"name", "message"}}`, and may come long after those to later requests.
 """
 
-import json
 import socket
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
@@ -16,6 +15,7 @@ from kubette.machines.supervision import (
     supervisor_sockets,
 )
 from kubette.machines.supervision.event_loop import EventLoop
+from kubette.stdx import json_lines
 
 REQUEST_BYTES_MAX = 64 << 10
 CONNECTIONS_MAX = 64
@@ -98,7 +98,7 @@ class ControlServer:
     def _handle(self, connection: Connection, line: bytes) -> None:
         call = Call(connection, None)
         try:
-            request = json.loads(line)
+            request = json_lines.decode(line)
             call.id = request.get("id")
             self._dispatch(request.get("method"), call, request.get("params") or Params())
         except (ControlError, spec.SpecError) as error:

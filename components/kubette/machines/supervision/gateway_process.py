@@ -1,6 +1,5 @@
 """The gateway as its supervisor sees it: a child that gets one JSON message per line, and reports in the same way."""
 
-import json
 import signal
 import socket
 from collections.abc import Callable, Mapping
@@ -14,7 +13,7 @@ from kubette.machines.supervision import (
     supervisor_sockets,
 )
 from kubette.machines.supervision.event_loop import EventLoop
-from kubette.stdx import forking
+from kubette.stdx import forking, json_lines
 
 
 class GatewayProcess:
@@ -69,7 +68,7 @@ class GatewayProcess:
         self._reports += data
         *lines, self._reports = self._reports.split(b"\n")
         for line in lines:
-            report = json.loads(line)
+            report = json_lines.decode(line)
             if report == gateway.MACHINES_CHANGED:
                 self._on_machines_changed()
             else:

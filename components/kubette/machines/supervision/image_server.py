@@ -6,7 +6,6 @@ So a pull has the host's network, proxies and logins, which no machine sees, and
 import contextlib
 import functools
 import ipaddress
-import json
 import os
 import signal
 import socket
@@ -20,7 +19,7 @@ from kubette.machines.isolation import namespaces
 from kubette.machines.supervision import image_users
 from kubette.oci import archive, errors, hosts, network, pull, reference, registry, store, transport
 from kubette.oci.credentials import Credentials
-from kubette.stdx import ip_family, peers, system_errors
+from kubette.stdx import ip_family, json_lines, peers, system_errors
 from kubette.stdx.ip_family import IPV4, Family
 
 REQUEST_BYTES_MAX = 4 << 20
@@ -30,11 +29,10 @@ SWEEP_WAIT_S = 1.0  # A kubelet checks the disk after each removal, but a sweep 
 def answer(connection: socket.socket, cluster_dir: layout.Layout, cluster: spec.Cluster) -> None:
     """Serve one request. This needs a process of its own, because it exits when the client goes away."""
     signal.signal(signal.SIGPIPE, signal.SIG_IGN)
-    with connection.makefile("rb") as lines:
-        request = json.loads(lines.readline(REQUEST_BYTES_MAX))
+    request = json_lines.receive(connection, REQUEST_BYTES_MAX)
     connection.settimeout(None)
     if request["method"] == "why_stand_in":
-        connection.sendall(json.dumps({"reason": _why_stand_in(cluster_dir, cluster, request)}).encode() + b"\n")
+        json_lines.send(connection, {"reason": _why_stand_in(cluster_dir, cluster, request)})
         return
     answered = threading.Event()
     threading.Thread(target=_end_with_client, args=(connection, answered), daemon=True).start()
@@ -49,7 +47,7 @@ def answer(connection: socket.socket, cluster_dir: layout.Layout, cluster: spec.
     answered.set()
     with futures.ThreadPoolExecutor(1) as afterwards:
         futures.wait([afterwards.submit(kept.sync if is_adding else kept.sweep)], 0 if is_adding else SWEEP_WAIT_S)
-        connection.sendall(json.dumps(result).encode() + b"\n")
+        json_lines.send(connection, result)
 
 
 def _store_of(cluster_dir: layout.Layout) -> store.Store:

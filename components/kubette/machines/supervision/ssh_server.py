@@ -6,8 +6,6 @@ with the command's exit status. No key is needed, because root on one machine of
 the others. Machines that are powered off or in another cluster cannot be reached.
 """
 
-import contextlib
-import json
 import os
 import select
 import signal
@@ -18,7 +16,7 @@ from pathlib import Path
 from kubette.kernel import descriptors
 from kubette.machines.isolation import enter, namespaces
 from kubette.machines.sshd import settings
-from kubette.stdx import forking
+from kubette.stdx import forking, json_lines
 
 REQUEST_BYTES_MAX = 1 << 17
 STREAMS = 3
@@ -28,7 +26,7 @@ HUNG_UP = 255  # ssh's own exit status
 def answer(connection: socket.socket, init_pid: Callable[[str], int]) -> None:
     """Serve one client. `init_pid` returns 0 for a machine that is off, and raises LookupError for an unknown one."""
     text, descriptors, _, _ = socket.recv_fds(connection, REQUEST_BYTES_MAX, STREAMS)
-    request = json.loads(text)
+    request = json_lines.decode(text)
     name = str(request["machine"])
     command = [str(word) for word in request["command"]]
     term = str(request["term"])
@@ -37,25 +35,20 @@ def answer(connection: socket.socket, init_pid: Callable[[str], int]) -> None:
     try:
         pid = init_pid(name)
     except LookupError:
-        _say(connection, error="resolve")
+        json_lines.maybe_send(connection, {"error": "resolve"})
         return
     if not pid:
-        _say(connection, error="route")
+        json_lines.maybe_send(connection, {"error": "route"})
         return
     if refusal := settings.refusal(Path(f"/proc/{pid}/root"), str(request.get("user", "root"))):
-        _say(connection, error=refusal)
+        json_lines.maybe_send(connection, {"error": refusal})
         return
     terminal = bool(request["terminal"])
     child = forking.start(lambda: _enter(descriptors, pid, command, term, terminal), HUNG_UP)
     for descriptor in descriptors:
         os.close(descriptor)
     connection.settimeout(None)
-    _say(connection, code=_watch(child, connection))
-
-
-def _say(connection: socket.socket, **answer: object) -> None:
-    with contextlib.suppress(OSError):
-        connection.sendall(json.dumps(answer).encode() + b"\n")
+    json_lines.maybe_send(connection, {"code": _watch(child, connection)})
 
 
 def _enter(descriptors: list[int], pid: int, command: list[str], term: str, terminal: bool) -> int:

@@ -38,12 +38,12 @@ from kubette.machines.supervision import (
     supervisor_sockets,
     tracers,
 )
-from kubette.machines.supervision.control_server import CONNECTIONS_MAX, Call, ControlServer, Params
+from kubette.machines.supervision.control_server import Call, ControlServer, Params
 from kubette.machines.supervision.event_loop import EventLoop, Timer
 from kubette.machines.supervision.gateway_process import GatewayProcess
 from kubette.machines.supervision.power import State
 from kubette.machines.supervision.switch import Switch
-from kubette.stdx import package
+from kubette.stdx import package, unix_sockets
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 log = logs.logger(__name__)
@@ -176,13 +176,7 @@ class Supervisor:
                 cgroups.remove(self._cgroup)
 
     def _listen(self, path: Path, accept: Callable[[socket.socket], None]) -> socket.socket:
-        listener = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
-        # A supervisor that was killed has left its socket behind.
-        path.unlink(missing_ok=True)
-        with layout.in_directory_of(path) as name:
-            listener.bind(name)
-        path.chmod(0o600)
-        listener.listen(CONNECTIONS_MAX)
+        listener = unix_sockets.listen(path)
         listener.setblocking(False)
         self._loop.on_readable(listener.fileno(), lambda: accept(listener))
         return listener

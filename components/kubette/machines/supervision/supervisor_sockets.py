@@ -5,13 +5,12 @@ and nothing runs while no client is connected.
 """
 
 import contextlib
-import json
 import signal
 import socket
 from collections.abc import Callable, Mapping
 
 from kubette.machines.isolation import namespaces
-from kubette.stdx import forking
+from kubette.stdx import forking, json_lines
 
 REQUEST_TIMEOUT_S = 5.0
 SEND_TIMEOUT_S = 2.0
@@ -35,7 +34,7 @@ def send_line(sock: socket.socket, message: Mapping[str, object]) -> None:
     with contextlib.suppress(OSError):
         sock.settimeout(SEND_TIMEOUT_S)
         try:
-            sock.sendall(json.dumps(message).encode() + b"\n", socket.MSG_NOSIGNAL)
+            json_lines.send(sock, message)
         finally:
             sock.setblocking(False)
 

@@ -8,7 +8,6 @@ no component knows of faults, and none has a switch for them. On its socket a cl
 
 import contextlib
 import fcntl
-import json
 import os
 import select
 import shlex
@@ -30,7 +29,7 @@ from kubette.machines import client, layout, os_errors, spec
 from kubette.machines.disk import lost_writes
 from kubette.machines.isolation import namespaces
 from kubette.machines.supervision import daemon_log
-from kubette.stdx import forking, polling, system_errors
+from kubette.stdx import forking, json_lines, polling, system_errors, unix_sockets
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.tools import host_view
 from kubette.tools.chaos import (
@@ -131,22 +130,20 @@ class Daemon:
         self.write_healings()
 
     def answer(self, connection: socket.socket) -> None:
-        with connection, connection.makefile("rb") as lines:
-            try:
-                asked = json.loads(lines.readline(REQUEST_BYTES_MAX))
-                answer: dict[str, Any] = {"result": self._methods[asked["method"]](**asked["params"])}
-            except _TOLD as error:
-                answer = {"error": _explained(error, self._site.cluster_dir.root)}
-            except Exception as error:
-                with contextlib.suppress(OSError):  # The log may be on a full disk.
-                    traceback.print_exception(error)
-                answer = {"error": f"the chaos daemon failed: {error!r}; see {log_of(self._site.cluster_dir)}"}
-            try:
-                connection.sendall(json.dumps(answer).encode() + b"\n", socket.MSG_NOSIGNAL)
-            except OSError:  # After Ctrl-C the client does not know of the fault, so nobody would heal it.
-                if "result" in answer and asked["method"] == "Inject":
-                    with contextlib.suppress(*_TOLD):
-                        self._heal([record["id"] for record in answer["result"]])
+        with connection:
+            undo = {"Inject": self._heal_unclaimed}
+            json_lines.serve_call(connection, REQUEST_BYTES_MAX, self._methods, self._explain, undo)
+
+    def _explain(self, error: Exception) -> str:
+        if isinstance(error, _TOLD):
+            return _explained(error, self._site.cluster_dir.root)
+        with contextlib.suppress(OSError):  # The log may be on a full disk.
+            traceback.print_exception(error)
+        return f"the chaos daemon failed: {error!r}; see {log_of(self._site.cluster_dir)}"
+
+    def _heal_unclaimed(self, records: list[dict[str, Any]]) -> None:
+        with contextlib.suppress(*_TOLD):  # The fault stays listed, and the user's own healing reports the error.
+            self._heal([record["id"] for record in records])
 
     def _make(self, asked: request.Request) -> Fault:
         if asked.is_on_requests:
@@ -411,12 +408,7 @@ def _take_post(cluster_dir: layout.Layout) -> _Post | None:
     except BlockingIOError:
         os.close(lock)
         return None
-    listener = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
-    fault_journal.daemon_socket(cluster_dir).unlink(missing_ok=True)
-    with layout.in_directory_of(fault_journal.daemon_socket(cluster_dir)) as name:
-        listener.bind(name)
-    listener.listen()
-    return _Post(lock, listener)
+    return _Post(lock, unix_sockets.listen(fault_journal.daemon_socket(cluster_dir)))
 
 
 def _serve(cluster_dir: layout.Layout, supervisor_pid: int, supervisor: int, listener: socket.socket) -> NoReturn:

@@ -1,6 +1,5 @@
 """The client of a cluster's chaos daemon."""
 
-import json
 import socket
 import subprocess
 import sys
@@ -9,7 +8,7 @@ from typing import Any
 from kubette.cluster import fault_journal
 from kubette.machines import layout
 from kubette.machines.isolation import apparmor
-from kubette.stdx import polling
+from kubette.stdx import json_lines, polling, unix_sockets
 from kubette.tools.chaos.names import ChaosError
 
 START_TIMEOUT_S = 60.0
@@ -18,10 +17,10 @@ ANSWER_TIMEOUT_S = 600.0  # the daemon's own limits are lower
 
 def call(cluster_dir: layout.Layout, method: str, **params: Any) -> Any:
     """Call a method of the daemon, and start the daemon first if it does not run. Raises ChaosError."""
-    with _connect(cluster_dir) or _start_daemon(cluster_dir) as daemon, daemon.makefile("rb") as lines:
+    with _connect(cluster_dir) or _start_daemon(cluster_dir) as daemon:
         try:
-            daemon.sendall(json.dumps({"method": method, "params": params}).encode() + b"\n")
-            answer = json.loads(lines.readline())
+            json_lines.send(daemon, {"method": method, "params": params})
+            answer = json_lines.receive(daemon)
         except TimeoutError:
             raise ChaosError("the chaos daemon does not respond") from None
         except (OSError, ValueError):
@@ -42,12 +41,9 @@ def lapses(cluster_dir: layout.Layout) -> dict[str, str]:
 
 
 def _connect(cluster_dir: layout.Layout) -> socket.socket | None:
-    daemon = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
     try:
-        with layout.in_directory_of(fault_journal.daemon_socket(cluster_dir)) as name:
-            daemon.connect(name)
+        daemon = unix_sockets.connect(fault_journal.daemon_socket(cluster_dir))
     except OSError:
-        daemon.close()
         return None
     daemon.settimeout(ANSWER_TIMEOUT_S)
     return daemon

@@ -3,7 +3,7 @@
 import socket
 from pathlib import Path
 
-from kubette.machines import layout
+from kubette.stdx import unix_sockets
 from kubette.tools.chaos import names, targets
 
 
@@ -17,7 +17,7 @@ def hand_over(site: targets.Site, node: str, family: int, kind: int, handover: s
     with (
         targets.in_network(f"/proc/{pid}/ns/net", lambda: socket.socket(family, kind)) as opened,
         socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as caller,
-        layout.in_directory_of(Path(handover)) as name,
+        unix_sockets.in_directory_of(Path(handover)) as name,
     ):
         caller.connect(name)
         socket.send_fds(caller, [b"s"], [opened.fileno()])

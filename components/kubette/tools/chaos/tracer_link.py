@@ -5,10 +5,9 @@ import select
 import socket
 import threading
 
-from kubette.machines import layout
 from kubette.machines.disk import clocks
 from kubette.machines.tracing import disk_calls
-from kubette.stdx import tracer_client
+from kubette.stdx import tracer_client, unix_sockets
 from kubette.tools.chaos import names
 from kubette.tools.chaos.targets import Process, Site, started_at
 
@@ -61,7 +60,7 @@ class TracerLink:
         return f"a process on {self.init.machine} escapes the fault: {refusals[0]}" if refusals else ""
 
     def _connect(self) -> socket.socket:
-        with layout.in_directory_of(self._path) as name:
+        with unix_sockets.in_directory_of(self._path) as name:
             return tracer_client.connect(name)
 
     def _is_tracer_gone(self) -> bool:

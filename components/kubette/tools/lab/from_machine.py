@@ -9,7 +9,6 @@ The response is a JSON line for each piece of output, and a last one with the ex
 import contextlib
 import dataclasses
 import io
-import json
 import os
 import socket
 import sys
@@ -21,6 +20,7 @@ from kubette.cluster.errors import CommandError
 from kubette.cluster.progress import Progress
 from kubette.component_base.cli import flags, option
 from kubette.machines import layout
+from kubette.stdx import json_lines
 from kubette.tools.lab import attempt, exam_record, library, verbs
 from kubette.tools.lab.request import Request
 
@@ -88,7 +88,7 @@ def respond(cluster_dir: layout.Layout, line: bytes, send: _Send | None = None) 
 
 def _decoded(line: bytes) -> tuple[list[str], int]:
     try:
-        request = json.loads(line)
+        request = json_lines.decode(line)
         return [str(word) for word in request["words"]], max(0, int(request["columns"]))
     except (ValueError, TypeError, KeyError):
         raise CommandError("the request is malformed or too long") from None
@@ -139,8 +139,7 @@ def main(name: str) -> None:
 
         def send(message: dict[str, object]) -> None:
             # After a Ctrl-C, nobody waits for the response, but a switch must not stop halfway.
-            with contextlib.suppress(OSError):
-                connection.sendall(json.dumps(message).encode() + b"\n")
+            json_lines.maybe_send(connection, message)
 
         send(respond(layout.of(name), line, send))
 
