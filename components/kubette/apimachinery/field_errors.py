@@ -10,6 +10,7 @@ from typing import Any, TypeVar
 
 from kubette.apimachinery import go_values
 from kubette.apimachinery.go_values import quoted
+from kubette.stdx import go_escapes
 
 _Value = TypeVar("_Value")
 
@@ -30,17 +31,13 @@ _VALUE_OMITTED = frozenset({"Required value", "Forbidden", "Too long", "Internal
 IMMUTABLE = "field is immutable"
 # A placeholder for a value that should not be printed.
 OMITTED = object()
-# Go's JSON encoder escapes these characters to protect browsers.
-_ESCAPED = {ord(char): f"\\u{ord(char):04x}" for char in "<>&"}
 
 
 class Struct(dict[str, Any]):
     """A Go struct without a JSON form of its own. It is printed with Go's field names, in their declared order."""
 
     def text(self, indent: int | None = None) -> str:
-        return json.dumps(self, ensure_ascii=False, indent=indent, separators=(",", ": " if indent else ":")).translate(
-            _ESCAPED
-        )
+        return go_escapes.marshal(self, indent)
 
 
 def show(value: object) -> str:
@@ -51,7 +48,7 @@ def show(value: object) -> str:
         return value.text()
     if isinstance(value, float):
         return str(int(value)) if value.is_integer() and abs(value) < 2**63 else go_values.text(value)
-    return json.dumps(_ordered(value), ensure_ascii=False, separators=(",", ":"))
+    return go_escapes.marshal(_ordered(value))
 
 
 def _ordered(value: object) -> object:

@@ -1,7 +1,9 @@
-"""Pure: the syntax errors that Go's encoding/json reports, and the way in which it escapes strings."""
+"""Pure: the syntax errors that Go's encoding/json reports, and the strings that it would spell differently."""
 
 import json
 import re
+
+from kubette.stdx import go_escapes
 
 _SPACE = re.compile(r"[ \t\r\n]*")
 _NUMBER = re.compile(r"-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?")
@@ -9,7 +11,6 @@ _NUMBER_BEGUN = re.compile(r"-?(?:0|[1-9]\d*)?(?:\.\d*)?(?:[eE][+-]?\d*)?")
 _LITERALS = {"t": "true", "f": "false", "n": "null"}
 END = "unexpected end of JSON input"
 _STRING = re.compile(r'"(?:[^"\\]++|\\.)*+"')
-_ESCAPED_FOR_HTML = {ord(char): f"\\u{ord(char):04x}" for char in "<>&\u2028\u2029"}
 
 
 class _Fault(Exception):
@@ -20,7 +21,7 @@ def spelt_differently(text: str) -> set[str]:
     """Return the strings of a valid JSON text that it never escapes as Go would."""
     literals = set(_STRING.findall(text))
     values = {json.loads(literal) for literal in literals}
-    return {one for one in values if json.dumps(one, ensure_ascii=False).translate(_ESCAPED_FOR_HTML) not in literals}
+    return {one for one in values if go_escapes.marshal(one) not in literals}
 
 
 def fault(text: str) -> str:

@@ -16,7 +16,7 @@ import orjson
 
 from kubette.apimachinery import go_time, protobuf, repeated_parts
 from kubette.apimachinery.objects import Object
-from kubette.stdx import varints
+from kubette.stdx import go_escapes, varints
 
 Writer = Callable[[Any], bytes]
 
@@ -24,7 +24,6 @@ Writer = Callable[[Any], bytes]
 _VARINT = 0
 _FIXED64 = 1
 _SIZED = 2
-_GO_ESCAPES = tuple((char.encode(), b"\\u%04x" % ord(char)) for char in "<>&\u2028\u2029")
 _ONE_BYTE = varints.ONE_BYTE
 # A workload's pods share these messages. Their containers and volumes differ, in the name of the token's volume.
 _OFTEN_THE_SAME = frozenset(
@@ -218,10 +217,8 @@ def _json(value: object) -> bytes:
 
 def _raw_extension(value: object) -> bytes:
     """Encode JSON exactly as Go does, because controllers compare a ControllerRevision's data byte by byte."""
-    text = orjson.dumps(value)
-    for plain, escaped in _GO_ESCAPES:
-        text = text.replace(plain, escaped)
-    return _sized(1, text)
+    text = go_escapes.escaped(orjson.dumps(value).decode())
+    return _sized(1, text.encode())
 
 
 def _schema(number: int, schema: Object) -> bytes:

@@ -4,7 +4,6 @@ A kind that a format cannot show is an error, as upstream ("table not supported 
 """
 
 import base64
-import json
 import string
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
@@ -15,6 +14,7 @@ from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcd_api.key_ranges import prefix_end as prefix_end
 from kubette.etcdctl import golang
 from kubette.etcdctl.errors import CommandError, Exit
+from kubette.stdx import go_escapes
 
 FORMATS = ("simple", "json", "table", "fields", "protobuf")
 OPEN_END = b"\0"  # a range_end: everything from the key on
@@ -519,10 +519,7 @@ _FIELDS: dict[str, Callable[[Answer], list[str | bytes]]] = {
 
 def _json(answer: Answer) -> bytes:
     document = _JSON[answer.kind](answer) if answer.kind in _JSON else message_json(answer.message)
-    text = json.dumps(document, separators=(",", ":"), ensure_ascii=False)
-    for char in "<>&\u2028\u2029":
-        text = text.replace(char, f"\\u{ord(char):04x}")
-    return text.encode() + b"\n"
+    return go_escapes.marshal(document).encode() + b"\n"
 
 
 def message_json(message: Any, newer: bool = False) -> dict[str, Any]:

@@ -10,6 +10,7 @@ from typing import Any
 from kubette.api import kinds, releases
 from kubette.component_base import feature_gates
 from kubette.machines import spec
+from kubette.stdx import go_booleans
 
 # These were stable and removed before the table of gates begins.
 _EARLY_GATES = (
@@ -88,7 +89,7 @@ def _kept(switches: object, warning_for: Callable[[str, int], str], minor: int, 
 
     def is_kept(switch: str) -> bool:
         name, _, value = switch.strip().partition("=")
-        warning = warning_for(name, minor) if value.lower() in ("", "true") else ""
+        warning = warning_for(name, minor) if go_booleans.of_flag(value) else ""
         if warning:
             found.append(warning)
         return not warning

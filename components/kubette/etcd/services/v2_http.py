@@ -17,6 +17,7 @@ from kubette.etcd.state.v2_store import (
 )
 from kubette.etcd_api.errors import RpcError
 from kubette.etcd_api.metadata_pb2 import Request as V2Request
+from kubette.stdx import go_escapes
 
 JSON = {"Content-Type": "application/json"}
 _STATUS = {
@@ -43,11 +44,8 @@ async def ask(server: Server, message: V2Request) -> dict[str, Any]:
 
 
 def line(document: object) -> bytes:
-    """Encode a line of JSON like Go, which escapes three characters to make it safe in HTML."""
-    text = json.dumps(document, separators=(",", ":"), ensure_ascii=False)
-    for character in "<>&":
-        text = text.replace(character, f"\\u{ord(character):04x}")
-    return text.encode(errors="surrogateescape") + b"\n"
+    """Encode a line of JSON as Go does."""
+    return go_escapes.marshal(document).encode(errors="surrogateescape") + b"\n"
 
 
 def answer(status: int, document: object, newline: bool = True) -> Response:

@@ -26,12 +26,11 @@ from kubette.etcd.state.v2_store import (
     clean,
 )
 from kubette.etcd_api.metadata_pb2 import Request as V2Request
+from kubette.stdx import go_booleans
 from kubette.stdx.tasks import Scope
 
 PREFIX = "/v2/keys"
 _METHODS = ("HEAD", "GET", "PUT", "POST", "DELETE")
-_TRUE = ("1", "t", "T", "TRUE", "true", "True")
-_FALSE = ("0", "f", "F", "FALSE", "false", "False")
 _SETTERS = ("set", "compareAndSwap", "create", "update")
 
 
@@ -86,7 +85,7 @@ class V2Keys:
             raise
         self._seconds.observe(self._server.clock.monotonic() - began, method)
         event = answer["event"]
-        if form.get("noValueOnSuccess") in _TRUE and event["action"] in _SETTERS:
+        if go_booleans.WORDS.get(form.get("noValueOnSuccess", "")) and event["action"] in _SETTERS:
             event = {"action": event["action"]}
         body = line(_trimmed(event))
         return Response(201 if answer["created"] else 200, body, self._headers(answer["index"]))
@@ -208,10 +207,10 @@ def _key(request: Request) -> str:
 
 
 def _flag(form: Mapping[str, str], name: str, complaint: str = "") -> bool:
-    text = form.get(name)
-    if text is not None and text not in _TRUE + _FALSE:
+    text = form.get(name, "false")
+    if text not in go_booleans.WORDS:
         raise V2Error(INVALID_FIELD, complaint or f'invalid value for "{name}"')
-    return text in _TRUE
+    return go_booleans.WORDS[text]
 
 
 def _number(form: Mapping[str, str], name: str, code: int) -> int:

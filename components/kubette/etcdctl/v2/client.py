@@ -59,14 +59,6 @@ def fail(error: ApiError | str, code: int = SERVER_ERROR) -> NoReturn:
     raise FailureError(f"Error:  {error}{more}", code)
 
 
-def golang_json(document: Any) -> str:
-    """Encode a document as Go's encoding/json does, with HTML characters escaped."""
-    text = json.dumps(document, separators=(",", ":"), ensure_ascii=False)
-    for char in "<>&":
-        text = text.replace(char, f"\\u{ord(char):04x}")
-    return text
-
-
 @dataclass(slots=True)
 class Answer:
     """An HTTP response. `document` is the parsed body, or None if the body is not JSON."""

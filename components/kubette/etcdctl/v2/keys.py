@@ -9,9 +9,10 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from kubette.etcdctl import exec_command
-from kubette.etcdctl.v2.client import BAD_ARGS, ApiError, FailureError, fail, golang_json
+from kubette.etcdctl.v2.client import BAD_ARGS, ApiError, FailureError, fail
 from kubette.etcdctl.v2.command_line import Command, Flag
 from kubette.etcdctl.v2.run import Run
+from kubette.stdx import go_escapes
 
 
 def show(run: Run, response: dict[str, Any]) -> None:
@@ -38,7 +39,7 @@ def show(run: Run, response: dict[str, Any]) -> None:
         sys.stdout.flush()
     elif run.output == "json":
         print(
-            golang_json(
+            go_escapes.marshal(
                 {
                     "action": response["action"],
                     "node": _node(node),

@@ -5,7 +5,7 @@ import contextlib
 from aiohttp import web
 from aiohttp.typedefs import Handler
 
-from kubette.apimachinery import timestamps
+from kubette.apimachinery import request_info, timestamps
 from kubette.client.rest import Client
 from kubette.component_base.crypto import tls
 from kubette.component_base.http import http_server
@@ -57,7 +57,8 @@ async def _logs(request: web.Request, pods: Pods) -> web.StreamResponse:
     pod, book, settings = found
     try:
         options = log_options(request.query)
-        container_id = log_container(pod, request.match_info["container"], request.query.get("previous") == "true")
+        is_previous = request_info.is_true(request.query.get("previous"))
+        container_id = log_container(pod, request.match_info["container"], is_previous)
     except ValueError as error:
         return web.Response(status=400, text=f"{error}\n")
     response = web.StreamResponse(headers={"Content-Type": "text/plain"})

@@ -15,7 +15,7 @@ from urllib.parse import quote
 import orjson
 from aiohttp import web
 
-from kubette.apimachinery import k8s, timestamps
+from kubette.apimachinery import k8s, request_info, timestamps
 from kubette.client.rest import Client
 from kubette.component_base import logs
 from kubette.component_base.crypto import tls, tls_clients
@@ -147,7 +147,7 @@ class KubeletServer:
         return _pod_list(items)
 
     async def summary(self, request: web.Request) -> web.Response:
-        is_short = _flag(request.query.get("only_cpu_and_memory"))
+        is_short = request_info.is_true(request.query.get("only_cpu_and_memory"))
         found = await self._statistics.summary(is_short)
         for entry in () if is_short else found["pods"]:
             uid = entry["podRef"]["uid"]
@@ -203,7 +203,9 @@ class KubeletServer:
             return web.Response(status=404, text=f'container "{container}" not found in pod "{name}"\n')
         try:
             options = log_options(request.query)
-            container_id = log_container(self._agent.shown(pod), container, _flag(request.query.get("previous")))
+            container_id = log_container(
+                self._agent.shown(pod), container, request_info.is_true(request.query.get("previous"))
+            )
             path = (await self._cri.container_status(container_id)).log_path
         except ValueError as error:
             return web.Response(status=400, text=f"{error}\n")
@@ -358,14 +360,9 @@ def log_container(pod: k8s.Pod, container: str, previous: bool) -> str:
     return str(chosen).removeprefix(container_statuses.RUNTIME_PREFIX)
 
 
-def _flag(text: str | None) -> bool:
-    """Parse a boolean parameter as the API's conversion does: it is true unless it is absent, "false" or "0"."""
-    return text is not None and text.lower() not in ("false", "0")
-
-
 def _streams(query: Mapping[str, str]) -> dict[str, bool]:
     names = {"stdin": "input", "stdout": "output", "stderr": "error", "tty": "tty"}
-    return {ours: _flag(query.get(theirs)) for ours, theirs in names.items()}
+    return {ours: request_info.is_true(query.get(theirs)) for ours, theirs in names.items()}
 
 
 def log_options(query: Mapping[str, str]) -> log_reader.Options:
@@ -383,10 +380,10 @@ def log_options(query: Mapping[str, str]) -> log_reader.Options:
         since = timestamps.parse_time(query["sinceTime"])
     stream = query.get("stream", "All").lower()
     return log_reader.Options(
-        follow=_flag(query.get("follow")),
+        follow=request_info.is_true(query.get("follow")),
         tail=numbers["tailLines"],
         since=since,
-        timestamps=_flag(query.get("timestamps")),
+        timestamps=request_info.is_true(query.get("timestamps")),
         limit_bytes=numbers["limitBytes"],
         stream="" if stream == "all" else stream,
     )

@@ -14,7 +14,7 @@ import aiohttp
 import orjson
 from aiohttp import web
 
-from kubette.apimachinery import status
+from kubette.apimachinery import request_info, status
 from kubette.client.transport import TransportError
 from kubette.component_base.http import http_server
 from kubette.kubeadm.certificates import kubeconfigs, pki
@@ -74,7 +74,7 @@ async def _answer(past: Past, request: web.BaseRequest) -> web.StreamResponse:
     if target is None or target.subresource not in ("", "status"):
         raise status.bad_request(f"{path} is not stored in etcd, and has no history")
     accept = ",".join(one for one in accept.split(",") if "application/json" in one)
-    if params.get("watch") in ("true", "1"):
+    if request_info.is_true(params.get("watch")):
         return await _replay(past, request, target, params, accept)
     if target.name:
         answer = await past.member(target.collection, target.group_resource, target.name, params, accept)

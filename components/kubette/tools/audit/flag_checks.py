@@ -4,11 +4,11 @@ import re
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 
+from kubette.stdx import go_booleans
 from kubette.tools.audit import settings
 from kubette.tools.audit.check import Look, Shortfall
 from kubette.tools.audit.facts import API_SERVER, ETCD, KUBELET, Facts, Machine, Process
 
-_TRUE = ("1", "t", "true")
 _STRONG_CIPHER = re.compile(r"TLS_(ECDHE_(ECDSA|RSA)_WITH_)?(AES_\d+_GCM_SHA\d+|CHACHA20_POLY1305(_SHA256)?)")
 _ENCRYPTING = ("aescbc", "kms", "secretbox")
 
@@ -31,7 +31,7 @@ def _items(value: str) -> list[str]:
 
 def switch(flag: str, wanted: bool, *, default: bool) -> Wish:
     return Wish(
-        flag, lambda value: (value.lower() in _TRUE if value else default) == wanted, lambda _: str(wanted).lower()
+        flag, lambda value: go_booleans.of_flag(value or None, default) == wanted, lambda _: str(wanted).lower()
     )
 
 

@@ -13,7 +13,7 @@ from collections.abc import Iterable, Sequence
 from shlex import join, quote
 
 from kubette.client import resources
-from kubette.stdx import ip_family
+from kubette.stdx import go_booleans, ip_family
 from kubette.tools.doctor import settings
 from kubette.tools.doctor.facts import CONTROL_PLANE, Certificate, Facts, Machine
 from kubette.tools.doctor.finding import HOST, Command, Remedy
@@ -296,7 +296,7 @@ def sign_worker_kubelet(facts: Facts, machine: Machine) -> Remedy | None:
 def _with_new_kubelet_conf(machine: Machine, name: str, make: str) -> Remedy | None:
     flags = machine.flags("kubelet")
     has_usual_files = flags.get("kubeconfig", KUBELET_KUBECONFIG) == KUBELET_KUBECONFIG and "cert-dir" not in flags
-    rotates = settings.of_kubelet(machine, "rotate-certificates", "rotateCertificates") in (True, "true")
+    rotates = go_booleans.of_flag(settings.of_kubelet(machine, "rotate-certificates", "rotateCertificates"))
     if not has_usual_files or not rotates:
         return None
     old = [KUBELET_KUBECONFIG] if KUBELET_KUBECONFIG in machine.files else []

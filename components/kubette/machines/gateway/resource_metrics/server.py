@@ -5,7 +5,7 @@ import ssl
 
 from aiohttp import web
 
-from kubette.apimachinery import k8s, meta, status, timestamps
+from kubette.apimachinery import k8s, meta, request_info, status, timestamps
 from kubette.apimachinery.status import ApiError
 from kubette.client import resources
 from kubette.client.client_certificates import CONFIG_MAP, NAMESPACE, ClientCertificates
@@ -68,7 +68,7 @@ class MetricsServer:
         user = await self._auth.authenticate(request)
         if user is None:
             raise status.unauthorized()
-        if request.method != "GET" or request.query.get("watch", "0").lower() not in ("0", "false"):
+        if request.method != "GET" or request_info.is_true(request.query.get("watch")):
             raise status.method_not_allowed()
         await self._auth.authorize_resource(
             user, ResourceAttributes("get" if name else "list", GROUP, VERSION, resource, namespace, name)

@@ -197,6 +197,6 @@ def may_be_stale(call: Call, revision: int) -> bool:
         return False
     rule = call.query.get("resourceVersionMatch", "")
     if call.info.verb == "watch":
-        return call.query.get("sendInitialEvents", "true" if version == "0" else "") == "true"
+        return request_info.is_true(call.query.get("sendInitialEvents", "true" if version == "0" else None))
     is_exact = rule == "Exact" or (not rule and version != "0" and "limit" in call.query)
     return not is_exact and not call.info.subresource

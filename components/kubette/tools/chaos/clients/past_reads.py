@@ -3,7 +3,7 @@
 import dataclasses
 import re
 
-from kubette.apimachinery import watch
+from kubette.apimachinery import request_info, watch
 from kubette.apimachinery.objects import Object
 from kubette.tools.chaos.clients import calls, watch_formats
 from kubette.tools.chaos.clients.calls import Call
@@ -76,7 +76,7 @@ def _table(listed: Object, row: Object) -> Object:
 def initial_events(read: Call, listed: Object, revision: int) -> bytes:
     """Return the framed events with which a watch begins."""
     events = [(watch.ADDED, item) for item in items(listed)]
-    if read.query.get("sendInitialEvents") == read.query.get("allowWatchBookmarks") == "true":
+    if all(request_info.is_true(read.query.get(name)) for name in ("sendInitialEvents", "allowWatchBookmarks")):
         events.append((watch.BOOKMARK, _bookmark(listed, revision)))
     form = watch_formats.of(read)
     return b"".join(form.framed(form.encode(kind, obj)) for kind, obj in events)

@@ -8,6 +8,7 @@ from collections.abc import Iterator
 
 from kubette.apimachinery.objects import Object
 from kubette.client import resources
+from kubette.stdx import go_booleans
 from kubette.tools.doctor import etcd_view, reading, settings
 from kubette.tools.doctor.conditions.host import BUSY_THREADS_PER_CPU
 from kubette.tools.doctor.facts import Etcd, Facts, Machine
@@ -196,7 +197,7 @@ def _is_dead_end(etcd: Etcd, url: str) -> bool:
 
 def _still_forced(facts: Facts) -> Iterator[Seen]:
     for machine, etcd in etcd_view.answers(facts):
-        if not etcd.error and machine.flags("etcd").get("force-new-cluster") in ("", "true"):
+        if not etcd.error and go_booleans.of_flag(machine.flags("etcd").get("force-new-cluster")):
             what = "etcd still has --force-new-cluster, so it drops all other members at each start"
             remedy = f"take the flag out of {machine.file_to_edit('etcd', 'force-new-cluster')}"
             yield Seen(machine.name, what, "the flag is meant for one start", remedy, is_note=len(etcd.members) < 2)

@@ -6,6 +6,7 @@ from typing import Any
 
 from kubette.apimachinery import meta
 from kubette.client import resources
+from kubette.stdx import go_booleans
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import reading, remedies, settings
 from kubette.tools.doctor.conditions import runtime
@@ -135,7 +136,7 @@ def _bootstrap_obstacle(facts: Facts, line: str) -> tuple[str, str, str] | None:
 def no_serving_certificate(facts: Facts) -> Iterator[Seen]:
     for machine, _, config in _configured(facts):
         flags = machine.flags("kubelet")
-        asks = config.get("serverTLSBootstrap") or flags.get("rotate-server-certificates") in ("", "true")
+        asks = config.get("serverTLSBootstrap") or go_booleans.of_flag(flags.get("rotate-server-certificates"))
         if asks and "cert-dir" not in flags and "/var/lib/kubelet/pki/kubelet-server-current.pem" not in machine.files:
             why = (
                 f"with serverTLSBootstrap, the kubelet has no certificate until you approve its request; {_NO_STREAMS}"

@@ -5,6 +5,7 @@ from collections.abc import Iterator
 from kubette.api import hollow_nodes
 from kubette.apimachinery import k8s, meta
 from kubette.client import resources
+from kubette.stdx import go_booleans
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import reading, remedies, settings
 from kubette.tools.doctor.facts import Facts, Need
@@ -103,7 +104,7 @@ def pressure(facts: Facts) -> Iterator[Seen]:
 
 def pod_cidr(facts: Facts) -> Iterator[Seen]:
     flags = [machine.flags("kube-controller-manager") for machine in facts.control_planes]
-    allocates = any(each.get("allocate-node-cidrs") in ("", "true") for each in flags)
+    allocates = any(go_booleans.of_flag(each.get("allocate-node-cidrs")) for each in flags)
     for node in facts.all(resources.NODES):
         if not allocates and (meta.is_condition_true(node, "Ready") or not facts.wants_cni):
             continue  # Many network plugins manage the addresses themselves.

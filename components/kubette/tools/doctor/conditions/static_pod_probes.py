@@ -5,6 +5,7 @@ from collections.abc import Iterator
 
 from kubette.apimachinery import k8s, meta
 from kubette.client import resources
+from kubette.stdx import go_booleans
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import reading
 from kubette.tools.doctor.facts import Facts, Machine
@@ -57,7 +58,8 @@ def _explained(machine: Machine, pod: k8s.Pod, message: str) -> Iterator[Seen]:
         effect = "the pod stays unready" if message.startswith("Readiness") else "the kubelet keeps restarting it"
         cause = "its container runs, but does not respond as the probe expects"
         remedy = f"compare the host, port, scheme and path of the probes in {manifest.path} with the flags"
-        if machine.flags(manifest.name).get("anonymous-auth") == "false" and message.endswith("401"):
+        is_open = go_booleans.of_flag(machine.flags(manifest.name).get("anonymous-auth"), default=True)
+        if not is_open and message.endswith("401"):
             cause = "the kubelet's probes have no credentials, and --anonymous-auth=false refuses such requests"
             remedy = (
                 f"take that flag out of {manifest.path}; --authentication-config can limit anonymous requests to "

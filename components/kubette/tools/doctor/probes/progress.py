@@ -7,6 +7,7 @@ from kubette.apimachinery import meta
 from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.client.resources import Resource
+from kubette.stdx import go_booleans
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import reading, settings
 from kubette.tools.doctor.facts import Facts, Machine
@@ -63,7 +64,7 @@ def _has_usual_lease(machine: Machine, name: str) -> bool:
     elects = flags.get("leader-elect", settings.field(election, "leaderElect"))
     lease = flags.get("leader-elect-resource-name") or settings.field(election, "resourceName")
     namespace = flags.get("leader-elect-resource-namespace") or settings.field(election, "resourceNamespace")
-    return elects not in ("false", False) and lease in (None, name) and namespace in (None, "kube-system")
+    return go_booleans.of_flag(elects, default=True) and lease in (None, name) and namespace in (None, "kube-system")
 
 
 def lags(facts: Facts) -> list[Lag]:
