@@ -106,7 +106,12 @@ _TCA_BPF_OPS_LEN = 4
 _TCA_BPF_OPS = 5
 _TCA_BPF_FLAGS = 8
 _TCA_BPF_FLAG_ACT_DIRECT = 1
+_BPF_LOAD_WORD = 0x20
+_BPF_IF_EQUAL = 0x15
 _BPF_RETURN = 0x06
+_SKF_AD_MARK = 0xFFFFF014  # A load from this offset gives the frame's mark.
+_SELECTED = 0xFFFFFFFF
+_NOT_SELECTED = 0
 _TCA_MIRRED_PARMS = 2
 _TC_ACT_UNSPEC = 0xFFFFFFFF
 _TC_ACT_SHOT = 2
@@ -117,10 +122,17 @@ _CLSACT_HANDLE = 0xFFFF0000
 _CLSACT = 0xFFFFFFF1
 _CLSACT_INGRESS = 0xFFFFFFF2
 _CLSACT_EGRESS = 0xFFFFFFF3
-_EVERY_PROTOCOL = socket.htons(3)
-_LINK_HEADER = struct.Struct("=BxHiII")
-_ADDRESS_HEADER = struct.Struct("=BBBBi")
-_NEIGHBOUR_HEADER = struct.Struct("=B3xiHBB")
+_ETH_P_ALL = 3
+_EVERY_PROTOCOL = socket.htons(_ETH_P_ALL)
+_FOREVER = 0xFFFFFFFF
+# These are the kernel's structs. An `x` stands for a field that we always leave zero, or for padding.
+_LINK_HEADER = struct.Struct("=BxHiII")  # ifinfomsg
+_ADDRESS_HEADER = struct.Struct("=BBBBi")  # ifaddrmsg
+_LIFETIMES = struct.Struct("=II8x")  # ifa_cacheinfo
+_ROUTE_HEADER = struct.Struct("=BB3xBBBI")  # rtmsg
+_RULE_HEADER = struct.Struct("=BB2xB2xB4x")  # fib_rule_hdr
+_NEIGHBOUR_HEADER = struct.Struct("=B3xiHBx")  # ndmsg
+_MIRRED = struct.Struct("=8xi8xiI")  # tc_mirred
 _TRAFFIC_HEADER = struct.Struct("=4xiIII")  # The link, the handle, the parent, and a filter's priority and protocol.
 _TIMEOUT_S = 5.0
 LOOPBACK = 1  # The index of `lo` is the same in every network namespace.
@@ -131,7 +143,28 @@ def _name(name: str) -> bytes:
 
 
 def _link(index: int = 0, flags: int = 0, change: int = 0, family: int = socket.AF_UNSPEC) -> bytes:
-    return _LINK_HEADER.pack(family, 0, index, flags, change)
+    any_type = 0
+    return _LINK_HEADER.pack(family, any_type, index, flags, change)
+
+
+def _number(kind: int, value: int) -> bytes:
+    return attribute(kind, struct.pack("=I", value))
+
+
+def _rule(family: int, action: int, *, table: int = 0, prefix_length: int = 0) -> bytes:
+    return _RULE_HEADER.pack(family, prefix_length, table, action)
+
+
+def _neighbour(family: int, index: int = 0, *, state: int = 0, flags: int = 0) -> bytes:
+    return _NEIGHBOUR_HEADER.pack(family, index, state, flags)
+
+
+def _traffic(index: int, parent: int, *, handle: int = 0, info: int = 0) -> bytes:
+    return _TRAFFIC_HEADER.pack(index, handle, parent, info)
+
+
+def _instruction(code: int, value: int, *, skip_if_true: int = 0, skip_if_false: int = 0) -> tuple[int, int, int, int]:
+    return code, skip_if_true, skip_if_false, value
 
 
 def split_network(network: str) -> tuple[str, int]:
@@ -143,21 +176,22 @@ def split_network(network: str) -> tuple[str, int]:
 def _address(index: int, address: str, prefix_length: int) -> bytes:
     packed = ip_family.packed(address)
     family = ip_family.of(address)
-    header = struct.pack("=BBBBI", family.number, prefix_length, _IFA_F_NODAD if family == IPV6 else 0, 0, index)
+    flags = _IFA_F_NODAD if family == IPV6 else 0
+    header = _ADDRESS_HEADER.pack(family.number, prefix_length, flags, _SCOPE_UNIVERSE, index)
     return header + attribute(_IFA_LOCAL, packed) + attribute(_IFA_ADDRESS, packed)
 
 
 def _mark_rule(family: ip_family.Family, mark: int, table: int, priority: int) -> bytes:
-    body = struct.pack("=BBBBBBBBI", family.number, 0, 0, 0, 0, 0, 0, _RULE_LOOKUP, 0)
+    body = _rule(family.number, _RULE_LOOKUP)
     for kind, value in ((_FRA_TABLE, table), (_FRA_PRIORITY, priority), (_FRA_FWMARK, mark), (_FRA_FWMASK, mark)):
-        body += attribute(kind, struct.pack("=I", value))
+        body += _number(kind, value)
     return body
 
 
 def _route(destination: str, prefix_length: int, table: int, scope: int, kind: int, flags: int = 0) -> bytes:
     family = ip_family.of(destination).number
-    body = struct.pack("=BBBBBBBBI", family, prefix_length, 0, 0, 0, _PROTOCOL_STATIC, scope, kind, flags)
-    body += attribute(_RTA_TABLE, struct.pack("=I", table))  # The header's own field has only one byte.
+    body = _ROUTE_HEADER.pack(family, prefix_length, _PROTOCOL_STATIC, scope, kind, flags)
+    body += _number(_RTA_TABLE, table)  # The header's own field has only one byte.
     if prefix_length:
         body += attribute(_RTA_DST, ip_family.packed(destination))
     return body
@@ -181,7 +215,7 @@ class TrafficFilter:
 
     @property
     def _header(self) -> bytes:
-        header = _TRAFFIC_HEADER.pack(self.index, self.handle, self._parent, self.priority << 16 | _EVERY_PROTOCOL)
+        header = _traffic(self.index, self._parent, handle=self.handle, info=self.priority << 16 | _EVERY_PROTOCOL)
         return header + attribute(_TCA_KIND, b"bpf\0")
 
 
@@ -231,7 +265,8 @@ class Netlink:
             if error.errno == errno.ENODEV:
                 return None
             raise
-        return int(struct.unpack_from("=BxHi", answer)[2])
+        _, _, index, _, _ = _LINK_HEADER.unpack_from(answer)
+        return int(index)
 
     def existing_index(self, name: str) -> int:
         """Return the index of a link that must exist."""
@@ -256,7 +291,7 @@ class Netlink:
     def neighbours(self) -> dict[bytes, int]:
         """Return the index of the link behind which each known hardware address is."""
         entries = self.dump(_RTM_GETNEIGH, _NEIGHBOUR_HEADER)
-        return {entry[_NDA_LLADDR]: header[1] for header, entry in entries if _NDA_LLADDR in entry}
+        return {entry[_NDA_LLADDR]: index for (_, index, _, _), entry in entries if _NDA_LLADDR in entry}
 
     def statistics(self, name: str) -> dict[str, int]:
         """Return rtnl_link_stats64's first eight counters of a link."""
@@ -281,18 +316,18 @@ class Netlink:
     def add_veth(self, name: str, peer: str, peer_namespace: str = "/proc/thread-self/ns/net") -> None:
         """Create a veth pair, with `name` in this namespace and `peer` in the one at that path or in the caller's."""
         with open(peer_namespace, "rb") as namespace:
-            other = _link() + _name(peer) + attribute(_IFLA_NET_NS_FD, struct.pack("=I", namespace.fileno()))
+            other = _link() + _name(peer) + _number(_IFLA_NET_NS_FD, namespace.fileno())
             data = attribute(_INFO_DATA, attribute(_VETH_INFO_PEER, other))
             info = attribute(_IFLA_LINKINFO, attribute(_INFO_KIND, b"veth") + data)
             self._call(_RTM_NEWLINK, CREATE | EXCL, _link() + _name(name) + info, f"add veth {name}")
 
     def set_up(self, index: int, master: int | None = None) -> None:
         """Bring a link up, enslaved to a bridge when one is given."""
-        body = attribute(_IFLA_MASTER, struct.pack("=I", master)) if master else b""
+        body = _number(_IFLA_MASTER, master) if master else b""
         self._call(_RTM_NEWLINK, 0, _link(index, _IFF_UP, _IFF_UP) + body, "set link up")
 
     def set_down(self, index: int) -> None:
-        self._call(_RTM_NEWLINK, 0, _link(index, 0, _IFF_UP), "set link down")
+        self._call(_RTM_NEWLINK, 0, _link(index, change=_IFF_UP), "set link down")
 
     def set_forwarding(self, index: int, forwards: bool) -> None:
         """Make a bridge pass or drop the frames of one of its ports, in both directions."""
@@ -323,7 +358,8 @@ class Netlink:
         body = _address(index, address, prefix_length)
         if ip_family.of(address) == IPV6 and not is_source:
             # The kernel avoids a source address whose preferred lifetime is over.
-            body += attribute(_IFA_CACHEINFO, struct.pack("=IIII", 0, 0xFFFFFFFF, 0, 0))
+            preferred_s = 0
+            body += attribute(_IFA_CACHEINFO, _LIFETIMES.pack(preferred_s, _FOREVER))
         if broadcast:
             body += attribute(_IFA_BROADCAST, ip_family.packed(broadcast))
         try:
@@ -358,13 +394,13 @@ class Netlink:
         body = _route(destination, prefix_length, table, scope, _UNICAST, _ON_LINK if is_on_link else 0)
         if gateway:
             body += attribute(_RTA_GATEWAY, ip_family.packed(gateway))
-        body += attribute(_RTA_OIF, struct.pack("=I", index))
+        body += _number(_RTA_OIF, index)
         self._call(_RTM_NEWROUTE, CREATE | REPLACE, body, f"add route {destination}/{prefix_length}")
 
     def add_local_route(self, destination: str, prefix_length: int, table: int = TABLE_LOCAL) -> None:
         """Make the kernel take a network's addresses for its own."""
         body = _route(destination, prefix_length, table, _SCOPE_HOST, _LOCAL)
-        body += attribute(_RTA_OIF, struct.pack("=I", LOOPBACK))
+        body += _number(_RTA_OIF, LOOPBACK)
         self._call(_RTM_NEWROUTE, CREATE | REPLACE, body, f"add route {destination}/{prefix_length}")
 
     def add_unreachable_route(self, destination: str, prefix_length: int) -> None:
@@ -377,8 +413,8 @@ class Netlink:
 
     def route_by_table(self, interface: str, table: int, priority: int) -> None:
         """Look up the packets that arrive on an interface in another table; having the rule already is no error."""
-        body = struct.pack("=BBBBBBBBI", socket.AF_INET, 0, 0, 0, table, 0, 0, _RULE_LOOKUP, 0)
-        body += attribute(_FRA_PRIORITY, struct.pack("=I", priority))
+        body = _rule(socket.AF_INET, _RULE_LOOKUP, table=table)
+        body += _number(_FRA_PRIORITY, priority)
         body += text_attribute(_FRA_IIFNAME, interface)
         with contextlib.suppress(FileExistsError):
             self._call(_RTM_NEWRULE, CREATE | EXCL, body, "add routing rule")
@@ -398,20 +434,24 @@ class Netlink:
 
     def block_loopback_from(self, interface: str) -> None:
         """Drop the packets for 127.0.0.0/8 that arrive on an interface, even if it has `route_localnet`."""
-        first = attribute(_FRA_PRIORITY, struct.pack("=I", 0))
-        block = struct.pack("=BBBBBBBBI", socket.AF_INET, 8, 0, 0, 0, 0, 0, _RULE_BLACKHOLE, 0) + first
+        first = _number(_FRA_PRIORITY, 0)
+        block = _rule(socket.AF_INET, _RULE_BLACKHOLE, prefix_length=8) + first
         block += attribute(_FRA_DST, ip_family.packed("127.0.0.0"))
         block += text_attribute(_FRA_IIFNAME, interface)
         self._call(_RTM_NEWRULE, CREATE, block, "add routing rule")
         # Rules of one priority apply in the order of their creation, so the kernel's own rule is moved behind ours.
-        local = struct.pack("=BBBBBBBBI", socket.AF_INET, 0, 0, 0, TABLE_LOCAL, 0, 0, _RULE_LOOKUP, 0) + first
+        local = _rule(socket.AF_INET, _RULE_LOOKUP, table=TABLE_LOCAL) + first
         self._call(_RTM_NEWRULE, CREATE, local, "add routing rule")
         self._call(_RTM_DELRULE, 0, local, "delete routing rule")
 
     def redirect_marked(self, index: int, mark: int, target: int, priority: int) -> None:
         """Send the frames that leave a link with this mark through the link `target` instead, as tc's mirred does."""
-        # Classic BPF: load the mark, compare it, and return "match" or "no match".
-        program = [(0x20, 0, 0, 0xFFFFF014), (0x15, 0, 1, mark), (0x06, 0, 0, 0xFFFFFFFF), (0x06, 0, 0, 0)]
+        program = [
+            _instruction(_BPF_LOAD_WORD, _SKF_AD_MARK),
+            _instruction(_BPF_IF_EQUAL, mark, skip_if_false=1),
+            _instruction(_BPF_RETURN, _SELECTED),
+            _instruction(_BPF_RETURN, _NOT_SELECTED),
+        ]
         self.redirect_frames(TrafficFilter(index, priority), program, target)
 
     def stop_redirecting_marked(self, index: int, priority: int) -> None:
@@ -421,7 +461,7 @@ class Netlink:
     def redirect_frames(self, where: TrafficFilter, program: _Program, target: int, is_received: bool = False) -> None:
         """Make the link `target` send, or else receive, the frames that a program selects."""
         way = _TCA_INGRESS_REDIR if is_received else _TCA_EGRESS_REDIR
-        redirect = struct.pack("=IIiiiiI", 0, 0, _TC_ACT_STOLEN, 0, 0, way, target)
+        redirect = _MIRRED.pack(_TC_ACT_STOLEN, way, target)
         action = attribute(_TCA_KIND, b"mirred\0")
         action += nested(_TCA_OPTIONS, attribute(_TCA_MIRRED_PARMS, redirect))
         self._replace_filter(where, program, attribute(_TCA_BPF_ACT, attribute(1, action)))
@@ -430,12 +470,13 @@ class Netlink:
         """Drop the frames that a program selects. It returns the verdict itself, since some kernels lack act_gact."""
         deciding = []
         for line in program:
-            verdict = _TC_ACT_SHOT if line[3] else _TC_ACT_UNSPEC
-            deciding.append((_BPF_RETURN, 0, 0, verdict) if line[0] == _BPF_RETURN else line)
-        self._replace_filter(where, deciding, attribute(_TCA_BPF_FLAGS, struct.pack("=I", _TCA_BPF_FLAG_ACT_DIRECT)))
+            code, _, _, value = line
+            verdict = _TC_ACT_UNSPEC if value == _NOT_SELECTED else _TC_ACT_SHOT
+            deciding.append(_instruction(_BPF_RETURN, verdict) if code == _BPF_RETURN else line)
+        self._replace_filter(where, deciding, _number(_TCA_BPF_FLAGS, _TCA_BPF_FLAG_ACT_DIRECT))
 
     def _replace_filter(self, where: TrafficFilter, program: _Program, options: bytes) -> None:
-        queue = _TRAFFIC_HEADER.pack(where.index, _CLSACT_HANDLE, _CLSACT, 0) + attribute(_TCA_KIND, b"clsact\0")
+        queue = _traffic(where.index, _CLSACT, handle=_CLSACT_HANDLE) + attribute(_TCA_KIND, b"clsact\0")
         with contextlib.suppress(FileExistsError):
             self._call(_RTM_NEWQDISC, CREATE | EXCL, queue, "add the queueing discipline clsact")
         options += attribute(_TCA_BPF_OPS_LEN, struct.pack("=H", len(program)))
@@ -449,7 +490,7 @@ class Netlink:
             return
         self._call(_RTM_DELTFILTER, 0, where._header, "delete a traffic filter")
         if not self._filters(where.index, _CLSACT_EGRESS) and not self._filters(where.index, _CLSACT_INGRESS):
-            queue = _TRAFFIC_HEADER.pack(where.index, _CLSACT_HANDLE, _CLSACT, 0)
+            queue = _traffic(where.index, _CLSACT, handle=_CLSACT_HANDLE)
             self._call(_RTM_DELQDISC, 0, queue, "delete the queueing discipline clsact")
 
     def has_filter(self, index: int, priority: int) -> bool:
@@ -458,7 +499,7 @@ class Netlink:
 
     def _filters(self, index: int, parent: int) -> set[tuple[int, int]]:
         """Return the priority and the handle of each filter."""
-        asked = _TRAFFIC_HEADER.pack(index, 0, parent, 0)
+        asked = _traffic(index, parent)
         messages = self._exchange(_RTM_GETTFILTER, DUMP, asked, "list the traffic filters")
         return {(info >> 16, handle) for _, handle, _, info in map(_TRAFFIC_HEADER.unpack_from, messages)}
 
@@ -469,7 +510,7 @@ class Netlink:
 
     def bridge_addresses(self) -> dict[int, bytes]:
         """Return the hardware address of its bridge for each link that is a port, by the port's index."""
-        links = {header[2]: link for header, link in self.dump(_RTM_GETLINK, _LINK_HEADER)}
+        links = {index: link for (_, _, index, _, _), link in self.dump(_RTM_GETLINK, _LINK_HEADER)}
         found = {}
         for index, link in links.items():
             (master,) = struct.unpack("=I", link.get(_IFLA_MASTER, bytes(4)))
@@ -479,39 +520,39 @@ class Netlink:
 
     def set_ageing(self, bridge: int, seconds: int) -> None:
         """Set how long a bridge remembers the port of a hardware address."""
-        data = attribute(_INFO_DATA, attribute(_IFLA_BR_AGEING_TIME, struct.pack("=I", 100 * seconds)))
+        data = attribute(_INFO_DATA, _number(_IFLA_BR_AGEING_TIME, 100 * seconds))
         info = attribute(_IFLA_LINKINFO, attribute(_INFO_KIND, b"bridge") + data)
         self._call(_RTM_NEWLINK, 0, _link(bridge) + info, "set the bridge's ageing time")
 
     def pin_to_port(self, port: int, mac_address: bytes) -> None:
         """Add a static entry to the table of a port's bridge."""
-        body = _NEIGHBOUR_HEADER.pack(_AF_BRIDGE, port, _NUD_NOARP, _NTF_MASTER, 0)
+        body = _neighbour(_AF_BRIDGE, port, state=_NUD_NOARP, flags=_NTF_MASTER)
         self._call(_RTM_NEWNEIGH, CREATE | REPLACE, body + attribute(_NDA_LLADDR, mac_address), "add a bridge's entry")
 
     def unpin_from_ports(self) -> None:
         """Delete the static entries of all bridges."""
-        asked = _NEIGHBOUR_HEADER.pack(_AF_BRIDGE, 0, 0, 0, 0)
+        asked = _neighbour(_AF_BRIDGE)
         for message in list(self._exchange(_RTM_GETNEIGH, DUMP, asked, "read the bridges' entries")):
-            _, port, state, _, _ = _NEIGHBOUR_HEADER.unpack_from(message)
+            _, port, state, _ = _NEIGHBOUR_HEADER.unpack_from(message)
             if state == _NUD_NOARP:
                 address = attributes(message[_NEIGHBOUR_HEADER.size :])[_NDA_LLADDR]
                 self._delete_neighbour(_AF_BRIDGE, port, attribute(_NDA_LLADDR, address))
 
     def confirm_neighbour(self, index: int, address: str, mac_address: bytes) -> None:
         """Record a neighbour as if it had just responded. The entry ages as usual."""
-        body = _NEIGHBOUR_HEADER.pack(ip_family.of(address).number, index, _NUD_REACHABLE, 0, 0)
+        body = _neighbour(ip_family.of(address).number, index, state=_NUD_REACHABLE)
         body += attribute(_NDA_DST, ip_family.packed(address)) + attribute(_NDA_LLADDR, mac_address)
         self._call(_RTM_NEWNEIGH, CREATE | REPLACE, body, f"add neighbour {address}")
 
     def flush_neighbours(self) -> None:
         """Forget what ARP and neighbour discovery have found, and what they have failed to find."""
-        for (family, index, state, _, _), entry in self.dump(_RTM_GETNEIGH, _NEIGHBOUR_HEADER):
+        for (family, index, state, _), entry in self.dump(_RTM_GETNEIGH, _NEIGHBOUR_HEADER):
             if not state & (_NUD_NOARP | _NUD_PERMANENT):
                 self._delete_neighbour(family, index, attribute(_NDA_DST, entry[_NDA_DST]))
 
     def _delete_neighbour(self, family: int, index: int, key: bytes) -> None:
         try:
-            self._call(_RTM_DELNEIGH, 0, _NEIGHBOUR_HEADER.pack(family, index, 0, 0, 0) + key, "delete a neighbour")
+            self._call(_RTM_DELNEIGH, 0, _neighbour(family, index) + key, "delete a neighbour")
         except OSError as error:
             if error.errno not in (errno.ENOENT, errno.ENODEV):
                 raise
