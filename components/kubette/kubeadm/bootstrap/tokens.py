@@ -71,6 +71,8 @@ def body(
     if ttl_s:
         fields["expiration"] = (now + datetime.timedelta(seconds=ttl_s)).strftime("%Y-%m-%dT%H:%M:%SZ")
     encoded = {key: base64.b64encode(value.encode()).decode() for key, value in fields.items()}
+    from kubette.kubeadm import cluster_api  # Every command imports this module, and few need the client.
+
     return cluster_api.secret(f"bootstrap-token-{token_id}", "kube-system", TYPE, encoded)
 
 

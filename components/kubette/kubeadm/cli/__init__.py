@@ -1,8 +1,6 @@
 """Dispatches kubeadm's commands."""
 
-import contextlib
 import functools
-import importlib
 import json
 import os
 import sys
