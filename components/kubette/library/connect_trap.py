@@ -34,6 +34,7 @@ DNS_TIMEOUT_S = 2.0
 RESOLVER_IDLE_S = 6.0  # A resolver repeats its query after five seconds.
 DATAGRAM_BYTES_MAX = 65535
 SOCKETS_REMEMBERED = 1024
+_FAILURES_REMEMBERED = 64
 
 
 class ConnectTrap:
@@ -45,6 +46,7 @@ class ConnectTrap:
         self._log = log
         self._api = Api(admin_kubeconfig.of_cluster(cluster_dir, self._cluster))
         self._handed_out = collections.deque[int](maxlen=SOCKETS_REMEMBERED)  # inodes
+        self._told = collections.deque[str](maxlen=_FAILURES_REMEMBERED)
 
     def answer(self, call: Notification) -> None:
         target = socket_calls.target(call)
@@ -56,9 +58,16 @@ class ConnectTrap:
         except (FileNotFoundError, ProcessLookupError):  # The caller is no longer waiting.
             raise
         except (ClusterError, OSError) as error:
-            with contextlib.suppress(OSError), open(self._log, "a", encoding="utf-8") as log:
-                log.write(f"kubette: cannot connect to {target.address} in the cluster's network: {error}\n")
+            self._tell(f"cannot connect to {target.address} in the cluster's network: {error}")
             call.answer(errno.ENETUNREACH)
+
+    def _tell(self, failure: str) -> None:
+        """Write a failure into the program's log, unless it is there already. Programs retry in tight loops."""
+        if failure in self._told:
+            return
+        self._told.append(failure)
+        with contextlib.suppress(OSError), open(self._log, "a", encoding="utf-8") as log:  # The disk may be full.
+            log.write(f"kubette: {failure}\n")
 
     def _connect(self, call: Notification, target: Target) -> None:
         if (target.kind, target.port) == (socket.SOCK_DGRAM, DNS_PORT):
@@ -77,10 +86,12 @@ class ConnectTrap:
     def _node_of(self, address: str) -> str:
         """Return the node of the pod with this address, because no NetworkPolicy keeps a pod's own node out."""
         if len(self._cluster.machines) > 1 and _is_in(address, self._cluster.pod_network):
-            with contextlib.suppress(ApiError, TimeoutError):  # Any node has a route to the pod.
+            try:
                 query = {"fieldSelector": f"status.podIP={address}"}
                 for pod in self._api.get(resources.PODS.path(), query, timeout_s=0)["items"]:
                     return str(pod["spec"].get("nodeName", ""))
+            except (ApiError, TimeoutError) as error:  # Any other node has a route to the pod too.
+                self._tell(f"cannot find the node of {address}, so a NetworkPolicy may block the connection: {error}")
         return ""
 
     def _node_socket(self, family: int, kind: int, node: str = "") -> socket.socket:
@@ -109,7 +120,7 @@ class ConnectTrap:
         with client, contextlib.suppress(OSError, dnslib.DNSError):  # The client has gone, or does not speak DNS.
             while True:
                 query = client.recv(DATAGRAM_BYTES_MAX)
-                client.send(self._ask_cluster(dnslib.DNSRecord.parse(query)) or _ask_host(query, server.address))
+                client.send(self._ask_cluster(dnslib.DNSRecord.parse(query)) or self._ask_host(query, server.address))
 
     def _ask_cluster(self, query: dnslib.DNSRecord) -> bytes | None:
         """Return the response if the name is the cluster's. A short name is completed, as in a pod."""
@@ -124,7 +135,8 @@ class ConnectTrap:
             question = dnslib.DNSRecord(q=dnslib.DNSQuestion(full_name, query.q.qtype)).pack()
             with self._node_socket(ip_family.of(server).number, socket.SOCK_DGRAM) as connection:
                 found = dnslib.DNSRecord.parse(_exchange(connection, server, question))
-        except (ClusterError, OSError, UnicodeError, dnslib.DNSError, dnslib.DNSLabelError):
+        except (ClusterError, OSError, UnicodeError, dnslib.DNSError, dnslib.DNSLabelError) as error:
+            self._tell(f"cannot ask the cluster's DNS server {server}: {error}")
             response.header.rcode = dnslib.RCODE.SERVFAIL
         else:
             response.header.rcode = found.header.rcode
@@ -136,15 +148,15 @@ class ConnectTrap:
         is_known = response.header.rcode == dnslib.RCODE.NOERROR and "." in name
         return bytes(response.pack()) if is_surely_inside or is_known else None
 
-
-def _ask_host(query: bytes, server: str) -> bytes:
-    try:
-        with socket.socket(ip_family.of(server).number, socket.SOCK_DGRAM) as connection:
-            return _exchange(connection, server, query)
-    except OSError:
-        response = dnslib.DNSRecord.parse(query).reply()
-        response.header.rcode = dnslib.RCODE.SERVFAIL
-        return bytes(response.pack())
+    def _ask_host(self, query: bytes, server: str) -> bytes:
+        try:
+            with socket.socket(ip_family.of(server).number, socket.SOCK_DGRAM) as connection:
+                return _exchange(connection, server, query)
+        except OSError as error:
+            self._tell(f"cannot ask the host's DNS server {server}: {error}")
+            response = dnslib.DNSRecord.parse(query).reply()
+            response.header.rcode = dnslib.RCODE.SERVFAIL
+            return bytes(response.pack())
 
 
 def _exchange(connection: socket.socket, server: str, query: bytes) -> bytes:

@@ -68,6 +68,10 @@ class Process:
         return fields[0] if fields and int(fields[19]) == self.started and fields[0] not in "ZX" else ""
 
     @property
+    def has_exited(self) -> bool:
+        return not self.state
+
+    @property
     def is_stopped(self) -> bool:
         return self.state in ("T", "t")
 

@@ -9,10 +9,11 @@ import contextlib
 import functools
 import os
 import socket
+import sys
 import threading
 import traceback
 from collections.abc import Callable, Coroutine, Sequence
-from typing import Any, TypeVar
+from typing import Any, NamedTuple, TypeVar
 
 from aiohttp import web
 
@@ -39,6 +40,13 @@ START_TIMEOUT_S = 30.0
 LOOK_S = 1.0
 RECONNECT_WAIT_S = 3.0
 _ALL_PODS = "pod/*"
+_LASTING_LOOKS = 5  # An error that is gone sooner may come from a machine that is booting.
+
+
+class _Recording(NamedTuple):
+    recorder: Recorder
+    follower: asyncio.Task[None]
+    explorer: Process
 
 
 class Service:
@@ -51,7 +59,7 @@ class Service:
         self._rules: dict[int, frozenset[redirect.Address]] = {}  # by the PID 1 of their machine
         # These processes are older than the rules, so their connections bypass the proxy.
         self._direct: set[Process] = set()
-        self._recording: tuple[Recorder, asyncio.Task[None], Process] | None = None
+        self._recording: _Recording | None = None
         started = concurrent.futures.Future[tuple[asyncio.AbstractEventLoop, Scope]]()
         serve = (site.switch(), lambda: asyncio.run(_serve(started)))
         threading.Thread(target=targets.in_network, args=serve, daemon=True).start()
@@ -62,7 +70,7 @@ class Service:
         self._switch_port = self._accept(listener, "")
         self._webhooks = HostWebhooks(site, self._scope)
         self.proxy.interceptors.append(self._webhooks)
-        threading.Thread(target=self._keep_looking, daemon=True).start()
+        threading.Thread(target=_keep_looking, args=(self._look_after,), daemon=True).start()
 
     def _run(self, work: Coroutine[Any, Any, T]) -> T:
         return asyncio.run_coroutine_threadsafe(work, self._loop).result()
@@ -179,17 +187,13 @@ class Service:
 
         polling.wait_for(has_reconnected, RECONNECT_WAIT_S)
 
-    def _keep_looking(self) -> None:
-        for _ in polling.Attempts(pause=LOOK_S):
-            with contextlib.suppress(ClusterError, ControlError, OSError):  # A machine may be booting.
-                self._look_after()
-
     def _look_after(self) -> None:
         """Give the rule to machines that have booted, and end a recording whose explorer has died."""
         with self._lock:
-            self._update_rules()
-            if self._recording and not self._recording[2].state:
+            # This comes first, because a recording may hold requests back, and the rules may keep failing.
+            if self._recording and self._recording.explorer.has_exited:
                 self.end_recording()
+            self._update_rules()
 
     def record(self, pid: int, clients: Sequence[str], pause_at: int, holds_deletions: bool = False) -> None:
         """Begin to record these clients, or all, for the explorer in the process `pid`."""
@@ -200,14 +204,14 @@ class Service:
             self.proxy.attribution = Attribution()
             recorder = Recorder(self.proxy, pause_at, holds_deletions)
             task = self._in_loop(lambda: self._scope.start(recorder.follow_etcd()))
-            self._recording = (recorder, task, Process("", "explorer", pid, targets.started_at(pid), pid))
+            self._recording = _Recording(recorder, task, Process("", "explorer", pid, targets.started_at(pid), pid))
             self._run(recorder.loaded.wait())
             self.add(recorder, clients or [_ALL_PODS])
 
     def _recorder(self) -> Recorder:
         if self._recording is None:
             raise names.ChaosError("the recording was lost, because the cluster or its chaos daemon has restarted")
-        return self._recording[0]
+        return self._recording.recorder
 
     def fetch(self) -> dict[str, object]:
         entries = self._run(self._recorder().fetch())
@@ -222,10 +226,26 @@ class Service:
             if self._recording:
                 recorder, task, _ = self._recording
                 self._recording = None
-                self.remove(recorder)
-                self._in_loop(recorder.resumed.set)
-                self._in_loop(task.cancel)
-                self._run(self._webhooks.close())
+                try:
+                    self.remove(recorder)
+                finally:
+                    self._in_loop(recorder.resumed.set)
+                    self._in_loop(task.cancel)
+                    self._run(self._webhooks.close())
+
+
+def _keep_looking(look: Callable[[], None]) -> None:
+    """Call `look` at intervals. An error that lasts gets one line in the daemon's log."""
+    failures = 0
+    for _ in polling.Attempts(pause=LOOK_S):
+        try:
+            look()
+            failures = 0
+        except (ClusterError, ControlError, OSError) as error:
+            failures += 1
+            if failures == _LASTING_LOOKS:
+                with contextlib.suppress(OSError):  # The log may be on a full disk.
+                    print(f"cannot route a machine's requests through the faults: {error}", file=sys.stderr, flush=True)
 
 
 async def _serve(started: concurrent.futures.Future[tuple[asyncio.AbstractEventLoop, Scope]]) -> None:
