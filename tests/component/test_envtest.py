@@ -4,6 +4,7 @@ import contextlib
 import json
 import os
 import re
+import shutil
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -15,6 +16,7 @@ import pytest
 from harness.processes.eventually import eventually
 from harness.processes.ports import free_ports
 from harness.tls import pki
+from kubette.stdx import package
 
 KUBETTE = Path(sys.executable).with_name("kubette")
 
@@ -108,6 +110,14 @@ def test_the_saved_help_is_that_of_the_program(tmp_path: Path) -> None:
     for _ in range(2):
         assert subprocess.check_output([program, "--help"], text=True) == wanted
     assert saved.read_text() == wanted
+
+
+def test_the_saved_help_is_renewed_after_an_upgrade_that_changes_only_a_flag(tmp_path: Path) -> None:
+    copy = shutil.copytree(package.DIRECTORY, tmp_path / "kubette")
+    command = [sys.executable, "-m", "kubette.cluster.envtest_programs", "etcd", tmp_path / "help.txt", "--help"]
+    assert "--data-dir" in subprocess.check_output(command, cwd=tmp_path, text=True)
+    (copy / "etcd/__main__.py").write_text("def main(words):\n    print('--new-flag')\n")
+    assert subprocess.check_output(command, cwd=tmp_path, text=True) == "--new-flag\n"
 
 
 # A namespace takes five seconds to go.

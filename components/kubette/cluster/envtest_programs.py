@@ -48,10 +48,22 @@ def _saved_help(path: str) -> str:
     """Return the saved help, or an empty string if the file is missing or older than this installation."""
     try:
         with open(path, encoding="utf-8") as file:
-            is_current = os.fstat(file.fileno()).st_mtime > os.stat(__file__).st_ctime
+            is_current = os.fstat(file.fileno()).st_mtime > _changed_at(os.path.dirname(os.path.dirname(__file__)))
             return file.read() if is_current else ""
     except FileNotFoundError:
         return ""
+
+
+def _changed_at(directory: str) -> float:
+    """Return when a file below a directory last changed. `git pull` touches only the files that differ."""
+    latest = 0.0
+    with os.scandir(directory) as entries:
+        for entry in entries:
+            if entry.is_file():
+                latest = max(latest, entry.stat().st_ctime)
+            elif entry.is_dir() and entry.name != "__pycache__":
+                latest = max(latest, _changed_at(entry.path))
+    return latest
 
 
 def _new_help(program: str, path: str) -> str:
