@@ -10,17 +10,29 @@ import socket
 from collections.abc import Iterator
 
 from kubette.stdx.clock import FOLDER, SETTING
-from kubette.stdx.tracer_client import ON_MACHINE
+from kubette.stdx.tracer_client import (
+    MESSAGE_BYTES_MAX,
+    MOVED,
+    ON_MACHINE,
+    STAND_ASIDE,
+    TIMEOUT_S,
+    TRACE_ME,
+    join_machine,
+    new_socket,
+)
 
-TIMEOUT_S = 10.0
-MESSAGE_BYTES_MAX = 64 << 10
-MOVED = "moved"  # The setting has changed. The argument is the length of the step in seconds, or 0.
-TRACE_ME = "trace-me"
-STAND_ASIDE = "stand-aside"  # This lasts until the client closes the connection.
-
-
-def new_socket() -> socket.socket:
-    return socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+__all__ = [
+    "MESSAGE_BYTES_MAX",
+    "MOVED",
+    "ON_MACHINE",
+    "STAND_ASIDE",
+    "TIMEOUT_S",
+    "TRACE_ME",
+    "ask",
+    "join_machine",
+    "new_socket",
+    "standing_aside",
+]
 
 
 def ask(path: str, request: str) -> list[int]:
@@ -35,13 +47,6 @@ def _ask(connection: socket.socket, path: str, request: str) -> list[int]:
     connection.sendall(request.encode())
     response = json.loads(connection.recv(MESSAGE_BYTES_MAX) or "[]")
     return list(response.get("following", []) if isinstance(response, dict) else response)
-
-
-def join_machine() -> None:
-    """Have this process traced, since it has entered the machine from outside."""
-    if _has_moved(""):
-        with contextlib.suppress(OSError):
-            ask(ON_MACHINE, TRACE_ME)
 
 
 @contextlib.contextmanager

@@ -1,12 +1,12 @@
 """Pure: the system calls that a bad disk affects, their errors, and the place of a file on a machine's disk."""
 
-import errno
 import posixpath
-import re
 from dataclasses import dataclass
 from enum import Enum, auto
 
-LOGS = "/var/log"  # spared unless it is named: one wants to read what the fault did
+from kubette.machines.tracing import disk_calls, disk_places
+from kubette.machines.tracing.disk_places import LOGS, is_below
+
 _O_WRITING = 0o3 | 0o1000
 _O_CREAT = 0o100
 
@@ -57,8 +57,8 @@ _CALLS: tuple[tuple[Call, tuple[int, ...], tuple[int, ...]], ...] = (
     (Call(Does.MEASURE, None, 0), (137,), (43,)),  # statfs
     (Call(Does.MEASURE, 0), (138,), (44,)),  # fstatfs
 )
-ARCHITECTURES = {"x86_64": 0xC000003E, "aarch64": 0xC00000B7}  # as the kernel's audit names them
-ERRORS = {"full": errno.ENOSPC, "read-only": errno.EROFS, "fsync-fails": errno.EIO, "slow": 0}
+ARCHITECTURES = disk_calls.ARCHITECTURES
+ERRORS = disk_calls.ERRORS
 _CONCERNS = {
     # As on a copy-on-write file system, even a write over old data needs room.
     "full": {Does.WRITE, Does.MAKE, Does.MEASURE},
@@ -103,16 +103,8 @@ class Mount:
 
 
 def parse_mounts(mountinfo: str) -> dict[int, Mount]:
-    mounts = {}
-    for line in mountinfo.splitlines():
-        number, _, device, root, point, *_, options = map(_unescaped, line.split(" "))
-        upper = re.search(r"(?:^|,)upperdir=([^,]*)", options)
-        mounts[int(number)] = Mount(device, root, point, upper[1] if upper else "")
-    return mounts
-
-
-def is_below(path: str, folder: str) -> bool:
-    return f"{path}/".startswith(folder.rstrip("/") + "/")
+    mounts = disk_places.parse_mounts("".join(f"{line}\n" for line in mountinfo.splitlines()))
+    return {each.number: Mount(each.device, each.root, each.point, each.upper) for each in mounts}
 
 
 def on_machine(disk: Mount, mount: Mount, path: str) -> str:
@@ -125,8 +117,3 @@ def on_machine(disk: Mount, mount: Mount, path: str) -> str:
 
 def is_hit(path: str, folder: str) -> bool:
     return bool(path) and is_below(path, folder) and (is_below(folder, LOGS) or not is_below(path, LOGS))
-
-
-def _unescaped(word: str) -> str:
-    """Decode the octal escapes in a field of mountinfo."""
-    return re.sub(r"\\([0-7]{3})", lambda code: chr(int(code[1], 8)), word)

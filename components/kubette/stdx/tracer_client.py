@@ -21,6 +21,7 @@ PROGRAMS_MAX = 500  # in the reasons or the hits of one response
 
 MOVED = "moved"  # The clock's setting has changed. The argument is the length of the step in seconds, or 0.
 TRACE_ME = "trace-me"
+STAND_ASIDE = "stand-aside"  # The client may trace, as a debugger would, until it closes the connection.
 SWITCH_USER = "switch-user"  # It comes with a pidfd of the process.
 BREAK_DISK = "break-disk"  # The fault lasts until HEAL_DISK, or until the client closes the connection.
 CHECK_DISK = "check-disk"

@@ -77,6 +77,7 @@ AREAS = {
         unit/tools/chaos/* unit/tools/check/* unit/cli/test_clock component/test_check e2e/test_chaos e2e/test_check
         e2e/test_pod_faults component/test_faketime component/test_go_clock e2e/test_go_clock
         e2e/test_client_faults e2e/test_clock e2e/test_ha e2e/test_fault_table component/test_tracer
+        component/test_former_tracer
         e2e/test_disk_faults e2e/test_lost_writes* component/test_ext4_power_cut e2e/test_every_frame e2e/test_peer_view
     """,
     "tools": """

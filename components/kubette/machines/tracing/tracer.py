@@ -129,6 +129,9 @@ class Tracer:
             case tracer_client.TRACE_ME:
                 self._admit(peers.credentials(client).pid)
                 _respond(client)
+            case tracer_client.STAND_ASIDE:
+                self._make_way_for_debugger(os.dup(client.fileno()))
+                self._loop.call_later(RELEASE_S, lambda: _respond(client))
             case tracer_client.SWITCH_USER:
                 self._switch_user(client, _pid_of(fds[0]), **argument)
             case tracer_client.BREAK_DISK:
@@ -334,21 +337,22 @@ class Tracer:
         if not self._clocks.has_moved:
             return
         if tracees.program_name(pid) in DEBUGGERS:
-            self._make_way_for_debugger(pid, status)
+            self._hold(pid, status, RELEASE_S)
+            self._make_way_for_debugger(descriptors.pidfd_open(pid))
         else:
             self._clocks.executed(pid)
 
-    def _make_way_for_debugger(self, pid: int, status: int) -> None:
+    def _make_way_for_debugger(self, ended: int) -> None:
+        """Release the threads until the descriptor `ended` becomes readable."""
+
         def see_off() -> None:
             self._loop.forget(ended)
             self._debuggers.remove(ended)
             os.close(ended)
             self._catch_up()
 
-        ended = descriptors.pidfd_open(pid)
         self._debuggers.add(ended)
         self._loop.on_readable(ended, see_off)
-        self._hold(pid, status, RELEASE_S)
         self._catch_up()
 
     def _at_call(self, task: int, status: int) -> None:
