@@ -33,6 +33,7 @@ def test_a_spawned_program_learns_once_why_the_names_of_the_cluster_fail(monkeyp
     cluster_dir = layout.Layout(tmp_path)
     cluster_dir.save(spec.plan("kubette", 1, 1, version.DEFAULT_VERSION))
     monkeypatch.setattr(connect_trap.admin_kubeconfig, "of_cluster", lambda *_: tmp_path / "kubeconfig")
+    monkeypatch.setattr(connect_trap, "Api", lambda _: None)
     monkeypatch.setattr(connect_trap.daemon_client, "call", refuse)
     trap = connect_trap.ConnectTrap(cluster_dir, tmp_path / "log")
     with trap._resolver_socket(Target(socket.AF_INET, socket.SOCK_DGRAM, "127.0.0.1", 53)) as resolver:

@@ -106,6 +106,7 @@ ALONE: list[tuple[str, Break, str]] = [
     ("etcd-permission-denied", probed(Need.LIST, "pods", "etcdserver: permission denied"), "apiserver-etcd-client"),
     ("etcd-member-left-behind", both(others_list(MEMBERS[2]), HALF_JOINED), "remove the member c"),
     ("etcd-still-forced", both(trio, flag("etcd", "force-new-cluster", "true")), "drops all other members"),
+    ("etcd-still-forced", both(trio, flag("etcd", "force-new-cluster", "1")), "drops all other members"),
     ("etcd-split", both(others_list(MEMBERS[2]), BEGUN_ANEW), "if you do not need the data of cp2"),
     ("etcd-unavailable", says(0, members=({"ID": 1, "name": "a"}, {"ID": 2}), read_error="x"), "2 (never started)"),
 ]

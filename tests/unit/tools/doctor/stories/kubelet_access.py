@@ -52,7 +52,7 @@ STORIES = [
     (
         "static-pod-probe-failing",
         both(
-            flag("kube-apiserver", "anonymous-auth", "false"),
+            flag("kube-apiserver", "anonymous-auth", "False"),
             unhealthy("kube-apiserver", "Startup probe failed: statuscode: 401", ready=False, running_s=10),
         ),
         "--anonymous-auth=false refuses",
