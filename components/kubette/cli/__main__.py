@@ -12,53 +12,68 @@ from kubette.component_base.cli.flags import FlagError, HelpRequested, VersionRe
 from kubette.machines.isolation import apparmor
 from kubette.stdx import linux_only
 
-# Maps each command to its line in `--help`. The module of the same name has `flags()` and `run(options) -> int`; it is
-# imported when it is called.
-COMMANDS = {
-    "up": "Create a cluster, or start an existing one",
-    "down": "Stop a cluster; --purge also deletes its data",
-    "temporary": "Start a cluster for a test, which ends with its caller: temporary [-- COMMAND...]",
-    "machine": "Add, remove or power a machine: machine add|remove|start|stop|reboot|kill|pause|resume NAME",
-    "swap": "Run another program as one component: swap COMPONENT PROGRAM|--back",
-    "config": "Check a configuration file, or print its JSON Schema: config check FILE | schema",
-    "ssh": "Open a shell or run a command on a machine: ssh NAME [-- COMMAND...]",
-    "ssh-config": "Print a configuration with which ssh, scp, sftp and Ansible reach the machines",
-    "network": "Reach the nodes at their own addresses: network run -- COMMAND... | connect | disconnect",
-    "status": "Show the machines of a cluster",
-    "abandon": "Give up an operation that was interrupted or cannot succeed",
-    "logs": "Show the journal of a machine or a unit, or export all logs: logs MACHINE [UNIT], logs --export DIR",
-    "load": "Put images on all machines: load FILE..., load --tag NAME PROGRAM, load --from docker|podman IMAGE...",
-    "images": "List the images in the store that all clusters share; --prune removes unused ones",
-    "addon": "Install an ingress controller or a local registry: addon list|enable|disable [NAME]",
-    "backup": "Save and verify a snapshot of etcd: backup [FILE]",
-    "restore": "Restore etcd from a snapshot, after listing what would be lost: restore [FILE]",
-    "export": "Write what a kubeadm cluster on real servers needs to take over: export DIR",
-    "doctor": "Diagnose a cluster or this computer, and suggest remedies",
-    "lab": "Take a course of graded exercises, or an exam: lab list|start|task|hint|check|solve|reset|exam|finish",
-    "trace": "Show what happened to a pod, step by step: trace pod/NAME",
-    "why": "Show which nodes reject a pod, and how the others score: why pod/NAME",
-    "scale-test": "Put load on a cluster in steps, and measure its service levels: scale-test FILE",
-    "ui": "Show the cluster live in a browser",
-    "spawn": "Start a program on the host that faults, the clock and rollbacks reach: spawn -- COMMAND...",
-    "report": "Print what may explain a failed test: objects, faults, requests and logs",
-    "chaos": "Inject a fault and confirm its effect: chaos kill|partition|disk|storm|heal ...",
-    "explore": "Find an operator's bugs by repeating a script with faults: explore -- COMMAND...",
-    "check": "Check a cluster or a saved history for lost writes, watch gaps and duplicate processes",
-    "clock": "Show, step or speed up the cluster's time: clock [+5m]",
-    "fork": "Copy a running cluster: fork NAME",
-    "checkpoint": "Save the state of a running cluster for rollbacks: checkpoint [NAME], --list, --delete NAME",
-    "rollback": "Discard everything since a checkpoint, without a restart if possible: rollback [NAME]",
-    "at": "Show the API as it was: at REVISION get ...",
-    "audit": "Check a cluster against the CIS benchmark: audit cis",
-    "kubeconfig": "Print the administrator's kubeconfig, or its path",
-    "shim": "Print the path of a kind-compatible command: shim kind",
-    "envtest": "Print a directory with etcd, kube-apiserver and kubectl for envtest",
-    "go-package": "Copy the Go package for tests into your project: go-package DIR",
-    "list": "List the clusters",
-    "completion": "Print a script for tab completion: completion bash|zsh|fish|powershell",
-    "version": "Print kubette's version and commit",
-    "versions": "List the Kubernetes releases that a cluster can run: versions [LINE]",
+# Each command has a line in `--help`, under a heading. The module of the same name has `flags()` and
+# `run(options) -> int`, and is imported when it is called.
+_GROUPS = {
+    "Cluster Commands": {
+        "up": "Create a cluster, or start an existing one",
+        "down": "Stop a cluster; --purge also deletes its data",
+        "status": "Show the machines of a cluster",
+        "list": "List the clusters",
+        "kubeconfig": "Print the administrator's kubeconfig, or its path",
+        "config": "Check a configuration file, or print its JSON Schema: config check FILE | schema",
+        "load": "Put images on all machines: load FILE..., load --tag NAME PROGRAM, load --from docker|podman IMAGE...",
+        "images": "List the images in the store that all clusters share; --prune removes unused ones",
+        "addon": "Install an ingress controller or a local registry: addon list|enable|disable [NAME]",
+    },
+    "Machine Commands": {
+        "machine": "Add, remove or power a machine: machine add|remove|start|stop|reboot|kill|pause|resume NAME",
+        "ssh": "Open a shell or run a command on a machine: ssh NAME [-- COMMAND...]",
+        "ssh-config": "Print a configuration with which ssh, scp, sftp and Ansible reach the machines",
+        "network": "Reach the nodes at their own addresses: network run -- COMMAND... | connect | disconnect",
+        "swap": "Run another program as one component: swap COMPONENT PROGRAM|--back",
+    },
+    "Backup and Copy Commands": {
+        "backup": "Save and verify a snapshot of etcd: backup [FILE]",
+        "restore": "Restore etcd from a snapshot, after listing what would be lost: restore [FILE]",
+        "checkpoint": "Save the state of a running cluster for rollbacks: checkpoint [NAME], --list, --delete NAME",
+        "rollback": "Discard everything since a checkpoint, without a restart if possible: rollback [NAME]",
+        "fork": "Copy a running cluster: fork NAME",
+        "export": "Write what a kubeadm cluster on real servers needs to take over: export DIR",
+        "abandon": "Give up an operation that was interrupted or cannot succeed",
+    },
+    "Troubleshooting and Learning Commands": {
+        "doctor": "Diagnose a cluster or this computer, and suggest remedies",
+        "logs": "Show the journal of a machine or a unit, or export all logs: logs MACHINE [UNIT], logs --export DIR",
+        "trace": "Show what happened to a pod, step by step: trace pod/NAME",
+        "why": "Show which nodes reject a pod, and how the others score: why pod/NAME",
+        "at": "Show the API as it was: at REVISION get ...",
+        "audit": "Check a cluster against the CIS benchmark: audit cis",
+        "ui": "Show the cluster live in a browser",
+        "lab": "Take graded exercises or an exam: lab list|start|task|hint|check|solve|reset|exam|finish",
+    },
+    "Fault Commands": {
+        "chaos": "Inject a fault and confirm its effect: chaos kill|partition|disk|storm|heal ...",
+        "clock": "Show, step or speed up the cluster's time: clock [+5m]",
+        "check": "Check a cluster or a saved history for lost writes, watch gaps and duplicate processes",
+        "explore": "Find an operator's bugs by repeating a script with faults: explore -- COMMAND...",
+        "scale-test": "Put load on a cluster in steps, and measure its service levels: scale-test FILE",
+    },
+    "Test Suite Commands": {
+        "temporary": "Start a cluster for a test, which ends with its caller: temporary [-- COMMAND...]",
+        "spawn": "Start a program on the host that faults, the clock and rollbacks reach: spawn -- COMMAND...",
+        "report": "Print what may explain a failed test: objects, faults, requests and logs",
+        "envtest": "Print a directory with etcd, kube-apiserver and kubectl for envtest",
+        "go-package": "Copy the Go package for tests into your project: go-package DIR",
+        "shim": "Print the path of a kind-compatible command: shim kind",
+    },
+    "Other Commands": {
+        "completion": "Print a script for tab completion: completion bash|zsh|fish|powershell",
+        "version": "Print kubette's version and commit",
+        "versions": "List the Kubernetes releases that a cluster can run: versions [LINE]",
+    },
 }
+COMMANDS = {name: text for group in _GROUPS.values() for name, text in group.items()}
 _BOOTING = ("up", "fork", "rollback")
 _CREATING = ("up", "temporary")
 
@@ -189,10 +204,10 @@ def _help() -> str:
         "",
         "Usage:",
         "  kubette [command]",
-        "",
-        "Available Commands:",
     ]
-    lines += [f"  {name:<11} {text}" for name, text in COMMANDS.items()]
+    for heading, commands in _GROUPS.items():
+        lines += ["", f"{heading}:"]
+        lines += [f"  {name:<11} {text}" for name, text in commands.items()]
     return "\n".join([*lines, "", "Add --help to any command to see what it does and which flags it takes."])
 
 
