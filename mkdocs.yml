@@ -73,5 +73,6 @@ nav:
   - HACKING.md
   - ARCHITECTURE.md
   - STYLE.md
+  - components/README.md
   - scripts/README.md
   - manifests/README.md

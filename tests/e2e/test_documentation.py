@@ -89,7 +89,6 @@ LESS = (
 LOOKS = re.compile(r"(kubectl (get|describe|auth can-i|logs|top)|kubette (trace|status|doctor)|crictl logs)\b[^&;]*")
 # These documents break a part of a cluster on purpose, and delete the cluster without repairing it.
 LEFT_BROKEN = {
-    ("README.md", "ha"),
     ("docs/fork.md", "trial"),
     ("docs/scale.md", "large"),
     ("docs/monitoring.md", "monitored"),
