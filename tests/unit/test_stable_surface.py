@@ -162,3 +162,9 @@ def test_nothing_stable_is_removed_and_everything_new_is_listed(pytestconfig: py
         LIST.write_text("".join(f"{line}\n" for line in sorted(listed)))
     assert sorted(listed.difference(surface, former_python_forms())) == [], "users rely on these; see docs/upgrading.md"
     assert sorted(surface - listed) == [], "scripts/test tests/unit/test_stable_surface.py --rewrite"
+
+
+def test_one_table_of_the_manual_has_every_stable_variable() -> None:
+    page = (LIST.parents[2] / "docs/configuration.md").read_text()
+    section = page.partition("## Environment variables")[2].partition("\n## ")[0]
+    assert [name for name in VARIABLES if f"`KUBETTE_{name}`" not in section] == []
