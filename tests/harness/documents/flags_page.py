@@ -28,10 +28,12 @@ _HEAD = """\
 # Flags and feature gates
 
 Every component knows all flags and feature gates of the cluster's release.
-Whatever this page does not list works as in Kubernetes.
+A setting that this page does not list is implemented. The feature behind it may still
+[differ from upstream](what-works.md), and not every value has been compared with the real program.
 
-- A setting has **no effect** if it tunes something that kubette does not have. The value is checked and logged. No
-  setting that concerns security is in this class.
+- A setting has **no effect** if it tunes something that kubette does not have. The value is checked and logged.
+  Hardening guides name some of these, such as `--event-qps` and `--max-connection-bytes-per-sec`. Here they protect
+  nothing, so read [the limits of security](../SECURITY.md) too.
 - It is **refused** if it asks for a behaviour that kubette lacks. The component stops with
   `valid upstream, but not supported by kubette` and the reason.
 

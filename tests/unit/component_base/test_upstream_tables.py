@@ -89,7 +89,7 @@ def test_each_flag_is_in_one_class_and_its_program_agrees(minor: int, monkeypatc
         assert {row.name for row in rows if row.name in flags} - {"profiling"} == declared
 
 
-def test_nothing_that_concerns_security_is_accepted_without_effect() -> None:
+def test_no_setting_whose_name_suggests_security_is_accepted_without_effect() -> None:
     idle = {entry.name for entry in flags_page.entries() if entry.support is Support.IDLE}
     # The scheduler's enableProfiling is true in the defaults that upstream writes out. Nothing is exposed by it here.
     assert {name for name in idle if _SECURITY.search(name)} == {"enableProfiling"}

@@ -32,7 +32,7 @@ IDLE_GATES = {
     "AllBeta": "the beta gates tune a backend that does not exist here",
     "FastLeaseKeepAlive": "leases are renewed in one way",
     "StopGRPCServiceOnDefrag": "defragmenting takes no time that calls would have to wait for",
-    "TxnModeWriteWithSharedBuffer": "the database is written whole, there are no batches of a backend",
+    "TxnModeWriteWithSharedBuffer": "transactions read from memory, and need no buffer",
 }
 # These may be set to false only.
 REFUSED_GATES = {

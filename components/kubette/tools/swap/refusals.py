@@ -22,7 +22,7 @@ def of_component(cluster: spec.Cluster, component: str) -> str:
 def of_clock(machine: str, clock: Setting) -> str:
     """Return why a foreign program cannot run by this machine's clock, or an empty string."""
     if clock.lead_s or clock.speed != 1 or clock.skew_s or clock.drift:
-        return f"the clock of {machine} has been moved, and Go programs read the kernel's clock"
+        return f"the clock of {machine} has been moved, which only kubette's own components can follow"
     return ""
 
 
