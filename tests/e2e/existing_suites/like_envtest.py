@@ -54,6 +54,7 @@ def reconcile(shop):
 
 
 def control(events):
+    # As upstream, a bookmark ends the initial state. It comes first if the watch begins before the ConfigMap exists.
     event = next(each for each in map(json.loads, events) if each["type"] != "BOOKMARK")
     assert event["type"] == "ADDED", event
     shop = event["object"]
