@@ -100,7 +100,7 @@ class ControlServer:
         try:
             request = json_lines.decode(line)
             call.id = request.get("id")
-            self._dispatch(request.get("method"), call, request.get("params") or Params())
+            self._dispatch(request.get("method", ""), call, request.get("params") or Params())
         except (ControlError, spec.SpecError) as error:
             call.fail(str(error))
         except OSError as error:

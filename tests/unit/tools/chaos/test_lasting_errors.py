@@ -23,7 +23,8 @@ def test_the_proxy_logs_an_error_only_if_it_lasts(monkeypatch, capsys):
 
     with pytest.raises(StopIteration):
         service._keep_looking(look)
-    assert capsys.readouterr().err == "cannot route a machine's requests through the faults: no nftables\n"
+    (line,) = capsys.readouterr().err.splitlines()
+    assert "no nftables" in line
 
 
 def test_a_spawned_program_learns_once_why_the_names_of_the_cluster_fail(monkeypatch, tmp_path):

@@ -9,7 +9,6 @@ import contextlib
 import functools
 import os
 import socket
-import sys
 import threading
 import traceback
 from collections.abc import Callable, Coroutine, Sequence
@@ -18,6 +17,7 @@ from typing import Any, NamedTuple, TypeVar
 from aiohttp import web
 
 from kubette.cluster.errors import ClusterError
+from kubette.component_base import logs
 from kubette.component_base.crypto import tls, tls_port
 from kubette.component_base.http import http_server
 from kubette.component_base.run import StartupError
@@ -34,6 +34,8 @@ from kubette.tools.chaos.clients.proxy import Interceptor, Proxy
 from kubette.tools.chaos.clients.recorder import Recorder
 from kubette.tools.chaos.targets import Process, Site
 from kubette.tools.check import site as servers
+
+log = logs.logger(__name__)
 
 T = TypeVar("T")
 START_TIMEOUT_S = 30.0
@@ -245,7 +247,7 @@ def _keep_looking(look: Callable[[], None]) -> None:
             failures += 1
             if failures == _LASTING_LOOKS:
                 with contextlib.suppress(OSError):  # The log may be on a full disk.
-                    print(f"cannot route a machine's requests through the faults: {error}", file=sys.stderr, flush=True)
+                    log.warning("Failed to route a machine's requests through the faults", err=error)
 
 
 async def _serve(started: concurrent.futures.Future[tuple[asyncio.AbstractEventLoop, Scope]]) -> None:
