@@ -1,7 +1,7 @@
 """Carries the requests of kubette's own Unix sockets. Each message is a JSON object on one line.
 
 Servers differ in how they wait: init uses asyncio, the supervisor has its own loop, and others block in a thread or a
-child. All of them use `encode` and `decode`. Those that block use `send` and `receive`, or the whole of `serve_call`.
+child. All of them use `encode` and `decode`. The other functions are for the servers and clients that block.
 """
 
 import json

@@ -1,6 +1,6 @@
 """Invalid JSON gets the message of Go's encoding/json."""
 
-from kubette.apimachinery import go_json
+from kubette.apimachinery import field_errors, go_json
 
 FAULTS = {
     r' {"a": [true, false, null, -1.5e3, "\u00e9 \"", [], {}], "b": ""} ': "",
@@ -22,3 +22,8 @@ FAULTS = {
 
 def test_the_first_syntax_error_is_named_as_go_names_it():
     assert {text: go_json.fault(text) for text in FAULTS} == FAULTS
+
+
+def test_a_list_in_an_error_has_the_escapes_of_json_but_a_string_is_only_quoted():
+    assert field_errors.show(["a<b>&\u2028ä"]) == r'["a\u003cb\u003e\u0026\u2028ä"]'
+    assert field_errors.show("a<b") == '"a<b"'

@@ -121,7 +121,6 @@ async def list_tokens(client: "Client") -> list[Token]:
 
 async def create(client: "Client", body: k8s.Secret) -> None:
     """Create a token's Secret. A taken ID raises ConfigError, because its holder would lose the token."""
-
     try:
         await client.create(resources.SECRETS, "kube-system", body)
     except ApiError as error:

@@ -203,9 +203,8 @@ class KubeletServer:
             return web.Response(status=404, text=f'container "{container}" not found in pod "{name}"\n')
         try:
             options = log_options(request.query)
-            container_id = log_container(
-                self._agent.shown(pod), container, request_info.is_true(request.query.get("previous"))
-            )
+            is_previous = request_info.is_true(request.query.get("previous"))
+            container_id = log_container(self._agent.shown(pod), container, is_previous)
             path = (await self._cri.container_status(container_id)).log_path
         except ValueError as error:
             return web.Response(status=400, text=f"{error}\n")
