@@ -110,7 +110,9 @@ def test_the_options_of_etcdctl_are_the_flags_of_its_commands(monkeypatch: pytes
 
 
 def kubeadm_flag_sets(node: command_tree.Node) -> Iterator[flags.FlagSet]:
-    yield from kubeadm._flags(node)
+    for flag_set in kubeadm._flags(node):
+        flag_set.complete()
+        yield flag_set
     for child in node.children.values():
         yield from kubeadm_flag_sets(child)
 

@@ -67,6 +67,7 @@ def global_flags(flag_set: FlagSet) -> None:
         "",
         "Treat this directory as /. It is for running kubeadm in a container that has the node's files mounted there.",
     )
+    flag_set.undeclared = _klog_flags
 
 
 def _klog_flags() -> list[Flag]:
@@ -79,7 +80,6 @@ def _klog_flags() -> list[Flag]:
 def parse(flag_set: FlagSet, words: list[str], arguments: int = 0) -> Options:
     """Parse a command line. Raises FlagError for an unknown flag, or for more than `arguments` arguments."""
     global_flags(flag_set)
-    flag_set.undeclared = _klog_flags
     try:
         options = flag_set.parse_as(Options, words)
     except VersionRequested:
