@@ -3,6 +3,7 @@
 import signal
 import socket
 from collections.abc import Callable, Mapping
+from typing import cast
 
 from kubette.machines import layout, spec
 from kubette.machines.gateway import app as gateway
@@ -72,4 +73,4 @@ class GatewayProcess:
             if report == gateway.MACHINES_CHANGED:
                 self._on_machines_changed()
             else:
-                self.status = report
+                self.status = cast(GatewayStatus, report)
