@@ -381,7 +381,9 @@ class AtTheEnd:
         assert (round((int(began) - time.time()) / timekeeper.DAY_S), user) == (1, "postgres")
 
     @pytest.mark.needs("go")
-    def test_a_bad_disk_a_wrong_clock_and_a_change_of_user_hold_at_once(self, mine: Cluster, world: World) -> None:
+    def test_a_bad_disk_a_wrong_clock_and_a_change_of_user_hold_at_once(
+        self, mine: Cluster, world: World, request: pytest.FixtureRequest
+    ) -> None:
         def observed() -> tuple[str, int, bool]:
             script = "id -un; timekeeper; if echo some > /tmp/file; then echo written; else echo refused; fi"
             user, _, began, outcome = mine.kubectl.exec("faulted", f"gosu postgres sh -c '{script}'").split()
@@ -397,6 +399,8 @@ class AtTheEnd:
         mine.kubectl.wait("condition=Ready", "pod/faulted")
         lead_s = json.loads(mine("clock", "-o", "json"))["offsetSeconds"]
         faults = {"disk": ("disk", "cp1", "full", "--path=/var/lib/containerd"), "clock": ("clock", "cp1", "+10m")}
+        # After a failure, the full disk would fail the next tests too.
+        request.addfinalizer(lambda: mine.run("chaos", "heal"))
         for starts, heals in itertools.product(itertools.permutations(faults), repeat=2):
             in_force = {}
             for kind in (*starts, *heals):

@@ -94,6 +94,13 @@ OTHER_DEFAULTS = (
         "There is no Go runtime to profile.",
     ),
     OtherDefault(
+        ("kube-apiserver",),
+        ("--kubelet-timeout",),
+        "5s",
+        "30s",
+        "Upstream ignores this flag, and always tries to connect for 30 seconds. Here another value takes effect.",
+    ),
+    OtherDefault(
         ("kube-controller-manager",),
         ("--authentication-tolerate-lookup-failure",),
         "false",

@@ -32,7 +32,7 @@ from kubette.kube_apiserver.proxying.kubelet_location import Location, is_proxya
 from kubette.program_options.kube_apiserver.options import Options
 from kubette.stdx import ip_family, system_errors, tcp_keepalive, transports
 
-DIAL_TIMEOUT_S = 10.0
+DIAL_TIMEOUT_S = 30.0  # as in the transports of Go and client-go
 IDLE_TIMEOUT_S = 4 * 3600.0  # upstream's streaming-connection-idle-timeout
 REFUSAL_BYTES_MAX = 64 * 1024
 PAGE_BYTES_MAX = 8 << 20  # a web page whose links are to be rewritten is held whole

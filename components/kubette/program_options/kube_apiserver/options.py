@@ -147,7 +147,7 @@ class Options(AuditOptions, AuthOptions, ComponentOptions, ProfilingOptions):
         "Which of a Node's addresses to call its kubelet at, best first. Begin with InternalIP if the nodes' names do "
         "not resolve.",
     )
-    kubelet_timeout: float = option.duration(5, "How long to try to connect to a kubelet.")
+    kubelet_timeout: float = option.duration(30, "How long to try to connect to a kubelet.")
     kubernetes_service_node_port: int = option.integer(
         0, "If not 0, the Service `kubernetes` is created with the type NodePort and this port."
     )
