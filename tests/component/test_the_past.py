@@ -75,6 +75,16 @@ async def test_kubectl_prints_what_there_was(command: list[str]) -> None:
     assert await kubectl(command, "get cm c") == 'Error from server (NotFound): configmaps "c" not found\n'
 
 
+async def test_a_watch_can_be_requested_with_pythons_spelling_of_true(command: list[str]) -> None:
+    path = "/api/v1/namespaces/default/configmaps?watch=True"
+    process = await asyncio.create_subprocess_exec(*command, "get", "--raw", path, stdout=subprocess.PIPE)
+    try:
+        assert json.loads(await asyncio.wait_for(process.stdout.readline(), 60)).get("type") == "ADDED"
+    finally:
+        process.kill()
+        await process.communicate()
+
+
 async def test_the_present_is_never_shown_as_the_past_nor_changed(command: list[str]) -> None:
     assert "have no history" in await kubectl(command, "get componentstatuses")
     assert "has no history" in await kubectl(command, "get --raw /metrics")
