@@ -20,6 +20,7 @@ from kubette.explorer.generated.proposals import Proposal
 from kubette.explorer.generated.scenario import SAMPLE
 from kubette.explorer.generated.stops import Stop
 from kubette.explorer.generated.turns import Work
+from kubette.explorer.generated.walk import Wait
 
 UNREADY = {"status": {"conditions": [{"type": "Ready", "status": "False"}]}, "said": ["the database is unreachable"]}
 
@@ -253,6 +254,19 @@ def test_a_resumed_search_screens_no_change_again_and_still_has_the_suspicions()
     report = searched(reconcile, 'spec.title="new" spec.a=1 spec.b=1 spec.c=1', screen=resume)
     assert [each.verdict for each in report.fields] == ["checked", "not compared", "not reached", "checked"]
     assert len(report.findings) == 1
+
+
+def test_a_crash_that_is_noticed_one_step_late_is_blamed_on_its_own_step():
+    class NoticesLate(FakeWorker):
+        def take(self, step, wait):
+            stop = super().take(step, wait)
+            is_screening = wait != Wait(wait.quiet_s)
+            return dataclasses.replace(stop, crash=stop.previous and stop.previous.crash) if is_screening else stop
+
+    def reconcile(spec, maps):
+        return {"crash": "exits with code 1"} if "a" in spec else correct(spec, maps)
+
+    assert findings(reconcile, "spec.a=1", NoticesLate) == ["spec.a=1"]
 
 
 def test_numbered_leftovers_are_found():

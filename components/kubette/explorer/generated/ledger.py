@@ -50,6 +50,9 @@ class Suspicion(NamedTuple):
         """Return the scenarios that may show the symptoms again, from the simplest to the original."""
         last = self.scenario.steps[-1]
         found = self.scenario.shortenings()
+        # The screening's waits are short, so a slow operator may have crashed on the step before the last.
+        if self.stop.crash and self.stop.previous and self.stop.previous.step:
+            found.insert(0, Scenario((self.stop.previous.step,)))
         if last not in (None, SECOND) and self.symptoms[0].difference.subject == checks.OPERATOR:
             found.insert(0, Scenario((last,)))
         return list(dict.fromkeys(found))

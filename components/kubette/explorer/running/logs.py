@@ -29,10 +29,14 @@ _LAST_BYTES = 8192
 
 
 class Output(NamedTuple):
-    """What a process has written since the last look. It has an `exit_code` if it has crashed in that time."""
+    """What a process has written since the last look. It has an `exit_code` if it has crashed in that time.
+
+    `preceding` is the last message before the text. A slow process ends a while after it has said why.
+    """
 
     text: str
     exit_code: int | None = None
+    preceding: str = ""
 
 
 class ProgramLog:
@@ -136,8 +140,9 @@ class Logs:
         outputs = []
         for file, log in self._logs.items():
             output = log.read()
-            self._texts[file] = (self._texts.get(file, "") + output.text)[-LOG_BYTES_MAX:]
-            outputs.append(output)
+            earlier = self._texts.get(file, "")
+            self._texts[file] = (earlier + output.text)[-LOG_BYTES_MAX:]
+            outputs.append(output._replace(preceding=_last_message(earlier)))
         return outputs
 
     def before_deletion(self) -> None:
@@ -211,6 +216,12 @@ def tail(path: Path, offset: int = 0) -> str:
             return log.read(LOG_BYTES_MAX).decode(errors="replace")
     except FileNotFoundError:
         return ""
+
+
+def _last_message(log: str) -> str:
+    """Return the last line that is neither empty nor indented, as the lines of a stack trace are."""
+    lines = log[-_LAST_BYTES:].splitlines(keepends=True)
+    return next((line for line in reversed(lines) if not line[0].isspace()), "")
 
 
 def _size(path: Path) -> int:
