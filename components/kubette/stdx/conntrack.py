@@ -54,7 +54,9 @@ class Flow(NamedTuple):
 
 def delete_udp_flows(is_stale: Callable[[Address, Address], bool], family: Family = IPV4) -> None:
     """Delete the UDP flows that `is_stale` selects by their `called` and `reached`. Raises OSError."""
-    delete_flows(lambda flow: flow.protocol == socket.IPPROTO_UDP and is_stale(flow.called, flow.reached), family)
+    # A busy node has thousands of TCP flows, and kube-proxy writes no rule while they are parsed.
+    sign = attribute(_PROTOCOL_NUMBER, bytes([socket.IPPROTO_UDP]))
+    _delete(lambda flow: flow.protocol == socket.IPPROTO_UDP and is_stale(flow.called, flow.reached), family, sign)
 
 
 def delete_flows(is_stale: Callable[[Flow], bool], family: Family, port: int | None = None) -> None:
@@ -63,6 +65,11 @@ def delete_flows(is_stale: Callable[[Flow], bool], family: Family, port: int | N
     With `port`, flows to other ports may be skipped without being parsed, which saves most of the time.
     """
     sign = b"" if port is None else attribute(_DESTINATION_PORT, port.to_bytes(2))
+    _delete(is_stale, family, sign)
+
+
+def _delete(is_stale: Callable[[Flow], bool], family: Family, sign: bytes) -> None:
+    """Parse only the entries that contain the bytes `sign`, and delete the stale ones."""
     with netlink_messages.open_socket(NETFILTER, _TIMEOUT_S) as netlink:
         # The whole list is read first, because the responses to deletions would arrive in the middle of it.
         for entry in _call(netlink, family, _GET, DUMP):
