@@ -77,17 +77,16 @@ async def _run(ready: Callable[[], None]) -> int:
     notifications = notify.NotifySocket(init)
     log_sockets = journal_sockets.JournalSockets(journal, init.unit_name_of_pid, processes.name_of)
 
-    def reap() -> None:
+    def read_messages() -> None:
         log_sockets.drain()
         notifications.drain()
-        init.reap()
 
-    loop.add_signal_handler(signal.SIGCHLD, reap)
+    loop.add_signal_handler(signal.SIGCHLD, init.reap, read_messages)
     # A failed connection must not end PID 1, because the machine would go down with it.
     async with tasks.Scope(lambda error: loop.call_exception_handler({"exception": error})) as scope:
         await control.serve(init, scope)
         ready()
-        reap()  # Children may have exited before the handler was installed.
+        init.reap(read_messages)  # Children may have exited before the handler was installed.
         scope.start(init.boot())
         await init.asked_down.wait()
         await init.wait_down()

@@ -3,6 +3,7 @@
 import collections
 import os
 import weakref
+from collections.abc import Callable
 from typing import Generic, Protocol, TypeVar
 
 from kubette.init.execution import processes
@@ -57,16 +58,16 @@ class Children(Generic[_Owner]):
             pid = process.parent
         return None
 
-    def maybe_reap(self) -> bool:
+    def maybe_reap(self, read_messages: Callable[[], None] = lambda: None) -> bool:
         """Collect every dead child, and tell its owner. Return whether there was one."""
         has_reaped = False
-        while True:
+        while pid := _dead_child():
+            # The child can send nothing more, and its unit is known only until it has been reaped.
+            read_messages()
             try:
-                pid, status = os.waitpid(-1, os.WNOHANG)
+                _, status = os.waitpid(pid, 0)
             except ChildProcessError:
-                return has_reaped
-            if pid == 0:
-                return has_reaped
+                continue  # The code that started this child has waited for it meanwhile.
             has_reaped = True
             if runner := self._owners.pop(pid, None):
                 runner.exited(pid, *_ending(status))
@@ -74,6 +75,16 @@ class Children(Generic[_Owner]):
             self._unclaimed[pid] = _ending(status)
             if len(self._unclaimed) > UNCLAIMED_EXITS_MAX:
                 self._unclaimed.popitem(last=False)
+        return has_reaped
+
+
+def _dead_child() -> int | None:
+    """Return the ID of a child that has ended, without reaping it."""
+    try:
+        child = os.waitid(os.P_ALL, 0, os.WEXITED | os.WNOHANG | os.WNOWAIT)
+    except ChildProcessError:
+        return None
+    return child.si_pid if child else None
 
 
 def _ending(status: int) -> tuple[str, int]:

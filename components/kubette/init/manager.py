@@ -218,9 +218,9 @@ class Manager:
         )
         self.journal.manager(priorities.INFO, f"Stopped {unit.loaded.unit.title}.", name)
 
-    def reap(self) -> None:
+    def reap(self, read_messages: Callable[[], None] = lambda: None) -> None:
         """Handle SIGCHLD. Reap every dead child, including the machine's orphans, and notify the affected units."""
-        if self._children.maybe_reap():
+        if self._children.maybe_reap(read_messages):
             for unit in list(self.table.units.values()):
                 if unit.runner is not None:
                     unit.runner.something_died()
