@@ -22,7 +22,8 @@ mount -o loop image disk
 "$python" -S "$cases" prepare "$PWD/disk" >/dev/null
 umount disk
 for each in "$@"; do
-    mount -o loop,commit=600 image disk
+    # By default, a commit does not wait for the data of a renamed file, so the result would depend on timing.
+    mount -o loop,commit=600,dioread_lock image disk
     "$python" -S "$cases" play "$PWD/disk" "$each" >/dev/null
     # On any other directory, this would shut down the file system of the computer.
     mountpoint -q disk
