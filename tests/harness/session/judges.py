@@ -61,6 +61,15 @@ def _is_ours(folder: str) -> bool:
     return Path(folder).resolve() == _OURS.resolve()
 
 
+@functools.cache
+def _starts_kubette(program: str) -> bool:
+    """Return whether this is a script of another installation of kubette, which may be on the PATH too."""
+    if not os.access(program, os.R_OK):
+        return False
+    with open(program, "rb") as script:
+        return b"\nfrom kubette." in script.read(4096)
+
+
 def find(name: str) -> str | None:
     """The program's path, or None."""
     if name == "kubectl":
@@ -70,7 +79,8 @@ def find(name: str) -> str | None:
     if name == CURRENT_ETCD:
         return shutil.which("etcd", path=UPSTREAM.parents[1] / name / "bin")
     folders = [folder for folder in os.get_exec_path() if not _is_ours(folder)]
-    return shutil.which(name, path=os.pathsep.join([str(UPSTREAM), *folders, "/usr/sbin", "/sbin"]))
+    found = (shutil.which(name, path=folder) for folder in (UPSTREAM, *folders, "/usr/sbin", "/sbin"))
+    return next((program for program in found if program and not _starts_kubette(program)), None)
 
 
 def skip_outside_ci(reason: str) -> NoReturn:
