@@ -293,7 +293,6 @@ class Snapshots:
         fresh = empty_state(self._state.lessor.min_ttl)
         snapshotter.load_database(received, fresh, self._disk)
         assert fresh.applied_index == snapshot.index, f"database at {fresh.applied_index}, snapshot at {snapshot.index}"
-        self._disk.rename(received, self.database.path)
-        self.database.hold()
+        self.database.replace_by(received)
         snapshotter.save_snap(self._directory, snapshot, self._disk)
         return fresh

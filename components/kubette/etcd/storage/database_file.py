@@ -56,17 +56,30 @@ class DatabaseFile:
 
     def rewrite(self, image: snapshotter.Image) -> None:
         """Replace the file by a whole image, durably. Raises OSError, with ESTALE if the file is no longer ours."""
-        if self._fd is not None:
-            self._check_not_overwritten(self._fd)
-            if not self._disk.is_named(self._fd, self.path):
-                raise OSError(errno.ESTALE, "the file was moved, deleted or replaced while etcd ran", str(self.path))
+        self._check_is_ours()
         self._layout = None
         layout = bbolt.Layout()
-        snapshotter.write_database(self.path, image, self._disk, layout)
-        self.hold()
-        if self._fd is not None:
-            self._reserve(self._fd, layout.size)
-            self._layout = layout
+        snapshotter.write_database(self.path, image, self._disk, layout, install=self.replace_by)
+        assert self._fd is not None, self.path
+        self._reserve(self._fd, layout.size)
+        self._layout = layout
+
+    def replace_by(self, source: Path) -> None:
+        """Rename a database over this member's file, and hold it. Raises OSError as `rewrite` does."""
+        # It is opened first, because after the rename the path may lead to a restored backup, or to nothing.
+        fd = self._disk.open_locked(source)
+        try:
+            self._check_is_ours()
+            size = self._disk.size(fd)
+            if size == 0:  # Opening the file has created it anew.
+                raise OSError(errno.ENOENT, "the file was deleted while etcd wrote it", str(source))
+            self._disk.rename(source, self.path)
+        except OSError:
+            self._disk.close(fd)
+            raise
+        self.close()
+        self._fd = fd
+        self._size = size
 
     def append(self, image: snapshotter.Image) -> None:
         """Add an image that has only the revisions since the last one, durably. Raises OSError."""
@@ -86,6 +99,13 @@ class DatabaseFile:
             if self.fsyncs:
                 self._disk.sync_data(fd)
         self._layout = layout
+
+    def _check_is_ours(self) -> None:
+        if self._fd is None:
+            return
+        self._check_not_overwritten(self._fd)
+        if not self._disk.is_named(self._fd, self.path):
+            raise OSError(errno.ESTALE, "the file was moved, deleted or replaced while etcd ran", str(self.path))
 
     def _check_not_overwritten(self, fd: int) -> None:
         """Notice a backup that was copied over the file. One of exactly the same size goes unnoticed."""

@@ -7,7 +7,7 @@ crash leaves behind, data and position always belong together.
 
 import json
 import struct
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import BinaryIO
@@ -133,15 +133,28 @@ def _conf_state_json(state: ConfState) -> dict[str, object]:
     return {**document, "auto_leave": state.auto_leave}
 
 
-def write_database(path: Path, image: Image, disk: Disk = SYSTEM_DISK, layout: bbolt.Layout | None = None) -> int:
-    """Write the image as a bbolt file, durable when this returns; returns its size. An empty `layout` is filled."""
+def write_database(
+    path: Path,
+    image: Image,
+    disk: Disk = SYSTEM_DISK,
+    layout: bbolt.Layout | None = None,
+    *,
+    install: Callable[[Path], None] | None = None,
+) -> int:
+    """Write the image durably as a bbolt file, and return its size. An empty `layout` is filled.
+
+    If `install` is given, it gets the finished temporary file, and must rename that file to `path`.
+    """
     temporary = path.with_name(path.name + ".tmp")
     try:
         with disk.create(temporary) as file:
             size = (layout or bbolt.Layout()).write(file, image.buckets())
             file.flush()
             disk.sync(file.fileno())
-        disk.rename(temporary, path)
+        if install is None:
+            disk.rename(temporary, path)
+        else:
+            install(temporary)
     except OSError:
         # Free the space, in case the disk is full.
         disk.remove(temporary)
