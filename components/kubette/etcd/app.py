@@ -11,6 +11,7 @@ from dataclasses import replace
 from kubette.component_base import logs
 from kubette.component_base.cli.flags import FlagError
 from kubette.component_base.crypto import tls
+from kubette.component_base.http._http2 import Settings
 from kubette.component_base.monitoring.metrics import Registry
 from kubette.component_base.node import notify
 from kubette.component_base.run import StartupError
@@ -46,7 +47,6 @@ from kubette.etcd.services.v2_users import V2Users
 from kubette.etcd.services.watch import Watch
 from kubette.etcd.serving import http1, listener
 from kubette.etcd.serving.grpc import Call, GrpcHandler
-from kubette.etcd.serving.http2 import Settings
 from kubette.etcd.storage import wal
 from kubette.etcd_api import errors
 from kubette.etcd_api.errors import RpcError

@@ -3,7 +3,8 @@
 import asyncio
 import struct
 
-from kubette.etcd.serving import hpack, http2
+from kubette.component_base.http import _hpack as hpack
+from kubette.component_base.http import _http2 as http2
 
 WAIT_S = 30.0
 

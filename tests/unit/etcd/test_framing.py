@@ -6,9 +6,12 @@ import struct
 import pytest
 
 from harness.etcd.raw_http2 import Wire
-from kubette.etcd.serving import hpack, http1, http2, listener
+from kubette.component_base.http import _hpack as hpack
+from kubette.component_base.http import _http2 as http2
+from kubette.component_base.http import _http2_frames
+from kubette.component_base.http._http2 import CONTINUATION, DATA, END_HEADERS, END_STREAM, HEADERS, PADDED, PING, frame
+from kubette.etcd.serving import http1, listener
 from kubette.etcd.serving.grpc import GrpcHandler, Method
-from kubette.etcd.serving.http2 import CONTINUATION, DATA, END_HEADERS, END_STREAM, HEADERS, PADDED, PING, frame
 from kubette.etcd_api import errors, rpc_pb2
 from kubette.stdx.tasks import Scope
 
@@ -80,7 +83,7 @@ def events(wire):
             found.append(payload)
         elif kind == http2.RST_STREAM:
             found.append(f"reset {payload[3]}")
-        elif kind == http2.GOAWAY:
+        elif kind == _http2_frames.GOAWAY:
             found.append(f"goaway {payload[7]}")
         elif kind == PING:
             found.append("pong" if flags else "ping")
@@ -92,7 +95,7 @@ async def exchange(*steps, **settings):
     wire = Wire()
     async with Scope() as scope:
         connection = http2.Connection(GrpcHandler(METHODS, 2, scope, settings=http2.Settings(**settings)), wire)
-        for step in (http2.PREFACE, *steps):
+        for step in (http2.PREFACE + frame(http2.SETTINGS, 0, 0, b""), *steps):
             if isinstance(step, bytes):
                 connection.data_received(step)
             await asyncio.sleep(1 / 64 if isinstance(step, bytes) else step)  # A binary fraction keeps times exact.
@@ -101,13 +104,12 @@ async def exchange(*steps, **settings):
 
 
 @pytest.mark.looptime
-async def test_frames_get_their_responses(monkeypatch):
-    monkeypatch.setattr(http2, "STREAM_WINDOW", 14)
+async def test_frames_get_their_responses():
     more = frame(DATA, 0, 1, MESSAGE)
     last = frame(DATA, END_STREAM, 1, MESSAGE)
     trailers = frame(HEADERS, END_HEADERS | END_STREAM, 1, b"")
     reset = frame(http2.RST_STREAM, 0, 1, bytes(4))
-    protocol, flow, closed, size = ([f"goaway {code}", "closed"] for code in (1, 3, 5, 6))
+    protocol, flow, size = ([f"goaway {code}", "closed"] for code in (1, 3, 6))
     internal = ["200", "status 13"]
     cases = {
         "padded data": ([head(), frame(DATA, END_STREAM | PADDED, 1, b"\2" + MESSAGE + b"xx")], ECHOED),
@@ -116,29 +118,41 @@ async def test_frames_get_their_responses(monkeypatch):
         "no padding length": ([head(), frame(DATA, PADDED, 1, b"")], protocol),
         "padded headers": ([frame(HEADERS, END_HEADERS | PADDED, 1, b"\1" + block() + b"x"), last], ECHOED),
         "continued": (
-            [frame(HEADERS, http2.HAS_PRIORITY, 1, bytes(5)), frame(CONTINUATION, END_HEADERS, 1, block()), last],
+            [
+                frame(HEADERS, _http2_frames.HAS_PRIORITY, 1, bytes(5)),
+                frame(CONTINUATION, END_HEADERS, 1, block()),
+                last,
+            ],
             ECHOED,
         ),
         "continued elsewhere": ([frame(HEADERS, 0, 1, b""), frame(CONTINUATION, END_HEADERS, 3, b"")], protocol),
-        "short priority": ([frame(HEADERS, http2.HAS_PRIORITY, 1, bytes(4))], size),
+        "short priority": ([frame(HEADERS, _http2_frames.HAS_PRIORITY, 1, bytes(4))], size),
         "bad compression": ([frame(HEADERS, END_HEADERS, 1, b"\x80")], ["goaway 9", "closed"]),
         "trailers": ([head(), more, trailers], ECHOED),
-        "late frames": ([head(), last, more, trailers, window(1, 1), reset], ECHOED),
-        "second headers": ([head(), head()], protocol),
-        "second trailers": ([head(b"/Deaf"), trailers, trailers], protocol),
-        "data after the end": ([head(b"/Deaf"), last, more], closed),
+        "late frames": ([head(), last, window(1, 1), reset], ECHOED),
+        "late data": ([head(), last, more, more], [*ECHOED, "reset 5"]),
+        "frames that cross our reset": ([head(b"/Unknown"), more, trailers], ["200", "status 12", "reset 0"]),
+        "a stream is used again": ([head(), last, head()], ECHOED + protocol),
+        "second headers": ([head(), head()], ["reset 1"]),
+        "trailers with a path": ([head(), head(flags=END_STREAM)], ["reset 1"]),
+        "second trailers": ([head(b"/Deaf"), trailers, trailers], ["reset 5"]),
+        "data after the end": ([head(b"/Deaf"), last, more], ["reset 5"]),
+        "a reset of an idle stream": ([reset], protocol),
+        "a window for an idle stream": ([window(1, 1)], protocol),
+        "a ping on a stream": ([frame(PING, 0, 1, bytes(8))], protocol),
+        "a late table size": ([frame(HEADERS, END_HEADERS, 1, block() + b"\x20")], ["goaway 9", "closed"]),
         "data on an even stream": ([head(stream=3), frame(DATA, 0, 2, b"")], protocol),
         "a full window": ([head(b"/Deaf"), more, more], []),
-        "an overrun window": ([head(b"/Deaf"), more, more, frame(DATA, 0, 1, b"\0")], flow),
+        "an overrun window": ([head(b"/Deaf"), more, more, frame(DATA, 0, 1, b"\0")], ["reset 3"]),
         "the widest windows": ([head(), window(0, WINDOW_MAX - 65535), setting(4, WINDOW_MAX), last], ECHOED),
         "too wide a connection": ([window(0, WINDOW_MAX - 65534)], flow),
-        "too wide a stream": ([head(), window(1, WINDOW_MAX - 65534)], flow),
+        "too wide a stream": ([head(), window(1, WINDOW_MAX - 65534)], ["reset 3"]),
         "too wide a setting": ([setting(4, WINDOW_MAX + 1)], flow),
         "short window update": ([frame(http2.WINDOW_UPDATE, 0, 0, b"\1")], size),
         "short setting": ([frame(http2.SETTINGS, 0, 0, b"\1")], size),
         "short ping": ([frame(PING, 0, 0, b"\1")], size),
         "small frames": ([setting(5, 16383)], protocol),
-        "push": ([frame(http2.PUSH_PROMISE, 0, 1, b"")], protocol),
+        "push": ([frame(_http2_frames.PUSH_PROMISE, 0, 1, b"")], protocol),
         "ignored frames": ([frame(99, 0, 0, bytes(16384)), frame(PING, http2.ACK, 0, bytes(8)), setting(5, 16384)], []),
         "too many streams": ([head(), head(stream=3), head(stream=5)], ["reset 7"]),
         "room after a reset": ([head(), head(stream=3), reset, head(stream=5)], []),
@@ -160,7 +174,7 @@ async def test_frames_get_their_responses(monkeypatch):
         "cancelled": ([head(b"/Cancelled"), last], ["200", "status 1"]),
         "broken off": ([head(b"/BreakOff")], ["200", MESSAGE, "status 14", "reset 0"]),
     }
-    found = {name: await exchange(*steps, max_streams=2) for name, (steps, _) in cases.items()}
+    found = {name: await exchange(*steps, max_streams=2, stream_window=14) for name, (steps, _) in cases.items()}
     assert found == {name: expected for name, (_, expected) in cases.items()}
 
 

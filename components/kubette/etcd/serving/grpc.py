@@ -15,9 +15,10 @@ from urllib.parse import quote
 from google.protobuf.message import DecodeError
 
 from kubette.component_base import logs
-from kubette.etcd.serving import hpack
-from kubette.etcd.serving.hpack import Header
-from kubette.etcd.serving.http2 import Settings, Stream
+from kubette.component_base.http import _hpack as hpack
+from kubette.component_base.http._hpack import Header
+from kubette.component_base.http._http2 import Settings
+from kubette.component_base.http._http2_stream import Stream
 from kubette.etcd_api.errors import Code, RpcError
 from kubette.stdx.tasks import Scope
 

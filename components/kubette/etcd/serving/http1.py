@@ -16,7 +16,7 @@ from http import HTTPStatus
 from typing import TypeVar
 
 from kubette.component_base import logs
-from kubette.etcd.serving.http2 import common_name
+from kubette.component_base.http._http2 import common_name
 
 log = logs.logger(__name__)
 MAX_HEAD_BYTES = 64 * 1024

@@ -14,9 +14,9 @@ from typing import Protocol
 from urllib.parse import urlsplit
 
 from kubette.component_base.crypto import tls_port
+from kubette.component_base.http._http2 import PREFACE, Connection, Handler
 from kubette.component_base.run import StartupError
 from kubette.etcd.serving import http1, tcp
-from kubette.etcd.serving.http2 import PREFACE, Connection, Handler
 from kubette.stdx import ip_family, own_addresses, system_errors
 from kubette.stdx.tasks import Scope
 

@@ -76,6 +76,7 @@ _STATIC_ROWS = [line.partition("|") for line in _STATIC_TEXT.splitlines()]
 STATIC_TABLE: tuple[Header, ...] = tuple((name.encode(), value.encode()) for name, _, value in _STATIC_ROWS)
 TABLE_BYTES = 4096  # what we let the peer use; the protocol's default
 MAX_HEADER_LIST_BYTES = 64 * 1024
+NO_TABLE = b"\x20"  # At the start of a block, this sets the size of the table to 0.
 _ENTRY_OVERHEAD = 32
 _MAX_KNOWN = 16  # blocks remembered
 
@@ -95,6 +96,11 @@ def encode(headers: list[Header]) -> bytes:
     return bytes(parts)
 
 
+def list_bytes(headers: list[Header]) -> int:
+    """Return the size of a header list, as its limit counts it (RFC 9113 §6.5.2)."""
+    return sum(len(name) + len(value) + _ENTRY_OVERHEAD for name, value in headers)
+
+
 def _encode_int(value: int, prefix: int) -> bytes:
     limit = (1 << prefix) - 1
     if value < limit:
@@ -105,9 +111,10 @@ def _encode_int(value: int, prefix: int) -> bytes:
 class Decoder:
     """Decodes the incoming header blocks of one connection."""
 
-    __slots__ = ("_dynamic", "_known", "_max_size", "_size")
+    __slots__ = ("_dynamic", "_known", "_list_bytes_max", "_max_size", "_size")
 
-    def __init__(self) -> None:
+    def __init__(self, list_bytes_max: int = MAX_HEADER_LIST_BYTES) -> None:
+        self._list_bytes_max = list_bytes_max
         # A cache of the blocks that contain only references. They decode the same until the table changes.
         self._known: dict[bytes, list[Header]] = {}
         self._dynamic: deque[Header] = deque()
@@ -137,6 +144,8 @@ class Decoder:
                     at = at + 1
                 header = self._lookup(index)
             elif byte & 0xE0 == 0x20:  # the table's new size
+                if headers:
+                    raise HpackError("table size after a header")  # §4.2
                 size, at = _decode_int(block, at, 5)
                 if size > TABLE_BYTES:
                     raise HpackError(f"table size {size} is above the limit")
@@ -159,10 +168,10 @@ class Decoder:
                     self._size += len(name) + len(value) + _ENTRY_OVERHEAD
                     self._table_changed()
             total += len(header[0]) + len(header[1]) + _ENTRY_OVERHEAD
-            if total > MAX_HEADER_LIST_BYTES:
+            if total > self._list_bytes_max:
                 raise HpackError("header list is too large")
             headers.append(header)
-        if refers_only and len(self._known) < _MAX_KNOWN:
+        if refers_only and total <= TABLE_BYTES and len(self._known) < _MAX_KNOWN:
             self._known[block] = headers
         return headers
 

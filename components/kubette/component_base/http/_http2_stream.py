@@ -1,0 +1,168 @@
+"""One stream of an HTTP/2 connection, with its flow control in both directions (RFC 9113 §5)."""
+
+from collections import deque
+from typing import TYPE_CHECKING
+
+from kubette.component_base.http import _hpack
+from kubette.component_base.http import _http2_frames as frames
+from kubette.component_base.http._http2_frames import (
+    DATA,
+    END_STREAM,
+    FLOW_CONTROL_ERROR,
+    HEAD,
+    MAX_31_BITS,
+    MAX_FRAME,
+    StreamFault,
+    frame,
+)
+
+if TYPE_CHECKING:
+    from kubette.component_base.http._http2 import Connection
+
+_WRITE_BYTES = 64 << 10  # A large response is written in pieces of this size.
+
+
+class Stream:
+    """One request and its response.
+
+    `context` belongs to the handler. It is cleared when the stream ends, because it could form a reference cycle with
+    the stream.
+    """
+
+    __slots__ = (
+        "_connection",
+        "_pending",
+        "_trailers",
+        "_window",
+        "answered",
+        "context",
+        "ended_by_peer",
+        "id",
+        "pending_bytes",
+        "receive_window",
+        "untaken_bytes",
+    )
+
+    def __init__(self, connection: "Connection", stream_id: int, window: int) -> None:
+        self._connection = connection
+        self.id = stream_id
+        self.context: object = None
+        self.ended_by_peer = False
+        self._window = window
+        self.receive_window = connection.settings.stream_window
+        # Bytes that the handler has received but not yet consumed. They reduce the client's window.
+        self.untaken_bytes = 0
+        self.answered = False
+        self._pending: deque[memoryview] | None = None
+        self.pending_bytes = 0
+        self._trailers: bytes | None = None  # This is set if the stream ends after the queued data.
+
+    @property
+    def connection(self) -> "Connection":
+        return self._connection
+
+    def send_headers(self, block: bytes, end: bool = False) -> None:
+        self.answered = True
+        connection = self._connection
+        connection.ping_strikes = -1  # A client may ping after it receives data, to estimate the bandwidth.
+        if connection.owes_table_size:
+            connection.owes_table_size = False
+            block = _hpack.NO_TABLE + block
+        connection.write(frames.header_frames(self.id, block, END_STREAM if end else 0))
+        if end:
+            connection.finish(self)
+
+    def send_data(self, data: bytes) -> None:
+        """Queue data; it leaves as the peer's windows allow."""
+        connection = self._connection
+        connection.ping_strikes = -1
+        length = len(data)
+        fits = length <= MAX_FRAME and length <= self._window and length <= connection.window
+        if fits and self._pending is None and not connection.paused:
+            self._window -= length
+            connection.window -= length
+            connection.write(HEAD.pack(length >> 16, length & 0xFFFF, DATA, 0, self.id) + data)
+            return
+        if self._pending is None:
+            self._pending = deque()
+        self._pending.append(memoryview(data))  # A view can be cut into frames without copying the rest.
+        self.pending_bytes += length
+        connection.blocked_bytes += length
+        connection.blocked[self.id] = self
+        self.pump()
+        connection.abort_if_clogged()
+
+    def end(self, trailers: bytes = b"") -> None:
+        """End the stream after all queued data, with or without trailers."""
+        if self._pending is not None:
+            self._trailers = trailers
+        elif trailers:
+            self.send_headers(trailers, end=True)
+        else:
+            self._connection.write(frame(DATA, END_STREAM, self.id, b""))
+            self._connection.finish(self)
+
+    def reset(self, code: int) -> None:
+        self._connection.send_reset(self.id, code)
+        self._connection.forget(self)
+
+    def grow(self, increment: int) -> None:
+        self._window += increment
+        if self._window > MAX_31_BITS:
+            raise StreamFault(FLOW_CONTROL_ERROR, "window is too large")
+
+    def open_window(self) -> None:
+        """Extend the client's window by the data that has been consumed."""
+        size = self._connection.settings.stream_window
+        more = size - self.untaken_bytes - self.receive_window
+        if more >= size // 2 and not self.ended_by_peer and self.context is not None:
+            self._connection.write(frames.window_frame(self.id, more))
+            self.receive_window += more
+
+    def pump(self) -> None:
+        """Send what the windows allow."""
+        while self.send_frame():
+            pass
+
+    def send_frame(self) -> bool:
+        """Send one frame of what waits, if the windows allow; returns whether there is more to send."""
+        connection = self._connection
+        if connection.unflushed_bytes >= _WRITE_BYTES:
+            connection.flush()  # Only a write shows whether the client reads as fast as its windows allow.
+        pending = self._pending
+        room = min(self._window, connection.window, connection.max_frame)
+        if not pending or room <= 0 or connection.paused:
+            return False
+        data = pending[0]
+        length = len(data)
+        if length <= room:
+            pending.popleft()
+            chunk = data
+        else:
+            length = room
+            chunk = data[:room]
+            pending[0] = data[room:]
+        self._window -= length
+        connection.window -= length
+        self.pending_bytes -= length
+        connection.blocked_bytes -= length
+        connection.ping_strikes = -1
+        connection.write(HEAD.pack(length >> 16, length & 0xFFFF, DATA, 0, self.id))
+        connection.write(chunk)
+        connection.unflushed_bytes += length
+        connection.blocked.pop(self.id, None)
+        if pending:
+            connection.blocked[self.id] = self  # at the end of the queue
+            return True
+        self._pending = None
+        if self._trailers is not None:
+            self.end(self._trailers)
+        else:
+            connection.handler.drained(self)
+        return False
+
+    def cancel_pending(self) -> None:
+        self._pending = None
+        self._trailers = None
+        self._connection.blocked_bytes -= self.pending_bytes
+        self.pending_bytes = 0
