@@ -3,7 +3,12 @@
 Upstream's server has an informer for each of these resources, and is not ready until each has listed once. A single
 object that cannot be decrypted or decoded prevents that. We fill the resources' watch caches instead. As upstream, a
 resource that was listed once stays synced.
+
+The caches of the other built-in resources are filled at the same time, as upstream's are. A cache has no history from
+before its list, so one that waited for its first use could not resume the watches of a server that has stopped.
 """
+
+import contextlib
 
 from kubette.apimachinery.status import ApiError
 from kubette.component_base import logs
@@ -47,9 +52,10 @@ class InformerSync:
                 found = catalogue.current.by_group(group, resource)
                 if found is not None and found.store is not None:
                     self._waiting[f"*v1.{found.kind.kind}"] = found.store
+        self._others = [store for store in catalogue.current.stores() if store not in self._waiting.values()]
 
     async def run(self) -> None:
-        await together(self._sync(name) for name in list(self._waiting))
+        await together([*map(_fill_once, self._others), *map(self._sync, self._waiting)])
 
     async def _sync(self, name: str) -> None:
         store = self._waiting[name]
@@ -66,3 +72,8 @@ class InformerSync:
         if not self._waiting:
             return None
         return f"{len(self._waiting)} informers not started yet: [{' '.join(sorted(self._waiting))}]"
+
+
+async def _fill_once(store: Store) -> None:
+    with contextlib.suppress(ApiError):  # The first request for the resource tries again, and gets the error.
+        await store.wait_ready()
