@@ -46,6 +46,10 @@ class Handshakes:
         self._pending: dict[asyncio.Task[None], None] = {}  # a set, oldest first
 
     @property
+    def is_idle(self) -> bool:
+        return not self._pending
+
+    @property
     def is_full(self) -> bool:
         return len(self._pending) >= HANDSHAKES_MAX
 
@@ -77,26 +81,37 @@ async def secure(connection: socket.socket, new_protocol: NewProtocol, context: 
 
 
 @contextlib.asynccontextmanager
-async def listening(new_protocol: NewProtocol, host: str, port: int, context: CurrentContext) -> AsyncIterator[int]:
+async def listening(
+    new_protocol: NewProtocol, host: str, port: int, context: CurrentContext, handshakes: Handshakes | None = None
+) -> AsyncIterator[int]:
     """Accept while the block runs; yields the port that is bound. Raises OSError."""
     async with contextlib.AsyncExitStack() as stack:
         for address in own_addresses.listen_hosts(host):
             listener = socket.create_server((address, port), family=ip_family.of(address).number, backlog=BACKLOG)
             port = stack.enter_context(listener).getsockname()[1]
             tcp_keepalive.enable(listener)
-            await stack.enter_async_context(accepting(listener, new_protocol, context))
+            await stack.enter_async_context(accepting(listener, new_protocol, context, handshakes))
         yield port
 
 
 @contextlib.asynccontextmanager
-async def accepting(listener: socket.socket, new_protocol: NewProtocol, context: CurrentContext) -> AsyncIterator[None]:
-    """Accept on a listening socket while the block runs."""
+async def accepting(
+    listener: socket.socket, new_protocol: NewProtocol, context: CurrentContext, handshakes: Handshakes | None = None
+) -> AsyncIterator[None]:
+    """Accept on a listening socket while the block runs.
+
+    With `handshakes`, the clients that have connected by the end of the block can still finish theirs.
+    """
     listener.setblocking(False)
     async with Scope(lambda error: log.error("http: TLS handshake error", err=error)) as greetings, Scope() as scope:
-        scope.start(
-            _accept(listener, Handshakes(greetings), new_protocol, context), f"port {listener.getsockname()[1]}"
-        )
+        accept = _accept(listener, handshakes or Handshakes(greetings), new_protocol, context)
+        scope.start(accept, f"port {listener.getsockname()[1]}")
         yield
+    if handshakes is not None:
+        # Closing the socket would reset the connections in its queue. An empty queue raises the error.
+        with contextlib.suppress(OSError):
+            for _ in range(BACKLOG):
+                _accept_nowait(listener, handshakes, new_protocol, context)
 
 
 async def _accept(
@@ -104,20 +119,24 @@ async def _accept(
 ) -> None:
     while True:
         try:
-            connection, peer = listener.accept()
+            _accept_nowait(listener, handshakes, new_protocol, context)
         except (BlockingIOError, ConnectionAbortedError):
             await ready.readable(listener.fileno())
         except OSError as error:  # out of descriptors or memory
             log.error("http: Accept error", err=error)
             await asyncio.sleep(ACCEPT_RETRY_S)
         else:
-            connection.setblocking(False)
-            handshakes.start(
-                connection, _greet(connection, ip_family.host_port(peer[0], peer[1]), new_protocol, context)
-            )
             if handshakes.is_full:
                 # In a flood `accept` never waits, so yield to let the dropped connections close.
                 await asyncio.sleep(0)
+
+
+def _accept_nowait(
+    listener: socket.socket, handshakes: Handshakes, new_protocol: NewProtocol, context: CurrentContext
+) -> None:
+    connection, peer = listener.accept()
+    connection.setblocking(False)
+    handshakes.start(connection, _greet(connection, ip_family.host_port(peer[0], peer[1]), new_protocol, context))
 
 
 async def _greet(connection: socket.socket, peer: str, new_protocol: NewProtocol, context: CurrentContext) -> None:
