@@ -1,7 +1,7 @@
 """Wiring: builds every part of the server from its options and runs it until the process is told to stop.
 
-Order of a start: etcd's revision (a server without etcd does not start), listen, post-start hooks, ready. Order of a
-stop: not ready, out of the endpoints of `kubernetes`, --shutdown-delay-duration, watches end, connections close.
+Order of a start: etcd's revision (a server without etcd does not start), listen, post-start hooks, ready.
+`_shutdown.py` has the order of a stop.
 """
 
 import asyncio
@@ -19,7 +19,7 @@ from kubette.apimachinery.schema import Schemas
 from kubette.component_base import logs, version
 from kubette.component_base.crypto import tls, tls_clients
 from kubette.component_base.feature_gates import FeatureGates
-from kubette.component_base.http import http_server
+from kubette.component_base.http import _graceful_server, _http2_requests, http_server
 from kubette.component_base.monitoring import metrics, process_metrics, slis
 from kubette.component_base.monitoring.request_metrics import RequestMetrics
 from kubette.component_base.run import AbortError, StartupError
@@ -33,6 +33,7 @@ from kubette.kube_apiserver import (
     request_metrics,
     serving_cert,
 )
+from kubette.kube_apiserver._shutdown import Shutdown
 from kubette.kube_apiserver.allocators.addresses import Addresses
 from kubette.kube_apiserver.allocators.node_ports import NodePorts
 from kubette.kube_apiserver.allocators.ranges import ServiceRanges
@@ -144,7 +145,7 @@ class App:
         self.custom_resources = controller.Controller(self.core, custom) if custom else None
         self.post_start = PostStart(self.core, self.client, cfg)
         self._informers = InformerSync(catalogue)
-        self._stopping = False
+        self._shutdown = Shutdown(self.core)
         recent = recent_requests.RecentRequests()
         pages = {
             "/.well-known/openid-configuration": self._openid,
@@ -261,7 +262,7 @@ class App:
 
     def _readiness(self) -> dict[str, Check]:
         async def shutdown() -> str | None:
-            return "process is shutting down" if self._stopping else None
+            return "process is shutting down" if self._shutdown.has_begun else None
 
         async def etcd() -> str | None:
             return await self._check_etcd(self.config.options.etcd_readycheck_timeout or ETCD_CHECK_TIMEOUT_S)
@@ -297,7 +298,8 @@ class App:
         context, pair = self._tls()
         with http_server.reserved(options.bind_address, options.secure_port, PORT_CLOSED_S_MAX):
             await self._reach_etcd()
-        async with self._auditing(), Scope() as scope, self._listening(context):
+        port = self._secure_port()
+        async with self._auditing(), Scope() as scope, port.running(options.bind_address, options.secure_port, context):
             scope.start(self.feed.run(), "etcd-watch")
             scope.start(self._refresh_certificates(pair), "certificates")
             scope.start(self.core.auditor.run(), "audit")
@@ -330,8 +332,9 @@ class App:
             log.info("Serving securely", address=ip_family.host_port(options.bind_address, options.secure_port))
             try:
                 await scope.wait()
-            finally:
-                await self._stop()
+            except asyncio.CancelledError:
+                await self._shutdown.run(port, self._withdraw())
+                raise
         await self.allocators.close()
         await self.webhooks.connections.close()
         await self.client.close()
@@ -396,32 +399,36 @@ class App:
             if pair.refresh():
                 log.info("Reloaded serving certificate")
 
-    def _listening(self, context: ssl.SSLContext) -> contextlib.AbstractAsyncContextManager[int]:
+    def _secure_port(self) -> _graceful_server.Server:
         options = self.config.options
         handle = browser_headers.added(
             self._handle, options.cors_allowed_origins, options.strict_transport_security_directives
         )
-        runner = web.ServerRunner(
-            web.Server(handle, handler_cancellation=True, **http_server.OPTIONS), shutdown_timeout=1.0
+        if options.disable_http2_serving:
+            return _graceful_server.Server(handle, None)
+        return _graceful_server.Server(
+            handle, _graceful_server.http2_settings(options.http2_max_streams_per_connection)
         )
-        return http_server.running(runner, options.bind_address, options.secure_port, context)
 
     async def _handle(self, request: web.BaseRequest) -> web.StreamResponse:
         await self.post_start.hold()
-        return await self.server.handle(request)
+        shutdown = self._shutdown
+        if shutdown.has_begun and (refusal := shutdown.refusal(request)) is not None:
+            return refusal
+        chance = self.config.options.goaway_chance
+        if chance and self.core.rng.random() < chance:
+            _http2_requests.make_last(request)
+        response = await self.server.handle(request)
+        if shutdown.has_begun:
+            await shutdown.wait_turn(request)
+        return response
 
-    async def _stop(self) -> None:
-        self._stopping = True
-        # When a machine is powered off, its etcd stops too. Waiting for it would hold up the server and its clients.
-        self.client.limit_patience(STOPPING_PATIENCE_S)
-        with contextlib.suppress(TimeoutError):  # without etcd its lease runs out by itself
+    async def _withdraw(self) -> None:
+        """Leave the endpoints of `kubernetes`. Without etcd, this server's lease runs out by itself."""
+        with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(WITHDRAW_TIMEOUT_S):
-                await self.post_start.withdraw()
-        if self.config.options.shutdown_delay_duration > 0:
-            await asyncio.sleep(self.config.options.shutdown_delay_duration)
-        self.core.stopping.set()
-        for store in self.core.resources.stores():
-            store.cacher.wake()
+                # When a machine is powered off, its etcd stops too. Waiting for it would only hold up the machine.
+                await self.post_start.withdraw(STOPPING_PATIENCE_S)
 
 
 async def _healthy() -> str | None:

@@ -63,6 +63,12 @@ def load(options: Options) -> Config:
         faults.append("--max-requests-inflight and --max-mutating-requests-inflight can not be negative value")
     if options.request_timeout < 0:
         faults.append("--request-timeout can not be negative value")
+    if not 0 <= options.goaway_chance <= 0.02:
+        faults.append("--goaway-chance can not be less than 0 or greater than 0.02")
+    if options.shutdown_delay_duration < 0:
+        faults.append("--shutdown-delay-duration can not be negative value")
+    if options.shutdown_watch_termination_grace_period < 0:
+        faults.append("shutdown-watch-termination-grace-period, if provided, can not be a negative value")
     if options.event_ttl <= 0:
         faults.append("--event-ttl must be positive")
     faults += audit_options.check(options)
@@ -89,6 +95,7 @@ def load(options: Options) -> Config:
             faults.append(f"open {path}: no such file or directory")
     if faults:
         raise run.StartupError(field_errors.joined(faults))
+    _check_http2_ciphers(options)
     assert service_range is not None
     return Config(
         options,
@@ -98,6 +105,17 @@ def load(options: Options) -> Config:
         disabled,
         secondary_range,
     )
+
+
+def _check_http2_ciphers(options: Options) -> None:
+    if options.disable_http2_serving or options.tls_min_version == "VersionTLS13" or not options.tls_cipher_suites:
+        return
+    required = ("TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256", "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256")  # RFC 9113 §9.2.2
+    if set(required).isdisjoint(options.tls_cipher_suites):
+        raise run.StartupError(
+            "error configuring http2: http2: TLSConfig.CipherSuites is missing an HTTP/2-required AES_128_GCM_SHA256 "
+            f"cipher (need at least one of {' or '.join(required)})"
+        )
 
 
 def _service_ranges(options: Options, faults: list[str]) -> tuple[ip_family.Network | None, ip_family.Network | None]:

@@ -20,12 +20,20 @@ from kubette.apimachinery.request_info import RequestInfo
 from kubette.apimachinery.status import ApiError
 from kubette.component_base import logs
 from kubette.component_base.cli import flags
+from kubette.component_base.http import _http2_requests
 from kubette.component_base.monitoring.metrics import Table
 from kubette.etcd_client import EtcdError
 from kubette.kube_apiserver.audit import auditor as audit
 from kubette.kube_apiserver.audit.trail import UNRECORDED, Trail
 from kubette.kube_apiserver.auth import request_selectors
-from kubette.kube_apiserver.auth.interfaces import PRIVILEGED_GROUP, Authenticator, AuthzAttributes, UserInfo
+from kubette.kube_apiserver.auth.interfaces import (
+    ALL_UNAUTHENTICATED,
+    ANONYMOUS,
+    PRIVILEGED_GROUP,
+    Authenticator,
+    AuthzAttributes,
+    UserInfo,
+)
 from kubette.kube_apiserver.catalogue.definition import Definition
 from kubette.kube_apiserver.core import Call, Core
 from kubette.kube_apiserver.extensions.custom_resources.serving import Serving
@@ -194,10 +202,13 @@ class Server:
         try:
             user = await authentication.authenticate(self._authenticator, request)
         except ApiError as error:
+            self._limit_stranger(request)
             core.auditor.begin(
                 request, attributes(request, info, NOBODY), audit_id, received, True, is_known=False
             ).unauthenticated(request, error)
             raise
+        if user.name == ANONYMOUS or ALL_UNAUTHENTICATED in user.groups:
+            self._limit_stranger(request)
         attrs = attributes(request, info, user)
         trail = progress.trail = core.auditor.begin(request, attrs, audit_id, received, long_running)
         trail.took("authentication", core.clock.monotonic() - began)
@@ -246,6 +257,11 @@ class Server:
             ) from None
         finally:
             core.requests_under_way -= 1
+
+    def _limit_stranger(self, request: web.BaseRequest) -> None:
+        """Take no further requests on the HTTP/2 connection of a client that has not authenticated."""
+        if self._core.features["UnauthenticatedHTTP2DOSMitigation"]:
+            _http2_requests.make_last(request)
 
     async def _take_seat(
         self, kind: Class | None, attrs: AuthzAttributes, mutating: bool, deadline_s: float | None, progress: _Progress

@@ -136,13 +136,19 @@ def test_a_flag_without_effect_is_checked_and_gets_one_log_line(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert (
-        started(apiserver_options.flag_set(), "--goaway-chance=0.01", "--goaway_chance", "0", monkeypatch=monkeypatch)
+        started(
+            apiserver_options.flag_set(),
+            "--livez-grace-period=1s",
+            "--livez_grace_period",
+            "0",
+            monkeypatch=monkeypatch,
+        )
         == 0
     )
     (line,) = capsys.readouterr().err.splitlines()
-    assert '"This setting has no effect in kubette" setting="--goaway-chance"' in line
-    with pytest.raises(FlagError, match='invalid argument "x" for "--goaway-chance" flag: strconv.ParseFloat'):
-        apiserver_options.flag_set().parse(["--goaway-chance=x"])
+    assert '"This setting has no effect in kubette" setting="--livez-grace-period"' in line
+    with pytest.raises(FlagError, match='invalid argument "x" for "--livez-grace-period" flag: time: invalid duration'):
+        apiserver_options.flag_set().parse(["--livez-grace-period=x"])
 
 
 def test_a_refused_flag_may_ask_for_what_is_done_anyway() -> None:

@@ -82,6 +82,7 @@ class PostStart:
         self._service: KubernetesService | None = None
         self._client = client
         self._config = config
+        self._refreshing: asyncio.Task[None] | None = None
         self._hooks: dict[str, Hook] = dict.fromkeys(STARTED_WITH_THE_SERVER, _started)
         if core.resources.table.minor >= STORAGE_READINESS_SINCE:
             self._hooks["storage-readiness"] = self._storage
@@ -127,7 +128,7 @@ class PostStart:
         if SERVICE_CIDR_HOOK in self._hooks:
             scope.start(self._keep(SERVICE_CIDR_HOOK, SERVICE_CIDR_PERIOD_S), "default-service-cidr")
         if "bootstrap-controller" in self._hooks:
-            scope.start(self._keep("bootstrap-controller", REFRESH_S), "kubernetes-service")
+            self._refreshing = scope.start(self._keep("bootstrap-controller", REFRESH_S), "kubernetes-service")
 
     async def hold(self) -> None:
         """Make a request wait for the hooks' first attempts, but only in the server's first moments.
@@ -179,13 +180,22 @@ class PostStart:
             log.error("Failed to run post-start hook", err=error, hook=name)
             return False
 
-    async def withdraw(self) -> None:
-        """Take this server out of the endpoints of `kubernetes`."""
-        if self._service is not None and "bootstrap-controller" in self._done:
-            await self._attempt("withdraw", self._service.withdraw)
+    async def withdraw(self, patience_s: float | None = None) -> None:
+        """Take this server out of the endpoints of `kubernetes`, if etcd can be reached within `patience_s`."""
+        if self._refreshing is not None:
+            self._refreshing.cancel()  # It would put the server back while that finishes its requests.
+        if self._service is None or "bootstrap-controller" not in self._done:
+            return
+        service = self._service
+
+        async def withdraw() -> None:
+            await self._client.range(b"\0", limit=1, keys_only=True, patience_s=patience_s)
+            await service.withdraw()
+
+        await self._attempt("withdraw", withdraw)
 
     async def _storage(self) -> None:
-        """Watch caches are filled on first use, so storage is ready when etcd responds."""
+        """A request waits for its watch cache, so storage is ready when etcd responds."""
         await self._core.feed.probe()
 
     async def _namespaces(self) -> None:

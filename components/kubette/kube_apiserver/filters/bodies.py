@@ -3,6 +3,7 @@
 from aiohttp import HttpVersion11, web
 
 from kubette.apimachinery import status
+from kubette.component_base.http import _http2_requests
 
 BODY_BYTES_MAX = 3 * 1024 * 1024  # upstream's MaxRequestBodyBytes
 PROTOBUF = "application/vnd.kubernetes.protobuf"
@@ -14,7 +15,11 @@ def invite(request: web.BaseRequest) -> None:
 
     As in Go, this happens only when the body is needed, so a request that is refused earlier need not send it.
     """
-    if "Expect" in request.headers and request.body_exists and request.version >= HttpVersion11 and request.transport:
+    if "Expect" not in request.headers or not request.body_exists:
+        return
+    if exchange := _http2_requests.exchange_of(request):
+        exchange.send_continue()
+    elif request.version >= HttpVersion11 and request.transport:
         request.transport.write(b"HTTP/1.1 100 Continue\r\n\r\n")
 
 

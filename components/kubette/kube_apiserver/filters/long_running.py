@@ -1,7 +1,7 @@
 """Pure: how many watches, logs and streams one user may hold open.
 
-Upstream has no such limit. Here each is a connection of its own, and one user's leak would take the descriptors that
-all others need.
+Upstream has no such limit. Over HTTP/1.1 each is a connection of its own, and one user's leak would take the
+descriptors that all others need.
 """
 
 from kubette.apimachinery import status

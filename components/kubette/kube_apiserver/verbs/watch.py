@@ -51,7 +51,7 @@ class Sink(Protocol):
 
 @contextlib.asynccontextmanager
 async def _patience(connection: web.RequestHandler) -> AsyncIterator[None]:
-    """Abort the connection and raise ConnectionResetError if a write blocks for too long.
+    """Abort the connection, or with HTTP/2 the stream, and raise ConnectionResetError if a write blocks for too long.
 
     A graceful close would wait behind all the data that the peer has not read.
     """
@@ -138,7 +138,8 @@ async def handle(call: Call) -> Answer | web.StreamResponse:
     audit.started(request, 200)
     # The headers leave at once: clients wait for them before they consider the watch open.
     await watcher.run(_Chunks(request))
-    await response.write_eof()
+    if not call.core.stopping.is_set():  # A shutdown chooses the moment at which each watch ends.
+        await response.write_eof()
     return response
 
 
@@ -198,8 +199,10 @@ class Watcher:
         position = await self._begin(sink)
         next_bookmark = _next_bookmark(loop.time(), deadline)
         stopping = self._call.core.stopping
-        while not stopping.is_set():
+        while True:
+            is_last_turn = stopping.is_set()
             events = cacher.since(position, incarnation)
+            revision = cacher.revision if is_last_turn else 0
             if events:
                 position += len(events)
                 if self._call.resource.codec is not None:
@@ -209,6 +212,13 @@ class Watcher:
                     await sink.send(frames)
                     if self._call.core.requests_under_way >= BUSY_FROM_REQUESTS:
                         await asyncio.sleep(COLLECT_S)
+            if is_last_turn:
+                # Upstream's stop takes a minute, in which a bookmark comes. Without one, the client's revision may be
+                # older than the next server's cache.
+                if self._opts.bookmarks:
+                    await sink.send([self._bookmark(revision)])
+                return
+            if events:
                 continue
             now = loop.time()
             if now >= deadline or self._call.resource not in self._call.core.resources:

@@ -248,6 +248,23 @@ class Options(AuditOptions, AuthOptions, ComponentOptions, ProfilingOptions):
     shutdown_delay_duration: float = option.duration(
         0, "After SIGTERM, fail /readyz but go on serving for this long, so that a load balancer can turn away first."
     )
+    shutdown_send_retry_after: bool = option.boolean(
+        False, "Keep the port open while the last requests finish, and tell new clients with a 429 to try again."
+    )
+    shutdown_watch_termination_grace_period: float = option.duration(
+        0, "When stopping, end the watches one by one within this time, so that their clients do not all move at once."
+    )
+    disable_http2_serving: bool = option.boolean(
+        False, "Offer only HTTP/1.1. Each watch then needs its own connection, and clients cannot ping the server."
+    )
+    goaway_chance: float = option.number(
+        0.0,
+        "The share of HTTP/2 requests, up to 0.02, after which the client must reconnect. "
+        "It evens out the load of several servers.",
+    )
+    http2_max_streams_per_connection: int = option.integer(
+        0, "How many requests and watches one HTTP/2 connection may carry at once. 0 means 100."
+    )
     storage_backend: str = option.string("etcd3", "Where objects are stored. It must be 'etcd3'.")
     strict_transport_security_directives: list[str] = option.strings(
         (), "The directives of the HSTS header, for example max-age=31536000,includeSubDomains."
