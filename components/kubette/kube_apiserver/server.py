@@ -134,7 +134,8 @@ class Server:
         """Answer one request, whatever happens."""
         core = self._core
         request = _as_text(request)
-        if (expected := request.headers.get("Expect")) and "100-continue" not in expected.lower():
+        expected = request.headers.get("Expect")
+        if expected and "100-continue" not in expected.lower() and request.version.major == 1:
             refusal = web.Response(status=417)
             refusal.force_close()
             return refusal

@@ -58,6 +58,7 @@ def test_a_bad_header_ends_only_its_own_request(client):
         ("transfer-encoding", "chunked"): 400,
         ("te", "gzip"): 400,
         ("te", "trailers"): 200,
+        ("expect", "much"): 200,
         ("x", b"\xff\tb"): 200,
         ("x", "a" * 200_000): 200,
         ("x", "a" * (1 << 20) + "a" * 100): 431,
@@ -116,8 +117,8 @@ def test_a_certificate_authenticates_every_stream(api):
 def test_a_stranger_gets_one_request_on_a_connection(api, token, code):
     with Client(api.server.url, token) as client:
         assert client.get("/livez").outcome == code
+        client.until(lambda: client.goaway_code == 0)
         client.until(lambda: client.is_closed)
-        assert client.goaway_code == 0
 
 
 def test_stalled_watches_neither_hold_up_a_neighbour_nor_queue_their_events(api, client):

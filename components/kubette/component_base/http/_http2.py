@@ -65,6 +65,7 @@ PREFACE_TIMEOUT_S = 10.0  # as in Go
 DRAIN_NOTICE_S = 5.0  # how long grpc-go waits for a client to confirm the first GOAWAY
 LINGER_S = 1.0  # how long Go waits for a client to hang up after the last response
 
+_LAST_PAUSE_S = 0.1  # Java fails a request that it has just begun, if the close follows a GOAWAY at once.
 _LINGERS_MAX = 60  # how often that wait is repeated for a client that is still reading
 _FRAGMENT_BYTES_MIN = 1024  # The largest header block must come in fragments of at least this size.
 _RESETS_REMEMBERED = 1024
@@ -500,7 +501,8 @@ class Connection(asyncio.Protocol):
         elif payload == self._awaited_ping == _NOTICE_PING:
             self.goaway()
         elif payload == self._awaited_ping == _LAST_PING:
-            self.close()
+            self._awaited_ping = b""
+            self._after(_LAST_PAUSE_S, self.close)
 
     def _judge_ping(self) -> None:
         """Disconnect a client that keeps sending needless pings, as grpc-go does."""

@@ -36,9 +36,9 @@ def exchange_of(request: web.BaseRequest) -> "Exchange | None":
 
 
 def make_last(request: web.BaseRequest) -> None:
-    """Send a GOAWAY with the response, if the request came over HTTP/2."""
+    """Send a GOAWAY ahead of the response, as Go does, if the request came over HTTP/2."""
     if exchange := exchange_of(request):
-        exchange.is_last = True
+        exchange.connection.goaway()
 
 
 class Handler:
@@ -98,7 +98,6 @@ class Exchange:
         self._drained: asyncio.Future[None] | None = None
         self.length: int | None = None
         self.output_size = 0
-        self.is_last = False
         self.task = scope.start(self._run(fields, handle), "http/2 request")
 
     async def _run(self, fields: list[Header], handle: Handle) -> None:
@@ -108,7 +107,6 @@ class Exchange:
             pass  # The client has gone, or the response has broken off.
         finally:
             self.abort()  # Half a response must not look whole.
-            self._go_away_if_last()
             self._body = EMPTY_PAYLOAD  # The body refers back to this object, and a cycle would keep its bytes.
 
     async def _respond(self, fields: list[Header], handle: Handle) -> None:
@@ -179,7 +177,6 @@ class Exchange:
 
     def send_headers(self) -> None:
         self._send(b"")
-        self._go_away_if_last()
 
     async def write(self, chunk: bytes, *, drain: bool = True) -> None:
         self._send(chunk)
@@ -190,7 +187,6 @@ class Exchange:
         stream = self._stream
         self._send(chunk)
         while waiting_bytes := stream.pending_bytes:
-            self._go_away_if_last()
             try:
                 async with asyncio.timeout(STALL_S_MAX):
                     await self.drain()
@@ -209,10 +205,6 @@ class Exchange:
         if chunk:
             self.output_size += len(chunk)
             self._stream.send_data(chunk)
-
-    def _go_away_if_last(self) -> None:
-        if self.is_last:
-            self.connection.goaway()
 
     @property
     def writing_paused(self) -> bool:

@@ -15,7 +15,7 @@ def invite(request: web.BaseRequest) -> None:
 
     As in Go, this happens only when the body is needed, so a request that is refused earlier need not send it.
     """
-    if "Expect" not in request.headers or not request.body_exists:
+    if "100-continue" not in request.headers.get("Expect", "").lower() or not request.body_exists:
         return
     if exchange := _http2_requests.exchange_of(request):
         exchange.send_continue()
