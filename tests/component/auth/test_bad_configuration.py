@@ -202,6 +202,13 @@ MISTAKES = [
         "apiVersion: audit.k8s.io/v1\nkind: Policy\nrules:\n- level: None\n  resources:\n  - resources: pods",
         6,
     ),
+    Mistake(
+        "--tls-cipher-suites=TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384",
+        "error configuring http2: http2: TLSConfig.CipherSuites is missing an HTTP/2-required AES_128_GCM_SHA256",
+    ),
+    Mistake("--goaway-chance=0.5", "--goaway-chance can not be less than 0 or greater than 0.02"),
+    Mistake("--shutdown-delay-duration=-1s", "--shutdown-delay-duration can not be negative value"),
+    Mistake("--shutdown-watch-termination-grace-period=-1s", "if provided, can not be a negative value"),
     Mistake("--tls-cipher-suites=AES", "Cipher suite AES not supported or doesn't exist"),
     Mistake("--tls-min-version=TLS1.3", 'unknown tls version "TLS1.3"'),
 ]
