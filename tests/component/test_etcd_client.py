@@ -114,3 +114,12 @@ async def test_a_silent_member_holds_up_only_the_calls_that_were_sent_to_it(memb
             await client.put(b"k", b"past the dead one")
             with pytest.raises(EtcdError, match="error reading from server"):
                 await lost
+
+
+@pytest.mark.parametrize("member", ["real http"], indirect=True)
+async def test_a_write_that_was_never_written_to_its_lost_connection_is_made_once(member: Member) -> None:
+    client, _ = member
+    used = client._channels._channels[client._channels.current]._connection
+    asyncio.get_running_loop().call_soon(used._transport.abort)
+    await client.put(b"k", b"v")
+    assert (await client.range(b"k")).kvs[0].version == 1

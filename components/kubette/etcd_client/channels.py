@@ -9,7 +9,8 @@ import functools
 import math
 import socket
 import ssl
-from collections.abc import Sequence
+import weakref
+from collections.abc import Callable, Sequence
 from urllib.parse import urlsplit
 
 from kubette.component_base import error_text, logs
@@ -41,10 +42,12 @@ class Channels:
         logs_outages: bool = False,
     ) -> None:
         assert endpoints, "no endpoints"
-        self._channels = [
-            _Channel(one, _context(ca_file, cert_file, key_file) if one.startswith("https://") else None, logs_outages)
-            for one in endpoints
-        ]
+        self._channels: list[_Channel] = []
+        for at, endpoint in enumerate(endpoints):
+            context = _context(ca_file, cert_file, key_file) if endpoint.startswith("https://") else None
+            # A member that is stopping may accept another connection and not serve it, so the next member goes first.
+            on_goaway = functools.partial(self.leave, at)
+            self._channels.append(_Channel(endpoint, context, logs_outages, on_goaway))
         self.current = 0
 
     def __len__(self) -> int:
@@ -116,10 +119,18 @@ class Channels:
 
 
 class _Channel:
-    def __init__(self, endpoint: str, context: ssl.SSLContext | None, logs_outages: bool = False) -> None:
+    def __init__(
+        self,
+        endpoint: str,
+        context: ssl.SSLContext | None,
+        logs_outages: bool = False,
+        on_goaway: Callable[[], None] | None = None,
+    ) -> None:
+        self._on_goaway = on_goaway
         self._url = urlsplit(endpoint if "//" in endpoint else f"//{endpoint}")
         self._context = context
         self._connection: Connection | None = None
+        self._connections: weakref.WeakSet[Connection] = weakref.WeakSet()  # also those that still finish their calls
         self._dialling = asyncio.Lock()
         self._failure = ""
         self._timeout_cause = ""  # what a timeout means at the present step of dialling
@@ -144,6 +155,7 @@ class _Channel:
                 try:
                     async with asyncio.timeout(timeout_s):
                         self._connection = await self._dial()
+                    self._connections.add(self._connection)
                     return self._connection
                 except (OSError, ValueError) as error:
                     self._failure = _words(error, self._timeout_cause)
@@ -173,7 +185,8 @@ class _Channel:
         loop = asyncio.get_running_loop()
         url = self._url
         self._timeout_cause = "i/o timeout"
-        new = functools.partial(Connection, "https" if self._context else "http", url.netloc or "localhost")
+        scheme = "https" if self._context else "http"
+        new = functools.partial(Connection, scheme, url.netloc or "localhost", self._on_goaway)
         host = url.hostname or "localhost"
         if url.scheme == "unix":
             _, connection = await loop.create_unix_connection(new, url.netloc + url.path)
@@ -195,8 +208,8 @@ class _Channel:
         return connection
 
     def close(self) -> None:
-        if self._connection is not None:
-            self._connection.close("the client connection is closing")
+        for connection in self._connections:
+            connection.close("the client connection is closing")
 
 
 async def _connected_socket(host: str, port: int) -> socket.socket:

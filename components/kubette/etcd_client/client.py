@@ -79,7 +79,7 @@ class Client:
             except EtcdError as failure:
                 if failure.code in (Code.UNAVAILABLE, Code.DEADLINE_EXCEEDED):
                     self._channels.leave(at)
-                if failure.code is not Code.UNAVAILABLE or not (idempotent or failure.never_sent):
+                if not _may_repeat(failure, idempotent):
                     raise
                 now = SYSTEM_CLOCK.monotonic()
                 failing_since = failing_since or now
@@ -158,7 +158,8 @@ class Client:
 
     async def lease_grant(self, ttl_s: int) -> pb.LeaseGrantResponse:
         request = pb.LeaseGrantRequest(TTL=ttl_s)
-        return await self._call("/etcdserverpb.Lease/LeaseGrant", request, pb.LeaseGrantResponse, idempotent=False)
+        # clientv3 repeats this call too. A lease that is granted twice has no keys, and expires.
+        return await self._call("/etcdserverpb.Lease/LeaseGrant", request, pb.LeaseGrantResponse, idempotent=True)
 
     async def member_list(self, *, linearizable: bool = True) -> pb.MemberListResponse:
         return await self._call(
@@ -195,6 +196,13 @@ class Client:
         return await self._call(
             "/etcdserverpb.Maintenance/Status", pb.StatusRequest(), pb.StatusResponse, idempotent=True
         )
+
+
+def _may_repeat(failure: EtcdError, idempotent: bool) -> bool:
+    """Return whether to try a call again. A member that stops may cancel the calls that it cannot finish."""
+    if idempotent:
+        return failure.code in (Code.UNAVAILABLE, Code.CANCELLED)
+    return failure.never_sent
 
 
 def _guarded(key: bytes, mod_revision: int) -> pb.TxnRequest:

@@ -3,12 +3,15 @@
 grpcio hands a stream's messages over from another thread, one in a turn of the loop. A busy API server has few turns,
 so its watch of etcd fell behind for good. Here all that has arrived is read at once, and all requests of a turn leave
 in one write.
+
+A member that stops sends GOAWAY. The calls that it has begun go on, watches included, and the connection closes after
+the last one. Any other call fails with a definite error, so the client repeats it on another connection.
 """
 
 import asyncio
 import socket
 import struct
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import cast
 from urllib.parse import unquote
 
@@ -95,7 +98,8 @@ class Connection(asyncio.Protocol):
 
     _transport: asyncio.Transport
 
-    def __init__(self, scheme: str, authority: str) -> None:
+    def __init__(self, scheme: str, authority: str, on_goaway: Callable[[], None] | None = None) -> None:
+        self._on_goaway = on_goaway
         self.refusal = ""
         self.settled = asyncio.Event()
         self._loop = asyncio.get_running_loop()
@@ -104,6 +108,7 @@ class Connection(asyncio.Protocol):
         self._sending: dict[int, Call] = {}
         self._has_room = asyncio.Event()
         self._next_stream = 1
+        self._first_unwritten_stream = 1
         self._calls_max = _STREAM_ID_MAX
         self._send_window = self._first_window = _DEFAULT_WINDOW
         self._in = b""
@@ -146,7 +151,8 @@ class Connection(asyncio.Protocol):
         self._refuse(why)
         self._keepalive.cancel()
         for call in list(self._calls.values()):
-            self.end(call, EtcdError(Code.UNAVAILABLE, why, definite=False))
+            is_unwritten = call.stream >= self._first_unwritten_stream
+            self.end(call, EtcdError(Code.UNAVAILABLE, why, definite=is_unwritten))
 
     def _refuse(self, why: str) -> None:
         """Refuse new calls, and close the connection once its last call has ended."""
@@ -234,6 +240,7 @@ class Connection(asyncio.Protocol):
         self._out = bytearray()
         if not self._transport.is_closing():
             self._transport.write(bytes(out))
+            self._first_unwritten_stream = self._next_stream
 
     def data_received(self, data: bytes) -> None:
         data = self._in + data
@@ -289,10 +296,16 @@ class Connection(asyncio.Protocol):
         elif kind == PING and not flags & ACK:
             self._send(PING, ACK, 0, payload)
         elif kind == GOAWAY:
-            self._refuse("the connection is draining")
-            # The server has not processed the streams after the one that it names (RFC 9113 §8.7).
-            for unseen in [one for one in self._calls.values() if one.stream > int.from_bytes(payload[:4])]:
-                self.end(unseen, EtcdError(Code.UNAVAILABLE, self.refusal, definite=True))
+            self._goaway(int.from_bytes(payload[:4]) & _STREAM_ID_MAX)
+
+    def _goaway(self, last_stream: int) -> None:
+        """Drain the connection. grpc-go first names the highest possible stream, and after a ping the real last one."""
+        if self._on_goaway is not None and not self.refusal:
+            self._on_goaway()
+        self._refuse("the connection is draining")
+        # The server has not processed the streams after the one that it names (RFC 9113 §8.7).
+        for unseen in [one for one in self._calls.values() if one.stream > last_stream]:
+            self.end(unseen, EtcdError(Code.UNAVAILABLE, self.refusal, definite=True))
 
     def _headers(self, call: Call | None, kind: int, flags: int, payload: bytes) -> None:
         if kind == HEADERS:

@@ -15,7 +15,8 @@ from kubette.etcd_client.connection import Call
 from kubette.etcd_client.errors import CompactedError, EtcdError
 from kubette.stdx.backoff import Backoff
 
-_RESUME = Backoff(base_s=0.05, cap_s=1.0)
+# The API server's consistent reads wait for its watch, so the watch must be back as soon as the other calls are.
+_RESUME = Backoff(base_s=0.025, cap_s=0.25)
 _METHOD = "/etcdserverpb.Watch/Watch"
 
 
