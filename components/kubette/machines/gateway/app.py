@@ -159,7 +159,11 @@ class Gateway:
         for sock in listeners if self._api_socket is None else [*listeners, self._api_socket]:
             # A client's own TCP keepalive reaches only as far as the gateway.
             forwarder = forwarding.TcpForwarder(
-                self._scope, self._balancer.candidates, half_close=False, silence_s_max=tcp_keepalive.CLIENT_GO_S
+                self._scope,
+                self._balancer.candidates,
+                half_close=False,
+                silence_s_max=tcp_keepalive.CLIENT_GO_S,
+                on_refused=self._balancer._note_refusal,
             )
             await forwarder.start(sock)
             self._forwarders.append(forwarder)

@@ -105,6 +105,9 @@ class _End(asyncio.Protocol):
             return
         if exc is None:
             transport.close()
+        elif not self._half_close and isinstance(self.peer, _Inbound):
+            # An HTTP/2 client's ping makes a server that has just exited send a reset. Its last response is still due.
+            self.peer.linger()
         else:
             self.peer.break_off()
 
@@ -171,6 +174,7 @@ class TcpForwarder:
     """Accepts on one listening socket and forwards each connection to the first candidate that takes it.
 
     With `silence_s_max`, an idle connection ends when its machine has been silent for that long, or has rebooted.
+    `on_refused` is called with each machine that refuses a connection.
     """
 
     def __init__(
@@ -180,7 +184,9 @@ class TcpForwarder:
         half_close: bool = True,
         admits: Admits = _everyone,
         silence_s_max: int = 0,
+        on_refused: Callable[[str], None] = lambda machine: None,
     ) -> None:
+        self._on_refused = on_refused
         self._silence_s_max = silence_s_max
         self._admits = admits
         self._scope = scope
@@ -209,6 +215,9 @@ class TcpForwarder:
             try:
                 async with asyncio.timeout(CONNECT_TIMEOUT_S):
                     await loop.create_connection(lambda end=outbound: end, address, port)  # type: ignore[misc]
+            except ConnectionRefusedError:
+                self._on_refused(machine)
+                continue
             except (OSError, TimeoutError):
                 continue
             assert inbound.transport is not None

@@ -11,7 +11,7 @@ from harness.processes.eventually import eventually_async
 from harness.processes.ports import free_port
 from kubette.component_base.run import run_loop
 from kubette.machines.gateway import forwarding
-from kubette.stdx import tasks
+from kubette.stdx import tasks, transports
 
 
 def listener() -> socket.socket:
@@ -65,11 +65,13 @@ async def test_a_refusing_machine_is_passed_over_and_nobody_left_is_a_reset() ->
     server = await asyncio.start_server(upper_case, "127.0.0.1", 0)
     target = server.sockets[0].getsockname()[1]
     candidates = [("node01", "127.0.0.1", free_port()), ("node02", "127.0.0.1", target)]
+    refused: list[str] = []
     entrance = listener()
     async with tasks.Scope() as scope:
-        forwarder = forwarding.TcpForwarder(scope, lambda: candidates)
+        forwarder = forwarding.TcpForwarder(scope, lambda: candidates, on_refused=refused.append)
         await forwarder.start(entrance)
         assert await ask(entrance.getsockname()[1], b"x") == b"X"
+        assert refused == ["node01"]
         candidates.clear()
         with pytest.raises(ConnectionError):
             await ask(entrance.getsockname()[1], b"x")
@@ -176,3 +178,30 @@ async def test_datagrams_that_arrive_together_share_one_session_also_behind_a_ma
             for text in (b"AAAA", b"MX"):
                 assert await asyncio.to_thread(machine.recvfrom, 9) == (text, source)
             await forwarder.close()
+
+
+@on_uvloop
+async def test_a_slow_client_gets_the_last_response_of_a_server_that_has_reset() -> None:
+    loop = asyncio.get_running_loop()
+    response = bytes(30_000)
+    entrance = listener()
+    entrance.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 1)
+    with listener() as server, socket.socket() as client:
+        client.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
+        async with tasks.Scope() as scope:
+            forwarder = forwarding.TcpForwarder(scope, lambda: [("one", *server.getsockname())], half_close=False)
+            await forwarder.start(entrance)
+            client.connect(entrance.getsockname())
+            client.setblocking(False)
+            accepted, _ = await loop.sock_accept(server)
+            await loop.sock_sendall(accepted, response)
+            (inbound,) = forwarder.connections
+            await eventually_async(lambda: inbound.peer and inbound.transport.get_write_buffer_size())
+            transports.reset_at_close(accepted)
+            accepted.close()
+            await eventually_async(inbound.peer.transport.is_closing)
+            received = b""
+            while piece := await loop.sock_recv(client, len(response)):
+                received += piece
+            await forwarder.close()
+    assert len(received) == len(response)

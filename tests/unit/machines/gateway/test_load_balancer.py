@@ -1,7 +1,15 @@
 """The balancer before several API servers: whose connections are cut, and when."""
 
+import asyncio
+import types
+
+import pytest
+from aiohttp import web
+
+from harness.processes.ports import free_port
+from kubette.component_base.http import http_server
 from kubette.machines import spec
-from kubette.machines.gateway import host_bindings
+from kubette.machines.gateway import host_bindings, load_balancer
 from kubette.machines.gateway.load_balancer import FALL, LoadBalancer
 
 
@@ -39,3 +47,34 @@ def test_a_node_port_tries_a_silent_machine_last_and_the_others_take_turns() -> 
     for turn, workers in enumerate((["node02", "node03"], ["node03", "node02"])):
         found = host_bindings.candidates_by_health(port, cluster, {"node01"}, turn)
         assert [machine for machine, _, _ in found] == [*workers, "controlplane", "node01"]
+
+
+@pytest.mark.parametrize(
+    ("state", "is_cut_at_last"),
+    [("[-]shutdown failed", False), ("closed", False), ("[-]etcd failed", True), ("waits for etcd", True)],
+)
+async def test_a_server_that_is_not_ready_is_drained(state: str, is_cut_at_last: bool, monkeypatch) -> None:
+    async def readyz(_: web.Request) -> web.Response:
+        if state == "waits for etcd":
+            await asyncio.Event().wait()
+        return web.Response(status=500, text=state)
+
+    app = web.Application()
+    app.router.add_get("/readyz", readyz)
+    monkeypatch.setattr(load_balancer, "CHECK_TIMEOUT_S", 0.3)
+    monkeypatch.setattr(load_balancer, "RECHECK_INTERVAL_S", 0)
+    async with http_server.serving(app, "127.0.0.1", 0) as port:
+        found = types.SimpleNamespace(api_port=free_port() if state == "closed" else port)
+        machines = [types.SimpleNamespace(name=name, address="127.0.0.1", found=found) for name in ("ill", "well")]
+        cut: list[str] = []
+        balancer = LoadBalancer(machines, cut.append)
+        ill, well = balancer.backends
+        balancer.note(ill, is_well=True)
+        balancer.note(well, is_well=True)
+        await balancer._check(ill, None)
+        ill.line.close()
+    assert [balancer.candidates()[0][0] for _ in machines] == ["well", "well"]
+    assert cut == []
+    monkeypatch.setattr(load_balancer, "_DRAIN_S", 0)
+    balancer.note(well, is_well=True)
+    assert bool(cut) == is_cut_at_last
