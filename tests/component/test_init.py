@@ -343,6 +343,20 @@ def test_the_journal_survives_a_reboot_and_shutdown_is_bounded(box: Box) -> None
     assert box.process.wait(TIMEOUT_S) == 0
 
 
+@pytest.mark.more
+def test_the_api_server_alone_is_cut_short_when_the_whole_cluster_stops(box: Box) -> None:
+    for name in ("kube-apiserver", "database"):
+        script = f'trap "sleep 1; exit" TERM; printf {name} >/proc/self/comm; echo up; while :; do sleep 1; done'
+        box.unit(f"{name}.service", f"[Service]\nExecStart=/bin/sh -c '{script}'\n", True)
+    box.boot()
+    eventually(lambda: box.run("journalctl", "-o", "cat").stdout.splitlines().count("up") == 2)
+    assert box.signal(signal.SIGPWR) == 0
+    box.boot()
+    journal = box.run("journalctl", "-b", "-1", "-o", "cat").stdout
+    assert "kube-apiserver.service: Failed with result 'timeout'" in journal
+    assert "database.service: Failed with result 'timeout'" not in journal
+
+
 def test_a_shutdown_is_put_off_cancelled_and_done(box: Box) -> None:
     box.boot()
     assert box.run("power_commands", "reboot", "--help").stdout.startswith("reboot [OPTIONS...]")

@@ -73,6 +73,7 @@ async def _run(ready: Callable[[], None]) -> int:
     init.base_environment = base_environment()
     for number, verb in SIGNALS.items():
         loop.add_signal_handler(number, init.begin_shutdown, verb)
+    loop.add_signal_handler(signal.SIGPWR, lambda: init.begin_shutdown("poweroff", with_cluster=True))
     loop.add_signal_handler(signal.SIGHUP, init.table.reload)
     notifications = notify.NotifySocket(init)
     log_sockets = journal_sockets.JournalSockets(journal, init.unit_name_of_pid, processes.name_of)

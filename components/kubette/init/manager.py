@@ -61,6 +61,7 @@ class Manager:
         self._down = asyncio.Event()
         self._preparing = ""  # This is the verb of a shutdown that waits for the inhibitors.
         self._shutdown = Shutdown(clock)
+        self._stops_with_cluster = False
         self._children = Children[ServiceRunner]()
         self._settings = ExecSettings(cgroup_root, control_groups.Tree.of_machine(), known_programs)
         self._jobs = Jobs()
@@ -276,10 +277,14 @@ class Manager:
             return "starting"
         return "degraded" if any(unit.active_state == "failed" for unit in self.table.units.values()) else "running"
 
-    def begin_shutdown(self, verb: str, force: bool = False) -> None:
-        """Wait for the inhibitors, and stop all units in reverse order. With `force`, `wait_down` ends at once."""
+    def begin_shutdown(self, verb: str, force: bool = False, with_cluster: bool = False) -> None:
+        """Wait for the inhibitors, and stop all units in reverse order. With `force`, `wait_down` ends at once.
+
+        `with_cluster` says that all other machines are going down too.
+        """
         if self.going_down:
             return
+        self._stops_with_cluster |= with_cluster
         if self.inhibitors and not force:
             if not self._preparing:
                 self._preparing = verb
@@ -292,7 +297,7 @@ class Manager:
                     one.tell()
                 asyncio.get_running_loop().call_later(longest_s, self._stop_waiting)
             return
-        self._shutdown.begin(verb, force)
+        self._shutdown.begin(verb, force, self._stops_with_cluster)
         self.asked_down.set()
         self.journal.manager(priorities.INFO, f"System is going down ({verb}).")
         transaction = unit_graph.plan_shutdown(

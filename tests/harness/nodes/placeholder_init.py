@@ -13,7 +13,7 @@ READY = Path("/run/ready")
 
 
 def main(argv: Sequence[str], ready: Callable[[], None]) -> int:
-    waited = {power.SIGNAL_POWER_OFF, power.SIGNAL_REBOOT, signal.SIGTERM, signal.SIGINT, signal.SIGCHLD}
+    waited = {power.SIGNAL_POWER_OFF, power.SIGNAL_REBOOT, signal.SIGPWR, signal.SIGTERM, signal.SIGINT, signal.SIGCHLD}
     signal.pthread_sigmask(signal.SIG_BLOCK, waited)
     READY.touch()
     ready()

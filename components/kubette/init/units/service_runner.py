@@ -164,8 +164,9 @@ class ServiceRunner:
             self._timer.cancel()
             self._timer = None
         if self.machine.active_state == "deactivating":
+            program = processes.name_of(self.main_pid) if self.machine.state is SubState.STOP_SIGTERM else ""
             # During a shutdown, every stop must fit into the remaining time and leave some for the final kill.
-            seconds = min(seconds or 0.0, self._context.shutdown.stop_time_left_s())
+            seconds = min(seconds or 0.0, self._context.shutdown.stop_time_left_s(program))
         if seconds is not None and seconds != unit_file.INFINITY:
             self._timer = asyncio.get_running_loop().call_later(seconds, self._timeout)
 

@@ -9,7 +9,8 @@ set, and calls init's `main([])`. Environment: PATH, HOME=/root, TERM=linux, con
 
 *Asking* uses systemd's own signals: SIGRTMIN+4 power off, SIGRTMIN+5 reboot, SIGRTMIN+3 halt (as power off), SIGINT
 reboot (ctrl-alt-del), SIGTERM power off. PID 1 stops its units, in order, within the time it is given
-(`STOP_TIMEOUT_S`; `kubette down` gives less); then the supervisor pulls the plug.
+(`STOP_TIMEOUT_S`; `kubette down` gives less); then the supervisor pulls the plug. SIGPWR is a power off that all
+machines get together, so that PID 1 need not let the control plane wait for its clients.
 
 *Ending.* PID 1 ends by reboot(2), which inside a pid namespace makes the kernel end PID 1 by SIGHUP for a restart and
 by SIGINT for power off or halt; or, the same thing, by exit status 133 (restart) or 0 (power off). The machine is

@@ -514,7 +514,7 @@ class Supervisor:
         slot.reboot_asked = False
         slot.state = State.STOPPING
         self._tell_gateway()
-        self._signal(slot, power.SIGNAL_POWER_OFF)
+        self._signal(slot, signal.SIGPWR if self._is_closing else power.SIGNAL_POWER_OFF)
         self._kill_after(slot, timeout_s)
 
     def _set_frozen(self, slot: Slot, frozen: bool) -> None:
