@@ -1,6 +1,7 @@
 """The program coredns with the directives that guides use, asked over its sockets. The responses are CoreDNS's."""
 
 import contextlib
+import signal
 import socket
 import subprocess
 import sys
@@ -144,6 +145,7 @@ RESPONSES = {
 class Server:
     port: int
     directory: Path
+    process: subprocess.Popen[bytes] | None = None
 
     def send(self, query: dnslib.DNSRecord, host: str = "127.0.0.1") -> dnslib.DNSRecord:
         with socket.socket(type=socket.SOCK_DGRAM) as client:
@@ -183,6 +185,7 @@ def running(directory: Path, files: dict[str, str]) -> Iterator[Server]:
     environment = {"PORT": str(server.port), "OTHER_PORT": str(free_port())}
     with (directory / "log").open("w") as log:
         process = subprocess.Popen(PROGRAM, cwd=directory, env=environment, stdout=log, stderr=log)
+    server.process = process
     try:
         server.wait_for_log("CoreDNS-")
         yield server
@@ -276,3 +279,48 @@ def test_a_mistake_is_named_with_its_place(tmp_path, monkeypatch, capfd, line, m
     (tmp_path / "empty.db").write_text("")
     assert main([]) == 1
     assert message in capfd.readouterr().err
+
+
+def refuses(port: int) -> bool:
+    with socket.socket() as client:
+        return client.connect_ex(("127.0.0.1", port)) != 0
+
+
+def test_a_lame_duck_is_healthy_and_serves_but_is_not_ready(tmp_path):
+    health = free_port()
+    ready = free_port()
+    corefile = f".:{{$PORT}} {{\nwhoami\nready :{ready}\nhealth :{health} {{\nlameduck 1m\n}}\n}}"
+    with running(tmp_path, {"Corefile": corefile}) as server:
+        assert server.ask("a.test A").startswith("NOERROR")
+        server.process.send_signal(signal.SIGINT)
+        server.wait_for_log("[INFO] plugin/health: Going into lameduck mode for 1m0s")
+        assert refuses(ready)
+        assert not refuses(health)
+        assert server.ask("a.test A").startswith("NOERROR")
+        server.process.send_signal(signal.SIGINT)
+        assert server.process.wait() == 2
+
+
+def test_the_queries_that_have_begun_are_finished_after_sigterm(tmp_path):
+    with contextlib.ExitStack() as stack:
+        upstream = stack.enter_context(socket.socket(type=socket.SOCK_DGRAM))
+        upstream.bind(("127.0.0.1", 0))
+        corefile = f".:{{$PORT}} {{\nforward . 127.0.0.1:{upstream.getsockname()[1]} {{\nprefer_udp\n}}\n}}"
+        server = stack.enter_context(running(tmp_path, {"Corefile": corefile}))
+        address = ("127.0.0.1", server.port)
+        idle = stack.enter_context(socket.create_connection(address, 30))
+        tcp = stack.enter_context(socket.create_connection(address, 30))
+        udp = stack.enter_context(socket.socket(type=socket.SOCK_DGRAM))
+        udp.settimeout(30)
+        query = dnslib.DNSRecord.question("a.test").pack()
+        tcp.sendall(len(query).to_bytes(2) + query)
+        udp.sendto(query, address)
+        forwarded = [upstream.recvfrom(512) for _ in range(2)]
+        server.process.terminate()
+        assert idle.recv(1) == b""
+        assert refuses(server.port)
+        for wire, sender in forwarded:
+            upstream.sendto(dnslib.DNSRecord.parse(wire).replyZone("a.test. 60 A 192.0.2.1").pack(), sender)
+        assert dnslib.DNSRecord.parse(tcp.recv(512)[2:]).rr
+        assert dnslib.DNSRecord.parse(udp.recv(512)).rr
+        assert server.process.wait() == 0

@@ -1,8 +1,16 @@
-"""Runs the process. It serves the Corefile, and follows changes of that file if the reload plugin is enabled."""
+"""Runs the process. It serves the Corefile, and follows changes of that file if the reload plugin is enabled.
+
+After SIGTERM it takes CoreDNS's steps. It stops following the API and the Corefile, and closes the port of `ready`. It
+goes on serving for the `lameduck` of `health`, so that every kube-proxy can drop it first. Then it closes its other
+ports, and finishes the queries that it has begun. SIGINT drops those queries, and SIGQUIT waits for nothing.
+"""
 
 import asyncio
 import contextlib
+import dataclasses
+import gc
 import hashlib
+import signal
 import sys
 from collections.abc import Sequence
 
@@ -28,6 +36,14 @@ class _Refusal(StartupError):
         return 1
 
 
+class _ForcedQuit(StartupError):
+    """A second SIGINT has cut the stop short."""
+
+    def report(self) -> int:
+        output.info("SIGINT: Force quit")
+        return 2
+
+
 def _add_port(flag_set: flags.FlagSet, name: str) -> None:
     flag_set.string("dns.port", "", "The port for server blocks that name none, in place of 53")
 
@@ -50,11 +66,36 @@ async def serve(options: CommandLine) -> None:
             await server.start()
         except CorefileError as error:
             raise _Refusal(str(error)) from error
-        # A ConfigMap's file changes by a swapped symlink, which no inode watch of the file sees.
-        while (interval_s := listeners.configuration.reload_s) is not None:
-            await asyncio.sleep(interval_s)
-            await server.reload_if_changed()
-        await scope.wait()
+        try:
+            await _serve_until_stopped(server, scope)
+        finally:
+            await scope.cancel()  # Otherwise the listeners would wait for their queries after any kind of end.
+
+
+async def _serve_until_stopped(server: "_Server", scope: Scope) -> None:
+    signals: asyncio.Queue[signal.Signals] = asyncio.Queue()
+    for which in (signal.SIGTERM, signal.SIGINT, signal.SIGQUIT):
+        asyncio.get_running_loop().add_signal_handler(which, signals.put_nowait, which)
+    async with Scope() as reloading:
+        reloading.start(server.follow_corefile(), "reload")
+        received = await signals.get()
+    gc.collect()  # asyncio reports a leaked task only when it is collected.
+    if received is signal.SIGQUIT:
+        output.info("SIGQUIT: Quitting process immediately")
+    elif received is signal.SIGINT:
+        output.info("SIGINT: Shutting down")
+        scope.start(_quit_at_interrupt(signals), "signals")
+        await server.stop_plugins()
+    else:
+        output.info("SIGTERM: Shutting down servers then terminating")
+        await server.stop_plugins()
+        await server.finish_queries()
+
+
+async def _quit_at_interrupt(signals: asyncio.Queue[signal.Signals]) -> None:
+    while await signals.get() is not signal.SIGINT:
+        pass
+    raise _ForcedQuit
 
 
 class _Server:
@@ -81,6 +122,25 @@ class _Server:
             for key in block.keys:
                 output.write(f"{key.zone}.:{key.port}")
         output.write(VERSION)
+
+    async def follow_corefile(self) -> None:
+        # A ConfigMap's file changes by a swapped symlink, which no inode watch of the file sees.
+        while (interval_s := self._listeners.configuration.reload_s) is not None:
+            await asyncio.sleep(interval_s)
+            await self.reload_if_changed()
+
+    async def stop_plugins(self) -> None:
+        _cancel(self._tasks)
+        current = self._listeners.configuration
+        without_ready = {address: names - {"ready"} for address, names in current.http.items() if names != {"ready"}}
+        await self._listeners.switch(dataclasses.replace(current, http=without_ready))
+        for lameduck_s in current.lameducks_s:
+            output.info(f"plugin/health: Going into lameduck mode for {flags.format_duration(lameduck_s)}")
+            await asyncio.sleep(lameduck_s)
+        await self._listeners.switch(dataclasses.replace(current, http={}))
+
+    async def finish_queries(self) -> None:
+        await self._listeners.aclose()
 
     async def reload_if_changed(self) -> None:
         """Reload the Corefile if it has changed. If the new one cannot be served, keep the running configuration."""

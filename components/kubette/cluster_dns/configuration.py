@@ -10,11 +10,12 @@ from pathlib import Path
 
 from kubette.cluster_dns import blocks, chain, corefile, corefile_tokens, interfaces, plugin_options, query_log
 from kubette.cluster_dns.cache import Cache
-from kubette.cluster_dns.corefile import Block, CorefileError
+from kubette.cluster_dns.corefile import Block, CorefileError, Directive
 from kubette.cluster_dns.corefile_tokens import File
 from kubette.cluster_dns.dispatcher import Dispatcher, Service
 from kubette.cluster_dns.plugins import kubernetes
 from kubette.cluster_dns.query_metrics import QueryMetrics
+from kubette.component_base.cli import flags
 from kubette.component_base.configuration import config_file
 from kubette.component_base.http import http_server
 from kubette.component_base.run import StartupError
@@ -48,6 +49,7 @@ class Configuration:
     # The keys of these two are the server and the zone, as the metrics name them.
     caches: dict[tuple[str, str], Cache] = field(default_factory=dict)
     measured: dict[tuple[str, str], Block] = field(default_factory=dict)
+    lameducks_s: list[float] = field(default_factory=list)  # A stopping server waits for them one after the other.
 
 
 def read(path: str, default_port: int, unmatched: list[str]) -> list[Block]:
@@ -82,7 +84,24 @@ def build(server_blocks: Sequence[Block], metrics: QueryMetrics) -> Configuratio
         _add_http(made, block)
         if directive := block.last("reload"):
             made.reload_s = plugin_options.reload_interval_s(directive)
+        if (directive := block.last("health")) and (lameduck_s := _lameduck_s(directive)) > 0:
+            made.lameducks_s.append(lameduck_s)
     return made
+
+
+def _lameduck_s(health: Directive) -> float:
+    """Read `lameduck DURATION`, which is the plugin's only option. Raises CorefileError."""
+    lameduck_s = 0.0
+    for line in health.block:
+        with health.reading(line):
+            if len(line) != 2:
+                raise corefile_tokens.wrong_count(line)
+        try:
+            lameduck_s = flags.parse_duration(line[1])
+        except ValueError as error:
+            message = f"plugin/health: unable to parse lameduck duration value: '{line[1]}' : {error}"
+            raise CorefileError(message) from error
+    return lameduck_s
 
 
 def _add_block(

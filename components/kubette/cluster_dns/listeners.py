@@ -52,7 +52,10 @@ class Listeners:
                 await self._open.pop(unused).aclose()
 
     async def aclose(self) -> None:
-        await self.switch(Configuration())
+        """Close every socket. The configuration stays, because the queries that have arrived still need it."""
+        while self._open:
+            _, stack = self._open.popitem()
+            await stack.aclose()
 
     async def _listen(self, wanted: _Socket) -> None:
         address = wanted.address

@@ -43,13 +43,11 @@ _OPTIONS = {
     "cache": _Options(_CACHE_OPTIONS, ("prefetch", "serve_stale", "serve_stale_policy")),
     "bind": _Options(("except",)),
     "errors": _Options(without_effect=("consolidate", "stacktrace")),
-    "health": _Options(without_effect=("lameduck",)),
+    "health": _Options(("lameduck",)),
     "ready": _Options(without_effect=("monitor",)),
     "loadbalance": _Options(without_effect=("prefer", "reload")),
     **dict.fromkeys(("autopath", "bufsize", "debug", "loop", "prometheus", "reload", "root", "whoami"), _Options()),
 }
-# Every Corefile of kubeadm has this line, and a warning in every log would hide those that matter.
-_UNMENTIONED = "lameduck"
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,7 +60,7 @@ class Kubernetes:
 def without_effect(directive: Directive) -> list[str]:
     """Return the options in a directive's block that this server does not apply."""
     unused = _OPTIONS.get(directive.name, _Options()).without_effect
-    return [line[0] for line in directive.block if line[0] in unused and line[0] != _UNMENTIONED]
+    return [line[0] for line in directive.block if line[0] in unused]
 
 
 def check(directive: Directive) -> None:
