@@ -8,11 +8,12 @@ import pytest
 from aiohttp import web
 
 from harness.tls import pki
-from kubette.client import kubeconfig
+from kubette.client import kubeconfig, resources
 from kubette.client.rest import Client
 from kubette.client.transport import TransportError
 from kubette.component_base.crypto import tls, tls_resumption
 from kubette.component_base.http import http_server
+from kubette.stdx import transports
 
 
 async def test_a_kubeconfig_that_impersonates_sends_the_user_and_every_group() -> None:
@@ -120,3 +121,20 @@ async def test_further_connections_resume_a_recent_session_as_the_same_user(
             assert sorted((one["name"], one["resumed"]) for one in both) == [("alice", False), ("alice", True)]
             monkeypatch.setattr(tls_resumption, "SESSION_LIFE_S", 0)
             assert await client.request("GET", "/") == {"name": "alice", "resumed": False}
+
+
+async def test_a_watch_gets_past_a_stopping_server() -> None:
+    outcomes = ["reset", "reset", "429", "event"]  # aiohttp may repeat the first attempt by itself.
+
+    async def answer(request: web.BaseRequest) -> web.Response:
+        outcome = outcomes.pop(0)
+        if outcome == "event":
+            return web.Response(text='{"type": "ADDED", "object": {}}\n')
+        if outcome == "reset":
+            transports.reset(request.transport)
+        return web.Response(status=429, headers={"Retry-After": "0"})
+
+    async with await asyncio.get_running_loop().create_server(web.Server(answer), "127.0.0.1", 0) as server:
+        config = kubeconfig.ClientConfig(f"http://127.0.0.1:{server.sockets[0].getsockname()[1]}")
+        async with Client(config) as client, client.watch(resources.PODS) as events:
+            assert [kind async for kind, _ in events] == ["ADDED"]

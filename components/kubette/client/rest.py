@@ -11,6 +11,7 @@ client-side rate limit: the server's priority and fairness decides, and a 429 is
 
 import asyncio
 import builtins
+import errno
 from collections.abc import AsyncIterator, Mapping
 from enum import StrEnum
 from types import TracebackType
@@ -361,13 +362,7 @@ class Client:
                 )
                 raw = await self._read(response, method, path)
             except TransportError as error:
-                # The server may have just closed a keep-alive connection. A read is safe to retry.
-                if (
-                    method == "GET"
-                    and not error.definite
-                    and attempt == 1
-                    and isinstance(error.__cause__, aiohttp.ServerDisconnectedError)
-                ):
+                if attempt == 1 and _is_cut_read(method, error):
                     continue
                 raise
             if response.status < 300:
@@ -389,14 +384,25 @@ class Client:
     ) -> aiohttp.ClientResponse:
         """Return a response to read as it comes (following logs); the caller closes it.
 
-        Raises ApiError unless it is a success.
+        Raises ApiError unless it is a success. A stopping server may respond with 429 or hang up, and both are retried.
         """
-        response = await self._transport.send(
-            method, path, params or {}, None, await self._headers("", accept), None, idle_timeout_s
-        )
-        if response.status >= 300:
-            raise api_error(response.status, await self._read(response, method, path), method)
-        return response
+        headers = await self._headers("", accept)
+        attempt = 0
+        while True:
+            attempt += 1
+            try:
+                response = await self._transport.send(method, path, params or {}, None, headers, None, idle_timeout_s)
+            except TransportError as error:
+                if attempt == 1 and _is_cut_read(method, error):
+                    continue
+                raise
+            if response.status < 300:
+                return response
+            raw = await self._read(response, method, path)
+            wait_s = _retry_after_s(response) if response.status == 429 else None
+            if wait_s is None or attempt > RETRIES_MAX:
+                raise api_error(response.status, raw, method)
+            await asyncio.sleep(wait_s)
 
     async def _read(self, response: aiohttp.ClientResponse, method: str, path: str) -> bytes:
         try:
@@ -494,6 +500,16 @@ def api_error(code: int, raw: bytes, method: str = "") -> ApiError:
     }
     reason = reasons.get(code, "InternalError" if code >= 500 else "BadRequest")
     return ApiError(code, reason, text or f"the server answered {code}", definite=code < 500)
+
+
+def _is_cut_read(method: str, error: TransportError) -> bool:
+    """Return whether the server has closed or reset the connection of a read, which is safe to send again."""
+    if method != "GET" or error.definite:
+        return False
+    cause = error.__cause__
+    if isinstance(cause, OSError) and cause.errno == errno.ECONNRESET:
+        return True
+    return isinstance(cause, (aiohttp.ServerDisconnectedError, ConnectionResetError))
 
 
 def _retry_after_s(response: aiohttp.ClientResponse) -> float | None:
