@@ -274,12 +274,30 @@ def _check_script(member: Member, keys: int, work: str) -> list[Line]:
 
 
 def _stop(component: str, is_unit: bool) -> list[Line]:
+    """Return a script that stops a component, and kills it after half a second.
+
+    It would wait for its requests, but the restore discards whatever they write.
+    """
     if is_unit:
-        return [f"systemctl stop {component}"]
+        return [
+            f"""timeout --foreground 0.5 systemctl stop {component} && exit 0
+systemctl stop --no-block {component}
+systemctl kill --signal=KILL {component} || true
+systemctl stop {component}"""
+        ]
+    containers = f"crictl ps -q --namespace '^kube-system$' --name '^{component}$'"
+    pods = f"crictl pods -q --state ready --namespace '^kube-system$' --label component={component}"
+    # Only a kubelet can start the component again. Until it has stopped the pod, it may restart a killed container.
     return [
         f"""mkdir -p {ASIDE}
 [ ! -e {MANIFESTS}/{component}.yaml ] || mv {MANIFESTS}/{component}.yaml {ASIDE}/
-until [ -z "$(crictl ps -q --name '^{component}$')" ]; do sleep 0.2; done"""
+for pause in 0.2 0.3; do
+    sleep $pause
+    running=$({containers}) || true
+    [ -n "$running" ] || exit 0
+done
+! systemctl is-active --quiet kubelet || crictl stop $running || true
+until [ -z "$({pods}; {containers})" ]; do sleep 0.2; done"""
     ]
 
 
