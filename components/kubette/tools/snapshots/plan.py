@@ -280,9 +280,8 @@ def _stop(component: str, is_unit: bool) -> list[Line]:
     """
     if is_unit:
         return [
-            f"""timeout --foreground 0.5 systemctl stop {component} && exit 0
-systemctl stop --no-block {component}
-systemctl kill --signal=KILL {component} || true
+            f"""(sleep 0.5; exec systemctl kill --signal=KILL {component}) >/dev/null 2>&1 &
+trap 'kill $! 2>/dev/null || true; wait' EXIT
 systemctl stop {component}"""
         ]
     containers = f"crictl ps -q --namespace '^kube-system$' --name '^{component}$'"
