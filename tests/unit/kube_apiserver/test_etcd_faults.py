@@ -37,7 +37,7 @@ async def names(api, **query):
 async def test_a_failure_of_etcd_fails_every_request_but_those_that_accept_the_cache(api, etcd):
     for code, status, message in (
         (Code.DEADLINE_EXCEEDED, 504, "Timeout: request did not complete within the allotted timeout"),
-        (Code.UNAVAILABLE, 500, "rpc error: code = Unavailable desc = etcdserver: no"),
+        (Code.UNAVAILABLE, 500, "etcdserver: no"),
         (Code.RESOURCE_EXHAUSTED, 500, "etcdserver: no"),
     ):
         etcd.failure = EtcdError(code, "etcdserver: no", definite=True)

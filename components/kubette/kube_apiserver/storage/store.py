@@ -48,8 +48,10 @@ def translate(error: EtcdError) -> ApiError:
         return status.service_unavailable(error.message)
     if error.code is Code.DEADLINE_EXCEEDED:
         return status.timeout("request did not complete within the allotted timeout", 1)
-    text = f"rpc error: code = {error.code.name.title().replace('_', '')} desc = {error.message}"
     if error.code is Code.UNAVAILABLE:
+        text = error.message
+        if not text.startswith("etcdserver: "):  # clientv3 takes this prefix off etcd's own errors.
+            text = f"rpc error: code = Unavailable desc = {text}"
         failure = ApiError(500, "", text)
         # A client may repeat a write only if it surely had no effect.
         failure.definite = error.definite
