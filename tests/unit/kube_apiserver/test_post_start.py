@@ -77,6 +77,18 @@ async def test_the_first_request_waits_for_the_default_objects(tmp_path: Path, m
         assert await request == []
 
 
+async def test_a_server_that_has_withdrawn_does_not_publish_itself_again(tmp_path: Path, monkeypatch) -> None:
+    monkeypatch.setattr(hooks, "HOLD_S_MAX", 600.0)
+    monkeypatch.setattr(hooks, "REFRESH_S", 0)
+    async with api_in_process.serving(tmp_path) as api, started(api) as post_start:
+        key = b"/registry/masterleases/192.0.2.10"
+        assert (await api.app.client.range(key)).kvs
+        await post_start.withdraw()
+        for _ in range(200):  # A refresh needs only a few turns of the event loop.
+            await asyncio.sleep(0)
+        assert not (await api.app.client.range(key)).kvs
+
+
 async def test_the_use_of_a_legacy_token_is_written_on_its_secret(tmp_path: Path) -> None:
     private, public = key_files(tmp_path)
     flags = [
