@@ -56,7 +56,7 @@ class HistoryGone(Exception):
 
 
 class Cacher:
-    """The watch cache of one resource. It starts on first use, so call `wait_ready` before reading it."""
+    """The watch cache of one resource. Call `wait_ready` before reading it, which fills it if necessary."""
 
     def __init__(
         self,
