@@ -12,6 +12,7 @@ import itertools
 import json
 import math
 import random
+import subprocess
 import sys
 import time
 from collections.abc import AsyncIterator, Callable, Sequence
@@ -52,12 +53,12 @@ FIGURES = {
     "api": "API server killed: error window",
     "manager": "leading manager or scheduler killed: work goes on",
     "machine": "machine of etcd's leader killed: write gap",
-    "manager-machine": "machine of the leading manager or scheduler killed: work goes on",
 }
 # The kind "machine" yields these figures too.
 MORE_FIGURES = {
     "machine-errors": "machine of etcd's leader killed: error window",
     "machine-etcd": "machine of etcd's leader killed: next write that etcd acknowledges",
+    "machine-manager": "machine of etcd's leader killed: its leading manager's or scheduler's work goes on",
 }
 Figures = dict[str, float]
 
@@ -154,30 +155,46 @@ class Killer:
             await steady(writes, time.time())  # its return must go unnoticed too
         return {"api": error_window_s(writes, killed)}
 
-    async def machine(self, _: int) -> Figures:
-        machine = await asyncio.to_thread(self._chaos.leader, "etcd")
+    async def machine(self, turn: int) -> Figures:
+        """Cut the power of a machine that has both etcd's leader and a leading manager, which is the worst case."""
+        machine = await asyncio.to_thread(self._chaos.leader, MANAGERS[turn % 2])
+        await self._move_etcd_leader(machine)
+        # The writes end before the machine boots, because they would only slow it down.
         async with (
+            contextlib.AsyncExitStack() as fault,
             writing(self._api_clients()) as writes,
             writing([self._etcd_client()]) as etcd_writes,
-            self._killed("machine", machine=machine) as killed,
         ):
+            killed = await fault.enter_async_context(self._killed("machine", machine=machine))
+            takeover_s = await self._takeover_s(turn, killed)
             await steady(writes, killed)
             await steady(etcd_writes, killed)
             return {
                 "machine": gap_s(writes, killed),
                 "machine-errors": error_window_s(writes, killed),
                 "machine-etcd": next_acknowledged_s(etcd_writes, killed + SILENT_AFTER_S) + SILENT_AFTER_S,
+                "machine-manager": takeover_s,
             }
 
+    async def _move_etcd_leader(self, machine: str) -> None:
+        async with self._site.members[machine].client() as member:
+            status = await member.status()
+        if status.leader == status.header.member_id:
+            return
+        access = self._site.etcd
+        command = [sys.executable, "-m", "kubette.etcdctl", "move-leader", f"{status.header.member_id:x}"]
+        command += [f"--endpoints={','.join(access.urls)}", f"--cacert={access.ca_file}"]
+        command += [f"--cert={access.cert_file}", f"--key={access.key_file}"]
+        done = await asyncio.to_thread(subprocess.run, command, capture_output=True, text=True)
+        if done.returncode:
+            raise CommandError(f"cannot move etcd's leader to {machine}: {done.stderr.strip()}")
+
     async def manager(self, turn: int) -> Figures:
-        return {"manager": await self._takeover_s(turn, self._killed(MANAGERS[turn % 2], leader=True))}
+        async with self._killed(MANAGERS[turn % 2], leader=True) as killed:
+            return {"manager": await self._takeover_s(turn, killed)}
 
-    async def manager_machine(self, turn: int) -> Figures:
-        machine = await asyncio.to_thread(self._chaos.leader, MANAGERS[turn % 2])
-        return {"manager-machine": await self._takeover_s(turn, self._killed("machine", machine=machine))}
-
-    async def _takeover_s(self, turn: int, kill: contextlib.AbstractAsyncContextManager[float]) -> float:
-        """Kill a leading manager, and return the seconds until its successor does some work.
+    async def _takeover_s(self, turn: int, killed: float) -> float:
+        """Return the seconds from the kill of a leading manager until its successor does some work.
 
         The work is to write the status of a Deployment without pods, or to report a pod as unschedulable.
         """
@@ -198,10 +215,9 @@ class Killer:
         async def is_done() -> object:
             return (await self._api.get(resource, "default", name, timeout="1s")).get("status", {}).get("conditions")
 
-        async with kill as killed:
-            await until(is_taken, "work is taken")
-            await until(is_done, f"another {component} works")
-            taken_s = time.time() - killed
+        await until(is_taken, "work is taken")
+        await until(is_done, f"another {component} works")
+        taken_s = time.time() - killed
         with contextlib.suppress(*rest.FAILURES):
             await self._api.delete(resource, "default", name)
         return taken_s
@@ -329,7 +345,7 @@ def _measure_cluster(kills: int, only: Sequence[str], limit_s: float, upstream: 
             async with rest.Client(where.balanced, timeout_s=5.0) as api:
                 killer, failure = Killer(where, api), ""
                 await killer.start_bystanders()
-                if any(kind.startswith("manager") for kind in only):
+                if "manager" in only or "machine" in only:
                     await killer.shorten_leases()
                 before, began = killer.bystanders(), time.monotonic()
                 try:
@@ -340,7 +356,7 @@ def _measure_cluster(kills: int, only: Sequence[str], limit_s: float, upstream: 
                             await killer.compact()
                         for kind in only:
                             await asyncio.sleep(random.random())  # Avoid running in step with any timer.
-                            figures = await getattr(killer, kind.replace("-", "_"))(turn)
+                            figures = await getattr(killer, kind)(turn)
                             for name, seconds in figures.items():
                                 times.setdefault(name, []).append(seconds)
                         said = ", ".join(f"{kind} {each[-1]:.2f} s" for kind, each in times.items())
@@ -349,7 +365,7 @@ def _measure_cluster(kills: int, only: Sequence[str], limit_s: float, upstream: 
                             file=sys.stderr,
                             flush=True,
                         )
-                except (ChaosError, CommandError) as error:
+                except (ChaosError, CommandError, EtcdError) as error:
                     failure = str(error)
                 results.write_text(
                     json.dumps({"times": times, "restarted": len(before - killer.bystanders()), "failure": failure})
