@@ -4,6 +4,8 @@ plane; with the checker beside it. A killed process closes its connections, but 
 Writes are sent at a steady rate, whether earlier ones are answered or not: the figures are the cluster's, not those of
 a client's timeout. A round has one kill of each kind, so that a run which is ended early has them all. The next kill
 comes when all that was killed serves again.
+
+restarts.py adds what Go clients notice of planned restarts and of a silent death.
 """
 
 import asyncio
@@ -14,20 +16,22 @@ import math
 import random
 import subprocess
 import sys
+import tempfile
 import time
 from collections.abc import AsyncIterator, Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from benchmarks import hurt_cluster, table
+from benchmarks import go_clients, hurt_cluster, restarts, table
 from benchmarks.hurt_cluster import until
 from harness.kube_api import current_etcd
-from kubette import Chaos, ChaosError, ClusterError
+from kubette import Chaos, ChaosError, Cluster, ClusterError
 from kubette.client import resources, rest
 from kubette.cluster.errors import CommandError
 from kubette.cluster.upstream import source
 from kubette.etcd_client import EtcdError
+from kubette.machines import layout
 from kubette.stdx.tasks import Scope
 from kubette.tools.check import processes, site
 from kubette.tools.check.api_server import ApiServer
@@ -61,6 +65,8 @@ MORE_FIGURES = {
     "machine-manager": "machine of etcd's leader killed: its leading manager's or scheduler's work goes on",
 }
 Figures = dict[str, float]
+GO_KINDS = ("restart-kubeadm", "restart-systemd", "silence")
+KINDS = (*FIGURES, *GO_KINDS)
 
 
 @dataclass(slots=True)
@@ -298,25 +304,110 @@ class Run:
     is_complete: bool  # Ctrl-C has not ended it.
 
 
-def measure(kills: int, only: Sequence[str], limit_s: float, upstream: str = "") -> bool:
+@dataclass(frozen=True, slots=True)
+class Plan:
+    """What to measure. `kills` and `limit_s` apply to the kinds in FIGURES, and `rounds` to GO_KINDS."""
+
+    only: Sequence[str]
+    kills: int
+    limit_s: float
+    rounds: int
+
+
+def measure(plan: Plan, upstream: str = "") -> bool:
     """Measure kubette's programs, and then upstream's in the same way.
 
-    Return whether our cluster survived: no violation, no restarted pod and no early end.
+    Return whether our clusters survived: no violation, no wrong cache, no restarted pod and no early end.
     """
     if not upstream or source.is_release(upstream):  # A release is downloaded with its own etcd.
-        return _compare(kills, only, limit_s, upstream)
+        return _compare(plan, upstream)
     directory = Path(source.normalized(upstream))
     if not (directory / "kube-apiserver").exists():
         sys.exit(f"error: cannot find kube-apiserver in {directory}")
     with current_etcd.added_to(directory) as programs:
-        return _compare(kills, only, limit_s, str(programs))
+        return _compare(plan, str(programs))
 
 
-def _compare(kills: int, only: Sequence[str], limit_s: float, upstream: str) -> bool:
-    runs = [_measure_cluster(kills, only, limit_s, "")]
+def _compare(plan: Plan, upstream: str) -> bool:
     if not upstream:
-        print("\nUpstream's programs are not measured; --upstream names a directory with them, or a release.")
-    elif runs[0].is_complete:
+        print("Upstream's programs are not measured; --upstream names a directory with them, or a release.")
+    has_survived = True
+    if any(kind in GO_KINDS for kind in plan.only):
+        with tempfile.TemporaryDirectory(prefix="kubette-go-") as directory:
+            try:
+                has_survived = _compare_go_clients(plan, upstream, go_clients.build(Path(directory)))
+            except (ClusterError, CommandError) as error:
+                sys.exit(f"error: {error}")
+            except KeyboardInterrupt:
+                sys.exit("The run was interrupted.")
+    if kinds := [kind for kind in plan.only if kind in FIGURES]:
+        has_survived &= _compare_kills(plan.kills, kinds, plan.limit_s, upstream)
+    return has_survived
+
+
+def _compare_go_clients(plan: Plan, upstream: str, program: Path) -> bool:
+    sides: dict[str, dict[str, list[restarts.Round]]] = {}
+    has_survived = True
+    try:
+        for style in ("kubeadm", "systemd"):
+            steps = _plan_steps(plan, style)
+            if not steps:
+                continue
+            has_survived &= _run_steps(steps, style, "", program, sides)
+            if upstream:
+                _run_steps(steps, style, upstream, program, sides)
+    finally:
+        if sides:
+            restarts.show(sides)
+    return has_survived
+
+
+def _plan_steps(plan: Plan, style: str) -> list[restarts.Step]:
+    steps = []
+    if f"restart-{style}" in plan.only:
+        steps += restarts.plan_restarts(style, plan.rounds)
+    if "silence" in plan.only and style == "kubeadm":  # The style makes no difference to a power cut.
+        steps += restarts.plan_deaths(plan.rounds)
+    return steps
+
+
+def _run_steps(
+    steps: Sequence[restarts.Step],
+    style: str,
+    upstream: str,
+    program: Path,
+    sides: dict[str, dict[str, list[restarts.Round]]],
+) -> bool:
+    """Add the rounds of a new cluster to `sides`. Return whether all of them ended with the right caches."""
+    patches = restarts.KUBEADM_PATCHES if style == "kubeadm" else ()
+    with hurt_cluster.running(upstream, style=style, kubeadm_patches=patches) as cluster_dir:
+        side = _title(cluster_dir, upstream)
+        Chaos(cluster_dir).leader()  # starts the chaos daemon, from the host
+        began = time.monotonic()
+        are_caches_right = True
+        for title, step in steps:
+            try:
+                done = restarts.run_step(Cluster(cluster_dir), program, step)
+            except CommandError as error:
+                print(f"The run ended early ({side}, {title}): {error}", flush=True)
+                return False
+            sides.setdefault(side, {}).setdefault(title, []).append(done)
+            said = ", ".join(map(" ".join, restarts.figures_of(title, [done]).items()))
+            print(f"after {time.monotonic() - began:.0f} s, {title}: {said}", file=sys.stderr, flush=True)
+            for report in done.reports:
+                if report.wrong:
+                    are_caches_right = False
+                    print(f"A cache is wrong ({side}, {title}): {report.wrong}", flush=True)
+        return are_caches_right
+
+
+def _title(cluster_dir: layout.Layout, upstream: str) -> str:
+    return f"upstream {cluster_dir.load().kubernetes_version}" if upstream else "kubette"
+
+
+def _compare_kills(kills: int, only: Sequence[str], limit_s: float, upstream: str) -> bool:
+    runs = [_measure_cluster(kills, only, limit_s, "")]
+    if upstream and runs[0].is_complete:
         print(flush=True)
         try:
             runs.append(_measure_cluster(kills, only, limit_s, upstream))
@@ -378,8 +469,7 @@ def _measure_cluster(kills: int, only: Sequence[str], limit_s: float, upstream: 
                 is_complete = True
         except CommandError as error:
             sys.exit(f"error: {error}")
-        cluster = cluster_dir.load()
-        title = f"upstream {cluster.kubernetes_version}" if upstream else "kubette"
+        title = _title(cluster_dir, upstream)
         return Run(title, holds=recording.judge(), is_complete=is_complete, **json.loads(results.read_text()))
 
 

@@ -6,19 +6,21 @@ It is a cluster of three control planes and a worker in its own directory, which
 import asyncio
 import contextlib
 import os
+import pickle
 import shutil
 import tempfile
 import time
 from collections.abc import Awaitable, Callable, Iterator
 from pathlib import Path
-from typing import Any
+from typing import Any, TypeVar
 
-from kubette import Cluster, ClusterConfig
+from kubette import ChaosError, Cluster, ClusterConfig, ClusterError
 from kubette.client import rest
 from kubette.cluster.errors import CommandError
 from kubette.machines import layout
-from kubette.tools.check import history, recorder, report, verdict
+from kubette.tools.check import history, recorder, report, site, verdict
 
+T = TypeVar("T")
 NAME = "bench"
 PAUSE_S = 0.2  # between two calls of a recording client: six clients make some 30 calls a second
 SETTLE_S = 120.0
@@ -26,18 +28,35 @@ LOOK_S, GIVE_UP_S = 0.05, 120.0
 
 
 @contextlib.contextmanager
-def running(upstream: str = "") -> Iterator[layout.Layout]:
+def running(upstream: str = "", **settings: Any) -> Iterator[layout.Layout]:
     with tempfile.TemporaryDirectory(prefix="kubette-bench-") as home:
         load = os.getloadavg()[0]
         print(
             f"3 control planes, 1 worker, {os.cpu_count()} cores; load average {load:.1f} before the start; {home}",
             flush=True,
         )
-        config = ClusterConfig(name=NAME, control_planes=3, workers=1, api_port=0, upstream=upstream)
+        config = ClusterConfig(name=NAME, control_planes=3, workers=1, api_port=0, upstream=upstream, **settings)
         with Cluster.create(config, home=home) as cluster:
             for name, program in cluster.cluster_dir.load().foreign_programs.items():
                 print(f"{name} is {program}, from {program.source}", flush=True)
             yield cluster.cluster_dir
+
+
+def call_at_switch(cluster_dir: layout.Layout, function: Callable[[], T]) -> T:
+    """Call a function in a child process on the cluster's switch, and return its result. Raises CommandError."""
+    with tempfile.TemporaryFile() as result:
+
+        async def work(*_: object) -> None:
+            try:
+                pickle.dump(await asyncio.to_thread(function), result)
+            except (ChaosError, ClusterError) as error:
+                raise CommandError(str(error)) from None
+            result.flush()
+
+        with site.at_switch(cluster_dir, work) as errand:
+            errand.wait()
+        result.seek(0)
+        return pickle.load(result)
 
 
 class Recording:
