@@ -379,8 +379,7 @@ def _run_steps(
     sides: dict[str, dict[str, list[restarts.Round]]],
 ) -> bool:
     """Add the rounds of a new cluster to `sides`. Return whether all of them ended with the right caches."""
-    patches = restarts.KUBEADM_PATCHES if style == "kubeadm" else ()
-    with hurt_cluster.running(upstream, style=style, kubeadm_patches=patches) as cluster_dir:
+    with hurt_cluster.running(upstream, style) as cluster_dir:
         side = _title(cluster_dir, upstream)
         Chaos(cluster_dir).leader()  # starts the chaos daemon, from the host
         began = time.monotonic()

@@ -28,14 +28,14 @@ LOOK_S, GIVE_UP_S = 0.05, 120.0
 
 
 @contextlib.contextmanager
-def running(upstream: str = "", **settings: Any) -> Iterator[layout.Layout]:
+def running(upstream: str = "", style: str = "kubeadm") -> Iterator[layout.Layout]:
     with tempfile.TemporaryDirectory(prefix="kubette-bench-") as home:
         load = os.getloadavg()[0]
         print(
             f"3 control planes, 1 worker, {os.cpu_count()} cores; load average {load:.1f} before the start; {home}",
             flush=True,
         )
-        config = ClusterConfig(name=NAME, control_planes=3, workers=1, api_port=0, upstream=upstream, **settings)
+        config = ClusterConfig(name=NAME, control_planes=3, workers=1, api_port=0, upstream=upstream, style=style)
         with Cluster.create(config, home=home) as cluster:
             for name, program in cluster.cluster_dir.load().foreign_programs.items():
                 print(f"{name} is {program}, from {program.source}", flush=True)

@@ -4,8 +4,8 @@ A sample is one client during one restart or death. Several clients go through t
 not independent, and the tables give the number of events too. Each round has new clients, because an informer's
 back-off would otherwise grow until it sleeps through whole restarts.
 
-Upstream's API server waits a minute for open watches before it exits, and the kubelet kills it after 30 seconds. To
-save most of that idle wait, the API servers of both sides get a shorter grace period.
+Upstream's API server waits a minute for open watches before it exits, unless the kubelet kills it after 30 seconds.
+That wait is most of a run's time, but must not be shortened: the bookmarks that are sent during it prevent new lists.
 """
 
 import collections
@@ -27,12 +27,11 @@ from kubette.tools.chaos.names import API_SERVER, ETCD
 
 # The load balancer needs up to 2.5 s to notice that a server is not ready.
 DELAY_FLAG = "--shutdown-delay-duration=4s"
-GRACE_S = 7
-KUBEADM_PATCHES = ({"target": API_SERVER, "patch": {"spec": {"terminationGracePeriodSeconds": GRACE_S}}},)
-RESTART_CLIENTS = 4
-RESTART_INTERVAL_S = 0.2  # The 16 writers together send up to 80 writes a second.
-DEATH_CLIENTS = 10
-DEATH_INTERVAL_S = 1.0
+# With these numbers of clients, even a single round has 20 samples.
+RESTART_CLIENTS = 7
+DEATH_CLIENTS = 20
+RESTART_INTERVAL_S = 0.35  # The 28 writers together send up to 80 writes a second.
+DEATH_INTERVAL_S = 2.0
 LOOK_S = 0.5
 
 DEATH = "API server dies silently"
@@ -106,12 +105,8 @@ class Administrator:
     def _restart_unit(self, component: str, name: str, new_flag: str) -> None:
         machine = self._cluster.machines[name]
         path = machine.root / f"etc/systemd/system/{component}.service"
-        unit = path.read_text()
         if new_flag:
-            unit = unit.replace(f"/bin/{component} ", f"/bin/{component} {new_flag} ")
-        if component == API_SERVER and "TimeoutStopSec" not in unit:
-            unit = unit.replace("[Service]\n", f"[Service]\nTimeoutStopSec={GRACE_S}\n")
-        path.write_text(unit)
+            path.write_text(path.read_text().replace(f"/bin/{component} ", f"/bin/{component} {new_flag} "))
         machine.run(f"systemctl daemon-reload && systemctl restart {component}", timeout=hurt_cluster.GIVE_UP_S)
 
     def _change_manifest(self, component: str, machine: str, new_flag: str) -> None:
