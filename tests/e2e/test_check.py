@@ -130,7 +130,10 @@ def test_a_restart_by_a_probe_and_a_fault_during_the_shutdown_are_surprises(new_
     ],
 )
 def test_the_bench_prints_its_figures_and_finds_no_violation(which: str, rows: tuple[str, ...]) -> None:
-    done = subprocess.run([sys.executable, BENCH, which, "--quick"], capture_output=True, text=True, check=False)
+    command = [sys.executable, BENCH, which, "--quick"]
+    if which == "failover":
+        command.append("--only=etcd,api,manager,machine")  # test_rolling_restart.py has the kinds that need Go.
+    done = subprocess.run(command, capture_output=True, text=True, check=False)
     for row in rows:
         assert re.search(rf"^\| {row}[^|]*\| \d", done.stdout, re.MULTILINE), done.stdout + done.stderr
     assert "no violation of 13 promises" in done.stdout

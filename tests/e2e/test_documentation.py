@@ -143,7 +143,7 @@ def case(reading: tuple[str, ...]) -> object:
 def test_every_command_of_the_document_works(shell: Shell, directory: Path, reading: tuple[str, ...]) -> None:
     logs = log_check.Logs()
     if GO_GUIDE in reading:
-        go_tools.download_example()
+        go_tools.download_modules(go_tools.EXAMPLE)
         shell.timeout_s = COLD_BUILD_TIMEOUT_S
         shell.run(shlex.join(["export", *map("=".join, go_tools.variables().items())]))
     if reading != FIRST_STEPS and reading[0] not in GUIDES:

@@ -33,7 +33,7 @@ GUIDE = "docs/go-operator.md"
 
 @pytest.fixture(scope="module")
 def directory():
-    go_tools.download_example()
+    go_tools.download_modules(go_tools.EXAMPLE)
     with tempfile.TemporaryDirectory(prefix="kubette-go-") as made:
         yield Path(made)
 

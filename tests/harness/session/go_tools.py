@@ -39,12 +39,12 @@ def run(directory: Path, *command: str | Path, env: Mapping[str, str] | None = N
     return done.stdout
 
 
-def download_example() -> None:
-    """Fetch the example's modules, so that it builds without a network. Skip the test if Go is too old for it."""
-    wanted = _release((EXAMPLE / "go.mod").read_text())
+def download_modules(project: Path) -> None:
+    """Fetch a project's modules, so that it builds without a network. Skip the test if Go is too old for it."""
+    wanted = _release((project / "go.mod").read_text())
     if _release(run(ROOT, "go", "version")) < wanted:
-        judges.skip_outside_ci(f"the example needs Go {wanted[0]}.{wanted[1]}")
-    run(EXAMPLE, "go", "mod", "download", online=True)
+        judges.skip_outside_ci(f"{project.name} needs Go {wanted[0]}.{wanted[1]}")
+    run(project, "go", "mod", "download", online=True)
 
 
 def _release(text: str) -> tuple[int, int]:
