@@ -3,6 +3,7 @@
 import asyncio
 import json
 import re
+import threading
 
 import pytest
 
@@ -10,12 +11,13 @@ from harness.etcd import inner_member
 from harness.processes.eventually import eventually_async
 from kubette.component_base.run import StartupError
 from kubette.etcd import app, offline
-from kubette.etcd.member import departure
+from kubette.etcd.member import departure, linearizable_reads
+from kubette.etcd.member.limits import Limits
 from kubette.etcd.member.server import Server
 from kubette.etcd.peers import corruption, transport, version_monitor
 from kubette.etcd.peers.snapshot_transfer import OFFSET_HEADER, TRANSFER_HEADER, Outgoing
 from kubette.etcd.state import reconfiguration
-from kubette.etcd.storage import snapshot_files
+from kubette.etcd.storage import snapshot_files, wal
 
 pytestmark = pytest.mark.slow
 
@@ -146,6 +148,23 @@ async def test_a_follower_passes_requests_on_and_takes_over_from_a_leader_that_s
     assert (await follower.say("GET /health?serializable=true")).startswith("200")
     assert "count: 1" in await follower.say('KV/Txn success { request_range { key: "k" serializable: true } }')
     assert "m0" in await follower.say("Cluster/MemberList")
+
+
+async def test_a_single_member_is_not_ready_while_its_disk_hangs(pair, monkeypatch):
+    member, _ = pair
+    monkeypatch.setattr(app, "Limits", lambda **limits: Limits(**limits | {"request_timeout_s": 0.3}))
+    monkeypatch.setattr(linearizable_reads, "RETRY_S", 0.05)
+    await member.start(*STEADY)
+    responds = threading.Event()
+    monkeypatch.setattr(wal.Wal, "sync", lambda _: responds.wait())
+    try:
+        assert "timed out" in await member.say('KV/Put key: "k"')
+        await member.wait("GET /readyz", "[-]linearizable_read failed")
+        assert (await member.say("GET /health")).startswith("503")
+        assert (await member.say("GET /livez")).startswith("200")
+    finally:
+        responds.set()
+    await member.wait("GET /readyz", "200")
 
 
 async def test_a_member_that_has_lost_its_quorum_says_so(pair):

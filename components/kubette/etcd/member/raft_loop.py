@@ -95,6 +95,7 @@ class RaftLoop:
         self._disk = disk or DiskThread()
         self._disk_work: asyncio.Future[Any] | None = None  # the disk thread's latest job
         self._disk_ticks = 0  # ticks since that job was submitted
+        self._stalled_reads: Sequence[ReadState] = ()  # They wait until the disk responds again.
 
     def begin(self, advance_ticks: int) -> None:
         """Start right away: apply what is committed, and let the first election come soon.
@@ -159,10 +160,26 @@ class RaftLoop:
         messages, states = self.node.take_immediate()
         if messages:
             self._send(messages)
-        if states:
-            self._machine.read_states(states)
+        if states or self._stalled_reads:
+            self._release_reads(states)
         if self.node.has_ready():
             self._wake.set()
+
+    def _release_reads(self, states: Sequence[ReadState]) -> None:
+        """Let linearizable reads go on, unless the disk has been busy with one job for a whole tick.
+
+        Upstream's reads wait behind every sync, and that is how its health checks notice a disk that hangs.
+        """
+        if self._is_disk_busy_beyond(ticks=1):
+            # Only one request for a read index is open at a time, so the older states are of no use.
+            self._stalled_reads = states or self._stalled_reads
+            return
+        stalled = self._stalled_reads
+        self._stalled_reads = ()
+        self._machine.read_states([*stalled, *states])
+
+    def _is_disk_busy_beyond(self, ticks: int) -> bool:
+        return self._disk_ticks > ticks and self._disk_work is not None and not self._disk_work.done()
 
     async def tick_forever(self) -> None:
         """Tick the node regularly. A late tick counts only once, so that a pause does not force an election."""
@@ -199,11 +216,7 @@ class RaftLoop:
         """
         self._disk_ticks += 1
         node = self.node
-        hangs = (
-            self._disk_work is not None
-            and not self._disk_work.done()
-            and self._disk_ticks > 2 * node.options.election_ticks
-        )
+        hangs = self._is_disk_busy_beyond(2 * node.options.election_ticks)
         if hangs and node.is_leader and not node.has_one_voter:
             log.warning(f"{node.options.id:x} stepped down to follower since its disk does not answer")
             node.step_down()
