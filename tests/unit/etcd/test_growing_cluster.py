@@ -15,6 +15,7 @@ from kubette.etcd.member import departure, linearizable_reads
 from kubette.etcd.member.limits import Limits
 from kubette.etcd.member.server import Server
 from kubette.etcd.peers import corruption, transport, version_monitor
+from kubette.etcd.peers.peer_snapshots import PeerSnapshots
 from kubette.etcd.peers.snapshot_transfer import OFFSET_HEADER, TRANSFER_HEADER, Outgoing
 from kubette.etcd.state import reconfiguration
 from kubette.etcd.storage import snapshot_files, wal
@@ -111,6 +112,33 @@ async def test_a_snapshot_that_was_cut_off_is_resumed(pair, monkeypatch):
     assert attempts[1] is attempts[0]
     assert await leader.say("metrics etcd_network_snapshot_send_failures")
     await eventually_async(lambda: attempts[0].file.closed)
+
+
+async def test_a_slow_member_needs_only_one_snapshot(pair, monkeypatch):
+    leader, learner = pair
+    receive = PeerSnapshots.receive
+    transfers = []
+
+    async def write_past_two_snapshots():
+        for snapshot in leader.data_dir.glob("member/snap/*.snap"):
+            snapshot.unlink()
+        await repeat_until_compacted(leader, 'KV/Put key: "k"')
+
+    async def receive_slowly(*arguments):
+        transfers.append(arguments)
+        if len(transfers) == 1:
+            await write_past_two_snapshots()
+        return await receive(*arguments)
+
+    monkeypatch.setattr(PeerSnapshots, "receive", receive_slowly)
+    await leader.start(*STEADY, "--snapshot-count=5", "--snapshot-catchup-entries=1")
+    await write_past_two_snapshots()
+    await join(leader, learner)
+    # The leader also keeps its log for a while after the transfer.
+    await learner.stop()
+    await write_past_two_snapshots()
+    await learner.start(*STEADY)
+    assert len(transfers) == 1
 
 
 async def test_a_follower_passes_requests_on_and_takes_over_from_a_leader_that_stops(pair):

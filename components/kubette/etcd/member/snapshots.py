@@ -31,6 +31,8 @@ _SURVIVABLE = (*FULL_DISK, errno.EMFILE, errno.ENFILE, errno.ENOENT, errno.ESTAL
 RETRY_PAUSES = 10  # The pause after a failed commit is this many times as long.
 # A commit that must write more old records or leases than this waits longer, to keep its share of the CPU small.
 REWRITTEN_PER_S = 20_000
+# A member that was sent a snapshot has this long to fetch the entries after it (upstream's releaseDelayAfterSnapshot).
+_CATCH_UP_S = 30.0
 
 
 class _Position(NamedTuple):
@@ -77,6 +79,8 @@ class Snapshots:
         self._passed_index = 0  # of the last entry that was applied, or replayed for what the database does not hold
         self._lowered_index = 0  # the index from which the cluster runs at its downgrade's target version
         self.installing = False  # A snapshot from the leader is being installed.
+        self._transfers = 0  # the snapshots that are being sent to other members
+        self._keeps_log_until = 0.0
 
     def passed(self, index: int) -> None:
         """Record that the log has been processed up to `index`, and start a snapshot if one is due."""
@@ -88,7 +92,7 @@ class Snapshots:
         # Count from the log's snapshot and not from the database, or frequent restarts would let the log grow forever.
         last_index = max(self._snapshot_index, self.raft.node.snapshot_index)
         if self._state.applied_index - last_index >= self._limits.snapshot_count:
-            self._start(self._limits.catch_up_entries)
+            self._start()
 
     def _position(self) -> _Position:
         return _Position(self._state.applied_index, self._state.store.current, self._state.store.compacted)
@@ -194,7 +198,7 @@ class Snapshots:
             return
         self._lowered_index = self._lowered_index or state.applied_index
         if not self.is_downgraded:
-            self._start(self._limits.catch_up_entries)
+            self._start()
 
     @property
     def is_downgraded(self) -> bool:
@@ -212,9 +216,9 @@ class Snapshots:
         """Take a snapshot and drop all applied entries from the log. If a snapshot is already being written or
         installed, call this again when it has finished.
         """
-        self._start(kept_entries=0)
+        self._start(forgets_log=True)
 
-    def _start(self, kept_entries: int) -> None:
+    def _start(self, forgets_log: bool = False) -> None:
         if not self._may_write or self.is_replaying:
             return
         if self._departure.removed.is_set():
@@ -222,14 +226,14 @@ class Snapshots:
         self._snapshot_index = self._state.applied_index
         image = snapshotter.capture(self._state, self.raft.node.conf_state)
         began = self._clock.monotonic()
-        self._write(self._save, image, lambda error: self._saved(image.snapshot, kept_entries, began, error))
+        self._write(self._save, image, lambda error: self._saved(image.snapshot, forgets_log, began, error))
 
     def _save(self, image: snapshotter.Image) -> None:
         # The database comes first, because it must never be older than the newest snapshot.
         self.database.rewrite(image)
         snapshotter.save_snap(self._directory, image.snapshot, self._disk)
 
-    def _saved(self, snapshot: Snapshot, kept_entries: int, began: float, error: BaseException | None) -> None:
+    def _saved(self, snapshot: Snapshot, forgets_log: bool, began: float, error: BaseException | None) -> None:
         if error is not None:
             log.error("Failed to save a snapshot", err=error, index=snapshot.index)
             if not (isinstance(error, OSError) and error.errno in FULL_DISK):
@@ -238,10 +242,27 @@ class Snapshots:
         for short in ("snap_save", "snap_marshal"):
             self._measures.observe(short, self._clock.monotonic() - began)
         log.info("saved snapshot to disk", snapshot_index=snapshot.index)
-        compact_to = max(snapshot.index - kept_entries, 0)
+        compact_to = snapshot.index if forgets_log else self._compaction_index(snapshot)
         self.raft.snapshot_saved(
             snapshot, compact_to, lambda: snapshotter.purge(self._directory, self._limits.max_snapshots, self._disk)
         )
+
+    def _compaction_index(self, snapshot: Snapshot) -> int:
+        """Return the index up to which entries may be dropped, now that a snapshot covers them."""
+        if self._transfers or self._clock.monotonic() < self._keeps_log_until:
+            # Otherwise the receiver would find the entries after its snapshot gone, and need the next one at once.
+            log.info("skip compaction since there is an inflight snapshot")
+            return 0
+        return max(snapshot.index - self._limits.catch_up_entries, 0)
+
+    def transfer_began(self) -> None:
+        """Keep the whole log, because a snapshot is being sent. Call `transfer_ended` afterwards."""
+        self._transfers += 1
+
+    def transfer_ended(self, failed: bool) -> None:
+        self._transfers -= 1
+        if not failed:
+            self._keeps_log_until = self._clock.monotonic() + _CATCH_UP_S
 
     def capture(self) -> snapshotter.Image:
         """Capture the current state for a member that needs a snapshot. Raises ReplayingError."""

@@ -62,6 +62,7 @@ class PeerSnapshots:
         if peer.id in self._under_way:
             return
         self._under_way.add(peer.id)
+        self._server.snapshots.transfer_began()
         peer.counts["snapshots_leaving"] += 1
         failed = True
         began = self._server.clock.monotonic()
@@ -84,6 +85,7 @@ class PeerSnapshots:
             log.warning("Failed to send a snapshot", peer=f"{peer.id:x}", err=str(error) or type(error).__name__)
         finally:
             self._under_way.remove(peer.id)
+            self._server.snapshots.transfer_ended(failed)
             peer.counts["snapshots_leaving"] -= 1
             peer.counts["snapshots_failed" if failed else "snapshots_sent"] += 1
             if not failed:
