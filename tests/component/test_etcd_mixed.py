@@ -14,7 +14,7 @@ import pytest
 from harness.etcd import etcd_processes as etcd
 from harness.etcd.etcd_calls import CallError, Calls
 from harness.etcd.etcd_clients import Clients
-from harness.etcd.etcd_cluster import LOOK_S, WAIT_S, Cluster
+from harness.etcd.etcd_cluster import LOOK_S, TIMERS, WAIT_S, Cluster
 from harness.etcd.etcd_processes import OURS, REAL, Member
 from harness.processes.ports import free_ports
 from kubette.etcd.storage import bbolt
@@ -169,6 +169,24 @@ async def test_a_cluster_changes_hands_member_by_member_and_back(tmp_path: Path)
         clients.check()
         await cluster.wait_equal()
         cluster.logs_are_clean()
+
+
+async def test_an_old_member_may_start_after_ours_have_founded_the_cluster(tmp_path: Path) -> None:
+    """Ours could not know its release, and have written requests that it cannot read."""
+    ports = [free_ports(2) for _ in range(3)]
+    initial = ",".join(f"m{index}=http://127.0.0.1:{peer}" for index, (_, peer) in enumerate(ports))
+    with contextlib.ExitStack() as stack:
+        for index, kind in enumerate((OURS, OURS, REAL)):
+            name = f"m{index}"
+            flags = (f"--initial-cluster={initial}", *TIMERS)
+            member = Member(
+                kind, tmp_path / name, *ports[index], *flags, name=name, variables={"KUBETTE_ETCD_VERSION": ""}
+            )
+            stack.callback(member.kill)
+            if index:
+                member.wait_serving()
+                await ctl(member.url, "put", name, "1")
+        assert await ctl(member.url, "get", "m1", "--print-value-only") == "1\n"
 
 
 async def test_a_real_member_sends_ours_its_snapshot(tmp_path: Path) -> None:

@@ -326,7 +326,7 @@ def _start(
     scope.start(server.feed_watchers(), name="watchers")
     scope.start(services.watch.notify_progress(), name="progress")
     scope.start(housekeeping.run(server, services.watch, config.election_s), name="housekeeping")
-    scope.start(server.publish(config.name, config.advertise_client_urls), name="publish")
+    scope.start(server.publish(config.name, config.advertise_client_urls, versions.may_use_v3), name="publish")
     scope.start(versions.run(), name="cluster version")
     scope.start(_leave(server), name="removal")
     if config.compact_retention:

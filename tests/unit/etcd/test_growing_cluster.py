@@ -19,6 +19,8 @@ from kubette.etcd.peers.peer_snapshots import PeerSnapshots
 from kubette.etcd.peers.snapshot_transfer import OFFSET_HEADER, TRANSFER_HEADER, Outgoing
 from kubette.etcd.state import reconfiguration
 from kubette.etcd.storage import snapshot_files, wal
+from kubette.etcd.storage.log_requests import request_of
+from kubette.raft.messages import EntryType
 
 pytestmark = pytest.mark.slow
 
@@ -90,6 +92,21 @@ async def test_a_learner_catches_up_by_snapshot_and_serves_only_stale_reads(pair
     with pytest.raises(app.MemberFailure, match="permanently removed"):
         await learner.wait_end()
     assert await leader.say("metrics etcd_network_known_peers") == ""
+
+
+@pytest.mark.parametrize(
+    ("version", "expected"), [("3.6.5", {"cluster_member_attr_set", "cluster_version_set"}), ("3.5.21", {"v2"})]
+)
+async def test_members_publish_themselves_with_the_requests_of_their_release(pair, version, expected):
+    leader, learner = pair
+    await leader.start(*STEADY, version=version)
+    await join(leader, learner, version=version)
+    await leader.stop()
+    written = set()
+    for entry in wal.read(leader.data_dir / "member/wal", 0).entries:
+        if entry.type is EntryType.NORMAL:
+            written.update(field.name for field, _ in request_of(entry.data).ListFields())
+    assert written == {"header", *expected}
 
 
 async def test_a_snapshot_that_was_cut_off_is_resumed(pair, monkeypatch):

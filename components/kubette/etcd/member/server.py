@@ -6,7 +6,7 @@ Counterpart of etcd's EtcdServer. Its parts: `callers`, `proposals`, `reads`, `l
 import asyncio
 import json
 import random
-from collections.abc import Callable, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from pathlib import Path
 
 from kubette.component_base import logs
@@ -30,7 +30,12 @@ from kubette.etcd.version import cluster_version
 from kubette.etcd.wire import int_field
 from kubette.etcd_api import errors
 from kubette.etcd_api.errors import RpcError
-from kubette.etcd_api.membership_pb2 import DowngradeInfoSetRequest
+from kubette.etcd_api.membership_pb2 import (
+    Attributes,
+    ClusterMemberAttrSetRequest,
+    ClusterVersionSetRequest,
+    DowngradeInfoSetRequest,
+)
 from kubette.etcd_api.metadata_pb2 import Request as V2Request
 from kubette.etcd_api.raft_internal_pb2 import InternalRaftRequest
 from kubette.raft.confchange import ConfChangeError
@@ -283,16 +288,20 @@ class Server:
                 self.sync_watchers.set()
                 await asyncio.sleep(0)
 
-    async def publish(self, name: str, client_urls: Sequence[str]) -> None:
-        """Propose this member's name and client URLs until that succeeds, in a form that etcd 3.4 understands."""
-        value = json.dumps({"name": name, "clientURLs": list(client_urls)}, separators=(",", ":"))
-        request = V2Request(Method="PUT", Path=f"/0/members/{self.member_id:x}/attributes", Val=value)
+    async def publish(
+        self, name: str, client_urls: Sequence[str], may_use_v3: Callable[[], Awaitable[bool]] | None = None
+    ) -> None:
+        """Propose this member's name and client URLs until that succeeds.
+
+        The request is that of etcd 3.6 if `may_use_v3` says so, and otherwise one that etcd 3.4 understands.
+        """
         attributes = f"{{Name:{name} ClientURLs:[{' '.join(client_urls)}]}}"
         who = {"local_member_id": f"{self.member_id:x}", "local_member_attributes": attributes}
         timeout = format_duration(self.limits.request_timeout_s)
         async for _ in polling.Attempts(pause=self._election_s):
             try:
-                await self.proposals.propose(2, request.SerializeToString())
+                is_v3 = may_use_v3 is not None and await may_use_v3()
+                await self._set_attributes(name, client_urls, is_v3)
                 log.info("published local member to cluster through raft", **who)
                 self.published.set()
                 return
@@ -304,6 +313,21 @@ class Server:
                     err=error.message,
                 )
 
+    async def _set_attributes(self, name: str, client_urls: Sequence[str], is_v3: bool) -> None:
+        if not is_v3:
+            value = json.dumps({"name": name, "clientURLs": list(client_urls)}, separators=(",", ":"))
+            await self._put_v2(f"/0/members/{self.member_id:x}/attributes", value)
+            return
+        attributes = Attributes(name=name, client_urls=client_urls)
+        request = ClusterMemberAttrSetRequest(member_ID=self.member_id, member_attributes=attributes)
+        await self.proposals.propose(
+            InternalRaftRequest.CLUSTER_MEMBER_ATTR_SET_FIELD_NUMBER, request.SerializeToString()
+        )
+
+    async def _put_v2(self, path: str, value: str) -> None:
+        request = V2Request(Method="PUT", Path=path, Val=value)
+        await self.proposals.propose(InternalRaftRequest.V2_FIELD_NUMBER, request.SerializeToString())
+
     async def set_downgrade(self, target: str) -> None:
         """Start a downgrade to this version, or end the downgrade if the version is empty. Raises RpcError."""
         request = DowngradeInfoSetRequest(enabled=bool(target), ver=target)
@@ -311,6 +335,10 @@ class Server:
             InternalRaftRequest.DOWNGRADE_INFO_SET_FIELD_NUMBER, request.SerializeToString(), as_root=True
         )
 
-    async def set_cluster_version(self, version: str) -> None:
-        """Set the cluster version on all members. Raises RpcError."""
-        await self.proposals.propose(2, V2Request(Method="PUT", Path="/0/version", Val=version).SerializeToString())
+    async def set_cluster_version(self, version: str, is_v3: bool = False) -> None:
+        """Set the cluster version on all members, with the request of etcd 3.6 if `is_v3`. Raises RpcError."""
+        if not is_v3:
+            await self._put_v2("/0/version", version)
+            return
+        request = ClusterVersionSetRequest(ver=version)
+        await self.proposals.propose(InternalRaftRequest.CLUSTER_VERSION_SET_FIELD_NUMBER, request.SerializeToString())

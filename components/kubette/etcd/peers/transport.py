@@ -183,7 +183,9 @@ class Transport:
         wait until the log suits its release (see `VersionMonitor.admits`).
         """
         member = self._server.state.membership.members.get(peer.id)
-        return message.type is not MessageType.PROP and member is not None and member.started and not peer.posts.full()
+        if message.type is MessageType.PROP or member is None or not member.started or peer.posts.full():
+            return False
+        return not message.entries or self._versions.admits_unasked(member)
 
     async def _post_to(self, peer: Peer) -> None:
         """POST the messages that had no stream, one at a time. After a failure, drop the rest, which would fail too."""
