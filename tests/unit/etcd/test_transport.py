@@ -93,7 +93,8 @@ async def peers(server: Server, tmp_path: Path) -> AsyncIterator[Transport]:
 
 def join(server: Server, peers: Transport, other: Other, name: str = "other") -> None:
     """The cluster has the other member, which has said its name when it started."""
-    server.state.membership.members[OTHER] = Member(OTHER, (other.url,), name=name)
+    client_urls = ("http://127.0.0.1:2",) if name else ()
+    server.state.membership.members[OTHER] = Member(OTHER, (other.url,), name, client_urls)
     peers.update()
 
 
