@@ -15,7 +15,7 @@ from kubette.component_base.http._http2 import Settings
 from kubette.component_base.monitoring.metrics import Registry
 from kubette.component_base.node import notify
 from kubette.component_base.run import StartupError
-from kubette.etcd import announcements, bootstrap, compactor, housekeeping, memory_lock, tls_contexts
+from kubette.etcd import _shutdown, announcements, bootstrap, compactor, housekeeping, memory_lock, tls_contexts
 from kubette.etcd.member import jwt_tokens
 from kubette.etcd.member.callers import Credentials
 from kubette.etcd.member.limits import REQUEST_OVERHEAD_BYTES, Limits
@@ -46,12 +46,12 @@ from kubette.etcd.services.v2_members import V2Members
 from kubette.etcd.services.v2_users import V2Users
 from kubette.etcd.services.watch import Watch
 from kubette.etcd.serving import http1, listener
+from kubette.etcd.serving._draining import ClientConnections
 from kubette.etcd.serving.grpc import Call, GrpcHandler
 from kubette.etcd.storage import wal
 from kubette.etcd_api import errors
-from kubette.etcd_api.errors import RpcError
 from kubette.stdx.clock import SYSTEM_CLOCK
-from kubette.stdx.tasks import Scope
+from kubette.stdx.tasks import Scope, uninterrupted
 
 log = logs.logger(__name__)
 # The calls that a learner serves. The KV service decides for each request.
@@ -124,8 +124,9 @@ async def serve(config: Config, version: str) -> None:
             peers.add(member)
         peers.update()
         services = _Services(config, versions, server, peers)
-        try:
-            async with contextlib.AsyncExitStack() as stack:
+        connections = ClientConnections()
+        async with contextlib.AsyncExitStack() as stack:
+            try:
                 members = _Port(peer_server, config.peer_tls, "peer", scope, config)
                 for url in config.listen_peer_urls:
                     await members.listen(
@@ -135,36 +136,21 @@ async def serve(config: Config, version: str) -> None:
                 if config.initial_corrupt_check:
                     await checker.initial()
                 _start(scope, config, versions, booted, server, raft, peers, services, checker)
-                try:
-                    pairs = [(peer_server, config.peer_tls), (peer_client, tls_contexts.when_calling(config.peer_tls))]
-                    await _run(stack, scope, config, server, services, pairs)
-                except asyncio.CancelledError:
-                    await _hand_over(server, peers, config.election_s)
-                    raise
-        finally:
-            with announcements.closing(config):
-                await scope.cancel()
-                # The log's lock keeps other programs off the directory until the database is complete.
-                await server.snapshots.flush()
-                server.snapshots.database.close()
-                raft.close()
-
-
-async def _hand_over(server: Server, peers: Transport, election_s: float) -> None:
-    """Transfer leadership on shutdown to the voter that has been connected longest, to avoid an election.
-
-    This waits for one election timeout at most, because the other members may be stopping too.
-    """
-    others = {
-        member.id: peers.active_s(member.id)
-        for member in server.state.membership.voters()
-        if member.id != server.member_id
-    }
-    heard = max(others, key=others.__getitem__, default=0)
-    if server.is_leader and others.get(heard):
-        with contextlib.suppress(TimeoutError, RpcError):
-            async with asyncio.timeout(election_s):
-                await server.move_leader(heard, is_in_vain=lambda: not peers.active_s(heard))
+                pairs = [(peer_server, config.peer_tls), (peer_client, tls_contexts.when_calling(config.peer_tls))]
+                await _run(stack, scope, config, server, services, pairs, connections)
+            except BaseException as cause:
+                with announcements.closing(config):
+                    if isinstance(cause, asyncio.CancelledError):
+                        # As upstream, a second signal changes nothing.
+                        with contextlib.suppress(asyncio.CancelledError):
+                            await uninterrupted(_shutdown.run(server, peers, connections, config))
+                    await stack.aclose()
+                    await scope.cancel()
+                    # The log's lock keeps other programs off the directory until the database is complete.
+                    await server.snapshots.flush()
+                    server.snapshots.database.close()
+                    raft.close()
+                raise
 
 
 class _Port:
@@ -186,9 +172,9 @@ class _Port:
         grpc: GrpcHandler | None,
         http: http1.Handler | None,
         streams_body: Callable[[str], bool] = lambda _: False,
-        later: bool = False,
+        connections: ClientConnections | None = None,
     ) -> asyncio.Server:
-        """Listen on a URL while the stack is open. With `later`, the caller must start the server itself."""
+        """Listen on a URL while the stack is open. A client port has `connections`, and is not served yet."""
         server = await listener.listen(
             url,
             self._context,
@@ -198,15 +184,21 @@ class _Port:
             streams_body=streams_body,
             gatekeeper=self._verifier if url.startswith(("https", "unixs")) else None,
             reuse_port=self._config.reuse_port,
-            later=later,
+            later=connections is not None,
+            connections=connections,
             max_request_bytes=self._config.max_request_bytes,
         )
         stack.callback(server.close)
         return server
 
     async def listen_clients(
-        self, stack: contextlib.AsyncExitStack, url: str, grpc: GrpcHandler | None, http: http1.Handler | None
-    ) -> asyncio.Server:
+        self,
+        stack: contextlib.AsyncExitStack,
+        url: str,
+        grpc: GrpcHandler | None,
+        http: http1.Handler | None,
+        connections: ClientConnections,
+    ) -> None:
         """Open a client port without serving it yet. HTTP requests must pass the host name and origin checks."""
         if http is not None:
             http = origin.guarded(
@@ -215,7 +207,7 @@ class _Port:
                 hosts=self._config.host_whitelist,
                 origins=self._config.cors,
             )
-        return await self.listen(stack, url, grpc, http, streams_body, later=True)
+        connections.listeners.append(await self.listen(stack, url, grpc, http, streams_body, connections))
 
 
 class _Services:
@@ -365,6 +357,7 @@ async def _run(
     server: Server,
     services: _Services,
     pairs: list[tuple[ssl.SSLContext | None, Tls]],
+    connections: ClientConnections,
 ) -> None:
     client_context = tls_contexts.server_context(config.client_tls)
     if client_context is not None:
@@ -388,15 +381,14 @@ async def _run(
     network_metrics.register_grpc(services.registry, handler, config.slow_call_s, config.extensive_metrics)
     http = services.handle_client
     http_elsewhere = bool(config.listen_client_http_urls)
-    ports = [
-        await clients.listen_clients(stack, url, handler, None if http_elsewhere else http)
-        for url in config.listen_client_urls
-    ]
-    ports += [await clients.listen_clients(stack, url, None, http) for url in config.listen_client_http_urls]
+    for url in config.listen_client_urls:
+        await clients.listen_clients(stack, url, handler, None if http_elsewhere else http, connections)
+    for url in config.listen_client_http_urls:
+        await clients.listen_clients(stack, url, None, http, connections)
     # Clients wait until the cluster knows this member's name and client URLs; by then it has everything that was
     # committed before.
     await _until(scope, server.published)
-    for port in ports:
+    for port in connections.listeners:
         await port.start_serving()
     log.info("ready to serve client requests")
     for url in config.listen_client_urls:

@@ -3,7 +3,9 @@
 import asyncio
 import json
 import re
+import socket
 import threading
+from urllib.parse import urlsplit
 
 import pytest
 
@@ -193,6 +195,47 @@ async def test_a_follower_passes_requests_on_and_takes_over_from_a_leader_that_s
     assert (await follower.say("GET /health?serializable=true")).startswith("200")
     assert "count: 1" in await follower.say('KV/Txn success { request_range { key: "k" serializable: true } }')
     assert "m0" in await follower.say("Cluster/MemberList")
+
+
+@pytest.mark.parametrize(("write", "response"), [('KV/Put key: "k"', "@2"), ('POST /v3/kv/put {"key":"aw=="}', "200")])
+async def test_a_member_that_stops_finishes_a_write_but_waits_for_no_watch(pair, monkeypatch, write, response):
+    member, _ = pair
+    await member.start(*STEADY)
+    await member.say("open Watch/Watch")
+    await member.say('send create_request { key: "k" }')
+    await member.say("read")
+    is_syncing = threading.Event()
+    may_finish = threading.Event()
+
+    def sync(_):
+        is_syncing.set()
+        may_finish.wait(30)
+
+    def is_refused():
+        with socket.socket() as probe:
+            return probe.connect_ex(("127.0.0.1", urlsplit(member.url).port))
+
+    monkeypatch.setattr(wal.Wal, "sync", sync)
+    writing = asyncio.create_task(member.say(write))
+    await asyncio.to_thread(is_syncing.wait, 30)
+    for _ in range(2):  # The second signal changes nothing.
+        member.task.cancel()
+        await eventually_async(is_refused)
+    may_finish.set()
+    assert (await writing).startswith(response)
+    with pytest.raises(asyncio.CancelledError):
+        await member.wait_end()  # It gives up before the member's request timeout.
+    await member.wait("read", "UNAVAILABLE")
+
+
+async def test_a_member_without_a_quorum_stops_without_waiting_for_its_writes(pair):
+    member, _ = pair
+    await member.start(*STEADY)
+    await member.say('Cluster/MemberAdd peerURLs: "http://$VACANT1"')
+    writing = asyncio.create_task(member.say('KV/Put key: "k"'))
+    await member.wait("metrics etcd_server_proposals_pending", " 1")
+    member.task.cancel()
+    assert (await writing).startswith("UNAVAILABLE")
 
 
 async def test_a_single_member_is_not_ready_while_its_disk_hangs(pair, monkeypatch):

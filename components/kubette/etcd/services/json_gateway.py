@@ -141,7 +141,9 @@ class JsonGateway:
                 await waits
             if method.streaming is not None:
                 stream = _HttpStream(codec, headers)
-                response = Response(0, headers={**_JSON, "Transfer-Encoding": "chunked"})
+                response = Response(
+                    0, headers={**_JSON, "Transfer-Encoding": "chunked"}, is_download=method.is_download
+                )
                 response.takeover = lambda reader, writer: stream.run(method, request, response, reader, writer)
                 return response
             assert method.unary is not None

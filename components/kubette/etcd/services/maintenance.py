@@ -40,7 +40,7 @@ class Maintenance:
             b"/etcdserverpb.Maintenance/Defragment": Method(self.defragment),
             b"/etcdserverpb.Maintenance/Hash": Method(self.hash),
             b"/etcdserverpb.Maintenance/HashKV": Method(self.hash_kv),
-            b"/etcdserverpb.Maintenance/Snapshot": Method(streaming=self.snapshot),
+            b"/etcdserverpb.Maintenance/Snapshot": Method(streaming=self.snapshot, is_download=True),
             b"/etcdserverpb.Maintenance/MoveLeader": Method(self.move_leader),
             b"/etcdserverpb.Maintenance/Downgrade": Method(self.downgrade),
         }

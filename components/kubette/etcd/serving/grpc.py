@@ -59,10 +59,15 @@ FRAME_BYTES = 5  # the prefix of each message
 
 @dataclass(frozen=True, slots=True)
 class Method:
-    """A gRPC method, which is either unary or streaming. Exactly one of the two fields is set."""
+    """A gRPC method, which is either unary or streaming. Exactly one of those two fields is set."""
 
     unary: Unary | None = None
     streaming: Streaming | None = None
+    is_download: bool = False  # The method's stream ends by itself.
+
+    @property
+    def is_endless(self) -> bool:
+        return self.streaming is not None and not self.is_download
 
 
 def _trailers(error: RpcError) -> bytes:

@@ -17,6 +17,7 @@ from typing import TypeVar
 
 from kubette.component_base import logs
 from kubette.component_base.http._http2 import common_name
+from kubette.etcd.serving._exchange import Exchange, Stage
 
 log = logs.logger(__name__)
 MAX_HEAD_BYTES = 64 * 1024
@@ -94,6 +95,7 @@ class Response:
     headers: dict[str, str] = field(default_factory=dict)
     takeover: Takeover | None = None
     close: bool = False
+    is_download: bool = False  # The takeover ends by itself.
 
 
 Handler = Callable[[Request], Awaitable[Response]]
@@ -113,11 +115,13 @@ async def serve(
     writer: asyncio.StreamWriter,
     streams_body: Callable[[str], bool] = lambda _: False,
     max_body_bytes: int = MAX_BODY_BYTES,
+    exchange: Exchange | None = None,
 ) -> None:
     """Serve one connection until either side closes it. This raises nothing.
 
     If `streams_body` is true for a path, its handler gets the body unread.
     """
+    exchange = exchange or Exchange()
     timeout = HEAD_TIMEOUT_S
     client = common_name(writer.transport)
     try:
@@ -128,6 +132,7 @@ async def serve(
                     request = await _read_head(reader)
                 if request is None:
                     return
+                exchange.stage = Stage.HANDLING
                 request.common_name = client
                 request.max_body_bytes = max_body_bytes
                 if request.headers.get("expect", "").lower() == "100-continue":
@@ -147,7 +152,9 @@ async def serve(
                 # One request must not end the process, whatever is in it.
                 log.error("Request failed", err=error, path=request.path if request is not None else "")
                 response = Response(500, b"Internal Server Error\n", close=True)
-            close = response.close
+            is_endless = response.takeover is not None and not response.is_download
+            exchange.stage = Stage.ENDLESS if is_endless else Stage.SENDING
+            close = response.close or exchange.is_last
             if request is not None:
                 # What is left of a body that was not read here would be taken for the next request.
                 close |= streams_body(request.path) or "close" in request.headers.get("connection", "").lower()
@@ -157,8 +164,9 @@ async def serve(
                 await response.takeover(reader, writer)
                 return
             await writer.drain()
-            if close:
+            if close or exchange.is_last:
                 return
+            exchange.stage = Stage.IDLE
             timeout = KEEPALIVE_S
     except (OSError, asyncio.IncompleteReadError):
         pass

@@ -17,6 +17,8 @@ from kubette.component_base.crypto import tls_port
 from kubette.component_base.http._http2 import PREFACE, Connection, Handler
 from kubette.component_base.run import StartupError
 from kubette.etcd.serving import http1, tcp
+from kubette.etcd.serving._draining import ClientConnections
+from kubette.etcd.serving._exchange import Exchange, Stage
 from kubette.stdx import ip_family, own_addresses, system_errors
 from kubette.stdx.tasks import Scope
 
@@ -48,7 +50,9 @@ class Sniffer(asyncio.Protocol):
         streams_body: Callable[[str], bool],
         gatekeeper: Gatekeeper | None,
         max_body_bytes: int,
+        connections: ClientConnections | None = None,
     ) -> None:
+        self._connections = connections or ClientConnections()
         self._grpc = grpc
         self._http = http
         self._scope = scope
@@ -95,8 +99,11 @@ class Sniffer(asyncio.Protocol):
             return
         if self._timer is not None:
             self._timer.cancel()
-        if self._grpc is not None and self._first.startswith(PREFACE[:_SNIFF]):
+        if self._connections.is_draining:
+            self._transport.close()  # A gRPC client sends no call before it has our settings.
+        elif self._grpc is not None and self._first.startswith(PREFACE[:_SNIFF]):
             connection = Connection(self._grpc, self._transport)
+            self._connections.add_grpc(connection, self._transport)
             self._target = connection
             self._transport.set_protocol(connection)
             connection.data_received(self._first)
@@ -111,13 +118,15 @@ class Sniffer(asyncio.Protocol):
             protocol.data_received(self._first)
         self._first = b""
 
-    async def _serve_http1(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    def _serve_http1(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         assert self._http is not None
         assert isinstance(reader, http1.ClientReader)
-        self._scope.start(
-            http1.serve(self._http, reader, writer, self._streams_body, self._max_body_bytes),
+        exchange = Exchange(Stage.HANDLING)  # The first bytes of a request have arrived.
+        serving = self._scope.start(
+            http1.serve(self._http, reader, writer, self._streams_body, self._max_body_bytes, exchange),
             name="http/1.1 connection",
         )
+        self._connections.add_http(serving, exchange, self._transport)
 
     def connection_lost(self, error: Exception | None) -> None:
         if self._timer is not None:
@@ -166,6 +175,7 @@ async def listen(
     max_request_bytes: int = 0,
     reuse_port: bool = False,
     later: bool = False,
+    connections: ClientConnections | None = None,
 ) -> asyncio.Server:
     """Listen on a URL, or raise StartupError in Go's words. With `later`, clients wait until `start_serving`.
 
@@ -181,7 +191,7 @@ async def listen(
     handshake_s = tls_port.HANDSHAKE_TIMEOUT_S if context is not None else None
 
     def protocol() -> Sniffer:
-        return Sniffer(grpc, http, scope, streams_body, gatekeeper, max_body_bytes)
+        return Sniffer(grpc, http, scope, streams_body, gatekeeper, max_body_bytes, connections)
 
     if parts.scheme in ("unix", "unixs"):
         path = parts.netloc + parts.path
