@@ -3,8 +3,6 @@
 The clients come first, because their requests need Raft. Then a leader hands over. The peers are served until the end.
 """
 
-import asyncio
-
 from kubette.component_base import logs
 from kubette.etcd.member.server import LEADER_LOOK_S, Server
 from kubette.etcd.options.config import Config
@@ -37,11 +35,19 @@ async def _hand_over(server: Server, peers: Transport, config: Config) -> str:
     if not others():
         return "etcdserver: unhealthy cluster"
     successor = max(others(), key=peers.active_s)
+    term = server.term
+    deadline = server.clock.monotonic() + config.election_s
+
+    def is_in_vain() -> bool:
+        if successor not in others() or not _is_majority(server, _connected(server, peers)):
+            return True
+        # Raft gives a transfer up after an election timeout, unless the successor has begun its election.
+        is_electing = server.term > term and not server.lead
+        return server.clock.monotonic() > deadline and not is_electing
+
     try:
-        # Raft gives a transfer up after an election timeout, so upstream's longer wait would be idle.
-        async with asyncio.timeout(config.election_s):
-            await server.move_leader(successor, is_in_vain=lambda: successor not in others())
-    except (TimeoutError, RpcError):
+        await server.move_leader(successor, is_in_vain)
+    except RpcError:
         return "etcdserver: request timed out, leader transfer took too long"
     # Proposals may still be on their way here, and must be passed on. Upstream also stays until its next tick.
     await polling.until(lambda: not _is_majority(server, others()), config.heartbeat_s, LEADER_LOOK_S)

@@ -77,6 +77,11 @@ class Node:
         return self.raft.role is Role.LEADER
 
     @property
+    def is_transferring(self) -> bool:
+        """Return whether this leader is handing over, and therefore takes no proposals."""
+        return self.raft.lead_transferee != NO_NODE
+
+    @property
     def is_learner(self) -> bool:
         return self.raft.is_learner
 

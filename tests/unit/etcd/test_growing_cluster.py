@@ -15,6 +15,7 @@ from kubette.component_base.run import StartupError
 from kubette.etcd import app, offline
 from kubette.etcd.member import departure, linearizable_reads
 from kubette.etcd.member.limits import Limits
+from kubette.etcd.member.raft_loop import RaftLoop
 from kubette.etcd.member.server import Server
 from kubette.etcd.peers import corruption, transport, version_monitor
 from kubette.etcd.peers.peer_snapshots import PeerSnapshots
@@ -22,7 +23,7 @@ from kubette.etcd.peers.snapshot_transfer import OFFSET_HEADER, TRANSFER_HEADER,
 from kubette.etcd.state import reconfiguration
 from kubette.etcd.storage import snapshot_files, wal
 from kubette.etcd.storage.log_requests import request_of
-from kubette.raft.messages import EntryType
+from kubette.raft.messages import EntryType, MessageType
 
 pytestmark = pytest.mark.slow
 
@@ -195,6 +196,31 @@ async def test_a_follower_passes_requests_on_and_takes_over_from_a_leader_that_s
     assert (await follower.say("GET /health?serializable=true")).startswith("200")
     assert "count: 1" in await follower.say('KV/Txn success { request_range { key: "k" serializable: true } }')
     assert "m0" in await follower.say("Cluster/MemberList")
+
+
+async def test_a_write_that_reaches_the_leader_while_it_hands_over_is_passed_on(pair, monkeypatch):
+    leader, follower = pair
+    await leader.start(*STEADY)
+    await join(leader, follower)
+    await leader.wait("Cluster/MemberPromote ID: $ADDED", "OK")
+    await follower.wait("GET /readyz", "200")
+    step = RaftLoop.step
+    delayed = []
+
+    def take_over_late(raft, messages):
+        for message in messages:
+            if message.type is MessageType.TIMEOUT_NOW:
+                delayed.append((raft, [message]))
+                continue
+            step(raft, [message])
+            if message.type is MessageType.PROP and delayed:
+                step(*delayed.pop())
+
+    monkeypatch.setattr(RaftLoop, "step", take_over_late)
+    moving = asyncio.create_task(leader.say("Maintenance/MoveLeader targetID: $ADDED"))
+    await eventually_async(lambda: delayed)
+    assert await follower.say('KV/Put key: "k"') == "@2"
+    assert await moving == "OK"
 
 
 @pytest.mark.parametrize(("write", "response"), [('KV/Put key: "k"', "@2"), ('POST /v3/kv/put {"key":"aw=="}', "200")])

@@ -140,7 +140,10 @@ class Proposals:
         The error is not definite, because a deposed leader may pass them on. Upstream lets the client time out.
         """
         while self._proposed and self._proposed[0][0] < term:
-            for request_id in self._proposed.popleft()[1]:
+            proposed_in, request_ids = self._proposed.popleft()
+            if proposed_in == self.raft.handover.term:
+                continue  # A leader that hands over passes them on, so they come after this entry.
+            for request_id in request_ids:
                 if request_id in self._waiting and self.answer(request_id, errors.error(errors.LEADER_CHANGED)):
                     self.failed += 1
 

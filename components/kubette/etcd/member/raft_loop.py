@@ -14,6 +14,7 @@ from typing import Any, Protocol, TypeVar
 
 from kubette.component_base import logs
 from kubette.component_base.cli.flags import format_duration
+from kubette.etcd.member._handover import Handover
 from kubette.etcd.member.disk_thread import DiskThread, DiskWorker
 from kubette.etcd.storage.wal import Wal
 from kubette.raft.log import LogLost
@@ -87,6 +88,7 @@ class RaftLoop:
         self.late_heartbeats = 0  # Counts a leader's late ticks, which show that the machine is overloaded.
         self._proposals: deque[tuple[int, bytes, int]] = deque()  # (request id, data, term or 0)
         self._queued_bytes = 0  # the total size of the queued proposals
+        self.handover = Handover(2 * node.options.election_ticks)
         self._campaign_alone = False
         self._held = False  # the last attempt to propose was dropped: wait for a tick
         self._deferred_state: HardState | None = None
@@ -126,14 +128,25 @@ class RaftLoop:
     def step(self, messages: Sequence[Message]) -> None:
         """Feed messages from other members to the node."""
         for message in messages:
+            self.handover.observe(message)
             try:
-                self.node.step(message)
-            except ProposalDropped as error:
-                log.v(2, "Dropped a forwarded proposal", err=error)
+                self._step(message)
             except LogLost as error:
                 self.fail(error)
                 return
         self._after_input()
+
+    def _step(self, message: Message) -> None:
+        try:
+            self.node.step(message)
+        except ProposalDropped as error:
+            if not (self._is_handing_over and self.handover.maybe_keep(message)):
+                log.v(2, "Dropped a forwarded proposal", err=error)
+
+    @property
+    def _is_handing_over(self) -> bool:
+        node = self.node
+        return node.is_transferring or (not node.lead and node.term == self.handover.term + 1)
 
     def read_index(self, context: bytes) -> None:
         self.node.read_index(context)
@@ -156,6 +169,9 @@ class RaftLoop:
         self._wake.set()
 
     def _after_input(self) -> None:
+        if self.handover.kept and not self._is_handing_over:
+            for proposal in self.handover.take():
+                self._step(proposal)
         # Messages that do not depend on the disk are sent at once, even while a batch is being synced.
         messages, states = self.node.take_immediate()
         if messages:
@@ -192,6 +208,7 @@ class RaftLoop:
                 self.late_heartbeats += 1
                 self._log_late_heartbeat(loop.time() - following - self._tick_s)
             self.node.tick()
+            self.handover.tick()
             self._watch_disk()
             self._held = False
             self._after_input()
