@@ -199,6 +199,7 @@ class Machine:
         self._snapshots_to: dict[int, None] = {}
         raft = RaftLoop(booted.node, self.wal, self, self.send, options.heartbeat_s, VirtualDiskThread())  # type: ignore[arg-type]
         server.attach(raft)
+        server.snapshots.database.hold()
         kv, lease = KV(server), Lease(server, self.ask_leader)
         watch = self.watch = Watch(server, options.progress_notify_s)
         cluster = Cluster(server, TOKEN, self.ask_leader, options.strict_reconfig)

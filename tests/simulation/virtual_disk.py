@@ -201,7 +201,9 @@ class VirtualDisk:
         self._called()
         yield _Stream(self, self._handle(self._new(path)))
 
-    def open_locked(self, path: Path) -> int:
+    def open_locked(self, path: Path, create: bool = True) -> int:
+        if not create and str(path) not in self._files:
+            raise FileNotFoundError(path)
         self._called()
         return self._handle(self._files.get(str(path)) or self._new(path))
 

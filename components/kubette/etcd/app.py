@@ -7,6 +7,7 @@ import ssl
 import sys
 from collections.abc import Callable, Sequence
 from dataclasses import replace
+from pathlib import Path
 
 from kubette.component_base import logs
 from kubette.component_base.cli.flags import FlagError
@@ -49,6 +50,8 @@ from kubette.etcd.serving import http1, listener
 from kubette.etcd.serving._draining import ClientConnections
 from kubette.etcd.serving.grpc import Call, GrpcHandler
 from kubette.etcd.storage import wal
+from kubette.etcd.storage._pinned_disk import PinnedDisk
+from kubette.etcd.storage.database_file import DatabaseFile
 from kubette.etcd_api import errors
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.tasks import Scope, uninterrupted
@@ -68,6 +71,13 @@ class MemberFailure(StartupError):
 
 async def serve(config: Config, version: str) -> None:
     """Run one member. Raises StartupError, also when the disk fails."""
+    path = Path(config.data_dir, "member/snap/db")
+    with PinnedDisk() as disk, contextlib.closing(DatabaseFile(path, disk)) as database:
+        database.fsyncs = config.fsync
+        await _serve(config, version, disk, database)
+
+
+async def _serve(config: Config, version: str, disk: PinnedDisk, database: DatabaseFile) -> None:
     sys.setswitchinterval(THREAD_SWITCH_S)
     if config.memory_lock:
         memory_lock.lock_all()
@@ -83,7 +93,7 @@ async def serve(config: Config, version: str) -> None:
     peer_server = tls_contexts.server_context(config.peer_tls)
     peer_client = tls_contexts.client_context(config.peer_tls)
     announcements.starting(config, version)
-    booted = await bootstrap.open_member(config, peer_client, version)
+    booted = await bootstrap.open_member(config, peer_client, version, disk, database)
     announcements.started(booted.member_id, booted.cluster_id, booted.node.committed, not booted.fresh)
     limits = Limits(
         max_request_bytes=config.max_request_bytes,
@@ -104,21 +114,21 @@ async def serve(config: Config, version: str) -> None:
         limits,
         SYSTEM_CLOCK,
         config.election_s,
+        disk,
+        database=database,
     )
-    server.snapshots.database.fsyncs = config.fsync
     try:
         server.callers.jwt = jwt_tokens.parse(config.auth_token, SYSTEM_CLOCK)
     except FlagError as error:
         raise StartupError(str(error)) from None
     async with Scope() as scope:
         timeouts = (config.peer_read_timeout_s, config.peer_write_timeout_s, config.peer_dial_timeout_s)
-        arrivals = Arrivals(booted.snap_directory, SYSTEM_CLOCK.monotonic)
+        arrivals = Arrivals(booted.snap_directory, SYSTEM_CLOCK.monotonic, disk)
         versions = VersionMonitor(server, version, lambda member: version_monitor.ask(member, peer_client))
         peers = Transport(server, versions, config.advertise_peer_urls, peer_client, scope, arrivals, *timeouts)
         checker = Checker(server, peer_client)
         raft = RaftLoop(booted.node, booted.wal, server, peers.send, config.heartbeat_s)
         server.attach(raft)
-        server.snapshots.database.hold()
         server.on_members_changed.append(peers.update)
         for member in booted.seeds:
             peers.add(member)
@@ -148,7 +158,6 @@ async def serve(config: Config, version: str) -> None:
                     await scope.cancel()
                     # The log's lock keeps other programs off the directory until the database is complete.
                     await server.snapshots.flush()
-                    server.snapshots.database.close()
                     raft.close()
                 raise
 

@@ -15,6 +15,7 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 from kubette.component_base import logs
+from kubette.component_base.cli.flags import format_duration
 from kubette.component_base.run import StartupError
 from kubette.etcd import version
 from kubette.etcd.options.config import Config
@@ -23,6 +24,8 @@ from kubette.etcd.state import membership, v2_apply
 from kubette.etcd.state.apply import State, empty_state
 from kubette.etcd.state.membership import Member
 from kubette.etcd.storage import data_dir, forced, raft_codec, snapshot_files, snapshotter, wal
+from kubette.etcd.storage._pinned_disk import PinnedDisk
+from kubette.etcd.storage.database_file import DatabaseFile
 from kubette.etcd.storage.disk import SYSTEM_DISK, Disk
 from kubette.etcd.storage.log_requests import request_of
 from kubette.etcd_api.metadata_pb2 import Metadata
@@ -30,10 +33,12 @@ from kubette.raft.log import RaftLog
 from kubette.raft.member import Options
 from kubette.raft.messages import ConfState, Entry, EntryType, HardState, Snapshot
 from kubette.raft.node import Node
+from kubette.stdx import polling
 
 log = logs.logger(__name__)
 BOOTSTRAP_TIMEOUT_S = 1.0  # for asking whether this member has run before
 PANIC_CODE = 2  # Go's exit code after a panic
+_LOCK_NOTICE_S = 10.0
 
 
 @dataclass(slots=True)
@@ -72,8 +77,17 @@ class DamagedDatabase(StartupError):
         self.cause = cause
 
 
-async def open_member(config: Config, peer_context: ssl.SSLContext | None, server_version: str = "") -> Booted:
-    """Open the data directory, creating it for a member that starts for the first time. Raises StartupError."""
+async def open_member(
+    config: Config,
+    peer_context: ssl.SSLContext | None,
+    server_version: str = "",
+    disk: Disk = SYSTEM_DISK,
+    database: DatabaseFile | None = None,
+) -> Booted:
+    """Open the data directory, creating it for a member that starts for the first time. Raises StartupError.
+
+    A member that is going to run passes a `PinnedDisk` and its `database`, which then hold what was opened.
+    """
     base = Path(config.data_dir)
     wal_dir = Path(config.wal_dir)
     snap_directory = base / "member" / "snap"
@@ -87,16 +101,42 @@ async def open_member(config: Config, peer_context: ssl.SSLContext | None, serve
         if fresh:
             _check_no_database(snap_directory / "db", wal_dir)
             seeds = await _create(config, wal_dir, peer_context)
-        booted = open_files(config, fresh, seeds, SYSTEM_DISK, random.Random())
-        _check_not_downgraded(booted, server_version)
-        if not SYSTEM_DISK.exists(snap_directory / "db"):
-            # Backup tools look for the file, even before the member's first commit.
-            snapshotter.write_database(snap_directory / "db", snapshotter.capture(booted.state, ConfState()))
-        return booted
+        if isinstance(disk, PinnedDisk):
+            disk.pin(snap_directory)
+            disk.pin(wal_dir)
+        with contextlib.ExitStack() as on_return, contextlib.ExitStack() as on_failure:
+            if database is None:
+                database = on_return.enter_context(contextlib.closing(DatabaseFile(snap_directory / "db", disk)))
+            log_file = on_failure.enter_context(contextlib.closing(wal.Wal.lock(wal_dir, disk)))
+            await _wait_held(database)
+            booted = _open_held(config, fresh, seeds, disk, random.Random(), log_file, database)
+            _check_not_downgraded(booted, server_version)
+            if not disk.exists(database.path):
+                # Backup tools look for the file, even before the member's first commit.
+                image = snapshotter.capture(booted.state, ConfState())
+                snapshotter.write_database(database.path, image, disk, install=database.replace_by)
+            on_failure.pop_all()
+            return booted
     except OSError as error:
         raise StartupError(data_dir.told(error, config.data_dir)) from error
     except (wal.WalError, snapshotter.SnapshotError) as error:
         raise StartupError(str(error)) from error
+
+
+async def _wait_held(database: DatabaseFile) -> None:
+    """Lock the database. As upstream, wait for as long as a tool has it."""
+
+    def maybe_hold() -> bool:
+        try:
+            database.hold()
+        except BlockingIOError:
+            return False
+        return True
+
+    if not await polling.until(maybe_hold, _LOCK_NOTICE_S):
+        took = format_duration(_LOCK_NOTICE_S)
+        log.info("db file is flocked by another process, or taking too long", path=str(database.path), took=took)
+        await polling.until(maybe_hold)
 
 
 def _drop_if_empty(database: Path) -> None:
@@ -123,7 +163,6 @@ def _check_not_downgraded(booted: Booted, server_version: str) -> None:
         if entry.index > booted.state.applied_index and entry.type is EntryType.NORMAL and entry.data:
             cluster = v2_apply.version_set(request_of(entry.data)) or cluster
     if cluster and version.is_version(server_version) and version.is_before(server_version, cluster):
-        booted.wal.close()
         raise InvalidDowngrade(server_version, cluster)
 
 
@@ -287,20 +326,28 @@ def open_files(config: Config, fresh: bool, seeds: list[Member], disk: Disk, rng
     """
     log_file = wal.Wal.lock(Path(config.wal_dir), disk)
     try:
-        return _open_held(config, fresh, seeds, disk, rng, log_file)
+        with contextlib.closing(DatabaseFile(Path(config.data_dir, "member/snap/db"), disk)) as database:
+            database.hold()
+            return _open_held(config, fresh, seeds, disk, rng, log_file, database)
     except BaseException:
         log_file.close()
         raise
 
 
 def _open_held(
-    config: Config, fresh: bool, seeds: list[Member], disk: Disk, rng: random.Random, log_file: wal.Wal
+    config: Config,
+    fresh: bool,
+    seeds: list[Member],
+    disk: Disk,
+    rng: random.Random,
+    log_file: wal.Wal,
+    database: DatabaseFile,
 ) -> Booted:
     wal_dir = Path(config.wal_dir)
     snap_directory = Path(config.data_dir) / "member" / "snap"
     snapshot = snapshotter.load_newest(snap_directory, wal.snapshot_positions(wal_dir, disk), disk) or Snapshot()
     contents = log_file.recover(snapshot.index)
-    _put_in_place(snap_directory, snapshot, disk)
+    _put_in_place(database, snapshot, disk)
     state = load_state(snap_directory, snapshot, contents, config.min_lease_ttl_s, disk, config.max_learners)
     metadata = Metadata.FromString(contents.metadata)
     raft_log = RaftLog(snapshot, contents.entries)
@@ -337,13 +384,12 @@ def _is_alone(member_id: int, state: State) -> bool:
     return list(state.membership.members) == [member_id]
 
 
-def _put_in_place(snap_directory: Path, snapshot: Snapshot, disk: Disk) -> None:
+def _put_in_place(database: DatabaseFile, snapshot: Snapshot, disk: Disk) -> None:
     """Move a received snapshot's database into place. etcd does this last, and may have been stopped before it."""
-    received = snap_directory / f"{snapshot.index:016x}.snap.db"
-    database = snap_directory / "db"
-    if disk.exists(received) and _index_of(database, disk) < snapshot.index:
-        disk.rename(received, database)
-        disk.sync_directory(snap_directory)
+    received = database.path.with_name(f"{snapshot.index:016x}.snap.db")
+    if disk.exists(received) and _index_of(database.path, disk) < snapshot.index:
+        database.replace_by(received)
+        disk.sync_directory(received.parent)
 
 
 def _is_made_by(log: RaftLog, state: State) -> bool:

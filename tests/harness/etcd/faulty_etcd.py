@@ -49,7 +49,7 @@ POINTS = {
     "defragment": "kubette.etcd.services.maintenance:Maintenance.defragment",
     "lease revoke": "kubette.etcd.state.lessor:Lessor.revoke",
 }
-DISK_CALLS = ("pwrite", "fsync", "fdatasync", "rename", "replace", "unlink", "ftruncate")
+DISK_CALLS = ("pwrite", "fsync", "fdatasync", "rename", "unlink", "ftruncate")
 
 
 def _armed() -> bool:

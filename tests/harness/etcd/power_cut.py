@@ -17,6 +17,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import BinaryIO
 
+from kubette.etcd import app
+from kubette.etcd.storage._pinned_disk import PinnedDisk
 from kubette.etcd.storage.disk import SYSTEM_DISK, Buffer, SystemDisk
 
 SECTOR_BYTES = 512
@@ -89,7 +91,7 @@ class _Journal:
 _journal: _Journal
 
 
-class LosingDisk(SystemDisk):
+class LosingDisk(PinnedDisk):
     """etcd's disk, with a journal of what is not durable."""
 
     @contextlib.contextmanager
@@ -112,10 +114,10 @@ class LosingDisk(SystemDisk):
             for each in reversed(made):
                 self.sync_directory(each.parent)
 
-    def open_locked(self, path: Path) -> int:
+    def open_locked(self, path: Path, create: bool = True) -> int:
         with _journal.lock:
             made = not path.exists()
-            fd = super().open_locked(path)
+            fd = super().open_locked(path, create)
             if made:
                 _journal.names.append((path.parent, lambda: path.unlink(missing_ok=True)))
             return fd
@@ -179,4 +181,6 @@ def install(directory: Path, seed: str) -> Callable[[], None]:
     global _journal
     _journal = _Journal(directory, seed)
     SYSTEM_DISK.__class__ = LosingDisk
+    SYSTEM_DISK.__init__()
+    app.PinnedDisk = LosingDisk
     return lambda: _journal.cut()

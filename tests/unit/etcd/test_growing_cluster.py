@@ -1,8 +1,10 @@
 """Whole members that join, catch up, pass requests to their leader, compare their data and leave."""
 
 import asyncio
+import fcntl
 import json
 import re
+import shutil
 import socket
 import threading
 from urllib.parse import urlsplit
@@ -57,6 +59,8 @@ async def join(leader, learner, *flags, **version):
 
 async def repeat_until_compacted(leader, request):
     """Write until the second snapshot, by which time the beginning of the log is gone."""
+    for earlier in leader.data_dir.glob("member/snap/*.snap"):
+        earlier.unlink()
 
     async def write():
         await leader.say(request)
@@ -134,29 +138,53 @@ async def test_a_snapshot_that_was_cut_off_is_resumed(pair, monkeypatch):
     await eventually_async(lambda: attempts[0].file.closed)
 
 
+async def test_a_member_touches_nothing_in_a_directory_that_is_restored_in_its_place(pair, tmp_path, monkeypatch):
+    """It waits for a tool's lock meanwhile. Then it gets a snapshot, takes its own, cuts its log and purges both."""
+    leader, learner = pair
+    monkeypatch.setattr("kubette.etcd.member.snapshots._CATCH_UP_S", 0)
+    flags = (*STEADY, "--snapshot-count=5", "--snapshot-catchup-entries=1")
+    write = 'KV/Put key: "k" value: "<x*90000>"'
+    await leader.start(*flags)
+    await join(leader, learner)
+    await learner.stop()
+    await repeat_until_compacted(leader, write)
+    old = tmp_path / "old"
+
+    def contents():
+        return {path: hash(path.read_bytes()) for path in learner.data_dir.glob("member/*/*")}
+
+    with (learner.data_dir / "member/snap/db").open("rb") as tool:
+        fcntl.flock(tool, fcntl.LOCK_SH)
+        learner.launch(*flags, "--max-wals=1", "--max-snapshots=1")
+        await asyncio.sleep(0)  # Its first wait is for the lock.
+        learner.data_dir.rename(old)
+        shutil.copytree(old, learner.data_dir)
+        restored = contents()
+    await learner.wait("metrics etcd_network_snapshot_receive_success", "} ")
+    first_segment = old / "member/wal" / wal.segment_name(0, 0)
+    await eventually_async(lambda: leader.say(write), lambda _: not first_segment.exists())
+    await learner.stop()
+    assert contents() == restored
+
+
 async def test_a_slow_member_needs_only_one_snapshot(pair, monkeypatch):
     leader, learner = pair
     receive = PeerSnapshots.receive
     transfers = []
 
-    async def write_past_two_snapshots():
-        for snapshot in leader.data_dir.glob("member/snap/*.snap"):
-            snapshot.unlink()
-        await repeat_until_compacted(leader, 'KV/Put key: "k"')
-
     async def receive_slowly(*arguments):
         transfers.append(arguments)
         if len(transfers) == 1:
-            await write_past_two_snapshots()
+            await repeat_until_compacted(leader, 'KV/Put key: "k"')
         return await receive(*arguments)
 
     monkeypatch.setattr(PeerSnapshots, "receive", receive_slowly)
     await leader.start(*STEADY, "--snapshot-count=5", "--snapshot-catchup-entries=1")
-    await write_past_two_snapshots()
+    await repeat_until_compacted(leader, 'KV/Put key: "k"')
     await join(leader, learner)
     # The leader also keeps its log for a while after the transfer.
     await learner.stop()
-    await write_past_two_snapshots()
+    await repeat_until_compacted(leader, 'KV/Put key: "k"')
     await learner.start(*STEADY)
     assert len(transfers) == 1
 
@@ -214,6 +242,7 @@ async def test_a_write_that_reaches_the_leader_while_it_hands_over_is_passed_on(
                 continue
             step(raft, [message])
             if message.type is MessageType.PROP and delayed:
+                monkeypatch.setattr(RaftLoop, "step", step)
                 step(*delayed.pop())
 
     monkeypatch.setattr(RaftLoop, "step", take_over_late)

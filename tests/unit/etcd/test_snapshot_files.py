@@ -7,7 +7,6 @@ import pytest
 from kubette.etcd.state.apply import empty_state
 from kubette.etcd.storage import bbolt, snapshot_files, snapshotter
 from kubette.raft.messages import ConfState
-from kubette.stdx import files
 
 URL = "http://localhost:2380"
 
@@ -28,7 +27,7 @@ def test_the_hash_is_compared_when_a_snapshot_is_restored_and_only_then(
     with pytest.raises(snapshot_files.SnapshotFileError, match="expected sha256"):
         snapshot_files.restore(file, target)
     synced: list[Path] = []
-    monkeypatch.setattr(files, "fsync_directory", synced.append)
+    monkeypatch.setattr("kubette.etcd.storage.disk.SystemDisk.sync_directory", synced.append)
     snapshot_files.restore(file, target, skip_hash_check=True)
     assert {tmp_path, target.data_dir, target.data_dir / "member"} <= {*synced}, (
         "a power cut must not leave an empty place for a new cluster"

@@ -24,6 +24,7 @@ from kubette.etcd.member.snapshots import Snapshots
 from kubette.etcd.state import membership, v2_apply
 from kubette.etcd.state.apply import Applier, State
 from kubette.etcd.storage import raft_codec
+from kubette.etcd.storage.database_file import DatabaseFile
 from kubette.etcd.storage.disk import SYSTEM_DISK, Disk
 from kubette.etcd.storage.log_requests import request_of
 from kubette.etcd.version import cluster_version
@@ -69,6 +70,7 @@ class Server:
         election_s: float,
         disk: Disk = SYSTEM_DISK,
         rng: random.Random | None = None,
+        database: DatabaseFile | None = None,
     ) -> None:
         self.member_id = member_id
         self.cluster_id = cluster_id
@@ -102,7 +104,7 @@ class Server:
         )
         self.on_members_changed: list[Callable[[], None]] = []
         self.departure = Departure(member_id, state)
-        self.snapshots = Snapshots(state, snap_directory, disk, limits, clock, self.measures, self.departure)
+        self.snapshots = Snapshots(state, snap_directory, disk, limits, clock, self.measures, self.departure, database)
         self.sync_watchers = asyncio.Event()
         self.published = asyncio.Event()  # Set once this process has published its name and client URLs.
         self.version_wake = asyncio.Event()  # triggers a check of the cluster's version

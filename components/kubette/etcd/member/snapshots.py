@@ -61,6 +61,7 @@ class Snapshots:
         clock: Clock,
         measures: Measures,
         departure: Departure,
+        database: DatabaseFile | None = None,
     ) -> None:
         self._state = state
         self._directory = directory
@@ -69,7 +70,7 @@ class Snapshots:
         self._clock = clock
         self._measures = measures
         self._departure = departure
-        self.database = DatabaseFile(directory / "db", disk)
+        self.database = database or DatabaseFile(directory / "db", disk)
         self._written = self._position()  # the position of the database on disk
         self._written_at = clock.monotonic()
         self._has_failed = False  # The last write of the database has failed.

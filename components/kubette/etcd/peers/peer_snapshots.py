@@ -191,8 +191,8 @@ class PeerSnapshots:
         finally:
             peer.counts["snapshots_arriving"] -= 1
         with self._server.measures.timed("received_fsync"):
-            await asyncio.get_running_loop().run_in_executor(None, make_durable, arrived)
-        arrived.replace(self._server.snapshots.received_path(index))
+            await asyncio.get_running_loop().run_in_executor(None, make_durable, arrived, self._arrivals.disk)
+        self._arrivals.disk.rename(arrived, self._server.snapshots.received_path(index))
         took = self._server.clock.monotonic() - began
         self._server.measures.observe("received_save", took)
         self.received.observe(took, f"{sender:x}")

@@ -9,6 +9,7 @@ whole snapshots.
 """
 
 import asyncio
+import fnmatch
 import itertools
 import os
 from collections.abc import Callable, Iterator
@@ -16,6 +17,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import BinaryIO, NamedTuple, Protocol
 
+from kubette.etcd.storage.disk import SYSTEM_DISK, SystemDisk
 from kubette.raft.messages import Snapshot
 
 KEPT_S = 300.0  # Both sides give up a transfer that is not resumed within this time.
@@ -73,14 +75,22 @@ class _Arrival:
 class Arrivals:
     """The incoming snapshots in `directory`. At most one interrupted transfer is kept."""
 
-    def __init__(self, directory: Path, now: Callable[[], float]) -> None:
+    def __init__(self, directory: Path, now: Callable[[], float], disk: SystemDisk = SYSTEM_DISK) -> None:
+        self.disk = disk
         self.directory = directory
         self._now = now
         self._numbers = itertools.count(1)
         self._newest: _Arrival | None = None
         # A partial file from an earlier run is unusable, because its last bytes may not have reached the disk.
-        for path in directory.glob(f"*{_PARTIAL}*"):
-            path.unlink()
+        for path in self._files(f"*{_PARTIAL}*"):
+            disk.remove(path)
+
+    def _files(self, pattern: str) -> list[Path]:
+        try:
+            names = self.disk.names(self.directory)
+        except (FileNotFoundError, PermissionError):
+            return []  # There is nothing that could be tidied.
+        return [self.directory / name for name in fnmatch.filter(names, pattern)]
 
     def resume(self, identity: Identity) -> int:
         """Return how many bytes of this transfer have arrived.
@@ -105,7 +115,7 @@ class Arrivals:
         me = arrival.reader = object()
         try:
             # Write unbuffered, so that no late flush interferes with a connection that takes over.
-            with arrival.path.open("r+b", buffering=0) as file:
+            with os.fdopen(self.disk.open(arrival.path, os.O_WRONLY), "wb", buffering=0) as file:
                 file.seek(offset)
                 while length != 0:
                     async with asyncio.timeout(timeout_s):
@@ -125,7 +135,7 @@ class Arrivals:
                 arrival.reader = None
                 arrival.touched_s = self._now()
                 if arrival is not self._newest:
-                    arrival.path.unlink(missing_ok=True)
+                    self.disk.remove(arrival.path)
             raise
 
     def _write(self, arrival: _Arrival, file: BinaryIO, chunk: bytes) -> None:
@@ -152,13 +162,13 @@ class Arrivals:
         if newest is not None:
             self._drop(newest)
         path = self.directory / f"{index:016x}{_PARTIAL}{next(self._numbers)}"
-        path.touch(mode=0o600)
+        self.disk.close(self.disk.open(path, os.O_WRONLY | os.O_CREAT))
         self._newest = _Arrival(identity, index, path, self._now())
         return self._newest
 
     def _drop(self, arrival: _Arrival) -> None:
         if arrival.reader is None:
-            arrival.path.unlink(missing_ok=True)
+            self.disk.remove(arrival.path)
         if arrival is self._newest:
             self._newest = None
 
@@ -171,10 +181,10 @@ class Arrivals:
             and (newest.index <= applied_index or self._now() - newest.touched_s > KEPT_S)
         ):
             self._drop(newest)
-        for path in self.directory.glob(_WHOLE):
+        for path in self._files(_WHOLE):
             # These snapshots arrived completely, but Raft no longer wanted them.
             if int(path.name.partition(".")[0], 16) <= applied_index:
-                path.unlink()
+                self.disk.remove(path)
 
 
 def _write_all(file: BinaryIO, data: bytes) -> None:
@@ -183,13 +193,13 @@ def _write_all(file: BinaryIO, data: bytes) -> None:
         left = left[file.write(left) :]
 
 
-def make_durable(path: Path) -> None:
+def make_durable(path: Path, disk: SystemDisk = SYSTEM_DISK) -> None:
     """Sync a received file to disk. If that fails, delete the file, because it cannot be relied on."""
-    fd = os.open(path, os.O_RDONLY)
+    fd = disk.open(path, os.O_RDONLY)
     try:
         os.fsync(fd)
     except OSError:
-        path.unlink()
+        disk.remove(path)
         raise
     finally:
         os.close(fd)

@@ -7,8 +7,9 @@ Most commits append the new revisions, sync them, and then point the older meta 
 overwritten. So whoever reads the file from its start, as `cp` does, gets the state of the meta page that they read
 first. A compaction cannot be appended. The file is then written anew under another name, and renamed.
 
-People move the data directory away and restore a backup in its place while the old member still runs. So the member
-holds its file open, and never writes over another one.
+A directory that is restored under a running member is out of its reach (see `_pinned_disk`). But somebody may also put
+a backup in place of this one file, and Linux has no rename that replaces only a given file. So the member holds its
+file from before it reads it, and writes only while the name leads to that file, as the member left it.
 """
 
 import contextlib
@@ -36,11 +37,13 @@ class DatabaseFile:
         self._layout: bbolt.Layout | None = None  # known only for a file that this process has written
 
     def hold(self) -> None:
-        """Take the file that is now at the path as this member's, and lock it against bbolt's other users."""
+        """Take the file at the path, if there is one, as this member's, and lock it against bbolt's other users.
+
+        Raises BlockingIOError while one of them has it.
+        """
         self.close()
-        # If a tool has the lock at this moment, the next commit writes a new file.
-        with contextlib.suppress(BlockingIOError):
-            self._fd = self._disk.open_locked(self.path)
+        with contextlib.suppress(FileNotFoundError):
+            self._fd = self._disk.open_locked(self.path, create=False)
             self._size = self._disk.size(self._fd)
 
     def close(self) -> None:
@@ -56,7 +59,6 @@ class DatabaseFile:
 
     def rewrite(self, image: snapshotter.Image) -> None:
         """Replace the file by a whole image, durably. Raises OSError, with ESTALE if the file is no longer ours."""
-        self._check_is_ours()
         self._layout = None
         layout = bbolt.Layout()
         snapshotter.write_database(self.path, image, self._disk, layout, install=self.replace_by)
@@ -66,20 +68,17 @@ class DatabaseFile:
 
     def replace_by(self, source: Path) -> None:
         """Rename a database over this member's file, and hold it. Raises OSError as `rewrite` does."""
-        # It is opened first, because after the rename the path may lead to a restored backup, or to nothing.
-        fd = self._disk.open_locked(source)
+        # It is locked first, so that no tool can take it once it has the name.
+        fd = self._disk.open_locked(source, create=False)
         try:
             self._check_is_ours()
-            size = self._disk.size(fd)
-            if size == 0:  # Opening the file has created it anew.
-                raise OSError(errno.ENOENT, "the file was deleted while etcd wrote it", str(source))
             self._disk.rename(source, self.path)
         except OSError:
             self._disk.close(fd)
             raise
         self.close()
         self._fd = fd
-        self._size = size
+        self._size = self._disk.size(fd)
 
     def append(self, image: snapshotter.Image) -> None:
         """Add an image that has only the revisions since the last one, durably. Raises OSError."""
@@ -88,7 +87,7 @@ class DatabaseFile:
         assert fd is not None, self.path
         assert layout is not None, self.path
         self._layout = None  # After a failure, it would no longer describe the file.
-        self._check_not_overwritten(fd)
+        self._check_is_ours()
         writes = layout.commit(image.buckets(), growing=b"key")
         self._reserve(fd, layout.size)
         for offset, data in writes:
@@ -101,16 +100,13 @@ class DatabaseFile:
         self._layout = layout
 
     def _check_is_ours(self) -> None:
+        """Notice a backup in place of the file. One of exactly the same size that is copied into it goes unnoticed."""
         if self._fd is None:
-            return
-        self._check_not_overwritten(self._fd)
-        if not self._disk.is_named(self._fd, self.path):
+            is_ours = not self._disk.exists(self.path)
+        else:
+            is_ours = self._disk.is_named(self._fd, self.path) and self._disk.size(self._fd) == self._size
+        if not is_ours:
             raise OSError(errno.ESTALE, "the file was moved, deleted or replaced while etcd ran", str(self.path))
-
-    def _check_not_overwritten(self, fd: int) -> None:
-        """Notice a backup that was copied over the file. One of exactly the same size goes unnoticed."""
-        if self._disk.size(fd) != self._size:
-            raise OSError(errno.ESTALE, "the file was overwritten while etcd ran", str(self.path))
 
     def _reserve(self, fd: int, size: int) -> None:
         try:

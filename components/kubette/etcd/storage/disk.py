@@ -16,8 +16,6 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import BinaryIO, Protocol
 
-from kubette.stdx import files
-
 Buffer = bytes | memoryview
 # struct flock: type, whence, start, length, pid
 _WHOLE_FILE = struct.pack("hhqqi4x", fcntl.F_RDLCK, os.SEEK_SET, 0, 0, 0)
@@ -50,7 +48,7 @@ class Disk(Protocol):
 
     def create(self, path: Path) -> "contextlib.AbstractContextManager[BinaryIO]": ...
 
-    def open_locked(self, path: Path) -> int: ...
+    def open_locked(self, path: Path, create: bool = True) -> int: ...
 
     def is_named(self, fd: int, path: Path) -> bool: ...
 
@@ -84,12 +82,45 @@ class Disk(Protocol):
 class SystemDisk:
     """The machine's own files."""
 
+    def _locate(self, path: Path) -> tuple[int | None, Path]:
+        """Return the open directory in which to look a path up, if there is one, and the path relative to it."""
+        return None, path
+
+    @contextlib.contextmanager
+    def _at(self, path: Path) -> Iterator[tuple[int | None, Path]]:
+        """Locate a path for a system call, and let that call's error name the whole path."""
+        try:
+            yield self._locate(path)
+        except OSError as error:
+            error.filename = str(path)
+            raise
+
+    def open(self, path: Path | str, flags: int) -> int:
+        """Open a file as `os.open` does. Only its owner may use a new one."""
+        with self._at(Path(path)) as (directory, name):
+            return os.open(name, flags, 0o600, dir_fd=directory)
+
+    def _status(self, path: Path) -> os.stat_result | None:
+        try:
+            with self._at(path) as (directory, name):
+                return os.stat(name, dir_fd=directory)
+        except (FileNotFoundError, NotADirectoryError):
+            return None
+
+    @contextlib.contextmanager
+    def _directory(self, path: Path) -> Iterator[int]:
+        fd = self.open(path, os.O_RDONLY | os.O_DIRECTORY)
+        try:
+            yield fd
+        finally:
+            os.close(fd)
+
     def exists(self, path: Path) -> bool:
-        return path.exists()
+        return self._status(path) is not None
 
     def names(self, directory: Path) -> list[str]:
-        # glob would treat an unreadable directory as an empty one.
-        return sorted(os.listdir(directory))
+        with self._directory(directory) as fd:
+            return sorted(os.listdir(fd))
 
     def make_directory(self, path: Path) -> None:
         """Create a directory and its parents durably. The directory may already exist."""
@@ -99,12 +130,13 @@ class SystemDisk:
             self.sync_directory(each.parent)
 
     def read(self, path: Path) -> bytes:
-        return path.read_bytes()
+        with open(path, "rb", opener=self.open) as file:
+            return file.read()
 
     @contextlib.contextmanager
     def mapped(self, path: Path) -> Iterator[bytes | mmap.mmap]:
         """Map the whole file read-only, so that it need not be loaded into memory."""
-        with path.open("rb") as file:
+        with open(path, "rb", opener=self.open) as file:
             if os.fstat(file.fileno()).st_size == 0:
                 yield b""
                 return
@@ -114,13 +146,13 @@ class SystemDisk:
     @contextlib.contextmanager
     def create(self, path: Path) -> Iterator[BinaryIO]:
         """Create an empty file, and open it for reading and writing."""
-        with path.open("w+b") as file:
+        with open(path, "w+b", opener=self.open) as file:
             os.fchmod(file.fileno(), 0o600)
             yield file
 
-    def open_locked(self, path: Path) -> int:
-        """Open or create a file for writing, and lock it. Raises BlockingIOError if another process has the lock."""
-        fd = os.open(path, os.O_RDWR | os.O_CREAT, 0o600)
+    def open_locked(self, path: Path, create: bool = True) -> int:
+        """Open a file for writing, and lock it. Raises BlockingIOError if another process has the lock."""
+        fd = self.open(path, os.O_RDWR | (os.O_CREAT if create else 0))
         try:
             lock(fd)
         except BlockingIOError:
@@ -130,10 +162,8 @@ class SystemDisk:
 
     def is_named(self, fd: int, path: Path) -> bool:
         """Return whether `path` still leads to the open file."""
-        try:
-            return os.path.samestat(os.fstat(fd), path.stat())
-        except FileNotFoundError:
-            return False
+        status = self._status(path)
+        return status is not None and os.path.samestat(os.fstat(fd), status)
 
     def size(self, fd: int) -> int:
         return os.fstat(fd).st_size
@@ -166,25 +196,40 @@ class SystemDisk:
         os.close(fd)
 
     def copy(self, source: Path, target: Path) -> None:
-        shutil.copyfile(source, target)
+        with open(source, "rb", opener=self.open) as original, self.create(target) as copy:
+            shutil.copyfileobj(original, copy)
 
     def rename(self, source: Path, target: Path) -> None:
         """Rename `source` to `target`, replacing `target` if it exists."""
-        os.rename(source, target)
+        target_directory, target_name = self._locate(target)
+        with self._at(source) as (directory, name):
+            os.rename(name, target_name, src_dir_fd=directory, dst_dir_fd=target_directory)
 
     def remove(self, path: Path) -> None:
         """Remove the file if it exists."""
-        path.unlink(missing_ok=True)
+        with contextlib.suppress(FileNotFoundError), self._at(path) as (directory, name):
+            os.unlink(name, dir_fd=directory)
 
     def remove_tree(self, path: Path) -> None:
         shutil.rmtree(path, ignore_errors=True)
 
     def sync_directory(self, path: Path) -> None:
-        files.fsync_directory(path)
+        with self._directory(path) as fd:
+            os.fsync(fd)
 
     def write_atomic(self, path: Path, content: bytes) -> None:
         """Replace a file atomically and durably."""
-        files.write_atomic(path, content, mode=0o600, durable=True)
+        temporary = path.with_name(f".{path.name}.tmp")
+        try:
+            with self.create(temporary) as file:
+                file.write(content)
+                file.flush()
+                self.sync(file.fileno())
+            self.rename(temporary, path)
+        except OSError:
+            self.remove(temporary)
+            raise
+        self.sync_directory(path.parent)
 
 
 SYSTEM_DISK = SystemDisk()

@@ -9,7 +9,6 @@ import contextlib
 import hashlib
 import itertools
 import json
-import os
 import struct
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
@@ -23,11 +22,11 @@ from kubette.etcd.mvcc.store import Store
 from kubette.etcd.state import membership, v2_apply
 from kubette.etcd.state.v2_store import V2Store
 from kubette.etcd.storage import bbolt, disk, snapshotter, storage_version, wal
+from kubette.etcd.storage._pinned_disk import PinnedDisk
 from kubette.etcd_api import kv_pb2, raft_pb2
 from kubette.etcd_api.metadata_pb2 import Metadata
 from kubette.raft.messages import ConfState, Entry, EntryType, HardState, Snapshot
 from kubette.stdx import system_errors
-from kubette.stdx.files import fsync_directory
 
 HASH_BYTES = 32
 SECTOR_BYTES = 512  # A database consists of whole pages, so any bytes after the last sector are the hash.
@@ -58,9 +57,9 @@ class KeyHash:
     compact_revision: int
 
 
-def _read(path: Path, missing: str = "stat") -> bytes:
+def _read(path: Path, missing: str = "stat", files: disk.Disk = disk.SYSTEM_DISK) -> bytes:
     try:
-        return path.read_bytes()
+        return files.read(path)
     except OSError as error:
         verb = missing if isinstance(error, FileNotFoundError) else "open"
         raise SnapshotFileError(f"{verb} {path}: {system_errors.cause(error)}") from error
@@ -143,23 +142,23 @@ def defragment(data_dir: Path) -> None:
     """
     path = data_dir / "member" / "snap" / "db"
     segments = sorted((data_dir / "member" / "wal").glob(wal.SEGMENT_NAMES))
-    with open(segments[-1] if segments else path, "rb") as lock:
+    with open(segments[-1] if segments else path, "rb") as lock, PinnedDisk() as files:
         disk.lock(lock.fileno())  # A running member holds the lock on its log.
-        database = _database(_read(path))
+        files.pin(path.parent)
+        database = _database(_read(path, files=files))
         with _checked():
-            write_database(path, {name: database.items(name) for name in database.buckets()})
+            write_database(path, {name: database.items(name) for name in database.buckets()}, files)
 
 
-def write_database(path: Path, buckets: bbolt.Buckets) -> None:
+def write_database(path: Path, buckets: bbolt.Buckets, files: disk.Disk = disk.SYSTEM_DISK) -> None:
     """Write a database file, durable when this returns."""
     temporary = path.with_name(path.name + ".tmp")
-    with temporary.open("w+b") as file:
-        os.fchmod(file.fileno(), 0o600)
+    with files.create(temporary) as file:
         bbolt.write(file, buckets)
         file.flush()
-        os.fsync(file.fileno())
-    temporary.replace(path)
-    fsync_directory(path.parent)
+        files.sync(file.fileno())
+    files.rename(temporary, path)
+    files.sync_directory(path.parent)
 
 
 @dataclass(frozen=True, slots=True)
