@@ -124,6 +124,25 @@ class Node:
         progress = self.raft.tracker.progress.get(node)
         return None if progress is None else progress.match
 
+    def status(self) -> dict[str, object]:
+        """Describe this member as upstream's Status does in JSON. Only a leader knows the others' progress."""
+        raft = self.raft
+        progress = {}
+        if self.is_leader:
+            for node, known in raft.tracker.progress.items():
+                progress[f"{node:x}"] = {"match": known.match, "next": known.next, "state": known.state.value}
+        return {
+            "id": f"{raft.id:x}",
+            "term": raft.term,
+            "vote": f"{raft.vote:x}",
+            "commit": self.committed,
+            "lead": f"{raft.lead:x}",
+            "raftState": raft.role.value,
+            "applied": self.applied,
+            "progress": progress,
+            "leadtransferee": f"{raft.lead_transferee:x}",
+        }
+
     def advance_election(self, ticks: int) -> None:
         """Set the election timer as if no leader had been heard from for `ticks` ticks."""
         self.raft.election_elapsed = ticks

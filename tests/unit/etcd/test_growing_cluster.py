@@ -207,12 +207,15 @@ async def test_a_follower_passes_requests_on_and_takes_over_from_a_leader_that_s
         "Cluster/MemberPromote ID: $SELF": "FAILED_PRECONDITION: etcdserver: can only promote a learner member",
         "Maintenance/MoveLeader targetID: $SELF": "FAILED_PRECONDITION: etcdserver: not leader",
         "peer POST /members/promote/9": "503 etcdserver: not leader",
+        "POST /v3/maintenance/defragment {}": "200 json {}",
+        "metrics etcd_disk_defrag_inflight": "etcd_disk_defrag_inflight 0",
         "GET /v2/stats/leader": '403 json {"message":"not current leader"}',
     }
     assert {line: await follower.say(line) for line in responses} == responses
     assert await follower.say("Maintenance/Hash") == await leader.say("Maintenance/Hash")
     assert re.search('StateFollower.*"recvAppendRequestCnt":[1-9]', await follower.say("GET /v2/stats/self"))
     assert re.search('StateLeader.*"sendAppendRequestCnt":[1-9]', await leader.say("GET /v2/stats/self"))
+    assert re.search('"raftState":"StateLeader".*"state":"StateReplicate"', await leader.say("GET /debug/vars"))
     followers = json.loads((await leader.say("GET /v2/stats/leader")).removeprefix("200 json"))["followers"]
     assert list(followers) == ["$added"]
     assert followers["$added"]["counts"]["success"] > 0

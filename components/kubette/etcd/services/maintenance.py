@@ -8,6 +8,7 @@ from typing import BinaryIO
 
 import google_crc32c
 
+from kubette.component_base import logs
 from kubette.etcd.member.server import Server
 from kubette.etcd.mvcc.store import CompactedError, FutureRevisionError
 from kubette.etcd.serving.grpc import MessageStream, Method
@@ -17,6 +18,7 @@ from kubette.etcd.wire import bytes_field, int_field
 from kubette.etcd_api import errors
 from kubette.etcd_api import rpc_pb2 as pb
 
+log = logs.logger(__name__)
 ALARM = 10  # field of InternalRaftRequest
 CHUNK_BYTES = 32 * 1024  # the size of a snapshot's chunks, as upstream
 QUEUE_BYTES = 4 << 20
@@ -78,11 +80,13 @@ class Maintenance:
 
     def defragment(self, body: bytes) -> bytes:
         self._server.callers.check_admin()
+        log.info("starting defragment")
         # The store lives in memory, and a compaction rewrites its file. So only the high-water mark needs a reset.
         state = self._server.state
         with self._server.measures.timed("defragment"):
             state.high_water = state.size_in_use
-        return bytes_field(1, self._server.header_now())
+        log.info("finished defragment")
+        return b""  # As upstream, this response has no header.
 
     async def hash(self, body: bytes) -> bytes:
         """Hash the database without member-specific buckets. Upstream leaves out the log position in `meta`."""
@@ -141,7 +145,7 @@ class Maintenance:
         if target not in server.node.conf_state.voters:
             raise errors.error(errors.BAD_LEADER_TRANSFEREE)
         await server.move_leader(target)
-        return bytes_field(1, server.header_now())
+        return b""  # As upstream, this response has no header.
 
     async def downgrade(self, body: bytes) -> bytes:
         """Validate, enable or cancel a downgrade to the previous release.

@@ -90,6 +90,11 @@ def _register_server_gauges(registry: Registry, server: Server) -> None:
             lambda: server.is_leader,
         ),
         (
+            "etcd_disk_defrag_inflight",
+            "1 during a defragmentation. Ours takes no time, so no scrape sees one.",
+            lambda: 0,
+        ),
+        (
             "etcd_server_is_learner",
             "1 while this member is a learner, which has no vote.",
             lambda: server.is_learner,
