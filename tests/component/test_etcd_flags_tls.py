@@ -22,6 +22,7 @@ from harness.etcd.etcd_processes import OURS, Member
 from harness.processes.eventually import eventually
 from harness.processes.ports import free_ports
 from harness.tls import pki
+from kubette.kernel import openssl_library
 
 pytestmark = pytest.mark.slow
 flag = pytest.mark.flag
@@ -196,3 +197,18 @@ async def test_a_member_shows_its_own_certificate_to_members_and_looks_at_theirs
             # From an address that is not in it, which is not looked at; the name is.
             await asyncio.to_thread(eventually, lambda: talk(ports.peer, ours.client_context(away)))
             assert await asyncio.to_thread(talk, ports.peer, ours.client_context(unnamed)) is None
+
+
+@pytest.mark.skipif(not openssl_library.is_in_reach(), reason="the TLS fallback refuses names after the handshake")
+def test_a_member_tells_a_peer_that_it_calls_why_it_hangs_up(tmp_path: Path) -> None:
+    authority = pki.Authority(tmp_path, "ca")
+    issued = authority.issue("stranger", addresses=["127.0.0.1"])
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(issued.cert, issued.key)
+    flags = [f"--peer-cert-file={issued.cert}", f"--peer-key-file={issued.key}", "--peer-cert-allowed-cn=member"]
+    flags += [f"--peer-trusted-ca-file={authority.cert}", "--auto-tls"]
+    with context.wrap_socket(socket.create_server(("127.0.0.1", 0)), server_side=True) as peer:
+        peer.settimeout(WAIT_S)
+        other = f",m1=https://127.0.0.1:{peer.getsockname()[1]}"
+        with secured(tmp_path, *flags, more_members=other), pytest.raises(ssl.SSLError, match="BAD_CERTIFICATE"):
+            peer.accept()

@@ -1,6 +1,7 @@
 """Builds the TLS contexts for clients and peers, generates missing certificates, and decides who may connect."""
 
 import asyncio
+import contextlib
 import os
 import socket
 import ssl
@@ -9,11 +10,12 @@ from dataclasses import replace
 from pathlib import Path
 from urllib.parse import urlsplit
 
-from kubette.component_base import logs
-from kubette.component_base.crypto import tls, tls_words
+from kubette.component_base import error_text, logs
+from kubette.component_base.crypto import tls
 from kubette.component_base.run import StartupError
 from kubette.etcd.options.config import Tls
 from kubette.etcd.peers import peer_identity
+from kubette.etcd.serving import _tls_alerts
 from kubette.stdx import input_files, system_errors, system_trust
 
 log = logs.logger(__name__)
@@ -63,6 +65,27 @@ def _restrict(context: ssl.SSLContext, files: Tls) -> None:
     context.maximum_version = _VERSIONS[files.max_version]
     if files.ciphers:
         tls.allow_only(context, files.ciphers)
+    if files.allowed_cns or files.allowed_hostnames:
+        assert isinstance(context, _tls_alerts.Context), context
+        context.refuse_unless(lambda der: _is_allowed(_names_in(der), files))
+
+
+def _is_allowed(certificate: peer_identity.Certificate, files: Tls) -> bool:
+    return not peer_identity.refusal(certificate, (), files.allowed_cns, files.allowed_hostnames, ())
+
+
+def _names_in(der: bytes) -> peer_identity.Certificate:
+    """Return a certificate's names in the form of `getpeercert`, which cannot be called during a handshake."""
+    from cryptography import x509
+
+    certificate = x509.load_der_x509_certificate(der)
+    common_names = certificate.subject.get_attributes_for_oid(x509.NameOID.COMMON_NAME)
+    alternatives = []
+    with contextlib.suppress(x509.ExtensionNotFound):
+        listed = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
+        alternatives += [("DNS", name) for name in listed.get_values_for_type(x509.DNSName)]
+        alternatives += [("IP Address", str(address)) for address in listed.get_values_for_type(x509.IPAddress)]
+    return {"subject": [[("commonName", name.value)] for name in common_names], "subjectAltName": alternatives}
 
 
 def server_context(files: Tls) -> ssl.SSLContext | None:
@@ -70,7 +93,7 @@ def server_context(files: Tls) -> ssl.SSLContext | None:
     if not files.cert_file:
         return None
     required = bool(files.ca_file) or files.client_cert_auth
-    context = tls.server_context(files.cert_file, files.key_file, files.ca_file, required)
+    context = tls.server_context(files.cert_file, files.key_file, files.ca_file, required, kind=_tls_alerts.Context)
     if required and not files.ca_file:
         system_trust.load(context)
         context.verify_mode = ssl.CERT_REQUIRED
@@ -92,7 +115,9 @@ def client_context(files: Tls) -> ssl.SSLContext | None:
     files = when_calling(files)
     if not files.cert_file and not files.ca_file:  # With only a CA, a member can still call peers that use TLS.
         return None
-    context = tls.client_context(files.ca_file, files.cert_file, files.key_file, verify=not files.auto)
+    context = tls.client_context(
+        files.ca_file, files.cert_file, files.key_file, verify=not files.auto, kind=_tls_alerts.Context
+    )
     _restrict(context, files)
     if files.allowed_cns or files.allowed_hostnames:
         _call_allowed_only(context, files)
@@ -105,13 +130,11 @@ def _call_allowed_only(context: ssl.SSLContext, files: Tls) -> None:
     Otherwise that peer would get a connection after all.
     """
 
-    class Checked(tls.Connection):
+    class Checked(_tls_alerts.Connection):
         def do_handshake(self) -> None:
             super().do_handshake()
-            if reason := peer_identity.refusal(
-                self.getpeercert() or {}, (), files.allowed_cns, files.allowed_hostnames, ()
-            ):
-                raise ssl.SSLCertVerificationError(reason)
+            if not _is_allowed(self.getpeercert() or {}, files):
+                raise _tls_alerts.not_allowed()
 
     context.sslobject_class = Checked
 
@@ -228,14 +251,14 @@ def tell_failures(context: ssl.SSLContext, endpoint: str) -> None:
     The loop does not reveal the remote address either.
     """
 
-    class Told(tls.Connection):
+    class Told(_tls_alerts.Connection):
         def do_handshake(self) -> None:
             try:
                 super().do_handshake()
             except (ssl.SSLWantReadError, ssl.SSLWantWriteError):
                 raise
             except ssl.SSLError as error:
-                log.warning(f"rejected connection on {endpoint} endpoint", err=tls_words.handshake_failure(error))
+                log.warning(f"rejected connection on {endpoint} endpoint", err=error_text.describe(error))
                 raise
 
     context.sslobject_class = Told

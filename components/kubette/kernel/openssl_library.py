@@ -16,6 +16,7 @@ from kubette.kernel import libc
 _POINTER_OFFSET = object.__basicsize__
 _PROBED_BYTES = 512  # An SSL_CTX is larger than this, and has its options within.
 _SSL_CTRL_SET_GROUPS_LIST = 92
+CERT_REJECTED = 28  # X509_V_ERR_CERT_REJECTED
 _POINTER = ctypes.c_void_p
 _VERIFY_CALLBACK = ctypes.CFUNCTYPE(ctypes.c_int, ctypes.c_int, _POINTER)
 # The result type and the argument types of each function.
@@ -27,6 +28,8 @@ _SIGNATURES = {
     "SSL_CTX_get_verify_mode": (ctypes.c_int, (_POINTER,)),
     "SSL_CTX_set_verify": (None, (_POINTER, ctypes.c_int, _VERIFY_CALLBACK)),
     "X509_STORE_CTX_get_error": (ctypes.c_int, (_POINTER,)),
+    "X509_STORE_CTX_set_error": (None, (_POINTER, ctypes.c_int)),
+    "X509_STORE_CTX_get_error_depth": (ctypes.c_int, (_POINTER,)),
     "X509_STORE_CTX_get_current_cert": (_POINTER, (_POINTER,)),
     "i2d_X509": (ctypes.c_int, (_POINTER, _POINTER)),
     "OPENSSL_sk_new_null": (_POINTER, ()),
@@ -62,8 +65,12 @@ def name_client_authorities(context: ssl.SSLContext, ca_files: Iterable[str]) ->
     library.SSL_CTX_set_client_CA_list(pointer, names)  # The context now owns the list.
 
 
-def on_verify_error(context: ssl.SSLContext, tolerates: Callable[[int, bytes], bool]) -> object:
+def on_verify_error(
+    context: ssl.SSLContext, tolerates: Callable[[int, bytes], bool], allows: Callable[[bytes], bool] | None = None
+) -> object:
     """Let a handshake go on if `tolerates` says so of an X509_V_ERR code and the certificate (DER) that has it.
+
+    With `allows`, the peer's own certificate must also pass that, or it is refused with the alert "bad certificate".
 
     OpenSSL calls the result, so keep it for as long as the context lives. It is None if OpenSSL is out of reach.
     """
@@ -73,7 +80,14 @@ def on_verify_error(context: ssl.SSLContext, tolerates: Callable[[int, bytes], b
 
     def verify(is_good: int, store: int) -> int:
         try:
-            return is_good or tolerates(library.X509_STORE_CTX_get_error(store), _current_certificate(library, store))
+            if not is_good:
+                return tolerates(library.X509_STORE_CTX_get_error(store), _current_certificate(library, store))
+            if allows is None or library.X509_STORE_CTX_get_error_depth(store) > 0:
+                return 1
+            if not allows(_current_certificate(library, store)):
+                library.X509_STORE_CTX_set_error(store, CERT_REJECTED)
+                return 0
+            return 1
         except BaseException:  # ctypes would hand OpenSSL an undefined result.
             return 0
 

@@ -1,6 +1,7 @@
 """TLS among members: how long a handshake may take, and whose certificate is let in."""
 
 import asyncio
+import contextlib
 import socket
 import ssl
 import threading
@@ -13,13 +14,17 @@ from typing import Any
 import pytest
 from cryptography import x509
 
+from harness.processes.ports import free_port
 from harness.tls.handshakes import shake_hands, unverified_client
 from harness.tls.pki import Authority, Issued
 from kubette.etcd.options import config
 from kubette.etcd.options.config import Tls
 from kubette.etcd.peers import peer_http, peer_identity
+from kubette.etcd.serving.listener import listen
 from kubette.etcd.tls_contexts import ClientVerifier, client_context, server_context
+from kubette.kernel import openssl_library
 from kubette.program_options.etcd import flag_table
+from kubette.stdx.tasks import Scope
 
 ADDRESS = "192.0.2.7"
 
@@ -140,3 +145,19 @@ def test_an_issuer_that_was_sent_along_may_be_revoked_too(authority: Authority) 
         reason = verifier.refusal(caller)
         shown = serial.to_bytes(20).lstrip(b"\0").hex()  # etcd prints whole bytes, without leading zero bytes.
         assert reason == ("" if is_in else f"transport: certificate serial {shown} revoked")
+
+
+@pytest.mark.skipif(not openssl_library.is_in_reach(), reason="the TLS fallback refuses names after the handshake")
+@pytest.mark.parametrize(
+    ("listener_allows", "caller_allows", "expected"),
+    [("m2", "m1", "remote error: tls: bad certificate"), ("m1", "m2", "client certificate authentication failed")],
+)
+async def test_a_caller_learns_whose_name_was_refused(listener_allows, caller_allows, expected, authority) -> None:
+    issued = authority.issue("m1", addresses=["127.0.0.1"])
+    files = Tls(issued.cert, issued.key, authority.cert)
+    url = f"https://127.0.0.1:{free_port()}"
+    async with Scope() as scope:
+        context = server_context(replace(files, allowed_cns=(listener_allows,)))
+        with contextlib.closing(await listen(url, context, None, None, scope)), pytest.raises(ssl.SSLError) as caught:
+            await peer_http.get(url, "/version", client_context(replace(files, allowed_cns=(caller_allows,))))
+    assert peer_http.failure(url, caught.value) == expected

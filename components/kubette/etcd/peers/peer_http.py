@@ -12,7 +12,7 @@ from collections.abc import AsyncIterator, Mapping
 from urllib.parse import urlsplit
 
 from kubette.component_base import error_text
-from kubette.etcd.serving import http1, tcp
+from kubette.etcd.serving import _tls_alerts, http1, tcp
 
 DIAL_TIMEOUT_S = 2.0  # As upstream, one second plus the default election timeout of one second.
 HANDSHAKE_TIMEOUT_S = 10.0
@@ -32,19 +32,22 @@ async def dial(url: str, context: ssl.SSLContext | None, timeout_s: float = DIAL
     parts = urlsplit(url)
     secure = parts.scheme in ("https", "unixs")
     is_path = parts.scheme in ("unix", "unixs")
-    async with asyncio.timeout(timeout_s):
-        if is_path:
-            reader, writer = await asyncio.open_unix_connection(parts.netloc + parts.path)
-        else:
-            reader, writer = await asyncio.open_connection(parts.hostname, parts.port or (443 if secure else 80))
-            tcp.keep_alive(writer.get_extra_info("socket"))
-    if secure and context is not None:
-        host = "localhost" if is_path else parts.hostname
-        try:
-            await writer.start_tls(context, server_hostname=host, ssl_handshake_timeout=HANDSHAKE_TIMEOUT_S)
-        except BaseException:
-            writer.close()
-            raise
+    fd: int
+    with _tls_alerts.sent_to(lambda: fd):
+        async with asyncio.timeout(timeout_s):
+            if is_path:
+                reader, writer = await asyncio.open_unix_connection(parts.netloc + parts.path)
+            else:
+                reader, writer = await asyncio.open_connection(parts.hostname, parts.port or (443 if secure else 80))
+                tcp.keep_alive(writer.get_extra_info("socket"))
+        if secure and context is not None:
+            fd = writer.get_extra_info("socket").fileno()
+            host = "localhost" if is_path else parts.hostname
+            try:
+                await writer.start_tls(context, server_hostname=host, ssl_handshake_timeout=HANDSHAKE_TIMEOUT_S)
+            except BaseException:
+                writer.close()
+                raise
     return reader, writer
 
 

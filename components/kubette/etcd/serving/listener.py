@@ -16,7 +16,7 @@ from urllib.parse import urlsplit
 from kubette.component_base.crypto import tls_port
 from kubette.component_base.http._http2 import PREFACE, Connection, Handler
 from kubette.component_base.run import StartupError
-from kubette.etcd.serving import http1, tcp
+from kubette.etcd.serving import _tls_alerts, http1, tcp
 from kubette.etcd.serving._draining import ClientConnections
 from kubette.etcd.serving._exchange import Exchange, Stage
 from kubette.stdx import ip_family, own_addresses, system_errors
@@ -158,8 +158,9 @@ class _Greeter(asyncio.Protocol):
         self._handshakes.start(connection, self._greet(connection))
 
     async def _greet(self, connection: socket.socket) -> None:
+        fd = connection.fileno()
         # The context logs the reason. Bad input must end only this connection, and not the member.
-        with contextlib.suppress(Exception):
+        with contextlib.suppress(Exception), _tls_alerts.sent_to(lambda: fd):
             await tls_port.secure(connection, self._new_protocol, self._context)
 
 
