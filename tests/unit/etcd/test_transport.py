@@ -131,6 +131,16 @@ async def test_a_member_that_opens_no_stream_is_posted_to(server: Server, peers:
     assert [await other.posted.get(), await other.posted.get()] == [HEARTBEAT, append]
 
 
+async def test_a_proposal_is_posted_to_a_leader_that_cannot_call(
+    server: Server, peers: Transport, other: Other
+) -> None:
+    join(server, peers, other)
+    proposal = Message(MessageType.PROP, OTHER, OWN, entries=(Entry(0, 0, b"x"),))
+    with peers._peers[OTHER].heard(server.clock.monotonic() - 60):
+        assert peers.send([proposal]) == []
+    assert await other.posted.get() == proposal
+
+
 async def test_a_proposal_waits_for_a_stream(server: Server, peers: Transport, other: Other) -> None:
     join(server, peers, other)
     proposal = Message(MessageType.PROP, OTHER, OWN, entries=(Entry(0, 0, b"x"),))

@@ -179,12 +179,15 @@ class Transport:
     def _may_post(self, peer: Peer, message: Message) -> bool:
         """Return whether a message may be sent in its own POST when there is no stream.
 
-        A proposal may not, because a retry could make it twice. Nor may any message to a new member, which may have to
-        wait until the log suits its release (see `VersionMonitor.admits`).
+        A message to a new member may not, because that member may have to wait until the log suits its release (see
+        `VersionMonitor.admits`). A failed POST is never repeated, so a proposal is safer in its queue. It is posted
+        only to a leader that is up and evidently cannot call us.
         """
         member = self._server.state.membership.members.get(peer.id)
-        if message.type is MessageType.PROP or member is None or not member.started or peer.posts.full():
+        if member is None or not member.started or peer.posts.full():
             return False
+        if message.type is MessageType.PROP:
+            return self.active_s(peer.id) > _REDIAL.cap_s
         return not message.entries or self._versions.admits_unasked(member)
 
     async def _post_to(self, peer: Peer) -> None:
