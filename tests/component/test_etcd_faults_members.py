@@ -280,7 +280,9 @@ async def test_a_snapshot_arrives_though_sender_and_receiver_die(tmp_path: Path,
     rng = random.Random(13)
     # Who leads has to do so until the follower is there to be sent something.
     flags = (*SNAPSHOTS_OFTEN, "--election-timeout=2000")
-    async with Cluster(tmp_path, 3, *flags, faults=lambda index: (f"kill:{SENDING}:1",)) as cluster:
+    async with Cluster(
+        tmp_path, 3, *flags, faults=lambda index: (f"kill:{SENDING}:1",), lasting_faults=("catch-up:0",)
+    ) as cluster:
         async with Calls(cluster.url(0)) as calls:
             for number in range(count):
                 await _wrote(calls, b"big%d" % number, rng.randbytes(values))

@@ -41,6 +41,7 @@ class Cluster:
         faults: Callable[[int], Sequence[str]] = lambda index: (),
         prepare: Callable[["Cluster"], None] = lambda cluster: None,
         kinds: Sequence[str] = (),
+        lasting_faults: Sequence[str] = (),
     ) -> None:
         self.directory = directory
         self.network = Network()
@@ -50,6 +51,7 @@ class Cluster:
         self._ports = free_ports(2 * count)
         self._count = count
         self._faults = faults  # of each member's first life
+        self._lasting_faults = lasting_faults  # of all lives
         self._prepare = prepare  # before the first life, when all URLs are known
         self.kinds = list(kinds) or [OURS] * count  # whose program each member is
         self._mixed = REAL in self.kinds
@@ -109,6 +111,7 @@ class Cluster:
         )
         client, peer = self._ports[2 * index : 2 * index + 2]
         kind = self.kinds[index]
+        faults = (*self._lasting_faults, *faults)
         command = [*wrap, *(etcd.with_faults(*faults) if faults else etcd.program(kind, "etcd"))]
         variables = {**etcd.harness_path(), "ARM": str(self._armed(index))} if faults else {}
         if self._mixed:
