@@ -131,7 +131,9 @@ class PeerSnapshots:
                 writer.write(chunk)
                 async with asyncio.timeout(self._write_timeout_s):
                     await writer.drain()
-            return (await read_answer(reader))[0]
+            # The log is kept during a transfer, so a receiver that hangs must not make it last for ever.
+            async with asyncio.timeout(BODY_TIMEOUT_S):
+                return (await read_answer(reader))[0]
         finally:
             writer.close()
 
