@@ -281,7 +281,7 @@ async def test_a_snapshot_arrives_though_sender_and_receiver_die(tmp_path: Path,
     # Who leads has to do so until the follower is there to be sent something.
     flags = (*SNAPSHOTS_OFTEN, "--election-timeout=2000")
     async with Cluster(
-        tmp_path, 3, *flags, faults=lambda index: (f"kill:{SENDING}:1",), lasting_faults=("catch-up:0",)
+        tmp_path, 3, *flags, faults=lambda index: (f"kill:{SENDING}:1",), lasting_faults=("short-log",)
     ) as cluster:
         async with Calls(cluster.url(0)) as calls:
             for number in range(count):

@@ -133,7 +133,8 @@ async def test_a_client_that_asks_without_reading_is_stopped(tmp_path: Path) -> 
 async def test_a_member_that_does_not_read_costs_the_leader_a_bounded_queue(tmp_path: Path) -> None:
     """What it misses is not kept for it: it gets a snapshot when it reads again."""
     one_leader = "--election-timeout=5000"  # on a busy machine too: it is the one that is measured
-    async with Cluster(tmp_path, 3, *SNAPSHOTS_OFTEN, one_leader) as cluster:
+    # The entries that a leader keeps while it tries to send a snapshot would hide the size of its queue.
+    async with Cluster(tmp_path, 3, *SNAPSHOTS_OFTEN, one_leader, lasting_faults=("short-log",)) as cluster:
         leader = await cluster.wait_leader()
         slow = (leader + 1) % 3
         async with Calls(cluster.url(leader)) as calls:

@@ -5,7 +5,7 @@ Nothing in etcd itself knows of it: a production start cannot be armed.
     kill:WHERE:N           die (SIGKILL) at the Nth time WHERE is reached
     error:CALL:ERRNO       the first call of os.CALL fails with ERRNO; a later one works (which is what disks do)
     segment:BYTES          the log's segments are that small, so that they are cut and released often
-    catch-up:SECONDS       a leader keeps its log only that long after it has sent a snapshot
+    short-log              a leader cuts its log even during and right after the transfer of a snapshot
     clock:FILE             the time of day is off by the number of seconds that FILE says
     power:DIRECTORY:SEED   death is a power cut (see power_cut): what was not synced is lost, or some of it is;
                            DIRECTORY is for the tool's own files
@@ -156,10 +156,10 @@ def main() -> int:
             from kubette.etcd.storage import wal
 
             wal.SEGMENT_BYTES = int(rest)
-        elif kind == "catch-up":
-            from kubette.etcd.member import snapshots
+        elif kind == "short-log":
+            from kubette.etcd.member.snapshots import Snapshots
 
-            snapshots._CATCH_UP_S = float(rest)
+            Snapshots.transfer_began = Snapshots.transfer_ended = lambda *_: None
         elif kind == "error":
             _error(*rest.split(":"))
         elif kind == "power":
