@@ -166,6 +166,7 @@ async def test_what_is_not_synced_is_lost_by_a_power_cut(tmp_path: Path) -> None
     acked = []
     try:
         member.wait_serving()
+        wait_idle(member)  # The first commit writes a new file, which is always synced.
         (tmp_path / "arm").touch()
         acked = [key for key in (b"%d" % number for number in range(20)) if await put(member.url, key, key)]
         assert member.wait_exit() == -9
