@@ -1,7 +1,4 @@
-"""A client-go program works through a restart of each etcd member and each API server in turn.
-
-It may notice only what it also notices with upstream's programs, which `scripts/bench failover` shows.
-"""
+"""A client-go program works through a restart of each etcd member and each API server in turn."""
 
 import re
 import sys
@@ -54,8 +51,8 @@ def test_restarts_of_etcd_fail_no_write_and_cause_no_list(roll: Roll) -> None:
 def test_restarts_of_api_servers_cut_no_write(roll: Roll) -> None:
     without_delay = roll("kube-apiserver", restarts.DELAY_FLAG)
     with_delay = roll("kube-apiserver")
-    # As upstream, a write on an open connection can arrive just before the GOAWAY, even after a delay.
-    assert set(restarts.failures_of([without_delay, with_delay])) <= {"apiserver is shutting down"}
+    assert not restarts.failures_of([without_delay, with_delay])
+    assert sum(report.new_lists for report in restarts.reports_of([without_delay, with_delay])) == 0
 
 
 @pytest.mark.usefixtures("program")

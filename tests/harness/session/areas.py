@@ -10,7 +10,7 @@ AREAS = {
     "etcd": """
         unit/etcd* unit/raft/* simulation/* unit/test_planted_bugs component/test_etcd* component/test_bench
         component/test_real_apiserver e2e/test_ha e2e/course/test_etcd* e2e/course/test_backup* e2e/course/test_ha
-        e2e/test_broken_boots e2e/test_broken_copies e2e/test_maintenance
+        e2e/test_broken_boots e2e/test_broken_copies e2e/test_maintenance e2e/test_rolling_restart
     """,
     "apiserver": """
         unit/api/* unit/apimachinery/* unit/kube_apiserver/* component/auth/* component/guards/*
@@ -19,7 +19,7 @@ AREAS = {
         component/test_judge_api component/test_output_templates component/test_service_cidrs
         component/test_service_repair e2e/test_admission e2e/test_broken_connections e2e/test_clients
         e2e/test_refused_fields e2e/test_security e2e/test_streams e2e/test_webhook_in_a_pod e2e/course/test_apiserver
-        e2e/test_newest_apis
+        e2e/test_newest_apis e2e/test_rolling_restart
     """,
     "controllers": """
         unit/client/* unit/kube_controller_manager/* component/test_client_transport component/test_controllers
