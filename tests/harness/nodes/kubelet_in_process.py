@@ -167,8 +167,8 @@ class Node:
         monkeypatch.setattr(lazy_server, "serve", serve_socket)
 
     @contextlib.asynccontextmanager
-    async def _serving(self, application, host, port, tls=None):
-        runner = web.AppRunner(application, handler_cancellation=True, shutdown_timeout=0.01, access_log=None)
+    async def _serving(self, application, host, port, tls=None, grace_s=0.01):
+        runner = web.AppRunner(application, handler_cancellation=True, shutdown_timeout=grace_s, access_log=None)
         await runner.setup()
         self.loop.listeners[NODE_IP, port] = runner.server
         self.tls[port] = tls

@@ -102,12 +102,14 @@ def reserved(host: str, port: int, closed_s: float) -> Iterator[None]:
             timer.cancel()
 
 
-def serving(app: web.Application, host: str, port: int, tls: Tls = None) -> contextlib.AbstractAsyncContextManager[int]:
+def serving(
+    app: web.Application, host: str, port: int, tls: Tls = None, grace_s: float = 1.0
+) -> contextlib.AbstractAsyncContextManager[int]:
     """Serve `app` while the block runs; yields the port that is bound.
 
-    A port in use is a StartupError in Go's words.
+    Open requests then get `grace_s` to finish. A port in use is a StartupError in Go's words.
     """
-    return running(web.AppRunner(app, handler_cancellation=True, shutdown_timeout=1.0, **OPTIONS), host, port, tls)
+    return running(web.AppRunner(app, handler_cancellation=True, shutdown_timeout=grace_s, **OPTIONS), host, port, tls)
 
 
 @contextlib.asynccontextmanager

@@ -471,9 +471,8 @@ async def _listen(
     stack: contextlib.AsyncExitStack, app: web.Application, host: str, port: int, context: http_server.Tls = None
 ) -> None:
     # Upstream's kubelet exits at once, and cuts the requests that it has begun. For aiohttp, zero would mean no limit.
-    runner = web.AppRunner(app, handler_cancellation=True, shutdown_timeout=0.001, **http_server.OPTIONS)
     try:
-        await stack.enter_async_context(http_server.running(runner, host, port, context))
+        await stack.enter_async_context(http_server.serving(app, host, port, context, grace_s=0.001))
     except http_server.ListenError as error:
         raise FatalError("Failed to listen and serve", error.cause) from error
 
