@@ -14,7 +14,8 @@ from typing import Protocol
 from urllib.parse import urlsplit
 
 from kubette.component_base.crypto import tls_port
-from kubette.component_base.http._http2 import PREFACE, Connection, Handler
+from kubette.component_base.http._http2 import Connection, Handler
+from kubette.component_base.http._http2_frames import PREFACE
 from kubette.component_base.run import StartupError
 from kubette.etcd.serving import _tls_alerts, http1, tcp
 from kubette.etcd.serving._draining import ClientConnections
