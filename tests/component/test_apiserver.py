@@ -286,7 +286,8 @@ async def test_what_is_too_old_is_expired_and_what_is_too_new_is_told_to_wait(
     await asyncio.to_thread(compact, servers[0].etcd, revision)
     code, answer = await apis[0]("GET", f"{MAPS}?resourceVersion={revision - 1}&resourceVersionMatch=Exact")
     assert (code, answer["reason"]) == (410, "Expired")
-    async for event in apis[0].watch(f"{MAPS}?watch=1&resourceVersion=1&timeoutSeconds=5"):
+    # The first server has cached every revision since etcd was new.
+    async for event in apis[1].watch(f"{MAPS}?watch=1&resourceVersion=1&timeoutSeconds=5"):
         assert (event["type"], event["object"]["code"]) == ("ERROR", 410)
         break
 
