@@ -34,9 +34,7 @@ class SlowDisk(SystemDisk):
         return super().create(path)
 
 
-async def test_a_snapshot_from_the_leader_is_not_replaced_by_an_older_one_of_our_own(tmp_path: Path) -> None:
-    """Simulation: the own one was still being written when the leader's arrived (a slow disk)."""
-    disk = SlowDisk()
+async def begin_snapshot(tmp_path: Path, disk: SlowDisk) -> tuple[Server, RaftLoop, RaftLog]:
     snap_directory = tmp_path / "snap"
     snap_directory.mkdir()
     log = RaftLog(Snapshot(0, 0, VOTERS), [Entry(1, index) for index in range(1, 6)])
@@ -46,6 +44,24 @@ async def test_a_snapshot_from_the_leader_is_not_replaced_by_an_older_one_of_our
     server.attach(loop)
     await loop._carry_out()
     assert server.applied_index == 5, "the own snapshot begins here"
+    return server, loop, log
+
+
+async def test_the_log_is_released_only_after_its_snapshot_is_written(tmp_path: Path) -> None:
+    disk = SlowDisk()
+    server, loop, _ = await begin_snapshot(tmp_path, disk)
+    released_early = loop._finished_snapshot
+    disk.go.set()
+    await server.snapshots.flush()
+    loop.close()
+    assert released_early is None
+    assert loop._finished_snapshot is not None
+
+
+async def test_a_snapshot_from_the_leader_is_not_replaced_by_an_older_one_of_our_own(tmp_path: Path) -> None:
+    """Simulation: the own one was still being written when the leader's arrived (a slow disk)."""
+    disk = SlowDisk()
+    server, loop, log = await begin_snapshot(tmp_path, disk)
     theirs = empty_state(min_ttl=1)
     theirs.applied_index, theirs.applied_term = 9, 1
     image = snapshotter.capture(theirs, VOTERS)
@@ -57,7 +73,7 @@ async def test_a_snapshot_from_the_leader_is_not_replaced_by_an_older_one_of_our
     await installing
     await server.snapshots.flush()
     found = empty_state(min_ttl=1)
-    snapshotter.load_database(snap_directory / "db", found)
+    snapshotter.load_database(tmp_path / "snap/db", found)
     assert found.applied_index == 9
     assert loop._finished_snapshot is not None
     await loop._record_snapshot()
