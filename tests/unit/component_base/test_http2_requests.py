@@ -22,10 +22,12 @@ HELLO = frames.PREFACE + frames.settings_frame({})
 async def handle(request):
     if request.path == "/late":
         await asyncio.sleep(1000)
-    if request.path == "/broken":
+    if request.path in ("/broken", "/timeout"):
         response = web.StreamResponse()
         await response.prepare(request)
         await response.write(b"half")
+        if request.path == "/timeout":
+            return web.Response(status=504)
         raise ConnectionAbortedError
     if request.path == "/large":
         return web.Response(body=bytes(100_000), headers={"Long": "x" * 40_000, "Bad": "a\nb", "Keep-Alive": "5"})
@@ -143,6 +145,11 @@ async def test_a_response_that_breaks_off_or_is_not_read_is_reset():
         assert peer.resets() == {1: frames.INTERNAL_ERROR}
         await asyncio.sleep(2)
         assert peer.resets() == {1: frames.INTERNAL_ERROR, 3: frames.INTERNAL_ERROR}
+
+
+async def test_an_error_after_half_a_response_sends_no_second_head():
+    async with connected(HELLO + head(1, b"/timeout")) as peer:
+        assert (len(peer.payloads(HEADERS, 1)), peer.resets()) == (1, {1: frames.INTERNAL_ERROR})
 
 
 async def test_long_response_headers_are_continued_for_a_client_without_a_table():

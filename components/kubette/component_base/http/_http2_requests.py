@@ -94,6 +94,7 @@ class Exchange:
             self._body = StreamReader(cast(Any, self), _READ_BYTES, loop=self._loop)
         self._declared_bytes: int | None = None
         self._received_bytes = 0
+        self._has_response = False
         self._head = b""  # The head of the response waits here, so that it leaves together with a whole body.
         self._drained: asyncio.Future[None] | None = None
         self.length: int | None = None
@@ -173,6 +174,10 @@ class Exchange:
         """Do nothing, because frames take the place of chunks."""
 
     async def write_headers(self, status_line: str, headers: Mapping[str, str]) -> None:
+        if self._has_response:
+            # This is an error after half a response. A second head would make the client end the whole connection.
+            raise ConnectionAbortedError("the response has already begun")
+        self._has_response = True
         self._head = messages.response_block(status_line.split(" ", 2)[1], headers)
 
     def send_headers(self) -> None:
