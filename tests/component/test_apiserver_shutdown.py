@@ -153,6 +153,14 @@ def test_during_the_delay_it_serves_but_is_not_ready_and_not_an_endpoint(start):
         assert client.goaway_code is None
 
 
+def test_a_second_signal_ends_it_at_once_with_a_failure(start):
+    server = start("--shutdown-delay-duration=5m")
+    server.process.terminate()
+    eventually(lambda: get(server, "/readyz")[0] == 500)
+    server.process.terminate()
+    assert server.process.wait(30) == 1
+
+
 def test_its_flags_turn_new_requests_away_and_end_watches_early(start, webhook):
     server = start("--shutdown-send-retry-after", "--shutdown-watch-termination-grace-period=30s")
     with Client(server.url) as client:

@@ -6,7 +6,7 @@
 3. The requests that it has begun finish, within --request-timeout.
 
 Without that grace period, upstream keeps the watches until the timeout, and then cuts them. We end them as soon as
-nothing else is left.
+nothing else is left. A second signal ends the process at once.
 """
 
 import asyncio
@@ -21,6 +21,7 @@ from kubette.apimachinery import request_info
 from kubette.component_base import logs
 from kubette.component_base.http import _http2_requests
 from kubette.component_base.http._graceful_server import POLL_S, Server
+from kubette.component_base.run import StartupError
 from kubette.kube_apiserver.core import Core
 from kubette.kube_apiserver.filters import answer
 from kubette.kube_apiserver.server import is_long_running
@@ -44,6 +45,13 @@ class _Kind(enum.Enum):
 _KIND = web.RequestKey("shutdown_kind", _Kind)
 
 
+class _SecondSignal(StartupError):
+    """The stop was cut short. As upstream, only the exit code says so."""
+
+    def report(self) -> int:
+        return 1
+
+
 class Shutdown:
     """Runs the steps, and tells each request how far they have come."""
 
@@ -56,7 +64,13 @@ class Shutdown:
         self._next_watch_end = 0.0
 
     async def run(self, server: Server, withdraw: Awaitable[None]) -> None:
-        """Return when the process may end."""
+        """Return when the process may end. Raises StartupError after a second signal."""
+        try:
+            await self._run_steps(server, withdraw)
+        except asyncio.CancelledError:
+            raise _SecondSignal from None
+
+    async def _run_steps(self, server: Server, withdraw: Awaitable[None]) -> None:
         options = self._options
         self.has_begun = True
         _log_event("ShutdownInitiated")
