@@ -1,6 +1,7 @@
 """What `kubette export` makes of control planes that people have changed. tests/e2e/test_export.py moves whole ones."""
 
 import shlex
+import subprocess
 from dataclasses import replace
 
 import pytest
@@ -102,3 +103,16 @@ async def test_the_printed_commands_release_a_service_from_our_load_balancer(tmp
         released = (await api("GET", f"{services}/web")).body
     assert released["metadata"].get("finalizers", []) == others
     assert released["status"]["loadBalancer"] == {}
+
+
+@pytest.mark.parametrize(("failing", "codes"), [("nothing", "0 0 0 0"), ("*first*", "7 7 7 7"), ("tar*", "0 7 0 0")])
+def test_a_printed_loop_fails_if_any_server_does_and_leaves_the_shell_open(failing, codes):
+    facts = replace(facts_of(), objects={"nodes": []}, has_data=True, loaded_images=["own:1"])
+    loops = [*instructions._data_commands(facts), *instructions._joins(facts).commands[1:]]
+    script = [
+        f'run() {{ case "$*" in {failing}) return 7;; esac; }}',
+        'ssh() { run ssh "$@"; }; tar() { run tar "$@"; }',
+        "NAME=this CONTROL_PLANES='first second' WORKERS='first second'",
+        *(f"{loop.replace('<$FILE', '')}; echo $?" for loop in loops),
+    ]
+    assert subprocess.check_output(["bash", "-c", "\n".join(script)], text=True).split() == codes.split()

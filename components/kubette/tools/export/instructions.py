@@ -140,8 +140,13 @@ def _data_commands(facts: Facts) -> Iterator[str]:
     for holder in volumes.holders(facts):
         yield f"ssh ${volumes.variable_of(holder)} {unpack} <{volumes.archive_of(holder)}"
     if facts.has_data and facts.loaded_images:
-        load = f"for FILE in {IMAGES}/*.tar; do ssh $SERVER ctr --namespace k8s.io images import - <$FILE; done"
-        yield f"for SERVER in $NAME $CONTROL_PLANES $WORKERS; do {load}; done"
+        load = "ssh $SERVER ctr --namespace k8s.io images import - <$FILE || exit"
+        yield _on_each("$NAME $CONTROL_PLANES $WORKERS", f"for FILE in {IMAGES}/*.tar; do {load}; done")
+
+
+def _on_each(servers: str, command: str) -> str:
+    """Return a loop that ends at its first failure, with that exit code. The subshell keeps the user's shell open."""
+    return f"(set -o pipefail; for SERVER in {servers}; do {command} || exit; done)"
 
 
 def _start(facts: Facts) -> _Step:
@@ -192,9 +197,9 @@ def _joins(facts: Facts) -> _Step:
     lines = ["Join the other servers."]
     commands = [
         "JOIN=$(kubeadm token create --print-join-command)",
-        f"for SERVER in $CONTROL_PLANES; do tar -C / -c -T $PWD/{SHARED_FILES} | ssh $SERVER tar -C / -x; done",
-        "for SERVER in $CONTROL_PLANES; do ssh -n $SERVER $JOIN --control-plane; done",
-        "for SERVER in $WORKERS; do ssh -n $SERVER $JOIN; done",
+        _on_each("$CONTROL_PLANES", f"tar -C / -c -T $PWD/{SHARED_FILES} | ssh $SERVER tar -C / -x"),
+        _on_each("$CONTROL_PLANES", "ssh -n $SERVER $JOIN --control-plane"),
+        _on_each("$WORKERS", "ssh -n $SERVER $JOIN"),
     ]
     if _runs_pods_on_control_planes(facts):
         lines.append("The old control planes ran ordinary pods, so the new ones accept them too.")
