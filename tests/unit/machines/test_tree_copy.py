@@ -156,6 +156,25 @@ def test_a_packed_tree_shares_what_is_equal_and_outlasts_the_other_copy(source: 
         packed_tree.unpack(listing, pieces, tmp_path / "copy", path="/twin")
 
 
+def test_a_new_copy_does_not_share_a_damaged_piece(source: Path, tmp_path: Path, monkeypatch) -> None:
+    monkeypatch.setattr(tree_copy, "TIME_GRAIN_NS", -(10**10))  # The files count as settled, so they need not be read.
+    for name in ("garbled", "cut", "swapped", "sound"):
+        (source / name).write_text(name * 100)
+    old, _ = packed(source, tmp_path / "old")
+    piece = {name: tmp_path / "old" / entry.content.partition(":")[2] for name, entry in old.items()}
+    piece["/garbled"].write_text("garbage")
+    os.truncate(piece["/cut"], 0)
+    piece["/swapped"].write_bytes(piece["/sound"].read_bytes())
+
+    (tmp_path / "new").mkdir()
+    pieces = packed_tree.Pieces(tmp_path / "new", [tmp_path / "old"])
+    listing = packed_tree.Scan(old, lambda _: True, pieces).run(source)
+    (tmp_path / "copy").mkdir()
+    packed_tree.unpack(listing, pieces, tmp_path / "copy")
+    assert described(tmp_path / "copy") == described(source)
+    assert piece["/sound"].stat().st_nlink == 2
+
+
 def test_a_single_path_is_unpacked_or_removed_without_following_a_link(source: Path, tmp_path: Path) -> None:
     (source / "folder").mkdir()
     (source / "folder/old").write_text("saved")

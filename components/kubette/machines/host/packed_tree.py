@@ -74,10 +74,13 @@ class Pieces:
         self._held: set[str] = set()
 
     def maybe_share(self, digest: str) -> bool:
+        """Link another copy's piece, unless all of those are damaged. Return whether this copy now has the piece."""
         for other in self._others:
             if digest in self._held:
                 break
-            with contextlib.suppress(OSError):  # It lacks the piece, or the file system has no hard links.
+            # It lacks the piece, the piece is damaged, or the file system has no hard links.
+            with contextlib.suppress(OSError, ValueError):
+                _read_piece(other / digest)
                 os.link(f"{other}/{digest}", f"{self._directory}/{digest}")
                 self._held.add(digest)
         return digest in self._held
@@ -98,12 +101,16 @@ class Pieces:
         self._held -= unused
 
     def read(self, digest: str) -> bytes:
-        path = self._directory / digest
-        with contextlib.suppress(zstandard.ZstdError):
-            data = zstandard.decompress(path.read_bytes())
-            if _digest(data) == digest:
-                return data
-        raise ValueError(f"{path} is damaged")
+        return _read_piece(self._directory / digest)
+
+
+def _read_piece(path: Path) -> bytes:
+    """Return a piece's content. Raises OSError, and ValueError if it does not have the hash in its name."""
+    with contextlib.suppress(zstandard.ZstdError):
+        data = zstandard.decompress(path.read_bytes())
+        if _digest(data) == path.name:
+            return data
+    raise ValueError(f"{path} is damaged")
 
 
 def _digest(data: bytes) -> str:
