@@ -126,3 +126,22 @@ def test_a_cluster_that_was_built_just_before_the_cut_comes_back(new_cluster, tm
     assert own.kubectl.jsonpath("{..state.terminated.exitCode}", "pod/once") == "255"
     own("check", "--for=1s", "--settle=120s", timeout_s=300)
     own.remove()
+
+
+@pytest.mark.batch
+def test_a_restored_cluster_comes_back_with_the_writes_after_the_restore(new_cluster):
+    own = new_cluster("restored")
+    own.boot_prepared(workers=0)
+    own("backup")
+    own.kubectl("create", "configmap", "discarded")
+    own("chaos", "disk", "cp1", "lose-unsynced")
+    own("restore", "--yes")
+    own.kubectl("create", "configmap", "later")
+    own("chaos", "kill", "cp1")
+    own("chaos", "heal", timeout_s=300)
+    assert {"etcd.yaml", "kube-apiserver.yaml"} <= set(
+        own.on("controlplane", "ls", "/etc/kubernetes/manifests").split()
+    )
+    names = eventually(lambda: own.kubectl.run("get", "configmaps", "--output=name"), succeeded, timeout_s=180).stdout
+    assert names.split() == ["configmap/kube-root-ca.crt", "configmap/later"]
+    own.remove()

@@ -259,7 +259,11 @@ def release_script(component: str, is_unit: bool) -> list[Line]:
         return [f"systemctl start --no-block {component}"]
     # A manifest that the user has written since an interruption stays.
     manifest = f"{component}.yaml"
-    return [f"[ ! -e {ASIDE}/{manifest} ] || [ -e {MANIFESTS}/{manifest} ] || mv {ASIDE}/{manifest} {MANIFESTS}/"]
+    # The move aside has been synced, so a power cut would otherwise leave the machine without the manifest.
+    return [
+        f"[ ! -e {ASIDE}/{manifest} ] || [ -e {MANIFESTS}/{manifest} ] || mv {ASIDE}/{manifest} {MANIFESTS}/",
+        f"[ ! -e {ASIDE} ] || sync {MANIFESTS} {ASIDE}",
+    ]
 
 
 def _check_script(member: Member, keys: int, work: str) -> list[Line]:
