@@ -1,5 +1,6 @@
 """`kubette down` leaves nothing: no process, mount, namespace, interface, cgroup or socket; with --purge no file."""
 
+import contextlib
 import os
 import socket
 import subprocess
@@ -7,6 +8,9 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 from subprocess import PIPE, STDOUT
+
+import psutil
+import pytest
 
 from harness.clusters.cluster import Cluster
 
@@ -74,6 +78,15 @@ def listens(port: int) -> bool:
         return probe.connect_ex(("127.0.0.1", port)) == 0
 
 
+def chaos_daemon_and_guard(cluster: Cluster) -> list[psutil.Process]:
+    titles = {f"kubette: {role} {cluster.name}" for role in ("chaos", "chaos-guard")}
+    found = [
+        each for each in psutil.process_iter(["cmdline"]) if " ".join(each.info["cmdline"] or ()).strip() in titles
+    ]
+    assert len(found) == len(titles)
+    return found
+
+
 def test_nothing_is_left(new_cluster: Callable[..., Cluster]) -> None:
     cluster = new_cluster("leaves")
     before = host(cluster)
@@ -120,3 +133,40 @@ def test_nothing_is_left(new_cluster: Callable[..., Cluster]) -> None:
     assert sum('no cluster "leaves" found' in output for output in outputs) == 2, outputs
     assert not any(cluster.home.iterdir())
     assert "leaves" not in cluster.kubeconfig.read_text()
+
+
+@pytest.mark.batch
+def test_commands_name_a_stopped_process_and_a_purge_succeeds(new_cluster: Callable[..., Cluster]) -> None:
+    cluster = new_cluster("stopped")
+    cluster.up("--machines-only", "--workers=1")
+    cluster("chaos", "disk", "node01", "lose-unsynced")
+    supervisor = psutil.Process(cluster.status()["pid"])
+    with contextlib.ExitStack() as stack:
+
+        def start(*words: str) -> subprocess.Popen[str]:
+            command = cluster.command(*words)
+            started = subprocess.Popen(command, env=cluster.environment, stdout=PIPE, stderr=STDOUT, text=True)
+            stack.enter_context(started)
+            stack.callback(started.kill)
+            return started
+
+        login = start("ssh", "node01", "--", "echo inside; sleep 1000")
+        assert login.stdout.readline() == "inside\n"
+        pager = stack.enter_context(
+            subprocess.Popen(["tail", "-f", cluster.home / "stopped/cluster.json"], stdout=PIPE)
+        )
+        stack.callback(pager.kill)
+        pager.stdout.readline()
+        login_process = psutil.Process(login.pid)
+        ours = [supervisor, *supervisor.children(), *chaos_daemon_and_guard(cluster)]
+        ours += [login_process, *login_process.children(recursive=True)]
+        for process in (*ours, psutil.Process(pager.pid)):
+            process.suspend()
+
+        for waiting in [start("status"), start("chaos", "heal")]:
+            assert any(f"kill -CONT {supervisor.pid}" in line for line in waiting.stdout)
+            waiting.kill()
+        assert cluster("down", "--purge").endswith('Cluster "stopped" removed.\n')
+        login.wait(30)
+        assert psutil.wait_procs(ours, 30)[1] == []
+        assert psutil.Process(pager.pid).status() == psutil.STATUS_STOPPED

@@ -7,7 +7,7 @@ with client.Control(layout.of("kubette")) as control:
 
 from typing import Any
 
-from kubette.machines import layout, os_errors
+from kubette.machines import _stopped_processes, layout, os_errors
 from kubette.machines.errors import ControlError
 from kubette.machines.statuses import MachineStatus, SupervisorStatus
 from kubette.stdx import json_lines, unix_sockets
@@ -34,6 +34,7 @@ class Control:
             )
             extra = "" if cluster_dir.root.name == "kubette" else f" --name {cluster_dir.root.name}"
             raise ControlError(f'cluster "{cluster_dir.root.name}" {what}{extra}') from None
+        self._cluster_dir = cluster_dir
         self._last_id = 0
 
     def __enter__(self) -> "Control":
@@ -54,6 +55,7 @@ class Control:
     def receive(self) -> dict[str, Any]:
         """Return the next response, whichever request it belongs to."""
         try:
+            _stopped_processes.wait_for_response(self._sock, self._cluster_dir)
             return json_lines.receive(self._sock)
         except TimeoutError:
             raise ControlError("the cluster's supervisor does not respond") from None
