@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-from kubette.kernel import libc, syscalls
+from kubette.kernel import _mountinfo, libc, syscalls
 from kubette.machines.isolation import namespaces
 
 
@@ -23,6 +23,37 @@ def test_a_function_that_the_c_library_lacks_fails_like_an_unknown_call() -> Non
     with pytest.raises(OSError) as failure:
         libc.call("no_such_function")
     assert failure.value.errno == errno.ENOSYS
+
+
+def test_a_path_in_the_mount_table_may_have_any_character() -> None:
+    name = "été\x0b\x85\u2028\udcff - a\\040\t\n"
+    field = "été\x0b\x85\u2028\udcff\\040-\\040a\\134040\\011\\012"
+    line = f"7 1 0:5 /{field} /mnt/{field} ro,nodev shared:1 master:2 - overlay  rw,upperdir=/a\\054b,unc=\\host\n"
+    options = ("rw", "upperdir=/a,b", "unc=\\host")
+    expected = (7, "0:5", f"/{name}", f"/mnt/{name}", ("ro", "nodev"), "overlay", "", options)
+    assert list(_mountinfo.parse(line * 2)) == [expected, expected]
+
+
+@pytest.mark.needs("unshare")
+def test_mounts_below_a_path_that_is_not_ascii_become_read_only_and_can_be_unmounted(tmp_path) -> None:
+    source = r"""
+import os
+from kubette.kernel import syscalls
+from kubette.kubeadm.host import unmounting
+
+top = os.path.abspath("données")
+inner = [f"{top}/été", f"{top}/été/a b", f"{top}/\udcff\u2028"]
+for path in (top, *inner, f"{top}-beside"):
+    os.mkdir(path)
+    syscalls.mount("none", path, "tmpfs")
+syscalls.remount_readonly_recursively(top)
+print([os.access(path, os.W_OK) for path in (top, *inner, f"{top}-beside")])
+unmounting.unmount_below(top, ["UMOUNT_NOFOLLOW"])
+print([os.path.ismount(path) for path in (top, *inner, f"{top}-beside")])
+"""
+    command = ["unshare", "--map-root-user", "--mount", sys.executable, "-X", "utf8", "-c", source]
+    printed = subprocess.check_output(command, cwd=tmp_path, text=True).splitlines()
+    assert printed == ["[False, False, False, False, True]", "[True, False, False, False, True]"]
 
 
 def test_the_exec_helper_imports_nothing_that_slows_a_fork() -> None:

@@ -76,6 +76,7 @@ BANS = {
     r"strerror.*\.lower\(\)": ("stdx.system_errors", r"kernel/.*"),
     r"^\s*(from|import) pyroute2": ("stdx.netlink", r"former/.*"),
     r"\bAF_NETLINK\b": ("stdx.netlink_messages", r"stdx/netlink_messages\.py"),
+    r"/mountinfo\"|\(\"/proc/(self/)?mounts": ("kernel._mount_table", r"kernel/_mount_table\.py|former/.*"),
     r"\bFIXME\b|\bXXX\b": ("an issue, and its number", r"^$"),
     r"^\s*except Exception:\s*(pass|\.\.\.)": ("handle it, or say why not", r"^$"),
 }

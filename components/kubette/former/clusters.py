@@ -59,3 +59,6 @@ def set_power(balancer: Any, on: set[str]) -> None:
     for backend in balancer.backends:
         while backend.is_up and backend.machine.name not in on:
             balancer.note(backend, is_well=False)
+
+
+MOUNT_TABLE = Path("/proc/self/mountinfo")

@@ -5,6 +5,7 @@ from typing import Any
 
 from kubette.component_base.configuration import versioned_config
 from kubette.component_base.configuration.config_shape import ShapeError, Struct
+from kubette.kernel import _mountinfo
 from kubette.kubeadm.configuration import schemas
 from kubette.kubeadm.configuration.schemas import _KINDS
 from kubette.kubeadm.phases import preflight
@@ -32,3 +33,9 @@ def decode(document: Mapping[str, object], version: str, kind: str) -> dict[str,
     if unknown:
         raise ShapeError(versioned_config.strict_decoding_error(unknown), *unknown)
     return decoded
+
+
+def mounts_below(directory: str, mounts: str) -> list[str]:
+    """Return the mount points of a `/proc/mounts` below the directory, the innermost first."""
+    found = [_mountinfo.unescaped(line.split(" ")[1]) for line in mounts.splitlines()]
+    return [path for path in reversed(found) if path.startswith(f"{directory.rstrip('/')}/")]

@@ -10,7 +10,7 @@ import struct
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from kubette.kernel import libc
+from kubette.kernel import _mount_table, libc
 
 AnyPath = str | os.PathLike[str]
 
@@ -127,9 +127,7 @@ def remount_readonly(target: str) -> None:
 
 def submounts(directory: str) -> list[str]:
     """Return the mount points below a directory, in the order in which they were mounted."""
-    with open("/proc/self/mountinfo") as table:
-        points = [line.split()[4].encode().decode("unicode_escape") for line in table]
-    return [point for point in points if point.startswith(directory + "/")]
+    return [entry.point for entry in _mount_table.read() if entry.is_below(directory)]
 
 
 def remount_readonly_recursively(target: str) -> None:

@@ -11,7 +11,7 @@ from kubette.kubeadm.cli import main
 from kubette.kubeadm.configuration import config, documents, schemas
 from kubette.kubeadm.configuration.config import Cluster, ConfigError, Local
 from kubette.kubeadm.control_plane import manifests
-from kubette.kubeadm.host import local_address, unmounting
+from kubette.kubeadm.host import local_address
 
 V1BETA3 = """
 apiVersion: kubeadm.k8s.io/v1beta3
@@ -365,15 +365,6 @@ def test_labels_of_releases_are_resolved(label: str, release: str) -> None:
 def test_a_kubeadm_installs_the_newest_release_of_its_own_minor() -> None:
     assert documents.resolve_version(documents.DEFAULT_VERSION, Release(1, 35, 0)) == "v1.35.9"
     assert documents.resolve_version("stable-1.34", Release(1, 35, 0)) == "v1.34.11"
-
-
-def test_the_innermost_mount_of_the_kubelet_goes_first() -> None:
-    mounts = "proc /proc proc rw 0 0\ntmpfs /var/lib/kubelet tmpfs rw 0 0\ntmpfs /var/lib/kubelet/pods/a tmpfs rw 0 0\n"
-    mounts += "tmpfs /var/lib/kubelet/pods/a/with\\040space tmpfs rw 0 0\ntmpfs /var/lib/kubelet-other tmpfs rw 0 0\n"
-    assert unmounting.below("/var/lib/kubelet", mounts) == [
-        "/var/lib/kubelet/pods/a/with space",
-        "/var/lib/kubelet/pods/a",
-    ]
 
 
 def test_an_argument_given_several_times_reaches_the_command_line_as_often() -> None:

@@ -8,7 +8,6 @@ import pytest
 
 from kubette.kubeadm.certificates import existing_certs, pki
 from kubette.kubeadm.configuration.config import Cluster, ConfigError
-from kubette.kubeadm.host import unmounting
 from kubette.kubeadm.phases import reset
 
 NOW = datetime.datetime(2026, 11, 22, tzinfo=datetime.UTC)
@@ -29,10 +28,6 @@ def test_reset_goes_by_the_configuration_before_the_manifest(
     manifest = tmp_path / "etcd.yaml"
     manifest.write_text(f"spec:\n  volumes:\n  - name: {volume}\n    hostPath:\n      path: /restored\n")
     assert reset._etcd_data_dir(reset.Reset(print, cluster=cluster), manifest) == expected
-
-
-def test_reset_finds_a_mount_whose_name_is_not_ascii() -> None:
-    assert unmounting.below("/k", "tmpfs /k/é\\040x tmpfs rw 0 0") == ["/k/é x"]
 
 
 def write_authority(directory: Path) -> pki.Authority:

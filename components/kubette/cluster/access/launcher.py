@@ -18,6 +18,7 @@ from pathlib import Path
 from typing import IO
 
 from kubette.cluster.errors import CommandError
+from kubette.kernel import _mount_table, _mountinfo
 from kubette.stdx import polling
 
 SESSION_VARIABLE = "KUBETTE_LAUNCHER_SESSION"
@@ -25,7 +26,6 @@ MODULE = "kubette.cli.container"
 HELPER_TIMEOUT_S = 60.0
 ANSWER_TIMEOUT_S = 1800.0  # Saving a large image takes minutes.
 PORT_ANSWER_TIMEOUT_S = 180.0  # Other commands wait meanwhile, so a launcher that was killed must be noticed sooner.
-MOUNT_TABLE = Path("/proc/self/mountinfo")
 
 # Docker, Podman and Windows each have their own words for a port that is taken.
 _IN_USE = re.compile(r"already in use|already allocated|ports are not available|only one usage", re.IGNORECASE)
@@ -133,15 +133,14 @@ def publish(port: int, protocol: str = "TCP", substitute: int = 0) -> None:
 def shared_directories(mount_table: str) -> list[Path]:
     """Return the mount points that lead out of the container. The user may have deleted a directory meanwhile."""
     found = []
-    for line in mount_table.splitlines():
-        root, point = line.split(" ")[3:5]
-        if point not in _OWN_MOUNTS and not root.endswith("//deleted"):
-            found.append(Path(re.sub(r"\\([0-7]{3})", lambda escape: chr(int(escape[1], 8)), point)))
+    for mount in _mountinfo.parse(mount_table):
+        if mount.point not in _OWN_MOUNTS and not mount.root.endswith("//deleted"):
+            found.append(Path(mount.point))
     return found
 
 
 def is_shared(path: Path) -> bool:
-    return any(map(path.is_relative_to, shared_directories(os.fsdecode(MOUNT_TABLE.read_bytes()))))
+    return any(map(path.is_relative_to, shared_directories(_mount_table.text())))
 
 
 def share(name: str) -> None:

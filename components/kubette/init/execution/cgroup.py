@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from kubette.init.unit_files.resource_settings import SETTINGS, Amount
+from kubette.kernel import _mount_table
 from kubette.stdx import control_groups
 
 MOUNT_POINT = "/sys/fs/cgroup"
@@ -23,16 +24,14 @@ def find_root(mount_point: str = MOUNT_POINT) -> Path | None:
     if control_groups.Tree.of_machine().controllers and os.path.ismount(f"{mount_point}/unified"):
         mount_point += "/unified"
     try:
-        with open("/proc/self/mountinfo") as file:
-            mounts = [line.split() for line in file]
         # Only the last mount on a path is visible.
-        here = [fields for fields in mounts if fields[4] == mount_point]
-        if not here or here[-1][here[-1].index("-") + 1] != "cgroup2":
+        here = [mount for mount in _mount_table.read() if mount.point == mount_point]
+        if not here or here[-1].kind != "cgroup2":
             return None
         probe = Path(mount_point, "system.slice")
         probe.mkdir(exist_ok=True)
         return Path(mount_point) if os.access(probe / "cgroup.procs", os.W_OK) else None
-    except (OSError, ValueError):
+    except OSError:
         return None
 
 

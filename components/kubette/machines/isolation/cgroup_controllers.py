@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from kubette.kernel import syscalls
+from kubette.kernel import _mount_table, _mountinfo, syscalls
 from kubette.machines.isolation import namespaces
 from kubette.stdx import control_groups
 
@@ -35,19 +35,18 @@ class Hierarchy:
 
 def parse_hierarchies(mountinfo: str, membership: str) -> list[Hierarchy]:
     """Return the v1 hierarchies in /proc/self/mountinfo and /proc/PID/cgroup. A host with cgroup v2 has none."""
-    mounts = [line.split() for line in mountinfo.splitlines() if " - cgroup " in line]
+    mounts = [mount for mount in _mountinfo.parse(mountinfo) if mount.kind == "cgroup"]
     found = {}
     for _, controllers, path in (line.split(":", 2) for line in membership.splitlines()):
-        for _, _, _, shown, mount_point, *_, options in mounts:
-            if {*controllers.split(",")} <= {*options.split(",")} and Path(path).is_relative_to(shown):
-                found[controllers] = Hierarchy(
-                    controllers, Path(mount_point), mount_point / Path(path).relative_to(shown)
-                )
+        for mount in mounts:
+            if {*controllers.split(",")} <= {*mount.file_system_options} and Path(path).is_relative_to(mount.root):
+                group = mount.point / Path(path).relative_to(mount.root)
+                found[controllers] = Hierarchy(controllers, Path(mount.point), group)
     return list(found.values()) if "memory" in found else []
 
 
 def hierarchies(pid: int | str = "self") -> list[Hierarchy]:
-    return parse_hierarchies(Path("/proc/self/mountinfo").read_text(), Path(f"/proc/{pid}/cgroup").read_text())
+    return parse_hierarchies(_mount_table.text(), Path(f"/proc/{pid}/cgroup").read_text())
 
 
 def wanted(for_runc: bool) -> list[Hierarchy]:

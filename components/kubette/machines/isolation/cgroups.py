@@ -8,6 +8,7 @@ import os
 import stat
 from pathlib import Path
 
+from kubette.kernel import _mount_table
 from kubette.machines.isolation import cgroup_controllers
 
 # A cgroup cannot hold a file of ours, so the sticky bit marks the ones that we made.
@@ -16,10 +17,9 @@ _MARK = stat.S_ISVTX
 
 def hierarchy() -> Path | None:
     """Return where cgroup v2 is mounted (on a hybrid host: /sys/fs/cgroup/unified)."""
-    for line in Path("/proc/self/mountinfo").read_text().splitlines():
-        left, _, right = line.partition(" - ")
-        if right.startswith("cgroup2 "):
-            return Path(left.split()[4])
+    for mount in _mount_table.read():
+        if mount.kind == "cgroup2":
+            return Path(mount.point)
     return None
 
 

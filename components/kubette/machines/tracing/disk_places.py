@@ -10,6 +10,8 @@ import re
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
+from kubette.kernel import _mountinfo
+
 LOGS = "/var/log"  # It is spared unless it is named, because one wants to read what the fault did.
 _IN_MEMORY = {
     "autofs", "binfmt_misc", "bpf", "cgroup", "cgroup2", "configfs", "debugfs", "devpts", "devtmpfs", "efivarfs",
@@ -46,14 +48,11 @@ class Mount(NamedTuple):
 
 def parse_mounts(mountinfo: str) -> list[Mount]:
     mounts = []
-    for line in mountinfo.split("\n")[:-1]:
-        own, _, of_device = line.partition(" - ")
-        number, _, device, root, point, *_ = map(_unescaped, own.split(" "))
-        kind, *_, options = of_device.split(" ")
-        upper = re.search(r"(?:^|,)upperdir=([^,]*)", options)
+    for entry in _mountinfo.parse(mountinfo):
+        options = dict(option.partition("=")[::2] for option in entry.file_system_options)
         # The overlay has an escape of its own, which some kernels show.
-        upper_path = re.sub(r"\\(.)", r"\1", _unescaped(upper[1])) if upper else ""
-        mounts.append(Mount(int(number), device, root, point, kind.partition(".")[0], upper_path))
+        upper = re.sub(r"\\(.)", r"\1", options.get("upperdir", ""))
+        mounts.append(Mount(entry.number, entry.device, entry.root, entry.point, entry.kind.partition(".")[0], upper))
     return mounts
 
 
@@ -129,8 +128,3 @@ def _is_own_overlay(mount: Mount) -> bool:
 
 def _contain_any(folders: Iterable[Place], places: Sequence[Place]) -> bool:
     return any(folder.contains(place) for folder in folders for place in places)
-
-
-def _unescaped(word: str) -> str:
-    """Decode the octal escapes in a field of mountinfo."""
-    return re.sub(r"\\([0-7]{3})", lambda code: chr(int(code[1], 8)), word)

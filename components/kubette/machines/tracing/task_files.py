@@ -11,7 +11,7 @@ import sys
 from pathlib import Path
 from typing import NamedTuple
 
-from kubette.kernel import ptrace
+from kubette.kernel import _mount_table, ptrace
 from kubette.machines.tracing import disk_calls, disk_places, tracees
 from kubette.machines.tracing.disk_places import Mount
 from kubette.oci import layers
@@ -126,7 +126,7 @@ class Finder:
     def _mounts_of(self, task: int) -> dict[int, Mount]:
         namespace = os.readlink(f"/proc/{task}/ns/mnt")
         if namespace not in self._mounts:
-            mountinfo = os.fsdecode(Path(f"/proc/{_outside_chroot(task)}/mountinfo").read_bytes())
+            mountinfo = _mount_table.text(f"/proc/{_outside_chroot(task)}")
             self._mounts[namespace] = {mount.number: mount for mount in disk_places.parse_mounts(mountinfo)}
         return self._mounts[namespace]
 

@@ -16,17 +16,16 @@ import psutil
 
 from kubette.cluster.access import cluster_network
 from kubette.cluster.errors import CommandError
+from kubette.kernel import _mount_table
 from kubette.machines import client, layout, spec
 from kubette.machines.isolation import kept_stopped, namespaces, processes
 from kubette.machines.statuses import MachineStatus
 from kubette.stdx import reaper
-from kubette.tools import host_view
+from kubette.tools import _pod_mounts, host_view
 from kubette.tools.chaos import names, programs, sides
 from kubette.tools.host_view import read_text
 
 T = TypeVar("T")
-# The kubelet gives every container a termination log, under either runtime.
-_TERMINATION_LOG = re.compile(r"^\S+ \S+ \S+ \S*/pods/([\w-]+)/containers/([^/\s]+)/", re.MULTILINE)
 
 
 @dataclass(frozen=True, slots=True)
@@ -115,13 +114,11 @@ def _stat(pid: int) -> list[str]:
 
 def pod_uid(mountinfo: str) -> str:
     """Return the UID of the pod whose container has these mounts, or nothing for any other process."""
-    mounted = _TERMINATION_LOG.search(mountinfo)
-    return mounted[1] if mounted else ""
+    return _pod_mounts.uid_and_container(mountinfo)[0]
 
 
 def _uid_and_container(pid: int) -> tuple[str, str]:
-    mounted = _TERMINATION_LOG.search(read_text(f"/proc/{pid}/mountinfo"))
-    return (mounted[1], mounted[2]) if mounted else ("", "")
+    return _pod_mounts.uid_and_container(_mount_table.text_if_alive(f"/proc/{pid}"))
 
 
 def started_at(pid: int) -> int:

@@ -16,6 +16,7 @@ from pathlib import Path
 import psutil
 
 from kubette.component_base.node import init_client, iptables
+from kubette.kernel import _mount_table, _mountinfo
 from kubette.machines import spec
 from kubette.oci import store_protocol
 from kubette.stdx import nftables_reading, own_addresses
@@ -60,7 +61,7 @@ def of_machine(disk: Path, init_pid: int, is_ours: bool = True) -> Holdings:
     tables = {table for table, _ in chains}
     things = [
         *(f"the directory /var/lib/kubelet/pods/{name}" for name in _names(f"{disk}/var/lib/kubelet/pods")),
-        *(f"the mount {line.split()[4]}" for line in _lines(f"/proc/{init_pid}/mountinfo")),
+        *(f"the mount {mount.point}" for mount in _mounts(init_pid)),
         *(f"the cgroup {path}" for path in _cgroups(init_pid)),
         *(f"the firewall table {name}" for name in tables),
         *_descriptors(init_pid),
@@ -106,13 +107,16 @@ def _units(root: str) -> list[str]:
         return []
 
 
+def _mounts(init_pid: int) -> Iterator[_mountinfo.Entry]:
+    return _mountinfo.parse(_mount_table.text_if_alive(f"/proc/{init_pid}"))
+
+
 def _cgroups(init_pid: int) -> Iterator[str]:
     root = f"/proc/{init_pid}/root"
-    for line in _lines(f"/proc/{init_pid}/mountinfo"):
-        fields = line.split()
+    for mount in _mounts(init_pid):
         # A machine that has no cgroup of its own sees the host's, which are mounted read-only.
-        if " - cgroup" in line and fields[5].startswith("rw"):
-            yield from (directory.removeprefix(root) for directory, _, _ in os.walk(root + fields[4]))
+        if mount.kind in ("cgroup", "cgroup2") and "rw" in mount.options:
+            yield from (directory.removeprefix(root) for directory, _, _ in os.walk(root + mount.point))
 
 
 def _chains(init_pid: int) -> set[tuple[str, str]]:

@@ -5,12 +5,12 @@ With any runtime, a container's termination log is mounted from a directory that
 """
 
 import os
-import re
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 
+from kubette.kernel import _mount_table, _mountinfo
 from kubette.machines import layout
-from kubette.tools import host_view
+from kubette.tools import _pod_mounts, host_view
 from kubette.tools.check.running import Running
 
 COMPONENTS = (
@@ -22,7 +22,6 @@ COMPONENTS = (
     "kube-proxy",
     "containerd",
 )
-_CONTAINER = re.compile(r"/pods/([0-9a-f-]+)/containers/([^/ ]+)/")
 
 
 def running(cluster_dir: layout.Layout, inits: Mapping[str, int]) -> list[Running]:
@@ -45,18 +44,20 @@ def running(cluster_dir: layout.Layout, inits: Mapping[str, int]) -> list[Runnin
 def _of_machine(
     machine: str, init: int, children: Mapping[int, list[tuple[int, int]]], pods: Mapping[str, str]
 ) -> Iterator[Running]:
-    trees: set[str] = set()
+    trees: set[int] = set()
     waiting = list(children.get(init, ()))
     # Go oldest first, so that a process from `kubectl exec` does not count as a second container.
     while waiting:
         pid, started = oldest = min(waiting, key=lambda each: each[::-1])
         waiting.remove(oldest)
-        mounts = host_view.read_text(f"/proc/{pid}/mountinfo")
+        mounts = _mount_table.text_if_alive(f"/proc/{pid}")
         words = host_view.read_text(f"/proc/{pid}/cmdline").rstrip("\0").split("\0")
-        if container := _CONTAINER.search(mounts):
-            if (tree := mounts.partition(" ")[0]) not in trees:  # A mount ID belongs to only one namespace.
+        uid, container = _pod_mounts.uid_and_container(mounts)
+        if uid:
+            tree = next(_mountinfo.parse(mounts)).number  # A mount ID belongs to only one namespace.
+            if tree not in trees:
                 trees.add(tree)
-                yield Running(machine, pid, started, container[2], pods.get(container[1], container[1]), container[1])
+                yield Running(machine, pid, started, container, pods.get(uid, uid), uid)
         elif os.path.basename(words[0]) in COMPONENTS:
             yield Running(machine, pid, started, " ".join(words))
         else:

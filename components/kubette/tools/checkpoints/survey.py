@@ -10,9 +10,9 @@ import re
 import stat
 from collections.abc import Collection, Iterable, Iterator
 from pathlib import Path
-from typing import NamedTuple
 
 from kubette.component_base.node import init_client
+from kubette.kernel import _mount_table, _mountinfo
 from kubette.machines.isolation import namespaces
 from kubette.oci import store_protocol
 from kubette.tools.chaos import targets
@@ -47,29 +47,19 @@ _VOLATILE_SYSCTLS = re.compile(
     r"|net/ipv./neigh/[^/]+/(base_reachable|retrans)_time"  # These repeat `_ms`, and the kernel warns of their use.
 )
 _SYSCTL_BYTES_MAX = 4096
-_ESCAPE = re.compile(r"\\([0-7]{3})")
-
-
-class _Mount(NamedTuple):
-    """One mount of a machine. `is_whole` says that it shows the top of its file system, unlike most bind mounts."""
-
-    path: str
-    file_system: str
-    is_whole: bool
-    state: str
 
 
 def take(disk: Path, init_pid: int, host_mounts: Collection[str], processes: Processes | None = None) -> dict[str, str]:
     """Survey a machine. `host_mounts` are its paths of the user's own directories, which are left alone."""
     root = f"/proc/{init_pid}/root"
-    mounts = list(_mounts(init_pid))
+    mounts = _mount_table.read(f"/proc/{init_pid}")
     found = (processes or Processes(init_pid)).facts()
     found.update(_files(str(disk), ""))
-    found.update(_merged((f"mount {mount.path}", mount.state) for mount in mounts))
+    found.update(_merged((f"mount {mount.point}", _state_of(mount)) for mount in mounts))
     for mount in mounts:
         if _has_own_files(mount, host_mounts):
-            found.update(_files(root, mount.path))
-    networks = [mount.path for mount in mounts if mount.file_system == "nsfs"]
+            found.update(_files(root, mount.point))
+    networks = [mount.point for mount in mounts if mount.kind == "nsfs"]
     found.update(targets.in_network(targets.network_of(init_pid), lambda: _merged(_namespaces(init_pid, networks))))
     return found
 
@@ -113,19 +103,17 @@ def _merged(found: Iterable[Fact]) -> dict[str, str]:
     return {thing: "\n".join(each) for thing, each in states.items()}
 
 
-def _mounts(init_pid: int) -> Iterator[_Mount]:
-    for line in Path(f"/proc/{init_pid}/mountinfo").read_text(errors="backslashreplace").splitlines():
-        own, _, of_file_system = line.partition(" - ")
-        number, _, _, top, escaped, options, *_ = own.split(" ")
-        path = _ESCAPE.sub(lambda escape: chr(int(escape[1], 8)), escaped)
-        yield _Mount(path, of_file_system.partition(" ")[0], top == "/", f"{number} {options} {of_file_system}")
+def _state_of(mount: _mountinfo.Entry) -> str:
+    own = ",".join(mount.options)
+    shared = ",".join(mount.file_system_options)
+    return f"{mount.number} {own} {mount.kind} {mount.source} {shared}"
 
 
-def _has_own_files(mount: _Mount, host_mounts: Collection[str]) -> bool:
+def _has_own_files(mount: _mountinfo.Entry, host_mounts: Collection[str]) -> bool:
     """Return whether the mount has files of the machine that its disk does not show."""
-    if mount.file_system not in _IN_MEMORY or not mount.is_whole or mount.path.startswith("/sys/"):
+    if mount.kind not in _IN_MEMORY or mount.root != "/" or mount.point.startswith("/sys/"):
         return False
-    return not any(Path(mount.path).is_relative_to(path) for path in host_mounts)
+    return not any(Path(mount.point).is_relative_to(path) for path in host_mounts)
 
 
 def _files(root: str, top: str) -> Iterator[tuple[str, str]]:
