@@ -309,7 +309,8 @@ async def test_a_backup_taken_under_load_is_the_state_at_its_revision_and_a_clus
         victim, other = (index for index in range(3) if index != leader)
         async with Calls(cluster.url(leader)) as calls:
             await calls.delete(b"r", b"s")  # clients believe that nothing is there yet
-        async with Clients([cluster.url(leader), cluster.url(other)], 4) as clients:
+        # The copy below holds up this loop, and with it the members' messages.
+        async with Clients([cluster.url(leader), cluster.url(other)], 4, patience_s=WAIT_S) as clients:
             await clients.wait_acked(20)
             # An old member, at the place of a new one.
             cluster.kill(victim)
