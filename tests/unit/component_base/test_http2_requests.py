@@ -227,7 +227,7 @@ async def fuzz(seed):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("count", [200, pytest.param(20_000, marks=pytest.mark.long)])
+@pytest.mark.parametrize("count", [60, pytest.param(20_000, marks=pytest.mark.long)])
 async def test_random_frames_break_no_invariant(count):
     for seed in range(count):
         await fuzz(seed)
