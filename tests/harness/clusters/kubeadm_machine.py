@@ -49,7 +49,7 @@ _SYSTEM_FILES = {
     "/etc/passwd": "root:x:0:0::/root:/bin/sh\n",
     "/etc/group": "root:x:0:\n",
     "/etc/systemd/system/multi-user.target.wants/kubelet.service": "",
-    "/proc/mounts": "",
+    "/proc/self/mountinfo": "",
     "/proc/sys/net/ipv4/ip_forward": "1\n",
     "/bin/kubelet": "",
 }

@@ -17,12 +17,16 @@ pytestmark = pytest.mark.root
 DATA = "/var/lib/etcd/member/db"
 
 
+def show_mounts(machine, *points):
+    machine.write("/proc/self/mountinfo", "".join(f"2 1 0:5 / {point} rw - tmpfs tmpfs rw\n" for point in points))
+
+
 def test_reset_leaves_etcd_and_deletes_only_what_kubeadm_made(cp):
     kept = {"tmp/backup", "audit.yaml", "/var/lib/volume/file"}
     for name in kept:
         cp.write(name)
     cp.path("/var/lib/kubelet/link").symlink_to("../volume")
-    cp.write("/proc/mounts", "a /var/lib/kubelet x\na /var/lib/kubelet/pods/a x\na /var/lib/kubelet2/b x\n")
+    show_mounts(cp, "/var/lib/kubelet", "/var/lib/kubelet/pods/a", "/var/lib/kubelet2/b")
     cp.etcd.add(11, "other")
     done = cp.run("reset", "Y\n")
     assert done.code == 0
@@ -75,7 +79,7 @@ def test_nothing_is_reset_without_consent_or_in_a_dry_run(cp):
 
 def test_a_configuration_chooses_what_is_deleted(cp):
     cp.write("tmp/backup")
-    cp.write("/proc/mounts", "a /var/lib/kubelet/a x\n")
+    show_mounts(cp, "/var/lib/kubelet/a")
     cp.configure(
         Reset={
             "force": True,
@@ -139,7 +143,7 @@ def test_a_volume_that_stays_mounted_keeps_its_files(blank, monkeypatch):
     monkeypatch.setattr(syscalls, "umount", busy)
     blank.write("/var/lib/disk/volume/file")
     blank.path("/var/lib/kubelet").symlink_to("disk")
-    blank.write("/proc/mounts", "a /var/lib/disk/volume x\n")
+    show_mounts(blank, "/var/lib/disk/volume")
     assert "busy" in blank.fails("reset phase cleanup-node")
     assert list(blank.files()) == ["/var/lib/disk/volume/file"]
 
