@@ -96,7 +96,8 @@ def census(site: Site) -> set[Post]:
         if each.pod
         else Post(each.machine, each.name, unit=f"{each.name}.service")
         for each in site.processes()
-        if each.is_component
+        # Until its machine has joined, a kubelet exits soon after each start. Nobody must wait for that one.
+        if each.is_component and (each.name != "kubelet" or questions.serves(each))
     }
 
 
