@@ -10,6 +10,7 @@ from typing import Any
 
 from kubette.cluster import causes, cluster_copy, diagnosis, kept_tmp, shutdown
 from kubette.cluster import config as cluster_config
+from kubette.cluster._background_sync import BackgroundSync
 from kubette.cluster.access import admin_kubeconfig, kubeconfig_file
 from kubette.cluster.clock import start as clock_start
 from kubette.cluster.errors import NotReadyError, PhaseError
@@ -149,6 +150,7 @@ class Create(Start):
     """The creation and first boot of a cluster. With `retain`, a cluster that fails to start is kept for inspection."""
 
     retain: bool = False
+    _sync: BackgroundSync | None = dataclasses.field(default=None, init=False, metadata=TRANSIENT)
 
     def needs(self) -> Needs:
         return Needs.API if self.loss() else Needs.DISKS
@@ -162,8 +164,20 @@ class Create(Start):
     def _may_stay_broken(self) -> bool:
         return False
 
+    def _boot(self) -> None:
+        super()._boot()
+        # The machines' new files would be empty if the host lost power within half a minute.
+        self._sync = BackgroundSync(self.cluster_dir.root)
+
+    def _finish(self) -> None:
+        super()._finish()
+        (self._sync or BackgroundSync(self.cluster_dir.root)).wait()
+
     def close(self) -> None:
         super().close()
+        if self._sync:
+            with contextlib.suppress(OSError):  # The operation has failed already.
+                self._sync.wait()
         if self.is_committed() and journal.read(self.cluster_dir):  # It has failed, and nothing may stay running.
             super().undo()
 

@@ -20,6 +20,7 @@ from kubette.cluster.provision import component_checks, shared_endpoint, styles
 from kubette.kubeadm import cluster_api
 from kubette.machines import layout, spec
 from kubette.machines.disk import replacements
+from kubette.stdx import files
 
 API_TIMEOUT_S = 30.0
 
@@ -95,6 +96,8 @@ class AddMachines(Operation):
         cluster = self.cluster_dir.load()
         if machines := [cluster.machine(name) for name in self.names if name not in cluster.joined]:
             styles.of(cluster)(self.cluster_dir, cluster, self.progress).extend(machines)
+        # The machines' new files would be empty if the host lost power within half a minute.
+        files.sync_file_system(self.cluster_dir.root)
 
 
 def add(cluster_dir: layout.Layout, wanted: MachineConfig, progress: Progress) -> spec.Machine:

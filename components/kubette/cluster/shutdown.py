@@ -16,7 +16,7 @@ from kubette.machines.disk import clock_errors, clocks
 from kubette.machines.host import cluster_contents, ownership
 from kubette.machines.isolation import cgroups
 from kubette.machines.supervision import power
-from kubette.stdx import polling
+from kubette.stdx import files, polling
 
 END_TIMEOUT_S = 10.0
 
@@ -83,6 +83,8 @@ class Purge(Operation):
             names = ", ".join(path.name for path in kept)
             self.progress.say(f"note: {root} stays, because it holds what kubette did not make: {names}")
         ownership.remove(root)
+        with contextlib.suppress(OSError):  # A purge must succeed on a broken disk too.
+            files.fsync_directory(root.parent)
         if not layout.clusters():
             with contextlib.suppress(OSError):  # Images stay, but an empty directory need not.
                 self.cluster_dir.image_store.rmdir()

@@ -168,4 +168,4 @@ def _disk(cluster_dir: layout.Layout, machine: spec.Machine) -> Disk:
 
 
 def _store(cluster_dir: layout.Layout, config: Config) -> None:
-    files.write_atomic(cluster_dir.kubeconfig, yaml.safe_dump(config, sort_keys=False), 0o600)
+    files.write_atomic(cluster_dir.kubeconfig, yaml.safe_dump(config, sort_keys=False), 0o600, durable=True)

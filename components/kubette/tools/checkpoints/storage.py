@@ -146,6 +146,7 @@ def delete(cluster_dir: layout.Layout, stored: Stored) -> None:
     ownership.remove(scratch(cluster_dir))
     stored.directory.rename(scratch(cluster_dir))
     ownership.remove(scratch(cluster_dir))
+    files.fsync_directory(cluster_dir.checkpoints)
 
 
 def copy_exercise(source: layout.Layout, target: layout.Layout) -> None:
