@@ -3,6 +3,7 @@ package kubette
 import (
 	"os"
 	"path/filepath"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -121,12 +122,20 @@ func TestOnARealCluster(t *testing.T) {
 	})
 
 	t.Run("a power cut loses unsynced data", func(t *testing.T) {
+		const mapIt = "python3 -c 'import mmap; mmap.mmap(0, 0)' <> /srv/note"
 		loss := c.Chaos(t, "disk", "cp1", "lose-unsynced", "--path=/srv")
-		_, err := output(c.command("ssh", "cp1", "--", "echo some > /srv/note"))
+		_, err := output(c.command("ssh", "cp1", "--", "echo some > /srv/note && "+mapIt))
 		must(t, err)
 		c.Chaos(t, "kill", "cp1")
 		if proof := loss.Wait(t); !strings.Contains(proof, "/srv/note (5 bytes") {
 			t.Errorf("the proof is %q", proof)
+		}
+		want := PowerCut{
+			Untested: []Untested{{"controlplane", "python3 mapped files, and its writes through mmap may have been kept", []string{"/srv/note"}}},
+			Losses:   []Loss{{"controlplane", "/srv/note", 5, "its creation"}},
+		}
+		if cut := loss.PowerCut(t); !reflect.DeepEqual(cut, want) {
+			t.Errorf("the power cut is %+v", cut)
 		}
 	})
 

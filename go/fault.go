@@ -24,10 +24,31 @@ type Fault struct {
 	mustHit bool
 }
 
+// A PowerCut is what a power cut under "lose-unsynced" has done. If Untested is
+// not empty, a program may have passed only because its changes were kept.
+type PowerCut struct {
+	Untested []Untested
+	Losses   []Loss
+}
+
+// Untested is a reason why a power cut has kept unsynced changes.
+type Untested struct {
+	Machine, Reason string
+	Paths           []string // empty for a whole program or the whole disk
+}
+
+// A Loss is what a power cut has taken from one file.
+type Loss struct {
+	Machine, Path string
+	Bytes         int64  // the written bytes that are gone
+	Change        string // another lost change, such as "its creation"
+}
+
 // faultRecord is a line of the cluster's fault journal.
 type faultRecord struct {
 	ID           int
 	Event, Proof string
+	PowerCut
 }
 
 // Chaos injects any fault, given as the words that follow "kubette chaos". It
@@ -61,16 +82,25 @@ func (c *Cluster) Chaos(t T, words ...string) *Fault {
 // Wait waits up to a minute for the fault to hit, and returns the proof.
 func (f *Fault) Wait(t T) string {
 	t.Helper()
-	proof, err := f.wait(hitTimeout)
+	record, err := f.wait(hitTimeout)
 	must(t, err)
-	return proof
+	return record.Proof
 }
 
-func (f *Fault) wait(timeout time.Duration) (string, error) {
+// PowerCut waits as Wait does, and returns the proof of "lose-unsynced" as
+// values. The kill of a machine under that fault has them too.
+func (f *Fault) PowerCut(t T) PowerCut {
+	t.Helper()
+	record, err := f.wait(hitTimeout)
+	must(t, err)
+	return record.PowerCut
+}
+
+func (f *Fault) wait(timeout time.Duration) (faultRecord, error) {
 	f.takeMustHit()
 	var record faultRecord
 	err := f.cluster.call(&record, "chaos", "wait", strconv.Itoa(f.ID), "--timeout="+timeout.String())
-	return record.Proof, err
+	return record, err
 }
 
 func (f *Fault) checkHit() error {

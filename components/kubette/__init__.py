@@ -20,6 +20,8 @@ _EXPORTS = {
     "Checkpoint": "kubette.library.checkpoint",
     "Chaos": "kubette.tools.chaos.api",
     "Fault": "kubette.tools.chaos.api",
+    "Loss": "kubette.tools.chaos.api",
+    "Untested": "kubette.tools.chaos.api",
     "Clock": "kubette.cluster.clock.api",
     "Program": "kubette.library.programs",
     "Kubectl": "kubette.library.programs",
@@ -52,6 +54,7 @@ __all__ = [
     "Fault",
     "Kubectl",
     "KubetteError",
+    "Loss",
     "Machine",
     "MachineConfig",
     "NotReadyError",
@@ -60,6 +63,7 @@ __all__ = [
     "ProgramError",
     "ProgramTimeoutError",
     "Started",
+    "Untested",
     "WaitTimeoutError",
 ]
 
@@ -77,7 +81,7 @@ if TYPE_CHECKING:
     from kubette.library.programs import Kubectl, Program, Started
     from kubette.library.timeouts import ProgramTimeoutError, WaitTimeoutError
     from kubette.stdx.errors import KubetteError
-    from kubette.tools.chaos.api import Chaos, Fault
+    from kubette.tools.chaos.api import Chaos, Fault, Loss, Untested
     from kubette.tools.chaos.names import ChaosError
 
     __version__: str

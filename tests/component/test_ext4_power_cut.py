@@ -1,43 +1,53 @@
-"""The kernel judges what a power cut must leave. `tests/e2e/test_lost_writes.py` expects the same of a machine."""
+"""The kernel judges what a power cut must leave: ext4 is shut down by force after the same operations as ours."""
 
-import ast
+import functools
+import multiprocessing
 import subprocess
 import sys
 from pathlib import Path
 
 import pytest
 
+from harness.faults.power_cuts import comparison
 from harness.samples import unsynced_cases
+from harness.session import rotation
 
-pytestmark = [pytest.mark.root, pytest.mark.needs("mkfs.ext4", "unshare")]
-
-# This is EXT4_IOC_SHUTDOWN with EXT4_GOING_FLAGS_NOLOGFLUSH.
-SHUT_DOWN = "import fcntl, os, struct; fcntl.ioctl(os.open('disk', os.O_RDONLY), 0x8004587D, struct.pack('I', 2))"
-SCRIPT = """
-python=$1 cases=$2 shut_down=$3
-shift 3
-mkdir disk
-mkfs.ext4 -q -b 4096 -E lazy_itable_init=0 image 32M >/dev/null
-mount -o loop image disk
-"$python" -S "$cases" prepare "$PWD/disk" >/dev/null
-umount disk
-for each in "$@"; do
-    # By default, a commit does not wait for the data of a renamed file, so the result would depend on timing.
-    mount -o loop,commit=600,dioread_lock image disk
-    "$python" -S "$cases" play "$PWD/disk" "$each" >/dev/null
-    # On any other directory, this would shut down the file system of the computer.
-    mountpoint -q disk
-    "$python" -S -c "$shut_down"
-    umount disk
-done
-mount -o loop image disk
-"$python" -S "$cases" outcome "$PWD/disk"
-"""
+pytestmark = [
+    pytest.mark.root,
+    pytest.mark.needs("mkfs.ext4"),
+    pytest.mark.skipif(not Path("/dev/loop-control").exists(), reason="this computer has no loop devices"),
+]
+SEQUENCES = 2000
+SAMPLE = 20
 
 
-@pytest.mark.skipif(not Path("/dev/loop-control").exists(), reason="this computer has no loop devices")
-def test_ext4_is_left_as_each_case_says(tmp_path):
-    arguments = [sys.executable, unsynced_cases.__file__, SHUT_DOWN, *unsynced_cases.CASES]
-    command = ["unshare", "--mount", "sh", "-ec", SCRIPT, "sh", *arguments]
-    printed = subprocess.check_output(command, cwd=tmp_path, text=True)
-    assert ast.literal_eval(printed) == {name: left for name, (_, left) in unsynced_cases.CASES.items()}
+def in_child(work):
+    """Run in a process of its own, whose files and mounts end with it."""
+    process = multiprocessing.get_context("fork").Process(target=work)
+    process.start()
+    process.join()
+    assert process.exitcode == 0
+
+
+def check_cases():
+    with comparison.bench() as bench:
+        for name, (_, left) in unsynced_cases.CASES.items():
+            play = functools.partial(unsynced_cases.play, Path(), name)
+            bench.cut_ours(unsynced_cases.prepare, play)
+            with bench.on_ext4(unsynced_cases.prepare) as folder:
+                in_child(lambda play=play: (play(), bench.reference.cut_power()))
+            assert unsynced_cases.outcome(folder) == left, f"ext4 in {name}"
+            assert unsynced_cases.outcome(bench.folder) == left, f"the fault in {name}"
+
+
+def test_ext4_and_the_fault_leave_what_each_case_says():
+    in_child(check_cases)
+
+
+@pytest.mark.timeout(3600)
+@pytest.mark.parametrize("count", [SAMPLE, pytest.param(SEQUENCES, marks=pytest.mark.long)])
+def test_ext4_can_reach_what_the_fault_leaves_after_random_operations(count):
+    first = rotation.seed() * count % SEQUENCES
+    command = [sys.executable, "-m", comparison.__package__, str(first), str(count)]
+    done = subprocess.run(command, cwd=Path(__file__).parents[1], capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stdout + done.stderr

@@ -7,11 +7,17 @@ from pathlib import Path
 import psutil
 import pytest
 
+import kubette
 from harness.processes.eventually import eventually
 from harness.samples import unsynced_cases
+from kubette.machines import layout
 
 # /usr is an overlay.
 PLACES = (("node01", "/srv/cases"), ("node01", "/usr/local/cases"), ("controlplane", "/root/my cases"))
+SYNC_AND_LOSE = (
+    "append-after-sync", "replace-file-synced", "overwrite-synced-without-names", "lost-name", "unchanged-file-synced",
+    "rename-then-fdatasync",
+)  # fmt: skip
 
 
 @pytest.fixture(scope="module")
@@ -27,9 +33,9 @@ def own(new_cluster, from_host):
     made.remove()
 
 
-def run_cases(own, action):
+def run_cases(own, action, cases):
     program = Path(unsynced_cases.__file__).read_text()
-    printed = [own("ssh", machine, "--", "python3", "-", action, top, stdin=program) for machine, top in PLACES]
+    printed = [own("ssh", machine, "--", "python3", "-", action, top, *cases, stdin=program) for machine, top in PLACES]
     return list(map(ast.literal_eval, printed))
 
 
@@ -49,14 +55,20 @@ def tracer_of(own):
 
 
 def test_two_machines_are_left_as_ext4_would_leave_them(own):
-    run_cases(own, "prepare")
+    # One case's sync would keep the names of an earlier one. So the cases that lose names or sizes come last, and
+    # those that sync before they do so are left to tests/component/test_ext4_power_cut.py.
+    cases = {name: case for name, case in unsynced_cases.CASES.items() if name not in SYNC_AND_LOSE}
+    syncing = [name for name, (_, left) in cases.items() if left]
+    run_cases(own, "prepare", cases)
     own("chaos", "disk", "cp1,w1", "lose-unsynced")
-    run_cases(own, "play")
+    run_cases(own, "play", syncing)
+    run_cases(own, "play", cases.keys() - syncing)
     proof = cut(own, "cp1,w1")
-    for outcomes in run_cases(own, "outcome"):
-        assert outcomes == {name: left for name, (_, left) in unsynced_cases.CASES.items()}
+    for outcomes in run_cases(own, "outcome", cases):
+        assert outcomes == {name: left for name, (_, left) in cases.items()}
     assert "kept:" not in proof
-    assert "python3 mapped /srv/cases/msync/new, and writes through mmap may have been kept" in proof
+    assert "not tested on node01: python3 mapped files, and its writes through mmap may have been kept" in proof
+    assert len(proof) < 1500
     for report in re.findall(r"; ([^;]*) has the whole list", proof):
         assert "cases/mode/old" in Path(report).read_text()
     assert proof.count("has the whole list") == 2
@@ -68,15 +80,47 @@ def test_the_proof_names_the_files_and_their_bytes_in_the_chosen_directory(own):
     own.typed(
         "node01", "cd /srv/a && echo 22 >> log && echo 3 > $'n\\xff\\n' && rm gone && mv from to && echo 4 > ../ab"
     )
-    own("machine", "kill", "node01")
-    assert own("chaos", "wait", number) == (
-        f"fault {number} hit: node01 lost 5 unsynced bytes in 4 files: /srv/a/log (3 bytes), "
+    proof = (
+        "node01 lost 5 unsynced bytes in 4 files: /srv/a/log (3 bytes), "
         "/srv/a/n\\xff\\n (2 bytes and its creation), /srv/a/gone (its deletion), "
         "/srv/a/to (its rename from /srv/a/from)\n"
     )
+    assert own("machine", "kill", "node01") == f'machine "node01" killed\n{proof}'
+    assert own("chaos", "wait", number) == f"fault {number} hit: {proof}"
     own("machine", "start", "node01")
     assert own.typed("node01", "cat /srv/ab /srv/a/*").split() == ["4", "1", "1", "1"]
     eventually(lambda: own("chaos", "list") == "No faults in force.\n")
+
+
+def test_python_gets_the_proof_as_values_and_what_was_not_tested_comes_first(own):
+    program = "import mmap, os; [mmap.mmap(os.open(name, os.O_RDWR), 0) for name in ('index1', 'index2')]"
+    own.typed("node01", "echo 1 | tee index1 index2")
+    chaos = kubette.Chaos(layout.Layout(own.home / own.name))
+    with chaos.disk("node01", "lose-unsynced", path="/root") as loss:
+        own.on("node01", "python3", "-c", program)
+        own.typed("node01", "for each in 1 2 3 4 5 6; do echo 1 > note$each; done")
+        kill = chaos.kill("node01")
+    kill.heal()
+    reason = "python3 mapped files, and its writes through mmap may have been kept"
+    assert kill.proof.startswith(
+        f"not tested on node01: {reason} (/root/index1 and 1 more); node01 is off; node01 lost"
+    )
+    assert "/root/note4 (2 bytes and its creation) and 2 more; " in kill.proof
+    for fault in (loss, kill):
+        assert fault.untested == (kubette.Untested("node01", reason, ("/root/index1", "/root/index2")),)
+        assert fault.losses == tuple(kubette.Loss("node01", f"/root/note{n}", 2, "its creation") for n in range(1, 7))
+
+
+@pytest.mark.needs("git")
+def test_a_git_repository_stays_sound(own):
+    git = "git -C repository -c user.name=a -c user.email=a@example.test -c core.fsync=all"
+    own.typed("node01", f"git init -q repository && {git} commit -q --allow-empty -m 0")
+    arm(own, "--path=/root")
+    own.typed("node01", f"for n in 1 2 3; do echo $n > repository/$n && {git} add . && {git} commit -qm $n; done")
+    cut(own)
+    assert own.typed("node01", f"{git} fsck --no-dangling 2>/dev/null && {git} log --format=%s | cat").split() == [
+        *"210"
+    ]
 
 
 def test_the_hosts_files_in_usr_come_back(own):
@@ -121,11 +165,14 @@ def work(name):
         with open(f"{name}/next", "w") as file:
             print(number, file=file, flush=True)
             os.fsync(file.fileno())
+        if number == 29:
+            all_have_synced.wait()
         os.rename(f"{name}/next", f"{name}/state")
         if number == 20:
             os.link(f"{name}/state", f"{name}/saved")
             os.fsync(os.open(name, os.O_RDONLY))
     open(f"{name}/saved", "w")
+all_have_synced = threading.Barrier(6)
 for name in "abcdef":
     threading.Thread(target=work, args=[f"thread-{name}"]).start()
 """
@@ -140,7 +187,7 @@ def test_a_process_that_could_sync_unseen_keeps_its_changes(own):
     program += "ctypes.CDLL(None).syscall(426, -1, 0, 0, 0, 0, 0); os.write(f, b'b')"
     arm(own, "--path=/root")
     own.on("node01", "python3", "-c", program)
-    assert "python3 uses io_uring, so its changes were kept" in cut(own)
+    assert "python3 uses io_uring, so all its changes were kept" in cut(own)
     assert own.typed("node01", "cat ring") == "ab"
 
 
@@ -163,7 +210,10 @@ def test_nothing_is_lost_if_the_fault_ends_in_another_way(own, ending):
     else:
         tracer_of(own).kill()
         eventually(lambda: "has died, so a power cut would lose nothing" in own("chaos", "list"))
-    assert "lost" not in cut(own)
+        assert "has lapsed: kubette chaos disk" in own("status")
+    proof = cut(own)
+    assert " lost " not in proof
+    assert ("not tested on node01: the fault lose-unsynced had lapsed" in proof) == (ending == "tracer")
     assert own.typed("node01", f"test ! -e victim && cat {ending}") == "new\n"
 
 

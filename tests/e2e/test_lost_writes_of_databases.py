@@ -45,6 +45,16 @@ def postgres(flags):
     return Database("pg:1", serve, count, f"yes 'insert into t select count(*) + 1 from t returning n;' | {psql}")
 
 
+def mariadb(flags):
+    server = "mariadbd --user=root --datadir=/data --skip-grant-tables --innodb-log-file-size=8M"
+    serve = f"[ -e /data/ibdata1 ] || {server} --bootstrap </dev/null; exec {server} {flags}"
+    client = "mariadb --skip-column-names --unbuffered"
+    table = "create database if not exists d; create table if not exists d.t (n int)"
+    count = "select count(*) from d.t"
+    write = f"yes 'insert into d.t values (1); {count};' | {client}"
+    return Database("maria:1", serve, f"{client} -e '{table}; {count}'", write)
+
+
 def redis(policy):
     serve = f"exec redis-server --save '' --appendonly yes --appendfsync {policy}"
     return Database("kv:1", serve, "redis-cli llen t", "redis-cli -r -1 rpush t row")
@@ -54,11 +64,15 @@ CAREFUL = {
     "sqlite-full": sqlite("pragma journal_mode=WAL; pragma synchronous=FULL"),
     "postgres-default": postgres(""),
     "redis-always": redis("always"),
+    # The second flag makes it write its tables at once, which it does asynchronously.
+    "mariadb-1": mariadb("--innodb-flush-log-at-trx-commit=1 --innodb-max-dirty-pages-pct-lwm=0.001"),
 }
 CARELESS = {
     "sqlite-off": sqlite("pragma synchronous=OFF"),
     "postgres-off": postgres("-c fsync=off"),
     "redis-no": redis("no"),
+    # By default it would sync every second, and a cut just after that loses nothing.
+    "mariadb-2": mariadb("--innodb-flush-log-at-trx-commit=2 --innodb-flush-log-at-timeout=2700"),
 }
 
 
@@ -75,6 +89,7 @@ def own(new_cluster, tmp_path_factory):
     folder = tmp_path_factory.mktemp("images")
     made("load", archive(folder, debian_images.postgres, "pg:1"))
     made("load", archive(folder, debian_images.redis, "kv:1"))
+    made("load", archive(folder, debian_images.mariadb, "maria:1"))
     made.typed("node01", "mkdir -m 777 /var/log/acks")  # The fault spares /var/log.
     made.kubectl.wait("create", "serviceaccount/default")
     yield made
@@ -116,7 +131,7 @@ def losers_of_a_cut(own, databases):
     eventually(lambda: all(len(acknowledged(own, name)) >= WRITES_MIN for name in databases))
     proof = own("chaos", "kill", "w1")
     assert "node01 lost" in proof
-    assert "were kept" not in proof
+    assert "were kept" not in proof, proof
     own("chaos", "heal")
     return {name for name, database in databases.items() if stored(own, name, database) < acknowledged(own, name)[-1]}
 

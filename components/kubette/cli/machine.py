@@ -71,8 +71,10 @@ def run(options: Options) -> int:
         _, machine = common_flags.arguments(options, USAGE, 2, 2)
         cluster_dir = lifecycle.locate(options.name)
         machine = cluster_dir.full_name(machine)
-        machine_power.switch(cluster_dir, verb, machine, options.timeout, options.force)
+        proof = machine_power.switch(cluster_dir, verb, machine, options.timeout, options.force)
         print(f'machine "{machine}" {SWITCHES[verb].done}', flush=True)
+        if proof:
+            print(proof)
         if verb == "start":
             machine_power.wait_ready(cluster_dir, machine, Progress())
     return 0

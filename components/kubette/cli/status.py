@@ -9,6 +9,7 @@ from kubette.cluster.upstream import report
 from kubette.component_base.cli.flags import FlagSet
 from kubette.component_base.installation import foreign_program
 from kubette.library.cluster import Cluster
+from kubette.machines import layout
 from kubette.machines.supervision import image_users
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.tables import table
@@ -58,12 +59,28 @@ def run(options: Options) -> int:
         print(port)
     for complaint in surroundings.complaints(status):
         print(complaint)
-    for fault in fault_journal.in_force(cluster_dir):
-        state = "has lapsed" if fault["event"] == fault_journal.LAPSED else "is in force"
-        print(f"fault {fault['id']} {state}: {fault['command']}")
+    for line in _faults(cluster_dir):
+        print(line)
     if refusal := next((user.no_overlay for user in image_users.of(cluster_dir) if user.no_overlay), ""):
         print(f"each container gets a copy of its image, which takes time and disk: {refusal}")
     return 0
+
+
+def _faults(cluster_dir: layout.Layout) -> list[str]:
+    faults = fault_journal.in_force(cluster_dir)
+    if not faults:
+        return []
+    from kubette.tools.chaos import daemon_client
+
+    lapses = daemon_client._lapses_if_prompt(cluster_dir)
+    lines = []
+    for fault in faults:
+        if fault["event"] == fault_journal.LAPSED or str(fault["id"]) in (lapses or {}):
+            state = "has lapsed"
+        else:
+            state = "may be in force, but the chaos daemon does not respond" if lapses is None else "is in force"
+        lines.append(f"fault {fault['id']} {state}: {fault['command']}")
+    return lines
 
 
 def _programs(programs: list[dict[str, Any]]) -> str:

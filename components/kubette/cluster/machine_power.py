@@ -8,6 +8,7 @@ from kubette.cluster.access import on_machines
 from kubette.cluster.errors import CommandError, NotReadyError, PhaseError
 from kubette.cluster.progress import Progress
 from kubette.machines import client, layout, spec
+from kubette.machines.disk import _power_cut_reports
 from kubette.machines.supervision import power
 
 
@@ -35,16 +36,21 @@ def switch(
     machine: str,
     timeout_s: float = power.STOP_TIMEOUT_S,
     force: bool = False,
-) -> None:
-    """Start, stop, reboot, kill, pause or resume a machine. The calling process must have a single thread."""
+) -> str:
+    """Start, stop, reboot, kill, pause or resume a machine. The calling process must have a single thread.
+
+    Return the proof of a power cut under the fault `lose-unsynced`, or else nothing.
+    """
     with client.Control(cluster_dir) as control:
-        control.machine(machine)  # It raises for an unknown name.
+        init_pid = control.machine(machine)["pid"]  # It raises for an unknown name.
         if verb in quorum.TAKES_AWAY and not force:
             members = [member.name for member in cluster_dir.load().etcd_members]
             if machine in members and (reason := quorum.refusal(verb, machine, members, serving(control, members))):
                 raise CommandError(reason)
         parameters = {"timeout": timeout_s} if verb in SHUTS_DOWN else {}
         control.call(SWITCHES[verb].method, name=machine, **parameters)
+    ended = {machine: init_pid} if verb in (*SHUTS_DOWN, "kill") else {}
+    return _power_cut_reports.proof(_power_cut_reports.read(cluster_dir, ended))
 
 
 def wait_ready(cluster_dir: layout.Layout, name: str, progress: Progress) -> None:

@@ -157,6 +157,11 @@ def nats(layout: Layout) -> str:
     return layout.add("nats", [layer(*programs)], Entrypoint=["/usr/sbin/nats-server"])
 
 
+def mariadb(layout: Layout) -> str:
+    programs = with_libraries(find("usr/sbin/mariadbd"), find("usr/bin/mariadb"))
+    return layout.add("mariadb", [base(), layer(*programs, directory("run/mysqld"))], Cmd=["mariadbd"])
+
+
 def postgres_layers() -> list[bytes]:
     server = find("usr/lib/postgresql/*/bin/postgres")
     home = server.parents[1]

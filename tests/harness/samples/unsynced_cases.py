@@ -11,6 +11,7 @@ import sys
 from pathlib import Path
 
 BEFORE = {"old": "0123456789", "other": "abc", "full": "/", "full/inner": "in", "empty": "/", "long": "x" * 9000}
+_MOVED = {"old": None, "a": "0123456789"}
 CASES = {
     "append": ("write('old', 'more', os.O_APPEND)", {}),
     "append-synced": ("os.fsync(write('old', 'more', os.O_APPEND))", {"old": "0123456789more"}),
@@ -49,7 +50,7 @@ CASES = {
     "delete": ("os.system('rm -r old full empty')", {}),
     "delete-synced": ("os.unlink('old'); sync('.')", {"old": None}),
     "delete-and-create": ("write('old', 'ab'); os.unlink('old'); write('old', 'c')", {}),
-    "failed-calls": ("os.system('(rmdir full; mkdir old; mv -T old full) 2>/dev/null')", {}),
+    "failed-calls": ("os.system('(rmdir full; mkdir old; mv -T old full) 2>&-')", {}),
     "rename": ("os.rename('old', 'empty/new')", {}),
     "rename-synced": ("os.rename('old', 'empty/new'); sync('empty')", {"old": None, "empty/new": "0123456789"}),
     "rename-directory": ("os.rename('full', 'empty'); write('empty/inner', 'x')", {}),
@@ -64,6 +65,15 @@ CASES = {
     "replace-both-synced": ("os.fsync(write('new', 'a')); os.rename('new', 'old'); sync('.')", {"old": "a"}),
     "mode": ("os.chmod('old', 0o755)", {}),
     "mode-synced": ("os.chmod('old', 0o755); sync('old')", {"old": "executable 0123456789"}),
+    "earlier-name": ("os.mkdir('full/a'); os.fsync(write('empty/b', 'x'))", {"full/a": "/", "empty/b": "x"}),
+    "unchanged-file-synced": ("os.mkdir('a'); sync('old')", {}),
+    "overwrite-synced-without-names": ("os.mkdir('a'); os.fdatasync(write('old', 'ab'))", {"old": "ab23456789"}),
+    "rename-then-fdatasync": ("os.rename('old', 'a'); os.fdatasync(write('a'))", {}),
+    "size-without-data": ("f = write('new'); os.ftruncate(f, 3); os.write(f, b'ab'); sync('.')", {"new": "\0\0\0"}),
+    "append-without-data": ("write('other', 'de', os.O_APPEND); sync('.')", {"other": "abc\0\0"}),
+    "rewrite-name-synced": ("os.close(write('long', 'a', os.O_TRUNC)); sync('.')", {"long": "a"}),
+    "lost-name": ("f = write('old'); os.link('old', 'a'); os.unlink('old'); sync('.'); os.write(f, b'x')", _MOVED),
+    "through-proc": ("write(f'/proc/self/fd/{write(\"old\")}', 'a', os.O_TRUNC)", {}),
 }
 
 
@@ -86,9 +96,9 @@ def prepare(folder):
             (folder / name).write_text(content)
 
 
-def play(folder):
+def play(folder, case=None):
     os.chdir(folder)
-    exec(CASES[folder.name][0], {"os": os, "mmap": mmap, "ctypes": ctypes, "write": write, "sync": sync})
+    exec(CASES[case or folder.name][0], {"os": os, "mmap": mmap, "ctypes": ctypes, "write": write, "sync": sync})
 
 
 def outcome(folder):

@@ -27,15 +27,22 @@ class Does(Enum):
     RENAME = auto()
     MEASURE = auto()
     MAP = auto()
-    QUEUE = auto()  # hands the kernel requests that no tracer sees
+    QUEUE = auto()  # hands the kernel requests that it carries out later
+    CONTROL = auto()
+    BIND = auto()  # may make the name of a Unix socket
+    PROTECT = auto()  # may make a mapping writable
 
 
 class File(NamedTuple):
-    """Says which arguments of a call name a file: a descriptor, a path, or a directory's descriptor and a path."""
+    """Says which arguments of a call name a file: a descriptor, a path, or a directory's descriptor and a path.
+
+    `at_flags` is the position of the argument that may have AT_SYMLINK_NOFOLLOW.
+    """
 
     fd: int | None = None
     path: int | None = None
     follows_link: bool = True
+    at_flags: int | None = None
 
 
 class Call(NamedTuple):
@@ -102,21 +109,27 @@ _CALLS: dict[str, tuple[int, int | None, Call]] = {
     "chmod": (90, None, Call(Does.CHANGE, _PATH)),
     "fchmod": (91, 52, Call(Does.CHANGE, _FD)),
     "fchmodat": (268, 53, Call(Does.CHANGE, _PATH_AT)),
-    "fchmodat2": (452, 452, Call(Does.CHANGE, _PATH_AT)),
+    "fchmodat2": (452, 452, Call(Does.CHANGE, (File(0, 1, at_flags=3),))),
     "chown": (92, None, Call(Does.CHANGE, _PATH)),
     "lchown": (94, None, Call(Does.CHANGE, _NAME)),
     "fchown": (93, 55, Call(Does.CHANGE, _FD)),
-    "fchownat": (260, 54, Call(Does.CHANGE, _PATH_AT)),
+    "fchownat": (260, 54, Call(Does.CHANGE, (File(0, 1, at_flags=4),))),
     "utime": (132, None, Call(Does.CHANGE, _PATH)),
     "utimes": (235, None, Call(Does.CHANGE, _PATH)),
     "futimesat": (261, None, Call(Does.CHANGE, _PATH_AT)),
-    "utimensat": (280, 88, Call(Does.CHANGE, _PATH_AT)),
+    "utimensat": (280, 88, Call(Does.CHANGE, (File(0, 1, at_flags=3),))),
     "setxattr": (188, 5, Call(Does.CHANGE, _PATH)),
     "lsetxattr": (189, 6, Call(Does.CHANGE, _NAME)),
     "fsetxattr": (190, 7, Call(Does.CHANGE, _FD)),
     "removexattr": (197, 14, Call(Does.CHANGE, _PATH)),
     "lremovexattr": (198, 15, Call(Does.CHANGE, _NAME)),
     "fremovexattr": (199, 16, Call(Does.CHANGE, _FD)),
+    "setxattrat": (463, 463, Call(Does.CHANGE, (File(0, 1, at_flags=2),))),
+    "removexattrat": (466, 466, Call(Does.CHANGE, (File(0, 1, at_flags=2),))),
+    "file_setattr": (469, 469, Call(Does.CHANGE, (File(0, 1, at_flags=4),))),
+    "ioctl": (16, 29, Call(Does.CONTROL, _FD, detail=1)),
+    "bind": (49, 200, Call(Does.BIND)),
+    "mprotect": (10, 226, Call(Does.PROTECT, detail=2)),
     "statfs": (137, 43, Call(Does.MEASURE, _PATH, detail=1)),
     "fstatfs": (138, 44, Call(Does.MEASURE, _FD, detail=1)),
     "mmap": (9, 222, Call(Does.MAP, (File(fd=4),), detail=3)),

@@ -7,6 +7,7 @@ import errno
 import math
 import os
 import re
+import socket
 import sys
 from pathlib import Path
 from typing import NamedTuple
@@ -20,8 +21,11 @@ from kubette.stdx.clock import SYSTEM_CLOCK
 MOUNTS_FRESH_S = 0.5  # A process that we do not trace may change them too.
 PATH_BYTES_MAX = 4096
 _AT_FDCWD = -100
+_AT_SYMLINK_NOFOLLOW = 0x100
+_DELETED = " (deleted)"
+_SOCKET_ADDRESS_BYTES_MAX = 110
 _FDINFO_BYTES = 128  # The lines that we need come first.
-_SHARED_MAPPING = re.compile(rb"^(\w+)-(\w+) .(.).s \S+ \S+ \d+ +(/.*)$", re.MULTILINE)
+_SHARED_MAPPING = re.compile(rb"^(\w+)-(\w+) .(.).s \S+ \S+ (\d+) +(/.*)$", re.MULTILINE)
 
 
 class Descriptor(NamedTuple):
@@ -37,6 +41,7 @@ class TaskFile(NamedTuple):
     in_proc: str
     descriptor: Descriptor | None = None
     is_name: bool = False  # The call is about the name, and not about what a link of that name leads to.
+    mapped_inode: int = 0  # The path of a mapping may have been deleted.
 
 
 class Finder:
@@ -64,15 +69,19 @@ class Finder:
             self._read_mounts()
         if call.does is disk_calls.Does.SYNC_MAPPING:
             return self.mapped(task, range(arguments[0], arguments[0] + arguments[1]))
+        if call.does is disk_calls.Does.BIND:
+            path = _socket_path(task, arguments)
+            return [self.at_path(task, _absolute(task, _AT_FDCWD, path), follows_link=False)] if path else []
         return [found for file in call.files if (found := self._find(task, file, arguments))]
 
     def mapped(self, task: int, addresses: range = range(1 << 64), only_writable: bool = False) -> list[TaskFile]:
         """Return the files that a task has mapped as shared."""
         files = []
-        for low, high, access, path in _SHARED_MAPPING.findall(Path(f"/proc/{task}/maps").read_bytes()):
+        for low, high, access, inode, path in _SHARED_MAPPING.findall(Path(f"/proc/{task}/maps").read_bytes()):
             overlaps = int(low, 16) < addresses.stop and addresses.start < int(high, 16)
             if overlaps and (access == b"w" or not only_writable):
-                files.append(self.at_path(task, _within_root(task, os.fsdecode(path))))
+                file = self.at_path(task, _within_root(task, os.fsdecode(path).replace("\\012", "\n")))
+                files.append(file._replace(mapped_inode=int(inode)))
         return files
 
     def _find(self, task: int, file: disk_calls.File, arguments: list[int]) -> TaskFile | None:
@@ -80,10 +89,8 @@ class Finder:
         path = "" if file.path is None else _string_at(task, arguments[file.path])
         if not path:
             return self.at_descriptor(task, fd)
-        if not path.startswith("/"):
-            start = os.readlink(f"/proc/{task}/cwd" if fd == _AT_FDCWD else f"/proc/{task}/fd/{fd}")
-            path = f"{_within_root(task, start)}/{path}"
-        return self.at_path(task, path, file.follows_link)
+        is_about_link = file.at_flags is not None and arguments[file.at_flags] & _AT_SYMLINK_NOFOLLOW
+        return self.at_path(task, _absolute(task, fd, path), file.follows_link and not is_about_link)
 
     def at_descriptor(self, task: int, fd: int) -> TaskFile | None:
         in_proc = f"/proc/{task}/fd/{fd}"
@@ -98,6 +105,10 @@ class Finder:
         folder, name = os.path.split(path.rstrip("/"))
         if follows_link or name in ("", ".", ".."):
             mount, resolved = self._resolve(task, path)
+            if resolved.endswith(_DELETED) and name.isdecimal() and os.path.exists(f"/proc/{task}/fd/{name}"):
+                # The path is one like /proc/self/fd/3, which also leads to a file without a name.
+                if (file := self.at_descriptor(task, int(name))) and file.path == resolved:
+                    return file
         else:
             mount, parent = self._resolve(task, folder)
             resolved = os.path.join(parent, name)
@@ -112,8 +123,12 @@ class Finder:
         def read_link(here: str) -> str | None:
             if any(disk_places.is_below(root + here, point) for point in remote):
                 return None
+            if here in ("/proc/self", "/proc/thread-self"):  # These would lead to the tracer, or nowhere.
+                return tracees.status_of(task).get("NSpid", "0").split()[-1]
             link = f"/proc/{task}/root{here}"
-            return os.readlink(link) if os.path.islink(link) else None
+            if not os.path.islink(link):
+                return None
+            return _within_root(task, os.readlink(link)) if here.startswith("/proc/") else os.readlink(link)
 
         resolved = root + layers.resolve(path, read_link) or "/"
         return disk_places.mount_at(mounts, resolved), resolved
@@ -142,8 +157,20 @@ def detail(task: int, call: disk_calls.Call, arguments: list[int]) -> int:
 
 def words_at(task: int, address: int, count: int) -> list[int]:
     """Read numbers of 64 bits from a task's memory."""
-    data = _read(f"/proc/{task}/mem", 8 * count, address)
+    data = _bytes_at(task, address, 8 * count)
     return [int.from_bytes(data[at : at + 8], sys.byteorder) for at in range(0, 8 * count, 8)]
+
+
+def _bytes_at(task: int, address: int, size: int) -> bytes:
+    return _read(f"/proc/{task}/mem", size, address)
+
+
+def _socket_path(task: int, arguments: list[int]) -> str:
+    """Return the path to which a call of `bind` ties a Unix socket, or nothing for any other address."""
+    address = _bytes_at(task, arguments[1], min(arguments[2], _SOCKET_ADDRESS_BYTES_MAX))
+    if int.from_bytes(address[:2], sys.byteorder) != socket.AF_UNIX:
+        return ""
+    return os.fsdecode(address[2:].partition(b"\0")[0])
 
 
 def _read(path: str, size: int, offset: int = 0) -> bytes:
@@ -157,7 +184,14 @@ def _read(path: str, size: int, offset: int = 0) -> bytes:
 def _string_at(task: int, address: int) -> str:
     if not address:
         return ""
-    return os.fsdecode(_read(f"/proc/{task}/mem", PATH_BYTES_MAX, address).partition(b"\0")[0])
+    return os.fsdecode(_bytes_at(task, address, PATH_BYTES_MAX).partition(b"\0")[0])
+
+
+def _absolute(task: int, folder_fd: int, path: str) -> str:
+    if path.startswith("/"):
+        return path
+    start = os.readlink(f"/proc/{task}/cwd" if folder_fd == _AT_FDCWD else f"/proc/{task}/fd/{folder_fd}")
+    return f"{_within_root(task, start)}/{path}"
 
 
 def _root_of(task: int) -> str:

@@ -314,7 +314,7 @@ class Tracer:
             # PID 1 ends after all other processes. Its parent learns of that only when we end, so the machine cannot
             # boot while its files are being changed here.
             if isinstance(self._disk, LosingDisk):
-                self._disk.close(has_lost_power=os.waitstatus_to_exitcode(status) == -signal.SIGKILL)
+                self._disk.shut_down(has_lost_power=os.waitstatus_to_exitcode(status) == -signal.SIGKILL)
                 self._disk = None
             self._loop.stop()
 

@@ -1,17 +1,18 @@
 """Fault injection from Python. Each method sends the words of `kubette chaos` to the cluster's chaos daemon."""
 
 from collections.abc import Iterable, Sequence
-from typing import Any, Protocol, Self
+from typing import Any, NamedTuple, Protocol, Self
 
 from kubette.cluster import fault_journal
 from kubette.cluster.fault_journal import Record
 from kubette.machines import layout, spec
+from kubette.machines.disk import _power_cut_reports
 from kubette.machines.spec import DEFAULT_NAME
 from kubette.stdx import polling
 from kubette.tools.chaos import daemon_client, names
 from kubette.tools.chaos.names import ChaosError
 
-__all__ = ["Chaos", "ChaosError", "Fault"]
+__all__ = ["Chaos", "ChaosError", "Fault", "Loss", "Untested"]
 
 Machines = str | Iterable[str]  # "cp1", "cp2,cp3", ["node01", "node02"]
 Amount = float | str | None
@@ -26,6 +27,29 @@ class _Spawned(Protocol):
 Target = str | _Spawned
 
 
+class Loss(NamedTuple):
+    """What a power cut has taken from the file `path` of a `machine`.
+
+    `bytes` counts the written bytes that are gone. `change` names another lost change, such as `"its creation"`.
+    """
+
+    machine: str
+    path: str
+    bytes: int
+    change: str
+
+
+class Untested(NamedTuple):
+    """A `reason` why a power cut has kept unsynced changes on a `machine`, so that it proves nothing about them.
+
+    `paths` are the files that it concerns. They are empty if it concerns a whole program or the whole disk.
+    """
+
+    machine: str
+    reason: str
+    paths: tuple[str, ...]
+
+
 class Fault:
     """A fault that is in force. As a context manager, it is healed at the end of the block.
 
@@ -34,6 +58,9 @@ class Fault:
 
     `id` is its number, `time` the Unix time of the hit, `machines` and `component` say what it hit, and `proof`
     says how the hit was verified. `record` is its line in the fault journal.
+
+    After a power cut under `lose-unsynced`, `untested` has an `Untested` for each thing that the cut could not test,
+    and `losses` has a `Loss` for each file. The kill has both at once, and the disk fault has them after `wait`.
     """
 
     def __init__(self, chaos: "Chaos", record: Record) -> None:
@@ -47,6 +74,10 @@ class Fault:
         self.machines: tuple[str, ...] = tuple(record["machines"])
         self.component: str = record["component"]
         self.proof: str = record["proof"]
+        self.untested = tuple(
+            Untested(each["machine"], each["reason"], tuple(each["paths"])) for each in record.get("untested", ())
+        )
+        self.losses = tuple(Loss(**each) for each in record.get("losses", ()))
 
     @property
     def machine(self) -> str:
@@ -363,7 +394,12 @@ class Chaos:
 
     def records_of(self, words: Sequence[str]) -> list[Record]:
         """Inject a fault as `inject` does, and return all the records that this adds to the fault journal."""
-        return list(self._call("Inject", words=list(words)))
+        return list(map(self._with_losses, self._call("Inject", words=list(words))))
+
+    def _with_losses(self, record: Record) -> Record:
+        if "power_cuts" not in record:
+            return record
+        return record | _power_cut_reports.values(_power_cut_reports.read(self.cluster_dir, record["power_cuts"]))
 
     def heal(self, ids: Iterable[int] | None = None) -> list[Record]:
         """Heal the faults with these ids, or all faults, and return the records of their healing.
@@ -389,7 +425,7 @@ class Chaos:
         for _ in polling.Attempts(timeout):
             records = {record["event"]: record for record in fault_journal.read(self.cluster_dir) if record["id"] == id}
             if fault_journal.HIT in records:
-                return records[fault_journal.HIT]
+                return self._with_losses(records[fault_journal.HIT])
             if not records:
                 raise ChaosError(f"there is no fault {id}; kubette chaos list shows those in force")
             if ending := records.get(fault_journal.HEALED) or records.get(fault_journal.LAPSED):

@@ -126,6 +126,7 @@ class Daemon:
                     held.record.update(
                         event=fault_journal.HIT, time=fault.time, proof=fault.proof, machines=fault.machines
                     )
+                    held.record.update(_power_cuts_of(fault))
                     self._unwritten.append(dict(held.record))
         self.write_healings()
 
@@ -191,6 +192,7 @@ class Daemon:
                 "proof": proof,
                 "boot": self._boot,
                 "memo": fault.memo,
+                **_power_cuts_of(fault),
             }
             try:
                 if not self._in_force:
@@ -364,6 +366,11 @@ class Daemon:
 
 def _is_armed(held: InForce) -> bool:
     return bool(held.record["event"] == fault_journal.ARMED)
+
+
+def _power_cuts_of(fault: Fault) -> Record:
+    """Return where the losses of a fault can be found. The journal has no room for them."""
+    return {"power_cuts": fault.power_cuts} if fault.power_cuts else {}
 
 
 def _take_back(fault: Fault) -> None:

@@ -13,6 +13,7 @@ from kubette.tools.chaos.names import ChaosError
 
 START_TIMEOUT_S = 60.0
 ANSWER_TIMEOUT_S = 600.0  # the daemon's own limits are lower
+_PROMPT_S = 5.0
 
 
 def call(cluster_dir: layout.Layout, method: str, **params: Any) -> Any:
@@ -39,6 +40,20 @@ def lapses(cluster_dir: layout.Layout) -> dict[str, str]:
         if "KeyError('Lapses')" in str(error):  # The daemon of an earlier release is still running.
             return {}
         raise
+
+
+def _lapses_if_prompt(cluster_dir: layout.Layout) -> dict[str, str] | None:
+    """Return what `lapses` does, or None unless a running daemon tells it within a few seconds."""
+    daemon = _connect(cluster_dir)
+    if daemon is None:
+        return None
+    with daemon:
+        daemon.settimeout(_PROMPT_S)
+        try:
+            json_lines.send(daemon, {"method": "Lapses", "params": {}})
+            return dict(json_lines.receive(daemon).get("result", {}))
+        except (OSError, ValueError):
+            return None
 
 
 def _connect(cluster_dir: layout.Layout) -> socket.socket | None:

@@ -21,6 +21,7 @@ class Fault(abc.ABC):
         self.memo: dict[str, Any] = {}
         self.time = 0.0
         self.proof = ""  # A fault that is armed first sets it when it hits.
+        self.power_cuts: dict[str, int] = {}  # the machines that its proof reports on, each with its former PID 1
         self.over = threading.Event()  # It is set before `undo`, to stop the fault's threads.
 
     @abc.abstractmethod

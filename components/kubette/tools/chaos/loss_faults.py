@@ -2,9 +2,10 @@
 
 import posixpath
 from collections.abc import Callable
+from pathlib import Path
 
 from kubette.machines import client
-from kubette.machines.disk import lost_writes
+from kubette.machines.disk import _power_cut_reports, lost_writes
 from kubette.stdx import system_errors
 from kubette.tools.chaos import names
 from kubette.tools.chaos.fault import Fault
@@ -20,6 +21,7 @@ class LoseUnsynced(Fault):
         super().__init__(site, request)
         self._on_hit = on_hit
         self._tracers: dict[str, TracerLink] = {}
+        self._reports: dict[str, Path] = {}  # of the machines on which the fault has begun
 
     def aim(self) -> None:
         self.machines = names.machines(self.site.cluster, self.request.machines)
@@ -30,14 +32,19 @@ class LoseUnsynced(Fault):
         for machine, tracer in self._tracers.items():
             try:
                 tracer.begin(lost_writes.MODE, folder)
+                paths = lost_writes.paths(self.site.cluster_dir, machine)
+                self._reports[machine] = _power_cut_reports.path_of(paths, tracer.init.pid)
+                _power_cut_reports.expect(self._reports[machine])
             except OSError as error:
                 raise names.ChaosError(f"{machine}: {system_errors.cause(error)}") from error
         self.mark_time()
         return f"it waits for a power cut of {', '.join(self.machines)}, which will lose unsynced changes in {folder}"
 
     def undo(self) -> str:
-        for tracer in self._tracers.values():
+        for machine, tracer in self._tracers.items():
             tracer.end()
+            if machine in self._reports and tracer.init.state:
+                _power_cut_reports.withdraw(self._reports[machine])
         return self._prove() or "no power cut has lost anything"
 
     def ended(self) -> str:
@@ -64,10 +71,14 @@ class LoseUnsynced(Fault):
 
     def _prove(self) -> str:
         """Return what the machines have lost so far, and report the hit if it is news."""
-        init_pids = {machine: tracer.init.pid for machine, tracer in self._tracers.items()}
-        proof = "; ".join(lost_writes.proofs(self.site.cluster_dir, init_pids))
-        if proof and not self.proof:
+        init_pids = {machine: tracer.init.pid for machine, tracer in self._tracers.items() if not tracer.init.state}
+        reports = _power_cut_reports.read(self.site.cluster_dir, init_pids)
+        if all(report.has_lapsed for report in reports):
+            return ""
+        proof = _power_cut_reports.proof(reports)
+        if not self.proof:
             self.mark_time()
+            self.power_cuts = {report.machine: init_pids[report.machine] for report in reports}
             self.proof = proof
             self._on_hit()
         return proof

@@ -114,7 +114,7 @@ def test_a_link_that_appeared_unseen_does_not_lead_the_cut_off_the_disk(tmp_path
     disk.change(os.mknod, "/a/new")
     disk.at("/a").rename(tmp_path / "outside")
     disk.at("/a").symlink_to(tmp_path / "outside")
-    assert disk.cut() == ["a change of /a/new was kept: it was also changed in a way that the tracer cannot see"]
+    assert disk.cut() == ["a change was kept: it was also changed in a way that the tracer cannot see"]
     assert (tmp_path / "outside/new").exists()
 
 

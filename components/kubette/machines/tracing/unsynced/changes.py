@@ -1,10 +1,7 @@
-"""Pure: the unsynced changes of names, modes and owners, and which of them a sync makes durable.
+"""Pure: the changes of names and attributes that no commit has made durable.
 
-A sync of a file keeps its name and the directories above it. A sync of a directory also keeps its entries. A change
-that is kept takes along all earlier ones on the same path, above it or below it. So the remaining changes never depend
-on a later one that was kept, and they can be undone by their paths.
-
-ext4 often keeps more, because one sync commits its whole journal. A program must not rely on that.
+They are undone by their paths, from the newest to the oldest. If one of them must be kept, it takes along all earlier
+ones on the same path, above it or below it. So the remaining changes never depend on a later one that was kept.
 """
 
 import collections
@@ -40,11 +37,13 @@ class Step(NamedTuple):
 
 
 class Remains(NamedTuple):
-    """What it takes to bring back a removed entry: a link to a file, or the extended attributes of a directory."""
+    """What it takes to bring back an entry: a link to a removed file, or else the attributes that `Entry` lacks."""
 
     link: str = ""
     size: int = 0
-    attributes: tuple[tuple[str, bytes], ...] = ()
+    attributes: tuple[tuple[str, bytes], ...] = ()  # the extended ones
+    times_ns: tuple[int, int] | None = None  # of the last access and the last change
+    flags: int = 0
 
 
 class Change(NamedTuple):
@@ -61,12 +60,6 @@ def is_same_file(one: Entry | None, other: Entry | None) -> bool:
 
 def is_present(entry: Entry | None) -> bool:
     return entry is not None and not entry.is_whiteout
-
-
-def replacing_file(change: Change) -> Entry | None:
-    """Return the file that this change has renamed over another one, if any."""
-    target = change.steps[-1]
-    return target.after if len(change.steps) > 1 and is_present(target.before) else None
 
 
 class Pending:
@@ -90,13 +83,9 @@ class Pending:
     def take_all(self) -> list[Change]:
         return [self._take(number) for number in list(self._changes)]
 
-    def take_synced(self, path: str, inode: int) -> list[Change]:
-        """Take the changes that a sync of this file or directory makes durable."""
-        if not self._changes:
-            return []
-        keys: list[_Key] = [("inode", inode), ("in", path), ("at", path)]
-        keys += [("at", folder) for folder in _folders_above(path)]
-        return self._take_with_earlier(keys)
+    def concerns(self, path: str, inode: int) -> bool:
+        """Return whether there is a change of this file, or of an entry of this directory."""
+        return ("inode", inode) in self._index or ("in", path) in self._index
 
     def take_related(self, paths: Iterable[str]) -> list[Change]:
         """Take the changes that must be kept if a later change of these paths is."""
@@ -142,11 +131,13 @@ def describe(undone: Sequence[Change]) -> list[tuple[Step, str]]:
             steps[step.path] = steps.get(step.path, step)._replace(before=step.before)
     former_paths = {step.before.inode: step.path for step in steps.values() if step.before}
     surviving = {step.after.inode for step in steps.values() if step.after}
+    retouched = {change.steps[-1].path for change in undone if change.remains.times_ns}
     described = []
     for step in steps.values():
         if step.before == step.after:
-            continue
-        if step.after is None or step.after.is_whiteout:
+            if step.after and step.path in retouched:
+                described.append((step, "its new times or attributes"))
+        elif step.after is None or step.after.is_whiteout:
             # A rename is described at its target.
             if step.before is None or step.before.inode not in surviving:
                 described.append((step, "its deletion"))

@@ -6,6 +6,7 @@ import os
 import stat
 
 from kubette.kernel import syscalls
+from kubette.machines.tracing.unsynced import _inode_flags
 from kubette.machines.tracing.unsynced.changes import Change, Entry, Remains, is_same_file
 
 
@@ -23,10 +24,32 @@ def keep(path: str, entry: Entry, link: str) -> Remains:
     if not entry.is_directory:
         os.link(path, link, follow_symlinks=False)
         return Remains(link, os.lstat(link).st_blocks * 512)
-    attributes = []
-    with contextlib.suppress(OSError):  # Not every file system has them.
-        attributes = [(name, os.getxattr(path, name)) for name in os.listxattr(path)]
-    return Remains(attributes=tuple(attributes))
+    return attributes_of(path, entry)
+
+
+def attributes_of(path: str, entry: Entry) -> Remains:
+    """Save the attributes of an entry that are about to change. Raises OSError."""
+    status = os.lstat(path)
+    flags = _inode_flags.of_path(path) if _has_flags(entry) else 0
+    times_ns = (status.st_atime_ns, status.st_mtime_ns)
+    return Remains(attributes=tuple(_extended_attributes(path).items()), times_ns=times_ns, flags=flags)
+
+
+def _is_synchronous(path: str) -> bool:
+    entry = read(path)
+    return entry is not None and _has_flags(entry) and bool(_inode_flags.of_path(path) & _inode_flags.SYNCHRONOUS)
+
+
+def _has_flags(entry: Entry) -> bool:
+    return entry.is_directory or stat.S_ISREG(entry.mode)
+
+
+def _extended_attributes(path: str) -> dict[str, bytes]:
+    try:
+        names = os.listxattr(path, follow_symlinks=False)
+        return {name: os.getxattr(path, name, follow_symlinks=False) for name in names}
+    except OSError:  # Not every file system has them.
+        return {}
 
 
 def undo(disk: str, change: Change) -> None:
@@ -70,7 +93,7 @@ def _move_back(source: str, target: str, replaced: Entry | None, remains: Remain
 
 def _restore(path: str, wanted: Entry | None, remains: Remains, present: Entry | None) -> None:
     if wanted and is_same_file(wanted, present):
-        _set_owner_and_mode(path, wanted)
+        _set_attributes(path, wanted, remains)
         return
     if present and present.is_directory:
         os.rmdir(path)
@@ -78,12 +101,28 @@ def _restore(path: str, wanted: Entry | None, remains: Remains, present: Entry |
         os.unlink(path)
     if wanted and wanted.is_directory:
         os.mkdir(path)
-        _set_owner_and_mode(path, wanted)
-        for name, value in remains.attributes:
-            with contextlib.suppress(PermissionError):  # A security label is the host's to set.
-                os.setxattr(path, name, value)
+        _set_attributes(path, wanted, remains)
     elif wanted:
         os.rename(remains.link, path)
+
+
+def _set_attributes(path: str, entry: Entry, remains: Remains) -> None:
+    if remains.times_ns is None:
+        _set_owner_and_mode(path, entry)
+        return
+    if _has_flags(entry) and _inode_flags.of_path(path) != remains.flags:
+        with contextlib.suppress(OSError):  # Some flags are the file system's own, and differ in a new directory.
+            _inode_flags.set_at(path, remains.flags)
+    _set_owner_and_mode(path, entry)
+    present = _extended_attributes(path)
+    wanted = dict(remains.attributes)
+    for name in present | wanted:
+        with contextlib.suppress(PermissionError):  # A security label is the host's to set.
+            if name not in wanted:
+                os.removexattr(path, name, follow_symlinks=False)
+            elif wanted[name] != present.get(name):
+                os.setxattr(path, name, wanted[name], follow_symlinks=False)
+    os.utime(path, ns=remains.times_ns, follow_symlinks=False)
 
 
 def _set_owner_and_mode(path: str, entry: Entry) -> None:
