@@ -85,17 +85,23 @@ class Desk:
         self._logs = log_check.Logs()
         self.disk.mkdir()
         directory.chmod(0o755)
-        if os.geteuid() == 0:
-            subprocess.run(["mount", "-t", "tmpfs", "-o", "size=800m,mode=755", "desk", self.disk], check=True)
+        self._mount()
         (self.disk / "files").mkdir()
         self.cluster.kubeconfig.write_text(json.dumps(USERS_CONTEXT))
         if user:
             subprocess.run(["chown", "-R", f"{user}:", self.disk], check=True)
 
+    def _mount(self):
+        if os.geteuid() == 0:
+            subprocess.run(["mount", "-t", "tmpfs", "-o", "size=800m,mode=755", "desk", self.disk], check=True)
+
+    def _unmount(self):
+        subprocess.run(["umount", "--lazy", self.disk], check=True)
+
     def close(self):
         self.clear()
         if self.disk.is_mount():
-            subprocess.run(["umount", "--lazy", self.disk], check=True)
+            self._unmount()
         self._logs.check()
 
     def __getitem__(self, name):

@@ -79,6 +79,7 @@ AREAS = {
         e2e/test_client_faults e2e/test_clock e2e/test_ha e2e/test_fault_table component/test_tracer
         component/test_former_tracer
         e2e/test_disk_faults e2e/test_lost_writes* component/test_ext4_power_cut e2e/test_every_frame e2e/test_peer_view
+        e2e/test_power_cut_after_commands
     """,
     "tools": """
         unit/tools/addons/* unit/tools/doctor/* unit/tools/trace/* unit/tools/ui/* unit/tools/test_*
