@@ -120,14 +120,13 @@ def test_o05_o06_o07_drain_reboot_and_uncordon(cluster: Cluster, kubectl: Kubect
     wait_places(kubectl, "node02", "node02", "node02")
     kubectl("rollout", "status", "deployment/blue", "--timeout=60s")
 
-    def told_ready() -> set[str]:
-        about = "--field-selector=involvedObject.name=node01,reason=NodeReady"
-        return set(cluster.kubectl("get", "events", about, "-o", "name").split())
+    def boot_id() -> str:
+        return cluster.kubectl.jsonpath("{.status.nodeInfo.bootID}", "node", "node01")
 
-    told = told_ready()
+    old_boot_id = boot_id()
     cluster("machine", "reboot", "node01")
-    # Ready of before the reboot is no news: the kubelet's own event is.
-    eventually(lambda: told_ready() - told, timeout_s=120, what="the kubelet of node01 says that it is ready")
+    # The node may still be Ready from before the reboot, so wait for a report of the new kubelet.
+    eventually(lambda: boot_id() != old_boot_id, timeout_s=120, what="the kubelet of node01 reports its new boot")
     eventually(lambda: row(kubectl, "node01"), lambda status: status == "Ready,SchedulingDisabled", 60)
     before = pods_on(kubectl)
     assert kubectl("uncordon", "node01") == "node/node01 uncordoned\n"

@@ -55,6 +55,8 @@ class NodeReporter:
             try:
                 await self._client.create(resources.NODES, "", node)
                 self._reported_at = self._clock.monotonic()
+                # Upstream's node is not ready yet when it registers, so every new node records NodeReady.
+                self._told["Ready"] = "False"
                 log.info("Successfully registered node", node=self._config.node_name)
                 return
             except ApiError as error:
@@ -106,7 +108,7 @@ class NodeReporter:
             resources.NODES, "", self._config.node_name, patch, PatchType.STRATEGIC, "status", timeout=self._timeout
         )
         self._reported_at = now
-        self._tell(new["conditions"])
+        self._tell(old.get("conditions") or [], new["conditions"])
 
     def _tell_reboot(self, old: k8s.NodeStatus, boot_id: str) -> None:
         before = get_in(old, "nodeInfo", "bootID")
@@ -116,14 +118,18 @@ class NodeReporter:
                 WARNING, "Rebooted", f"Node {self._config.node_name} has been rebooted, boot id: {boot_id}"
             )
 
-    def _tell(self, conditions: list[k8s.NodeCondition]) -> None:
-        for condition in conditions:
+    def _tell(self, old: list[k8s.NodeCondition], new: list[k8s.NodeCondition]) -> None:
+        """Record an event for each condition that has changed. A new kubelet also records the pressure conditions."""
+        for condition in old:
+            # Otherwise the cached node is not trusted, because it may lag behind our own last report.
+            is_inherited = condition["type"] == "Ready" and "Ready" not in self._told
+            if is_inherited or condition["status"] == "Unknown":
+                self._told[condition["type"]] = condition["status"]
+        for condition in new:
             reason = node_status.EVENT_REASONS.get((condition["type"], condition["status"]))
             if reason and self._told.get(condition["type"]) != condition["status"]:
-                first = condition["type"] not in self._told
                 self._told[condition["type"]] = condition["status"]
-                if not (first and reason == "NodeNotReady"):
-                    self._recorder.node(NORMAL, reason, f"Node {self._config.node_name} status is now: {reason}")
+                self._recorder.node(NORMAL, reason, f"Node {self._config.node_name} status is now: {reason}")
 
     async def renew_lease(self) -> None:
         """Renew the node's lease. After any error of the client, which is passed on, the lease is read anew."""

@@ -108,6 +108,8 @@ def test_a_new_kubelet_updates_its_node_and_keeps_what_others_have_added(node):
     assert found["metadata"]["labels"]["new"] == "1"
     assert found["status"]["allocatable"].items() >= {"pods": "5", "a.test/dongle": "2"}.items()
     assert [one["address"] for one in found["status"]["addresses"]] == ["127.0.0.8", "n1"]
+    assert node.events("n1", reason="NodeReady", count=1)
+    assert node.events("n1", reason="NodeHasSufficientPID", count=2)
     assert node.warnings("n1") == ["Rebooted: Node n1 has been rebooted, boot id: boot-2"]
     node.patch("Node", "n1/status", status={"capacity": {"a.test/dongle": None}})
     assert "a.test/dongle" not in node.get("Node", "n1")["status"]["allocatable"]
