@@ -2,13 +2,15 @@
 
 It follows the runtime's event stream and, because a stream may break or an event get lost, compares lists: once after
 each (re)connect and then every five minutes. While there is no stream it lists once a second, as upstream's generic
-PLEG does.
+PLEG does. A quiet stream may belong to a frozen runtime, so the PLEG counts as active only while the runtime responds.
 """
 
 import asyncio
+import contextlib
 from collections.abc import Callable
 
 from kubette.component_base import logs
+from kubette.component_base.cli.flags import format_duration
 from kubette.kubelet.cri.cri_client import POD_UID_LABEL, CriClient, CriError
 from kubette.kubelet.measures import Measures
 from kubette.stdx.clock import Clock
@@ -21,6 +23,7 @@ _STREAM_FAILED = "failed to receive streaming container event"
 RELIST_S = 1.0
 EVENTED_RELIST_S = 300.0
 UNHEALTHY_AFTER_S = 180.0  # upstream's relistThreshold
+_PING_S = 10.0
 
 
 class Pleg:
@@ -43,17 +46,19 @@ class Pleg:
         self._changed = changed
         self._measures = measures
         self._seen: dict[str, tuple[tuple[str, int], ...]] = {}
-        self._relisted_at: float | None = None
+        self._active_at: float | None = None
         self._streaming = False
         self._has_events = True  # until the runtime says that it has no events (containerd before 1.7)
 
     def healthy(self) -> str:
         """Return why the node is not ready, in upstream's words, or an empty string if the PLEG is healthy."""
-        if self._relisted_at is None:
+        if self._active_at is None:
             return "pleg has yet to be successful"
-        elapsed = self._clock.monotonic() - self._relisted_at
-        limit = EVENTED_RELIST_S + UNHEALTHY_AFTER_S if self._streaming else UNHEALTHY_AFTER_S
-        return f"pleg was last seen active {elapsed:.0f}s ago; threshold is {limit:.0f}s" if elapsed > limit else ""
+        elapsed = self._clock.monotonic() - self._active_at
+        if elapsed <= UNHEALTHY_AFTER_S:
+            return ""
+        threshold = format_duration(UNHEALTHY_AFTER_S)
+        return f"pleg was last seen active {format_duration(elapsed)} ago; threshold is {threshold}"
 
     async def relist(self) -> None:
         """Compare the runtime's current state with that of the last relist."""
@@ -67,7 +72,7 @@ class Pleg:
         present = {uid: tuple(sorted(items)) for uid, items in seen.items() if uid}
         before = self._seen
         self._seen = present
-        self._relisted_at = self._clock.monotonic()
+        self._active_at = self._clock.monotonic()
         if self._measures is not None:
             self._measures.relisted(began)
         for uid in sorted(before.keys() | present.keys()):
@@ -99,6 +104,7 @@ class Pleg:
         async with Scope() as scope:
             self._streaming = True
             scope.start(self._relist_now_and_then())
+            scope.start(self._ping())
             if self._stream is not None:
                 self._stream.connections.inc()
             async for event in self._cri.events():
@@ -109,6 +115,14 @@ class Pleg:
                     self._changed(uid)
                 else:
                     await self.relist()
+
+    async def _ping(self) -> None:
+        while True:
+            await asyncio.sleep(_PING_S)
+            # The node agent logs that the runtime does not respond.
+            with contextlib.suppress(CriError):
+                await self._cri.version()
+                self._active_at = self._clock.monotonic()
 
     async def _relist_now_and_then(self) -> None:
         # The second list covers what happened between the first one and the beginning of the stream.

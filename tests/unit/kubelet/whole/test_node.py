@@ -5,6 +5,7 @@ import base64
 import contextlib
 import dataclasses
 import json
+import re
 import time
 from pathlib import Path
 
@@ -97,6 +98,24 @@ def test_a_node_stays_ready_for_half_a_minute_without_its_runtime(node):
     node.runtime.pod_cidr = ""
     node.advance(1)
     assert readiness(node) == READY
+
+
+@pytest.mark.more
+def test_the_pleg_is_unhealthy_three_minutes_after_the_runtimes_last_response(bare):
+    bare.start(nodeStatusUpdateFrequency="30s")
+    bare.advance(255)
+    bare.runtime.failures = dict.fromkeys(["Version", "Status", "ListPodSandbox"], ("UNAVAILABLE", "down"))
+    bare.advance(170)
+    assert readiness(bare) == "False KubeletNotReady container runtime is down"
+    bare.advance(40)
+    assert re.search(r"pleg was last seen active 3m[\d.]+s ago; threshold is 3m0s", readiness(bare))
+
+
+@pytest.mark.more
+def test_a_node_that_was_given_up_records_that_it_is_ready_again(node):
+    node.patch("Node", "n1/status", status={"conditions": [{"type": "Ready", "status": "Unknown"}]})
+    node.advance(10)
+    assert node.events("n1", reason="NodeReady", count=2)
 
 
 def test_a_new_kubelet_updates_its_node_and_keeps_what_others_have_added(node):
