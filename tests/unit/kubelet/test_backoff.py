@@ -21,6 +21,13 @@ def test_back_off_doubles_to_five_minutes_and_forgets_after_ten() -> None:
     assert backoff.delay_s("web") == 10
 
 
+def test_a_low_maximum_does_not_make_the_back_off_forget_sooner() -> None:
+    backoff = KeyedBackoff(1, 60)
+    backoff.next("web", 0)
+    backoff.next("web", 599)
+    assert backoff.delay_s("web") == 2
+
+
 def test_back_off_counts_from_the_failure() -> None:
     backoff = KeyedBackoff()
     backoff.next("web", 101.0)

@@ -1,4 +1,4 @@
-"""Pure: a back-off by key doubles from 10 s to 5 min, and resets after twice that (client-go's flowcontrol)."""
+"""Pure: a back-off by key doubles from 10 s to 5 min, and resets after 10 min (client-go's flowcontrol)."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -9,6 +9,7 @@ from kubette.stdx import derived
 INITIAL_S = 10.0
 MAX_S = 300.0
 REDUCED = (1.0, 60.0)  # the initial and maximum delay with ReduceDefaultCrashLoopBackOffDecay
+_RESET_S = 600.0  # A lower maximum does not shorten this.
 
 
 @dataclass(slots=True)
@@ -37,7 +38,7 @@ class KeyedBackoff:
 
     def _is_over(self, entry: _Entry, now: float) -> bool:
         """Return whether the last failure is so old that the back-off resets. Upstream collects such entries."""
-        return now - entry.updated_at > 2 * self._max_s
+        return now - entry.updated_at > _RESET_S
 
     def next(self, key: str, now: float) -> None:
         """Count a failure."""
