@@ -107,3 +107,20 @@ def test_pods_are_ranked_by_request_priority_and_use(resource: str, order: list[
 def test_a_percentage_is_shown_as_an_amount_and_inodes_name_no_container() -> None:
     text = eviction.message(eviction.Threshold("nodefs.inodesFree", "5%"), 1024, pod(), {"web": 7}, 30_001)
     assert text == "The node was low on resource: inodes. Threshold quantity: 1500, available: 1024. "
+
+
+@pytest.mark.parametrize(("amount", "words"), [("-1Gi", "negative"), ("0%", "must be positive"), ("x%", "syntax")])
+def test_a_minimum_reclaim_is_validated(amount: str, words: str) -> None:
+    with pytest.raises(ValueError, match=words):
+        eviction.parse_thresholds({}, {}, {}, {"pid.available": amount})
+
+
+def test_the_event_names_a_pod_that_has_a_memory_request_of_its_own() -> None:
+    found = eviction.annotations(pod(resources={"requests": {"memory": "1Mi"}}), "memory", {"web": 2 * MIB})
+    assert (found["offending_pod"], found["offending_pod_usage"]) == ("web", "2Mi")
+
+
+def test_a_sidecar_may_exceed_its_storage_limit_while_the_pod_keeps_its_total() -> None:
+    limited = {"resources": {"limits": {"ephemeral-storage": "2Mi"}}}
+    a_pod = pod(container("web", **limited), init=[container("proxy", restartPolicy="Always", **limited)])
+    assert local_storage.exceeded(a_pod, {}, {"proxy": 3 * MIB}) == ("", "")

@@ -91,6 +91,8 @@ def parse_thresholds(
     """Combine the configuration's four tables into thresholds. Raises ValueError in upstream's words."""
     for signal in (*soft, *grace_periods, *reclaims):
         _check_signal(signal)
+    for signal, amount in reclaims.items():
+        _check_reclaim(signal, amount)
     found = [
         Threshold(signal, limit, None, reclaims.get(signal, ""))
         for signal, limit in hard.items()
@@ -115,15 +117,27 @@ def _check_signal(signal: str) -> None:
         raise ValueError(f"unsupported eviction signal {signal}")
 
 
+def _percentage(text: str) -> float:
+    if not re.fullmatch(r"[-+]?(\d+(\.\d*)?|\.\d+)([eE][-+]?\d+)?%", text, re.ASCII):
+        raise ValueError(f'strconv.ParseFloat: parsing "{text[:-1]}": invalid syntax')
+    return float(text[:-1])
+
+
+def _check_reclaim(signal: str, amount: str) -> None:
+    if amount.endswith("%"):
+        if _percentage(amount) <= 0:
+            raise ValueError(f"eviction percentage minimum reclaim {signal} must be positive: {amount}")
+    elif quantity.parse(amount).value < 0:
+        raise ValueError(f"negative eviction minimum reclaim specified for {signal}")
+
+
 def _checked(signal: str, limit: str) -> bool:
     """Validate a threshold and return whether it is enabled. 0% and 100% disable it. Raises ValueError."""
     _check_signal(signal)
     if limit in ("0%", "100%"):
         return False
     if limit.endswith("%"):
-        if not re.fullmatch(r"[-+]?(\d+(\.\d*)?|\.\d+)([eE][-+]?\d+)?%", limit, re.ASCII):
-            raise ValueError(f'strconv.ParseFloat: parsing "{limit[:-1]}": invalid syntax')
-        share = float(limit[:-1])
+        share = _percentage(limit)
         if share < 0:
             raise ValueError(f"eviction percentage threshold {signal} must be >= 0%: {limit}")
         if share > 100:
@@ -218,11 +232,15 @@ def message(threshold: Threshold, available: int, pod: k8s.Pod, usage: Mapping[s
 def annotations(pod: k8s.Pod, resource: str, usage: Mapping[str, int]) -> dict[str, str]:
     """Return the annotations of the Evicted event."""
     names = [container["name"] for container in _offenders(pod, resource, usage)]
-    return {
+    found = {
         "offending_containers": ",".join(names),
         "offending_containers_usage": ",".join(_binary(usage[name]) for name in names),
         "starved_resource": resource,
     }
+    if resource == "memory" and _request(pod["spec"], resource) != "0":
+        found["offending_pod"] = pod_spec.name(pod)
+        found["offending_pod_usage"] = _binary(sum(usage.values()))
+    return found
 
 
 def _offenders(pod: k8s.Pod, resource: str, usage: Mapping[str, int]) -> list[k8s.Container]:

@@ -36,7 +36,8 @@ def exceeded(pod: k8s.Pod, volumes: Mapping[str, int], containers: Mapping[str, 
                 f"{quantity.of(total, quantity.BINARY_SI)}. "
             ),
         )
-    for container in pod_spec.all_containers(pod):
+    # The limit of a sidecar counts only towards the pod's total.
+    for container in pod_spec.containers(pod):
         limit = _limit(container)
         if limit and containers.get(container["name"], 0) > quantity.parse(limit).value:
             return (
