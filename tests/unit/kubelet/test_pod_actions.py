@@ -182,3 +182,25 @@ def test_an_init_container_in_an_unknown_state_is_killed_before_it_runs_again():
         )
     never = pod(init=[sidecar("proxy"), container("init")], policy="Never")
     assert plan(never, state) == PodActions(kill_pod=True, sandbox_id="s0")
+
+
+def test_init_containers_that_the_runtime_has_lost_do_not_run_again_if_a_later_one_has_begun() -> None:
+    a_pod = pod(init=[container("one"), container("two"), container("three")])
+    assert plan(a_pod, runtime(ran("two"))).start_init == []
+    assert plan(a_pod, runtime(ran("two", EXITED))).start_init == ["three"]
+
+
+def test_a_crashed_container_waits_for_its_crashed_sidecar() -> None:
+    actions = plan(pod(init=[sidecar("proxy")]), runtime(ran("proxy", EXITED, 1), ran("web", EXITED, 1)))
+    assert (actions.start_init, actions.start) == (["proxy"], [])
+
+
+def test_a_sidecar_that_is_replaced_has_still_started() -> None:
+    actions = plan(pod(init=[sidecar("proxy")]), runtime(ran("proxy")), liveness={"proxy-0": Result.FAILURE})
+    assert (actions.start_init, actions.start) == (["proxy"], ["web"])
+
+
+def test_only_the_pods_restart_policy_decides_whether_a_lost_sandbox_is_replaced() -> None:
+    lost = runtime(ran("web", EXITED, 1), ready=False)
+    assert not plan(pod(container("web", restartPolicy="Always"), policy="Never"), lost).create_sandbox
+    assert plan(pod(container("web", restartPolicy="Never")), lost).start == ["web"]

@@ -31,7 +31,7 @@ from kubette.kubelet.containers.images import ImageInfo, ImageManager
 from kubette.kubelet.containers.runtime_classes import RuntimeClassError
 from kubette.kubelet.cri.cri_client import CriClient, CriError
 from kubette.kubelet.cri.runtime_state import Container, ContainerState, PodRuntime
-from kubette.kubelet.decisions import environment
+from kubette.kubelet.decisions import _restart_pace, environment
 from kubette.kubelet.decisions.pod_actions import Kill, PodActions
 from kubette.kubelet.measures import Measures
 from kubette.kubelet.pods import pod_spec
@@ -125,6 +125,8 @@ class PodRunner:
                     pod, NORMAL, "SandboxChanged", "Pod sandbox changed, it will be killed and re-created."
                 )
             await self.kill(pod, runtime, None)
+            if actions.create_sandbox:
+                await self._remove_init_containers(pod, runtime)
         elif actions.restart_all:
             return await self._restart_all(pod, runtime, actions.restart_all)
         else:
@@ -214,19 +216,27 @@ class PodRunner:
                     break
         return min(retries, default=None)
 
+    async def _remove_init_containers(self, pod: k8s.Pod, runtime: PodRuntime) -> None:
+        """Remove the init containers of a lost sandbox with their logs, because they all run again."""
+        names = {container["name"] for container in pod_spec.init_containers(pod)}
+        for container in runtime.containers:
+            if container.name in names:
+                await self.remove_container(container)
+
     async def _restart_all(self, pod: k8s.Pod, runtime: PodRuntime, name: str) -> float:
-        """Remove all containers, so that the pod starts over in the same sandbox. Repeated restarts back off."""
-        container = pod_spec.find_container(pod, name)
-        assert container is not None, "a plan names a container of the pod"
-        try:
-            self._check_backoff(pod, container, runtime)
-        except StartError as error:
-            self.waiting.setdefault(pod_spec.uid(pod), {})[name] = (error.reason, error.message)
-            return error.retry_after_s or 0.0
+        """Remove all but the ephemeral containers, so that the pod starts over in the same sandbox."""
+        exited = runtime.latest(name)
+        assert exited is not None, "a plan names a container that has exited"
+        if delay_s := _restart_pace.delay_s(exited, self._clock.wall()):
+            return delay_s
+        spared = {container["name"] for container in pod_spec.ephemeral_containers(pod)}
+        running = [one for one in runtime.running() if one.name not in spared]
         # Without a grace period: no preStop hook runs, and sidecars do not wait.
-        await tasks.together(self._stopper.stop(pod, Kill(one, "killing"), 0) for one in runtime.running())
+        await tasks.together(self._stopper.stop(pod, Kill(one, "killing"), 0) for one in running)
+        doomed = [one for one in runtime.containers if one.name not in spared]
         newest: dict[str, str] = {}
-        for one in runtime.containers:
+        # The container that caused the restart goes last, so that a new kubelet would finish the work.
+        for one in sorted(doomed, key=lambda one: one.name == name):
             newest.setdefault(one.name, one.log_path)
             await self._ignore_missing(self._cri.remove_container(one.id), "Failed to remove container")
             if one.log_path and one.log_path != newest[one.name]:

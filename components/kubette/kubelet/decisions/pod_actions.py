@@ -161,20 +161,16 @@ def stopped_before(pod: k8s.Pod, name: str) -> set[str]:
 
 
 def _plan_new_sandbox(pod: k8s.Pod, runtime: PodRuntime, actions: PodActions) -> None:
-    if actions.attempt != 0 and runtime.containers and not any(_may_restart(pod, c) for c in pod_spec.containers(pod)):
-        # The pod has run and may not restart, so the loss of its sandbox ends it.
+    if actions.attempt != 0 and runtime.containers and pod_spec.restart_policy(pod) == "Never":
+        # The pod has run and may not restart, so it gets no other sandbox. Its containers' own policies do not count.
         actions.create_sandbox = False
         return
     to_start = []
     for container in pod_spec.containers(pod):
         latest = runtime.latest(container["name"])
-        if (
-            latest is not None
-            and latest.state is ContainerState.EXITED
-            and not pod_spec.container_wants_restart(pod, container, latest.exit_code)
-        ):
-            continue
-        to_start.append(container["name"])
+        has_succeeded = latest is not None and latest.state is ContainerState.EXITED and latest.exit_code == 0
+        if not (has_succeeded and _restart_policy(pod, container) == "OnFailure"):
+            to_start.append(container["name"])
     if not to_start:
         actions.create_sandbox = False
         return
@@ -192,40 +188,60 @@ def _plan_init(pod: k8s.Pod, runtime: PodRuntime, probes: ProbeResults, actions:
     for each in runtime.containers:
         if not actions.sandbox_id or each.sandbox_id in ("", actions.sandbox_id):
             latest_in_sandbox.setdefault(each.name, each)
-    # The garbage collector may have removed the init containers. A regular container proves that they have run.
-    initialized = any(container["name"] in latest_in_sandbox for container in pod_spec.containers(pod))
     init = pod_spec.init_containers(pod)
-    for index, container in enumerate(init):
-        name = container["name"]
-        latest = latest_in_sandbox.get(name)
-        if pod_spec.is_sidecar(container):
-            # A sidecar holds back what follows it only the first time. Later it restarts beside them.
-            is_passed = initialized or any(later["name"] in latest_in_sandbox for later in init[index + 1 :])
-            if not _plan_sidecar(container, latest, probes, actions) and not is_passed:
-                return False
-            continue
-        if initialized:
-            continue
-        if latest is None or latest.state in (ContainerState.CREATED, ContainerState.UNKNOWN):
-            if latest is not None and latest.state is ContainerState.UNKNOWN:
-                if not _may_restart(pod, container):
-                    actions.kill_pod = True
-                    actions.start_init.clear()
-                    return False
-                actions.kill.append(Kill(latest, f"Init container is {_UNKNOWN}"))
-            actions.start_init.append(name)
-            return False
-        if latest.state is ContainerState.RUNNING:
-            return False
-        if latest.exit_code != 0:
-            if pod_spec.container_wants_restart(pod, container, latest.exit_code):
-                actions.start_init.append(name)
-            else:
-                # An init container that has failed for good fails the whole pod.
-                actions.kill_pod = True
-                actions.start_init.clear()
-            return False
-    return True
+    current = _current_init(pod, latest_in_sandbox)
+    # A sidecar that has been passed restarts beside what follows it.
+    for sidecar in filter(pod_spec.is_sidecar, init[:current]):
+        _plan_sidecar(sidecar, latest_in_sandbox.get(sidecar["name"]), probes, actions)
+    if current == len(init):
+        return True
+    container = init[current]
+    latest = latest_in_sandbox.get(container["name"])
+    if pod_spec.is_sidecar(container):
+        is_done = _plan_sidecar(container, latest, probes, actions)
+    else:
+        is_done = _plan_init_container(pod, container, latest, actions)
+    if is_done and current + 1 < len(init):
+        actions.start_init.append(init[current + 1]["name"])
+        return False
+    return is_done
+
+
+def _current_init(pod: k8s.Pod, latest_by_name: Mapping[str, Container]) -> int:
+    """Return the index of the init container that the pod has reached, or their number if it is past them all.
+
+    The last one that the runtime knows counts, because earlier ones may have been removed. A regular container proves
+    that all have run only while it is alive. So if all of them have exited, they wait for the last sidecar again.
+    """
+    init = pod_spec.init_containers(pod)
+    for container in pod_spec.containers(pod):
+        latest = latest_by_name.get(container["name"])
+        if latest is not None and latest.state in (ContainerState.CREATED, ContainerState.RUNNING):
+            return len(init)
+    return max((index for index, container in enumerate(init) if container["name"] in latest_by_name), default=0)
+
+
+def _plan_init_container(pod: k8s.Pod, container: k8s.Container, latest: Container | None, actions: PodActions) -> bool:
+    """Plan an init container that is not a sidecar, and return whether it has succeeded."""
+    if latest is None or latest.state is ContainerState.CREATED:
+        may_start = True
+    elif latest.state is ContainerState.RUNNING:
+        return False
+    elif latest.state is ContainerState.UNKNOWN:
+        may_start = _restart_policy(pod, container) != "Never"
+        if may_start:
+            actions.kill.append(Kill(latest, f"Init container is {_UNKNOWN}"))
+    elif latest.exit_code == 0:
+        return True
+    else:
+        may_start = pod_spec.container_wants_restart(pod, container, latest.exit_code)
+    if may_start:
+        actions.start_init.append(container["name"])
+    else:
+        # An init container that has failed for good fails the whole pod.
+        actions.kill_pod = True
+        actions.start_init.clear()
+    return False
 
 
 def _plan_sidecar(
@@ -238,11 +254,14 @@ def _plan_sidecar(
             actions.kill.append(Kill(latest, f"Init container is {_UNKNOWN}"))
         actions.start_init.append(name)
         return False
+    startup = probes.startup.get(latest.id, Result.UNKNOWN) if container.get("startupProbe") else Result.SUCCESS
+    if startup is Result.UNKNOWN:
+        # Not even a new image replaces a sidecar whose startup probe is undecided.
+        return False
     if kill := _reason_to_kill("Init container", container, latest, probes):
         actions.kill.append(Kill(latest, *kill))
         actions.start_init.append(name)
-        return False
-    return not container.get("startupProbe") or probes.startup.get(latest.id) is Result.SUCCESS
+    return startup is Result.SUCCESS
 
 
 def _reason_to_kill(
@@ -258,12 +277,8 @@ def _reason_to_kill(
     return None
 
 
-def _may_restart(pod: k8s.Pod, container: k8s.Container) -> bool:
-    """Return whether any exit code can cause the container to restart."""
-    return (
-        bool(container.get("restartPolicyRules"))
-        or (container.get("restartPolicy") or pod_spec.restart_policy(pod)) != "Never"
-    )
+def _restart_policy(pod: k8s.Pod, container: k8s.Container) -> str:
+    return container.get("restartPolicy") or pod_spec.restart_policy(pod)
 
 
 def _plan_containers(pod: k8s.Pod, runtime: PodRuntime, probes: ProbeResults, actions: PodActions) -> None:
@@ -284,7 +299,7 @@ def _plan_containers(pod: k8s.Pod, runtime: PodRuntime, probes: ProbeResults, ac
             continue
         changed = why[1] == ""  # Only a failed probe has a reason.
         # Restart rules need an exit code, which a running container does not have.
-        if changed or (container.get("restartPolicy") or pod_spec.restart_policy(pod)) != "Never":
+        if changed or _restart_policy(pod, container) != "Never":
             actions.start.append(name)
             actions.kill.append(Kill(latest, f"{why[0]}, will be restarted", why[1]))
         else:

@@ -10,7 +10,7 @@ from kubette.apimachinery.objects import Object
 from kubette.kubelet.containers import event_texts
 from kubette.kubelet.containers.backoff import KeyedBackoff, restart_delay_s
 from kubette.kubelet.cri.runtime_state import Container, ContainerState, PodRuntime, Sandbox
-from kubette.kubelet.decisions import pod_actions
+from kubette.kubelet.decisions import _deadline, _restart_pace, pod_actions
 from kubette.kubelet.decisions.probe_state import Kind, ProbeState, Result
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.status import container_statuses, pod_status
@@ -19,7 +19,6 @@ from kubette.stdx.mappings import get_in
 
 JOB_RUNS_S = 1.0  # unless it is told otherwise; other pods run for ever
 _KILLED = 137
-_PAST_DEADLINE = ("DeadlineExceeded", "Pod was active on the node longer than the specified deadline")
 
 
 class Event(NamedTuple):
@@ -78,7 +77,7 @@ class Book:
             is_over = bool(is_started) and self._run(pod, settings, inputs.release)
         ready = {one: result is Result.SUCCESS for one, result in self._results(Kind.READINESS).items()}
         started = {one: result is Result.SUCCESS for one, result in self._results(Kind.STARTUP).items()}
-        reason = _PAST_DEADLINE if is_late else None
+        reason = _deadline.EXCEEDED if is_late else None
         inputs = dataclasses.replace(
             inputs, waiting=self._waiting, ready=ready, started=started, is_terminal=is_over, terminated_reason=reason
         )
@@ -106,7 +105,7 @@ class Book:
                 self._set_sandbox(pod, is_ready=True)
             elif actions.kill_pod:
                 return self._stop(pod, 0)
-            elif actions.restart_all and not self._backs_off(pod, actions.restart_all):
+            elif actions.restart_all and self._may_restart_all(actions.restart_all):
                 self._runtime = dataclasses.replace(before, containers=())
                 self._probes = {}
             for name in (*actions.start_ephemeral, *actions.start_init, *actions.start):
@@ -165,6 +164,11 @@ class Book:
                 Event("Normal", "Created", event_texts.created(release, name), name),
                 Event("Normal", "Started", event_texts.started(release, name), name),
             ]
+
+    def _may_restart_all(self, name: str) -> bool:
+        exited = self._runtime.latest(name)
+        assert exited is not None, "a plan names a container that has exited"
+        return self._has_come(self._now + _restart_pace.delay_s(exited, self._now))
 
     def _backs_off(self, pod: k8s.Pod, name: str) -> bool:
         if self._has_come(self._now + restart_delay_s(self._backoff, name, self._runtime.attempts(name), self._now)):

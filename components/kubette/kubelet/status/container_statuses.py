@@ -86,8 +86,13 @@ def container_statuses(pod: k8s.Pod, group: Group, runtime: PodRuntime, inputs: 
     for spec in specs:
         attempts = runtime.attempts(spec["name"])
         old = shown.get(spec["name"])
-        status = _from_runtime(attempts, old, inputs) if attempts else _without_runtime(pod, spec, group, old, runtime)
-        _apply_waiting(pod, spec, status, runtime, inputs)
+        if attempts:
+            status = _from_runtime(attempts, old or {}, inputs)
+        else:
+            status = _without_runtime(pod, spec, group, old, runtime)
+        has_completed = bool(attempts) and get_in(status, "state", "terminated", "exitCode") == 0
+        if not (group is Group.INIT and has_completed):
+            _apply_waiting(pod, spec, status, runtime, inputs)
         if group is not Group.EPHEMERAL:
             _ready_and_started(spec, status, attempts, inputs, init=group is Group.INIT)
         if inputs.release >= (1, 31) and (mounts := _volume_mounts(spec, inputs)):
@@ -109,34 +114,51 @@ def _terminated(container: Container) -> k8s.ContainerState:
     return {"terminated": state}
 
 
-def _from_runtime(attempts: list[Container], old: Status | None, inputs: Inputs) -> Status:
+def _state(container: Container, old: Status) -> k8s.ContainerState:
+    if container.state is ContainerState.RUNNING:
+        return {"running": {"startedAt": timestamps.format_time(container.started_at)}}
+    if container.state is ContainerState.EXITED:
+        return _terminated(container)
+    if container.state is ContainerState.UNKNOWN and get_in(old, "state", "running"):
+        return {"terminated": unknown_end()}
+    return {"waiting": {}}
+
+
+def _last_state(attempts: list[Container], old: Status, release: tuple[int, int]) -> k8s.ContainerState:
+    if len(attempts) > 1:
+        return _state(attempts[1], old)
+    if old.get("containerID") == RUNTIME_PREFIX + attempts[0].id:
+        return old.get("lastState") or {}
+    # The runtime has lost the previous attempt. Only since 1.36 does the status keep what it reported about it.
+    if release < (1, 36):
+        return {}
+    return old["state"] if get_in(old, "state", "terminated") else old.get("lastState") or {}
+
+
+def _restart_count(latest: Container, old: Status, release: tuple[int, int]) -> int:
+    reported = old.get("restartCount", 0)
+    if latest.state is ContainerState.UNKNOWN and get_in(old, "state", "running"):
+        return reported + 1
+    if release < (1, 36):
+        return latest.restart_count
+    # The runtime counts from 0 again when a container was removed together with its logs.
+    if latest.state is ContainerState.RUNNING and get_in(old, "state", "terminated"):
+        return max(latest.restart_count, reported + 1)
+    return max(latest.restart_count, reported)
+
+
+def _from_runtime(attempts: list[Container], old: Status, inputs: Inputs) -> Status:
     latest = attempts[0]
     status: Status = {
         "name": latest.name,
-        "state": {"waiting": {}},
-        "lastState": {},
+        "state": _state(latest, old),
+        "lastState": _last_state(attempts, old, inputs.release),
         "ready": False,
-        "restartCount": latest.restart_count,
+        "restartCount": _restart_count(latest, old, inputs.release),
         "image": latest.image,
         "imageID": latest.image_id,
         "containerID": RUNTIME_PREFIX + latest.id,
     }
-    old_state = (old or {}).get("state") or {}
-    old_last = (old or {}).get("lastState") or {}
-    if latest.state is ContainerState.RUNNING:
-        status["state"] = {"running": {"startedAt": timestamps.format_time(latest.started_at)}}
-    elif latest.state is ContainerState.EXITED:
-        status["state"] = _terminated(latest)
-    elif latest.state is ContainerState.UNKNOWN and old_state.get("running"):
-        status["state"] = {"terminated": unknown_end()}
-        status["restartCount"] = (old or {}).get("restartCount", 0) + 1
-    if len(attempts) > 1 and attempts[1].state is ContainerState.EXITED:
-        status["lastState"] = _terminated(attempts[1])
-    elif old_state.get("terminated") and (old or {}).get("containerID") != status["containerID"]:
-        # The runtime no longer has the previous attempt, so keep what was reported about it.
-        status["lastState"] = old_state
-    elif old_last.get("terminated"):
-        status["lastState"] = old_last
     if latest.uid is not None and inputs.release >= (1, 33):
         status["user"] = {
             "linux": {"uid": latest.uid, "gid": latest.gid or 0, "supplementalGroups": list(latest.groups)}

@@ -186,6 +186,7 @@ def test_a_lost_sandbox_is_replaced_although_the_runtime_has_no_events(bare):
     sandbox["status"].state = api_pb2.SANDBOX_NOTREADY
     bare.advance(1)
     assert bare.runtime.running() == ["init"]
+    assert [one.name for one in bare.directory.glob("log/pods/*/init/*")] == ["1.log"]
     assert "SandboxChanged: Pod sandbox changed, it will be killed and re-created." in bare.events()
     bare.exit(0, "init")
     bare.advance(1)
@@ -202,6 +203,7 @@ def test_a_rule_restarts_all_containers_in_the_same_sandbox(node):
     other = container("other", lifecycle={"preStop": command("never")})
     node.create(pod(main, other, initContainers=[container("init", args=["exit", "0"])], restartPolicy="Never"))
     node.runtime.history()
+    node.advance(1)
     node.exit(42)
     assert node.runtime.history() == ["0s other: stop within 2s", "0s init: start", "0s main: start", "0s other: start"]
     for entry in node.status()["containerStatuses"]:
@@ -209,7 +211,7 @@ def test_a_rule_restarts_all_containers_in_the_same_sandbox(node):
     assert node.conditions()["AllContainersRestarting"] == "False"
     node.exit(42)
     assert node.conditions()["AllContainersRestarting"].startswith("True RestartAllContainersStarted")
-    node.advance(10)
+    node.advance(1)
     assert node.runtime.running() == ["main", "other"]
     assert len(node.runtime.sandboxes) == 1
     node.exit(1)
@@ -281,7 +283,8 @@ def test_a_new_kubelet_replaces_unstarted_unknown_and_vanished_containers(node):
     assert node.runtime.running() == names
     assert created.id not in node.runtime.containers
     entries = node.status()["containerStatuses"]
-    assert [one["restartCount"] for one in entries] == [1, 1, 1]
+    # Upstream counts both the unknown end and the next start.
+    assert [one["restartCount"] for one in entries] == [1, 2, 1]
     assert [one["lastState"]["terminated"]["reason"] for one in entries[1:]] == ["ContainerStatusUnknown"] * 2
 
 
