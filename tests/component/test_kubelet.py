@@ -497,7 +497,7 @@ def test_a_deletion_does_not_interrupt_the_start_of_a_container(node: Node) -> N
 
 
 def test_a_pod_whose_sandbox_stopped_runs_again_although_the_clock_was_set_back(node: Node) -> None:
-    probe = {"exec": {"command": ["true"]}, "initialDelaySeconds": 1}
+    probe = {"exec": {"command": ["true"]}, "initialDelaySeconds": 1, "periodSeconds": 1}
     node.create(
         pod("early", "exec sleep 1000", annotations={"fake/clock-ahead": "7200"}, container={"readinessProbe": probe})
     )
@@ -598,7 +598,7 @@ def test_probes_and_hooks_of_a_host_network_pod_ask_the_nodes_address(node: Node
 
 
 def test_a_startup_probe_that_is_refused_counts_only_after_the_first_second(node: Node) -> None:
-    probe = {"tcpSocket": {"port": free_port()}, "periodSeconds": 600, "failureThreshold": 2}
+    probe = {"tcpSocket": {"port": free_port()}, "periodSeconds": 1, "failureThreshold": 600}
     created_at = time.monotonic()
     node.create(pod("deaf", "exec sleep 1000", hostNetwork=True, container={"startupProbe": probe}))
     [failure] = eventually(lambda: node.events("deaf", "Unhealthy"))

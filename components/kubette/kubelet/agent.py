@@ -21,7 +21,8 @@ from kubette.kubelet.containers.pod_resizer import PodResizer
 from kubette.kubelet.containers.pod_runner import PodRunner
 from kubette.kubelet.cri.cri_client import CriClient, CriError
 from kubette.kubelet.cri.runtime_state import PodRuntime
-from kubette.kubelet.decisions import admission, eviction, pod_actions, preemption, resize
+from kubette.kubelet.decisions import _deadline, _reported_results, admission, eviction, pod_actions, preemption, resize
+from kubette.kubelet.decisions.probe_state import Kind
 from kubette.kubelet.devices.manager import DeviceManager
 from kubette.kubelet.measures import Measures
 from kubette.kubelet.node import admitter
@@ -320,15 +321,10 @@ class Agent:
     def _inputs_of(self, pod: k8s.Pod, termination: Termination, *, is_terminal: bool) -> container_statuses.Inputs:
         uid = pod_spec.uid(pod)
         ready, started = self.prober.readiness(uid)
-        # After a restart of the kubelet a container stays as ready as it was until its first probe says otherwise.
-        status = pod.get("status") or {}
-        for entry in [*(status.get("containerStatuses") or []), *(status.get("initContainerStatuses") or [])]:
-            container_id = str(entry.get("containerID", "")).removeprefix(container_statuses.RUNTIME_PREFIX)
-            spec = pod_spec.find_container(pod, entry["name"]) or {}
-            if container_id and spec.get("readinessProbe"):
-                ready.setdefault(container_id, bool(entry.get("ready")))
-            if container_id and spec.get("startupProbe"):
-                started.setdefault(container_id, bool(entry.get("started")))
+        # These stand in until the prober has seen the containers, as after a restart of the kubelet.
+        ready = dict.fromkeys(_reported_results.passed(pod, Kind.READINESS), True) | ready
+        started = dict.fromkeys(_reported_results.passed(pod, Kind.STARTUP), True) | started
+        reason = _deadline.EXCEEDED if _deadline.is_exceeded(pod, self._clock.wall()) else termination.reason
         allocation = None if is_terminal else self._allocations.get(uid)
         return container_statuses.Inputs(
             now=self._clock.wall(),

@@ -1,13 +1,15 @@
 """Probes of running containers (kubelet's prober): each probe has a task, and results are kept by container ID.
 
-A probe runs at once when its container has started and its initial delay is over, then once a period; a liveness probe
-gives a new container the first period, as upstream's ticker does: with a failure threshold of 1 the container would
-otherwise be killed before it could listen. While there is nothing to probe the task sleeps until it is poked.
+A probe runs on the ticks of its period, which count from the pod's first sync. A tick is skipped while the container
+does not run, or its initial delay is not over. A sync also triggers the readiness probes of unready containers, whose
+ticks then count from there. While there is nothing to probe, the task sleeps until it is poked.
 `changed(uid)` is called only when a result changes.
 """
 
 import asyncio
 import contextlib
+import math
+import random
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
@@ -17,6 +19,7 @@ from kubette.component_base.http.health_line import HealthLine
 from kubette.component_base.monitoring.metrics import Counter
 from kubette.kubelet.cri.cri_client import CriClient, CriError
 from kubette.kubelet.cri.runtime_state import Container, ContainerState, PodRuntime
+from kubette.kubelet.decisions import _reported_results
 from kubette.kubelet.decisions.pod_actions import ProbeResults
 from kubette.kubelet.decisions.probe_state import Kind, ProbeState, Result
 from kubette.kubelet.pods import pod_spec
@@ -32,14 +35,22 @@ log = logs.logger(__name__)
 ATTEMPTS_MAX = 3  # upstream's maxProbeRetries: for errors of the probing itself
 LISTEN_GRACE_S = 1.0  # the shortest period of a probe
 LISTEN_PAUSE_S = 0.05
+_ESTABLISHED_S = 10.0  # A container that started this shortly before the kubelet is probed like a new one.
 
 
-def _is_premature(kind: Kind, outcome: handlers.Outcome, running_s: float) -> bool:
-    """Return whether a startup probe came before a new container could listen. Such a probe does not count.
+def _begins_at_once(kind: Kind, spec: k8s.Probe) -> bool:
+    """Return whether this is a startup probe of every second, as the control plane's and CoreDNS's are.
 
-    Upstream's first probe comes at any moment of the first period, so it could just as well have come later.
+    Upstream's first tick may come at any moment of the container's first second. We take the earliest moment at which
+    the container listens, so that a cluster starts quickly.
     """
-    return kind is Kind.STARTUP and running_s < LISTEN_GRACE_S and outcome.message.endswith("connection refused")
+    return kind is Kind.STARTUP and spec.get("periodSeconds") == 1
+
+
+def _is_premature(worker: "_Worker", outcome: handlers.Outcome, running_s: float) -> bool:
+    """Return whether a probe that began at once came before the container could listen. It then does not count."""
+    is_early = _begins_at_once(worker.kind, worker.spec) and running_s < LISTEN_GRACE_S
+    return is_early and outcome.message.endswith("connection refused")
 
 
 class Prober:
@@ -64,6 +75,7 @@ class Prober:
         self._changed = changed
         self._measures = ProbeMeasures(counter)
         self._node_ip = node_ip
+        self._started_at = clock.wall()
         self._workers: dict[tuple[str, str, Kind], _Worker] = {}
         self._tls = http_probe.unverified()
 
@@ -77,7 +89,7 @@ class Prober:
                 key = (pod_spec.uid(pod), container["name"], kind)
                 worker = self._workers.get(key)
                 if worker is None:
-                    worker = self._workers[key] = _Worker(kind, spec, pod, container)
+                    worker = self._workers[key] = _Worker(kind, spec, pod, container, self._clock.monotonic())
                     worker.task = self._scope.start(
                         self._run(key, worker), name=f"probe {pod_spec.key(pod)} {container['name']} {kind}"
                     )
@@ -136,60 +148,76 @@ class Prober:
         return {"workers": len(self._workers)}
 
     async def _run(self, key: tuple[str, str, Kind], worker: "_Worker") -> None:
-        uid, name, kind = key
+        uid, name, _ = key
         while True:
             worker.poked.clear()
             container = self._running(uid, name)
-            if container is None:
+            if container is not None and container.id != worker.container_id:
+                await self._begin(uid, worker, container)
+            elif container is None or not self._is_wanted(key, worker):
                 await worker.poked.wait()
-                continue
-            if container.id != worker.container_id or worker.state is None:
-                worker.container_id = container.id
-                worker.state = self._first_state(worker, container)
-                worker.seen_at = self._clock.monotonic()
-                self._changed(uid)
-            began = self._clock.monotonic()
-            # The start time alone would lie in the future after the node's clock was set back.
-            running_s = max(self._clock.wall() - container.started_at, began - worker.seen_at)
-            period_s = float(worker.spec.get("periodSeconds") or 10)
-            delay_s = float(worker.spec.get("initialDelaySeconds") or (period_s if kind is Kind.LIVENESS else 0))
-            if running_s < delay_s:
-                await asyncio.sleep(delay_s - running_s)
-                continue
-            if not worker.state.due(running_s, worker.spec) or not self._startup_done(uid, name, kind, container.id):
-                await worker.poked.wait()
-                continue
-            worker.is_triggered = False
-            await self._probe_once(uid, worker, container)
-            with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(began + period_s - self._clock.monotonic()):
-                    await self._wait_interrupted(uid, worker)
+                worker.skip_ticks(self._clock.monotonic())
+            elif await self._wait_turn(worker) and self._is_past_delay(worker, container):
+                await self._probe_once(uid, worker, container)
 
-    async def _wait_interrupted(self, uid: str, worker: "_Worker") -> None:
-        """Wait for a trigger, or until the container no longer runs.
-
-        Its successor must not wait for the rest of the period.
-        """
-        while (container := self._running(uid, worker.container["name"])) and container.id == worker.container_id:
-            if worker.is_triggered and worker.state and worker.state.result is not Result.SUCCESS:
-                return
-            worker.poked.clear()
-            await worker.poked.wait()
+    async def _begin(self, uid: str, worker: "_Worker", container: Container) -> None:
+        """Start over with a container that the worker has not seen before."""
+        is_inherited = worker.state is None and container.started_at < self._started_at
+        is_kubelet_new = self._clock.wall() - self._started_at < worker.period_s
+        worker.state = self._first_state(worker, container)
+        worker.container_id = container.id
+        worker.seen_at = self._clock.monotonic()
+        self._changed(uid)
+        if is_inherited and is_kubelet_new and not pod_spec.is_static(worker.pod):
+            # As upstream, a new kubelet spreads its first probes over their period. Static pods do not wait, because
+            # kubeadm restarts the kubelet while a cluster starts.
+            await asyncio.sleep(random.random() * worker.period_s)
+            worker.tick_at = self._clock.monotonic()
+        elif worker.kind is Kind.READINESS or _begins_at_once(worker.kind, worker.spec):
+            worker.is_triggered = True
 
     def _first_state(self, worker: "_Worker", container: Container) -> ProbeState:
         """Return a probe's initial state.
 
-        Since 1.35, a container stays started or ready across a restart of the kubelet until a probe fails.
+        Since 1.35, a new kubelet takes over results from the pod's status.
         """
         state = ProbeState.begin(worker.kind, worker.spec)
-        flag = {Kind.READINESS: "ready", Kind.STARTUP: "started"}.get(worker.kind)
-        if flag is None or version.major_minor() < (1, 35):
-            return state
-        status = worker.pod.get("status") or {}
-        for entry in [*(status.get("containerStatuses") or ()), *(status.get("initContainerStatuses") or ())]:
-            if entry.get(flag) and str(entry.get("containerID")).endswith(f"//{container.id}"):
-                state.result = Result.SUCCESS
+        if worker.state is not None:
+            # The failures of the previous container still count towards the threshold.
+            state.last = worker.state.last
+            state.run = worker.state.run
+        is_established = container.started_at < self._started_at - _ESTABLISHED_S
+        is_assumed = _reported_results.is_assumed(worker.pod, worker.kind, container.id)
+        if is_established and is_assumed and version.major_minor() >= (1, 35):
+            state.result = Result.SUCCESS
         return state
+
+    def _is_wanted(self, key: tuple[str, str, Kind], worker: "_Worker") -> bool:
+        """Return whether the probe still matters, and does not have to wait for the startup probe."""
+        assert worker.state is not None, "the worker has seen its container"
+        return worker.state.due(math.inf, worker.spec) and self._startup_done(*key, worker.container_id)
+
+    def _is_past_delay(self, worker: "_Worker", container: Container) -> bool:
+        # The start time alone would lie in the future after the node's clock was set back.
+        running_s = max(self._clock.wall() - container.started_at, self._clock.monotonic() - worker.seen_at)
+        return running_s >= int(worker.spec.get("initialDelaySeconds") or 0)
+
+    async def _wait_turn(self, worker: "_Worker") -> bool:
+        """Wait for the next tick, unless the probe is triggered. Return False if the worker is poked first."""
+        assert worker.state is not None, "the worker has seen its container"
+        if worker.is_triggered and worker.state.result is not Result.SUCCESS:
+            worker.tick_at = self._clock.monotonic()
+        else:
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(worker.tick_at - self._clock.monotonic()):
+                    await worker.poked.wait()
+            # The container may have ended just as the tick came.
+            if worker.poked.is_set():
+                return False
+        worker.is_triggered = False
+        worker.tick_at += worker.period_s
+        worker.skip_ticks(self._clock.monotonic())
+        return True
 
     def _running(self, uid: str, name: str) -> Container | None:
         runtime = self._runtime_of(uid)
@@ -211,7 +239,7 @@ class Prober:
         async for _ in polling.Attempts(pause=LISTEN_PAUSE_S):
             began = self._clock.monotonic()
             outcome = await self._attempts(worker, container)
-            if outcome is None or not _is_premature(worker.kind, outcome, self._clock.monotonic() - worker.seen_at):
+            if outcome is None or not _is_premature(worker, outcome, self._clock.monotonic() - worker.seen_at):
                 break
         pod = worker.pod
         name = worker.container["name"]
@@ -294,6 +322,7 @@ class _Worker:
     spec: k8s.Probe
     pod: k8s.Pod
     container: k8s.Container
+    tick_at: float  # when the probe is due next
     container_id: str = ""
     seen_at: float = 0.0
     is_triggered: bool = False
@@ -301,3 +330,12 @@ class _Worker:
     poked: asyncio.Event = field(default_factory=asyncio.Event)
     line: HealthLine = field(default_factory=HealthLine)
     task: asyncio.Task[None] | None = None
+
+    @property
+    def period_s(self) -> float:
+        return float(self.spec.get("periodSeconds") or 10)
+
+    def skip_ticks(self, now: float) -> None:
+        """Drop the ticks that have passed, and keep the rhythm of those to come."""
+        if self.tick_at <= now:
+            self.tick_at += (1 + (now - self.tick_at) // self.period_s) * self.period_s

@@ -246,7 +246,7 @@ def test_an_ephemeral_container_joins_its_target_and_runs_once(node):
 
 
 def test_a_new_kubelet_keeps_its_pods_and_removes_those_deleted_meanwhile(node):
-    node.create(pod(container(readinessProbe=command("ready"), startupProbe=command("up"))))
+    node.create(pod(container(readinessProbe=command("ready"), startupProbe=command("up", periodSeconds=1))))
     node.create(pod(container("done", args=["exit", "0"]), name="done", restartPolicy="Never"))
     kept = leftovers(node)
     node.create(pod(container("orphan", lifecycle={"preStop": command("bye")}), name="orphan"))
@@ -261,8 +261,9 @@ def test_a_new_kubelet_keeps_its_pods_and_removes_those_deleted_meanwhile(node):
     assert node.runtime.history() == []
     node.refused = []
     node.launch()
-    assert sorted(node.runtime.history()) == ["0s main: ready", "0s orphan: bye", "0s orphan: stop within 2s"]
+    assert sorted(node.runtime.history()) == ["0s orphan: bye", "0s orphan: stop within 2s"]
     node.advance(11)
+    assert {step.partition(" ")[2] for step in node.runtime.history()} == {"main: ready"}
     assert [node.status(), node.status("done")] == before
     assert set(leftovers(node)) == set(kept)
 

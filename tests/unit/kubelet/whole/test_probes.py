@@ -41,13 +41,13 @@ def test_the_startup_probe_comes_first_and_a_failed_liveness_probe_restarts(node
         livenessProbe=command("alive", periodSeconds=4, failureThreshold=2, terminationGracePeriodSeconds=7),
     )
     uid = node.create(pod(main))
-    node.advance(3)
+    node.advance(3.5)
     assert node.status()["containerStatuses"][0].items() >= {"started": False, "ready": False}.items()
     del node.runtime.exit_codes["up"]
     node.advance(3)
     assert node.conditions()["Ready"] == "True"
-    node.advance(6)
-    steps = ["0s start", "2s up", "5s up", "5s alive", "9s alive", "9s stop within 7s", "9s start", "11s up"]
+    node.advance(9)
+    steps = ["0s start", "3s up", "6s up", "8s alive", "12s alive", "12s stop within 7s", "12s start", "15s up"]
     assert [one.replace("main: ", "") for one in node.runtime.history()] == steps
     assert node.warnings() == [f"Unhealthy: {kind} probe failed: out err" for kind in ("Startup", "Liveness")]
     series = f'prober_probe_total{{container="main",namespace="default",pod="web",pod_uid="{uid}",probe_type='
@@ -84,8 +84,8 @@ def test_a_sync_probes_only_the_unready_containers_of_its_pod_at_once(node):
     assert node.runtime.history() == ["0s main: false"]
 
 
-def test_a_refused_startup_probe_counts_only_after_the_first_second(node):
-    probe = {"tcpSocket": {"port": 80}, "failureThreshold": 1}
+def test_a_refused_startup_probe_of_every_second_counts_only_after_the_first_second(node):
+    probe = {"tcpSocket": {"port": 80}, "failureThreshold": 1, "periodSeconds": 1}
     node.create(pod(initContainers=[container("proxy", restartPolicy="Always", startupProbe=probe)]))
     node.advance(1.5)
     assert node.runtime.history() == ["0s proxy: start", "1s proxy: stop within 30s", "1s proxy: start"]
@@ -96,6 +96,48 @@ def test_a_refused_startup_probe_counts_only_after_the_first_second(node):
     assert node.runtime.running() == ["main", "proxy"]
 
 
+@pytest.mark.more
+def test_an_initial_delay_lasts_until_the_next_tick(node):
+    node.create(pod(container(readinessProbe=command("ready", initialDelaySeconds=2, periodSeconds=5))))
+    node.advance(4)
+    assert node.runtime.history() == ["0s main: start"]
+    node.advance(3)
+    assert node.runtime.history() == ["0s main: ready"]
+
+
+@pytest.mark.more
+def test_the_failures_of_a_crashed_container_count_against_the_next(node):
+    node.create(pod(container(livenessProbe=command("false", periodSeconds=2, failureThreshold=2))))
+    node.advance(3)
+    node.exit(1)
+    node.advance(2)
+    assert node.runtime.history()[2:5] == ["3s main: start", "4s main: false", "4s main: stop within 30s"]
+
+
+@pytest.mark.more
+@pytest.mark.parametrize(
+    ("age_s", "condition", "expected"), [(11, "True", "True"), (11, "False", "False"), (5, "True", "False")]
+)
+def test_a_new_kubelet_trusts_only_a_ready_pod_whose_container_is_not_new(node, age_s, condition, expected):
+    node.create(pod(container(readinessProbe=command("ready"))))
+    node.advance(age_s)
+    node.stop()
+    node.runtime.exit_codes["ready"] = 1
+    node.patch("Pod", "web/status", status={"conditions": [{"type": "Ready", "status": condition}]})
+    node.launch()
+    assert node.conditions()["Ready"].split()[0] == expected
+    node.advance(11)
+    assert node.conditions()["Ready"].split()[0] == expected
+
+
+@pytest.mark.more
+def test_a_new_kubelet_ends_a_startup_probe_that_has_never_passed(node):
+    node.create(pod(container(startupProbe=command("false", failureThreshold=30))))
+    node.advance(11)
+    node.launch()
+    assert node.status()["containerStatuses"][0]["started"]
+
+
 def test_a_timeout_is_a_failure_but_an_error_or_a_warning_is_none(node):
     serve(node, POD_IP)
     probes = {
@@ -104,11 +146,11 @@ def test_a_timeout_is_a_failure_but_an_error_or_a_warning_is_none(node):
         "unnamed": {"httpGet": {"port": "web"}},
         "moved": {"httpGet": {"port": 80, "path": "/300"}},
     }
-    once = {"initialDelaySeconds": 1, "failureThreshold": 1}
+    once = {"periodSeconds": 3, "failureThreshold": 1}
     node.create(
         pod(*(container(name, livenessProbe=one | once) for name, one in probes.items()), restartPolicy="Never")
     )
-    node.advance(3)
+    node.advance(5.5)
     assert node.runtime.running() == ["moved", "unnamed"]
     assert sorted(one.replace("Unhealthy: Liveness probe ", "") for one in node.warnings()) == [
         "ProbeWarning: Liveness probe warning: Probe terminated redirects, Response body: body",
