@@ -447,7 +447,7 @@ def test_a_static_pod_begins_anew_when_its_file_is_put_back_before_it_has_ended(
 WAIT = "while :; do sleep 0.1; done"
 
 
-def test_readiness_goes_on_during_termination_and_a_second_delete_shortens_it(node: Node, tmp_path: Path) -> None:
+def test_readiness_goes_on_during_termination_and_a_forced_delete_shortens_it(node: Node, tmp_path: Path) -> None:
     probe = {"exec": {"command": ["test", "-e", "$(DIR)/ready"]}, "periodSeconds": 1, "failureThreshold": 1}
     container = {"readinessProbe": probe, "env": [{"name": "DIR", "value": str(tmp_path)}]}
     node.create(pod("slow", f"cd $DIR; trap 'rm ready' TERM; touch ready; {WAIT}", container=container))
@@ -455,8 +455,8 @@ def test_readiness_goes_on_during_termination_and_a_second_delete_shortens_it(no
     node.delete("slow", 600)
     status = wait_condition(node, "slow", "Ready", status="False")
     assert "running" in status["containerStatuses"][0]["state"]
-    node.delete("slow", 1)
-    node.wait_gone("slow")
+    node.delete("slow", 0)
+    eventually(lambda: "slow" not in node.ask("/runningpods/")[1])
 
 
 def test_all_hooks_begin_at_once_and_sidecars_get_their_signal_last_in_reverse_order(

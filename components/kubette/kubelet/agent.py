@@ -9,7 +9,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from kubette.api.caveats import Reason
-from kubette.apimachinery import k8s, timestamps
+from kubette.apimachinery import k8s
 from kubette.client.rest import Client
 from kubette.component_base import logs
 from kubette.component_base.feature_gates import FeatureGates
@@ -28,7 +28,7 @@ from kubette.kubelet.measures import Measures
 from kubette.kubelet.node import admitter
 from kubette.kubelet.node.allocations import Allocations
 from kubette.kubelet.node.node_state import NodeState
-from kubette.kubelet.pods import pod_spec
+from kubette.kubelet.pods import _kill_wait, pod_spec
 from kubette.kubelet.pods.pod_manager import PodManager
 from kubette.kubelet.pods.pod_workers import PodWorkers, SyncOutcome, Termination
 from kubette.kubelet.pods.recorder import NORMAL, WARNING, EventRecorder
@@ -134,6 +134,7 @@ class Agent:
         self._cluster_clock = ClusterClock(kubelet.clock)
         self._rejected: set[str] = set()
         self._orphans: set[str] = set()  # Pods that no source has, and that the runtime had at the last look.
+        self._victims: dict[str, list[k8s.Pod]] = {}  # The preempted pods that must stop before this one starts.
         self._mount_failures = derived.Dict[str, int]()
         self._allocations = Allocations(reporting.recorder, kubelet.release, containers.runner.node.pinned_resources)
         self._resizer = PodResizer(containers.cri, containers.runner, containers.groups, self._allocations)
@@ -169,6 +170,10 @@ class Agent:
         if pod_spec.is_static(pod):
             self._mirrors_changed()
         if old is not None:
+            if pod_spec.is_finished(pod.get("status") or {}) and not self._has_finished(pod):
+                # Someone else has ended the pod, such as the pod garbage collector. That is never undone.
+                self._set_status(pod, self._runtime.get(uid) or PodRuntime(uid))
+                self.workers.terminate(uid, Termination())
             self.statuses.observed(pod, uid)
             if not meaningful_change(old, pod):
                 return
@@ -229,6 +234,8 @@ class Agent:
                 reason=reason, is_disruption=True, disruption_message=preemption.DISRUPTION_MESSAGE
             )
             self.workers.terminate(pod_spec.uid(victim), termination)
+        if verdict.victims:
+            self._victims[pod_spec.uid(pod)] = verdict.victims
         self._allocations.admit(pod)
         return True
 
@@ -242,9 +249,9 @@ class Agent:
         inputs = self._inputs_of(pod, Termination(), is_terminal=False)
         status = pod_status.rejected_status(pod, rejection.reason, rejection.message, inputs)
         if pod_spec.has_begun(pod):
-            # An earlier kubelet admitted it, and its containers may still run.
+            # An earlier kubelet admitted it, and its containers may still run. Upstream kills them as orphans.
             self.workers.update(pod)
-            self.workers.terminate(uid, Termination(reason=(status["reason"], status["message"])))
+            self.workers.terminate(uid, Termination(ORPHAN_GRACE_S, (status["reason"], status["message"])))
         else:
             self.statuses.set(pod, status)
 
@@ -316,7 +323,10 @@ class Agent:
         own_types = pod_status.OWN_CONDITIONS | {c["type"] for c in own}
         api = self._pods.api_pod(pod) or pod
         others = [c for c in get_in(api, "status", "conditions") or () if c["type"] not in own_types]
-        return {**pod, "status": {**known, "conditions": own + others}}
+        status: k8s.PodStatus = {**known, "conditions": own + others}
+        if pod_spec.is_finished(pod.get("status") or {}):
+            status["phase"] = pod["status"]["phase"]
+        return {**pod, "status": status}
 
     def _inputs_of(self, pod: k8s.Pod, termination: Termination, *, is_terminal: bool) -> container_statuses.Inputs:
         uid = pod_spec.uid(pod)
@@ -335,7 +345,7 @@ class Agent:
             ready=ready,
             started=started,
             is_terminal=is_terminal,
-            terminated_reason=termination.reason,
+            terminated_reason=reason,
             is_disruption=termination.is_disruption,
             disruption_message=termination.disruption_message,
             resize=(resize.PENDING, *allocation.pending) if allocation and allocation.pending else None,
@@ -382,17 +392,19 @@ class Agent:
         """Bring the pod nearer to its spec."""
         uid = pod_spec.uid(pod)
         runtime = await self._look(uid)
+        # This comes first, because a pod that has succeeded unseen still fails if its deadline has passed.
+        if _deadline.is_exceeded(self.shown(pod), self._clock.wall()):
+            self._recorder.pod(pod, NORMAL, *_deadline.EXCEEDED)
+            self.workers.terminate(uid, Termination(reason=_deadline.EXCEEDED))
+            return SyncOutcome()
         status = self._set_status(pod, runtime)
         self.prober.trigger_readiness(uid)
         pod = self._allocations.applied(pod)
         if pod_spec.is_finished(status):
             return SyncOutcome(is_terminal=True)
-        deadline_s = self._past_deadline(pod, status)
-        if deadline_s is not None and deadline_s <= 0:
-            message = "Pod was active on the node longer than the specified deadline"
-            self._recorder.pod(pod, NORMAL, "DeadlineExceeded", message)
-            self.workers.terminate(uid, Termination(reason=("DeadlineExceeded", message)))
-            return SyncOutcome()
+        for victim in self._victims.pop(uid, ()):
+            await _kill_wait.wait_killed(self.workers, self._recorder, victim, pod_spec.grace_period_s(victim))
+        deadline_s = _deadline.remaining_s(self.shown(pod), self._clock.wall())
         if not await self._maybe_assign_devices(pod, runtime):
             return SyncOutcome()
         if not pod_spec.host_network(pod) and (network_error := self._node.network_error()):
@@ -441,7 +453,8 @@ class Agent:
         changes = self._resizer.changes(pod, runtime)
         actions.resize(runtime, changes or ())
         try:
-            retry_after_s = await self._runner.sync(self.shown(pod), runtime, actions)
+            with self.workers.uninterrupted(uid, unless_forced=True):
+                retry_after_s = await self._runner.sync(self.shown(pod), runtime, actions)
         except StartError as error:
             log.error("CreatePodSandbox for pod failed", err=error.message, pod=pod_spec.key(pod))
             retry_after_s = error.retry_after_s or SANDBOX_RETRY_S
@@ -462,12 +475,6 @@ class Agent:
             retry_after_s = 0.0
         shown_s = (container_statuses.still_shown_s(one, self._clock.wall()) for one in runtime.containers)
         return SyncOutcome(after_s=_soonest(retry_after_s, *filter(None, shown_s)))
-
-    def _past_deadline(self, pod: k8s.Pod, status: k8s.PodStatus) -> float | None:
-        deadline = pod["spec"].get("activeDeadlineSeconds")
-        if deadline is None or not status.get("startTime"):
-            return None
-        return float(timestamps.parse_time(status["startTime"]) + int(deadline) - self._clock.wall())
 
     async def _mount(self, pod: k8s.Pod) -> tuple[bool, float | None]:
         """Set the volumes up. Return whether containers can use them all, and when to try again what failed."""
@@ -492,6 +499,9 @@ class Agent:
         self.prober.stop_liveness(uid)
         runtime = await self._look(uid)
         self._set_status(pod, runtime, termination)
+        if termination.reason is not None:
+            # A pod that the kubelet itself ends is probed no more, so it stays ready until it has stopped.
+            self.prober.remove_pod(uid)
         # A second is the least that a pod gets, so that its preStop hooks at least begin.
         grace_s = max(1, pod_spec.grace_period_s(pod) if termination.grace_s is None else termination.grace_s)
         try:
@@ -517,7 +527,7 @@ class Agent:
         uid = pod_spec.uid(pod)
         if not self.statuses.get(uid):
             self._set_status(pod, await self._look(uid), termination, is_terminal=True)
-        if termination.reason is not None and termination.reason[0] == eviction.EVICTED:
+        if termination.reason is not None and termination.reason[0] in (eviction.EVICTED, preemption.REASON):
             # The node needs the room that the containers and their logs take.
             for container in (await self._look(uid)).containers:
                 await self._runner.remove_container(container)
@@ -525,7 +535,7 @@ class Agent:
         self._groups.remove(pod)
         self._objects.release(uid)
         self._runner.forget(uid)
-        for table in (self._inputs.volume_paths, self._inputs.claimed_volumes, self._mount_failures):
+        for table in (self._inputs.volume_paths, self._inputs.claimed_volumes, self._mount_failures, self._victims):
             table.pop(uid, None)
 
     def pod_finished(self, pod: k8s.Pod) -> None:

@@ -315,7 +315,7 @@ class _Kubelet:
             scope.start(self.web.run(), name="url source")
         self._start_plugins()
         if settings.shutdown_periods:
-            shutdown = NodeShutdown(settings.shutdown_periods, agent, self.pods, self.node)
+            shutdown = NodeShutdown(settings.shutdown_periods, agent, self.pods, self.node, self.recorder)
             scope.start(shutdown.run(), name="node shutdown")
         scope.start(evictions.run(), name="eviction")
         scope.start(reporter.watch_runtime(), name="runtime status")

@@ -236,3 +236,30 @@ def test_a_container_shows_its_exit_before_it_shows_its_back_off(reason: str) ->
         killed = dataclasses.replace(ran("web", EXITED, 137), reason=reason, finished_at=NOW - age_s)
         shown = status(pod(), runtime(killed), waiting={"web": ("CrashLoopBackOff", "")})
         assert list(shown["containerStatuses"][0]["state"]) == [expected]
+
+
+@pytest.mark.parametrize(
+    ("reason", "is_disruption", "phase"),
+    [("Evicted", False, "Succeeded"), ("Terminated", True, "Succeeded"), ("OutOfcpu", False, "Failed")],
+)
+def test_a_clean_exit_is_a_success_after_an_eviction_but_not_after_a_rejection(
+    reason: str, is_disruption: bool, phase: str
+) -> None:
+    ended = {"is_terminal": True, "terminated_reason": (reason, "why"), "is_disruption": is_disruption}
+    found = status(pod(), runtime(ran("web", EXITED)), **ended)
+    assert (found["phase"], "reason" in found) == (phase, phase == "Failed")
+    assert ("DisruptionTarget" in conditions(found)) == is_disruption
+
+
+@pytest.mark.parametrize(("minor", "count", "remembers"), [(35, 0, False), (36, 1, True)])
+def test_the_past_of_a_removed_container_is_kept_only_since_1_36(minor: int, count: int, remembers: bool) -> None:
+    a_pod = pod(init=[container("init")])
+    a_pod["status"] = status(a_pod, runtime(ran("init", EXITED)))
+    again = runtime(dataclasses.replace(ran("init"), id="again"))
+    [entry] = compute_status(a_pod, again, Inputs(NOW, (1, minor)))["initContainerStatuses"]
+    assert (entry["restartCount"], bool(entry["lastState"])) == (count, remembers)
+
+
+def test_a_completed_init_container_does_not_show_an_earlier_failure_to_start() -> None:
+    found = status(pod(init=[container("init")]), runtime(ran("init", EXITED)), waiting={"init": ("ErrImagePull", "")})
+    assert "terminated" in found["initContainerStatuses"][0]["state"]

@@ -103,15 +103,16 @@ async def test_termination_interrupts_a_sync(stage: Stage) -> None:
     assert not workers.knows("a")
 
 
-async def test_a_shorter_grace_period_interrupts_a_termination_and_a_longer_does_not(stage: Stage) -> None:
+async def test_only_a_forced_deletion_interrupts_a_termination(stage: Stage) -> None:
     syncer, workers = stage
     syncer.hold["terminating a None"] = asyncio.Event()
     workers.update(named("a", deleted=True))
     await settle()
     workers.terminate("a", Termination(grace_s=60))
+    workers.terminate("a", Termination(grace_s=5))
     await settle()
     assert syncer.calls == ["terminating a None"]
-    workers.terminate("a", Termination(grace_s=5))
+    workers.update(named("a", deleted=True, grace=0))
     await settle()
     assert "terminating a None cancelled" in syncer.calls
     assert workers.is_terminating("a")

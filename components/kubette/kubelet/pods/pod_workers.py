@@ -3,10 +3,12 @@
     SYNC ──(deleted, removed, evicted, all containers done)──► TERMINATING
         ──(no container runs)──► TERMINATED ──(cleaned up)──► FINISHED
 
-Work for one pod never overlaps; pods are independent of each other. A request to terminate interrupts a sync in the
-middle (an image pull may take an hour), a shorter grace period interrupts a termination. A finished worker stays known
-until its pod is gone from the sources, so that a pod once ended does not begin again; only a static pod that was
-removed and put back does.
+Work for one pod never overlaps; pods are independent of each other. A request to terminate interrupts a sync that waits
+for volumes. As upstream, it waits for an image pull, for a hook, and for a termination that has begun with a longer
+grace period. Unlike upstream, a forced deletion interrupts these too, because a rollback must not wait for them.
+
+A finished worker stays known until its pod is gone from the sources, so that a pod once ended does not begin again;
+only a static pod that was removed and put back does.
 """
 
 import asyncio
@@ -75,7 +77,23 @@ class _Worker:
     restart_with: k8s.Pod | None = None
     started: bool = False
     grace_s: int = 0  # The grace period in force, once the pod terminates.
-    is_protected: bool = False  # See `PodWorkers.uninterrupted`.
+    # See `PodWorkers.uninterrupted` for these two.
+    is_protected: bool = False
+    is_protected_unless_forced: bool = False
+
+    def is_forced(self) -> bool:
+        """Return whether the pod has left its source, or was deleted without a grace period."""
+        if self.termination is not None and self.termination.removed:
+            return True
+        return pod_spec.is_deleted(self.pod) and pod_spec.grace_period_s(self.pod) == 0
+
+    def interrupt_sync(self) -> None:
+        """Cancel the sync of a pod that must terminate, unless that sync is protected."""
+        if self.termination is None or self.phase is not Phase.SYNC or self.step is None:
+            return
+        if self.is_protected or (self.is_protected_unless_forced and not self.is_forced()):
+            return
+        self.step.cancel()
 
 
 class PodWorkers:
@@ -134,7 +152,7 @@ class PodWorkers:
             worker.wake.set()
 
     def terminate(self, uid: str, termination: Termination) -> None:
-        """End the pod; a second request can only make it faster."""
+        """End the pod. A second request can only shorten the grace period."""
         worker = self._workers.get(uid)
         if worker is None:
             return
@@ -145,32 +163,32 @@ class PodWorkers:
             worker.grace_s = grace_s
             if termination.grace_s is not None:
                 termination.grace_s = grace_s
-            if worker.phase is Phase.SYNC and worker.step is not None and not worker.is_protected:
-                worker.step.cancel()
         else:
             known.removed = known.removed or termination.removed
             # The pod may already carry the new period, so the comparison is with the one that was remembered.
             if grace_s < worker.grace_s:
                 known.grace_s = worker.grace_s = grace_s
-                if worker.phase is Phase.TERMINATING and worker.step is not None:
+                if worker.phase is Phase.TERMINATING and worker.step is not None and worker.is_forced():
                     worker.step.cancel()
+        worker.interrupt_sync()
         worker.wake.set()
 
     @contextlib.contextmanager
-    def uninterrupted(self, uid: str) -> Iterator[None]:
+    def uninterrupted(self, uid: str, unless_forced: bool = False) -> Iterator[None]:
         """Make a request to terminate wait for the end of this part of a sync.
 
-        A runtime whose caller hangs up in the middle of a start leaves a container that has failed for no reason of its
-        own.
+        Even a forced deletion waits while the runtime starts a container. A runtime whose caller hangs up in the middle
+        leaves a container that has failed for no reason of its own.
         """
         worker = self._workers[uid]
-        worker.is_protected = True
+        before = worker.is_protected, worker.is_protected_unless_forced
+        worker.is_protected = not unless_forced
+        worker.is_protected_unless_forced = True
         try:
             yield
         finally:
-            worker.is_protected = False
-            if worker.termination is not None and worker.step is not None:
-                worker.step.cancel()
+            worker.is_protected, worker.is_protected_unless_forced = before
+            worker.interrupt_sync()
 
     def phase(self, uid: str) -> Phase | None:
         worker = self._workers.get(uid)
@@ -186,9 +204,10 @@ class PodWorkers:
         worker = self._workers.get(uid)
         return worker is None or worker.phase is Phase.FINISHED
 
-    async def wait_finished(self, uids: Collection[str]) -> None:
-        """Wait until nothing of these pods is left."""
-        while not all(map(self.is_finished, uids)):
+    async def wait_finished(self, uids: Collection[str], includes_cleanup: bool = True) -> None:
+        """Wait until nothing of these pods is left, or only until their containers have stopped."""
+        awaited = {None, Phase.FINISHED} if includes_cleanup else {None, Phase.TERMINATED, Phase.FINISHED}
+        while not all(self.phase(uid) in awaited for uid in uids):
             self._changed.clear()
             await self._changed.wait()
 
@@ -243,6 +262,7 @@ class PodWorkers:
         worker.phase = Phase.TERMINATING
         await self._until_done(worker, lambda: self._syncer.sync_terminating_pod(worker.pod, termination))
         worker.phase = Phase.TERMINATED
+        self._changed.set()
         await self._until_done(worker, lambda: self._syncer.sync_terminated_pod(worker.pod, termination))
         worker.phase = Phase.FINISHED
         self._changed.set()

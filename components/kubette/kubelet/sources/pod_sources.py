@@ -235,7 +235,7 @@ class ApiSource:
         async with Scope() as scope:
             scope.start(self.informer.run(), name="pods reflector")
             await self.informer.wait_synced()
-            # Pods that already run are admitted first and then the oldest, so that no newcomer takes their room.
+            # The oldest pod is admitted first, even if it takes the room of a younger one that already runs.
             for pod in sorted(self.informer.list(), key=_seniority):
                 try:
                     self._put(pod)
@@ -252,5 +252,6 @@ class ApiSource:
         self._put(new)
 
 
-def _seniority(pod: k8s.Pod) -> tuple[bool, str]:
-    return not pod_spec.has_begun(pod), pod["metadata"].get("creationTimestamp") or ""
+def _seniority(pod: k8s.Pod) -> tuple[str, bool]:
+    """Order pods by age. Timestamps have whole seconds, and a pod that already runs wins a tie."""
+    return pod["metadata"].get("creationTimestamp") or "", not pod_spec.has_begun(pod)

@@ -9,14 +9,14 @@ from typing import cast
 from kubette.api import pod_resources, qos
 from kubette.apimachinery import k8s, timestamps
 from kubette.kubelet.cri.runtime_state import ContainerState, PodRuntime
-from kubette.kubelet.decisions import pod_actions, resize
+from kubette.kubelet.decisions import _deadline, eviction, pod_actions, resize
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.status import container_statuses
 from kubette.kubelet.status.container_statuses import Group, Inputs
 from kubette.stdx import ip_family
 from kubette.stdx.mappings import get_in
 
-# Only the kubelet writes these conditions, so one that it no longer reports has ended.
+# The kubelet reports these conditions only for some pods, or for some time.
 PASSING_CONDITIONS = frozenset({"PodResizePending", "PodResizeInProgress", "AllContainersRestarting"})
 OWN_CONDITIONS = PASSING_CONDITIONS | {
     "PodReadyToStartContainers",
@@ -43,7 +43,7 @@ def compute_status(pod: k8s.Pod, runtime: PodRuntime, inputs: Inputs) -> Status:
         status["phase"] = old["phase"]
     if status["phase"] == old.get("phase"):
         status |= _kept(old, "reason", "message")
-    if inputs.is_terminal and inputs.terminated_reason:
+    if inputs.terminated_reason and _is_failed_by_kubelet(status, inputs):
         status["phase"] = "Failed"
         status["reason"], status["message"] = inputs.terminated_reason
     status |= _kept(old, "resize", "nominatedNodeName", "resourceClaimStatuses", "extendedResourceClaimStatus")
@@ -61,14 +61,27 @@ def compute_status(pod: k8s.Pod, runtime: PodRuntime, inputs: Inputs) -> Status:
     return status
 
 
+def _is_failed_by_kubelet(status: Status, inputs: Inputs) -> bool:
+    """Return whether a pod that the kubelet ends has failed, and shows the kubelet's reason.
+
+    After an eviction, a preemption or a shutdown, the exit codes decide. If all are 0, the pod has succeeded, although
+    its work may be unfinished. A rejected pod and one that is past its deadline always fail.
+    """
+    assert inputs.terminated_reason is not None, "the kubelet has a reason to end the pod"
+    if not inputs.is_terminal and not pod_spec.is_finished(status):
+        return False
+    may_succeed = inputs.is_disruption or inputs.terminated_reason[0] == eviction.EVICTED
+    return not (may_succeed and status["phase"] == "Succeeded")
+
+
 def _kept(old: Status, *fields: str) -> Status:
     return cast(Status, {name: old.get(name) for name in fields if old.get(name)})
 
 
 def rejected_status(pod: k8s.Pod, reason: str, message: str, inputs: Inputs) -> Status:
-    """Return the status of a pod that the node does not admit."""
+    """Return the status of a pod that the node does not admit. It has no conditions, not even PodScheduled."""
     status: Status = {
-        **(pod.get("status") or {}),
+        **_kept(pod.get("status") or {}, "qosClass", "startTime"),
         "phase": "Failed",
         "reason": reason,
         "message": f"Pod was rejected: {message}",
@@ -215,6 +228,9 @@ def conditions(
         initialized = {"status": "True"}
     own.append({"type": "Initialized", **initialized})
     containers_ready = _containers_ready(pod, status)
+    if inputs.terminated_reason == _deadline.EXCEEDED:
+        # The phase waits until the containers have stopped, but the pod stops getting traffic at once.
+        containers_ready = {"status": "False", "reason": "PodFailed"}
     own.append({"type": "Ready", **_ready(pod, old, containers_ready)})
     own.append({"type": "ContainersReady", **containers_ready})
     own.append({"type": "PodScheduled", "status": "True"})
@@ -228,7 +244,8 @@ def conditions(
         own.append(
             {"type": "PodResizeInProgress", "status": "True", **failure, "observedGeneration": progress.generation}
         )
-    if inputs.is_terminal and inputs.is_disruption and inputs.terminated_reason:
+    is_over = inputs.is_terminal or pod_spec.is_finished(status)
+    if is_over and inputs.is_disruption and inputs.terminated_reason:
         message = inputs.disruption_message or inputs.terminated_reason[1]
         own.append({"type": "DisruptionTarget", "status": "True", "reason": TERMINATION_BY_KUBELET, "message": message})
     by_type = {c["type"]: c for c in old}

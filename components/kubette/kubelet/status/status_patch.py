@@ -6,7 +6,7 @@ the same name.
 """
 
 from kubette.apimachinery import k8s
-from kubette.kubelet.status.pod_status import OWN_CONDITIONS, PASSING_CONDITIONS, TERMINATION_BY_KUBELET
+from kubette.kubelet.status.pod_status import OWN_CONDITIONS, TERMINATION_BY_KUBELET
 
 OWNED = (
     "phase", "conditions", "message", "reason", "hostIP", "hostIPs", "podIP", "podIPs", "startTime",
@@ -46,9 +46,7 @@ def status_patch(shown: k8s.PodStatus, known: k8s.PodStatus) -> dict[str, object
             ]
             present = {c["type"] for c in known.get("conditions") or []}
             changed += [
-                {"$patch": "delete", "type": kind}
-                for kind in by_type
-                if kind in PASSING_CONDITIONS and kind not in present
+                {"$patch": "delete", "type": kind} for kind in by_type if kind in OWN_CONDITIONS and kind not in present
             ]
             if changed:
                 patch["conditions"] = changed

@@ -18,9 +18,9 @@ from kubette.kubelet.cri.cri_client import CriClient, CriError
 from kubette.kubelet.decisions import eviction, local_storage
 from kubette.kubelet.node import machine
 from kubette.kubelet.node.node_state import NodeState
-from kubette.kubelet.pods import pod_spec
+from kubette.kubelet.pods import _kill_wait, pod_spec
 from kubette.kubelet.pods.pod_manager import PodManager
-from kubette.kubelet.pods.pod_workers import Termination
+from kubette.kubelet.pods.pod_workers import Phase, Termination
 from kubette.kubelet.pods.recorder import WARNING, EventRecorder
 from kubette.kubelet.upkeep.pod_usage import PodUsage
 from kubette.kubelet.volumes.stats import Usage
@@ -69,6 +69,7 @@ class EvictionManager:
         self._free_images = free_images
         self._usage = PodUsage(cri, config.pod_logs_dir, volumes_of)
         self._met_since: dict[eviction.Threshold, float] = {}
+        self._due: list[eviction.Threshold] = []  # Only these stay met until their minimum reclaim is free too.
         self._wake = asyncio.Event()
 
     def poke(self) -> None:
@@ -94,12 +95,9 @@ class EvictionManager:
                     await self._agent.workers.wait_finished([pod_spec.uid(pod) for pod in evicted])
 
     def _candidates(self) -> list[k8s.Pod]:
-        workers = self._agent.workers
-        running = [
-            pod
-            for pod in self._pods.pods()
-            if workers.knows(pod_spec.uid(pod)) and not workers.is_terminating(pod_spec.uid(pod))
-        ]
+        """Return the pods that may be evicted. One that is already terminating counts until it has stopped."""
+        phase = self._agent.workers.phase
+        running = [pod for pod in self._pods.pods() if phase(pod_spec.uid(pod)) in (Phase.SYNC, Phase.TERMINATING)]
         return [pod for pod in running if not pod_spec.is_critical(pod)]
 
     def _signals(self) -> dict[str, eviction.Signal]:
@@ -110,7 +108,7 @@ class EvictionManager:
 
     def _observe(self) -> list[eviction.Threshold]:
         """Update the node's conditions, and return the thresholds that evict now, the most urgent first."""
-        met = eviction.thresholds_met(self._thresholds, self._signals(), self._met_since)
+        met = eviction.thresholds_met(self._thresholds, self._signals(), self._due)
         now = self._clock.monotonic()
         self._met_since = {threshold: self._met_since.get(threshold, now) for threshold in met}
         before = self._node.pressure.conditions(now)
@@ -120,7 +118,8 @@ class EvictionManager:
             self._node.changed.set()
         evicting = [threshold for threshold in met if threshold.evicts]
         self._node.evicting.observe(evicting, now)
-        due = [one for one in evicting if now - self._met_since[one] >= (one.grace_s or 0.0)]
+        self._due = [one for one in met if now - self._met_since[one] >= (one.grace_s or 0.0)]
+        due = [one for one in self._due if one.evicts]
         # Memory comes first, and then hard thresholds, which leave the pod no time.
         return sorted(due, key=lambda one: (one.resource != "memory", one.grace_s is not None))
 
@@ -133,22 +132,24 @@ class EvictionManager:
         self._recorder.node(WARNING, "EvictionThresholdMet", f"Attempting to reclaim {resource}")
         if eviction.CONDITION_OF[threshold.signal] == "DiskPressure" and self._free_images is not None:
             await self._free_images()
-        signals = self._signals()
-        if not eviction.thresholds_met([threshold], signals, [threshold]):
-            return []
+            # That spares the pods only if it has relieved every threshold, even one whose grace period still runs.
+            evicting = [one for one in self._thresholds if one.evicts]
+            if not eviction.thresholds_met(evicting, self._signals(), evicting):
+                return []
+        signal = self._signals().get(threshold.signal)
         usage = await self._usage.of(self._candidates(), resource)
         ranked = eviction.rank(self._candidates(), resource, {uid: use.total for uid, use in usage.items()})
-        if not ranked:
+        if signal is None or not ranked:
             return []
         pod = ranked[0]
         containers = usage.get(pod_spec.uid(pod), eviction.Use(0)).containers
-        signal = signals[threshold.signal]
         text = eviction.message(threshold, signal.available, pod, containers, signal.capacity)
         grace_s = IMMEDIATE_GRACE_S
         if threshold.grace_s is not None:
             grace_s = min(self._config.eviction_grace_s_max, pod_spec.grace_period_s(pod))
         termination = Termination(grace_s=grace_s, reason=(eviction.EVICTED, text), is_disruption=True)
         self._agent.evict(pod, threshold.signal, termination, eviction.annotations(pod, resource, containers))
+        await _kill_wait.wait_killed(self._agent.workers, self._recorder, pod, grace_s)
         return [pod]
 
     async def _evict_writers(self) -> list[k8s.Pod]:
@@ -169,5 +170,6 @@ class EvictionManager:
                 self._agent.evict(
                     pod, signal, Termination(grace_s=IMMEDIATE_GRACE_S, reason=(eviction.EVICTED, reason))
                 )
+                await _kill_wait.wait_killed(self._agent.workers, self._recorder, pod, IMMEDIATE_GRACE_S)
                 evicted.append(pod)
         return evicted

@@ -16,6 +16,7 @@ from kubette.kubelet.node.node_state import NodeState
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.pod_manager import PodManager
 from kubette.kubelet.pods.pod_workers import Termination
+from kubette.kubelet.pods.recorder import NORMAL, EventRecorder
 from kubette.stdx import polling
 
 log = logs.logger(__name__)
@@ -40,7 +41,15 @@ def in_turn(pods: Sequence[k8s.Pod], periods: Sequence[tuple[int, int]]) -> list
 class NodeShutdown:
     """Delays a shutdown until the pods have ended. `periods` are those of the configuration, and never empty."""
 
-    def __init__(self, periods: Sequence[tuple[int, int]], agent: Agent, pods: PodManager, node: NodeState) -> None:
+    def __init__(
+        self,
+        periods: Sequence[tuple[int, int]],
+        agent: Agent,
+        pods: PodManager,
+        node: NodeState,
+        recorder: EventRecorder | None = None,
+    ) -> None:
+        self._recorder = recorder or EventRecorder(None, node.name)
         self._periods = periods
         self._agent = agent
         self._pods = pods
@@ -63,6 +72,7 @@ class NodeShutdown:
 
     async def _end_pods(self) -> None:
         log.info("Shutdown manager detected new shutdown event", event="shutdown")
+        self._recorder.node(NORMAL, "Shutdown", "Shutdown manager detected shutdown event")
         self._node.shutting_down = True
         self._node.changed.set()
         workers = self._agent.workers

@@ -141,14 +141,15 @@ def test_hooks_begin_together_and_sidecars_stop_last_within_one_grace_period(nod
     assert node.phases() == {}
 
 
-def test_a_second_deletion_shortens_the_grace_period(node):
+def test_a_second_deletion_shortens_the_grace_period_only_by_force(node):
     node.create(pod(container(args=STUBBORN)))
     node.delete()
-    node.delete(grace_s=5)
+    node.delete(grace_s=1)
     node.advance(4)
-    assert node.phases() == {"web": "Running"}
-    node.advance(2)
-    assert node.phases() == {}
+    assert node.runtime.running() == ["main"]
+    node.delete(grace_s=0)
+    node.advance(3)
+    assert node.runtime.running() == []
 
 
 def test_a_pod_stays_until_the_runtime_has_really_stopped_it(node):
@@ -165,10 +166,12 @@ def test_a_pod_stays_until_the_runtime_has_really_stopped_it(node):
     assert node.phases() == {}
 
 
-def test_a_pod_fails_at_its_deadline(node):
-    node.create(pod(activeDeadlineSeconds=5))
+def test_a_pod_is_unready_at_its_deadline_and_fails_even_with_a_clean_exit(node):
+    node.create(pod(container(lifecycle={"preStop": {"sleep": {"seconds": 1}}}), activeDeadlineSeconds=5))
     node.advance(4)
-    assert node.phases() == {"web": "Running"}
+    assert node.conditions()["Ready"] == "True"
+    node.advance(1)
+    assert (node.phases(), node.conditions()["Ready"]) == ({"web": "Running"}, "False PodFailed")
     node.advance(1)
     assert node.phases() == {"web": "DeadlineExceeded"}
     assert "DeadlineExceeded: Pod was active on the node longer than the specified deadline" in node.events()
@@ -337,11 +340,40 @@ def test_a_static_pod_follows_its_file_and_keeps_a_mirror(node):
     assert leftovers(node) == []
 
 
-def test_a_deletion_does_not_interrupt_the_start_of_a_container_but_prevents_the_next(node):
+def test_a_deletion_waits_until_the_containers_have_started(node):
     body = pod(container(), container("next"))
     body["metadata"]["annotations"] = {"fake/start-takes": "2"}
     node.create(body)
     node.delete()
-    node.advance(3)
-    assert node.runtime.history() == ["0s main: start", "0s main: stop within 30s"]
+    node.advance(5)
+    steps = ["0s main: start", "2s main: stop within 30s", "2s next: start", "2s next: stop within 30s"]
+    assert sorted(node.runtime.history()) == steps
     assert node.phases() == {}
+
+
+@pytest.mark.more
+def test_only_a_forced_deletion_interrupts_a_post_start_hook(node):
+    node.create(pod(container(lifecycle={"postStart": {"sleep": {"seconds": 20}}})))
+    node.delete()
+    node.advance(5)
+    assert node.runtime.running() == ["main"]
+    node.delete(grace_s=0)
+    assert node.runtime.running() == []
+
+
+@pytest.mark.more
+def test_a_pod_that_succeeded_unseen_fails_if_the_kubelet_returns_after_its_deadline(node):
+    node.create(pod(restartPolicy="Never", activeDeadlineSeconds=5))
+    node.stop()
+    node.exit(0)
+    node.advance(5)
+    node.launch()
+    assert (node.status()["phase"], node.phases()) == ("Failed", {"web": "DeadlineExceeded"})
+
+
+@pytest.mark.more
+def test_a_pod_that_someone_else_marks_as_failed_is_stopped_and_stays_failed(node):
+    node.create(pod())
+    node.patch("Pod", "web/status", status={"phase": "Failed"})
+    node.advance(11)
+    assert (node.phases(), node.runtime.running()) == ({"web": "Failed"}, [])

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from harness.nodes.kubelet_in_process import GIB, container, pod
+from harness.nodes.kubelet_in_process import GIB, command, container, pod
 from kubette.kubelet.decisions.eviction import Signal
 from kubette.kubelet.placement import placer
 from kubette.kubelet.placement.topology import Cpu, Topology
@@ -39,13 +39,15 @@ def test_a_rejected_pod_stays_failed_and_holds_nothing(node):
     message = "Node didn't have enough resource: cpu, requested: 1001, used: 3000, capacity: 4000"
     expected = {"phase": "Failed", "message": f"Pod was rejected: {message}", "observedGeneration": 1}
     assert node.status("big").items() >= expected.items()
-    assert "startTime" in node.status("big")
+    assert node.status("big").keys() - expected.keys() == {"reason", "qosClass", "startTime"}
     assert node.events("big") == [f"OutOfcpu: {message}"]
     assert node.metrics("kubelet_admission")['kubelet_admission_rejections_total{reason="OutOfcpu"}'] == 1
     node.patch("Pod", "big", metadata={"labels": {"a": "b"}})
     node.delete("big")
     assert node.runtime.running() == ["first", "fits"]
+    node.runtime.history()
     node.launch(kubeReserved={"cpu": "1"})
+    assert node.runtime.history() == ["0s fits: stop within 2s"]
     assert node.runtime.running() == ["first"]
     strict = "SupplementalGroupsPolicyNotSupported"
     assert node.phases() == {"first": "Running", "fits": "OutOfcpu", "armor": "AppArmor", "strict": strict}
@@ -53,9 +55,14 @@ def test_a_rejected_pod_stays_failed_and_holds_nothing(node):
 
 
 def test_a_critical_pod_preempts_only_if_that_lets_it_run(node):
-    node.create(asking("small", "1"), asking("large", "3"))
+    large = asking("large", "3", terminationGracePeriodSeconds=3)
+    large["spec"]["containers"][0]["args"] = ["stubborn"]
+    node.create(asking("small", "1"), large)
     node.create(asking("huge", "5", priority=CRITICAL), asking("lost", "4", priority=CRITICAL, nodeSelector={"a": "b"}))
     node.create(asking("critical", "2", priority=CRITICAL))
+    node.advance(3)
+    assert node.runtime.history()[2:] == ["0s large: stop within 3s", "3s critical: start"]
+    assert len(node.runtime.containers) == 2
     rejected = {"huge": "UnexpectedAdmissionError", "lost": "NodeAffinity"}
     assert node.phases() == {"small": "Running", "critical": "Running", "large": "Preempting", **rejected}
     assert node.warnings("large") == ["Preempting: Preempted in order to admit critical pod"]
@@ -195,6 +202,44 @@ def test_a_pod_is_evicted_for_its_own_storage_limit_but_not_for_the_hosts_full_d
     Path(node.runtime.latest("over")["status"].log_path).write_text("x" * 8192)
     node.signals["nodefs.available"] = Signal(1, 100)
     node.advance(10)
-    assert node.phases() == {"over": "Evicted", "under": "Running", "vital": "Running"}
+    assert node.phases() == {"over": "Succeeded", "under": "Running", "vital": "Running"}
+    assert node.events("over", reason="Evicted")
     assert "DisruptionTarget" not in node.conditions("over")
     assert node.conditions("n1", "Node")["DiskPressure"].startswith("True")
+
+
+@pytest.mark.more
+def test_a_new_kubelet_admits_the_oldest_pod_even_if_a_younger_one_runs(node):
+    older = asking("older", "3")
+    older["spec"]["containers"][0]["image"] = "private.test/a"
+    node.create(older)
+    node.advance(1)
+    node.create(asking("younger", "1"))
+    node.launch(kubeReserved={"cpu": "1"})
+    assert node.phases() == {"older": "Pending", "younger": "OutOfcpu"}
+
+
+@pytest.mark.more
+def test_no_other_pod_is_evicted_while_the_biggest_one_is_terminating(node):
+    node.runtime.usage["main"] = {"memory": {"working_set_bytes": {"value": GIB}}}
+    node.create(asking("modest", "1"), pod(container(args=["stubborn"])))
+    node.delete()
+    node.signals["memory.available"] = Signal(1, 8 * GIB)
+    node.advance(25)
+    assert node.runtime.running() == ["main", "modest"]
+    assert [one.partition(":")[0] for one in node.warnings()] == ["Evicted", "ExceededGracePeriod"]
+
+
+@pytest.mark.more
+def test_a_soft_eviction_gets_its_whole_grace_period_before_the_next_one(bare):
+    soft = {"evictionSoft": {"memory.available": "1Gi"}, "evictionSoftGracePeriod": {"memory.available": "1s"}}
+    bare.start(evictionMaxPodGracePeriod=60, **soft)
+    bare.runtime.usage["main"] = {"memory": {"working_set_bytes": {"value": GIB}}}
+    main = container(args=["stubborn"], readinessProbe=command("ready"))
+    bare.create(asking("modest", "1"), pod(main, terminationGracePeriodSeconds=60))
+    bare.signals["memory.available"] = Signal(GIB // 2, 8 * GIB)
+    bare.advance(25)
+    bare.runtime.history()
+    bare.advance(50)
+    assert bare.runtime.history() == []
+    assert bare.events(reason="Evicted", count=1)
