@@ -85,7 +85,8 @@ class Node:
             with self._outage(target, manner):
                 self._delete(_at(cases, "vanished"), grace_s=0)
             self._check_survivors(_at(cases, *_SURVIVING_MOMENTS), before, target)
-            self._delete(_at(cases, "terminating", *_SURVIVING_MOMENTS), grace_s=1)
+            self._delete(_at(cases, *_SURVIVING_MOMENTS), grace_s=1)
+            self._let_go(_at(cases, "terminating"))
             self._wait_for(cases, lambda pod: not pod, "the pods are gone")
             eventually(self._leftovers, lambda found: not found, TIMEOUT_S, "nothing is left on the node")
         finally:
@@ -103,7 +104,7 @@ class Node:
 
     def _clean_up(self) -> None:
         """A failed run must fail no other, and the loop devices belong to the host."""
-        self._call("DELETE", f"{PODS}?labelSelector=moment", {"gracePeriodSeconds": 1})
+        self._call("DELETE", f"{PODS}?labelSelector=moment", {"gracePeriodSeconds": 0})
         if self._disks:
             subprocess.run(["losetup", "--detach", *self._disks], check=False)
         self._disks.clear()
@@ -155,6 +156,12 @@ class Node:
             # In the systemd style the kubelet requires the runtime, and so was stopped with it.
             self._cluster.on(NODE, "systemctl", "start", "kubelet")
             self._register_devices()
+
+    def _let_go(self, cases: list[Case]) -> None:
+        """Kill the containers that hold up their pods' deletion. A second deletion would not end their grace period."""
+        for case in cases:
+            running = f"crictl ps -q --name=main --label={_NAME_LABEL}={case.name}"
+            self._cluster.typed(NODE, f"for id in $({running}); do crictl stop --timeout=0 $id || true; done")
 
     def _check_survivors(self, cases: list[Case], before: dict[str, Object], target: str) -> None:
         if _at(cases, "initializing"):
