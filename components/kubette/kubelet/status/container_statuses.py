@@ -87,7 +87,7 @@ def container_statuses(pod: k8s.Pod, group: Group, runtime: PodRuntime, inputs: 
         attempts = runtime.attempts(spec["name"])
         old = shown.get(spec["name"])
         if attempts:
-            status = _from_runtime(attempts, old or {}, inputs)
+            status = _from_runtime(attempts, old or cast(Status, {}), inputs)
         else:
             status = _without_runtime(pod, spec, group, old, runtime)
         has_completed = bool(attempts) and get_in(status, "state", "terminated", "exitCode") == 0
