@@ -13,7 +13,6 @@ from typing import Any
 from kubette.apimachinery.meta import key as key_of
 from kubette.apimachinery.status import ApiError, is_namespace_terminating
 from kubette.client import informer as informers
-from kubette.client.transport import TransportError
 from kubette.client.workqueue import DEFAULT_BACKOFF, WorkQueue
 from kubette.component_base import logs
 from kubette.component_base.monitoring.queue_metrics import QueueMetrics
@@ -163,7 +162,7 @@ class Controller:
 
     def _report(self, key: str, error: Exception, delay_s: float) -> None:
         # A conflict only means that the cache was behind, which is normal. So is a namespace that is deleted while its
-        # objects are being reconciled. Any error other than an API response or a network failure is a bug.
+        # objects are being reconciled.
         if isinstance(error, NotYetError):
             log.v(
                 4, "Reconcile has to wait", controller=self.name, key=key, reason=error, retry_after_s=round(delay_s, 3)
@@ -172,5 +171,10 @@ class Controller:
             log.v(2, "Reconcile met a newer object", controller=self.name, key=key, err=error)
         else:
             log.error("Unhandled Error", err=error, controller=self.name, key=key, retry_after_s=round(delay_s, 3))
-            if not isinstance(error, (ApiError, TransportError)):
+            if not _is_foreseen(error):
                 traceback.print_exception(error)
+
+
+def _is_foreseen(error: Exception) -> bool:
+    """Return whether our code raises the error on purpose, or the system does. Any other error is a bug."""
+    return type(error).__module__.startswith("kubette.") or isinstance(error, OSError)

@@ -90,6 +90,7 @@ USERS_CAUSES = (
     "ValidatingAdmissionPolicy .* denied request",
     "error looking up service account",
     "no PriorityClass with name",
+    "no remaining CIDRs",
 )
 
 # Upstream logs the following messages as errors. The comments say where the source of Kubernetes 1.36 has them.
