@@ -46,19 +46,11 @@ def load(options: Options) -> Config:
             "turned off with 0"
         )
     faults += auth_options.check(options)
-    if options.endpoint_reconciler_type not in ("lease", "none"):
-        faults.append(
-            f'--endpoint-reconciler-type must be one of [lease none], got "{options.endpoint_reconciler_type}"'
-        )
     if options.apiserver_count <= 0:
         faults.append(f"--apiserver-count should be a positive number, but value '{options.apiserver_count}' provided")
     if bool(options.tls_cert_file) != bool(options.tls_private_key_file):
         faults.append("--tls-cert-file and --tls-private-key-file must be specified together")
     faults += tls_names.check(options.tls_min_version, options.tls_cipher_suites)
-    if bool(options.kubelet_client_certificate) != bool(options.kubelet_client_key):
-        faults.append("--kubelet-client-certificate and --kubelet-client-key must be specified together")
-    if bool(options.proxy_client_cert_file) != bool(options.proxy_client_key_file):
-        faults.append("--proxy-client-cert-file and --proxy-client-key-file must be specified together")
     if options.max_requests_inflight < 0 or options.max_mutating_requests_inflight < 0:
         faults.append("--max-requests-inflight and --max-mutating-requests-inflight can not be negative value")
     if options.request_timeout < 0:
@@ -69,8 +61,6 @@ def load(options: Options) -> Config:
         faults.append("--shutdown-delay-duration can not be negative value")
     if options.shutdown_watch_termination_grace_period < 0:
         faults.append("shutdown-watch-termination-grace-period, if provided, can not be a negative value")
-    if options.event_ttl <= 0:
-        faults.append("--event-ttl must be positive")
     faults += audit_options.check(options)
     service_range, secondary_range = _service_ranges(options, faults)
     node_ports = addresses.parse_port_range(options.service_node_port_range)
@@ -95,6 +85,8 @@ def load(options: Options) -> Config:
             faults.append(f"open {path}: no such file or directory")
     if faults:
         raise run.StartupError(field_errors.joined(faults))
+    if options.endpoint_reconciler_type not in ("", "lease", "master-count", "none"):
+        raise run.AbortError(f"Reconciler not implemented: {options.endpoint_reconciler_type}")
     _check_http2_ciphers(options)
     assert service_range is not None
     return Config(
@@ -127,7 +119,8 @@ def _service_ranges(options: Options, faults: list[str]) -> tuple[ip_family.Netw
     if first and second and first.version == second.version:
         faults.append("--service-cluster-ip-range[0] and --service-cluster-ip-range[1] must be of different IP family")
     public = options.advertise_address
-    if first and public and ip_family.of(public) != ip_family.of(str(first)):
+    is_published = bool(public) and options.endpoint_reconciler_type != "none"
+    if first and is_published and ip_family.of(public) != ip_family.of(str(first)):
         faults.append(f'service IP family "{first}" must match public address family "{public}"')
     return first, second
 

@@ -105,7 +105,7 @@ class PostStart:
             self._hooks |= dict.fromkeys(identity_lease.HOOKS, _started)
         if core.identity.tokens is not None:
             core.identity.tokens.legacy.write = self._write_secret
-        if config.options.endpoint_reconciler_type == "lease":
+        if config.options.endpoint_reconciler_type != "none":
             self._hooks["bootstrap-controller"] = self._kubernetes
 
     def checks(self) -> dict[str, Check]:

@@ -243,7 +243,8 @@ def _validate_keys(keys: Sequence[dict[str, str]], path: str, sizes: tuple[int, 
             errors.append(field_errors.required(child(where, "secret"), "secret is a mandatory field for a key"))
             continue
         try:
-            size = len(base64.b64decode(key["secret"], validate=True))
+            # Go skips line breaks, such as the one that ends a block of YAML.
+            size = len(base64.b64decode(key["secret"].replace("\r", "").replace("\n", ""), validate=True))
         except (binascii.Error, ValueError):
             errors.append(field_errors.invalid(child(where, "secret"), "REDACTED", "secrets must be base64 encoded"))
             continue

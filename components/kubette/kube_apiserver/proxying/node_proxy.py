@@ -84,9 +84,10 @@ class Dialer:
         if kubelet:
             if self._kubelet is None:
                 ca = options.kubelet_certificate_authority
-                self._kubelet = tls.client_context(
-                    ca, options.kubelet_client_certificate, options.kubelet_client_key, verify=bool(ca)
-                )
+                pair = (options.kubelet_client_certificate, options.kubelet_client_key)
+                # As upstream, half a pair is ignored, and the kubelet then sees an anonymous client.
+                cert_file, key_file = pair if all(pair) else ("", "")
+                self._kubelet = tls.client_context(ca, cert_file, key_file, verify=bool(ca))
             return self._kubelet
         if self._plain is None:
             self._plain = tls.client_context(verify=False)

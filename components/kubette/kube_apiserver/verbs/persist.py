@@ -15,9 +15,9 @@ from kubette.kube_apiserver.verbs import allocating, verbatim
 
 
 def ttl_of(call: Call) -> int:
-    """Return an object's TTL. Only events expire."""
+    """Return an object's TTL. Only events expire, and a TTL of 0 keeps them."""
     return (
-        int(call.core.config.options.event_ttl)
+        max(0, int(call.core.config.options.event_ttl))
         if call.resource.stored.resource == "events" and not call.resource.stored.group
         else 0
     )

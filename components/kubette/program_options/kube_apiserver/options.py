@@ -55,7 +55,7 @@ class Options(AuditOptions, AuthOptions, ComponentOptions, ProfilingOptions):
         "--service-account-issuer.",
     )
     apiserver_count: int = option.integer(
-        1, "Changes nothing, because the API servers find each other through leases. It must be at least 1."
+        1, "How many API servers the Service `kubernetes` lists at most, with --endpoint-reconciler-type=master-count."
     )
     bind_address: str = option.ip(
         "0.0.0.0", "The local address that accepts connections. 0.0.0.0 stands for all of the machine's addresses."
@@ -107,7 +107,7 @@ class Options(AuditOptions, AuthOptions, ComponentOptions, ProfilingOptions):
     endpoint_reconciler_type: str = option.string(
         "lease",
         "With 'lease', the running API servers list themselves as the endpoints of the Service `kubernetes`. With "
-        "'none', that is left to you.",
+        "'master-count', a crashed server stays listed until another takes its place. With 'none', you list them.",
     )
     etcd_cafile: str = option.string(
         "", "The CA that signed etcd's certificate. With kubeadm, it is not the cluster's main CA."
@@ -130,7 +130,7 @@ class Options(AuditOptions, AuthOptions, ComponentOptions, ProfilingOptions):
         "may fail.",
     )
     event_ttl: float = option.duration(
-        3600, "How long an Event stays after its last change. Raise it to look further back with 'kubectl get events'."
+        3600, "How long an Event stays after its last change, and so in 'kubectl get events'. With 0, it stays."
     )
     external_hostname: str = option.string(
         "", "One more DNS name for the certificate that the server signs for itself."

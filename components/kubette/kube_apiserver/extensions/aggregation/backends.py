@@ -41,8 +41,9 @@ class Route(NamedTuple):
 class Backends:
     def __init__(self, resolver: Resolver, cert_file: str, key_file: str) -> None:
         self._resolver = resolver
-        self._cert_file = cert_file
-        self._key_file = key_file
+        # As upstream, half a pair is ignored.
+        self._cert_file = cert_file if key_file else ""
+        self._key_file = key_file if cert_file else ""
         self.connections = Connections("kube-aggregator")
 
     async def route(self, spec: k8s.APIServiceSpec) -> Route:
