@@ -10,7 +10,7 @@ from typing import Protocol
 
 from kubette.api import releases
 from kubette.apimachinery.status import ApiError
-from kubette.client import kubeconfig, secure_port, transport
+from kubette.client import events, kubeconfig, secure_port, transport
 from kubette.client.leader_election import Config, LeaderElector, LeadershipLost, new_identity
 from kubette.client.options import ElectedOptions
 from kubette.client.rest import Client
@@ -45,10 +45,13 @@ async def serve(
     work: Work,
     readiness: Readiness | None = None,
     more_metrics: dict[str, metrics.Registry] | None = None,
+    release_gate: str = "",
+    event_source: str = "",
 ) -> None:
     """Serve the secure port, wait for the lease if --leader-elect, and run `work` until cancelled.
 
-    `more_metrics` has further pages of metrics by their paths. Raises StartupError.
+    `more_metrics` has further pages of metrics by their paths. With `release_gate`, the lease is released at the end
+    only if that feature gate is on. `event_source` replaces `name` in the election's events. Raises StartupError.
     """
     client_config = _load(options.kubeconfig, options.master)
     registry = metrics.Registry()
@@ -62,7 +65,9 @@ async def serve(
         reviewer = await stack.enter_async_context(Client(review_config, name)) if review_config else None
         # The lease has a connection of its own, so that a renewal never waits for a handshake behind the informers'.
         lease_client = Client(client_config, name, field_manager=name).measured(requests)
-        elector = _elector(await stack.enter_async_context(lease_client), options)
+        recorder = events.Recorder(client, event_source or name)
+        releases_lease = not release_gate or features[release_gate]
+        elector = _elector(await stack.enter_async_context(lease_client), options, releases_lease, recorder)
         of_readyz: dict[str, health.Check] = {readiness.name: readiness.check} if readiness else {}
         await stack.enter_async_context(
             secure_port.serving(options, registry, _checks(elector), reviewer, of_readyz, more_metrics)
@@ -74,6 +79,7 @@ async def serve(
         if elector is None:
             await work(client, registry, features)
             return
+        scope.start(recorder.run(), "events of the election")
         lease = options.leader_elect_resource_name
         leader = registry.gauge(
             "leader_election_master_status",
@@ -138,7 +144,9 @@ def _review_config(options: ElectedOptions) -> kubeconfig.ClientConfig | None:
     return found[0] if found else None
 
 
-def _elector(client: Client, options: ElectedOptions) -> LeaderElector | None:
+def _elector(
+    client: Client, options: ElectedOptions, releases_lease: bool, recorder: events.Recorder
+) -> LeaderElector | None:
     if not options.leader_elect:
         return None
     if options.leader_elect_resource_lock != "leases":
@@ -153,7 +161,9 @@ def _elector(client: Client, options: ElectedOptions) -> LeaderElector | None:
                 options.leader_elect_lease_duration,
                 options.leader_elect_renew_deadline,
                 options.leader_elect_retry_period,
+                releases_lease,
             ),
+            recorder=recorder,
         )
     except ValueError as error:
         raise StartupError(str(error)) from None

@@ -13,7 +13,7 @@ from collections.abc import Awaitable, Callable, Iterator
 from dataclasses import dataclass, field
 
 from kubette.apimachinery import k8s, status, timestamps
-from kubette.client import reflector, resources
+from kubette.client import events, reflector, resources
 from kubette.client.rest import FAILURES, Client
 from kubette.component_base import logs, version
 from kubette.component_base.cli.flags import format_duration
@@ -23,12 +23,12 @@ from kubette.stdx.tasks import Scope
 
 log = logs.logger(__name__)
 
-RETRY_JITTER = 1.2  # upstream's JitterFactor, which the settings must leave room for
-# This jitter keeps candidates from polling in step. It is small because a lease's duration counts from the poll that
-# saw the renewal.
-_SPREAD = 0.1
+RETRY_JITTER = 1.2  # upstream's JitterFactor: a candidate waits for up to so many more retry periods
+# After a boot, `kubette up` frees the lease of the leader that went down with its machine. To notice that at once, a
+# new candidate looks more often, until it has seen the holder renew.
+_EAGER_PERIOD_S = 0.2
+_EAGER_FOR_S = 10.0
 _CANNOT_READ = "Error retrieving lease lock"
-_TIMER_SLACK_S = 0.01  # a timer may fire a little early
 
 
 class LeadershipLost(Exception):
@@ -50,6 +50,7 @@ class Config:
     lease_duration_s: float = 15.0
     renew_deadline_s: float = 10.0
     retry_period_s: float = 2.0
+    release_on_cancel: bool = True
 
     def validate(self) -> None:
         """Raise ValueError in upstream's words if the durations do not fit together."""
@@ -57,8 +58,12 @@ class Config:
             raise ValueError("leaseDuration must be greater than renewDeadline")
         if self.renew_deadline_s <= RETRY_JITTER * self.retry_period_s:
             raise ValueError("renewDeadline must be greater than retryPeriod*JitterFactor")
-        if min(self.lease_duration_s, self.renew_deadline_s, self.retry_period_s) < 0:
-            raise ValueError("leaseDuration, renewDeadline and retryPeriod must be greater than zero")
+        if self.lease_duration_s <= 0:
+            raise ValueError("leaseDuration must be greater than zero")
+        if self.renew_deadline_s <= 0:
+            raise ValueError("renewDeadline must be greater than zero")
+        if self.retry_period_s <= 0:
+            raise ValueError("retryPeriod must be greater than zero")
 
 
 @dataclass(slots=True)
@@ -107,20 +112,27 @@ def next_spec(old: k8s.LeaseSpec | None, config: Config, wall: float) -> k8s.Lea
 
 
 class LeaderElector:
-    """Acquires the lease, renews it while the leader's work runs, and releases it at the end."""
+    """Acquires the lease, renews it while the leader's work runs, and may release it at the end."""
 
     def __init__(
-        self, client: Client, config: Config, clock: Clock = SYSTEM_CLOCK, rng: random.Random | None = None
+        self,
+        client: Client,
+        config: Config,
+        clock: Clock = SYSTEM_CLOCK,
+        rng: random.Random | None = None,
+        recorder: events.Recorder | None = None,
     ) -> None:
         config.validate()
         self._client = client
         self._config = config
         self._clock = clock
+        self._recorder = recorder
         self._rng = rng or random.Random()
         self._timeout = format_duration(max(1.0, config.renew_deadline_s / 2))  # This leaves time for a second try.
         self._observed = Observation()
         self._lease: k8s.Lease | None = None
         self._errors = 0  # errors since the API server's last usable response
+        self._first_seen_at: float | None = None
         self.is_leader = False
         self.on_new_leader: Callable[[str], None] | None = None
 
@@ -144,25 +156,35 @@ class LeaderElector:
                 scope.start(_run(lead), "led work")
                 await scope.wait()
         finally:
-            await self._release()
+            self.is_leader = False
+            if self._config.release_on_cancel:
+                await self._release()
 
     async def _acquire(self) -> None:
         log.info("Attempting to acquire leader lease", lease=f"{self._config.namespace}/{self._config.name}")
         while True:
             if await self._try_acquire_or_renew():
                 break
-            delay_s = self._config.retry_period_s * (1 + _SPREAD * self._rng.random())
-            if self._errors:
-                # The retry period applies when another candidate holds the lease. Retry sooner if the API server does
-                # not respond, for example because it is still starting.
-                delay_s = min(delay_s, reflector.RETRY.delay(self._errors - 1, self._rng))
-            elif (left_s := self._observed.stale_at - self._clock.monotonic()) > 0:
-                # Upstream's candidate sleeps on past the lease's end, and nobody leads meanwhile.
-                delay_s = min(delay_s, left_s + _TIMER_SLACK_S)
-            if not await self._client.back_off(delay_s) and self._errors:
+            if not await self._client.back_off(self._retry_delay_s()) and self._errors:
                 self._errors -= 1
         self.is_leader = True
+        if self._recorder is not None and self._lease is not None:
+            subject = {**self._lease, "apiVersion": "coordination.k8s.io/v1", "kind": "Lease"}
+            self._recorder.event(subject, events.NORMAL, "LeaderElection", f"{self._config.identity} became leader")
         log.info("Successfully acquired lease", lease=f"{self._config.namespace}/{self._config.name}")
+
+    def _retry_delay_s(self) -> float:
+        delay_s = self._config.retry_period_s * (1 + RETRY_JITTER * self._rng.random())
+        if self._errors:
+            # The retry period applies when another candidate holds the lease. Retry sooner if the API server does not
+            # respond, for example because it is still starting.
+            return min(delay_s, reflector.RETRY.delay(self._errors - 1, self._rng))
+        changed_at = self._observed.changed_at
+        # The eager looks end well before the lease does, so that an expiry is noticed no sooner than upstream.
+        eager_s = min(_EAGER_FOR_S, self._config.renew_deadline_s)
+        if changed_at == self._first_seen_at and self._clock.monotonic() < changed_at + eager_s:
+            return min(delay_s, _EAGER_PERIOD_S)
+        return delay_s
 
     async def _keep(self) -> None:
         """Renew every retry period; raise when it did not succeed for a whole renew deadline."""
@@ -178,7 +200,6 @@ class LeaderElector:
                         if await self._try_acquire_or_renew():
                             break
             except TimeoutError:
-                self.is_leader = False
                 log.info(
                     "Failed to renew lease",
                     lease=f"{config.namespace}/{config.name}",
@@ -251,6 +272,8 @@ class LeaderElector:
         before = self._observed.holder
         self._lease = lease
         self._observed.see(lease.get("spec") or {}, self._clock.monotonic())
+        if self._first_seen_at is None:
+            self._first_seen_at = self._observed.changed_at
         if self._observed.holder != before:
             log.info("New leader elected", identity=self._observed.holder)
             if self.on_new_leader is not None:
@@ -258,9 +281,6 @@ class LeaderElector:
 
     async def _release(self) -> None:
         """Give the lease up so that the next candidate need not wait for it to run out."""
-        if not self.is_leader:
-            return
-        self.is_leader = False
         config = self._config
         try:
             async with asyncio.timeout(config.renew_deadline_s):

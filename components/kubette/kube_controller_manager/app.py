@@ -45,7 +45,7 @@ async def serve(options: Options) -> None:
         startup.check_files(options, chosen)
         await run_controllers(options, chosen, client, registry, features)
 
-    await elected.serve(options, USER_AGENT, work)
+    await elected.serve(options, USER_AGENT, work, release_gate="ControllerManagerReleaseLeaderElectionLockOnExit")
 
 
 async def run_controllers(

@@ -29,7 +29,9 @@ async def serve(options: Options) -> None:
     async def work(client: Client, registry: metrics.Registry, features: FeatureGates) -> None:
         await schedule(client, settings, Metrics(registry), features, of_pods)
 
-    await elected.serve(options, "kube-scheduler", work, Readiness(), {resource_metrics.PATH: of_pods})
+    await elected.serve(
+        options, "kube-scheduler", work, Readiness(), {resource_metrics.PATH: of_pods}, event_source="default-scheduler"
+    )
 
 
 async def schedule(

@@ -3,7 +3,7 @@
 import asyncio
 import contextlib
 import datetime
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from kubette.apimachinery import k8s
@@ -34,14 +34,14 @@ def is_orphaned(lease: k8s.Lease, started: Mapping[str, float]) -> bool:
     )
 
 
-def release(kubeconfig: Path, started: Mapping[str, float]) -> None:
+def release(kubeconfig: Path, started: Mapping[str, float], names: Sequence[str] = NAMES) -> None:
     """Release the orphaned leases. This only saves time, so failures are ignored."""
-    asyncio.run(_release(kubeconfig, started))
+    asyncio.run(_release(kubeconfig, started, names))
 
 
-async def _release(kubeconfig: Path, started: Mapping[str, float]) -> None:
+async def _release(kubeconfig: Path, started: Mapping[str, float], names: Sequence[str]) -> None:
     async with rest.Client(from_file(str(kubeconfig)), user_agent="kubette", timeout_s=5.0) as api:
-        for name in NAMES:
+        for name in names:
             with contextlib.suppress(*rest.FAILURES):
                 lease = await api.get(resources.LEASES, NAMESPACE, name)
                 if is_orphaned(lease, started):

@@ -11,10 +11,12 @@ from pathlib import Path
 from typing import Any
 
 from kubette.cluster import causes, child_process
+from kubette.cluster.access import admin_kubeconfig
 from kubette.cluster.errors import CommandError, PhaseError
 from kubette.cluster.operations import session
 from kubette.cluster.operations.operation import TRANSIENT, Operation, Steps
 from kubette.cluster.progress import Progress
+from kubette.cluster.provision import leader_leases
 from kubette.cluster.upstream import etcd_support, inspection, report
 from kubette.component_base.installation import replacement
 from kubette.component_base.installation.foreign_program import ForeignProgram, describe
@@ -27,7 +29,7 @@ from kubette.tools.chaos import names, questions
 from kubette.tools.chaos.targets import Site
 from kubette.tools.swap import health, refusals, runners
 
-LEASE_S = 30.0  # A stopped leader's lease has to run out before the new program can lead.
+LEASE_S = 30.0  # If a stopped leader's lease could not be freed, it has to run out.
 
 
 @dataclass(frozen=True, slots=True)
@@ -232,8 +234,17 @@ class _Rollout:
         with self._progress.phase(f"Starting {self._component} on {instance.machine}: {describe(program)}"):
             replacements.select(self._site.cluster_dir, instance.machine, self._component, program)
             instance.runner.restart()
+            if self._is_elected:
+                self._release_lease(instance.machine)
             if failure := health.wait(self._site, instance.machine, self._component, instance.runner, timeout_s):
                 raise self._failed(instance, failure)
+
+    def _release_lease(self, machine: str) -> None:
+        """Free the lease if the process that has just ended still holds it, as a controller manager does."""
+        site = self._site
+        ended = {site.cluster.machine(machine).node_name: clocks.now(site.cluster_dir, machine)}
+        kubeconfig = admin_kubeconfig.of_cluster(site.cluster_dir, site.cluster)
+        leader_leases.release(kubeconfig, ended, [self._component])
 
     def confirm(self) -> None:
         """Check that one instance leads, and that none has exited since its turn."""
