@@ -4,6 +4,7 @@ kube-controller-manager and kube-scheduler both build on this (upstream: compone
 """
 
 import contextlib
+import dataclasses
 import socket
 from collections.abc import Awaitable, Callable
 from typing import Protocol
@@ -131,7 +132,7 @@ def _load(path: str, master: str, failure: str = "") -> kubeconfig.ClientConfig:
             raise StartupError(f"invalid configuration: {kubeconfig.NO_CONFIGURATION}") from error
         raise StartupError(f"{failure}{error}") from error
     transport.check(found)
-    return found
+    return dataclasses.replace(found, may_use_proxy=True)
 
 
 def _review_config(options: ElectedOptions) -> kubeconfig.ClientConfig | None:

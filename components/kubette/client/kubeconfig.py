@@ -52,6 +52,9 @@ class ClientConfig:
     namespace: str = "default"
     impersonate: str = ""
     impersonate_groups: tuple[str, ...] = ()
+    # Components obey HTTPS_PROXY and its like. kubette's own tools do not, because a laptop's proxy has no way to a
+    # cluster's machines.
+    may_use_proxy: bool = False
 
 
 def load(path: str = "", context: str = "", master: str = "") -> ClientConfig:

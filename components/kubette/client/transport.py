@@ -178,6 +178,12 @@ class Transport:
             )
         return self._session
 
+    def _proxy(self) -> str | None:
+        if not self.config.may_use_proxy:
+            return None
+        proxy = http_client.proxy_for(urllib.parse.urlsplit(self.config.server))
+        return proxy.geturl() if proxy else None
+
     def tls_context(self) -> ssl.SSLContext:
         """Return the context of the next connection."""
         return self._credentials.context()
@@ -229,6 +235,7 @@ class Transport:
                 timeout=timeout,
                 ssl=self._credentials.context() if self._secure else False,
                 server_hostname=self.config.tls_server_name or None,
+                proxy=self._proxy(),
                 allow_redirects=False,
                 read_bufsize=1 << 18,
                 middlewares=(_once,) if method in _RESENT_WRITES else None,
@@ -256,4 +263,5 @@ class Transport:
 
 def is_definite(error: BaseException) -> bool:
     """Return whether the connection was never made, so that the server cannot have acted."""
-    return isinstance(error, (aiohttp.ClientConnectorError, aiohttp.ConnectionTimeoutError, StartupError))
+    unconnected = (aiohttp.ClientConnectorError, aiohttp.ClientHttpProxyError, aiohttp.ConnectionTimeoutError)
+    return isinstance(error, (*unconnected, StartupError))

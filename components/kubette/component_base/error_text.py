@@ -74,6 +74,10 @@ def _of_http(error: BaseException) -> str:
         if isinstance(cause, ssl.SSLError):
             return tls_words.handshake_failure(cause)
         return f"tls: failed to verify certificate: x509: {cause}"
+    if isinstance(error, aiohttp.ClientProxyConnectionError):
+        return f"proxyconnect tcp: {_of_dial(error.os_error, error.host, error.port)}"
+    if isinstance(error, aiohttp.ClientHttpProxyError):
+        return error.message  # Go reports only the text of the proxy's status, such as "Forbidden".
     if isinstance(error, aiohttp.ClientConnectorError):
         return _of_dial(error.os_error, error.host, error.port)
     if isinstance(error, aiohttp.ServerDisconnectedError):

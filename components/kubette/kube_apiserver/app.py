@@ -153,7 +153,9 @@ class App:
             "/openid/v1/jwks": self._jwks,
             recent_requests.PATH: recent.page,
         }
-        backends = Backends(resolver, options.proxy_client_cert_file, options.proxy_client_key_file)
+        backends = Backends(
+            resolver, options.proxy_client_cert_file, options.proxy_client_key_file, options.enable_aggregator_routing
+        )
         self.aggregator = Aggregator(self.core, backends)
         proxy = Proxy(
             self.aggregator, backends, self.core.rng, rejects_redirects=options.aggregator_reject_forwarding_redirect

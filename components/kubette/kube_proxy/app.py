@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import dataclasses
 import json
 from collections.abc import Sequence
 
@@ -57,6 +58,7 @@ async def serve(options: config.Options) -> None:
         except kubeconfig.KubeconfigError as error:
             raise StartupError(str(error)) from error
         transport.check(client_config)
+        client_config = dataclasses.replace(client_config, may_use_proxy=True)
         client = await stack.enter_async_context(
             Client(client_config, "kube-proxy", field_manager="kube-proxy").measured(RequestMetrics(registry))
         )

@@ -1,5 +1,6 @@
 """Writes kubeadm's objects to the cluster, by creating them or updating the existing ones."""
 
+import dataclasses
 from collections.abc import Awaitable, Callable
 from functools import partial
 from pathlib import Path
@@ -43,14 +44,22 @@ T = TypeVar("T")
 
 
 def connect(
-    kubeconfig: Path | ClientConfig | Kubeconfig, told: Callable[[str], None] | None = None, offline: bool = False
+    kubeconfig: Path | ClientConfig | Kubeconfig,
+    told: Callable[[str], None] | None = None,
+    offline: bool = False,
+    may_use_proxy: bool = False,
 ) -> Client:
-    """Return a client for `async with`. With `told` it only prints its writes, and if `offline` it fakes its reads."""
+    """Return a client for `async with`. With `told` it only prints its writes, and if `offline` it fakes its reads.
+
+    kubeadm's commands pass `may_use_proxy`. The code on the host that shares this function does not.
+    """
     if isinstance(kubeconfig, dict):
         kubeconfig = from_document(dict(kubeconfig))
     if isinstance(kubeconfig, Path) and not kubeconfig.exists():
         raise KubeconfigError(f"failed to load admin kubeconfig: open {kubeconfig}: no such file or directory")
     settings = from_file(str(kubeconfig)) if isinstance(kubeconfig, Path) else kubeconfig
+    if may_use_proxy:
+        settings = dataclasses.replace(settings, may_use_proxy=True)
     if told is not None:
         return dry_run.DryRunClient(settings, told, offline)
     return Client(settings, user_agent="kubeadm", field_manager="kubeadm", max_connections=_CONNECTIONS)

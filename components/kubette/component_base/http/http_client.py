@@ -6,15 +6,15 @@ whether a request may be repeated, so it retries with `stdx.polling`.
 """
 
 import base64
-import contextlib
 import http.client
-import ipaddress
+import os
 import socket
 import ssl
 import urllib.parse
-import urllib.request
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, cast
+
+from kubette.component_base.http import _proxy_rules
 
 if TYPE_CHECKING:
     import aiohttp
@@ -126,7 +126,7 @@ def send_on(
             _open_tunnel(sock, url.netloc if url.port else f"{url.netloc}:{port}", proxy)
         elif proxy is not None:
             target = url.geturl()
-            headers = {**headers, **_proxy_headers(proxy)}
+            headers = {**headers, **_proxy_rules.headers_for(proxy)}
         sock.settimeout(timeout_s)
         if url.scheme == "https":
             sock = (tls or _system_context()).wrap_socket(sock, server_hostname=name)
@@ -149,16 +149,8 @@ def address_of(url: Url) -> tuple[str, int]:
 
 def proxy_for(url: Url) -> Url | None:
     """Return the proxy that the environment names for a URL. As in Go, loopback never has one."""
-    settings = urllib.request.getproxies_environment()
-    address = settings.get(url.scheme)
-    if not address or url.hostname == "localhost" or urllib.request.proxy_bypass(url.netloc):
-        return None
-    for network in ["127.0.0.0/8", "::1", *settings.get("no", "").split(",")]:
-        with contextlib.suppress(ValueError):  # `proxy_bypass` has dealt with names.
-            if ipaddress.ip_address(url.hostname or "") in ipaddress.ip_network(network.strip(), strict=False):
-                return None
-    proxy = urllib.parse.urlsplit(address if "://" in address else f"http://{address}")
-    if proxy.scheme != "http":
+    proxy = _proxy_rules.proxy_of(url, os.environ)
+    if proxy is not None and proxy.scheme != "http":
         raise OSError(f'proxyconnect tcp: unsupported proxy scheme "{proxy.scheme}"')
     return proxy
 
@@ -177,14 +169,8 @@ def _host_header(url: Url, given: Mapping[str, str]) -> dict[str, str]:
     return {} if "host" in map(str.lower, given) else {"Host": url.netloc.rpartition("@")[2]}
 
 
-def _proxy_headers(proxy: Url) -> dict[str, str]:
-    if not proxy.username:
-        return {}
-    return {"Proxy-Authorization": basic(*map(urllib.parse.unquote, (proxy.username, proxy.password or "")))}
-
-
 def _open_tunnel(sock: socket.socket, authority: str, proxy: Url) -> None:
-    headers = [f"{name}: {value}" for name, value in {"Host": authority, **_proxy_headers(proxy)}.items()]
+    headers = [f"{name}: {value}" for name, value in {"Host": authority, **_proxy_rules.headers_for(proxy)}.items()]
     sock.sendall("\r\n".join([f"CONNECT {authority} HTTP/1.1", *headers, "", ""]).encode())
     with Response(sock, method="CONNECT") as response:
         try:

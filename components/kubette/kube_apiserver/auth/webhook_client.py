@@ -49,7 +49,7 @@ class Webhook:
         try:
             config, self._headers = _load(kubeconfig_path)
             url = urllib.parse.urlsplit(config.server)
-            self._server = replace(config, server=f"{url.scheme}://{url.netloc}")
+            self._server = replace(config, server=f"{url.scheme}://{url.netloc}", may_use_proxy=True)
             connections.context(self._server)
         except (KubeconfigError, BadCredentials, ValueError, TypeError) as error:
             is_located = kubeconfig_path in str(error)

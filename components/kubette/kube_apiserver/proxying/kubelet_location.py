@@ -18,7 +18,8 @@ KUBELET_PORT = 10250
 class Location:
     """Where a proxied request goes.
 
-    `target` is the path and query. `address` is the host's IP address, if it has already been resolved.
+    `target` is the path and query. `address` is the host's IP address, if it has already been resolved. With
+    `may_use_proxy`, HTTPS_PROXY and its like apply. Upstream obeys them except for upgraded connections.
     """
 
     scheme: str
@@ -26,6 +27,7 @@ class Location:
     port: int
     target: str
     address: str = ""
+    may_use_proxy: bool = False
 
 
 def is_proxyable(address: str) -> bool:

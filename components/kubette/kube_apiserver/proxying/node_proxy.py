@@ -21,7 +21,7 @@ from aiohttp import web
 from kubette.apimachinery import status
 from kubette.component_base import error_text
 from kubette.component_base.crypto import tls
-from kubette.component_base.http import http1, tunnel
+from kubette.component_base.http import _proxy_dialing, _proxy_rules, http1, http_client, tunnel
 from kubette.kube_apiserver import connections
 from kubette.kube_apiserver.audit import auditor as audit
 from kubette.kube_apiserver.auth import authenticators
@@ -66,7 +66,7 @@ class DialError(status.ApiError):
             self.cause = f"dial tcp {_address(location)}: i/o timeout"
         elif isinstance(error, socket.gaierror):
             self.cause = f"dial tcp: {error_text.of_lookup(error, location.host)}"
-        elif not isinstance(error, ssl.SSLError):
+        elif not isinstance(error, (ssl.SSLError, http_client.ProxyError)):
             self.cause = f"dial tcp {_address(location)}: connect: {self.cause}"
         super().__init__(503, "ServiceUnavailable", f"error trying to reach service: {self.cause}")
 
@@ -113,18 +113,33 @@ async def connect(
     """Open a connection to the location. Raises an ApiError that is worded as in Go."""
     try:
         async with asyncio.timeout(timeout_s):
-            reader, writer = await asyncio.open_connection(
-                location.address or location.host,
-                location.port,
-                ssl=context,
-                server_hostname=server_name if context else None,
-            )
+            reader, writer = await _dial(location, context, server_name)
     except OSError as error:
         raise DialError(location, error) from error
     transports.keep_last_data(writer.transport)
     if not writer.is_closing() and (sock := writer.get_extra_info("socket")) is not None:
         tcp_keepalive.limit_silence(sock, tcp_keepalive.CLIENT_GO_S)
     return reader, writer
+
+
+def _proxy_of(location: Location) -> http_client.Url | None:
+    if not location.may_use_proxy:
+        return None
+    return http_client.proxy_for(urllib.parse.urlsplit(f"{location.scheme}://{_address(location)}"))
+
+
+async def _dial(
+    location: Location, context: ssl.SSLContext | None, server_name: str
+) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
+    host = location.address or location.host
+    proxy = _proxy_of(location)
+    if proxy is None:
+        return await asyncio.open_connection(
+            host, location.port, ssl=context, server_hostname=server_name if context else None
+        )
+    if context is None:
+        return await _proxy_dialing.dial(proxy)
+    return await _proxy_dialing.tunnel(proxy, ip_family.host_port(host, location.port), context, server_name)
 
 
 async def checked(location: Location) -> Location:
@@ -192,8 +207,13 @@ async def _ask(
         headers.append(("Connection", "close"))
     if has_body and not any(name.lower() == "content-length" for name, _ in headers):
         headers.append(("Transfer-Encoding", "chunked"))
+    target = urllib.parse.quote(location.target, safe=string.punctuation)
+    if location.scheme == "http" and (proxy := _proxy_of(location)):
+        # Without TLS there is no tunnel, and the proxy reads the destination from the request (RFC 9112 §3.2.2).
+        target = f"http://{ip_family.host_port(location.address or location.host, location.port)}{target}"
+        headers += _proxy_rules.headers_for(proxy).items()
     try:
-        backend.begin(method or request.method, urllib.parse.quote(location.target, safe=string.punctuation), headers)
+        backend.begin(method or request.method, target, headers)
         if has_body:
             bodies.invite(request)
             async for data in request.content.iter_chunked(http1.CHUNK_BYTES):

@@ -90,7 +90,7 @@ async def log(call: Call) -> Streamed:
     target = kubelet_location.log_target(pod, call.query)
     if not get_in(pod, "spec", "nodeName"):
         return Answer(b"", 204, content_type="")
-    location = await _kubelet(call, pod, target)
+    location = replace(await _kubelet(call, pod, target), may_use_proxy=True)
     if websocket_log.is_wanted(call.request):
         return await node_proxy.log_over_websocket(call.core.dialer, call.request, location)
     return await node_proxy.stream(call.core.dialer, call.request, location, kubelet=True, method="GET", checked=True)
@@ -148,6 +148,7 @@ async def _forward(call: Call, location: Location, kubelet: bool) -> Streamed:
         # A page's relative links need a path that ends with a slash.
         return web.Response(status=301, headers={"Location": f"{path}/{_query(call)}"})
     prefix = path.removesuffix(call.info.tail)
+    location = replace(location, may_use_proxy=True)
     return await node_proxy.stream(call.core.dialer, call.request, location, kubelet=kubelet, page_prefix=prefix)
 
 

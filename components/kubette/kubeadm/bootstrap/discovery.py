@@ -101,7 +101,7 @@ async def _wait_signed(settings: ClientConfig, token_id: str, timeout_s: float) 
     """Wait for the signature, because the signer may not have seen a new token yet. Raises ConfigError."""
     _tell(f'Waiting for the cluster-info ConfigMap to receive a JWS signature for token ID "{token_id}"')
     logged_at = -math.inf
-    async with cluster_api.connect(settings) as client:
+    async with cluster_api.connect(settings, may_use_proxy=True) as client:
         async for _ in patience.Deadline(timeout_s).attempts(_PAUSE_S):
             try:
                 return await _signed_data(client, token_id)
@@ -182,7 +182,7 @@ async def check_server(bootstrap: kubeconfigs.Kubeconfig, timeout_s: float) -> N
                 raise
 
     try:
-        async with cluster_api.connect(bootstrap) as client:
+        async with cluster_api.connect(bootstrap, may_use_proxy=True) as client:
             await cluster_api.retried(lambda: ask(client), timeout_s)
     except (*FAILURES, OSError) as error:
         raise _untrusted(

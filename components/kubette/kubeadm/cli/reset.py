@@ -94,7 +94,7 @@ def _cluster(kubeconfig: Path) -> Cluster | None:
     from kubette.kubeadm.configuration import cluster_config
 
     async def fetch() -> Cluster:
-        async with cluster_api.connect(kubeconfig) as client:
+        async with cluster_api.connect(kubeconfig, may_use_proxy=True) as client:
             return await cluster_config.fetch(client, "reset", say)
 
     try:

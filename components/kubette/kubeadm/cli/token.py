@@ -81,7 +81,9 @@ def create(flag_set: FlagSet, words: list[str]) -> int:
     bodies = [tokens.from_wish(wish, options.ttl, command_line.now()) for wish in wishes]
 
     async def run() -> None:
-        async with cluster_api.connect(_kubeconfig(options), say if options.dry_run else None) as client:
+        async with cluster_api.connect(
+            _kubeconfig(options), say if options.dry_run else None, may_use_proxy=True
+        ) as client:
             for body in bodies:
                 await tokens.create(client, body)
             token = wishes[0]["token"]
@@ -128,7 +130,7 @@ def list_all(flag_set: FlagSet, words: list[str]) -> int:
     from kubette.kubeadm import cluster_api
 
     async def run() -> None:
-        async with cluster_api.connect(_kubeconfig(options)) as client:
+        async with cluster_api.connect(_kubeconfig(options), may_use_proxy=True) as client:
             found = await tokens.list_tokens(client)
         if options.output == "text":
             print(table(found, command_line.now()), end="", flush=True)
@@ -165,7 +167,9 @@ def delete(flag_set: FlagSet, words: list[str]) -> int:
     from kubette.kubeadm import cluster_api
 
     async def run() -> None:
-        async with cluster_api.connect(_kubeconfig(options), say if options.dry_run else None) as client:
+        async with cluster_api.connect(
+            _kubeconfig(options), say if options.dry_run else None, may_use_proxy=True
+        ) as client:
             for each in options.args:
                 token_id = each.split(".")[0]
                 try:

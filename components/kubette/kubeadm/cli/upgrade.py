@@ -286,7 +286,7 @@ def _connect(path: Path, is_dry: bool = False) -> "Client":
     from kubette.kubeadm import cluster_api
 
     try:
-        return cluster_api.connect(path, say if is_dry else None)
+        return cluster_api.connect(path, say if is_dry else None, may_use_proxy=True)
     except KubeconfigError as error:
         raise ConfigError(f'couldn\'t create a Kubernetes client from file "{path}": {error}') from error
 

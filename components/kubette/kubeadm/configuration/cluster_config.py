@@ -169,7 +169,7 @@ async def fetch_or_default(kubeconfig: Path, prefix: str, say: Callable[[str], N
     if not kubeconfig.exists():
         return Cluster(version.git_version())
     try:
-        async with cluster_api.connect(kubeconfig) as client:
+        async with cluster_api.connect(kubeconfig, may_use_proxy=True) as client:
             found = await fetch(client, prefix, say)
     except UNREADABLE:
         say(f"[{prefix}] Error reading configuration from the Cluster. Falling back to default configuration")

@@ -9,7 +9,7 @@ from kubette.apimachinery import k8s
 from kubette.component_base.installation import shipped_files
 from kubette.kubeadm.configuration import component_defaults
 from kubette.kubeadm.configuration.config import Cluster
-from kubette.kubeadm.control_plane import images
+from kubette.kubeadm.control_plane import _proxy_variables, images
 from kubette.stdx import go_yaml, ip_family
 
 
@@ -30,13 +30,20 @@ def coredns(cluster: Cluster) -> list[k8s.KubeObject]:
     return objects("coredns", {"image": image, "dns_domain": cluster.dns_domain, "dns_ip": cluster.dns_ip})
 
 
-def kube_proxy(cluster: Cluster, server: str, wanted: Mapping[str, object]) -> list[k8s.KubeObject]:
-    """Return kube-proxy's objects. `wanted` is the user's KubeProxyConfiguration, which overrides ours."""
+def kube_proxy(
+    cluster: Cluster, server: str, wanted: Mapping[str, object], environment: Mapping[str, str] | None = None
+) -> list[k8s.KubeObject]:
+    """Return kube-proxy's objects. `wanted` is the user's KubeProxyConfiguration, which overrides ours.
+
+    Its pods get the proxy variables of `environment`.
+    """
     if cluster.disabled("proxy"):
         return []
     image = images.component("kube-proxy", cluster.kubernetes_version, cluster.image_repository)
     found = network_policies()
     found += objects("kube-proxy", {"image": image, "server": server, "pod_subnet": cluster.pod_subnet or '""'})
+    daemon_set = next(cast(k8s.DaemonSet, body) for body in found if body["kind"] == "DaemonSet")
+    daemon_set["spec"]["template"]["spec"]["containers"][0]["env"] += _proxy_variables.of(environment or {})
     if wanted:
         data = _config_data(found)
         data["config.conf"] = go_yaml.dump(component_defaults.filled(go_yaml.load(data["config.conf"]), wanted))

@@ -1,5 +1,6 @@
 """Phases etcd and control-plane: the static Pod manifests."""
 
+import os
 from collections.abc import Sequence
 from pathlib import Path
 from typing import cast
@@ -7,7 +8,7 @@ from typing import cast
 from kubette.apimachinery import k8s
 from kubette.component_base.installation import foreign_program, replacement
 from kubette.kubeadm.certificates import pki
-from kubette.kubeadm.control_plane import manifests, non_root
+from kubette.kubeadm.control_plane import _proxy_variables, manifests, non_root
 from kubette.kubeadm.phases.context import Context, write_yaml
 from kubette.stdx import ip_family
 
@@ -63,6 +64,7 @@ def document(context: Context, component: str) -> k8s.Pod:
             body = manifests.kube_controller_manager(context.cluster, context.local, pki.is_external(context.pki, "ca"))
         case _:
             body = manifests.kube_scheduler(context.cluster, context.local)
+    _proxy_variables.add_to(body["spec"]["containers"][0], os.environ)
     return finished(context, component, body)
 
 

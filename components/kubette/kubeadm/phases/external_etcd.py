@@ -33,7 +33,7 @@ async def problems(cluster: Cluster) -> AsyncIterator[str]:
     for endpoint in cluster.etcd_external["endpoints"]:
         try:
             async with cluster_api.connect(
-                ClientConfig(endpoint.rstrip("/"), ca_file=ca, cert_file=cert, key_file=key)
+                ClientConfig(endpoint.rstrip("/"), ca_file=ca, cert_file=cert, key_file=key), may_use_proxy=True
             ) as client:
                 found = str((await cluster_api.reachable(client, _PATIENCE_S)).get("etcdserver"))
         except FAILURES as error:

@@ -65,7 +65,7 @@ async def _wait(context: Context, _: Sequence[str]) -> None:
         dry_run.show_directory(context.manifests_dir, context.say)
         return
     await wait_control_plane.run(context)
-    async with cluster_api.connect(_here(context, context.super_admin_conf)) as client:
+    async with cluster_api.connect(_here(context, context.super_admin_conf), may_use_proxy=True) as client:
         await context.retried(lambda: cluster_api.ensure(client, rbac.cluster_admins()))
 
 
@@ -82,7 +82,7 @@ def _as_admin(
 ) -> Callable[[Context, Sequence[str]], Awaitable[None]]:
     async def run(context: Context, chosen: Sequence[str]) -> None:
         settings = context.admin_conf if context.kubeconfig else _here(context, context.admin_conf)
-        async with cluster_api.connect(settings, context.told, offline=True) as client:
+        async with cluster_api.connect(settings, context.told, offline=True, may_use_proxy=True) as client:
             await work(context, client, chosen)
 
     return run
@@ -97,7 +97,7 @@ async def _upload_config(context: Context, chosen: Sequence[str]) -> None:
     ):
         lead = "could not bootstrap the admin user in file admin.conf: unable to create ClusterRoleBinding: "
         with subphase(f"upload-config/{chosen[0]}", lead):
-            async with cluster_api.connect(context.admin_conf) as client:
+            async with cluster_api.connect(context.admin_conf, may_use_proxy=True) as client:
                 await context.retried(lambda: client.request("GET", "/version"))
     await _as_admin(upload.upload_config)(context, chosen)
 

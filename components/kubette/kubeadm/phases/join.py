@@ -58,7 +58,7 @@ async def _discover(context: Context) -> kubeconfigs.Kubeconfig:
             # From here on, the address in cluster-info counts. If that is another one, it may be out of date.
             has_responded = server == f"https://{wanted.endpoint}"
         log.line("I", "[preflight] Fetching init configuration", level=1)
-        async with cluster_api.connect(context.bootstrap) as client:
+        async with cluster_api.connect(context.bootstrap, may_use_proxy=True) as client:
             await _read_configuration(context, client, waits=has_responded)
     return context.bootstrap
 
@@ -117,7 +117,7 @@ async def _download_certs(context: Context, bootstrap: kubeconfigs.Kubeconfig) -
     context.say(
         '[download-certs] Downloading the certificates in Secret "kubeadm-certs" in the "kube-system" Namespace'
     )
-    async with cluster_api.connect(bootstrap) as client:
+    async with cluster_api.connect(bootstrap, may_use_proxy=True) as client:
 
         async def read() -> dict[str, str]:
             try:
@@ -150,7 +150,7 @@ async def _check_etcd(context: Context, _: Sequence[str]) -> None:
         context.say("[dryrun] Would check that the etcd cluster is healthy")
     else:
         context.say("[check-etcd] Checking that the etcd cluster is healthy")
-        async with cluster_api.connect(context.admin_conf) as client:
+        async with cluster_api.connect(context.admin_conf, may_use_proxy=True) as client:
             try:
                 await etcd_members.check_health(context.pki, client, context.timeouts["etcdAPICall"], joining=True)
             except TimeoutError as error:
@@ -167,7 +167,7 @@ async def _kubelet_start(context: Context, _: Sequence[str]) -> None:
         files.write_atomic(
             path, base64.b64decode(bootstrap["clusters"][0]["cluster"]["certificate-authority-data"]), durable=True
         )
-    async with cluster_api.connect(bootstrap) as client:
+    async with cluster_api.connect(bootstrap, may_use_proxy=True) as client:
         await _check_name_is_free(context, client)
     context.manifests_dir.mkdir(parents=True, exist_ok=True)
     await kubelet_start.run(context)
@@ -188,14 +188,14 @@ async def _kubelet_wait_bootstrap(context: Context, _: Sequence[str]) -> None:
 async def _etcd_join(context: Context, _: Sequence[str]) -> None:
     if context.control_plane and not context.bootstrap and not context.dry_run:
         # No earlier phase has read the configuration, and the token may have expired by now.
-        async with cluster_api.connect(context.admin_conf) as client:
+        async with cluster_api.connect(context.admin_conf, may_use_proxy=True) as client:
             await _read_configuration(context, client)
     if context.control_plane and context.cluster.etcd_external:
         context.say("[control-plane-join] Using external etcd - no local stacked instance added")
     elif context.control_plane and context.dry_run:
         context.say("[etcd] Would add this machine as a member of the existing etcd cluster")
     elif context.control_plane:
-        async with cluster_api.connect(context.admin_conf) as client:
+        async with cluster_api.connect(context.admin_conf, may_use_proxy=True) as client:
             await etcd_members.join(context, client)
 
 
@@ -210,7 +210,7 @@ async def _control_plane_join(context: Context, chosen: Sequence[str]) -> None:
     if "etcd" in chosen and not (context.manifests_dir / "etcd.yaml").exists():
         await _etcd_join(context, chosen)
     if context.control_plane and "mark-control-plane" in chosen:
-        async with cluster_api.connect(context.admin_conf, context.told, offline=True) as client:
+        async with cluster_api.connect(context.admin_conf, context.told, offline=True, may_use_proxy=True) as client:
             await upload.mark_control_plane(context, client)
 
 

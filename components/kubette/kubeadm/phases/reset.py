@@ -109,7 +109,7 @@ def _etcd_data_dir(reset: Reset, manifest: Path) -> Path | None:
 async def _members(reset: Reset) -> list[str]:
     """Return the URLs of etcd's members if the API responds. They are needed when the local member is down."""
     try:
-        async with cluster_api.connect(reset.kubeconfig) as client:
+        async with cluster_api.connect(reset.kubeconfig, may_use_proxy=True) as client:
             return await etcd_members.endpoints(client)
     except (ApiError, TransportError, KubeconfigError, ConfigError, OSError, TimeoutError):
         return []

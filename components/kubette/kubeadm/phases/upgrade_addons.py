@@ -1,5 +1,6 @@
 """Upgrades CoreDNS and kube-proxy once all API servers are upgraded, and keeps the user's settings."""
 
+import os
 from collections.abc import Sequence
 from typing import cast
 
@@ -65,7 +66,7 @@ async def _kube_proxy(context: Context, client: Client) -> list[k8s.KubeObject]:
     found = await client.get(resources.CONFIGMAPS, "kube-system", "kube-proxy")
     context.proxy_configuration = go_yaml.load(found["data"]["config.conf"])
     server = f"https://{context.local.endpoint(context.cluster)}"
-    return addons.kube_proxy(context.cluster, server, context.proxy_configuration)
+    return addons.kube_proxy(context.cluster, server, context.proxy_configuration, os.environ)
 
 
 async def _coredns(cluster: Cluster, client: Client) -> list[k8s.KubeObject]:

@@ -1,5 +1,6 @@
 """The phases of init that write into the cluster, from upload-config to addon."""
 
+import os
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -140,7 +141,7 @@ def _addons(context: Context) -> dict[str, list[k8s.KubeObject]]:
     server = f"https://{context.local.endpoint(context.cluster)}"
     return {
         "coredns": addons.coredns(context.cluster),
-        "kube-proxy": addons.kube_proxy(context.cluster, server, context.proxy_configuration),
+        "kube-proxy": addons.kube_proxy(context.cluster, server, context.proxy_configuration, os.environ),
     }
 
 

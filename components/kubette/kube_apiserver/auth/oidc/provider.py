@@ -48,7 +48,9 @@ class Fetcher:
                 parts = urllib.parse.urlsplit(url)
                 if parts.scheme not in ("http", "https"):
                     raise Unreachable(f'unsupported protocol scheme "{parts.scheme}"')
-                server = ClientConfig(f"{parts.scheme}://{parts.netloc}", ca_data=self._certificate_authority)
+                server = ClientConfig(
+                    f"{parts.scheme}://{parts.netloc}", ca_data=self._certificate_authority, may_use_proxy=True
+                )
                 target = urllib.parse.urlunsplit(("", "", parts.path or "/", parts.query, ""))
                 sends_token = access_token and parts.netloc == origin
                 headers = {"Authorization": f"Bearer {access_token}"} if sends_token else {}

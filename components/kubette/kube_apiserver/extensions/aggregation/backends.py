@@ -11,6 +11,7 @@ from typing import NamedTuple
 from kubette.apimachinery import codec, k8s
 from kubette.client.kubeconfig import ClientConfig
 from kubette.component_base import logs
+from kubette.component_base.http import _proxy_dialing
 from kubette.kube_apiserver import connections
 from kubette.kube_apiserver.auth.interfaces import PRIVILEGED_GROUP
 from kubette.kube_apiserver.connections import BadCredentials, Connections, Unreachable
@@ -32,6 +33,7 @@ class Route(NamedTuple):
     spec: k8s.APIServiceSpec
     addresses: tuple[Address, ...] = ()
     fault: Availability | None = None
+    is_proxied: bool = False  # The environment names an HTTP proxy for the addresses.
 
     @property
     def root(self) -> str:
@@ -39,8 +41,9 @@ class Route(NamedTuple):
 
 
 class Backends:
-    def __init__(self, resolver: Resolver, cert_file: str, key_file: str) -> None:
+    def __init__(self, resolver: Resolver, cert_file: str, key_file: str, routes_to_endpoints: bool = False) -> None:
         self._resolver = resolver
+        self._routes_to_endpoints = routes_to_endpoints
         # As upstream, half a pair is ignored.
         self._cert_file = cert_file if key_file else ""
         self._key_file = key_file if cert_file else ""
@@ -54,7 +57,8 @@ class Backends:
         if service is None:
             return Route(spec, fault=Availability("ServiceNotFound", f"{named} is not present"))
         if service["spec"].get("type") == "ExternalName":
-            return Route(spec, (Address(service["spec"]["externalName"], port),))
+            external = Address(service["spec"]["externalName"], port)
+            return Route(spec, (external,), is_proxied=_proxy_dialing.is_proxied(f"https://{external}"))
         if (called := services.port_name(service, port)) is None:
             return Route(spec, fault=Availability("ServicePortError", f"{named} is not listening on port {port}"))
         if not (slices := await self._resolver.slices(reference)):
@@ -66,6 +70,12 @@ class Backends:
                     "MissingEndpoints", f'endpointslices for {named} have no addresses with port name "{called}"'
                 ),
             )
+        # Upstream calls the cluster IP unless it routes to endpoints, so that is what NO_PROXY has to cover.
+        called_upstream = sorted(ready)
+        if not self._routes_to_endpoints and service["spec"]["clusterIP"] != "None":
+            called_upstream = [Address(service["spec"]["clusterIP"], port)]
+        if _proxy_dialing.is_proxied(f"https://{called_upstream[0]}"):
+            return Route(spec, tuple(called_upstream), is_proxied=True)
         return Route(spec, tuple(sorted(ready)))
 
     def _server(self, route: Route, address: Address) -> ClientConfig:
@@ -76,6 +86,7 @@ class Backends:
             tls_server_name=services.name_of(route.spec["service"]).host,
             cert_file=self._cert_file,
             key_file=self._key_file,
+            may_use_proxy=route.is_proxied,
         )
 
     def context(self, route: Route, address: Address) -> ssl.SSLContext:

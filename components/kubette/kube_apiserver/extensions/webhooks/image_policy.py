@@ -77,7 +77,7 @@ class ImagePolicyWebhook(Plugin):
                 kubeconfig.from_file(path) if (path := settings.get("kubeConfigFile")) else kubeconfig.from_document({})
             )
             url = urllib.parse.urlsplit(named.server)
-            self._server = replace(named, server=f"{url.scheme}://{url.netloc}")
+            self._server = replace(named, server=f"{url.scheme}://{url.netloc}", may_use_proxy=True)
             self._target = f"{url.path or '/'}?timeout={TIMEOUT_S}s"
             connections.context(self._server)
         except (ValueError, KubeconfigError, BadCredentials) as error:
