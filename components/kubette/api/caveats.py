@@ -18,6 +18,7 @@ class Reason(StrEnum):
     """The reasons of the events. docs/production.md explains each one."""
 
     CLAIM_SIZE = "ClaimSizeNotEnforced"
+    ETCD_DIRECTORY = "EtcdDirectoryKept"
     FILE_PERMISSIONS = "FilePermissionsNotEnforced"
     FS_GROUP = "FSGroupMissing"
     HOST_LOGIN = "HostLoginUsed"
@@ -26,6 +27,7 @@ class Reason(StrEnum):
     NETWORK_POLICY = "NetworkPolicyNotEnforced"
     PRIVATE_IMAGE = "PrivateImageReused"
     PROGRAM = "ProgramNotInImage"
+    RESTORE = "RestoreWithoutRestart"
     SECCOMP = "SeccompNotEnforced"
     SELINUX = "SELinuxNotEnforced"
     SHARED_VOLUME = "SharedVolumeProvided"

@@ -10,6 +10,7 @@ component after a restore.
 """
 
 import asyncio
+import contextlib
 import random
 from typing import Generic, Protocol
 
@@ -62,6 +63,7 @@ class Reflector(Generic[Kind]):
         self._metadata_only = metadata_only
         self._rng = rng or random.Random()
         self.resource_version = ""
+        self._lost_version = ""  # how far the watch had come when its server went away
         self._connected = False  # the last watch got a response
         self._is_early = False  # This attempt comes before its time, so its failure does not count.
 
@@ -85,6 +87,7 @@ class Reflector(Generic[Kind]):
                 self._report(error, failures)
             except TransportError as error:
                 if not self._connected:
+                    self._lost_version = self.resource_version or self._lost_version
                     self.resource_version = ""
                 failures += 1
                 self._report(error, failures)
@@ -106,6 +109,23 @@ class Reflector(Generic[Kind]):
         )
         self._sink.replace(objects)
         self.resource_version = version
+        if _is_before(version, self._lost_version):
+            await self._show_lost_version()
+        self._lost_version = ""
+
+    async def _show_lost_version(self) -> None:
+        """Ask once for the watch that client-go would hang in after a restore. The API server records a caveat."""
+        with contextlib.suppress(ApiError, TransportError):
+            async with self._client.watch(
+                self._resource,
+                self._namespace,
+                resource_version=self._lost_version,
+                timeout_s=1,
+                label_selector=self._label_selector,
+                field_selector=self._field_selector,
+            ) as events:
+                async for _ in events:
+                    break
 
     async def _watch(self) -> bool:
         """Apply events until the server ends the watch; returns whether it brought any."""
@@ -147,3 +167,7 @@ def _is_too_large(error: ApiError) -> bool:
     """Return whether the server has not reached the revision, which happens after a restore of etcd."""
     causes = (error.details or {}).get("causes") or []
     return error.code == 504 and any(cause.get("reason") == "ResourceVersionTooLarge" for cause in causes)
+
+
+def _is_before(version: str, other: str) -> bool:
+    return version.isdecimal() and other.isdecimal() and int(version) < int(other)

@@ -25,6 +25,7 @@ from kubette.component_base.monitoring.request_metrics import RequestMetrics
 from kubette.component_base.run import AbortError, StartupError
 from kubette.etcd_client import Client, EtcdError
 from kubette.kube_apiserver import (
+    _restore_caveat,
     admission_plugins,
     compactor,
     config,
@@ -302,6 +303,7 @@ class App:
             await self._reach_etcd()
         port = self._secure_port()
         async with self._auditing(), Scope() as scope, port.running(options.bind_address, options.secure_port, context):
+            scope.start(_restore_caveat.run(self.core), "restore-caveat")
             scope.start(self.feed.run(), "etcd-watch")
             scope.start(self._refresh_certificates(pair), "certificates")
             scope.start(self.core.auditor.run(), "audit")

@@ -24,7 +24,7 @@ from typing import Protocol
 from kubette.component_base import logs
 from kubette.etcd_api import kv_pb2
 from kubette.etcd_api import rpc_pb2 as pb
-from kubette.etcd_api.errors import FUTURE_REV, Code
+from kubette.etcd_api.errors import COMPACTED, FUTURE_REV, Code
 from kubette.etcd_client import Client, CompactedError, EtcdError, Watcher
 from kubette.kube_apiserver.storage.history_fingerprint import HistoryFingerprint
 from kubette.kube_apiserver.storage.record import Unreadable
@@ -87,6 +87,7 @@ class Feed:
         self._watcher: Watcher | None = None
         self._resumed = asyncio.Event()
         self._when_reset: list[Callable[[], None]] = []
+        self._when_gone_back: list[Callable[[], None]] = []
         self.revision = 0
 
     def subscribe(self, subscriber: Subscriber) -> None:
@@ -99,6 +100,20 @@ class Feed:
     def when_reset(self, act: Callable[[], None]) -> None:
         """Register `act` to be called when the history has a gap, so that other state cached from etcd is reset too."""
         self._when_reset.append(act)
+
+    def when_gone_back(self, act: Callable[[], None]) -> None:
+        """Register `act` to be called when etcd was restored in a way that upstream's watches would not notice."""
+        self._when_gone_back.append(act)
+
+    async def check_gone_back(self, seen: int) -> None:
+        """Tell the listeners if a watcher has seen a revision that etcd has not reached."""
+        with contextlib.suppress(EtcdError):
+            if await self.probe() < seen:
+                self._tell_gone_back()
+
+    def _tell_gone_back(self) -> None:
+        for act in self._when_gone_back:
+            act()
 
     async def start(self) -> None:
         """Read etcd's current revision. Raises EtcdError at once when it cannot be reached."""
@@ -124,7 +139,11 @@ class Feed:
                         self._deliver(events, int(response.header.revision))
             except Rewound as error:
                 log.warning("Restarted the watch: history is another one", err=error, revision=self.revision)
+                seen = self.revision
                 await self._restart()
+                # After a restore with --bump-revision, etcd is ahead, and it ends upstream's watches as compacted.
+                if not await self._is_compacted(seen):
+                    self._tell_gone_back()
             except CompactedError as error:
                 log.warning(
                     "Restarted the watch: history was compacted",
@@ -178,6 +197,13 @@ class Feed:
         for act in self._when_reset:
             act()
         self._release()
+
+    async def _is_compacted(self, revision: int) -> bool:
+        try:
+            await self._client.range(b"\0", limit=1, keys_only=True, revision=revision)
+        except EtcdError as error:
+            return error.message == COMPACTED[1]
+        return False
 
     async def _opened(self, event: kv_pb2.Event) -> kv_pb2.Event:
         subscriber = self._find(event.kv.key)

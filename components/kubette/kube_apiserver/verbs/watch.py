@@ -41,6 +41,7 @@ WRITE_TIMEOUT_S = 60.0  # a peer that takes nothing for this long is gone
 # client that competes for the core.
 COLLECT_S = 0.05
 BUSY_FROM_REQUESTS = 16
+_COMPONENTS = ("system:node:", "system:kube-", "system:serviceaccount:kube-system:")
 
 
 class Sink(Protocol):
@@ -245,6 +246,9 @@ class Watcher:
             try:
                 await core.feed.wait_for_seen(revision)
             except TooLarge as error:
+                # A person or a test may ask for any revision. A component has really seen it.
+                if self._call.user.name.startswith(_COMPONENTS):
+                    await core.feed.check_gone_back(revision)
                 raise status.too_large_resource_version(revision, cacher.revision) from error
         elif not revision and opts.resource_version != "0":
             store = self._call.resource.store

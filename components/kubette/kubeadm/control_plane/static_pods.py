@@ -9,11 +9,12 @@ import math
 import shutil
 import time
 from collections.abc import Awaitable, Callable
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
+from kubette.api import caveats
 from kubette.apimachinery import k8s, meta
-from kubette.client import resources
+from kubette.client import events, resources
 from kubette.client.rest import FAILURES, Client
 from kubette.kubeadm import cluster_api
 from kubette.kubeadm.certificates import expiration, pki, renewal
@@ -22,7 +23,7 @@ from kubette.kubeadm.control_plane import images, manifests
 from kubette.kubeadm.phases import control_plane
 from kubette.kubeadm.phases.context import Context, PhaseError, write_yaml
 from kubette.kubeadm.upgrade import cluster_state, etcd_policy
-from kubette.stdx import files, go_yaml, input_files, polling
+from kubette.stdx import files, go_yaml, input_files, ip_family, polling
 from kubette.stdx.clock import utc_now
 from kubette.stdx.mappings import get_in
 
@@ -74,31 +75,55 @@ def wanted(context: Context, component: str) -> k8s.Pod:
 
 
 def _wanted_etcd(context: Context) -> k8s.Pod:
-    """Return etcd's new manifest. It keeps the current members and data directory, which a restore may have moved."""
-    flags = flags_of("etcd")
+    """Return etcd's new manifest. Unlike upstream's, it keeps a data directory that a restore has moved."""
+    body = _configured_etcd(context)
     current = read("etcd")
-    members = dict(pair.split("=", 1) for pair in flags["initial-cluster"].split(","))
-    body = manifests.etcd(context.cluster, context.local, members, flags.get("initial-cluster-state", "new"))
+    if _data_path(body) == _data_path(current):
+        return body
     container = body["spec"]["containers"][0]
-    container["command"] = [
-        f"--data-dir={flags['data-dir']}" if word.startswith("--data-dir=") else word for word in container["command"]
-    ]
+    data_dir = f"--data-dir={_flags(current).get('data-dir', '')}"
+    container["command"] = [data_dir if word.startswith("--data-dir=") else word for word in container["command"]]
     container["volumeMounts"] = current["spec"]["containers"][0].get("volumeMounts", [])
     body["spec"]["volumes"] = current["spec"].get("volumes", [])
+    return body
+
+
+def _configured_etcd(context: Context) -> k8s.Pod:
+    """Return etcd's manifest as the configuration and the patches want it. A member with data needs no peers' names."""
+    peer_url = f"https://{ip_family.host_port(context.local.advertise_address, 2380)}"
+    body = manifests.etcd(context.cluster, context.local, {context.local.node_name: peer_url})
     return control_plane.finished(context, "etcd", body)
 
 
 def etcd_data_path() -> Path:
     """Return the host path behind etcd's --data-dir. Raises PhaseError."""
-    current = read("etcd")
-    data_dir = flags_of("etcd")["data-dir"]
-    paths = {
-        volume["name"]: volume.get("hostPath", {}).get("path", "") for volume in current["spec"].get("volumes", [])
-    }
-    for mount in current["spec"]["containers"][0].get("volumeMounts", []):
-        if Path(data_dir).is_relative_to(mount["mountPath"]) and paths.get(mount["name"]):
-            return Path(paths[mount["name"]]) / Path(data_dir).relative_to(mount["mountPath"])
-    return Path(data_dir)
+    return _data_path(read("etcd"))
+
+
+def _data_path(etcd: k8s.Pod) -> Path:
+    data_dir = Path(_flags(etcd).get("data-dir", ""))
+    paths = {volume["name"]: volume.get("hostPath", {}).get("path", "") for volume in etcd["spec"].get("volumes", [])}
+    for mount in etcd["spec"]["containers"][0].get("volumeMounts", []):
+        if data_dir.is_relative_to(mount["mountPath"]) and paths.get(mount["name"]):
+            return Path(paths[mount["name"]]) / data_dir.relative_to(mount["mountPath"])
+    return data_dir
+
+
+async def _warn_of_kept_directory(run: Run) -> None:
+    """Record a caveat if upstream's kubeadm would now send etcd back to another directory."""
+    configured = _data_path(_configured_etcd(replace(run.context, say=lambda _: None)))
+    used = etcd_data_path()
+    if used == configured:
+        return
+    message = (
+        f"etcd keeps its data in {used}, as its edited manifest says. Upstream's kubeadm would return it to the old "
+        f"data in {configured}. Set etcd.local.dataDir in the ConfigMap kubeadm-config before you upgrade"
+    )
+    run.context.say(f"[upgrade/etcd] WARNING: {message}")
+    name = run.context.local.node_name
+    recorder = events.CaveatRecorder(run.client, "kubeadm", name)
+    recorder.caveat({"kind": "Node", "name": name, "uid": name}, caveats.Reason.ETCD_DIRECTORY, message)
+    await recorder.flush()
 
 
 def manifest_path(component: str) -> Path:
@@ -119,17 +144,13 @@ def read(component: str) -> k8s.Pod:
 
 def flags_of(component: str) -> dict[str, str]:
     """Return the command line of the manifest that is in place. Raises PhaseError."""
-    words = read(component)["spec"]["containers"][0]["command"][1:]
+    return _flags(read(component))
+
+
+def _flags(pod: k8s.Pod) -> dict[str, str]:
+    words = pod["spec"]["containers"][0]["command"][1:]
     pairs = (word.removeprefix("--").partition("=") for word in words)
     return {name: value for name, _, value in pairs}
-
-
-def _needs_upgrade(component: str, fresh: k8s.Pod) -> bool:
-    """Return whether the manifest differs. For etcd, only another image is worth a restart."""
-    current = read(component)
-    if component != "etcd":
-        return current != fresh
-    return _image(current) != _image(fresh)
 
 
 def _image(pod: k8s.Pod) -> str:
@@ -181,6 +202,8 @@ async def upgrade(run: Run) -> None:
     for component in components:
         control_plane.prepare(run.context, component)
         write_yaml(run.fresh / f"{component}.yaml", wanted(run.context, component))
+    if with_etcd:
+        await _warn_of_kept_directory(run)
     try:
         for component in components:
             say(f'[upgrade/staticpods] Preparing for "{component}" upgrade')
@@ -208,7 +231,7 @@ async def _upgrade_one(run: Run, component: str) -> None:
     say = run.context.say
     current = manifest_path(component)
     fresh = run.fresh / f"{component}.yaml"
-    if not _needs_upgrade(component, go_yaml.load(input_files.read(fresh))):
+    if read(component) == go_yaml.load(input_files.read(fresh)):
         say(f"[upgrade/staticpods] Current and new manifests of {component} are equal, skipping upgrade")
         # An upgrade that was killed right after the replacement has not seen whether the component came up.
         await _wait(run, component, "")

@@ -22,7 +22,9 @@ hints:
 - The administrator gets Forbidden, because the RBAC rules were in etcd too. With kubeadm, /etc/kubernetes/super-admin.conf works without them.
 - "`etcdutl snapshot restore FILE --data-dir DIRECTORY` needs no running etcd and no certificates."
 - Point etcd at the new directory. In its manifest, change the hostPath of the volume etcd-data. In its unit, change --data-dir.
-- The kubelet rereads a manifest by itself. A unit needs `systemctl daemon-reload` and `systemctl restart etcd`. The other components recover by themselves.
+- The kubelet rereads a manifest by itself. A unit needs `systemctl daemon-reload` and `systemctl restart etcd`.
+- Every component has a cache. Restore with --bump-revision and --mark-compacted, and restart the control plane.
+- With kubeadm, also put the new directory into the ConfigMap kubeadm-config, as etcd.local.dataDir.
 setup:
   kubeadm:
   - |
@@ -54,22 +56,29 @@ check:
 solve:
   kubeadm: |
     PEER=$(ps -o args= -C etcd | grep -o 'initial-advertise-peer-urls[= ][^ ]*' | cut -c 29-)
-    etcdutl snapshot restore ((file)) --data-dir=((directory)) --name=$(hostname) --initial-cluster=$(hostname)=$PEER --initial-advertise-peer-urls=$PEER
-    sed -i 's#path: /var/lib/etcd$#path: ((directory))#' /etc/kubernetes/manifests/etcd.yaml
+    mv /etc/kubernetes/manifests/{etcd,kube-apiserver,kube-controller-manager,kube-scheduler}.yaml /opt/
+    until [ -z "$(crictl ps -q --name 'etcd|kube-apiserver|kube-controller-manager|kube-scheduler')" ]; do sleep 0.2; done
+    etcdutl snapshot restore ((file)) --data-dir=((directory)) --name=$(hostname) --initial-cluster=$(hostname)=$PEER --initial-advertise-peer-urls=$PEER --bump-revision=1000000000 --mark-compacted
+    sed -i 's#path: /var/lib/etcd$#path: ((directory))#' /opt/etcd.yaml
+    mv /opt/{etcd,kube-apiserver,kube-controller-manager,kube-scheduler}.yaml /etc/kubernetes/manifests/
+    until kubectl -n kube-system get configmap kubeadm-config -o yaml | sed 's#dataDir: /var/lib/etcd$#dataDir: ((directory))#' | kubectl replace -f -; do sleep 1; done
   systemd: |
     PEER=$(ps -o args= -C etcd | grep -o 'initial-advertise-peer-urls[= ][^ ]*' | cut -c 29-)
-    etcdutl snapshot restore ((file)) --data-dir=((directory)) --name=$(hostname) --initial-cluster=$(hostname)=$PEER --initial-advertise-peer-urls=$PEER
+    systemctl stop kube-apiserver
+    etcdutl snapshot restore ((file)) --data-dir=((directory)) --name=$(hostname) --initial-cluster=$(hostname)=$PEER --initial-advertise-peer-urls=$PEER --bump-revision=1000000000 --mark-compacted
     sed -i 's#--data-dir=/var/lib/etcd\b#--data-dir=((directory))#' /etc/systemd/system/etcd.service
     systemctl daemon-reload
     systemctl restart etcd
+    systemctl restart kube-apiserver kube-controller-manager kube-scheduler
 explanation:
   approach: >
     The API responds, but your objects are gone, and even the administrator may be forbidden. That means that etcd has
     started with an empty directory. Its manifest or unit says which directory it uses.
   reason: >
     A restore builds a new data directory from the file alone. When etcd serves it, the objects are back, and the
-    kubelets and controllers make the cluster match them again.
+    kubelets and controllers make the cluster match them again. The bumped revision makes them drop their caches.
   mistake: >
     In a static pod, --data-dir is a path inside the container. If you change only that flag, etcd starts empty again.
-    Change the volume's hostPath instead.
+    Change the volume's hostPath instead. Change dataDir in kubeadm-config too, or a real cluster returns to the old
+    directory at its next upgrade.
   manual: https://kubernetes.io/docs/tasks/administer-cluster/configure-upgrade-etcd/

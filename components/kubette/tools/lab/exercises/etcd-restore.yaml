@@ -14,8 +14,9 @@ task: |
 hints:
 - A restore needs no running etcd and no certificates. It creates a new data directory.
 - In etcd's manifest, change the hostPath of the volume etcd-data. In a unit, change --data-dir.
-- The API server has a cache. Stop it before you switch etcd's data, and start it afterwards.
+- Every component has a cache. Stop the control plane before you switch etcd's data, and restore with --bump-revision and --mark-compacted.
 - The kubelet rereads a manifest by itself. A unit needs daemon-reload and a restart. Then give the API server a moment.
+- With kubeadm, also put the new directory into the ConfigMap kubeadm-config, as etcd.local.dataDir.
 setup:
   kubeadm: |
     fresh_namespace
@@ -37,26 +38,30 @@ check:
 solve:
   kubeadm: |
     PEER=$(ps -o args= -C etcd | grep -o 'initial-advertise-peer-urls[= ][^ ]*' | cut -c 29-)
-    mv /etc/kubernetes/manifests/kube-apiserver.yaml /opt/
-    until [ -z "$(crictl ps -q --name kube-apiserver)" ]; do sleep 0.2; done
-    etcdutl snapshot restore ((file)) --data-dir=((directory)) --name=$(hostname) --initial-cluster=$(hostname)=$PEER --initial-advertise-peer-urls=$PEER
-    sed -i 's#path: /var/lib/etcd$#path: ((directory))#' /etc/kubernetes/manifests/etcd.yaml
-    mv /opt/kube-apiserver.yaml /etc/kubernetes/manifests/
+    mv /etc/kubernetes/manifests/{etcd,kube-apiserver,kube-controller-manager,kube-scheduler}.yaml /opt/
+    until [ -z "$(crictl ps -q --name 'etcd|kube-apiserver|kube-controller-manager|kube-scheduler')" ]; do sleep 0.2; done
+    etcdutl snapshot restore ((file)) --data-dir=((directory)) --name=$(hostname) --initial-cluster=$(hostname)=$PEER --initial-advertise-peer-urls=$PEER --bump-revision=1000000000 --mark-compacted
+    sed -i 's#path: /var/lib/etcd$#path: ((directory))#' /opt/etcd.yaml
+    mv /opt/{etcd,kube-apiserver,kube-controller-manager,kube-scheduler}.yaml /etc/kubernetes/manifests/
+    until kubectl -n kube-system get configmap kubeadm-config -o yaml | sed 's#dataDir: /var/lib/etcd$#dataDir: ((directory))#' | kubectl replace -f -; do sleep 1; done
   systemd: |
     PEER=$(ps -o args= -C etcd | grep -o 'initial-advertise-peer-urls[= ][^ ]*' | cut -c 29-)
-    etcdutl snapshot restore ((file)) --data-dir=((directory)) --name=$(hostname) --initial-cluster=$(hostname)=$PEER --initial-advertise-peer-urls=$PEER
+    systemctl stop kube-apiserver
+    etcdutl snapshot restore ((file)) --data-dir=((directory)) --name=$(hostname) --initial-cluster=$(hostname)=$PEER --initial-advertise-peer-urls=$PEER --bump-revision=1000000000 --mark-compacted
     sed -i 's#--data-dir=/var/lib/etcd\b#--data-dir=((directory))#' /etc/systemd/system/etcd.service
     systemctl daemon-reload
     systemctl restart etcd
     systemctl restart kube-apiserver kube-controller-manager kube-scheduler
 explanation:
   approach: >
-    Find where etcd's manifest or unit names its data. Then stop the API server, restore the snapshot, point etcd at the
-    new directory, and start the API server. Since etcd 3.6, the restore is a command of etcdutl.
+    Find where etcd's manifest or unit names its data. Then stop the control plane, restore the snapshot, point etcd at
+    the new directory, and start everything again. Since etcd 3.6, the restore is a command of etcdutl.
   reason: >
-    The snapshot replaces the whole database, so everything returns to that time, and not only the ConfigMap. The API
-    server's restart empties its cache of the newer state.
+    The snapshot replaces the whole database, so everything returns to that time, and not only the ConfigMap. The
+    components still remember the newer state. A restart empties their caches, and the bumped revision makes the
+    kubelets and all other clients list again.
   mistake: >
     The restore alone changes nothing, because etcd goes on using its old directory. In a static pod, change the
-    volume's hostPath, and not only --data-dir.
+    volume's hostPath, and not only --data-dir. Change dataDir in kubeadm-config too, or a real cluster returns to the
+    old data at its next upgrade.
   manual: https://kubernetes.io/docs/tasks/administer-cluster/configure-upgrade-etcd/
