@@ -1,5 +1,8 @@
 """Deletes pods from nodes with NoExecute taints when their toleration ends."""
 
+from collections.abc import Sequence
+from dataclasses import dataclass
+
 from kubette.api import pod_conditions
 from kubette.apimachinery import k8s, meta, status
 from kubette.apimachinery.meta import key as key_of
@@ -17,8 +20,18 @@ from kubette.stdx import cluster_time
 log = logs.logger(__name__)
 
 
+@dataclass(slots=True)
+class _Eviction:
+    """The eviction of one pod. It is kept until the pod is gone, so that a lagging cache cannot repeat it."""
+
+    uid: str
+    due_at: float
+    has_begun: bool = False
+    is_done: bool = False
+
+
 class TaintEvictionController(QueueController):
-    """Reconciles pods, and remembers when each first met a NoExecute taint. Removing the taint cancels the eviction."""
+    """Reconciles pods, and remembers when each is due. Only a pod that may stay for ever loses its date."""
 
     def __init__(self, context: Context) -> None:
         self._client = context.client_of("node-controller")
@@ -32,18 +45,18 @@ class TaintEvictionController(QueueController):
         )
         self._nodes = context.informer(resources.NODES)
         self._pods = context.informer(resources.PODS, {"node": by_node})
-        self._since: dict[str, tuple[str, float]] = {}  # key -> (uid, monotonic time)
+        self._evictions: dict[str, _Eviction] = {}
         self._controller = context.controller("taint_eviction", self.reconcile, (self._nodes, self._pods), workers=8)
         self._pods.add_handler(Handler(self._pod_changed, lambda _, new: self._pod_changed(new), self._pod_deleted))
         self._nodes.add_handler(Handler(self._node_added, self._node_updated))
 
     def _pod_changed(self, pod: k8s.Pod) -> None:
         node = self._nodes.get(objects.spec(pod).get("nodeName") or "")
-        if key_of(pod) in self._since or (node is not None and _no_execute(node)):
+        if key_of(pod) in self._evictions or (node is not None and _no_execute(node)):
             self._controller.enqueue(pod)
 
     def _pod_deleted(self, pod: k8s.Pod) -> None:
-        self._since.pop(key_of(pod), None)
+        self._cancel(pod)
 
     def _node_added(self, node: k8s.Node) -> None:
         if _no_execute(node):
@@ -59,34 +72,52 @@ class TaintEvictionController(QueueController):
 
     async def reconcile(self, key: str) -> Result:
         pod = self._pods.get(key)
-        node = self._nodes.get(objects.spec(pod).get("nodeName") or "") if pod is not None else None
-        if pod is None or node is None or meta.is_being_deleted(pod):
-            self._since.pop(key, None)
+        if pod is None:
             return DONE
-        taints = _no_execute(node)
-        tolerations = plan.with_timeout(objects.spec(pod).get("tolerations") or [], self._timeout_s)
-        stay_s = plan.stay_s(taints, tolerations) if taints else None
-        reference = {**pod, "apiVersion": "v1", "kind": "Pod"}
-        if stay_s is None:
-            if self._since.pop(key, None) is not None:
-                self._recorder.event(
-                    reference, events.NORMAL, "TaintManagerEviction", f"Cancelling deletion of Pod {key}"
-                )
+        if key in self._evictions and self._evictions[key].uid != meta.uid(pod):
+            del self._evictions[key]  # A new list has shown another pod of the same name.
+        # As upstream, the deletion of a node changes nothing.
+        if node := self._nodes.get(objects.spec(pod).get("nodeName") or ""):
+            self._schedule(pod, _no_execute(node))
+        eviction = self._evictions.get(key)
+        if eviction is None or eviction.is_done:
             return DONE
-        now = self._clock.monotonic()
-        uid, since = self._since.get(key, ("", now))
-        if uid != meta.uid(pod):
-            # Upstream counts from now. On a clock that was moved, the taint may be older than our first sight of it by
-            # a whole step.
-            wall = self._clock.wall()
-            since = now - min(cluster_time.lead_s(), wall - plan.unwelcome_since(pod, taints, wall))
-        self._since[key] = (meta.uid(pod), since)
-        if since + stay_s > now:
-            return Result(since + stay_s - now)
-        self._recorder.event(reference, events.NORMAL, "TaintManagerEviction", f"Marking for deletion Pod {key}")
+        if (left_s := eviction.due_at - self._clock.monotonic()) > 0:
+            return Result(left_s)
+        if not eviction.has_begun:
+            self._record(pod, f"Marking for deletion Pod {key}")
+        eviction.has_begun = True
         await self._evict(pod)
-        self._since.pop(key, None)
+        eviction.is_done = True
         return DONE
+
+    def _schedule(self, pod: k8s.Pod, taints: list[k8s.Taint]) -> None:
+        """Set or cancel the pod's eviction. As upstream, other seconds do not move one that is pending."""
+        key = key_of(pod)
+        tolerations = plan.with_timeout(objects.spec(pod).get("tolerations") or [], self._timeout_s)
+        stay_s = plan.stay_s(taints, tolerations)
+        if stay_s is None:
+            self._cancel(pod)
+            return
+        now = self._clock.monotonic()
+        pending = self._evictions.get(key)
+        if pending and pending.due_at > now and not _tolerates_all(tolerations, taints):
+            self._cancel(pod)
+        if key in self._evictions:
+            return
+        # Upstream counts from now. On a clock that was moved, the taint may be older than our first sight of it by a
+        # whole step.
+        wall = self._clock.wall()
+        skipped_s = min(cluster_time.lead_s(), wall - plan.unwelcome_since(pod, taints, wall))
+        self._evictions[key] = _Eviction(meta.uid(pod), now - skipped_s + stay_s)
+
+    def _cancel(self, pod: k8s.Pod) -> None:
+        eviction = self._evictions.pop(key_of(pod), None)
+        if eviction is not None and not eviction.has_begun:
+            self._record(pod, f"Cancelling deletion of Pod {key_of(pod)}")
+
+    def _record(self, pod: k8s.Pod, message: str) -> None:
+        self._recorder.event({**pod, "apiVersion": "v1", "kind": "Pod"}, events.NORMAL, "TaintManagerEviction", message)
 
     async def _evict(self, pod: k8s.Pod) -> None:
         namespace = meta.namespace(pod)
@@ -104,6 +135,13 @@ class TaintEvictionController(QueueController):
         except status.ApiError as error:
             if error.code not in (404, 409):
                 raise
+
+
+def _tolerates_all(tolerations: Sequence[k8s.Toleration], taints: Sequence[k8s.Taint]) -> bool:
+    for taint in taints:
+        if not any(plan.tolerates(one, taint) for one in tolerations):
+            return False
+    return True
 
 
 def _no_execute(node: k8s.Node) -> list[k8s.Taint]:
