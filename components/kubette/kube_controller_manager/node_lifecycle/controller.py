@@ -19,6 +19,7 @@ from kubette.kube_controller_manager import objects
 from kubette.kube_controller_manager.absence import ignoring_not_found
 from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.node_lifecycle import plan
+from kubette.kube_controller_manager.own_writes import OwnWrites
 from kubette.stdx import cluster_time, derived
 from kubette.stdx.tasks import Scope
 
@@ -38,6 +39,8 @@ class NodeLifecycleController:
         self._pods = context.informer(resources.PODS, {"node": by_node})
         self._health: dict[str, plan.Health] = {}
         self._seen: set[str] = set()
+        self._cleared: set[str] = set()  # nodes that have lost the NoExecute taints of an earlier controller manager
+        self._own_writes = OwnWrites()
         self._fell_silent: set[str] = set()  # nodes that were ready until then, and whose pods are still to be marked
         self._stopped: set[str] = set()  # nodes whose eviction is withheld, and that were told so
         self._zone_states: dict[str, plan.ZoneState] = {}
@@ -72,6 +75,10 @@ class NodeLifecycleController:
         self._controller = context.controller(
             "node_lifecycle_controller", self.reconcile, (self._nodes, self._leases, self._pods), workers=8
         )
+        self._arrivals = context.controller(
+            "node_lifecycle_controller_pods", self._reconcile_arrival, (self._nodes, self._pods), workers=4
+        )
+        self._pods.add_handler(Handler(self._pod_added, self._pod_updated))
         self._nodes.add_handler(Handler(self._added, lambda _, new: self._controller.enqueue(new), self._deleted))
         self._leases.add_handler(Handler(on_update=lambda _, new: self._renewed(new)))
         derived.register(self._forget_derived)
@@ -96,6 +103,8 @@ class NodeLifecycleController:
         name = meta.name(node)
         self._health.pop(name, None)
         self._seen.discard(name)
+        self._cleared.discard(name)
+        self._own_writes.forget(name)
         self._fell_silent.discard(name)
         self._stopped.discard(name)
         self._recorder.event(
@@ -106,6 +115,7 @@ class NodeLifecycleController:
         async with Scope() as scope:
             scope.start(self._monitor(), "node monitor")
             scope.start(self._controller.run(), "node lifecycle")
+            scope.start(self._arrivals.run(), "pods that arrive on nodes")
             await scope.wait()
 
     async def _monitor(self) -> None:
@@ -140,10 +150,14 @@ class NodeLifecycleController:
         self._all_full = bool(states) and all(s is plan.ZoneState.FULL for s in states.values())
         if was_all_full and not self._all_full:
             self._restart_grace_periods()
+        for zone in self._zone_states.keys() - states.keys():
+            self._zone_health.set(100, zone)
+            self._zone_size.set(0, zone)
+            self._unhealthy.set(0, zone)
         self._zone_states = states
         for zone, ready in zones.items():
-            limiter = self._limiters.setdefault(zone, plan.Limiter())
-            limiter.rate = self._rates.of(states[zone], len(ready), self._all_full)
+            limiter = self._limiters.setdefault(zone, plan.Limiter(self._rates.normal))
+            limiter.change_rate(self._rates.of(states[zone], len(ready), self._all_full), self._clock.monotonic())
             self._zone_health.set(100 * sum(ready) / len(ready), zone)
             self._zone_size.set(len(ready), zone)
             self._unhealthy.set(ready.count(False), zone)
@@ -165,12 +179,14 @@ class NodeLifecycleController:
 
     async def _update_health(self, name: str) -> Result:
         node = self._nodes.get(name)
-        if node is None:
+        if node is None or self._own_writes.is_stale(node):
             return DONE
         wall = self._clock.wall()
         if self._is_silent(node):
             if plan.ready_status(node) == "True":
                 self._fell_silent.add(name)
+            elif meta.condition(node, "Ready") is None:
+                self._seen.add(name)  # As upstream, the pods of a node that never reported stay as they are.
             node = await self._mark_unknown(node, wall)
         await self._note_transition(node)
         if labels := plan.stale_beta_labels(node):
@@ -198,14 +214,15 @@ class NodeLifecycleController:
         return max(0.0, self._round_lead_s - health.lead_s) if has_missed_heartbeat else 0.0
 
     async def _mark_unknown(self, node: k8s.Node, wall: float) -> k8s.Node:
-        conditions = plan.silent_conditions(node, wall)
-        current = objects.status(node).get("conditions") or []
-        if all(c in current for c in conditions):
+        if meta.condition(node, "Ready") is not None and plan.ready_status(node) == "Unknown":
             return node
+        conditions = plan.silent_conditions(node, wall)
         log.info("Node was silent for its grace period, its conditions became Unknown", node=meta.name(node))
-        return await self._client.update(
+        marked = await self._client.update(
             resources.NODES, objects.with_status(node, {**objects.status(node), "conditions": conditions}), "status"
         )
+        self._own_writes.note(marked)
+        return marked
 
     async def _note_transition(self, node: k8s.Node) -> None:
         """Mark the pods of a silent node as not ready. A kubelet that reports NotReady still reports its own pods."""
@@ -225,18 +242,41 @@ class NodeLifecycleController:
         self._seen.add(name)
 
     async def _mark_pods_not_ready(self, name: str) -> None:
-        stamp = timestamps.format_time(self._clock.wall())
         for pod in self._pods.store.by_index("node", name):
-            if not meta.is_condition_true(pod, "Ready"):
-                continue
-            # A patch cannot conflict with another writer, which would leave the pod ready on a lost node.
-            patch = {"status": {"conditions": [{"type": "Ready", "status": "False", "lastTransitionTime": stamp}]}}
-            with ignoring_not_found():
-                await self._client.patch(
-                    resources.PODS, meta.namespace(pod), meta.name(pod), patch, PatchType.STRATEGIC, "status"
-                )
-                subject = {**pod, "apiVersion": "v1", "kind": "Pod"}
-                self._recorder.event(subject, events.WARNING, "NodeNotReady", "Node is not ready")
+            await self._mark_not_ready(pod)
+
+    def _pod_added(self, pod: k8s.Pod) -> None:
+        if objects.spec(pod).get("nodeName") and _may_be_ready(pod):
+            self._arrivals.enqueue(pod)
+
+    def _pod_updated(self, old: k8s.Pod, new: k8s.Pod) -> None:
+        if not objects.spec(old).get("nodeName"):
+            self._pod_added(new)
+
+    async def _reconcile_arrival(self, key: str) -> Result:
+        """Mark a pod that was first seen on a node which the controller already knows not to be ready."""
+        pod = self._pods.get(key)
+        if pod is None:
+            return DONE
+        node = self._nodes.get(objects.spec(pod).get("nodeName") or "")
+        if node is None or meta.name(node) not in self._seen or meta.condition(node, "Ready") is None:
+            return DONE
+        if plan.ready_status(node) != "True":
+            await self._mark_not_ready(pod)
+        return DONE
+
+    async def _mark_not_ready(self, pod: k8s.Pod) -> None:
+        if not _may_be_ready(pod):
+            return
+        stamp = timestamps.format_time(self._clock.wall())
+        # A patch cannot conflict with another writer, which would leave the pod ready on a lost node.
+        patch = {"status": {"conditions": [{"type": "Ready", "status": "False", "lastTransitionTime": stamp}]}}
+        with ignoring_not_found():
+            await self._client.patch(
+                resources.PODS, meta.namespace(pod), meta.name(pod), patch, PatchType.STRATEGIC, "status"
+            )
+            subject = {**pod, "apiVersion": "v1", "kind": "Pod"}
+            self._recorder.event(subject, events.WARNING, "NodeNotReady", "Node is not ready")
 
     def _note_stopped(self, node: k8s.Node, zone: str) -> None:
         """Report once per outage why a node's pods are not evicted. Upstream only logs this."""
@@ -252,9 +292,14 @@ class NodeLifecycleController:
         self._recorder.event(_reference(node), events.WARNING, "NodeEvictionStopped", message)
 
     async def _taint(self, node: k8s.Node) -> Result:
+        name = meta.name(node)
         wanted = None if self._all_full else plan.no_execute_key(node)
+        is_tainted = any(plan.has_no_execute(node, key) for key in (plan.NOT_READY, plan.UNREACHABLE))
+        if is_tainted and name not in self._cleared:
+            # As upstream, a new controller manager takes the taint off. The node then waits for its turn again.
+            wanted = None
         wait_s = 0.0
-        if wanted is not None and not any(plan.has_no_execute(node, key) for key in (plan.NOT_READY, plan.UNREACHABLE)):
+        if wanted is not None and not is_tainted:
             # The zone's rate limits only the first taint. Swapping one taint for the other evicts no further pods.
             zone = plan.zone_of(node)
             limiter = self._limiters.setdefault(zone, plan.Limiter(self._rates.normal))
@@ -268,8 +313,14 @@ class NodeLifecycleController:
         if taints is not None:
             # A merge patch replaces the whole list, so it is guarded by the resourceVersion that we decided on.
             patch = {"metadata": {"resourceVersion": meta.resource_version(node)}, "spec": {"taints": taints}}
-            await self._client.patch(resources.NODES, "", meta.name(node), patch, PatchType.MERGE)
+            self._own_writes.note(await self._client.patch(resources.NODES, "", name, patch, PatchType.MERGE))
+        self._cleared.add(name)
         return Result(wait_s or None)
+
+
+def _may_be_ready(pod: k8s.Pod) -> bool:
+    ready = meta.condition(pod, "Ready")
+    return ready is not None and ready.get("status") != "False"
 
 
 def _reference(node: k8s.Node) -> k8s.ObjectReference:

@@ -45,18 +45,26 @@ class Health:
 def observe(
     health: Health | None, node: k8s.Node, lease: k8s.Lease | None, now: float, wall: float, lead_s: float = 0.0
 ) -> Health:
-    """Update a node's health. Any change of its lease or Ready heartbeat is a sign of life. `now` is monotonic."""
+    """Update a node's health. `now` is monotonic.
+
+    Another heartbeat in its Ready condition is a sign of life, and so is a later renewal of its lease. As upstream, the
+    renewals of a node whose clock was set back do not count until its status changes.
+    """
     ready = meta.condition(node, "Ready")
-    heartbeat = (ready.get("lastHeartbeatTime") or "") + str(ready.get("status")) if ready else ""
+    heartbeat = (ready.get("lastHeartbeatTime") or "none") if ready else ""
     renewed = get_in(lease, "spec", "renewTime") or ""
     if health is None:
-        # The grace period counts from the node's creation if it has never posted a status, and otherwise from now.
+        # The grace period counts from the node's creation if it has never given a sign of life, or else from now.
         created = meta.creation_timestamp(node)
-        age_s = max(0.0, wall - timestamps.parse_time(created)) if ready is None and created else 0.0
+        has_reported = ready is not None or lease is not None
+        age_s = max(0.0, wall - timestamps.parse_time(created)) if created and not has_reported else 0.0
         return Health(heartbeat, renewed, now - age_s, lead_s)
-    if renewed == health.lease_renewed and ready_status(node) == "Unknown":
-        return health  # This controller has set Unknown, so it is not a heartbeat from the node.
-    if heartbeat != health.ready_heartbeat or renewed != health.lease_renewed:
+    if renewed > health.lease_renewed:
+        return Health(heartbeat, renewed, now, lead_s)
+    if ready is not None and ready_status(node) == "Unknown":
+        # This controller has set Unknown, so it is not a heartbeat from the node.
+        return Health(heartbeat, renewed, health.probed_at, health.lead_s)
+    if heartbeat != health.ready_heartbeat:
         return Health(heartbeat, renewed, now, lead_s)
     return health
 
@@ -203,6 +211,15 @@ class Limiter:
 
     rate: float = 0.1
     ready_at: float = field(default=float("-inf"))
+
+    def change_rate(self, rate: float, now: float) -> None:
+        """Go on at another rate. If no token is available now, the next one takes the whole new interval."""
+        if rate == self.rate:
+            return
+        has_token = self.rate > 0 and now >= self.ready_at
+        self.rate = rate
+        if rate > 0 and not has_token:
+            self.ready_at = now + 1 / rate
 
     def try_take(self, now: float) -> float:
         """Take the token and return 0, or return the seconds to wait for it."""
