@@ -12,6 +12,8 @@ from kubette.kube_controller_manager.endpoint_slices import MANAGED_BY, SERVICE_
 from kubette.stdx import derived
 
 UNSEEN_RETRY_S = 1.0
+# A slice that was deleted while the watch was broken never shows up. This is upstream's timeout for expectations.
+_UNSEEN_S_MAX = 300.0
 
 
 class ManagedSlices:
@@ -25,15 +27,16 @@ class ManagedSlices:
         self._manager = manager
         self._services = services
         self.cache = context.informer(resources.ENDPOINTSLICES, {manager: services})
-        # The slices that we created and the cache does not show yet. A sync without them would create them again.
-        self._unseen = derived.Dict[str, set[str]]()
+        self._clock = context.clock
+        # When we created each slice that the cache does not show yet. A sync without them would create them again.
+        self._unseen = derived.Dict[str, dict[str, float]]()
 
     def on_change(self, enqueue_key: Callable[[str], None]) -> None:
         """Queue a slice's Service whenever the slice changes."""
 
         def changed(one: k8s.EndpointSlice) -> None:
             for key in self._services(one):
-                self._unseen.get(key, set()).discard(meta.name(one))
+                self._unseen.get(key, {}).pop(meta.name(one), None)
                 enqueue_key(key)
 
         def updated(old: k8s.EndpointSlice, new: k8s.EndpointSlice) -> None:
@@ -47,11 +50,9 @@ class ManagedSlices:
         return self.cache.store.by_index(self._manager, key)
 
     def are_behind(self, key: str) -> bool:
-        """Return whether the cache lacks a slice that this controller has created.
-
-        The slice's event triggers the next sync. If the slice was deleted unseen, a retry after UNSEEN_RETRY_S does.
-        """
-        return bool(self._unseen.pop(key, None))
+        """Return whether the cache lacks a slice that this controller has created. Its event triggers the next sync."""
+        oldest = self._clock.monotonic() - _UNSEEN_S_MAX
+        return any(created_at > oldest for created_at in self._unseen.get(key, {}).values())
 
     def forget(self, key: str) -> None:
         self._unseen.pop(key, None)
@@ -61,7 +62,7 @@ class ManagedSlices:
         for one in changes.create:
             created = await self._client.create(resources.ENDPOINTSLICES, meta.namespace(one), one)
             if self.cache.get(meta.key(created)) is None:
-                self._unseen.setdefault(key, set()).add(meta.name(created))
+                self._unseen.setdefault(key, {})[meta.name(created)] = self._clock.monotonic()
         for one in changes.update:
             await self._client.update(resources.ENDPOINTSLICES, one)
         for one in changes.delete:

@@ -21,7 +21,7 @@ from harness.nodes.closed_loop import ClosedLoop
 from kubette.apimachinery import meta, timestamps
 from kubette.client import events, resources
 from kubette.client.kubeconfig import ClientConfig
-from kubette.client.rest import Client
+from kubette.client.rest import Client, Watch
 from kubette.component_base import version
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.component_base.monitoring.metrics import Registry
@@ -118,6 +118,7 @@ class Plane:
         self.skip = loop.skip
         self.registry = Registry()
         self.writes = []  # the method and the path of the programs' requests, except for GET
+        self.carried_out = []  # those of them that the API server has accepted
         # A request reads "METHOD path?query$", without the namespace `default`.
         self.refused = {}  # Those that contain a key fail with this status code.
         self.canned = {}  # Those that contain one of these get this response, or a function's of their body.
@@ -125,11 +126,33 @@ class Plane:
         self._monkeypatch = monkeypatch
         self._events = []
         self._programs = {}
+        self._released = {}  # An event for each resource whose watches are held back.
         self._stack = contextlib.AsyncExitStack()
         loop.skip(START - int(time.time()))
         monkeypatch.setattr(events.Recorder, "event", self._record)
         monkeypatch.setattr(events.NewRecorder, "event", self._record_with_action)
+        monkeypatch.setattr(Watch, "__aiter__", self._holding_back(Watch.__aiter__))
         self.run(self._serve())
+
+    def _holding_back(self, iterate):
+        async def held_events(watch):
+            async for event in iterate(watch):
+                if released := self._released.get(watch._path.rpartition("/")[2]):
+                    await released.wait()
+                yield event
+
+        return held_events
+
+    @contextlib.contextmanager
+    def lagging(self, kind):
+        """Hold back the events of one resource, so that the programs' caches of it are stale until the block ends."""
+        name = _resource(kind).resource
+        self._released[name] = asyncio.Event()
+        try:
+            yield
+        finally:
+            self._released.pop(name).set()
+        self.advance()
 
     def _record(self, about, severity, reason, message):
         self._events.append(f"{severity} {reason}: {message}".removeprefix("Normal "))
@@ -147,8 +170,9 @@ class Plane:
 
     async def _handle(self, request):
         line = f"{request.method} {request.rel_url.human_repr()}$".replace("/namespaces/default/", "/")
+        write = line.partition("?")[0].removesuffix("$")
         if request.method != "GET":
-            self.writes.append(line.partition("?")[0].removesuffix("$"))
+            self.writes.append(write)
         for text, code in self.refused.items():
             if text in line:
                 failure = {"kind": "Status", "code": code, "reason": _REASONS[code], "message": "refused"}
@@ -156,7 +180,10 @@ class Plane:
         for text, response in self.canned.items():
             if text in line:
                 return web.json_response(response(await request.json()) if callable(response) else response)
-        return await self._api.app.server.handle(request)
+        response = await self._api.app.server.handle(request)
+        if request.method != "GET" and response.status < 300:
+            self.carried_out.append(write)
+        return response
 
     def release(self, number):
         """Make the programs that start from now on behave as those of this release."""

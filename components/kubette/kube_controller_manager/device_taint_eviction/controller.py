@@ -10,6 +10,7 @@ from kubette.client import events, resources
 from kubette.client.controller import DONE, Result
 from kubette.client.informer import Informer
 from kubette.client.rest import PatchType
+from kubette.kube_controller_manager._own_deletions import OwnDeletions
 from kubette.kube_controller_manager.context import Context, QueueController
 from kubette.kube_controller_manager.device_taint_eviction import plan
 
@@ -36,6 +37,7 @@ class DeviceTaintEvictionController(QueueController):
         self._clock = context.clock
         self._tracks_generation = context.features["PodObservedGenerationTracking"]
         self._pods = context.informer(resources.PODS)
+        self._own_deletions = OwnDeletions(self._pods)
         self._claims = context.informer(resources.RESOURCECLAIMS, {"pool": _by_allocated_pool})
         self._slices = context.informer(resources.RESOURCESLICES, {"pool": _by_pool})
         caches: list[Informer[Any]] = [self._pods, self._claims, self._slices]
@@ -82,11 +84,14 @@ class DeviceTaintEvictionController(QueueController):
             return Result(due - self._clock.wall())
         for consumer in device_claims.reservations(claim):
             pod = self._pods.get(f"{meta.namespace(claim)}/{consumer['name']}")
-            is_consumer = pod is not None and meta.uid(pod) == consumer["uid"]
-            if pod is not None and is_consumer and pod["spec"].get("nodeName") and not meta.is_being_deleted(pod):
-                await self._evict(pod)
-                self._deletions.inc()
-                self._latencies.observe(self._clock.wall() - due)
+            if pod is None or meta.uid(pod) != consumer["uid"] or not pod["spec"].get("nodeName"):
+                continue
+            if meta.is_being_deleted(pod) or self._own_deletions.is_unseen(pod):
+                continue
+            await self._evict(pod)
+            self._own_deletions.note(pod)
+            self._deletions.inc()
+            self._latencies.observe(self._clock.wall() - due)
         return DONE
 
     def _eviction_time(self, claim: k8s.ResourceClaim) -> float:

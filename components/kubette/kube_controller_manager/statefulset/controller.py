@@ -7,6 +7,7 @@ from kubette.client.informer import Handler
 from kubette.client.store import by_namespace
 from kubette.component_base import version
 from kubette.kube_controller_manager import objects, owners, pod_control, revision_control, revisions
+from kubette.kube_controller_manager._own_deletions import OwnDeletions
 from kubette.kube_controller_manager.context import Context, QueueController
 from kubette.kube_controller_manager.own_writes import OwnWrites
 from kubette.kube_controller_manager.owners import NAMESPACE, OWNER
@@ -22,6 +23,7 @@ class StatefulSetController(QueueController):
         self._own_writes = OwnWrites()
         self._sets = context.informer(resources.STATEFULSETS, {NAMESPACE: by_namespace})
         self._pods = context.informer(resources.PODS, {OWNER: owners.by_owner})
+        self._own_deletions = OwnDeletions(self._pods)
         self._revisions = context.informer(resources.CONTROLLERREVISIONS, {OWNER: owners.by_owner})
         claims = context.informer(resources.PERSISTENTVOLUMECLAIMS)
         self._writer = PodWriter(self._client, context.recorder("statefulset-controller", self._client), claims)
@@ -114,9 +116,14 @@ class StatefulSetController(QueueController):
         if isinstance(step, plan.Create):
             await self._writer.create(stateful_set, update if step.is_updated else current, step.ordinal)
         elif isinstance(step, plan.Delete):
-            await self._writer.delete(stateful_set, step.pod)
+            await self._delete(stateful_set, step.pod)
         else:
             await self._writer.repair(stateful_set, step.pod)
+
+    async def _delete(self, stateful_set: k8s.StatefulSet, pod: k8s.Pod) -> None:
+        if not self._own_deletions.is_unseen(pod):
+            await self._writer.delete(stateful_set, pod)
+            self._own_deletions.note(pod)
 
     async def _write_status(self, stateful_set: k8s.StatefulSet, found: k8s.StatefulSetStatus) -> None:
         shown = objects.without_zeros(found, "readyReplicas", "currentReplicas", "updatedReplicas")

@@ -7,6 +7,7 @@ from kubette.apimachinery import meta
 from kubette.kube_controller_manager.startup import FatalError
 
 TAINT = {"key": "k", "effect": "NoExecute"}
+BINDING = {"apiVersion": "v1", "kind": "Binding", "metadata": {"name": "web"}, "target": {"name": "down"}}
 
 
 def evicting(plane):
@@ -65,8 +66,10 @@ def test_nodes_are_evicted_one_by_one_and_not_while_too_many_are_down(plane):
     assert plane.events() == evicting(plane) == []
     plane.delete("no", "c")
     plane.advance_to(24)
+    assert evicting(plane) == []  # The first turn after a standstill takes a whole interval too.
+    plane.advance_to(34)
     assert len(evicting(plane)) == 1
-    plane.advance_to(26)
+    plane.advance_to(36)
     assert evicting(plane) == ["a", "b"]
 
 
@@ -86,9 +89,69 @@ def test_a_toleration_runs_out_unless_the_taint_goes_first(plane):
     plane.recover()
     assert plane.events() == ["TaintManagerEviction: Marking for deletion Pod default/web"]
     assert plane.conditions("po")["DisruptionTarget"] == "True DeletionByTaintManager"
-    assert plane.metrics("taint_eviction_controller_pod_deletions_total")
+    assert plane.metrics("taint_eviction_controller_pod_deletions_total") == {"": 1}
     plane.add_pod("late", nodeName="a")
     assert plane.terminating() == ["late", "web"]
+
+
+def test_a_pod_is_evicted_once_although_its_cache_lags_or_it_is_already_terminating(plane):
+    plane.add_node("a")
+    plane.add_pod(nodeName="a")
+    plane.add_pod("leaving", nodeName="a")
+    plane.delete("po", "leaving")
+    plane.start("taint-eviction-controller")
+    with plane.lagging("po"):
+        plane.change("no", "a", taints=[TAINT])
+        plane.change("no", "a", taints=[TAINT, TAINT | {"key": "other"}])
+    assert plane.metrics("taint_eviction_controller_pod_deletions_total") == {"": 2}
+    assert plane.conditions("po", "leaving") == {"DisruptionTarget": "True DeletionByTaintManager"}
+
+
+def test_a_pending_eviction_outlasts_a_longer_toleration_and_its_node(plane):
+    plane.add_node("a", taints=[TAINT])
+    plane.add_pod(nodeName="a", tolerations=[TAINT | {"tolerationSeconds": 10}])
+    plane.start("taint-eviction-controller")
+    plane.change("po", tolerations=[TAINT | {"tolerationSeconds": 1000}])
+    plane.delete("no", "a")
+    plane.advance(10)
+    assert plane.terminating() == ["web"]
+
+
+def test_a_new_controller_manager_taints_a_lost_node_anew_and_marks_pods_that_arrive_there(plane):
+    plane.add_node("up")
+    taint = {"key": "node.kubernetes.io/not-ready", "effect": "NoExecute"}
+    plane.add_node("down", ready="False", taints=[taint | {"timeAdded": at(-100)}])
+    plane.start("nodelifecycle")
+    assert taint | {"timeAdded": at(0)} in plane.get("no", "down")["spec"]["taints"]
+    plane.add_pod()
+    plane.make_ready(ready="Unknown")
+    plane.run(plane.client.request("POST", "/api/v1/namespaces/default/pods/web/binding", body=BINDING))
+    plane.advance()
+    assert plane.conditions("po")["Ready"] == "False"
+
+
+def test_an_old_node_without_a_status_lives_by_its_lease_and_its_pods_are_left_alone(plane):
+    plane.create("ns", "kube-node-lease")
+    plane.create("leases", "kube-node-lease/renewing")
+    for name in ("renewing", "silent"):
+        plane.add_node(name, ready=None)
+    plane.add_pod(nodeName="silent")
+    plane.make_ready()
+    plane.advance(100)
+    plane.start("nodelifecycle")
+    assert ["Ready" in plane.conditions("no", name) for name in ("renewing", "silent")] == [False, True]
+    assert plane.conditions("po") == {"Ready": "True"}
+
+
+def test_renewals_that_go_back_in_time_are_no_sign_of_life(plane):
+    plane.create("ns", "kube-node-lease")
+    plane.create("leases", "kube-node-lease/a", spec={"renewTime": at(3600).replace("Z", ".000000Z")})
+    plane.add_node("a")
+    plane.start("nodelifecycle", "--node-monitor-grace-period=12s")
+    for second in (8, 16):
+        plane.advance_to(second)
+        plane.change("leases", "kube-node-lease/a", renewTime=at(second).replace("Z", ".000000Z"))
+    assert plane.conditions("no", "a")["Ready"] == "Unknown NodeStatusUnknown"
 
 
 def test_pods_of_missing_nodes_and_of_nodes_out_of_service_are_collected(plane):
@@ -113,7 +176,7 @@ def test_pods_of_missing_nodes_and_of_nodes_out_of_service_are_collected(plane):
     }
 
 
-def test_a_node_gets_a_free_subnet_or_waits_for_one(plane):
+def test_a_node_gets_a_free_subnet_or_waits_for_one(plane, capsys):
     first = ["10.0.0.0/25", "fd00::/80"]
     plane.add_node("a", podCIDR=first[0], podCIDRs=first)
     plane.start(
@@ -129,6 +192,7 @@ def test_a_node_gets_a_free_subnet_or_waits_for_one(plane):
     plane.recover()
     assert plane.get("no", "c")["spec"]["podCIDRs"] == ["10.0.0.128/25", "fd00::1:0:0:0/80"]
     assert plane.events() == ["CIDRNotAvailable: Node b status is now: CIDRNotAvailable"]
+    assert "Traceback" not in capsys.readouterr().err
     plane.delete("no", "a")
     plane.advance(3)
     assert plane.get("no", "b")["spec"]["podCIDRs"] == first

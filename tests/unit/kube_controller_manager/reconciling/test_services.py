@@ -48,6 +48,15 @@ def test_endpoints_follow_a_pod_its_node_and_its_service_despite_refusals(plane)
     assert plane.names("ep") == ["lock"]
 
 
+def test_a_slice_is_created_once_while_its_cache_lags(plane):
+    plane.start("endpointslice")
+    with plane.lagging("endpointslices"):
+        plane.create("svc", spec={"selector": LABELS, "ports": [PORT]})
+        plane.add_pod()
+        plane.advance(3)
+    assert sum(write.startswith("POST") for write in plane.writes) == 1
+
+
 def test_too_many_addresses_are_cut_in_proportion_and_the_unready_ones_first():
     for before, after in [
         ([(600, 400)], [(600, 400)]),
