@@ -181,10 +181,8 @@ def test_only_a_healthy_etcd_gets_a_member(new):
     new.etcd.add(12, "other")
     new.etcd.add(13)
     new.etcd.silent = {"https://192.0.2.12:2379"}
-    new.etcd.alarms = ["NOSPACE"]
     assert new.fails(check).endswith(
-        "etcd cluster is not healthy: member https://192.0.2.10:2379 is not healthy: NOSPACE, "
-        "other at https://192.0.2.12:2379 (connection refused)"
+        "etcd cluster is not healthy: the status of member https://192.0.2.12:2379 is not available: connection refused"
     )
     new.etcd.silent = {"https://192.0.2.10:2379"}
     assert new.fails(check).endswith("etcd cluster is not healthy: connection refused")

@@ -55,6 +55,13 @@ def test_reset_leaves_etcd_and_deletes_only_what_kubeadm_made(cp):
     assert cp.unmounted == [("/var/lib/kubelet/pods/a", syscalls.MNT_DETACH)]
 
 
+def test_a_member_leaves_etcd_although_its_manifest_was_moved_away(cp):
+    cp.etcd.add(11, "other")
+    cp.path("manifests/etcd.yaml").unlink()
+    cp.run("reset --force")
+    assert list(cp.etcd.members) == [11]
+
+
 def test_nothing_is_reset_without_consent_or_in_a_dry_run(cp):
     before = cp.files()
     assert "won't proceed" in cp.fails("reset")

@@ -2,7 +2,9 @@
 reads the manifests.
 """
 
+import asyncio
 import hashlib
+import os
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -30,6 +32,7 @@ class Kubelet:
     def __init__(self, manifests: Path, broken: str = "") -> None:
         self.manifests, self.broken, self.first = manifests, broken, self._hashes(manifests)
         self.order: list[str] = []
+        self.events: list[dict[str, Any]] = []
 
     @staticmethod
     def _hashes(manifests: Path) -> dict[str, str]:
@@ -46,6 +49,9 @@ class Kubelet:
         ready = not (changed and component == self.broken)
         condition = {"type": "Ready", "status": "True" if ready else "False"}
         return {"metadata": {"annotations": {"kubernetes.io/config.hash": now}}, "status": {"conditions": [condition]}}
+
+    async def create(self, _resource: Any, _namespace: str, event: dict[str, Any]) -> None:
+        self.events.append(event)
 
     async def list_all(self, _resource: Any, _namespace: str, **_: str) -> tuple[list[dict[str, Any]], str]:
         return [{}], ""
@@ -87,11 +93,12 @@ async def test_components_are_replaced_in_order_with_dated_backups(machine: Cont
     assert not run.fresh.exists()
 
 
-async def test_etcd_keeps_the_members_it_was_started_with(machine: Context) -> None:
-    await static_pods.upgrade(run_of(machine, Kubelet(Path(config.MANIFESTS_DIR))))
-    flags = static_pods.flags_of("etcd")
-    assert flags["initial-cluster"] == "cp=https://192.168.56.11:2380,cp2=https://192.168.56.12:2380"
-    assert flags["initial-cluster-state"] == "existing"
+async def test_ctrl_c_rolls_nothing_back(machine: Context) -> None:
+    before = texts()
+    with pytest.raises(TimeoutError):
+        async with asyncio.timeout(3):
+            await static_pods.upgrade(run_of(machine, Kubelet(Path(config.MANIFESTS_DIR), broken="kube-apiserver")))
+    assert texts()["kube-apiserver"] != before["kube-apiserver"]
 
 
 async def test_a_component_that_does_not_get_healthy_takes_all_back_but_etcd(machine: Context) -> None:
@@ -168,7 +175,7 @@ def edit_etcd(old: str, new: str) -> None:
     path.write_text(path.read_text().replace(old, new))
 
 
-async def test_a_restored_data_directory_is_kept(machine: Context) -> None:
+async def test_a_restored_data_directory_is_kept_with_a_caveat(machine: Context) -> None:
     first = machine.cluster.etcd_data_dir
     restored = Path(first).with_name("etcd-from-backup")
     restored.mkdir()
@@ -176,18 +183,36 @@ async def test_a_restored_data_directory_is_kept(machine: Context) -> None:
     # As the guides say it: the hostPath of the volume is changed, the path inside stays.
     edit_etcd(f"path: {first}\n", f"path: {restored}\n")
     assert static_pods.etcd_data_path() == restored
-    run = run_of(machine, Kubelet(Path(config.MANIFESTS_DIR)))
+    kubelet = Kubelet(Path(config.MANIFESTS_DIR))
+    run = run_of(machine, kubelet)
     await static_pods.upgrade(run)
     assert static_pods.etcd_data_path() == restored
+    [caveat] = kubelet.events
+    assert (caveat["reason"], str(restored) in caveat["message"]) == ("EtcdDirectoryKept", True)
     assert static_pods.flags_of("etcd")["data-dir"] == first
     assert (run.etcd_backup / "etcd" / "db").read_text() == "revision 3"
 
 
-async def test_etcd_of_the_same_version_is_not_restarted_for_an_edit(machine: Context) -> None:
+async def test_any_other_edit_is_undone_even_if_etcd_keeps_its_version(machine: Context) -> None:
     edit_etcd("--snapshot-count=10000", "--snapshot-count=500")
     kubelet = Kubelet(Path(config.MANIFESTS_DIR))
     await static_pods.upgrade(run_of(machine, kubelet, "v1.33.1"))
-    assert kubelet.order == ["kube-apiserver", "kube-controller-manager", "kube-scheduler"]
+    assert (static_pods.flags_of("etcd")["snapshot-count"], kubelet.events) == ("10000", [])
+
+
+async def test_an_unchanged_etcd_is_backed_up_and_takes_part_when_the_api_server_changes(machine: Context) -> None:
+    control_plane.run_etcd(machine)
+    run = run_of(machine, Kubelet(Path(config.MANIFESTS_DIR)), "v1.33.1")
+    await static_pods.upgrade(run)
+    assert run.replaced == list(COMPONENTS)
+    assert (run.etcd_backup / "etcd" / "db").exists()
+
+
+def test_the_proxy_variables_of_the_shell_reach_all_manifests_but_that_of_etcd(machine: Context, monkeypatch) -> None:
+    monkeypatch.setattr(os, "environ", {"https_proxy": "http://proxy", "NO_PROXY": ".svc", "ftp_proxy": "", "A": "b"})
+    found = [static_pods.wanted(machine, name)["spec"]["containers"][0].get("env") for name in COMPONENTS]
+    variables = [{"name": "NO_PROXY", "value": ".svc"}, {"name": "https_proxy", "value": "http://proxy"}]
+    assert found == [None, variables, variables, variables]
 
 
 def test_a_manifest_with_a_typo_is_named(machine: Context) -> None:

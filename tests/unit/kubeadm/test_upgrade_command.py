@@ -13,7 +13,9 @@ from harness.clusters.kubeadm_machine import (
     assert_printed,
     lines,
 )
+from kubette.api import releases
 from kubette.component_base.installation import replacement
+from kubette.kubeadm.control_plane._etcd_health import Status, objections
 
 pytestmark = pytest.mark.root
 
@@ -164,6 +166,14 @@ def test_a_failed_upgrade_is_rolled_back_and_not_recorded(cp):
     assert list(cp.path("tmp").glob("kubeadm-upgraded*")) == []
 
 
+@pytest.mark.more
+def test_an_upgrade_is_rolled_back_if_a_certificate_is_missing(cp):
+    before = cp.text("manifests/kube-apiserver.yaml")
+    cp.path("scheduler.conf").unlink()
+    assert "scheduler.conf: its file is missing" in cp.fails(APPLY)
+    assert cp.text("manifests/kube-apiserver.yaml") == before
+
+
 def test_a_configuration_stands_for_the_flags(cp):
     cp.write("/patches/kube-scheduler+merge.json", {"spec": {"priority": 1}})
     cp.write("tmp/kubeadm-upgraded-manifests1/etcd.yaml")
@@ -260,20 +270,35 @@ def test_a_worker_upgrades_only_its_kubelets_files(cp):
 
 def test_an_upgrade_that_cannot_work_changes_no_file(cp):
     before = cp.files()
-    cp.etcd.add(11)
+    cp.etcd.add(11, "other")
+    cp.etcd.silent = {"https://192.0.2.11:2379"}
     for command, reason in {
         "apply": "Required arguments: [version]",
         "apply soon": "doesn't match patterns",
         "node config": 'required flag(s) "kubelet-version" not set',
         "node --kubeconfig /none": "couldn't create a Kubernetes client",
         "plan v1.34.0 -o odd": "unable to match a printer",
-        "apply v1.35.0 -y": "not healthy: https://192.0.2.11:2380 (not started)",
+        "apply v1.35.0 -y": "not healthy: the status of member https://192.0.2.11:2379 is not available",
     }.items():
         assert reason in cp.fails(f"upgrade {command}")
     del cp.api.objects["/api/v1/nodes/cp"]
     for command in (APPLY, "upgrade node"):
         assert "failed to get corresponding node" in cp.fails(command)
     assert cp.files() == before
+
+
+def test_a_quorum_of_etcd_is_enough_only_for_newer_releases():
+    up, down = Status("a"), Status("b", failure="refused")
+    full = Status("c", errors=("NOSPACE",))
+    for release, members, is_refused in [
+        ("v1.36.0", [up, up, down], True),
+        ("v1.36.1", [up, up, down], False),
+        ("v1.37.0", [up, up, down], False),
+        ("v1.37.0", [up, down], True),
+        ("v1.37.0", [up, full, down], True),
+        ("v1.32.9", [full], False),
+    ]:
+        assert bool(objections(members, releases.parse(release))) == is_refused, (release, members)
 
 
 def test_the_health_check_says_why_its_job_did_not_complete(cp):

@@ -5,14 +5,17 @@ from collections.abc import Iterable
 from pathlib import Path
 from urllib.parse import urlsplit
 
+from kubette.api import releases
 from kubette.client import resources
 from kubette.client.rest import FAILURES, Client
+from kubette.component_base import version
 from kubette.etcd_api import rpc_pb2
 from kubette.etcd_api.errors import UNHEALTHY
 from kubette.etcd_client.client import Client as EtcdClient
 from kubette.etcd_client.errors import EtcdError
 from kubette.kubeadm import cluster_api
 from kubette.kubeadm.configuration import timeouts
+from kubette.kubeadm.control_plane import _etcd_health
 from kubette.kubeadm.phases import control_plane
 from kubette.kubeadm.phases.context import Context, PhaseError
 from kubette.stdx import ip_family, patience
@@ -46,13 +49,13 @@ def connect(pki: Path, urls: list[str]) -> EtcdClient:
 async def check_health(
     pki: Path, client: Client, timeout_s: float = _HEALTH_TIMEOUT_S, *, joining: bool = False
 ) -> None:
-    """Wait until every member responds, because a restart or a new member could otherwise cost the quorum.
+    """Wait until etcd is as healthy as this release of kubeadm demands. Raises TimeoutError with the sick members.
 
-    With `joining`, members that have not started yet are ignored. Raises TimeoutError with the silent members.
+    As upstream, learners and members that have not started never count, so `joining` changes nothing.
     """
     async for _ in patience.Deadline(timeout_s).attempts(_PAUSE_S):
         try:
-            sick = await _sick(pki, await endpoints(client), joining)
+            sick = await _sick(pki, await endpoints(client))
         except FAILURES as error:  # the API server lost its etcd with the member that was just restarted
             sick = [str(error)]
         if not sick:
@@ -60,29 +63,26 @@ async def check_health(
     raise TimeoutError(f"etcd cluster is not healthy: {', '.join(sick)}")
 
 
-async def _sick(pki: Path, urls: list[str], joining: bool) -> list[str]:
-    """Describe the members that do not respond. The list is etcd's, because such a member may have no mirror Pod."""
+async def _sick(pki: Path, urls: list[str]) -> list[str]:
+    """Describe the members that stand in the way. The list is etcd's, because such a member may have no mirror Pod."""
     if not urls:
         return ["no etcd Pod carries the annotation of its client URL"]
-    sick: list[str] = []
     try:
         async with asyncio.timeout(_ANSWER_TIMEOUT_S), connect(pki, urls) as etcd:
             members = list((await etcd.member_list()).members)
     except (EtcdError, OSError, TimeoutError) as error:
         return [str(error) or "no answer"]
-    for member in members:
-        if not member.clientURLs:
-            sick += [] if joining else [f"{member.name or member.peerURLs[0]} (not started)"]
-            continue
-        try:
-            async with asyncio.timeout(_ANSWER_TIMEOUT_S), connect(pki, [member.clientURLs[0]]) as etcd:
-                errors = (await etcd.status()).errors
-        except (EtcdError, OSError, TimeoutError) as error:
-            sick.append(f"{member.name} at {member.clientURLs[0]} ({str(error) or 'no answer'})")
-            continue
-        if errors:  # These are its alarms, or that it has no leader.
-            sick.append(f"member {member.clientURLs[0]} is not healthy: {','.join(errors)}")
-    return sick
+    voters = [member for member in members if member.clientURLs and not member.isLearner]
+    statuses = [await _status(pki, member.clientURLs[0]) for member in voters]
+    return _etcd_health.objections(statuses, releases.parse(version.git_version()))
+
+
+async def _status(pki: Path, url: str) -> _etcd_health.Status:
+    try:
+        async with asyncio.timeout(_ANSWER_TIMEOUT_S), connect(pki, [url]) as etcd:
+            return _etcd_health.Status(url, errors=tuple((await etcd.status()).errors))
+    except (EtcdError, OSError, TimeoutError) as error:
+        return _etcd_health.Status(url, failure=str(error) or "no answer")
 
 
 async def join(context: Context, client: Client) -> None:

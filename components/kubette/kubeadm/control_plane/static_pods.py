@@ -37,6 +37,7 @@ _CERTIFICATES = {
     "kube-controller-manager": ("controller-manager.conf",),
     "kube-scheduler": ("scheduler.conf",),
 }
+_ETCD_ROLLED_BACK = "fatal error when trying to upgrade the etcd cluster, rolled the state back to pre-upgrade state"
 _OWN_CERTIFICATES = ("admin.conf", "super-admin.conf")
 
 
@@ -167,7 +168,7 @@ async def _check_mirror_pods(run: Run) -> None:
 
 
 async def _may_upgrade_etcd(run: Run) -> bool:
-    """Return whether etcd takes part in the upgrade. Raises PhaseError if it is unhealthy or of an unknown version."""
+    """Back up etcd's data, and return whether etcd takes part in the upgrade. Raises PhaseError."""
     if not run.with_etcd or not manifest_path("etcd").exists():
         return False
     # As upstream, the configuration decides and not a patch of the manifest.
@@ -176,9 +177,12 @@ async def _may_upgrade_etcd(run: Run) -> bool:
     try:
         if run.check_etcd:
             await run.check_etcd()
+        shutil.copytree(etcd_data_path(), run.etcd_backup / "etcd", dirs_exist_ok=True)
         reason = etcd_policy.reason_to_skip(images.tag_of(desired), images.tag_of(_image(read("etcd"))))
     except (TimeoutError, ValueError) as error:
         raise PhaseError("control-plane", str(error)) from error
+    except OSError as error:
+        raise PhaseError("control-plane", f"failed to back up etcd data: {error}") from error
     if reason:
         run.context.say(f"[upgrade/etcd] Non fatal issue encountered during upgrade: {reason}")
     return reason is None
@@ -208,46 +212,50 @@ async def upgrade(run: Run) -> None:
         for component in components:
             say(f'[upgrade/staticpods] Preparing for "{component}" upgrade')
             await _upgrade_one(run, component)
-    except BaseException as error:
+        if run.renew:
+            _renew(run, _OWN_CERTIFICATES)
+    except Exception as error:  # As upstream, Ctrl-C rolls nothing back.
         _roll_back(run)
-        if run.replaced == ["etcd"] and isinstance(error, (PhaseError, TimeoutError)):
+        is_of_etcd = run.replaced == ["etcd"] and isinstance(error, (PhaseError, TimeoutError))
+        if is_of_etcd:
             await _previous_etcd(run, error)
-        if not isinstance(error, (PhaseError, OSError, TimeoutError)):
+        if not isinstance(error, (PhaseError, config.ConfigError, OSError, TimeoutError)):
             raise
-        raise PhaseError(
-            "control-plane",
-            (
-                "couldn't upgrade control plane. kubeadm has tried to recover everything into the earlier state. "
-                f"Errors faced: {error}"
-            ),
-        ) from error
+        reason = (
+            "couldn't upgrade control plane. kubeadm has tried to recover everything into the earlier state. "
+            f"Errors faced: {error}"
+        )
+        if is_of_etcd:
+            reason = f"{_ETCD_ROLLED_BACK}: {reason}"
+        raise PhaseError("control-plane", reason) from error
     finally:
         shutil.rmtree(run.fresh, ignore_errors=True)
-    if run.renew:
-        _renew(run, _OWN_CERTIFICATES)
 
 
 async def _upgrade_one(run: Run, component: str) -> None:
     say = run.context.say
     current = manifest_path(component)
     fresh = run.fresh / f"{component}.yaml"
-    if read(component) == go_yaml.load(input_files.read(fresh)):
+    is_equal = _is_unchanged(run, component)
+    # etcd's certificates are renewed together with the API server's, even if its manifest stays.
+    if is_equal and (component != "etcd" or _is_unchanged(run, "kube-apiserver")):
         say(f"[upgrade/staticpods] Current and new manifests of {component} are equal, skipping upgrade")
         # An upgrade that was killed right after the replacement has not seen whether the component came up.
         await _wait(run, component, "")
         return
-    before = await _pod_hash(run, component)
+    before = "" if is_equal else await _pod_hash(run, component)
     if run.renew:
         _renew(run, _CERTIFICATES[component])
-    if component == "etcd":
-        shutil.copytree(etcd_data_path(), run.etcd_backup / "etcd", dirs_exist_ok=True)
     run.backup.mkdir(parents=True, exist_ok=True)
     kept = run.backup / current.name
     shutil.copy2(current, kept)
     run.replaced.append(component)
     fresh.replace(current)
     files.fsync_directory(current.parent)
-    say(f'[upgrade/staticpods] Moving new manifest to "{current}" and backing up old manifest to "{kept}"')
+    if is_equal and run.renew:
+        say(f'[upgrade/staticpods] Restarting the {component} static pod and backing up its manifest to "{kept}"')
+    else:
+        say(f'[upgrade/staticpods] Moving new manifest to "{current}" and backing up old manifest to "{kept}"')
     say("[upgrade/staticpods] Waiting for the kubelet to restart the component")
     say(f"[upgrade/staticpods] This can take up to {timeouts.text(run.timeout_s)}")
     await _wait(run, component, before)
@@ -260,6 +268,11 @@ async def _upgrade_one(run: Run, component: str) -> None:
     if component == "etcd" and run.check_etcd:
         say("[upgrade/etcd] Waiting for etcd to become available")
         await run.check_etcd()
+
+
+def _is_unchanged(run: Run, component: str) -> bool:
+    fresh: k8s.Pod = go_yaml.load(input_files.read(run.fresh / f"{component}.yaml"))
+    return read(component) == fresh
 
 
 def _pod_name(run: Run, component: str) -> str:
@@ -336,15 +349,25 @@ async def _previous_etcd(run: Run, error: Exception) -> None:
     run.context.say("[upgrade/etcd] Etcd was rolled back and is now available")
 
 
+def _is_expected(run: Run, place: renewal.Place, managed: expiration.Managed) -> bool:
+    """Return whether an upgrade renews this certificate, and so fails without it."""
+    if managed.name == "super-admin.conf":
+        return place.read(managed) is not None
+    return managed.name != "apiserver-etcd-client" or not run.context.cluster.etcd_external
+
+
 def _renew(run: Run, names: tuple[str, ...]) -> None:
     place = renewal.Place(run.context.pki, Path(config.KUBERNETES_DIR))
     known = {managed.name: managed for managed in expiration.MANAGED}
-    chosen = [known[name] for name in names if place.read(known[name])]
+    chosen = [known[name] for name in names if _is_expected(run, place, known[name])]
     for managed in chosen:
         run.context.say(f"[upgrade/staticpods] Renewing {managed.name} certificate")
         if place.is_external(managed.authority):
             run.context.say(f"[upgrade/staticpods] External CA detected, {managed.name} certificate can't be renewed")
     usable = [managed for managed in chosen if not place.is_external(managed.authority)]
+    for managed in usable:
+        if place.read(managed) is None:
+            raise PhaseError("control-plane", f"failed to renew the certificate {managed.name}: its file is missing")
     now = utc_now()
     renewal.renew(
         place, usable, now, lambda _: None, pki.validities(run.context.cluster)[1], run.context.cluster.key_algorithm

@@ -2,13 +2,14 @@
 
 import contextlib
 import ipaddress
+import os
 import socket
 import urllib.parse
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 from kubette.component_base import error_text
-from kubette.component_base.http import http_client
+from kubette.component_base.http import _proxy_rules
 from kubette.component_base.node import swap_areas
 from kubette.kubeadm.host import helper_programs
 
@@ -56,8 +57,8 @@ def _url(host: str) -> str:
 
 
 def _proxy_of(host: str) -> str:
-    with contextlib.suppress(OSError, ValueError):  # A setting that cannot be used leads to no proxy.
-        if found := http_client.proxy_for(urllib.parse.urlsplit(_url(host))):
+    with contextlib.suppress(ValueError):  # A setting that cannot be used leads to no proxy.
+        if found := _proxy_rules.proxy_of(urllib.parse.urlsplit(_url(host)), os.environ):
             return found.geturl()
     return ""
 

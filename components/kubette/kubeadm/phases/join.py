@@ -141,7 +141,7 @@ async def _download_certs(context: Context, bootstrap: kubeconfigs.Kubeconfig) -
 
 
 async def _check_etcd(context: Context, _: Sequence[str]) -> None:
-    """Check etcd's health, because a new member beside a dead one could cost the quorum."""
+    """Check etcd's health, because a new member cannot be added without a quorum."""
     if not context.control_plane:
         return
     if context.cluster.etcd_external:
@@ -152,7 +152,7 @@ async def _check_etcd(context: Context, _: Sequence[str]) -> None:
         context.say("[check-etcd] Checking that the etcd cluster is healthy")
         async with cluster_api.connect(context.admin_conf, may_use_proxy=True) as client:
             try:
-                await etcd_members.check_health(context.pki, client, context.timeouts["etcdAPICall"], joining=True)
+                await etcd_members.check_health(context.pki, client, context.timeouts["etcdAPICall"])
             except TimeoutError as error:
                 raise PhaseError("check-etcd", str(error)) from error
 

@@ -13,12 +13,12 @@ from kubette.component_base import logs
 from kubette.kubeadm import cluster_api
 from kubette.kubeadm.configuration import config
 from kubette.kubeadm.configuration.config import Cluster, ConfigError
-from kubette.kubeadm.control_plane import etcd_members, non_root
+from kubette.kubeadm.control_plane import etcd_members, non_root, static_pods
 from kubette.kubeadm.host import unmounting
 from kubette.kubeadm.phases import kubelet_start, preflight
 from kubette.kubeadm.phases.context import PhaseError
 from kubette.kubeadm.phases.workflow import Phase
-from kubette.stdx import go_yaml, input_files, system_errors
+from kubette.stdx import go_yaml, input_files, ip_family, system_errors
 
 _REMOVAL_ATTEMPTS = 5
 _CONFIGS = (
@@ -71,11 +71,10 @@ async def _remove_etcd_member(reset: Reset, _: Sequence[str]) -> None:
             say(f"[dryrun] Would delete contents of the etcd data directory: {data}")
         return
     # As upstream, the member stays in etcd if the cluster's configuration could not be read.
-    if reset.cluster and manifest.exists():
+    is_control_plane = manifest.exists() or static_pods.manifest_path("kube-apiserver").exists()
+    if reset.cluster and not reset.cluster.etcd_external and is_control_plane:
         try:
-            command = go_yaml.load(input_files.read(manifest))["spec"]["containers"][0]["command"]
-            peer = next(word.split("=", 1)[1] for word in command if word.startswith("--initial-advertise-peer-urls="))
-            await etcd_members.leave(Path(reset.cluster.certificates_dir), peer, await _members(reset))
+            await etcd_members.leave(Path(reset.cluster.certificates_dir), _peer_url(), await _members(reset))
         except Exception as error:
             # A machine that is cut off must still be resettable; the operator removes the member by hand.
             log.line(
@@ -85,6 +84,14 @@ async def _remove_etcd_member(reset: Reset, _: Sequence[str]) -> None:
     reset.etcd_data = data
     if _empty(data):
         say(f"[reset] Deleted contents of the etcd data directory: {data}")
+
+
+def _peer_url() -> str:
+    """Return the URL by which etcd knows this machine's member. The user may have moved its manifest away."""
+    if static_pods.manifest_path("etcd").exists():
+        return static_pods.flags_of("etcd")["initial-advertise-peer-urls"]
+    address = static_pods.flags_of("kube-apiserver")["advertise-address"]
+    return f"https://{ip_family.host_port(address, 2380)}"
 
 
 def _etcd_data_dir(reset: Reset, manifest: Path) -> Path | None:

@@ -120,6 +120,7 @@ async def _apply_preflight(upgrade: Upgrade, _: Sequence[str]) -> None:
     cluster = upgrade.context.cluster
     if upgrade.words.phased:
         say("[upgrade/preflight] Running preflight checks")
+    preflight.judge(preflight.root(), options.ignored)
     if not upgrade.context.control_plane:
         raise PhaseError("preflight", "this machine runs no control plane; use 'kubeadm upgrade node' on it")
     _check_not_replaced()
