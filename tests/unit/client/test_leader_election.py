@@ -95,20 +95,14 @@ async def test_a_candidate_whose_api_server_is_still_starting_does_not_wait_for_
         assert server.lease["spec"]["holderIdentity"] == "me"
 
 
-async def test_a_candidate_takes_a_dead_leaders_lease_when_it_runs_out_not_a_retry_period_later() -> None:
-    server, day_s = ApiServer(), 86400.0
-    server.lease = {
-        "metadata": {"name": "kcm", "resourceVersion": "1"},
-        "spec": {"holderIdentity": "dead", "leaseDurationSeconds": 0.05},
-    }
-    async with _leader(
-        server, Config("kcm", "me", retry_period_s=day_s, renew_deadline_s=2 * day_s, lease_duration_s=3 * day_s)
-    ):
-        assert server.lease["spec"]["holderIdentity"] == "me"
+async def test_a_leader_keeps_its_lease_unless_it_is_told_to_release_it() -> None:
+    server = ApiServer()
+    async with _leader(server, Config("kcm", "me", release_on_cancel=False)):
+        pass
+    assert server.lease["spec"]["holderIdentity"] == "me"
 
 
-async def test_a_standby_looks_at_the_lease_about_once_a_retry_period(monkeypatch) -> None:
-    """Upstream's waits up to 2.2 periods, and a lease's time counts from the look that found it renewed."""
+async def test_a_standby_looks_eagerly_only_until_it_has_seen_a_renewal(monkeypatch) -> None:
     server, pauses = ApiServer(), []
     server.lease = {
         "metadata": {"name": "kcm", "resourceVersion": "1"},
@@ -117,13 +111,16 @@ async def test_a_standby_looks_at_the_lease_about_once_a_retry_period(monkeypatc
 
     async def pause(seconds: float) -> None:
         pauses.append(seconds)
-        if len(pauses) == 50:
+        if len(pauses) == 2:
+            server.lease["spec"]["renewTime"] = "2030-01-01T00:00:00.000000Z"
+        if len(pauses) == 100:
             server.lease["spec"] = {"holderIdentity": ""}
             monkeypatch.undo()
 
     monkeypatch.setattr(asyncio, "sleep", pause)
     async with _leader(server, Config("kcm", "me", retry_period_s=2)):
-        assert 2 <= min(pauses) < max(pauses) <= 2.2
+        assert pauses[:2] == [0.2, 0.2]
+        assert 2 <= min(pauses[2:]) < 3.2 < max(pauses) <= 4.4
 
 
 async def test_a_request_for_a_lease_keeps_its_timeout_when_the_server_is_silent() -> None:

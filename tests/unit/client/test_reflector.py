@@ -83,11 +83,8 @@ async def test_a_revision_that_is_gone_or_was_never_reached_is_listed_again() ->
 
 
 async def test_a_server_that_was_away_is_listed_again() -> None:
-    """It may be back over an etcd that was restored from a backup."""
-    assert await asked(Server([("ADDED", obj("a", 105))], TransportError("refused", definite=True))) == [
-        "list",
-        "watch 100",
-        "watch 105",
-        "list",
-        "watch 100",
-    ]
+    """It may be back over a restored etcd. It is then shown the lost revision once, so that it can record a caveat."""
+    refused = TransportError("refused", definite=True)
+    assert await asked(Server(refused)) == ["list", "watch 100", "list", "watch 100"]
+    restored = Server([("ADDED", obj("a", 105))], refused, status.too_large_resource_version(105, 100))
+    assert await asked(restored) == ["list", "watch 100", "watch 105", "list", "watch 105", "watch 100"]

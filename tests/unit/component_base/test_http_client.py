@@ -2,10 +2,12 @@
 
 import http.server
 import threading
+from urllib.parse import urlsplit
 
 import pytest
 
 from kubette.component_base.http import http_client
+from kubette.component_base.http._proxy_rules import proxy_of
 
 
 class Echo(http.server.BaseHTTPRequestHandler):
@@ -38,7 +40,8 @@ def test_redirects_are_followed_but_not_for_ever(server):
 
 
 def test_the_proxy_gets_every_request_but_those_for_loopback(server, monkeypatch):
-    monkeypatch.setenv("http_proxy", server)
+    monkeypatch.setenv("HTTP_PROXY", server)
+    monkeypatch.setenv("NO_PROXY", "")
     monkeypatch.setenv("no_proxy", "")
     assert get("http://web.invalid/a?b") == "http://web.invalid/a?b"
     assert get(f"{server}/a?b") == "/a?b"
@@ -48,3 +51,18 @@ def test_a_response_whose_constructor_was_interrupted_can_be_finalized() -> None
     response = http_client.Response.__new__(http_client.Response)
     response.close()
     assert response.closed
+
+
+@pytest.mark.parametrize(
+    ("no_proxy", "direct", "proxied"),
+    [
+        (".svc, 10.0.0.0/8", "a.b.svc 10.1.2.3 [::1]", "svc 11.0.0.1"),
+        ("*.a.test,B.test:8443", "x.a.test b.test:8443 x.b.test:8443", "a.test b.test xb.test:8443"),
+        ("0.1,fd00::1", "[fd00:0::1]", "10.0.0.1"),
+        ("x,*", "anything", ""),
+    ],
+)
+def test_no_proxy_is_read_as_in_go(no_proxy, direct, proxied):
+    environment = {"https_proxy": "proxy:3128", "NO_PROXY": no_proxy, "no_proxy": "*"}
+    hosts = f"{direct} {proxied}".split()
+    assert [host for host in hosts if proxy_of(urlsplit(f"https://{host}"), environment)] == proxied.split()

@@ -5,6 +5,7 @@ import pytest
 from kubette.component_base.cli import flags
 from kubette.component_base.run import StartupError
 from kubette.kube_apiserver import config
+from kubette.kube_apiserver.bootstrap._master_count import with_address
 from kubette.program_options.kube_apiserver import options as apiserver_options
 
 GOOD = ["--etcd-servers=http://127.0.0.1:2379", "--service-cluster-ip-range=10.96.0.0/12"]
@@ -37,13 +38,10 @@ def test_faults_are_named(argv: list[str], text: str) -> None:
     ("flag", "good", "bad"),
     [
         ("secure-port", "65535", "65536"),
-        ("endpoint-reconciler-type", "none", "odd"),
-        ("kubelet-client-key", "", "key"),
-        ("proxy-client-key-file", "", "key"),
+        ("endpoint-reconciler-type", "master-count", "odd"),
         ("max-requests-inflight", "0", "-1"),
         ("max-mutating-requests-inflight", "0", "-1"),
         ("request-timeout", "0s", "-1s"),
-        ("event-ttl", "1s", "-1s"),
         ("kubernetes-service-node-port", "32767", "32768"),
         ("service-cluster-ip-range", "10.0.0.0/29", "10.0.0.0/30"),
         ("service-cluster-ip-range", "10.0.0.0/24,fd00::/112", "10.0.0.0/24,10.1.0.0/24"),
@@ -58,6 +56,17 @@ def test_a_flag_is_taken_only_within_its_limits(flag: str, good: str, bad: str) 
     assert load("--bind-address=192.0.2.1", f"--{flag}={good}").advertise_address == "192.0.2.1"
     with pytest.raises(StartupError):
         load(f"--{flag}={bad}")
+
+
+def test_odd_settings_that_upstream_accepts_are_taken() -> None:
+    load("--event-ttl=0", "--kubelet-client-key=key", "--proxy-client-key-file=key")
+    load("--endpoint-reconciler-type=none", "--advertise-address=2001:db8::1")
+
+
+def test_with_master_count_a_server_drops_the_addresses_after_its_own() -> None:
+    assert with_address(["a"], "b", 3) == ["a", "b"]
+    assert with_address(["a", "c", "d"], "b", 3) == ["a", "b", "d"]
+    assert with_address(["a", "b", "c"], "c", 2) == ["b", "c"]
 
 
 def test_a_flag_that_is_not_implemented_is_refused() -> None:

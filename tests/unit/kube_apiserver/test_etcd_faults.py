@@ -76,6 +76,8 @@ async def test_a_compacted_list_can_go_on_in_the_present(api, etcd, monkeypatch,
 @pytest.mark.parametrize("is_compacted", [False, True])
 @pytest.mark.parametrize("later_writes", [0, 3])
 async def test_the_cache_forgets_what_a_restore_has_undone(api, etcd, later_writes, is_compacted):
+    caveats = []
+    api.app.feed.when_gone_back(lambda: caveats.append(True))
     etcd.restore(etcd.revision - 1)
     assert (await api("GET", MAPS)).status == 503
     for _ in range(later_writes):
@@ -85,6 +87,8 @@ async def test_the_cache_forgets_what_a_restore_has_undone(api, etcd, later_writ
     await eventually_async(lambda: names(api), lambda found: found == "ab")
     await api("POST", MAPS, {"metadata": {"name": "d"}})
     assert await names(api) == "abd"
+    # Upstream's watches notice a restore only if etcd is ahead of them and has compacted their revision.
+    assert bool(caveats) != (is_compacted and later_writes > 0)
 
 
 async def test_another_etcd_cluster_is_not_read_until_the_watch_has_begun_anew(api, etcd):

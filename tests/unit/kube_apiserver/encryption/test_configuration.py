@@ -38,6 +38,13 @@ def test_a_configuration_says_who_encrypts_what() -> None:
     assert "kkk" not in repr(rule)  # it may end in a log
 
 
+def test_a_key_may_have_line_breaks() -> None:
+    [key] = AESCBC["aescbc"]["keys"]
+    block = {"aescbc": {"keys": [{**key, "secret": key["secret"] + "\n"}]}}
+    (rule,) = configuration.load(document(["secrets"], [block]))
+    assert rule.providers[0].keys[0].secret == b"k" * 32
+
+
 def test_the_kind_of_older_files_is_taken() -> None:
     assert configuration.load({**document(), "apiVersion": "v1", "kind": "EncryptionConfig"})
 
