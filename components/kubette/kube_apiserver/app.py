@@ -85,6 +85,8 @@ log = logs.logger(__name__)
 CERTIFICATES_PERIOD_S = 60.0
 WITHDRAW_TIMEOUT_S = 3.0
 STOPPING_PATIENCE_S = 0.05
+_LONG_OUTAGE_S = 30.0
+_UPSTREAMS_WITHDRAW_TIMEOUT_S = 20.0
 ETCD_CHECK_TIMEOUT_S = 2.0  # when the flag says 0
 ETCD_START_TIMEOUT_S = 20.0
 # Upstream listens while it waits for etcd, so its clients hang. At a normal boot, a refusal brings them back sooner.
@@ -125,6 +127,7 @@ class App:
         options = cfg.options
         self.client = _etcd_client(options)
         self.clock = SYSTEM_CLOCK
+        self._etcd_failing_since: float | None = None  # by the health checks, in the event loop's time
         registry = metrics.Registry()
         features = FeatureGates(version.git_version(), options.feature_gates)
         features.show(registry)
@@ -274,6 +277,14 @@ class App:
 
     async def _check_etcd(self, timeout_s: float = 0.0) -> str | None:
         timeout_s = timeout_s or self.config.options.etcd_healthcheck_timeout or ETCD_CHECK_TIMEOUT_S
+        failure = await self._ask_etcd(timeout_s)
+        if failure is None:
+            self._etcd_failing_since = None
+        elif self._etcd_failing_since is None:
+            self._etcd_failing_since = asyncio.get_running_loop().time()
+        return failure
+
+    async def _ask_etcd(self, timeout_s: float) -> str | None:
         try:
             async with asyncio.timeout(timeout_s):
                 await self.feed.probe()
@@ -429,10 +440,25 @@ class App:
 
     async def _withdraw(self) -> None:
         """Leave the endpoints of `kubernetes`. Without etcd, this server's lease runs out by itself."""
+        await self._wait_out_long_outage()
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(WITHDRAW_TIMEOUT_S):
                 # When a machine is powered off, its etcd stops too. Waiting for it would only hold up the machine.
                 await self.post_start.withdraw(STOPPING_PATIENCE_S)
+
+    async def _wait_out_long_outage(self) -> None:
+        """Stop as slowly as upstream if etcd has been away for long, as when the liveness probe ends this server.
+
+        Upstream first tries to withdraw, and then waits for its watches, so the kubelet has to kill it. A successor
+        that started sooner would only exit for lack of etcd, and raise the restart count and the back-off.
+        """
+        since = self._etcd_failing_since
+        if since is None or asyncio.get_running_loop().time() - since < _LONG_OUTAGE_S:
+            return
+        patience_s = _UPSTREAMS_WITHDRAW_TIMEOUT_S + self.config.options.request_timeout
+        async for _ in polling.Attempts(patience_s, 1.0):
+            if await self._check_etcd() is None:
+                return
 
 
 async def _healthy() -> str | None:

@@ -10,6 +10,7 @@ from harness.kube_api.memory_etcd import MemoryEtcd
 from harness.processes.eventually import eventually_async
 from kubette.etcd_api.errors import Code
 from kubette.etcd_client import EtcdError
+from kubette.kube_apiserver import app
 from kubette.kube_apiserver.storage import cacher, feed
 from kubette.kube_apiserver.verbs import list as list_verb
 
@@ -143,3 +144,15 @@ async def test_a_bug_fails_one_request_and_the_server_goes_on(api, etcd):
     assert "caused apiserver to panic" in (await api("GET", MAPS)).body["message"]
     etcd.failure = None
     assert await names(api) == "abc"
+
+
+@pytest.mark.more
+async def test_a_server_that_has_long_missed_etcd_stops_only_when_etcd_is_back(api, etcd, monkeypatch):
+    monkeypatch.setattr(app, "_LONG_OUTAGE_S", 0)
+    etcd.cluster_id = 2
+    assert "[-]etcd failed" in (await api("GET", "/livez")).body
+    stopping = asyncio.create_task(api.app._withdraw())
+    await api("GET", "/livez")
+    assert not (await asyncio.wait([stopping], timeout=0.1))[0]
+    etcd.cluster_id = 1
+    await stopping
