@@ -237,8 +237,6 @@ class LeaderElector:
             self._saw(lease)
         if not self._observed.may_take(config.identity, self._clock.monotonic()):
             return False
-        if self.is_leader and self._observed.holder != config.identity:
-            return False  # Another candidate took the lease. Never take it back, because our work must stop.
         old = lease.get("spec") or {}
         spec = old | next_spec(old, config, self._clock.wall())
         with self._logging("Failed to update lease"):

@@ -14,6 +14,7 @@ from kubette.client.kubeconfig import ClientConfig
 from kubette.client.leader_election import Config, LeaderElector
 from kubette.client.outage import Outage
 from kubette.client.transport import TransportError
+from kubette.stdx import polling
 
 
 class ApiServer:
@@ -100,6 +101,14 @@ async def test_a_leader_keeps_its_lease_unless_it_is_told_to_release_it() -> Non
     async with _leader(server, Config("kcm", "me", release_on_cancel=False)):
         pass
     assert server.lease["spec"]["holderIdentity"] == "me"
+
+
+async def test_a_leader_takes_its_lease_again_if_somebody_has_freed_it() -> None:
+    server = ApiServer()
+    async with _leader(server, Config("kcm", "me", retry_period_s=0.001)):
+        server._write({**server.lease, "spec": {"holderIdentity": ""}})
+        async with asyncio.timeout(5):
+            await polling.until(lambda: server.lease["spec"]["holderIdentity"] == "me", pause=0.001)
 
 
 async def test_a_standby_looks_eagerly_only_until_it_has_seen_a_renewal(monkeypatch) -> None:
