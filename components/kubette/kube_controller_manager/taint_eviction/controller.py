@@ -15,7 +15,7 @@ from kubette.component_base import logs
 from kubette.kube_controller_manager import objects
 from kubette.kube_controller_manager.context import Context, QueueController
 from kubette.kube_controller_manager.taint_eviction import plan
-from kubette.stdx import cluster_time
+from kubette.stdx import cluster_time, derived
 
 log = logs.logger(__name__)
 
@@ -49,6 +49,11 @@ class TaintEvictionController(QueueController):
         self._controller = context.controller("taint_eviction", self.reconcile, (self._nodes, self._pods), workers=8)
         self._pods.add_handler(Handler(self._pod_changed, lambda _, new: self._pod_changed(new), self._pod_deleted))
         self._nodes.add_handler(Handler(self._node_added, self._node_updated))
+        derived.register(self._forget_derived)
+
+    def _forget_derived(self) -> None:
+        """Forget the evictions that are done, because a rollback may bring their pods back."""
+        self._evictions = {key: one for key, one in self._evictions.items() if not one.is_done}
 
     def _pod_changed(self, pod: k8s.Pod) -> None:
         node = self._nodes.get(objects.spec(pod).get("nodeName") or "")

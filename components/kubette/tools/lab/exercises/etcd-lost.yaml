@@ -20,11 +20,9 @@ task: |
   again.
 hints:
 - The administrator gets Forbidden, because the RBAC rules were in etcd too. With kubeadm, /etc/kubernetes/super-admin.conf works without them.
-- "`etcdutl snapshot restore FILE --data-dir DIRECTORY` needs no running etcd and no certificates."
+- "`etcdutl snapshot restore FILE --data-dir DIRECTORY` needs no running etcd and no certificates. Add --bump-revision and --mark-compacted, so that all components drop their caches."
 - Point etcd at the new directory. In its manifest, change the hostPath of the volume etcd-data. In its unit, change --data-dir.
-- The kubelet rereads a manifest by itself. A unit needs `systemctl daemon-reload` and `systemctl restart etcd`.
-- Every component has a cache. Restore with --bump-revision and --mark-compacted, and restart the control plane.
-- With kubeadm, also put the new directory into the ConfigMap kubeadm-config, as etcd.local.dataDir.
+- The kubelet rereads a manifest by itself. A unit needs `systemctl daemon-reload` and `systemctl restart etcd`. Restart the rest of the control plane too. With kubeadm, also put the new directory into the ConfigMap kubeadm-config, as etcd.local.dataDir.
 setup:
   kubeadm:
   - |

@@ -15,8 +15,7 @@ hints:
 - A restore needs no running etcd and no certificates. It creates a new data directory.
 - In etcd's manifest, change the hostPath of the volume etcd-data. In a unit, change --data-dir.
 - Every component has a cache. Stop the control plane before you switch etcd's data, and restore with --bump-revision and --mark-compacted.
-- The kubelet rereads a manifest by itself. A unit needs daemon-reload and a restart. Then give the API server a moment.
-- With kubeadm, also put the new directory into the ConfigMap kubeadm-config, as etcd.local.dataDir.
+- The kubelet rereads a manifest by itself. A unit needs daemon-reload and a restart. Then give the API server a moment. With kubeadm, also put the new directory into the ConfigMap kubeadm-config, as etcd.local.dataDir.
 setup:
   kubeadm: |
     fresh_namespace
