@@ -129,6 +129,24 @@ def test_packages_of_the_host_of_kubernetes_and_from_files_go_together(server: C
     server.typed(MACHINE, "apt-get install -y kubeadm ./greeter.deb && test -x /usr/bin/kubeadm")
 
 
+@pytest.mark.skipif(not shutil.which("deb-systemd-helper"), reason="the host is not of Debian's family")
+def test_a_package_does_not_replace_the_programs_that_spare_the_host(server: Cluster) -> None:
+    programs = "sbin/swapoff sbin/modprobe sbin/reboot bin/ssh"
+    # A later version moves its programs into /usr, as Debian 13's packages do.
+    for version, prefix in ((1, ""), (2, "/usr")):
+        control = f"Package: tools\nVersion: {version}\nArchitecture: all\nMaintainer: m\nDescription: d"
+        steps = [
+            f"mkdir -p t{version}/DEBIAN t{version}{prefix}/sbin t{version}{prefix}/bin",
+            f"echo '{control}' >t{version}/DEBIAN/control",
+            f"for name in {programs}; do echo packaged >t{version}{prefix}/$name; done",
+            f"dpkg-deb --build t{version} tools.deb",
+            "dpkg --force-overwrite -i tools.deb",
+            f"for name in {programs}; do grep -q kubette /usr/$name || exit 1; done",
+        ]
+        server.typed(MACHINE, " && ".join(steps))
+    assert server.typed(MACHINE, "cat /usr/sbin/swapoff.distrib") == "packaged\n"
+
+
 def test_an_account_may_do_what_sudoers_allows(server: Cluster) -> None:
     if server.name == "nobody":
         assert "/etc/subuid" in server.refused(MACHINE, "sudo -u daemon true")

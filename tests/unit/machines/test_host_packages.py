@@ -32,6 +32,25 @@ def test_the_hosts_changes_arrive_and_the_users_stay(tmp_path: Path) -> None:
     assert catalog.is_held("held")
 
 
+def test_a_stored_machine_gets_back_the_programs_that_a_package_has_replaced(tmp_path: Path) -> None:
+    write_status(tmp_path)
+    of_others = "/sbin/halt\n/lib/molly-guard/halt\nmolly-guard\n"
+    stored = {
+        "var/lib/dpkg/diversions": of_others,
+        "var/lib/dpkg/info/mount.list": "/sbin/swapon\n",
+        "usr/sbin/swapon": "of the package",
+        "usr/sbin/modprobe": "of the user",
+    }
+    for path, text in stored.items():
+        (tmp_path / path).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / path).write_text(text)
+    for _ in range(2):
+        host_packages.merge_into(tmp_path, tmp_path / "empty")
+    diverted = (tmp_path / "var/lib/dpkg/diversions").read_text().splitlines()[::3]
+    assert (diverted.count("/sbin/swapon"), diverted.count("/sbin/halt")) == (1, 1)
+    assert sorted(os.listdir(tmp_path / "usr/sbin")) == ["modprobe", "swapon.unmerged.distrib"]
+
+
 def test_the_hosts_conflicts_and_unfinished_work_do_not_reach_a_machine() -> None:
     status = (
         "Package: containerd.io\nStatus: hold ok installed\nConflicts: containerd\nVersion: 1\n\n"
