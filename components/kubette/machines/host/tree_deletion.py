@@ -2,21 +2,59 @@
 
 import contextlib
 import errno
+import fcntl
 import os
 import pickle
+import struct
 from pathlib import Path
 
 from kubette.machines.errors import ClusterError, OwnershipError
 from kubette.stdx import forking, tree_removal
 
+# From linux/fs.h.
+_GET_FLAGS = 0x80086601
+_SET_FLAGS = 0x40086602
+_IMMUTABLE_OR_APPEND_ONLY = 0x30
+
 
 def delete(path: Path) -> None:
+    if os.geteuid() == 0:
+        _delete_as_root(path)
+        return
     try:
         _remove(path)
     except PermissionError as error:
-        if os.geteuid() == 0:
-            raise
         _delete_in_user_namespace(path, error)
+
+
+def _delete_as_root(path: Path) -> None:
+    """Delete even what a machine's root has protected with `chattr +i` or `chattr +a`."""
+    while True:
+        try:
+            _remove(path)
+        except PermissionError as error:
+            entry = Path(error.filename)
+            suspects = [each for each in (entry, entry.parent) if each.is_relative_to(path)]
+            if not any(map(_maybe_unprotect, suspects)):
+                raise
+        else:
+            return
+
+
+def _maybe_unprotect(path: Path) -> bool:
+    """Clear the attributes that forbid a deletion, and return whether the file had one."""
+    if path.is_symlink() or not (path.is_file() or path.is_dir()):
+        return False
+    fd = os.open(path, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK)
+    try:
+        (flags,) = struct.unpack("i", fcntl.ioctl(fd, _GET_FLAGS, bytes(4)))
+        if flags & _IMMUTABLE_OR_APPEND_ONLY:
+            fcntl.ioctl(fd, _SET_FLAGS, struct.pack("i", flags & ~_IMMUTABLE_OR_APPEND_ONLY))
+    except OSError:  # The file system has no such attributes.
+        return False
+    finally:
+        os.close(fd)
+    return bool(flags & _IMMUTABLE_OR_APPEND_ONLY)
 
 
 def _remove(path: Path) -> None:
