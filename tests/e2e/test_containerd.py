@@ -108,6 +108,15 @@ def test_a_container_and_its_commands_run_without_the_capabilities_that_the_mach
     assert masks.split()[1::2] == ["0000000000001000"] * 2
 
 
+def test_a_privileged_container_may_change_only_the_settings_of_its_own_namespaces(kubectl: Kubectl) -> None:
+    pod = workloads.pod("tuner", command=["sleep", "1000"], terminationGracePeriodSeconds=0)
+    pod["spec"]["containers"][0]["securityContext"] = {"privileged": True}
+    kubectl.apply(pod)
+    kubectl.wait("condition=Ready", "pod/tuner")
+    kubectl.exec("tuner", "test -w /proc/sys/net/ipv4/ip_forward && test -w /sys/class/net/lo/mtu")
+    kubectl.exec("tuner", "! test -w /proc/sys/vm/swappiness && ! test -w /sys/class/mem/null/uevent")
+
+
 def test_a_machine_and_its_pods_show_the_new_boot(cluster: Cluster) -> None:
     own_boot.check_reboot(cluster, "node02", "kill")
 

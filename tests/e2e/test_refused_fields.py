@@ -185,7 +185,8 @@ def test_a_protection_is_given_or_its_absence_is_told(kubectl: Kubectl, cluster:
 
     filters = "grep -h Seccomp_filters /proc/1/status /proc/self/status"
     unfiltered = inside("labelled", filters)
-    assert inside("privileged", filters) == unfiltered
+    # In root's cluster, a privileged container has the filter that guards the host, but still no profile.
+    assert inside("privileged", "setarch -R true") == ""
     for name in ("plain", "restricted", "admin"):
         assert set(inside(name, filters).splitlines()).isdisjoint(unfiltered.splitlines())
     assert "not permitted" in inside("restricted", "unshare --user true")

@@ -26,7 +26,7 @@ from kubette.kernel import descriptors, process_title, syscalls
 from kubette.runtime import launcher
 from kubette.runtime.one_id import interception
 from kubette.runtime.user_namespaces import membership
-from kubette.stdx import forking
+from kubette.stdx import _guard_client, forking
 
 if TYPE_CHECKING:
     from kubette.runtime.launch import specs
@@ -171,8 +171,10 @@ def _further_process(order: Order, request: "specs.Spec") -> NoReturn:
         agent = interception.connect(process.get("agent", ""))
         users = membership.of_process(process)
         user_namespace = users.open() if users else -1
-        for namespace in ("net", "ipc", "uts", "mnt"):  # The last one hides the machine's /proc, which names them.
-            _join(request["pid"], namespace)
+        # Capabilities in a pod's own user namespace give no power over the host.
+        with _guard_client.joining_as_container(() if users else process["capabilities"]):
+            for namespace in ("net", "ipc", "uts", "mnt"):  # The last one hides the machine's /proc, which names them.
+                _join(request["pid"], namespace)
         if process["tty"]:
             _open_terminal(order.start)
         if users:

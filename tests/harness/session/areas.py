@@ -56,7 +56,7 @@ AREAS = {
         unit/init/* unit/machines/* unit/test_kernel component/test_init component/test_machines
         component/test_init_like_systemd component/test_init_for_tools e2e/test_server_daemons e2e/test_shell
         component/test_systemd_units e2e/test_machines e2e/test_other_hosts e2e/test_rootless e2e/test_server_commands
-        e2e/test_ansible e2e/test_host_ssh e2e/test_package_tools
+        e2e/test_ansible e2e/test_host_guard e2e/test_host_ssh e2e/test_package_tools
         e2e/course/test_machines e2e/course/test_units e2e/main/test_units e2e/test_own_boot
     """,
     "lifecycle": """

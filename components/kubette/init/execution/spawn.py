@@ -22,11 +22,12 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from typing import NoReturn
 
+from kubette.component_base.installation import programs, replacement
 from kubette.init.execution import accounts, sandbox
 from kubette.init.unit_files import sandbox_settings
 from kubette.init.unit_files.sandbox_settings import Sandbox
 from kubette.kernel import process_title, syscalls
-from kubette.stdx import forking, interpreter_signals
+from kubette.stdx import _guard_client, forking, interpreter_signals
 
 DEFAULT_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 OUTPUT_FILE_FLAGS = {"file": 0, "append": os.O_APPEND, "truncate": os.O_TRUNC}
@@ -143,6 +144,8 @@ def _prepare(request: Request, report: int) -> None:
     os.umask(request.umask)
     _open_output_files(request)
     _set_limits(request)
+    if not _is_own_component(request):
+        _guard_client.join()
     if request.sandbox != sandbox_settings.NONE:
         try:
             sandbox.enter(request.sandbox, request.private_directory)
@@ -159,6 +162,13 @@ def _prepare(request: Request, report: int) -> None:
                 "CHDIR", 200, f"Changing to the requested working directory failed: {error.strerror}"
             ) from None
         os.chdir("/")
+
+
+def _is_own_component(request: Request) -> bool:
+    """Return whether the program is ours. It then needs no guard, and must not pass one on to all containers."""
+    if request.entry_point not in programs.COMPONENTS.values():
+        return False
+    return not os.path.lexists(replacement.description_file(replacement.DIRECTORY, os.path.basename(request.program)))
 
 
 def _open_output_files(request: Request) -> None:

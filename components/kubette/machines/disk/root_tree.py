@@ -17,12 +17,13 @@ from kubette.component_base.installation import interpreter, replacement, shippe
 from kubette.kernel import syscalls
 from kubette.kernel.syscalls import MS_NODEV, MS_NOEXEC, MS_NOSUID, MS_RDONLY
 from kubette.machines import layout, spec
+from kubette.machines._guard import loop_devices
 from kubette.machines.disk import system_directories
 from kubette.machines.disk.seeding import IMAGE_STORE as IMAGE_STORE
 from kubette.machines.isolation import namespaces
 from kubette.machines.packages import host_packages
 from kubette.oci import layers
-from kubette.stdx import boot_id, clock, files, system_errors
+from kubette.stdx import _host_settings, boot_id, clock, files, system_errors
 
 _ALWAYS_WANTED = {
     "kubette-fstab.service": "sysinit.target",
@@ -33,8 +34,8 @@ _ALWAYS_WANTED = {
 }
 DEVICES = ("null", "zero", "full", "random", "urandom", "tty")
 OPTIONAL_DEVICES = ("fuse", "net/tun")  # for programs that can use them
-LOOP_DEVICES = 64
-DISK_GROUP = 6
+LOOP_DEVICES = loop_devices.COUNT
+DISK_GROUP = loop_devices.DISK_GROUP
 TMPFS_SIZE = "25%"  # This share of memory keeps a machine's /tmp or /run from taking all of it.
 
 
@@ -76,7 +77,7 @@ def assemble(
         if tree.is_relative_to("/root"):
             # Containers that run as another user have to pass through to the interpreter.
             (root / "root").chmod(0o711)
-    _devices(root)
+    _devices(root, cluster_dir)
     _bind_sockets(root, sockets)
     (root / clock.FOLDER.lstrip("/")).mkdir()
     namespaces.bind(own_clock, root / clock.FOLDER.lstrip("/"), read_only=True)
@@ -88,7 +89,8 @@ def assemble(
     for mount in sorted((cluster_dir.shared_mount, *mounts), key=lambda mount: mount.machine_path):
         _mount_from_host(root, mount)
     namespaces.pivot_root(root)
-    _protect_host()
+    if namespaces.is_hosts_root():  # No user namespace protects the host's settings.
+        _host_settings.protect_on_machine()
     boot_id.show_in_proc("", allows_nesting=not namespaces.is_hosts_root())
     # As under systemd, mounts on the machine reach its containers (mountPropagation).
     with contextlib.suppress(OSError):
@@ -141,21 +143,20 @@ def _bind_sockets(root: Path, sockets: dict[str, Path]) -> None:
         namespaces.bind(source, target)
 
 
-def _devices(root: Path) -> None:
+def _devices(root: Path, cluster_dir: layout.Layout) -> None:
     dev = root / "dev"
     namespaces.mount("tmpfs", dev, "tmpfs", MS_NOSUID, "mode=755,size=64k")
     for name in (*DEVICES, *OPTIONAL_DEVICES):
         if not Path("/dev", name).exists() and name in OPTIONAL_DEVICES:
             continue
-        # A user namespace may not make device nodes, but it may show the host's.
-        (dev / name).parent.mkdir(exist_ok=True)
-        (dev / name).touch()
-        namespaces.bind(f"/dev/{name}", dev / name)
+        _add_device(Path("/dev", name), dev / name)
     if namespaces.is_hosts_root():
         # Upstream's kubelet and node agents in privileged pods read the kernel's log.
         with contextlib.suppress(PermissionError):  # The host is a container without CAP_MKNOD.
             os.mknod(dev / "kmsg", stat.S_IFCHR | 0o644, os.makedev(1, 11))
-            _loop_devices(dev)
+            # Loop devices are the only disks that a machine can have.
+            if Path("/dev/loop-control").exists():
+                loop_devices.LoopDevices(cluster_dir, root.name).make_nodes(dev)
     (dev / "pts").mkdir()
     try:
         namespaces.mount(
@@ -178,33 +179,16 @@ def _devices(root: Path) -> None:
         (dev / name).symlink_to(target)
 
 
-def _loop_devices(dev: Path) -> None:
-    """Let the machine use the host's loop devices, which are the only disks that it can have."""
-    if not Path("/dev/loop-control").exists():
+def _add_device(source: Path, node: Path) -> None:
+    """Give the machine one of the host's devices, but no way to change the owner or the mode of the host's node."""
+    node.parent.mkdir(exist_ok=True)
+    status = source.stat()
+    try:
+        os.mknod(node, status.st_mode, status.st_rdev)
+    except PermissionError:
+        # A user namespace may not make device nodes, and neither may every container.
+        node.touch()
+        namespaces.bind(source, node, read_only=namespaces.is_hosts_root())
         return
-    os.mknod(dev / "loop-control", stat.S_IFCHR | 0o600, os.makedev(10, 237))
-    partitions = Path("/sys/module/loop/parameters/max_part")
-    minors_each = 1 + int(partitions.read_text()) if partitions.exists() else 1
-    # The kernel adds loop devices on demand, but it creates their nodes only in the host's /dev.
-    for number in range(LOOP_DEVICES):
-        node = dev / f"loop{number}"
-        os.mknod(node, stat.S_IFBLK, os.makedev(7, number * minors_each))
-        os.chown(node, 0, DISK_GROUP)
-        node.chmod(0o660)
-
-
-def _protect_host() -> None:
-    """Make the host's sysctls read-only. Root's machines have no user namespace that would protect them."""
-    if not namespaces.is_hosts_root():
-        return
-    for path in ("/proc/sys/net", "/proc/sys"):
-        namespaces.bind(path, path)  # Only a mount of its own can have its own flags.
-    _read_only_alone("/proc/sys")
-    if os.path.exists("/proc/sysrq-trigger"):
-        namespaces.bind("/dev/null", "/proc/sysrq-trigger")
-
-
-def _read_only_alone(path: str) -> None:
-    """Make one mount read-only, but not those below it: /proc/sys/net belongs to the machine's own namespace."""
-    kept = os.statvfs(path).f_flag & (MS_NOSUID | MS_NODEV | MS_NOEXEC)
-    namespaces.mount("none", path, flags=syscalls.MS_REMOUNT | syscalls.MS_BIND | MS_RDONLY | kept)
+    node.chmod(stat.S_IMODE(status.st_mode))
+    namespaces.bind(node, node)  # A mount point cannot be deleted, and init could start nothing without /dev/null.

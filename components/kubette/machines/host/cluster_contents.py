@@ -13,6 +13,7 @@ DIRECTORIES = (
     "clock",
     "copying",
     "foreign-programs",
+    "guard",
     "kubectl-cache",
     "logs",
     "machines",

@@ -18,7 +18,16 @@ from kubette.kernel import syscalls
 from kubette.machines.disk import etc_files
 from kubette.machines.errors import ClusterError
 from kubette.machines.isolation import apparmor, namespaces, terminals
-from kubette.stdx import clock, files, forking, input_files, interpreter_signals, saved_text, tracer_client
+from kubette.stdx import (
+    _guard_client,
+    clock,
+    files,
+    forking,
+    input_files,
+    interpreter_signals,
+    saved_text,
+    tracer_client,
+)
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 NOT_ENTERED = 126  # exit code of a program whose machine can no longer be entered
@@ -122,6 +131,7 @@ def _exec(command: Command, extra: Mapping[str, str]) -> None:
     code = 127
     try:
         tracer_client.join_machine()
+        _guard_client.join()
         forking.reset_handlers()
         variables = environment(os.environ.get("TERM", "dumb")) | dict(extra)
         os.chdir("/root")

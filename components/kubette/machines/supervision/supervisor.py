@@ -23,6 +23,7 @@ from pathlib import Path
 from kubette.component_base import logs
 from kubette.component_base.installation.programs import PROGRAMS
 from kubette.machines import layout, observed, os_errors, spec
+from kubette.machines._guard import server as _guard_server
 from kubette.machines.disk import clock_errors, damage, lost_writes, programs, root_tree, usr_layers
 from kubette.machines.errors import ControlError
 from kubette.machines.isolation import cgroups, kept_stopped, namespaces, processes
@@ -101,6 +102,7 @@ class Supervisor:
         self._init = init or PROGRAMS[INIT]
         self._loop = EventLoop(SYSTEM_CLOCK)
         self._slots = {m.name: Slot(m) for m in cluster.machines}
+        self._guards: dict[str, _guard_server.Guard] = {}  # Only the machines of root's clusters need one.
         self._cgroup: Path | None = None
         self._gateway = GatewayProcess(self._loop, self._observe_machines)
         self._refill_pid = 0
@@ -358,6 +360,8 @@ class Supervisor:
         slot.reports = b""
         try:
             slot.clock_activator = tracers.Activator(self._loop, self._layout, slot.machine.name)
+            if namespaces.is_hosts_root():
+                self._guards[slot.machine.name] = _guard_server.Guard(self._loop, self._layout, slot.machine.name)
             slot.builder, slot.channel = machine.fork_builder(boot)
         except OSError as error:
             slot.error = os_errors.describe(error, self._layout.root)
@@ -371,17 +375,22 @@ class Supervisor:
         slot.reports += data
         # The builder reports the ID of PID 1. PID 1 then reports that it is up. Either may report an error instead.
         *lines, slot.reports = slot.reports.split(b"\n")
+        guard = self._guards.get(slot.machine.name)
         for line in lines:
             word, _, rest = line.decode(errors="replace").partition(" ")
             if word == "pid":
                 slot.pid = int(rest)
                 assert slot.clock_activator is not None
                 slot.clock_activator.open(slot.pid)
+                if guard is not None:
+                    guard.open(slot.pid)
             elif word == "error":
                 slot.error = rest
             elif word == "up" and slot.state is State.STARTING:
                 slot.state = State.RUNNING
                 slot.started = SYSTEM_CLOCK.wall()
+                if guard is not None:
+                    guard.follow_loop_devices()
                 log.info("Started machine", machine=slot.machine.name, pid=slot.pid)
                 self._settle(slot)
         if not data:
@@ -435,6 +444,8 @@ class Supervisor:
         if slot.clock_activator is not None:
             slot.clock_activator.close()
             slot.clock_activator = None
+        if guard := self._guards.pop(slot.machine.name, None):
+            guard.close()
         failed_boot = slot.state is State.STARTING
         outcome = power.ending(code, slot.reboot_asked, slot.killed)
         slot.state = State.OFF
