@@ -21,7 +21,9 @@ def of_remount(mount: Entry | None, of_host: Collection[str], is_to_read_only: b
     if mount is None:
         return _shared("remount", mount)
     if _is_shared(mount, of_host):
-        return _shared("remount", mount) + "; to change only this mount, use -o remount,bind"
+        # On a read-only mount, that advice would open the host's files for writing.
+        advice = "; to change only this mount, use -o remount,bind" if "rw" in mount.options else ""
+        return _shared("remount", mount) + advice
     if _shows_host_settings(mount) and not is_to_read_only:
         return f"cannot remount {mount.point}: it has settings of the host's kernel"
     return ""
