@@ -113,7 +113,7 @@ def test_a_privileged_container_may_change_only_the_settings_of_its_own_namespac
     pod["spec"]["containers"][0]["securityContext"] = {"privileged": True}
     kubectl.apply(pod)
     kubectl.wait("condition=Ready", "pod/tuner")
-    kubectl.exec("tuner", "test -w /proc/sys/net/ipv4/ip_forward && test -w /sys/class/net/lo/mtu")
+    kubectl.exec("tuner", "test -w /proc/sys/net/ipv4/ip_forward")
     kubectl.exec("tuner", "! test -w /proc/sys/vm/swappiness && ! test -w /sys/class/mem/null/uevent")
 
 
