@@ -2,19 +2,15 @@
 
 import contextlib
 import errno
-import fcntl
 import os
 import pickle
-import struct
 from pathlib import Path
 
+from kubette.kernel import _inode_flags
 from kubette.machines.errors import ClusterError, OwnershipError
 from kubette.stdx import forking, tree_removal
 
-# From linux/fs.h.
-_GET_FLAGS = 0x80086601
-_SET_FLAGS = 0x40086602
-_IMMUTABLE_OR_APPEND_ONLY = 0x30
+_PROTECTIONS = _inode_flags.IMMUTABLE | _inode_flags.APPEND_ONLY
 
 
 def delete(path: Path) -> None:
@@ -45,16 +41,10 @@ def _maybe_unprotect(path: Path) -> bool:
     """Clear the attributes that forbid a deletion, and return whether the file had one."""
     if path.is_symlink() or not (path.is_file() or path.is_dir()):
         return False
-    fd = os.open(path, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK)
-    try:
-        (flags,) = struct.unpack("i", fcntl.ioctl(fd, _GET_FLAGS, bytes(4)))
-        if flags & _IMMUTABLE_OR_APPEND_ONLY:
-            fcntl.ioctl(fd, _SET_FLAGS, struct.pack("i", flags & ~_IMMUTABLE_OR_APPEND_ONLY))
-    except OSError:  # The file system has no such attributes.
-        return False
-    finally:
-        os.close(fd)
-    return bool(flags & _IMMUTABLE_OR_APPEND_ONLY)
+    flags = _inode_flags.of_path(str(path))
+    if flags & _PROTECTIONS:
+        _inode_flags.set_at(str(path), flags & ~_PROTECTIONS)
+    return bool(flags & _PROTECTIONS)
 
 
 def _remove(path: Path) -> None:

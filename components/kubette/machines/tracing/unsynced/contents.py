@@ -4,7 +4,7 @@ import contextlib
 import os
 import stat
 
-from kubette.machines.tracing.unsynced import _inode_flags
+from kubette.kernel import _inode_flags
 
 PAGE_BYTES = 4096
 _EMPTY_PAGE = bytes(PAGE_BYTES)

@@ -5,8 +5,7 @@ import errno
 import os
 import stat
 
-from kubette.kernel import syscalls
-from kubette.machines.tracing.unsynced import _inode_flags
+from kubette.kernel import _inode_flags, syscalls
 from kubette.machines.tracing.unsynced.changes import Change, Entry, Remains, is_same_file
 
 

@@ -13,13 +13,13 @@ from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
-from kubette.kernel import ptrace
+from kubette.kernel import _inode_flags, ptrace
 from kubette.machines.disk import _power_cut_reports, lost_writes
 from kubette.machines.tracing import disk_calls, disk_places, task_files, tracees
 from kubette.machines.tracing.bad_disk import Verdict
 from kubette.machines.tracing.disk_calls import Call, Does
 from kubette.machines.tracing.task_files import TaskFile
-from kubette.machines.tracing.unsynced import _asynchronous, _inode_flags, changes, entries, extents
+from kubette.machines.tracing.unsynced import _asynchronous, changes, entries, extents
 from kubette.machines.tracing.unsynced._targets import Locator, Target
 from kubette.machines.tracing.unsynced.undo_log import UndoLog
 from kubette.stdx import polling, system_errors

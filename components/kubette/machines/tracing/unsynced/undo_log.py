@@ -7,8 +7,9 @@ import resource
 import stat
 from collections.abc import Iterable, Sequence
 
+from kubette.kernel import _inode_flags
 from kubette.machines.disk.lost_writes import Loss, Paths
-from kubette.machines.tracing.unsynced import _inode_flags, changes, entries
+from kubette.machines.tracing.unsynced import changes, entries
 from kubette.machines.tracing.unsynced._transaction import Transaction
 from kubette.machines.tracing.unsynced._written_files import WrittenFiles
 from kubette.machines.tracing.unsynced.changes import Change, Remains, Step

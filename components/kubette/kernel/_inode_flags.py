@@ -7,6 +7,8 @@ import struct
 from collections.abc import Iterator
 
 SYNCHRONOUS = 0x8  # chattr +S
+IMMUTABLE = 0x10  # chattr +i
+APPEND_ONLY = 0x20  # chattr +a
 SYNCHRONOUS_DIRECTORY = 0x10000  # chattr +D
 FS_IOC_SETFLAGS = 0x40086602
 _FS_IOC_GETFLAGS = 0x80086601
