@@ -121,18 +121,24 @@ def _until(sequence, numbers):
 def _own_commits(sequence, failures):
     """Return the numbers of the operations at which the fault may commit although ext4 need not.
 
-    The fault cannot undo a new mode of a deleted file. It does not ask whether a synced write or allocation has
-    succeeded, or whether a removed file with `chattr +S` is still open.
+    The fault cannot undo a new mode of a deleted file, or a truncation of one that io_uring has written. It does not
+    ask whether a synced write or allocation has succeeded, or whether a removed file with `chattr +S` is still open.
     """
     numbers = []
     has_flag = False
+    has_ring = False
     for number, (name, file, *more) in enumerate(sequence):
-        has_flag = (
-            has_flag or (name == "set" and more == ["sync"]) or (name in ("link", "rename") and "sync" in f"{file}")
-        )
-        is_failed_write = name == "write" and number in failures
-        is_removal = has_flag and name in ("remove", "rename")
-        if name == "allocate" or (name == "set" and isinstance(file, int)) or is_failed_write or is_removal:
+        has_flag |= (name == "set" and more == ["sync"]) or (name in ("link", "rename") and "sync" in str(file))
+        has_ring |= name == "write" and "ring" in more
+        is_truncation = name == "truncate" or (name == "open" and more[-1] & os.O_TRUNC)
+        reasons = [
+            name == "allocate",
+            name == "set" and isinstance(file, int),
+            name == "write" and number in failures,
+            has_flag and name in ("remove", "rename"),
+            has_ring and is_truncation,
+        ]
+        if any(reasons):
             numbers.append(number)
     return numbers
 
@@ -167,7 +173,9 @@ class _Ours:
         other_attributes, other_data = state[name]
         if name in self._in_rings:
             return attributes == other_attributes
-        if self._excuses_mmap and len(data) == len(other_data):
+        if self._excuses_mmap and operations.MAPPED in data and len(data) == len(other_data):
+            attributes = [each for each in attributes if each != operations.OLD]
+            other_attributes = [each for each in other_attributes if each != operations.OLD]
             data = bytes(
                 other if own == operations.MAPPED else own for own, other in zip(data, other_data, strict=True)
             )

@@ -22,6 +22,7 @@ from kubette.stdx import forking
 
 MAPPED = ord("M")  # Only writes through mmap use this byte.
 OLD_TIME = 1_000_000_000
+OLD = "has the old time"
 _FILES = {"a": 10, "b": 9000, "c": 8192, "d/a": 5000, "sync/a": 100, "dirsync/a": 4096}
 _NAMES = ("a", "b", "c", "d/a", "new", "d/new", "e/a", "link") * 3 + ("sync/a", "sync/new", "dirsync/a", "dirsync/new")
 _FOLDERS = ("d", "e", "d/e")
@@ -57,7 +58,8 @@ def state(folder: Path):
         attributes += [os.getxattr(path, each) for each in os.listxattr(path, follow_symlinks=False)]
         data = b""
         if stat.S_ISREG(status.st_mode):
-            attributes += [status.st_mtime == OLD_TIME, _flags_of(path) & _SYNC_FLAG]
+            attributes += [_flags_of(path) & _SYNC_FLAG]
+            attributes += [OLD] if status.st_mtime == OLD_TIME else []
             data = path.read_bytes()
         elif stat.S_ISLNK(status.st_mode):
             attributes.append(str(path.readlink()))

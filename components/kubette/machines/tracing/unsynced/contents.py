@@ -88,6 +88,10 @@ class SyncedContent:
         """Note a size that the next commit makes durable, as after a truncation."""
         self._uncommitted_sizes = [min([size, *self._uncommitted_sizes]), size]
 
+    def journaled_size(self) -> int:
+        """Return the size that the next commit would make durable."""
+        return self._uncommitted_sizes[-1] if self._uncommitted_sizes else self._size
+
     def present_size(self) -> int:
         return os.fstat(self._fd).st_size
 

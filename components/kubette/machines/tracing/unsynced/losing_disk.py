@@ -276,6 +276,8 @@ class LosingDisk:
         def note(target: Target, before: int, after: int) -> None:
             if after == size:  # The call has succeeded.
                 self._log.note_size(target.inode, before, after)
+            if size <= before and self._log.is_synchronous(target.inode):
+                self._log.commit()
 
         return self._resize(task, file, extents.of_truncation([0, size]), note)
 
@@ -283,11 +285,15 @@ class LosingDisk:
         def note(target: Target, before: int, after: int) -> None:
             if after != before:
                 self._log.note_size(target.inode, before, after)
-            if arguments[1] & ~_FALLOC_FL_KEEP_SIZE:  # The journal has the new holes, so they come with a commit.
+            elif not mode & _FALLOC_FL_KEEP_SIZE:
+                self._log.note_allocation(target.inode, start + size)
+            if mode & ~_FALLOC_FL_KEEP_SIZE:  # The journal has the new holes, so they come with a commit.
                 self._log.note_writeback(target.inode)
-            if file.descriptor and disk_calls.is_synced_write(0, file.descriptor.flags):
+            if is_synced or self._log.is_synchronous(target.inode):
                 self._log.commit()
 
+        _, mode, start, size, *_ = arguments
+        is_synced = file.descriptor is not None and disk_calls.is_synced_write(0, file.descriptor.flags)
         return self._resize(task, file, extents.of_allocation(arguments), note)
 
     def _clone(self, task: int, file: TaskFile, request: int, arguments: list[int]) -> Verdict | None:
@@ -317,8 +323,6 @@ class LosingDisk:
             note(target, status.st_size, size)
             if self._is_hidden(task):
                 self._keep(target)
-            elif size <= status.st_size and self._log.is_synchronous(target.inode):
-                self._log.commit()
 
         return self._begin_alone(self._log.begin_change([path], may_remove=False), is_kept=False, afterwards=finish)
 

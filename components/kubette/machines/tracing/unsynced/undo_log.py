@@ -103,6 +103,12 @@ class UndoLog:
         if not after or content.is_inside_synced_page(min(before, after)):
             self.note_writeback(inode)
 
+    def note_allocation(self, inode: int, end: int) -> None:
+        """Note that a file has got blocks up to here. Its unsynced data may have made it longer already."""
+        content = self._files.get(inode)
+        if content and content.journaled_size() < end <= content.present_size():
+            self.note_size(inode, content.journaled_size(), end)
+
     def note_writeback(self, inode: int) -> None:
         """Note that the kernel has begun to write a file's data, so that the next sync of any file keeps it."""
         if self._files.get(inode):
