@@ -201,7 +201,7 @@ class LosingDisk:
         self._will_write(target, extents.of_write(task, name, arguments, flags, file.descriptor))
         if self._is_hidden(task):
             return lambda: self._keep(target)
-        if disk_calls.is_synced_write(flags, open_flags) or self._log.is_synchronous(target.inode):
+        if disk_calls.is_synced_write(flags, open_flags) or self._syncs_every_write(target, file):
             # The sync comes last, because another task's write may save the same page before this one has changed it.
             return lambda: self._sync(target, only_data=not _is_fully_synced(flags, open_flags))
         if open_flags & os.O_DIRECT:
@@ -209,8 +209,19 @@ class LosingDisk:
         return None
 
     def _will_write(self, target: Target, extent: range, is_resizing: bool = False) -> None:
-        if target.can_come_back and target.inode not in self._in_rings:
+        if self._can_lose_data(target):
             self._log.will_write(target.path, extent, target.descriptor, is_resizing)
+
+    def _can_lose_data(self, target: Target) -> bool:
+        return target.can_come_back and target.inode not in self._in_rings
+
+    def _syncs_every_write(self, target: Target, file: TaskFile) -> bool:
+        if self._can_lose_data(target):  # The log has the file open already.
+            return self._log.is_synchronous(target.inode)
+        if not os.path.isfile(file.in_proc):
+            return False
+        with open(file.in_proc, "rb", buffering=0) as opened:
+            return bool(_inode_flags.of_descriptor(opened.fileno()) & _inode_flags.SYNCHRONOUS)
 
     def _submit(self, task: int, arguments: list[int]) -> Verdict | None:
         """Treat each request of Linux AIO as the system call that does the same."""
