@@ -139,6 +139,17 @@ def test_a_container_may_be_collected_but_not_lose_a_file():
     assert list(facts.differences(before, {CONTAINER: ""})) == [(f"{CONTAINER}/upper/file is gone", False)]
 
 
+def test_a_sandbox_that_has_stopped_may_yet_be_removed():
+    record = "file /var/lib/containerd/io.containerd.grpc.v1.cri/sandboxes/" + "b" * 64
+    state = "file /run/containerd/io.containerd.grpc.v1.cri/sandboxes/" + "b" * 64
+    before = {record: "", f"{record}/status": "ready", state: "", f"{state}/shm": ""}
+    after = {record: "", f"{record}/status": "stopped", state: ""}
+    assert list(facts.differences(before, after)) == [
+        (f"{record}/status has changed", True),
+        (f"{state}/shm is gone", True),
+    ]
+
+
 def fault(command, healed_at):
     hit = {"id": 1, "event": "hit", "time": 100.0, "fault": command.split()[0], "command": command}
     return [hit, {**hit, "event": "healed", "time": healed_at}]

@@ -39,6 +39,8 @@ _KEPT = re.compile(
     rf"|{SYSCTL}"
 )
 _CONTAINER_DIRECTORY = re.compile(r".*?/[0-9a-f]{64}")
+# These change when a sandbox or a container stops, a moment before the kubelet removes it.
+_RUNTIME_STATE = re.compile(rf"{FILE}(/var/lib/containerd/.*/[0-9a-f]{{64}}/status$|/run/containerd/.*/sandboxes/)")
 _TERMINATION_LOG = re.compile(rf"{FILE}{PODS}/[^/]+/containers/")
 
 
@@ -61,7 +63,7 @@ def differences(before: Facts, after: Facts, spares: Callable[[str], bool] = lam
     for thing, state in before.items():
         if after.get(thing) == state or spares(thing):
             continue
-        may_pass = not thing.startswith((FILE, PROCESS))
+        may_pass = not thing.startswith((FILE, PROCESS)) or bool(_RUNTIME_STATE.match(thing))
         if thing in after:
             yield Difference(f"{thing} has changed", may_pass)
         elif not _was_collected(thing, after):
