@@ -83,14 +83,22 @@ def test_a_typo_in_the_kubelets_configuration(cluster: Cluster, style: str) -> N
 
 
 @contextmanager
-def kubelet_with(cluster: Cluster, flag: str) -> Iterator[None]:
-    cluster.typed("node01", f"echo KUBELET_EXTRA_ARGS={flag} >/etc/default/kubelet; systemctl restart kubelet")
+def kubelet_with(cluster: Cluster, value: str, variable: str = "KUBELET_EXTRA_ARGS") -> Iterator[None]:
+    cluster.typed("node01", f"echo {variable}={value} >/etc/default/kubelet; systemctl restart kubelet")
     try:
         yield
     finally:
         cluster.typed("node01", "rm /etc/default/kubelet; systemctl restart kubelet")
         eventually(lambda: cluster.kubectl.run("get", "--raw=/api/v1/nodes/node01/proxy/healthz").stdout == "ok")
         cluster.kubectl.wait("condition=Ready", "node/node01")
+
+
+@pytest.mark.style("kubeadm")
+@pytest.mark.logs("proxyconnect")
+def test_a_kubelet_goes_through_the_proxy_that_its_unit_names(cluster: Cluster, style: str) -> None:
+    refused = "proxyconnect tcp: dial tcp 127.0.0.1:1: connect: connection refused"
+    with kubelet_with(cluster, "http://127.0.0.1:1", variable="HTTPS_PROXY"):
+        eventually(lambda: refused in cluster.typed("node01", "journalctl -u kubelet -n 20 --no-pager"))
 
 
 @pytest.mark.style("kubeadm")

@@ -8,6 +8,7 @@ to the newest, and the kubeconfig points at that link. Rotation does the same wi
 
 import asyncio
 import base64
+import dataclasses
 import datetime
 import hashlib
 import os
@@ -188,15 +189,13 @@ class ClientCertificates(_Certificates):
 
     def client_config(self) -> ClientConfig:
         """Return the API server's address and the credentials to use. Raises KubeconfigError."""
-        found = kubeconfig.load(self._config.kubeconfig)
+        found = _load_connection(self._config.kubeconfig)
         if not self._config.rotate_certificates:
             return found
         if not self.current.exists() and found.cert_data and found.key_data:
             # kubeadm's first kubelet.conf embeds the certificate. From now on, the kubelet rotates it.
             self._store((found.cert_data.rstrip("\n") + "\n" + found.key_data).encode())
         if self.current.exists():
-            import dataclasses
-
             return dataclasses.replace(
                 found, cert_data="", key_data="", cert_file=str(self.current), key_file=str(self.current)
             )
@@ -235,7 +234,7 @@ class ClientCertificates(_Certificates):
             log.info("Kubeconfig exists and is valid, skipping bootstrap")
             return
         try:
-            found = kubeconfig.load(self._config.bootstrap_kubeconfig)
+            found = _load_connection(self._config.bootstrap_kubeconfig)
             document = kubeconfig.read_document(self._config.bootstrap_kubeconfig)
         except kubeconfig.KubeconfigError as error:
             raise StartupError(f"unable to load bootstrap kubeconfig: {error}") from error
@@ -433,3 +432,8 @@ def _make_serving_pair(cert_file: Path, key_file: Path, hostname: str, names: tu
     key_bytes = key.private_bytes(pem, serialization.PrivateFormat.TraditionalOpenSSL, serialization.NoEncryption())
     files.write_atomic(key_file, key_bytes, mode=0o600, durable=True)
     files.write_atomic(cert_file, leaf.public_bytes(pem) + ca.public_bytes(pem), mode=0o644, durable=True)
+
+
+def _load_connection(path: str) -> ClientConfig:
+    """Read a kubeconfig. As upstream's kubelet does, ours obeys HTTPS_PROXY and its like."""
+    return dataclasses.replace(kubeconfig.load(path), may_use_proxy=True)
