@@ -69,7 +69,7 @@ class ClosedLoop(asyncio.SelectorEventLoop):
         else:
             self._peers[sock] = address[:2]
 
-    async def create_connection(self, factory, host=None, port=None, *, sock=None, ssl=None, **_):
+    async def create_connection(self, factory, host=None, port=None, *, sock=None, ssl=None, **more):
         if sock is not None:
             host, port = self._peers.pop(sock)
             sock.close()
@@ -77,7 +77,8 @@ class ClosedLoop(asyncio.SelectorEventLoop):
             raise ConnectionRefusedError(errno.ECONNREFUSED, "Connection refused")
         near, far = socket.socketpair()
         await self.connect_accepted_socket(self.listeners[host, port], far)
-        return await super().create_connection(factory, sock=near, ssl=ssl, server_hostname=host if ssl else None)
+        tls = {"server_hostname": host, "ssl_handshake_timeout": more.get("ssl_handshake_timeout")} if ssl else {}
+        return await super().create_connection(factory, sock=near, ssl=ssl, **tls)
 
 
 def rpc_error(code, details):

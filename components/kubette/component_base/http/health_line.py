@@ -11,6 +11,7 @@ from collections.abc import Mapping
 from kubette.component_base.http import http1
 
 BODY_BYTES_MAX = 10 * 1024  # Upstream reads this much of a probe's response.
+_HANDSHAKE_S_MAX = 10.0  # Go's default transport has this limit, however long the whole request may take.
 
 
 class HealthLine:
@@ -32,9 +33,8 @@ class HealthLine:
             with contextlib.suppress(OSError, http1.ProtocolError):  # The server may have restarted since.
                 return await self._ask(address, server, target, headers)
         self.close()
-        return await self._ask(
-            address, http1.Asking(*await asyncio.open_connection(*address, ssl=tls)), target, headers
-        )
+        streams = await asyncio.open_connection(*address, ssl=tls, ssl_handshake_timeout=tls and _HANDSHAKE_S_MAX)
+        return await self._ask(address, http1.Asking(*streams), target, headers)
 
     async def _ask(
         self, address: tuple[str, int], server: http1.Asking, target: str, headers: Mapping[str, str]

@@ -53,6 +53,8 @@ def described(error: OSError, address: str) -> str:
         return f"tls: {(error.reason or 'handshake failure').lower().replace('_', ' ')}"
     if isinstance(error, socket.gaierror):
         return f"dial tcp: lookup {address.rpartition(':')[0]}: no such host"
+    if isinstance(error, ConnectionAbortedError) and error.errno is None:  # asyncio has given up on the handshake.
+        return "net/http: TLS handshake timeout"
     cause = system_errors.by_number(error)
     if isinstance(error, ConnectionResetError):
         return f"read tcp {address}: read: connection reset by peer"

@@ -206,6 +206,16 @@ def test_an_http_probe_follows_redirects_on_its_own_host(bare):
     assert {path: probe(path) for path in expected} == expected
 
 
+@pytest.mark.more
+def test_a_frozen_https_server_fails_a_patient_probe_after_ten_seconds(bare):
+    bare.loop.listeners[POD_IP, 443] = asyncio.Protocol
+    request = http_probe.request_of({"port": 443, "scheme": "HTTPS"}, {}, POD_IP)
+    began = bare.loop.time()
+    outcome = bare.run(handlers.http(request, 15, None, None))
+    assert outcome.message == f'Get "{request.url}": net/http: TLS handshake timeout'
+    assert round(bare.loop.time() - began) == 10
+
+
 def test_a_grpc_probe_succeeds_only_for_a_serving_service(bare):
     async def check(request, _):
         service = wrappers_pb2.StringValue.FromString(request).value
