@@ -55,6 +55,7 @@ NETWORK_RETRY_S = 5.0  # All pods are woken when the network becomes ready. This
 SANDBOX_RETRY_S = 2.0
 RESIZE_RETRY_S = 2.0
 HOUSEKEEPING_S = 10.0
+_CONTAINER_GC_S = 60.0  # Upstream collects containers this often, and records each failure.
 # As upstream. The pod was deleted while the kubelet was down, and its successor may be running already.
 ORPHAN_GRACE_S = 1
 
@@ -562,6 +563,7 @@ class Agent:
 
     async def housekeep(self, sources_ready: Callable[[], bool]) -> None:
         """Remove orphans once all sources were read, so that a kubelet without its API server kills nothing."""
+        next_event_at = 0.0
         while True:
             try:
                 async with asyncio.timeout(HOUSEKEEPING_S):
@@ -574,6 +576,9 @@ class Agent:
                     await self._remove_orphans()
                 except Exception as error:
                     log.error("Housekeeping failed", err=error)
+                    if isinstance(error, CriError) and self._clock.monotonic() >= next_event_at:
+                        self._recorder.node(WARNING, "ContainerGCFailed", str(error))
+                        next_event_at = self._clock.monotonic() + _CONTAINER_GC_S
 
     async def _remove_orphans(self) -> None:
         sandboxes, containers = await asyncio.gather(self._cri.list_sandboxes(), self._cri.list_containers())

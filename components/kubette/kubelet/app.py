@@ -294,7 +294,7 @@ class _Kubelet:
         reporter = NodeAgent(
             settings, self.client, self.cri, self.recorder, clock, self.node, self.pleg.healthy, agent.wake_all
         )
-        collector = GarbageCollector(settings, self.cri, agent, clock)
+        collector = GarbageCollector(settings, self.cri, agent, clock, self.recorder)
         evictions = EvictionManager(
             settings,
             self.cri,

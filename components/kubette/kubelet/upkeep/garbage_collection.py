@@ -12,6 +12,7 @@ from kubette.cri import api_pb2
 from kubette.kubelet.agent import Agent
 from kubette.kubelet.configuration.config import Config
 from kubette.kubelet.cri.cri_client import CriClient, CriError
+from kubette.kubelet.pods.recorder import WARNING, EventRecorder
 from kubette.stdx import cluster_time
 from kubette.stdx.clock import Clock
 
@@ -23,20 +24,29 @@ PERIOD_S = 300.0  # upstream's ImageGCPeriod
 class GarbageCollector:
     """Removes images nobody uses, oldest first."""
 
-    def __init__(self, config: Config, cri: CriClient, agent: Agent, clock: Clock) -> None:
+    def __init__(
+        self, config: Config, cri: CriClient, agent: Agent, clock: Clock, recorder: EventRecorder | None = None
+    ) -> None:
         self._config = config
+        self._recorder = recorder
         self._cri = cri
         self._clock = clock
         self._first_seen: dict[str, float] = {}
         self._last_used: dict[str, float] = {}
 
     async def run(self) -> None:
+        has_failed = False
         while True:
             await cluster_time.sleep(PERIOD_S)
             try:
                 await self._collect()
             except CriError as error:
                 log.error("Image garbage collection failed", err=error)
+                if has_failed and self._recorder:  # As upstream, only a repeated failure is worth an event.
+                    self._recorder.node(WARNING, "ImageGCFailed", str(error))
+                has_failed = True
+            else:
+                has_failed = False
 
     async def free_all(self) -> None:
         """Remove every unused image that is old enough, because the node is under disk pressure."""

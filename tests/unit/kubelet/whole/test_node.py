@@ -112,6 +112,19 @@ def test_the_pleg_is_unhealthy_three_minutes_after_the_runtimes_last_response(ba
 
 
 @pytest.mark.more
+def test_garbage_collections_that_fail_are_events_of_the_node(node):
+    node.runtime.failures = dict.fromkeys(["ListPodSandbox", "ListContainers"], ("UNAVAILABLE", "down"))
+    node.advance(65)
+    assert node.events("n1", reason="ContainerGCFailed", count=1) == [
+        "ContainerGCFailed: rpc error: code = Unavailable desc = down"
+    ]
+    node.advance(250)
+    assert not node.events("n1", reason="ImageGCFailed")
+    node.advance(300)
+    assert node.events("n1", reason="ImageGCFailed")
+
+
+@pytest.mark.more
 def test_a_node_that_was_given_up_records_that_it_is_ready_again(node):
     node.patch("Node", "n1/status", status={"conditions": [{"type": "Ready", "status": "Unknown"}]})
     node.advance(10)
