@@ -8,7 +8,7 @@ deleted from the API, once and with its uid as precondition.
 import asyncio
 from collections.abc import Callable
 
-from kubette.apimachinery import k8s
+from kubette.apimachinery import k8s, meta
 from kubette.apimachinery import status as api_status
 from kubette.apimachinery.status import ApiError
 from kubette.client import resources
@@ -29,6 +29,8 @@ log = logs.logger(__name__)
 
 RETRY_S = 1.0
 RECONCILE_S = 10.0  # upstream's syncPeriod of the status manager
+# A node is not ready when it joins, so its first pods get marked. A cluster's start must not wait for the next period.
+_EAGER_FOR_S = 60.0
 CONCURRENT_WRITES = 8
 LAST_WRITES_S = 3.0
 _CONTAINER_TYPES = {Group.INIT: "init_container", Group.REGULAR: "container", Group.EPHEMERAL: "ephemeral_container"}
@@ -48,6 +50,7 @@ class StatusManager:
         self._client = client
         self._pods = pods
         self._clock = clock
+        self._started_at = clock.monotonic()
         self._may_delete = may_delete
         self._terminations = terminations
         self._statuses: dict[str, k8s.PodStatus] = {}
@@ -108,8 +111,19 @@ class StatusManager:
         if last <= now and status_patch.status_patch(shown.get("status") or {}, known):
             # Rewrite at most once in ten seconds, or a server that drops a field would make us write for ever. A change
             # that comes sooner, or during a write, is postponed and not dropped, because no later event may repeat it.
-            self._reconciled_at[uid] = due = max(last + RECONCILE_S, now + (RETRY_S if uid in self._busy else 0))
+            due = max(last + RECONCILE_S, now + self._reconcile_delay_s(shown, uid, now))
+            self._reconciled_at[uid] = due
             asyncio.get_running_loop().call_later(due - now, self.mark, uid)
+
+    def _reconcile_delay_s(self, shown: k8s.Pod, uid: str, now: float) -> float:
+        """Upstream looks once in each period. So even a brief loss of a node takes its pods out of their Services."""
+        if uid in self._busy:
+            return RETRY_S
+        age_s = now - self._started_at
+        is_marked_unready = meta.is_condition_true(shown, "ContainersReady") and not meta.is_condition_true(
+            shown, "Ready"
+        )
+        return RECONCILE_S - age_s % RECONCILE_S if is_marked_unready and age_s > _EAGER_FOR_S else 0.0
 
     async def wait_written(self) -> None:
         """Wait for a limited time until all statuses are written."""

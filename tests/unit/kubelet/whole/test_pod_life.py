@@ -304,6 +304,17 @@ def test_a_status_is_written_again_after_a_failure_and_after_a_strangers_change(
     assert node.phases() == {"web": "Running"}
 
 
+@pytest.mark.more
+def test_a_pod_that_the_node_controller_has_marked_is_unready_until_the_next_period(node):
+    node.create(pod())
+    node.advance(62)
+    node.patch("Pod", "web/status", status={"conditions": [{"type": "Ready", "status": "False"}]})
+    node.advance(4)
+    assert node.conditions()["Ready"].split()[0] == "False"
+    node.advance(6)
+    assert node.conditions()["Ready"].split()[0] == "True"
+
+
 def test_a_readiness_gate_is_followed_both_ways(node):
     node.create(pod(readinessGates=[{"conditionType": "a.test/gate"}]))
     for status in ("True", "False"):
