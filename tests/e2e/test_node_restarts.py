@@ -24,12 +24,17 @@ MOMENT_PAIRS = [HELD_MOMENTS[:2], HELD_MOMENTS[2:], RACING_MOMENTS]
 
 
 @pytest.fixture(scope="module")
-def node(style: str, new_cluster: Callable[..., Cluster]) -> Iterator[Node]:
+def own(style: str, new_cluster: Callable[..., Cluster]) -> Iterator[Cluster]:
     cluster = new_cluster(f"restarts-{style}")
     cluster.boot_prepared(workers=1, style=style)
-    with contextlib.closing(Node(cluster)) as made:
-        yield made
+    yield cluster
     cluster.remove()
+
+
+@pytest.fixture(scope="module")
+def node(own: Cluster) -> Iterator[Node]:
+    with contextlib.closing(Node(own)) as made:
+        yield made
 
 
 @pytest.mark.parametrize("target", TARGETS)
@@ -52,3 +57,16 @@ def test_every_pod_works_or_is_gone_after_a_restart(
     chance = random.Random(f"{SEED} {target} {manner} {moments}")
     kinds = [kind for kind in KINDS if kind not in NEED_LOOP_DEVICES or Path("/dev/loop-control").exists()]
     node.run(target, manner, itertools.product(kinds, moments), chance)
+
+
+def test_nobody_learns_how_a_container_has_ended_in_a_reboot(own: Cluster) -> None:
+    """Otherwise a Job would count a program as complete that has only obeyed SIGTERM."""
+    script = "trap 'exit 0' TERM; sleep 1000 & wait"
+    on_worker = '--overrides={"spec": {"nodeName": "node01"}}'
+    own.kubectl("run", "obedient", "--image=busybox", "--restart=Never", on_worker, "--", "sh", "-c", script)
+    own.kubectl.wait("condition=Ready", "pod/obedient")
+    own("machine", "reboot", "node01")
+    own.kubectl.wait("jsonpath={..state.terminated.reason}", "pod/obedient", timeout_s=90)
+    ending = "{.status.phase} {..state.terminated.reason} {..state.terminated.exitCode}"
+    assert own.kubectl.jsonpath(ending, "pod/obedient") == "Failed Unknown 255"
+    own.kubectl("delete", "pod/obedient")

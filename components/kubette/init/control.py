@@ -201,6 +201,10 @@ class Connection:
         self._closers.append(functools.partial(self.manager.listeners.remove, self._changed))
 
     def _changed(self, event: str, unit: Unit) -> None:
+        # On a server, containers outlive containerd in a shutdown, so it never learns how they have ended.
+        # We stop both at once to save time. A Job's pod that exits with 0 then must not count as complete.
+        if self.manager.going_down and unit.name.endswith(".scope"):
+            return
         self.send({"event": event, "params": properties.of_unit(self.manager, unit)})
 
     async def inhibit(self, params: Params) -> None:
