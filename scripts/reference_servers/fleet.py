@@ -30,9 +30,12 @@ SSH_CONFIG = """Host server?
     ProxyCommand bash {directory}/host.sh connect {network} %h
 """
 INIT = """set -e
-kubeadm init --kubernetes-version "$(kubeadm version --output=short)" --pod-network-cidr 10.244.0.0/16
+kubeadm init --kubernetes-version "$(kubeadm version --output=short)" --pod-network-cidr 10.244.0.0/16 {flags}
 install -D --mode=600 /etc/kubernetes/admin.conf ~/.kube/config
 """
+# This key only carries the certificates from one server to the next, in a network that nobody else can reach.
+CERTIFICATE_KEY = f"--certificate-key {'0' * 64}"
+HA_FLAGS = f"--control-plane-endpoint loadbalancer:8443 --upload-certs {CERTIFICATE_KEY}"
 AWAIT_CLUSTER = """set -e
 kubectl wait nodes --all --for=condition=Ready --timeout=5m
 kubectl --namespace=kube-system rollout status daemonset/kube-proxy deployment/coredns --timeout=5m
@@ -97,13 +100,15 @@ def _run_on_each(directory: Path, names: list[str], command: str) -> None:
         list(pool.map(run, [ssh_command(directory, name, command) for name in names]))
 
 
-def make_cluster(directory: Path, names: list[str]) -> None:
-    """Make the first server a control plane and the others its workers."""
-    first, *workers = names
+def make_cluster(directory: Path, names: list[str], control_planes: int = 1) -> None:
+    """Make the first servers control planes and the others their workers."""
+    first = names[0]
     print("Running kubeadm.", flush=True)
-    run(ssh_command(directory, first, INIT))
-    join = run(ssh_command(directory, first, "kubeadm token create --print-join-command"))
-    _run_on_each(directory, workers, join)
+    run(ssh_command(directory, first, INIT.format(flags=HA_FLAGS if control_planes > 1 else "")))
+    join = run(ssh_command(directory, first, "kubeadm token create --print-join-command")).strip()
+    for name in names[1:control_planes]:  # etcd takes one new member at a time.
+        run(ssh_command(directory, name, f"{join} --control-plane {CERTIFICATE_KEY}"))
+    _run_on_each(directory, names[control_planes:], join)
     _run_on_each(directory, names, "systemctl enable --now pod-network")
     run(ssh_command(directory, first, AWAIT_CLUSTER))
 

@@ -80,12 +80,13 @@ install_server() {
 }
 
 keep_running() {
-  local status=$REBOOTED
-  while [ $status = $REBOOTED ]; do
-    status=0
+  mkfifo "$1/power-button"
+  while true; do
+    local status=0
     power_on "$1" &
     wait $! || status=$?
     ip link delete "$1" 2>/dev/null || true # The kernel removes it too, but takes its time.
+    [ $status = $REBOOTED ] || read -r _ <"$1/power-button"
   done
 }
 

@@ -13,7 +13,7 @@ from pathlib import Path
 
 CONFIG = Path("/etc/cni/net.d/10-pod-network.conflist")
 PORT = 8285
-ANNOUNCEMENTS_PER_LOOKUP = 15
+ANNOUNCEMENTS_PER_LOOKUP = 60
 
 
 def kubectl(*words: str) -> str:
