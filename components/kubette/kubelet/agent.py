@@ -603,6 +603,12 @@ class Agent:
         runtime = await self._cri.pod(uid)
         if runtime.running():
             log.info("Killing unwanted pod", pod=f"{namespace}/{name}", podUID=uid)
+            for container in runtime.running():
+                stub: k8s.Pod = {
+                    "metadata": {"namespace": namespace, "name": name, "uid": uid},
+                    "spec": {"containers": [{"name": container.name}]},
+                }
+                self._recorder.pod(stub, NORMAL, "Killing", f"Stopping container {container.name}", container.name)
             await self._runner.kill(None, runtime, ORPHAN_GRACE_S)
             runtime = await self._cri.pod(uid)
         if self._pods.get(uid) is not None or self.workers.knows(uid):

@@ -33,7 +33,8 @@ class HealthLine:
             with contextlib.suppress(OSError, http1.ProtocolError):  # The server may have restarted since.
                 return await self._ask(address, server, target, headers)
         self.close()
-        streams = await asyncio.open_connection(*address, ssl=tls, ssl_handshake_timeout=tls and _HANDSHAKE_S_MAX)
+        handshake_s = _HANDSHAKE_S_MAX if tls else None
+        streams = await asyncio.open_connection(*address, ssl=tls, ssl_handshake_timeout=handshake_s)
         return await self._ask(address, http1.Asking(*streams), target, headers)
 
     async def _ask(

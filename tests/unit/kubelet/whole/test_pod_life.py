@@ -269,6 +269,7 @@ def test_a_new_kubelet_keeps_its_pods_and_removes_those_deleted_meanwhile(node):
     assert {step.partition(" ")[2] for step in node.runtime.history()} == {"main: ready"}
     assert [node.status(), node.status("done")] == before
     assert set(leftovers(node)) == set(kept)
+    assert node.events("orphan")[-1] == "Killing: Stopping container orphan"
 
 
 def test_a_new_kubelet_replaces_unstarted_unknown_and_vanished_containers(node):
