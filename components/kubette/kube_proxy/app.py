@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from aiohttp import web
 
 from kubette.apimachinery import timestamps
-from kubette.client import kubeconfig, transport
+from kubette.client import events, kubeconfig, transport
 from kubette.client.rest import Client
 from kubette.component_base import logs, version
 from kubette.component_base.http import http_server
@@ -71,6 +71,10 @@ async def serve(options: config.Options) -> None:
                 scope.start(_serve(app, *http_server.split_host_port(address), failure, settings.hard_fail))
         log.info(f"Using {mode} Proxier", node=settings.node, ipFamilies=[family.name for family in families])
         scope.start(proxier.run(), "proxier")
+        recorder = events.NewRecorder(client, "kube-proxy", f"kube-proxy-{settings.node}")
+        node = {"apiVersion": "v1", "kind": "Node", "name": settings.node}
+        recorder.event(node, events.NORMAL, "Starting", "StartKubeProxy", "")
+        scope.start(recorder.run(), "events")
         for family in families if mode == "iptables" else ():
             scope.start(monitor(iptables.CANARY, settings.sync_s, proxier.force_sync, family), "iptables canary")
         filters = {family: PolicyFilter(family) for family in families}
