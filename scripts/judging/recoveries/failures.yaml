@@ -1,5 +1,14 @@
 # Failures with their recoveries. failures.py explains the keys, and helpers.sh has the words of the scripts.
 
+reasons:
+- &sooner Our programs start sooner, and our clients retry within seconds while client-go waits for up to a minute.
+- &shorter Our etcd and API server stop and start sooner, so the outage is too short to restart other components.
+- &queue A kubelet drops events while the API fails, and ours comes to the end of its queue sooner.
+- &sandbox Our kubelet removes a static pod's sandbox with its manifest. Upstream's may find it again a minute later.
+- &shim >-
+  When the servers' containerd 1.7 restarts, it takes kube-proxy's shim for a leaked one, and that pod starts again.
+  We have not found out why.
+
 failures:
   node-components-killed:
     steps:
@@ -8,6 +17,8 @@ failures:
       55: {w1: crash kube-proxy}
       60: {cp1: replace_web}
     ends_s: 90
+    known:
+    - {reason: *shim, about: kube-proxy-w1}
   control-plane-components-killed:
     steps:
       0: {cp1: crash kube-scheduler; crash kube-controller-manager; grow}
@@ -33,6 +44,8 @@ failures:
     workers: 2
     steps: {0: {w1: systemctl stop containerd}, 120: {w1: systemctl start containerd}}
     ends_s: 190
+    known:
+    - {reason: *shim, about: kube-proxy-w1|w1 Starting}
 
   kube-proxy-frozen:
     steps: {0: {w1: freeze kube-proxy}, 10: {cp1: replace_web}, 120: {w1: thaw kube-proxy}}
@@ -50,6 +63,8 @@ failures:
   scheduler-stopped:
     steps: {0: {cp1: stop_pods kube-scheduler}, 25: {cp1: grow}, 120: {cp1: start_pods kube-scheduler}}
     ends_s: 180
+    known:
+    - {reason: *sooner, during: [120, 160]}
 
   controller-manager-frozen:
     steps: {0: {cp1: freeze kube-controller-manager; grow}, 70: {cp1: thaw kube-controller-manager}}
@@ -60,13 +75,19 @@ failures:
       25: {cp1: replace_web}
       120: {cp1: start_pods kube-controller-manager}
     ends_s: 180
+    known:
+    - {reason: *sooner, during: [120, 160]}
 
   api-server-frozen:
     steps: {0: {cp1: freeze kube-apiserver}, 170: {cp1: thaw kube-apiserver; grow}}
     ends_s: 230
+    known:
+    - {reason: *sooner, during: [120, 210]}
   api-server-stopped:
     steps: {0: {cp1: stop_pods kube-apiserver}, 30: {w1: crash_web}, 120: {cp1: start_pods kube-apiserver}, 170: {cp1: grow}}
     ends_s: 220
+    known:
+    - {reason: *sooner, during: [120, 210]}
 
   etcd-frozen:
     steps: {0: {cp1: freeze etcd}, 60: {cp1: thaw etcd}, 110: {cp1: grow}}
@@ -74,6 +95,9 @@ failures:
   etcd-stopped:
     steps: {0: {cp1: stop_pods etcd}, 135: {cp1: start_pods etcd}, 220: {cp1: grow}}
     ends_s: 260
+    known:
+    - {reason: *sooner, during: [135, 240]}
+    - {reason: *queue, about: kube-apiserver-cp1 Killing}
 
   worker-rebooted:
     steps: {0: {w1: reboot_soon}}
@@ -116,6 +140,9 @@ failures:
         w1: systemctl restart kubelet
       150: {cp1: grow}
     ends_s: 180
+    known:
+    - {reason: *sooner, during: [70, 150]}
+    - {reason: *sandbox, about: kube-apiserver-cp1 SandboxChanged}
 
   upgrade-interrupted:
     steps:

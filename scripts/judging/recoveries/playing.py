@@ -38,11 +38,11 @@ def clean_up(site: Site) -> None:
 
 
 def play(failure: Failure, site: Site) -> Timeline:
-    if failure.control_planes > 1:
-        _make_first_lead(failure, site)
     _checked(
         site, "cp1", f"label_nodes; kubectl apply --filename=- <<<{shlex.quote(WORKLOADS.read_text())}; await_pods"
     )
+    if failure.control_planes > 1:
+        _make_first_lead(failure, site)
     time.sleep(SETTLE_S)
 
     timeline = Timeline(failure.recipe)
@@ -76,6 +76,7 @@ def _make_first_lead(failure: Failure, site: Site) -> None:
     for machine in others:
         _checked(site, machine, "start_pods kube-controller-manager kube-scheduler")
         _checked(site, machine, "until is_running kube-scheduler; do sleep 1; done")
+    _checked(site, "cp1", "await_pods")
 
 
 def _take(site: Site, key: str, value: str) -> str:

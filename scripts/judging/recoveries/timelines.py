@@ -23,6 +23,8 @@ _UNCOMPARED_EVENTS = re.compile(
     r"| (Pulled|Created|Started|Unhealthy)$"
 )
 
+States = list[str | None]
+
 
 @dataclass(slots=True)
 class Timeline:
@@ -40,15 +42,10 @@ class Timeline:
             if state != self._last_state(row, second):
                 self.rows.setdefault(row, []).append((second, state))
 
-    def state_at(self, row: str, second: int) -> str | None:
-        """Return None while the API is down, because nobody can see the row then."""
-        if row != API and self._last_state(API, second) != UP:
-            return None
-        return self._last_state(row, second)
-
-    def states_near(self, row: str, second: int, tolerance_s: int) -> set[str]:
-        seconds = range(max(0, second - tolerance_s), second + tolerance_s + 1)
-        return {state for each in seconds if (state := self.state_at(row, each))}
+    def states(self, row: str, ends_s: int) -> States:
+        """Return a row's state at each second. It is None while the API is down, because nobody can see it then."""
+        seconds = range(ends_s + 1)
+        return [self._last_state(row, at) if row == API or self._last_state(API, at) == UP else None for at in seconds]
 
     def _last_state(self, row: str, second: int) -> str:
         return next((state for since, state in reversed(self.rows.get(row, [])) if since <= second), ABSENT)
@@ -73,7 +70,9 @@ def differences(ours: Timeline, real: Sequence[Timeline], ends_s: int, tolerance
 
 
 def _of_row(row: str, ours: Timeline, real: Sequence[Timeline], ends_s: int, tolerance_s: int) -> Iterator[Difference]:
-    verdicts = [_disagreement(row, second, ours, real, tolerance_s) for second in range(ends_s + 1)]
+    our_states = ours.states(row, ends_s)
+    real_states = [run.states(row, ends_s) for run in real]
+    verdicts = [_disagreement(second, our_states, real_states, tolerance_s) for second in range(ends_s + 1)]
     first = 0
     for verdict, group in itertools.groupby(verdicts):
         seconds = range(first, first + len(list(group)))
@@ -82,19 +81,18 @@ def _of_row(row: str, ours: Timeline, real: Sequence[Timeline], ends_s: int, tol
             yield Difference(f"{row}: {verdict}", seconds)
 
 
-def _disagreement(row: str, second: int, ours: Timeline, real: Sequence[Timeline], tolerance_s: int) -> str | None:
-    our_state = ours.state_at(row, second)
-    real_states = {state for run in real if (state := run.state_at(row, second))}
-    if not our_state or not real_states:
+def _disagreement(second: int, ours: States, real: Sequence[States], tolerance_s: int) -> str | None:
+    expected = {run[second] for run in real}
+    if not ours[second] or not any(expected):
         return None
-    allowed = set[str]().union(*(run.states_near(row, second, tolerance_s) for run in real))
+    near = slice(max(0, second - tolerance_s), second + tolerance_s + 1)
+    allowed = {state for run in real for state in run[near] if state}
     if counts := [int(state) for state in allowed if state.isdigit()]:
         allowed.update(map(str, range(min(counts), max(counts))))
-    is_certain = len({run.state_at(row, second) for run in real}) == 1
-    is_missing = is_certain and real_states.isdisjoint(ours.states_near(row, second, tolerance_s))
-    if our_state in allowed and not is_missing:
+    is_missing = len(expected) == 1 and expected.isdisjoint(ours[near])
+    if ours[second] in allowed and not is_missing:
         return None
-    return f"kubette {our_state!r}, servers {' or '.join(map(repr, sorted(real_states)))}"
+    return f"kubette {ours[second]!r}, servers {' or '.join(map(repr, sorted(filter(None, expected))))}"
 
 
 def _of_events(ours: Timeline, real: Sequence[Timeline]) -> Iterator[str]:
