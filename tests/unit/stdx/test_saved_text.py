@@ -1,9 +1,10 @@
-"""Text is the same text in any Unicode encoding, with any line ends."""
+"""Text is the same text in any Unicode encoding, with any line ends, and it cannot control a terminal."""
 
 import pytest
 
 from harness.samples import spellings
 from kubette.stdx import saved_text
+from kubette.stdx._printable import printable
 
 TEXT = "name: Grüße\n\nsize: 3 µm\n"
 
@@ -39,3 +40,8 @@ def test_what_is_in_no_unicode_encoding_is_named_by_its_line() -> None:
 def test_what_must_be_read_is_read_with_a_mark_in_place_of_a_strange_letter() -> None:
     assert saved_text.decode_leniently("a: caf\u00e9\n".encode("latin-1")) == "a: caf\ufffd\n"
     assert saved_text.decode_leniently(b"\xff\xfea\x00") == "a"
+
+
+def test_printable_text_cannot_control_a_terminal() -> None:
+    assert printable("a\x1b[2K\rb\x9b1A\x07\u202ec\u2066\udc80") == "a?[2K?b?1A??c??"
+    assert printable("\x1b[31mGrüße\x1b[0m\r\n\t日本\n") == "Grüße\n\t日本\n"

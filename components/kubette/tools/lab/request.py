@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 from kubette.cluster.operations import report
 from kubette.cluster.progress import Progress
 from kubette.machines import layout
+from kubette.stdx._printable import printable
 from kubette.tools.lab import _backends, exam, library, texts
 
 if TYPE_CHECKING:
@@ -25,7 +26,7 @@ class Request:
     seed: int | None = None  # Without one, an exercise has the course's variant, and an exam is drawn at random.
 
     def say(self, text: str) -> None:
-        print(texts.printable(text), flush=True)
+        print(printable(text), flush=True)
 
     def say_task(self, heading: str, task: str) -> None:
         login = report.typed(self.cluster_dir, f"ssh {self.cluster_dir.load().first_server.name}")
@@ -46,7 +47,7 @@ class Request:
     def sources(self) -> list[library.Source]:
         sources, errors = library.find(self.name)
         for error in errors:
-            self.progress.warn(texts.printable(error))
+            self.progress.warn(printable(error))
         return sources
 
     def workspace(self) -> "Workspace":

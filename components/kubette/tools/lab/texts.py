@@ -5,6 +5,7 @@ import re
 import textwrap
 from collections.abc import Mapping, Sequence
 
+from kubette.stdx._printable import printable
 from kubette.stdx.tables import table
 from kubette.tools.lab import exam
 from kubette.tools.lab.exercise import Exercise
@@ -12,7 +13,6 @@ from kubette.tools.lab.exercise import Exercise
 _NAMES_MAX = 12
 _COLUMNS_MAX = 100
 _EXPLANATION_COLUMNS = 76  # The result of an exam indents it by four.
-_CONTROL = re.compile(r"[\x00-\x08\x0b-\x1f\x7f-\x9f\ud800-\udfff]")
 _FENCED = re.compile(r"(```.*?(?:```|\Z)|~~~.*?~~~|<pre\b.*?</pre>)", re.DOTALL)
 _WORD = re.compile(r"(?:`[^`]*`|\S)+")  # Code in backticks counts as one word, because it may be a command.
 # A line of prose goes on in the next one, unless that begins a list item, a heading, a table or an indented block.
@@ -41,11 +41,6 @@ class Result:
     verdict: str
     domains: list[Domain]
     tasks: list[Graded]
-
-
-def printable(text: str) -> str:
-    """Replace the characters by which a text could control the terminal."""
-    return _CONTROL.sub("?", text)
 
 
 def unwrapped(text: str) -> str:

@@ -16,6 +16,7 @@ from kubette.cluster.errors import CommandError
 from kubette.cluster.operations import report
 from kubette.cluster.progress import Progress
 from kubette.machines import layout
+from kubette.stdx._printable import printable
 from kubette.tools.checkpoints import changes, facts, in_place, recording, rollback, storage, taking
 from kubette.tools.checkpoints.desk import Desk
 from kubette.tools.lab import task_files, texts
@@ -102,7 +103,7 @@ class Workspace:
             if not attempt.step and not attempt.setup_files:
                 attempt.untouched = self._digest(attempt)
         for warning in _WARNING.findall("\n".join(shown)):
-            self.progress.warn(texts.printable(warning))
+            self.progress.warn(printable(warning))
         attempt.is_set_up = True
         attempt.save(self.cluster_dir)
         return missing
@@ -227,7 +228,7 @@ class Workspace:
         start: storage.Stored | None = None,
     ) -> bool:
         if files.of_system and not reason:
-            reason = texts.printable(f"{files.of_system[0]} has changed")
+            reason = printable(f"{files.of_system[0]} has changed")
         desk = Desk(stored, files.of_task, start) if stored.is_packed() else None
         operation = rollback.Rollback(self.cluster_dir, self.progress, stored.name, reason, (), desk, self._before_boot)
         kubeconfig = kubeconfig_file.path_to_renew(self.cluster_dir, dict(os.environ))
