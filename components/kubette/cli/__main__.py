@@ -11,6 +11,7 @@ from kubette.cluster.errors import NotReadyError, PhaseError
 from kubette.component_base.cli.flags import FlagError, HelpRequested, VersionRequested
 from kubette.machines.isolation import apparmor
 from kubette.stdx import linux_only
+from kubette.stdx._printable import printable
 
 # Each command has a line in `--help`, under a heading. The module of the same name has `flags()` and
 # `run(options) -> int`, and is imported when it is called.
@@ -182,11 +183,11 @@ def _run(name: str, words: list[str]) -> int:
 
 def _note(text: str) -> None:
     if text:
-        print(f"note: {text}", file=sys.stderr, flush=True)
+        print(f"note: {printable(text)}", file=sys.stderr, flush=True)
 
 
 def _report(error: Exception) -> None:
-    print(f"error: {error}", file=sys.stderr, flush=True)
+    print(printable(f"error: {error}"), file=sys.stderr, flush=True)
     if isinstance(error, NotReadyError):
         from kubette.tools.doctor import verdict
 
@@ -195,7 +196,8 @@ def _report(error: Exception) -> None:
             print(f"\n{error.diagnosis}", file=sys.stderr)
             return
     if isinstance(error, PhaseError) and error.tail:
-        print(f"{error.component}, last log lines:", *(f"  {line}" for line in error.tail), sep="\n", file=sys.stderr)
+        lines = [f"  {printable(line)}" for line in error.tail]
+        print(f"{error.component}, last log lines:", *lines, sep="\n", file=sys.stderr)
 
 
 def _help() -> str:

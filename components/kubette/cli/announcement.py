@@ -1,7 +1,6 @@
 """What `kubette up` and `kubette fork` do last: say where kubectl points now, and what to try next."""
 
 import os
-import shlex
 
 from kubette.cli import next_steps
 from kubette.cluster import status, surroundings
@@ -14,6 +13,7 @@ from kubette.machines.disk.outside_view import Disk
 from kubette.machines.host import logout, official_kubectl
 from kubette.machines.isolation import apparmor
 from kubette.oci import network
+from kubette.stdx import _shell
 
 
 def users_kubeconfig() -> str:
@@ -54,10 +54,8 @@ def describe(cluster_dir: layout.Layout, cluster: spec.Cluster, progress: Progre
         f'"{cluster.context}" is in {config}.'
     )
     if before not in ("", cluster.context):
-        progress.say(
-            f'kubectl was switched to it from context "{before}"; to go back: {typed("kubectl")} config use-context '
-            f"{shlex.quote(before)}"
-        )
+        back = _shell.command(f"{typed('kubectl')} config use-context", before)
+        progress.say(f'kubectl was switched to it from context "{before}"; to go back: {back}')
     if notice := network.notice(cluster.offline):
         progress.say(notice)
     if not cluster.has_default_cni:

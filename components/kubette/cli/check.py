@@ -18,6 +18,7 @@ from kubette.component_base.cli import option
 from kubette.component_base.cli.flags import FlagError, FlagSet, format_duration
 from kubette.machines.host import ownership
 from kubette.stdx import system_errors
+from kubette.stdx._printable import printable
 
 if TYPE_CHECKING:
     from kubette.tools.check.history import History
@@ -71,7 +72,7 @@ def run(options: Options) -> int:
         print(
             json.dumps(report.document(history, verdicts), indent=2)
             if options.output
-            else report.text(history, verdicts),
+            else printable(report.text(history, verdicts)),
             flush=True,
         )
         code = report.outcome(*verdicts)

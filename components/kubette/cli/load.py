@@ -13,6 +13,7 @@ from kubette.component_base.cli.flags import FlagError, FlagSet
 from kubette.library.cluster import Cluster
 from kubette.machines import layout
 from kubette.oci import reference
+from kubette.stdx._printable import printable
 
 
 class Options(common_flags.ClusterOptions):
@@ -54,7 +55,7 @@ def run(options: Options) -> int:
     documents = []
     for image in loaded:
         for warning in image.warnings:
-            print(f"Warning: {warning}", file=sys.stderr)
+            print(printable(f"Warning: {warning}"), file=sys.stderr)
         documents.append({"id": image.id, "names": image.names})
         if not options.output:
             print(*(f"Loaded image: {name}" for name in image.names), sep="\n")

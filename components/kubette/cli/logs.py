@@ -8,6 +8,7 @@ from kubette.cluster.access import journal
 from kubette.component_base.cli import option
 from kubette.component_base.cli.flags import FlagError, FlagSet
 from kubette.library.cluster import Cluster
+from kubette.stdx._printable import printable
 
 
 class Options(common_flags.ClusterOptions):
@@ -42,6 +43,6 @@ def _export(options: Options) -> int:
     if options.args or options.follow or options.tail:
         raise FlagError("--export saves the whole cluster's logs, so it takes no machine, --follow or --tail")
     for missing in export.export(Cluster.open(options.name).cluster_dir, Path(options.export)):
-        print(f"Warning: not exported: {missing}", file=sys.stderr)
+        print(printable(f"Warning: not exported: {missing}"), file=sys.stderr)
     print(f'Exported the logs of cluster "{options.name}" to {options.export}')
     return 0

@@ -15,6 +15,7 @@ from kubette.component_base.configuration.config_shape import ShapeError
 from kubette.component_base.installation import shipped_files
 from kubette.library.cluster import Cluster
 from kubette.machines.host import ownership
+from kubette.stdx._printable import printable
 from kubette.tools.scale_test import load, plot, report, steps
 
 USAGE = "kubette scale-test FILE"
@@ -47,7 +48,7 @@ def run(options: Options) -> int:
         connection = kubeconfig.from_file(options.kubeconfig or _own_kubeconfig(options.name))
         folder.mkdir(parents=True, exist_ok=True)
         result = asyncio.run(load.run(connection, test, Progress(), options.keep))
-        print(report.text(result))
+        print(printable(report.text(result)))
         _check_outputs(folder)
         (folder / "report.json").write_text(json.dumps(result, indent=2))
         (folder / "plot.svg").write_text(plot.svg(result))

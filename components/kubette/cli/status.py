@@ -11,6 +11,7 @@ from kubette.component_base.installation import foreign_program
 from kubette.library.cluster import Cluster
 from kubette.machines import layout
 from kubette.machines.supervision import image_users
+from kubette.stdx._printable import printable
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.tables import table
 
@@ -50,17 +51,17 @@ def run(options: Options) -> int:
         if each.found.is_reset:
             print(f"{each.name} was reset, and is not a node")
         elif each.node_name != each.name:
-            print(f"{each.name} is the node {each.node_name}")
+            print(f"{each.name} is the node {printable(each.node_name)}")
     print(_programs(status["programs"]))
     for note in report.notes(cluster):
         print(note)
     print(surroundings.network(cluster, status))
     for port in surroundings.ports(status):
-        print(port)
+        print(printable(port))
     for complaint in surroundings.complaints(status):
-        print(complaint)
+        print(printable(complaint))
     for line in _faults(cluster_dir):
-        print(line)
+        print(printable(line))
     if refusal := next((user.no_overlay for user in image_users.of(cluster_dir) if user.no_overlay), ""):
         print(f"each container gets a copy of its image, which takes time and disk: {refusal}")
     return 0

@@ -4,7 +4,6 @@ import contextlib
 import json
 import os
 import select
-import shlex
 import shutil
 import signal
 import subprocess
@@ -29,7 +28,8 @@ from kubette.library.keeper.orders import Orders
 from kubette.library.process_tree import ProcessTree
 from kubette.machines import caveat_log, confinement
 from kubette.machines.host import official_kubectl
-from kubette.stdx import forking
+from kubette.stdx import _shell, forking
+from kubette.stdx._printable import printable
 from kubette.testing import shape, spawner_client, strictness
 from kubette.testing.spawner import Served, Spawner
 
@@ -91,7 +91,7 @@ def _serve(cluster: Served, options: Options, failing: set[str]) -> int:
             return _run_command(options.args, variables, spawner)
         if not options.output:
             print(f'Cluster "{cluster.name}" is up: {cluster.server}. Ctrl-C removes it. To use it:', file=sys.stderr)
-            print(*(f"export {name}={shlex.quote(value)}" for name, value in variables.items()), sep="\n", flush=True)
+            print(*(f"export {name}={_shell.quote(value)}" for name, value in variables.items()), sep="\n", flush=True)
         with contextlib.suppress(KeyboardInterrupt):  # It is the usual end.
             spawner.serve()
     return 0
@@ -101,7 +101,7 @@ def _report_caveats(cluster: Served, failing: set[str], code: int) -> int:
     """List the cluster's caveats, and return the exit code."""
     found = caveats.merged(caveat_log.Reader(cluster.cluster_dir.caveat_log).take())
     for caveat in found:
-        print(f"This may fail in production: {caveat}", file=sys.stderr)
+        print(printable(f"This may fail in production: {caveat}"), file=sys.stderr)
     if code == 0 and any(caveat.reason in failing for caveat in found):
         print(f"{strictness.VARIABLE} makes this a failure.", file=sys.stderr)
         return 1

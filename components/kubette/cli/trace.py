@@ -7,6 +7,7 @@ from kubette.cli import common_flags
 from kubette.component_base.cli import option
 from kubette.component_base.cli.flags import FlagSet
 from kubette.library.cluster import Cluster
+from kubette.stdx._printable import printable
 
 USAGE = "kubette trace KIND/NAME"
 
@@ -38,7 +39,9 @@ def run(options: Options) -> int:
     except story.MissingRecords as error:
         raise CommandError(str(error)) from None
     print(
-        json.dumps(story.as_json(records.pod, steps), indent=2) if options.output else story.render(records.pod, steps)
+        json.dumps(story.as_json(records.pod, steps), indent=2)
+        if options.output
+        else printable(story.render(records.pod, steps))
     )
     if "kube-apiserver" in cluster.foreign_programs:
         for caveat in story.caveats(records):

@@ -8,6 +8,7 @@ from kubette.cluster.errors import CommandError
 from kubette.component_base.cli import option
 from kubette.component_base.cli.flags import FlagError, FlagSet
 from kubette.library.cluster import Cluster
+from kubette.stdx._printable import printable
 from kubette.tools import why
 
 USAGE = "kubette why pod/NAME"
@@ -33,7 +34,11 @@ def run(options: Options) -> int:
     if not cluster.is_running:
         raise CommandError(f'cluster "{options.name}" is stopped; kubette up --name {options.name} starts it')
     answer = why.explain(cluster.cluster_dir, options.namespace, name)
-    print(json.dumps(answer, indent=2) if options.output == "json" else why.render(answer, options.output == "wide"))
+    print(
+        json.dumps(answer, indent=2)
+        if options.output == "json"
+        else printable(why.render(answer, options.output == "wide"))
+    )
     if scheduler := cluster.cluster_dir.load().foreign_programs.get("kube-scheduler"):
         print(
             f"note: the cluster's scheduler ({scheduler}) cannot be asked for its reasons. "

@@ -6,6 +6,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import TextIO
 
+from kubette.stdx._printable import printable
+
 _TERMINAL_PERIOD_S = 0.1
 _LOG_PERIOD_S = 2.0
 
@@ -20,7 +22,7 @@ class Progress:
         self._shown_at = 0.0
 
     def say(self, text: str) -> None:
-        print(text, file=self._out, flush=True)
+        print(printable(text), file=self._out, flush=True)
 
     def warn(self, text: str) -> None:
         self.say(f"warning: {text}")
@@ -31,7 +33,7 @@ class Progress:
         if now - self._shown_at < (_TERMINAL_PERIOD_S if self._is_terminal else _LOG_PERIOD_S):
             return
         self._shown_at = now
-        line = f" • {self._title} … {amount}"
+        line = f" • {self._title} … {printable(amount)}"
         print(f"\r\x1b[K{line}" if self._is_terminal else f"{line}\n", end="", file=self._out, flush=True)
 
     @contextmanager

@@ -1,7 +1,6 @@
 """One machine of a cluster: its commands, its journal and its power switch."""
 
 import functools
-import shlex
 import subprocess
 from collections.abc import Iterator, Mapping
 from pathlib import Path
@@ -14,6 +13,7 @@ from kubette.library.programs import TIMEOUT_S, Word
 from kubette.library.timeouts import ProgramTimeoutError
 from kubette.machines import layout, spec
 from kubette.machines.supervision import power
+from kubette.stdx import _shell
 
 
 class Machine:
@@ -77,7 +77,7 @@ class Machine:
         except subprocess.TimeoutExpired as error:
             raise ProgramTimeoutError(error.cmd, error.timeout) from None
         if check and done.returncode:
-            raise ProgramError(f"{shlex.join(words)} on {self.name}", done.returncode, done.stdout, done.stderr)
+            raise ProgramError(f"{_shell.join(words)} on {self.name}", done.returncode, done.stdout, done.stderr)
         return done
 
     def logs(self, unit: str = "", lines: int = 0) -> str:

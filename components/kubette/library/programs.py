@@ -4,7 +4,6 @@ import contextlib
 import functools
 import json
 import os
-import shlex
 import signal
 import subprocess
 import threading
@@ -19,7 +18,7 @@ from kubette.library.process_tree import ProcessTree
 from kubette.library.timeouts import ProgramTimeoutError
 from kubette.library.webhooks.bind_trap import BindTrap
 from kubette.machines.host import official_kubectl
-from kubette.stdx import polling
+from kubette.stdx import _shell, polling
 from kubette.stdx.errors import KubetteError
 from kubette.tools import _faketime
 from kubette.tools.chaos.targets import with_descendants
@@ -82,7 +81,7 @@ class Program:
         __tracebackhide__ = True
         done = self.run(*args, stdin=stdin, timeout=timeout)
         if done.returncode:
-            raise ProgramError(shlex.join([self._name, *map(str, args)]), done.returncode, done.stdout, done.stderr)
+            raise ProgramError(_shell.join([self._name, *map(str, args)]), done.returncode, done.stdout, done.stderr)
         return done.stdout
 
 

@@ -2,11 +2,14 @@
 
 from collections.abc import Sequence
 
+from kubette.stdx._printable import printable
+
 
 def table(rows: Sequence[tuple[str, ...]]) -> str:
     """Format rows as kubectl does, with three spaces between the columns."""
-    widths = column_widths(rows)
-    return "\n".join("   ".join(padded(row, widths)).rstrip() for row in rows)
+    shown = [tuple(map(printable, row)) for row in rows]
+    widths = column_widths(shown)
+    return "\n".join("   ".join(padded(row, widths)).rstrip() for row in shown)
 
 
 def column_widths(rows: Sequence[Sequence[str]]) -> list[int]:

@@ -4,7 +4,6 @@ Logs are read from the machines' disks, so they are available even when the API 
 """
 
 import datetime
-import shlex
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path
@@ -14,6 +13,8 @@ from kubette.cluster import fault_journal as faults
 from kubette.cluster.access import journal
 from kubette.cluster.access.machine_commands import tail
 from kubette.library.cluster import Cluster
+from kubette.stdx import _shell
+from kubette.stdx._printable import printable
 from kubette.testing import operator_report
 from kubette.testing.cluster import Cluster as FixtureCluster
 from kubette.tools.log_check import reader
@@ -42,7 +43,8 @@ def sections_since(cluster: Cluster, faults_since: float, requests_since: float)
     found += operator_report.last_requests(cluster, requests_since)
     found += _own_logs(cluster)
     found.append(("a fault in kubette, and not in your test", _own_faults(cluster)))
-    return [(f"kubette {cluster.name}: {title}", "\n".join(lines)) for title, lines in found if lines]
+    texts = [(f"kubette {cluster.name}: {title}", "\n".join(lines)) for title, lines in found if lines]
+    return [(printable(title), printable(text)) for title, text in texts]
 
 
 def _looks(cluster: Cluster) -> Iterator[tuple[str, list[str]]]:
@@ -103,7 +105,7 @@ def _own_logs(cluster: Cluster) -> Iterator[tuple[str, list[str]]]:
     for started in cluster.started:
         code = started.process.poll()
         yield (
-            f"output of {shlex.join(started.command)}",
+            f"output of {_shell.join(started.command)}",
             tail(started.log, LINES_OF_OWN) + ([] if code is None else [f"(exit code {code})"]),
         )
 

@@ -1,9 +1,11 @@
-"""Text is the same text in any Unicode encoding, with any line ends, and it cannot control a terminal."""
+"""Text is the same text in any Unicode encoding, with any line ends, and it controls neither a terminal nor a shell."""
+
+import subprocess
 
 import pytest
 
 from harness.samples import spellings
-from kubette.stdx import saved_text
+from kubette.stdx import _shell, saved_text
 from kubette.stdx._printable import printable
 
 TEXT = "name: Grüße\n\nsize: 3 µm\n"
@@ -45,3 +47,15 @@ def test_what_must_be_read_is_read_with_a_mark_in_place_of_a_strange_letter() ->
 def test_printable_text_cannot_control_a_terminal() -> None:
     assert printable("a\x1b[2K\rb\x9b1A\x07\u202ec\u2066\udc80") == "a?[2K?b?1A??c??"
     assert printable("\x1b[31mGrüße\x1b[0m\r\n\t日本\n") == "Grüße\n\t日本\n"
+
+
+def test_each_word_of_a_printed_command_reaches_its_program_whole() -> None:
+    words = ["a;echo b", "$(echo c) `echo d`", "it's", "", "~", "*", "e\nf\x1b[2K'\\\u202e1", "Grüße"]
+    line = _shell.command(r"printf '%s\0'", *words)
+    assert line.isprintable()
+    assert subprocess.check_output(["bash", "-c", line]).decode().split("\0") == [*words, ""]
+
+
+def test_a_name_does_not_become_a_flag() -> None:
+    assert _shell.command("kubectl edit role", "a", flags=["-n", "b"]) == "kubectl edit role a -n b"
+    assert _shell.command("kubectl edit role", "--all", flags=["-n", "b"]) == "kubectl edit role -n b -- --all"

@@ -217,6 +217,15 @@ def test_a_dangerous_right_is_a_warning_for_somebody_and_a_failure_for_everybody
         assert having(Status.FAIL, granted(everybody, **rule)) == numbers
 
 
+def test_the_name_of_a_role_stays_text() -> None:
+    rule = {"apiGroups": [""], "verbs": ["*"], "resources": ["pods"]}
+    role = {"kind": "ClusterRole", "metadata": {"name": "-a;b\n\x1b[2K"}, "rules": [rule]}
+    lines = report.text("c", [results((*DEFAULTS, role))["5.1.3"]], ()).split("\n")
+    assert all(line.isprintable() for line in lines)
+    assert lines[2].startswith("    seen: clusterrole -a;b ?[2K: ")
+    assert lines[4].endswith(r"kubectl edit -- clusterrole $'-a;b\x0a\x1b[2K'")
+
+
 def test_a_default_role_that_was_widened_fails() -> None:
     objects = copy.deepcopy(DEFAULTS)
     role = next(

@@ -1,7 +1,6 @@
 """`kind create cluster`, `kind delete cluster[s]`, `kind get clusters` and `kind get nodes`."""
 
 import contextlib
-import shlex
 from pathlib import Path
 from typing import Any
 
@@ -14,6 +13,7 @@ from kubette.cluster.operations import session
 from kubette.cluster.progress import Progress
 from kubette.component_base.cli.flags import FlagError
 from kubette.machines import layout
+from kubette.stdx import _shell
 
 
 def create(given: options.Create) -> None:
@@ -22,9 +22,9 @@ def create(given: options.Create) -> None:
         context = _create(given)
     except ClusterError as error:
         raise CommandError(f"failed to create cluster: {error}") from error
-    example = f"kubectl cluster-info --context {context}"
+    example = f"kubectl cluster-info --context {_shell.quote(context)}"
     if given.kubeconfig:
-        example += f" --kubeconfig {shlex.quote(given.kubeconfig)}"
+        example += f" --kubeconfig {_shell.quote(given.kubeconfig)}"
     say(f'Set kubectl context to "{context}"')
     say(f"You can now use your cluster with:\n\n{example}")
 

@@ -7,6 +7,7 @@ from typing import TypedDict
 from kubette.cluster.operations import journal, lock
 from kubette.machines import layout, spec
 from kubette.machines.host import ownership
+from kubette.stdx import _shell
 
 
 class Unfinished(TypedDict):
@@ -62,9 +63,10 @@ def remedy(cluster_dir: layout.Layout) -> str:
 
 
 def typed(cluster_dir: layout.Layout, words: str) -> str:
-    """Return a command for this cluster, in quotes."""
+    """Return a command for this cluster, in quotes. The caller quotes the names and paths in `words`."""
     name = cluster_dir.root.name
-    return f'"kubette {words}"' if name == spec.DEFAULT_NAME else f'"kubette {words} --name {name}"'
+    flags = [] if name == spec.DEFAULT_NAME else ["--name", name]
+    return f'"{_shell.command(f"kubette {words}", flags=flags)}"'
 
 
 def _start_time(entry: journal.Entry) -> str:

@@ -4,14 +4,14 @@ import base64
 import collections
 import json
 import re
-import shlex
 from collections.abc import Sequence
 
 from kubette.apimachinery import meta, request_info
 from kubette.apimachinery.objects import Object
 from kubette.explorer.decisions.recording import Request
 from kubette.explorer.decisions.results import EVENTS, SIGNATURE, Report, Result
-from kubette.stdx import go_yaml
+from kubette.stdx import _shell, go_yaml
+from kubette.stdx._printable import printable
 from kubette.tools.chaos.clients import calls
 
 STEPS_MAX = 60
@@ -56,7 +56,7 @@ def as_markdown(report: Report, finding: Result) -> str:
 
 def _block(lines: Sequence[str], language: str = "text") -> str:
     """Return a code block that no text inside it can end."""
-    text = "\n".join(filter(None, lines))
+    text = printable("\n".join(filter(None, lines)))
     fence = "`" + max(["``", *re.findall("`+", text)], key=len)
     return f"{fence}{language}\n{text}\n{fence}"
 
@@ -107,9 +107,11 @@ def _command(step: Request) -> str:
     info = request_info.resolve(method, target.partition("?")[0], {})
     flags = [f"--namespace={info.namespace}"] if info.namespace and info.resource != "namespaces" else []
     flags += [f"--subresource={info.subresource}"] if info.subresource else []
-    address = [".".join(filter(None, (info.resource, info.group))), info.name, *flags]
+    resource = ".".join(filter(None, (info.resource, info.group)))
+    if method == "DELETE" and info.name:
+        return _shell.command("kubectl delete", resource, info.name, flags=[*flags, "--wait=false"])
     if method == "DELETE":
-        return shlex.join(["kubectl", "delete", *([*address, "--wait=false"] if info.name else ["--raw", target])])
+        return _shell.command("kubectl delete", flags=["--raw", target])
     body = _decoded(base64.b64decode(encoded))
     is_secret = info.resource == "secrets"
     if body is None or (is_secret and not isinstance(body, dict)):
@@ -121,7 +123,7 @@ def _command(step: Request) -> str:
         return _with_manifest(["apply", "--server-side", "--force-conflicts", *flags], body)
     if method == "PATCH":
         kind = _PATCH_TYPES.get(content_type.partition(";")[0], "strategic")
-        return shlex.join(["kubectl", "patch", *address, f"--type={kind}", "--patch", text])
+        return _shell.command("kubectl patch", resource, info.name, flags=[*flags, f"--type={kind}", "--patch", text])
     verb = "create" if method == "POST" else "replace"
     # The server can tell the kind from the path, and kubectl cannot.
     if isinstance(body, dict) and "kind" in body and not (method == "POST" and info.subresource):
@@ -162,4 +164,9 @@ def _with_manifest(words: Sequence[str], manifest: object) -> str:
 
 
 def _with_input(words: Sequence[str], text: str) -> str:
-    return f"kubectl {shlex.join(words)} -f - <<'END'\n{text}END"
+    # A line of the text that equals the delimiter would end it, and the shell would run the rest.
+    lines = printable(text).split("\n")
+    delimiter = "END"
+    while delimiter in lines:
+        delimiter += "_"
+    return f"kubectl {_shell.join(words)} -f - <<'{delimiter}'\n{text}{delimiter}"

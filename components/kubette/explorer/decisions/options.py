@@ -1,7 +1,8 @@
 """Pure: the explorer's flags. Every start of pytest imports this module, so it imports none of ours."""
 
-import shlex
 from collections.abc import Callable, Mapping
+
+from kubette.stdx import _shell
 
 HELP = {
     "budget": "Begin no trial after this time. The default is 15m.",
@@ -38,4 +39,4 @@ def replaying(prefix: str, values: Mapping[str, object], trial: str) -> str:
     for name in _OF_VERDICT:
         value = values.get(name, [])
         flags += [(name, str(each)) for each in (value if isinstance(value, list) else [value])]
-    return " ".join(f"{prefix}{name}={shlex.quote(text)}" for name, text in [*flags, ("replay", trial)])
+    return " ".join(f"{prefix}{name}={_shell.quote(text)}" for name, text in [*flags, ("replay", trial)])

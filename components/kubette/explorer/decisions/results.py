@@ -1,7 +1,6 @@
 """Pure: what an exploration has found, and its text."""
 
 import collections
-import shlex
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 from typing import NamedTuple
@@ -12,6 +11,8 @@ from kubette.explorer.decisions.findings import FindingIndex, KeptFinding
 from kubette.explorer.decisions.recording import Recording, Request
 from kubette.explorer.decisions.reference import LEFT_OVER, MISSING, Difference, Reference
 from kubette.explorer.decisions.trial import SkippedState, Trial
+from kubette.stdx import _shell
+from kubette.stdx._printable import printable
 
 SIGNATURE = "kubette explore"  # It is near the beginning of every file of a report.
 LOGS = "trial-logs"
@@ -225,7 +226,7 @@ class Report:
         return f"That was the state before step {len(before.steps) + 1} ({before.held})."
 
     def accept_flags(self, result: Result) -> str:
-        return " ".join(f"{self.accept_flag}={shlex.quote(pattern)}" for pattern in result.accept_patterns())
+        return " ".join(f"{self.accept_flag}={_shell.quote(pattern)}" for pattern in result.accept_patterns())
 
     def announcement(self, finding: Result) -> str:
         return f"Finding {self.number_of(finding)}: {self.explained(finding)}"
@@ -240,7 +241,7 @@ class Report:
     def text(self) -> str:
         parts = [*map(self.announcement, self.numbered().values()), *self.about_earlier()]
         warnings = [f"Warning: {warning}" for warning in self.warnings]
-        return "\n\n".join([*parts, *warnings, *self.notes, *self._advice(), self.summary()])
+        return printable("\n\n".join([*parts, *warnings, *self.notes, *self._advice(), self.summary()]))
 
     def _advice(self) -> list[str]:
         if not any(result.verdict == TOO_SLOW for result in self.results):

@@ -14,6 +14,7 @@ from kubette.explorer.decisions.findings import FindingIndex, KeptFinding
 from kubette.explorer.decisions.results import Report
 from kubette.machines.host import ownership
 from kubette.stdx import files, input_files
+from kubette.stdx._printable import printable
 
 BAR_WIDTH = 16
 PAGE = "report.html"
@@ -37,12 +38,12 @@ class ProgressBar:
         done = len(report.results)
         bar = ("#" * (BAR_WIDTH * done // (report.planned or 1))).ljust(BAR_WIDTH, "-")
         elapsed = format_duration(round(elapsed_s))
-        line = f"[{bar}] {done}/{report.planned or '?'}, {len(report.findings)} found, {elapsed}: {activity}"
+        line = f"[{bar}] {done}/{report.planned or '?'}, {len(report.findings)} found, {elapsed}: {printable(activity)}"
         self._write(_CLEAR_LINE + line[: shutil.get_terminal_size().columns - 1] if self._is_terminal else f"{line}\n")
 
     def say(self, text: str) -> None:
         self.close()
-        self._write(f"{text}\n")
+        self._write(f"{printable(text)}\n")
 
     def say_once(self, text: str) -> None:
         if text not in self._said_once:

@@ -12,9 +12,10 @@ pod could not be stopped. A cluster therefore changes to a second profile, which
 import contextlib
 import os
 import re
-import shlex
 from collections.abc import Sequence
 from pathlib import Path
+
+from kubette.stdx import _shell
 
 PROFILE_PATH = "/etc/apparmor.d/kubette"
 # The attribute is per thread, and a thread may write only its own.
@@ -61,7 +62,7 @@ def _escaped(path: Path) -> str:
 
 def install_command(kubette: str) -> str:
     """Return the shell line that installs the profile."""
-    write = f"{shlex.quote(kubette)} doctor --apparmor-profile | sudo tee {PROFILE_PATH}"
+    write = f"{_shell.quote(kubette)} doctor --apparmor-profile | sudo tee {PROFILE_PATH}"
     return f"{write} && sudo apparmor_parser -r {PROFILE_PATH}"
 
 

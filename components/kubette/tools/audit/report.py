@@ -4,6 +4,7 @@ import collections
 from collections.abc import Iterator, Sequence
 from dataclasses import asdict
 
+from kubette.stdx._printable import one_line
 from kubette.tools.audit import benchmark
 from kubette.tools.audit.check import Result, Shortfall, Status
 
@@ -26,7 +27,8 @@ def text(cluster: str, results: Sequence[Result], unexamined: Sequence[str]) -> 
     lines += [f"Not examined: {what}" for what in unexamined]
     totals = ", ".join(f"{count} {status}" for status, count in _totals(results).items())
     verdict = "passes" if has_passed(results, unexamined) else "does not pass"
-    return "\n".join([*lines, f'Cluster "{cluster}" {verdict} ({benchmark.NAME}): {totals}.'])
+    lines.append(f'Cluster "{cluster}" {verdict} ({benchmark.NAME}): {totals}.')
+    return "\n".join(map(one_line, lines))
 
 
 def _lines(result: Result) -> Iterator[str]:

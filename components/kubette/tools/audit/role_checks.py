@@ -9,6 +9,7 @@ from dataclasses import dataclass
 
 from kubette.api import policy_rules
 from kubette.apimachinery.objects import Object
+from kubette.stdx import _shell
 from kubette.stdx.mappings import without_keys
 from kubette.tools.audit.check import Look, Shortfall
 from kubette.tools.audit.facts import Facts
@@ -31,8 +32,12 @@ class Name:
     namespace: str = ""
 
     def __str__(self) -> str:
-        """Return the name as kubectl accepts it."""
         return f"{self.kind.lower()} {self.name}" + (f" -n {self.namespace}" if self.namespace else "")
+
+
+def _edit(name: Name) -> str:
+    flags = ["-n", name.namespace] if name.namespace else []
+    return _shell.command("kubectl edit", name.kind.lower(), name.name, flags=flags)
 
 
 @dataclass(frozen=True, slots=True)
@@ -73,7 +78,7 @@ def _added_grants(facts: Facts) -> list[Grant]:
 
 
 def _granted(grant: Grant, what: str) -> Shortfall:
-    remedy = f"bind a narrower role where one is needed, then remove that subject: kubectl edit {grant.binding}"
+    remedy = f"bind a narrower role where one is needed, then remove that subject: {_edit(grant.binding)}"
     return Shortfall(str(grant.binding), f"{grant.subject} {what}", remedy, "" if grant.is_to_everybody else _NEEDED)
 
 
@@ -82,9 +87,7 @@ def _widened(facts: Facts, has: Callable[[Object], bool], what: str) -> Iterator
     defaults = _roles(facts.defaults)
     for name, role in _roles(facts.objects or ()).items():
         if name in defaults and "aggregationRule" not in defaults[name] and has(role) and not has(defaults[name]):
-            yield Shortfall(
-                str(name), f"this default role was changed, and {what}", f"remove the rule: kubectl edit {name}"
-            )
+            yield Shortfall(str(name), f"this default role was changed, and {what}", f"remove the rule: {_edit(name)}")
 
 
 def _of_the_api(look: Callable[[Facts], Iterable[Shortfall]]) -> Look:
@@ -137,7 +140,7 @@ def wildcards(facts: Facts) -> Iterator[Shortfall]:
         for rule in of(role):
             if made is None or policy_rules.uncovered(made["rules"], [rule]):
                 is_wrong = name in of_everybody or (made is not None and "aggregationRule" not in made)
-                remedy = f"name what is needed: kubectl edit {name}"
+                remedy = f"name what is needed: {_edit(name)}"
                 yield Shortfall(
                     str(name), f"it has the rule {policy_rules.describe(rule)}", remedy, "" if is_wrong else _NEEDED
                 )

@@ -10,6 +10,8 @@ from kubette.client import resources
 from kubette.kubeadm.configuration.config import ETCD_DATA_DIR
 from kubette.machines.gateway.local_path import plan as local_path
 from kubette.machines.gateway.service_balancers.plan import FINALIZER, address_of
+from kubette.stdx import _shell
+from kubette.stdx._printable import one_line
 from kubette.stdx.ip_family import IPV6
 from kubette.stdx.mappings import get_in
 from kubette.tools.export import configuration, left_behind, volumes, webhooks
@@ -50,7 +52,7 @@ def text(facts: Facts, notes: Sequence[str]) -> str:
     for number, step in enumerate(_steps(facts), 1):
         lines += [f"{number}. {step.lines[0]}", *(f"   {line}" for line in step.lines[1:])]
         lines += [f"     {command}" for command in step.commands]
-    return "\n".join(lines) + "\n"
+    return "\n".join(map(one_line, lines)) + "\n"
 
 
 def _warnings(facts: Facts) -> Iterator[str]:
@@ -176,7 +178,7 @@ def _webhook_patches(facts: Facts, change: dict[str, str]) -> list[str]:
     commands = []
     for name, blocking in webhooks.blocking(facts).items():
         patch = {"webhooks": [{"name": webhook, "matchConditions": conditions} for webhook in blocking]}
-        commands.append(f"kubectl patch {name} --patch '{json.dumps(patch)}'")
+        commands.append(_shell.command("kubectl patch", name, flags=["--patch", json.dumps(patch)]))
     return commands
 
 
@@ -247,12 +249,14 @@ def _leftovers(facts: Facts) -> Iterator[str]:
         if local_path.is_provided(volume) and meta.name(volume) not in facts.carried_volumes:
             held_back.append(meta.name(volume))
     if held_back:
-        yield f"kubectl patch persistentvolumes {' '.join(held_back)} {_without_finalizer(local_path.FINALIZER)}"
+        yield _shell.command(
+            "kubectl patch persistentvolumes", *held_back, flags=_without_finalizer(local_path.FINALIZER)
+        )
 
 
-def _without_finalizer(name: str) -> str:
+def _without_finalizer(name: str) -> list[str]:
     patch = {"metadata": {"$deleteFromPrimitiveList/finalizers": [name]}}
-    return f"--patch '{json.dumps(patch)}'"
+    return ["--patch", json.dumps(patch)]
 
 
 def _deletions(facts: Facts) -> Iterator[str]:
@@ -260,7 +264,7 @@ def _deletions(facts: Facts) -> Iterator[str]:
     for service in facts.objects["apiservices"]:
         if get_in(service, "spec", "service", "name") == "metrics-api":
             # While an APIService is unavailable, no namespace can be deleted.
-            yield f"kubectl delete apiservice {service['metadata']['name']}"
+            yield _shell.command("kubectl delete apiservice", meta.name(service))
             yield "kubectl delete --namespace kube-system service metrics-api"
     for balanced in facts.all(resources.SERVICES):
         if FINALIZER in meta.finalizers(balanced) and not balanced["spec"].get("loadBalancerClass"):
@@ -272,8 +276,9 @@ def _release(service: k8s.Service) -> Iterator[str]:
 
     Nothing on the new servers would remove the finalizer, so the Service could never be deleted.
     """
-    patch = f"kubectl patch --namespace {meta.namespace(service)} service {meta.name(service)}"
+    patch = _shell.join(["kubectl", "patch", "--namespace", meta.namespace(service), "service"])
     if address_of(service):
         without_address = {"status": {"loadBalancer": {"ingress": None}}}
-        yield f"{patch} --subresource=status --patch '{json.dumps(without_address)}'"
-    yield f"{patch} {_without_finalizer(FINALIZER)}"
+        flags = ["--subresource=status", "--patch", json.dumps(without_address)]
+        yield _shell.command(patch, meta.name(service), flags=flags)
+    yield _shell.command(patch, meta.name(service), flags=_without_finalizer(FINALIZER))

@@ -1,11 +1,11 @@
 """The verbs of `kubette lab` outside an exam. Each returns an exit code."""
 
 import os
-import shlex
 
 from kubette.cluster.errors import CommandError
 from kubette.cluster.operations import report
 from kubette.cluster.operations.session import locked
+from kubette.stdx import _shell
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.tables import table
 from kubette.tools.lab import _backends, attempt, course, exercise, library, texts
@@ -167,7 +167,7 @@ def _named(request: Request) -> Attempt | None:
 def _current(request: Request) -> Attempt:
     current = _named(request)
     if current is None and request.name:
-        start = request.typed(f"start {shlex.quote(request.name)}")
+        start = request.typed(f"start {_shell.quote(request.name)}")
         raise CommandError(f'exercise "{request.name}" was not started; {start} begins it')
     if current is None:
         raise CommandError(f"no exercise is under way; {request.typed('start')} begins the next one")
@@ -240,7 +240,7 @@ def _pass(request: Request, current: Attempt) -> None:
         outcome = "the last step has no check, so nothing was graded"
     request.say(f"{current.name}: {outcome}. {request.typed('reset')} cleans up.")
     if current.following:
-        start = request.typed(f"start {shlex.quote(current.following)}")
+        start = request.typed(f"start {_shell.quote(current.following)}")
         request.say(f"{start} does that too, and begins the next exercise.")
 
 

@@ -11,6 +11,7 @@ from kubette.cluster.operations.operation import TRANSIENT, Operation, Steps
 from kubette.cluster.progress import Progress
 from kubette.machines import layout
 from kubette.machines.host import ownership
+from kubette.stdx import _shell
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.tools.snapshots import plan, shell
 
@@ -29,7 +30,7 @@ class Backup(Operation):
     summary: str = dataclasses.field(default="", metadata=TRANSIENT)
 
     def command(self) -> str:
-        return f"backup {self.target}"
+        return _shell.command("backup", self.target)
 
     def steps(self) -> Steps:
         return {"snapshot": self._take_snapshot, "publish": self._publish}

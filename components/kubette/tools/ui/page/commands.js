@@ -5,10 +5,19 @@ import { openSocket, store, update } from "./store.js";
 const REMEMBERED_MAX = 20;
 const OUTPUT_CHARACTERS_MAX = 200000;
 
+/** Returns a value as one word for a shell, as stdx/_shell.py does. A name in a cluster may contain anything. */
+function quoted(value) {
+  const word = String(value);
+  if (/^[\w@%+=:,./-]*$/.test(word)) return word;
+  if (/^[ -~]*$/.test(word)) return `'${word.replaceAll("'", `'"'"'`)}'`;
+  const spelt = (byte) => `\\x${byte.toString(16).padStart(2, "0")}`;
+  return `$'${Array.from(new TextEncoder().encode(word), spelt).join("")}'`;
+}
+
 export function lineOf(action, values = {}) {
   const blank = /\{(\w+)\}/g;
   const isGiven = (part) => [...part.matchAll(blank)].every(([, name]) => (values[name] ?? "") !== "");
-  return store.hello.lines[action].replace(/\[([^\]]*)\]/g, (_, part) => (isGiven(part) ? part : "")).replace(blank, (_, name) => values[name] ?? "");
+  return store.hello.lines[action].replace(/\[([^\]]*)\]/g, (_, part) => (isGiven(part) ? part : "")).replace(blank, (_, name) => quoted(values[name] ?? ""));
 }
 
 /** Starts a command. `ended` resolves with its exit code; `onBytes` gets all that it prints, and why it was not run. */
