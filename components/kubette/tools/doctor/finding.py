@@ -5,6 +5,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import asdict, dataclass
 from typing import Any
 
+from kubette.stdx._printable import one_line
 from kubette.tools.doctor.facts import Facts
 
 ERROR = "error"
@@ -96,12 +97,10 @@ def examine(facts: Facts, conditions: Iterable[Condition]) -> list[Finding]:
         except Exception as error:  # One rule that trips over an odd object must not cost the user all the others.
             what = f"the rule {condition.id} has failed: {type(error).__name__}: {error}"
             seen = Seen("kubette doctor", what, "this is a bug in kubette", "please report it")
-            cases[Finding("kubette-fault", ERROR, seen.where, seen.what, seen.why, str(seen.remedy))] = seen
+            cases[_finding("kubette-fault", ERROR, seen)] = seen
             continue
         for seen in own_cases:
-            severity = NOTE if seen.is_note else condition.severity
-            cure = seen.remedy if isinstance(seen.remedy, Remedy) else None
-            cases[Finding(condition.id, severity, seen.where, seen.what, seen.why, str(seen.remedy), cure)] = seen
+            cases[_finding(condition.id, NOTE if seen.is_note else condition.severity, seen)] = seen
     effects = {(finding.id, match) for finding, seen in cases.items() for match in seen.effects}
     all_faults = faults(cases)
     found = []
@@ -111,6 +110,13 @@ def examine(facts: Facts, conditions: Iterable[Condition]) -> list[Finding]:
         if not is_effect and not has_cause:
             found.append(finding)
     return sorted(found, key=lambda finding: (ERROR, WARNING, NOTE).index(finding.severity))
+
+
+def _finding(condition: str, severity: str, seen: Seen) -> Finding:
+    """Make a case fit for any report. Its texts quote the cluster, so they may contain anything."""
+    where, what, why, remedy = map(one_line, (seen.where, seen.what, seen.why, str(seen.remedy)))
+    cure = seen.remedy if isinstance(seen.remedy, Remedy) else None
+    return Finding(condition, severity, where, what, why, remedy, cure)
 
 
 def faults(findings: Iterable[Finding]) -> list[Finding]:

@@ -6,6 +6,7 @@ from dataclasses import dataclass
 
 from kubette.apimachinery import k8s, meta
 from kubette.client import resources
+from kubette.stdx import _shell
 from kubette.tools.doctor import reading
 from kubette.tools.doctor.facts import Facts, LogLine
 
@@ -69,7 +70,7 @@ def in_cluster(facts: Facts, pod: k8s.Pod, line: str) -> Cause | None:
     if found := _FORBIDDEN.search(line):
         namespace, account, verb, resource = found.groups()
         why = f"no role lets the service account {namespace}/{account} {verb} {resource}"
-        where = f"kubectl get rolebindings,clusterrolebindings -n {namespace} -o wide"
+        where = _shell.command("kubectl get rolebindings,clusterrolebindings", flags=["-n", namespace, "-o", "wide"])
         return Cause(why, f"bind such a role to it, or give the pod another serviceAccountName: {where}")
     if found := _UNKNOWN_HOST.search(line):
         return _unknown_host(facts, pod, found[1].rstrip("."))

@@ -6,15 +6,16 @@ from kubette.apimachinery import k8s, meta, selectors
 from kubette.client import resources
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import reading
+from kubette.tools.doctor._commands import ref
 from kubette.tools.doctor.facts import Facts
 
 
 def where(pod: k8s.Pod) -> str:
-    return f"pod/{meta.name(pod)}{reading.in_namespace(pod)}"
+    return str(ref("pod", pod))
 
 
 def describe(pod: k8s.Pod) -> str:
-    return f"kubectl describe pod {meta.name(pod)}{reading.in_namespace(pod)}"
+    return ref("pod", pod).describe()
 
 
 def owner_uid(obj: k8s.KubeObject) -> str:

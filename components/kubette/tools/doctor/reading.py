@@ -27,7 +27,7 @@ def container_statuses(pod: k8s.Pod) -> list[k8s.ContainerStatus]:
 
 
 def in_namespace(obj: k8s.KubeObject | Object) -> str:
-    """Return ` -n NAMESPACE` for a command line, or nothing for `default`."""
+    """Return ` -n NAMESPACE` for the name of an object, or nothing for `default`. It is not quoted."""
     namespace = get_in(obj, "metadata", "namespace", default="")
     return f" -n {namespace}" if namespace not in ("", "default") else ""
 

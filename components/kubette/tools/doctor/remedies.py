@@ -10,10 +10,10 @@ if the cluster lacks something that its commands need.
 import posixpath
 import re
 from collections.abc import Iterable, Sequence
-from shlex import join, quote
 
 from kubette.client import resources
 from kubette.stdx import go_booleans, ip_family
+from kubette.stdx._shell import command, join, quote
 from kubette.tools.doctor import settings
 from kubette.tools.doctor.facts import CONTROL_PLANE, Certificate, Facts, Machine
 from kubette.tools.doctor.finding import HOST, Command, Remedy
@@ -35,20 +35,20 @@ def _on(machine: str, name: str, *lines: str, caution: str = "") -> Remedy:
     return Remedy(name, tuple(Command(machine, line) for line in lines), caution)
 
 
-def _kubette(facts: Facts, name: str, words: str) -> Remedy:
-    flag = f" --name {facts.name}" if facts.name else ""
-    return _on(HOST, name, f"kubette {words}{flag}")
+def _kubette(facts: Facts, name: str, verb: str, *operands: str) -> Remedy:
+    flags = ["--name", facts.name] if facts.name else []
+    return _on(HOST, name, command(f"kubette {verb}", *operands, flags=flags))
 
 
-def _kubectl(facts: Facts, name: str, words: str, caution: str = "") -> Remedy | None:
+def _kubectl(facts: Facts, name: str, verb: str, operand: str, *flags: str, caution: str = "") -> Remedy | None:
     """Run kubectl on a control plane. On the host, its current context may be another cluster."""
     for machine in facts.control_planes:
         working = settings.working_kubeconfigs(facts, machine)
         for path in (ADMIN_KUBECONFIG, "/var/lib/kubernetes/admin.kubeconfig"):
             if path in working:
                 is_default = ROOT_KUBECONFIG in working and _are_equal(machine, path, ROOT_KUBECONFIG)
-                flag = "" if is_default else f" --kubeconfig={path}"
-                return _on(machine.name, name, f"kubectl {words}{flag}", caution=caution)
+                chosen = flags if is_default else (*flags, f"--kubeconfig={path}")
+                return _on(machine.name, name, command(f"kubectl {verb}", operand, flags=chosen), caution=caution)
     return None
 
 
@@ -80,9 +80,10 @@ def _can_sign(facts: Facts, machine: Machine, authority: str = "ca") -> bool:
 def _restart(machine: Machine, components: Sequence[str]) -> list[str]:
     """Return the commands that restart components. The kubelet starts a static pod's stopped container again."""
     units = [name for name in components if settings.field(machine.units, name, "LoadState") == "loaded"]
-    lines = [f"systemctl restart {name}" for name in units if not machine.manifest(name)]
+    lines = [command("systemctl restart", name) for name in units if not machine.manifest(name)]
     if names := "|".join(filter(machine.manifest, components)):
-        lines.append(f"crictl ps -q --namespace kube-system --name '^({names})$' | xargs -r crictl stop --timeout 10")
+        running = command("crictl ps -q --namespace kube-system", flags=["--name", f"^({names})$"])
+        lines.append(f"{running} | xargs -r crictl stop --timeout 10")
     return lines
 
 
@@ -97,28 +98,30 @@ def start_cluster(facts: Facts) -> Remedy:
 
 
 def start_machine(facts: Facts, machine: Machine) -> Remedy:
-    return _kubette(facts, "start-machine", f"machine start {machine.name}")
+    return _kubette(facts, "start-machine", "machine start", machine.name)
 
 
 def resume_machine(facts: Facts, machine: Machine) -> Remedy:
-    return _kubette(facts, "resume-machine", f"machine resume {machine.name}")
+    return _kubette(facts, "resume-machine", "machine resume", machine.name)
 
 
 def start_unit(machine: Machine, unit: str) -> Remedy:
-    return _on(machine.name, "start-unit", f"systemctl start {unit}")
+    return _on(machine.name, "start-unit", command("systemctl start", unit))
 
 
 def reload_unit(machine: Machine, unit: str) -> Remedy:
-    caution = f"this puts the edit into effect, so read it first: systemctl cat {unit}"
-    return _on(machine.name, "reload-unit", "systemctl daemon-reload", f"systemctl restart {unit}", caution=caution)
+    caution = f"this puts the edit into effect, so read it first: {command('systemctl cat', unit)}"
+    return _on(
+        machine.name, "reload-unit", "systemctl daemon-reload", command("systemctl restart", unit), caution=caution
+    )
 
 
 def enable_unit(machine: Machine, unit: str) -> Remedy:
-    return _on(machine.name, "enable-unit", f"systemctl enable {unit}")
+    return _on(machine.name, "enable-unit", command("systemctl enable", unit))
 
 
 def unmask_unit(machine: Machine, unit: str) -> Remedy:
-    return _on(machine.name, "unmask-unit", f"systemctl unmask {unit}", f"systemctl enable --now {unit}")
+    return _on(machine.name, "unmask-unit", command("systemctl unmask", unit), command("systemctl enable --now", unit))
 
 
 def turn_swap_off(machine: Machine) -> Remedy:
@@ -145,18 +148,18 @@ def join_worker(facts: Facts, machine: Machine) -> Remedy | None:
     if not peers or f"{_PKI}/ca.crt" in machine.files:
         return None
     token = f"kubeadm token create --print-join-command --kubeconfig={ADMIN_KUBECONFIG}"
-    lines = (f"join=$(ssh {peers[0].name} {token})", f"$join --node-name={quote(machine.node_name)}")
+    lines = (f"join=$(ssh {quote(peers[0].name)} {token})", f"$join --node-name={quote(machine.node_name)}")
     return _on(machine.name, "join-worker", *lines)
 
 
 def make_private(machine: Machine, path: str) -> Remedy | None:
     if settings.has_other_users(machine):
         return None
-    return _on(machine.name, "make-private", f"chmod go-rwx {quote(path)}")
+    return _on(machine.name, "make-private", command("chmod go-rwx", path))
 
 
 def give_data_to_etcd(machine: Machine, user: str, path: str) -> Remedy:
-    lines = (join(["chown", "-R", f"{user}:", path]), "systemctl reset-failed etcd", "systemctl restart etcd")
+    lines = (command("chown -R", f"{user}:", path), "systemctl reset-failed etcd", "systemctl restart etcd")
     return _on(machine.name, "give-data-to-etcd", *lines)
 
 
@@ -174,7 +177,7 @@ def _phase(words: str, *more_documents: str) -> list[str]:
     return [
         "config=$(mktemp)",
         _stored("kubeadm-config", "{.data.ClusterConfiguration}") + " >$config",
-        *(f"{command} >>$config" for command in more_documents),
+        *(f"{line} >>$config" for line in more_documents),
         f"kubeadm init phase {words} --config=$config",
     ]
 
@@ -221,7 +224,7 @@ def renew_kubeconfig(facts: Facts, machine: Machine, path: str) -> Remedy | None
     has_client = _certificate(machine, f"{path} (client certificate)")
     if not (_KUBECONFIGS.fullmatch(path) and has_client and _can_sign(facts, machine) and machine.runs("kubelet")):
         return None
-    lines = [_MAKE_ASIDE, f"cp -a {path} $aside", f"kubeadm certs renew {posixpath.basename(path)}"]
+    lines = [_MAKE_ASIDE, f"cp -a {quote(path)} $aside", command("kubeadm certs renew", posixpath.basename(path))]
     return _on(machine.name, "renew-kubeconfig", *lines, *_restart(machine, _readers(machine, path)))
 
 
@@ -244,7 +247,7 @@ def set_server(facts: Facts, machine: Machine, path: str) -> Remedy | None:
     if path == ROOT_KUBECONFIG or url not in working or not isinstance(clusters, list) or len(clusters) != 1:
         return None
     name = str(settings.field(clusters[0], "name"))
-    change = join(["kubectl", "config", "set-cluster", name, f"--server={url}", f"--kubeconfig={path}"])
+    change = command("kubectl config set-cluster", name, flags=[f"--server={url}", f"--kubeconfig={path}"])
     lines = [_MAKE_ASIDE, f"cp -a {quote(path)} $aside", change, *_restart(machine, _readers(machine, path))]
     return _on(machine.name, "set-server", *lines)
 
@@ -289,8 +292,11 @@ def sign_worker_kubelet(facts: Facts, machine: Machine) -> Remedy | None:
     signer = next((each for each in _with_kubeadm(facts) if _can_sign(facts, each)), None)
     if signer is None:
         return None
-    sign = f"kubeadm kubeconfig user --org=system:nodes --client-name=system:node:{quote(machine.node_name)}"
-    return _with_new_kubelet_conf(machine, "sign-worker-kubelet", f"ssh {signer.name} {sign} >$aside/new/kubelet.conf")
+    sign = command(
+        "kubeadm kubeconfig user --org=system:nodes", flags=[f"--client-name=system:node:{machine.node_name}"]
+    )
+    remote = command("ssh", signer.name, sign)  # The signer's shell reads the line again, so it is quoted twice.
+    return _with_new_kubelet_conf(machine, "sign-worker-kubelet", f"{remote} >$aside/new/kubelet.conf")
 
 
 def _with_new_kubelet_conf(machine: Machine, name: str, make: str) -> Remedy | None:
@@ -347,22 +353,23 @@ def free_etcd_space(facts: Facts, revision: int) -> Remedy | None:
 
 
 def uncordon(facts: Facts, node: str) -> Remedy | None:
-    return _kubectl(facts, "uncordon", f"uncordon {node}", "finish the node's maintenance first")
+    return _kubectl(facts, "uncordon", "uncordon", node, caution="finish the node's maintenance first")
 
 
 def scale_dns(facts: Facts) -> Remedy | None:
-    return _kubectl(facts, "scale-dns", "-n kube-system scale deployment coredns --replicas=2")
+    return _kubectl(facts, "scale-dns", "-n kube-system scale deployment", "coredns", "--replicas=2")
 
 
 def restart_system_pods(facts: Facts, workload: str) -> Remedy | None:
-    return _kubectl(facts, "restart-system-pods", f"-n kube-system rollout restart {workload}")
+    return _kubectl(facts, "restart-system-pods", "-n kube-system rollout restart", workload)
 
 
 def approve_serving_request(facts: Facts, request: str) -> Remedy | None:
-    caution = f"first check that it asks only for the node's own names: kubectl describe csr {quote(request)}"
-    return _kubectl(facts, "approve-serving-request", f"certificate approve {quote(request)}", caution)
+    caution = f"first check that it asks only for the node's own names: {command('kubectl describe csr', request)}"
+    return _kubectl(facts, "approve-serving-request", "certificate approve", request, caution=caution)
 
 
 def undo_rollout(facts: Facts, namespace: str, name: str, revision: int) -> Remedy | None:
-    words = f"rollout undo deployment/{name} -n {namespace} --to-revision={revision}"
-    return _kubectl(facts, "undo-rollout", words, "this gives up the new revision, and returns to the one that serves")
+    flags = ("-n", namespace, f"--to-revision={revision}")
+    caution = "this gives up the new revision, and returns to the one that serves"
+    return _kubectl(facts, "undo-rollout", "rollout undo", f"deployment/{name}", *flags, caution=caution)

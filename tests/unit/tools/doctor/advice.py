@@ -20,6 +20,10 @@ _MENTIONS = re.compile(
 )
 
 
+def commands(text: str) -> list[str]:
+    """Return the text from each program's name on, which is what a user would paste."""
+    return [text[found.start() :] for found in _PROGRAM.finditer(text)]
+
+
 def changing_commands(text: str) -> list[str]:
-    rests = (text[found.start() :] for found in _PROGRAM.finditer(text))
-    return [rest for rest in rests if not _READS.match(rest) and not _MENTIONS.match(rest)]
+    return [rest for rest in commands(text) if not _READS.match(rest) and not _MENTIONS.match(rest)]

@@ -1,8 +1,12 @@
 """Each condition named in a cluster that is broken so, and none in one that is whole."""
 
+import functools
 import importlib
 import pkgutil
-from dataclasses import replace
+import re
+import subprocess
+from collections.abc import Callable
+from dataclasses import fields, is_dataclass, replace
 from typing import Any
 
 import pytest
@@ -18,7 +22,7 @@ from kubette.tools.doctor.facts import (
 )
 
 from . import healthy, stories
-from .advice import changing_commands
+from .advice import changing_commands, commands
 from .breaks import (
     ADMIN_CONF,
     BAD_WEBHOOK,
@@ -90,6 +94,56 @@ def test_what_is_broken_is_named(condition: str, broken: Break, words: str) -> N
     assert any(words in f"{one.what}\n{one.why}\n{one.remedy}\n{one.where}" for one in findings), findings
     assert all(one.where and one.what and one.why and one.remedy for one in findings)
     assert [one.remedy for one in findings if not one.cure and changing_commands(one.remedy)] == []
+
+
+def with_texts(value: Any, change: Callable[[str], str]) -> Any:
+    """Return a copy of the facts in which each text is changed, except for the machine of a probe."""
+    if type(value) is str:
+        return change(value)
+    if isinstance(value, dict):
+        return {with_texts(key, change): with_texts(item, change) for key, item in value.items()}
+    if isinstance(value, list | tuple):
+        return type(value)(with_texts(item, change) for item in value)
+    if is_dataclass(value):
+        names = [each.name for each in fields(value) if each.name != "machine"]
+        return replace(value, **{name: with_texts(getattr(value, name), change) for name in names})
+    return value
+
+
+# No program is found, and the restricted shell writes no file. ssh hands its words to another shell.
+HARMLESS_SHELL = """
+PATH=/nonexistent
+set -r
+command_not_found_handle() { :; }
+ssh() { shift; eval "$*"; }
+ran() { echo "$line" >&2; }
+while read -r line; do eval "$line" </dev/null; done
+"""
+HOSTILE = ";ran;';ran;'\nran\x1b[2K\r\u202e"
+NAMES = {
+    "objects": r"(?<![\w-])(default|web|web-1|broken|shop|data|policy|jane|team|old|db|read|main|[aqrx])(?![\w-])",
+    "nodes and files": r"\b(node01|a\.crt|apiserver\.crt|ca\.key|yaml\.bak|etcd-new)\b",
+}
+
+
+@pytest.mark.more
+@pytest.mark.parametrize("kind", NAMES)
+def test_the_names_in_every_story_stay_text(kind: str) -> None:
+    rename = functools.cache(lambda text: re.sub(NAMES[kind], lambda name: name[0] + HOSTILE, text))
+    lines = set()
+    for _, broken, _ in STORIES:
+        facts = both(broken, probed(Need.CLIENT, ADMIN_CONF, "", "controlplane"))(healthy.facts())
+        hostile = with_texts(facts, rename)
+        # A machine's own name is checked when the machine is made, but its Node may have any name.
+        machines = zip(hostile.machines, facts.machines, strict=True)
+        own_names = tuple(replace(new, name=old.name, node=new.node_name) for new, old in machines)
+        for one in found(replace(hostile, machines=own_names)):
+            assert f"{one.where}{one.what}{one.why}{one.remedy}".isprintable()
+            lines.update([each.line for each in one.cure.commands] if one.cure else commands(one.remedy))
+    assert sum(";ran;" in line for line in lines) > 3
+    script = "\n".join(lines) + "\n"
+    done = subprocess.run(["bash", "-c", HARMLESS_SHELL], input=script, capture_output=True, text=True, check=False)
+    assert lines & set(done.stderr.splitlines()) == set()
 
 
 def test_every_condition_has_a_story_and_a_name_of_its_own() -> None:

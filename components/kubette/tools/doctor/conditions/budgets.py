@@ -6,6 +6,7 @@ from kubette.apimachinery import k8s, meta
 from kubette.client import resources
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import pod_states, reading
+from kubette.tools.doctor._commands import ref
 from kubette.tools.doctor.facts import Facts
 from kubette.tools.doctor.finding import WARNING, Condition, Seen
 
@@ -47,7 +48,7 @@ def budget_blocks(facts: Facts) -> Iterator[Seen]:
         desired = status.get("desiredHealthy", 0)
         told = reading.condition(budget, "DisruptionAllowed")
         if told.get("reason") == "SyncFailed":
-            yield Seen(where, _REFUSAL, f"its controller says: {told.get('message')}", f"kubectl describe {where}")
+            yield Seen(where, _REFUSAL, f"its controller says: {told.get('message')}", ref("pdb", budget).describe())
         elif 0 < expected <= desired:
             field = "minAvailable" if "minAvailable" in spec else "maxUnavailable"
             why = (

@@ -10,7 +10,7 @@ from datetime import UTC, datetime
 
 from kubette.client import resources
 from kubette.stdx import ip_family
-from kubette.tools.doctor import evidence, reading, remedies, settings
+from kubette.tools.doctor import _commands, evidence, reading, remedies, settings
 from kubette.tools.doctor.conditions import signing_requests
 from kubette.tools.doctor.facts import Certificate, Facts, Machine, Need, Outcome
 from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Match, Remedy, Seen
@@ -84,7 +84,7 @@ def _inspection(path: str) -> str:
     file, _, part = path.partition(" (")
     if part:
         return f"compare {file} with a kubeconfig that works"
-    return f"openssl x509 -noout -subject -issuer -dates -in {file}"
+    return _commands.certificate(file)
 
 
 def _by_hand(certificate: Certificate) -> str:

@@ -7,7 +7,8 @@ from kubette.apimachinery import k8s, meta
 from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.stdx.mappings import get_in
-from kubette.tools.doctor import reading, remedies
+from kubette.tools.doctor import _commands, reading, remedies
+from kubette.tools.doctor._commands import ref
 from kubette.tools.doctor.conditions import load_balancer
 from kubette.tools.doctor.facts import Facts, Need, Outcome
 from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Match, Seen
@@ -83,16 +84,12 @@ def leader_lost(facts: Facts) -> Iterator[Seen]:
                 f"lease kube-system/{name}: held by {spec['holderIdentity']}, not renewed for "
                 f"{int(facts.now - renewed)} s"
             )
-        where = (
-            f"crictl ps -a --name {name}; ls /etc/kubernetes/manifests"
-            if facts.style == "kubeadm"
-            else f"systemctl status {name}"
-        )
+        look = _commands.containers(name) if facts.style == "kubeadm" else _commands.journal(name)
         why = f"no {name} is active: {_EFFECTS[name]}"
         recent = [line for m in facts.powered for line in m.log(name) if reading.is_recent(line, facts.now)]
         if told := reading.last_error(recent):
             why += f"; it says: {told}"
-        yield Seen(name, what, why, where)
+        yield Seen(name, what, why, look)
 
 
 def _version(text: str) -> releases.Release | None:
@@ -179,7 +176,7 @@ def apiservice_unavailable(facts: Facts) -> Iterator[Seen]:
             effects = (Match("list-failed", words=name.partition(".")[2]),)
             yield Seen(where, f"it is not available yet: {what}", why, "wait a moment", is_note=True, effects=effects)
         else:
-            remedy = f"bring its Service up, unless it was uninstalled: kubectl describe apiservice {name}"
+            remedy = f"bring its Service up, unless it was uninstalled: {ref('apiservice', service).describe()}"
             yield Seen(where, what, why, remedy)
 
 
@@ -227,7 +224,7 @@ def webhook_down(facts: Facts) -> Iterator[Seen]:
             told = f'no endpoints available for service "{service.get("name")}"'
         what = f'Internal error occurred: failed calling webhook "{webhook.get("name")}": {told}'
         why = "its failurePolicy is Fail, so every matching request is refused while the webhook does not respond"
-        remedy = f"bring its pods up; if it was uninstalled, {resource}/{configuration} is a leftover"
+        remedy = "bring its pods up; if it was uninstalled, this configuration is a leftover"
         yield Seen(f"{resource}/{configuration}", what, why, remedy, effects=webhook_effects(facts, webhook["name"]))
 
 
@@ -246,7 +243,7 @@ def csr_pending(facts: Facts) -> Iterator[Seen]:
                 f"csr/{name}",
                 "Pending",
                 why,
-                f"see what it asks for before you approve it: kubectl describe csr {name}",
+                f"see what it asks for before you approve it: {ref('csr', csr).describe()}",
             )
 
 

@@ -5,8 +5,10 @@ from collections.abc import Iterator
 from kubette.apimachinery import meta
 from kubette.apimachinery.objects import Object
 from kubette.client import resources
+from kubette.stdx import _shell
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import reading
+from kubette.tools.doctor._commands import ref
 from kubette.tools.doctor.conditions import storage
 from kubette.tools.doctor.facts import Facts
 from kubette.tools.doctor.finding import WARNING, Condition, Match, Seen
@@ -27,21 +29,15 @@ def _waited_s(facts: Facts, obj: Object) -> float:
     return facts.now - reading.moment(meta.deletion_timestamp(obj)) if meta.is_being_deleted(obj) else 0.0
 
 
-def _named(resource: str, obj: Object) -> str:
-    return f"{resource}/{meta.name(obj)}{reading.in_namespace(obj)}"
-
-
 def _held(objects: list[tuple[str, Object]]) -> str:
     """Return the first few objects with their finalizers."""
-    named = [f"{_named(resource, obj)} ({', '.join(meta.finalizers(obj))})" for resource, obj in objects[:NAMED_MAX]]
+    named = [f"{ref(resource, obj)} ({', '.join(meta.finalizers(obj))})" for resource, obj in objects[:NAMED_MAX]]
     more = f" and {len(objects) - NAMED_MAX} more" if len(objects) > NAMED_MAX else ""
     return f"finalizers hold {', '.join(named)}{more}"
 
 
 def _release(resource: str, obj: Object) -> str:
-    return (
-        f"start the controller that owns the finalizer, so that it cleans up: kubectl describe {_named(resource, obj)}"
-    )
+    return f"start the controller that owns the finalizer, so that it cleans up: {ref(resource, obj).describe()}"
 
 
 def _with_finalizers(facts: Facts) -> Iterator[tuple[str, Object]]:
@@ -61,7 +57,7 @@ def definition_stuck(facts: Facts) -> Iterator[Seen]:
             remedy = _release(*instances[0])
         else:
             why = f"its objects cannot be listed or deleted, or {_held([(_DEFINITIONS, definition)])}"
-            remedy = f"kubectl get {name} --all-namespaces; kubectl describe crd {name}"
+            remedy = ref("crd", definition).describe()
         yield Seen(f"crd/{name}", f"Terminating: {told}", why, remedy)
 
 
@@ -73,7 +69,7 @@ def namespace_stuck(facts: Facts) -> Iterator[Seen]:
         told = [reading.condition(namespace, kind) for kind in _NAMESPACE_CONDITIONS]
         messages = [str(each.get("message")) for each in told if each.get("status") == "True"]
         contents = [(resource, obj) for resource, obj in _with_finalizers(facts) if meta.namespace(obj) == name]
-        remedy = f"kubectl get namespace {name} -o yaml"
+        remedy = _shell.command("kubectl get namespace", name, flags=["-o", "yaml"])
         if contents:
             why = _held(contents)
         elif meta.is_condition_true(namespace, "NamespaceDeletionDiscoveryFailure"):
@@ -94,7 +90,7 @@ def _users(facts: Facts, resource: str, obj: Object) -> list[str]:
         pods = [pod for pod in storage.users(facts, obj) if pod["spec"].get("nodeName")]
         return [f"pod/{meta.name(pod)} ({get_in(pod, 'status', 'phase')})" for pod in pods]
     claims = facts.listed("persistentvolumeclaims") if resource == "persistentvolumes" else ()
-    return [_named("pvc", claim) for claim in claims if claim["spec"].get("volumeName") == meta.name(obj)]
+    return [str(ref("pvc", claim)) for claim in claims if claim["spec"].get("volumeName") == meta.name(obj)]
 
 
 def object_stuck(facts: Facts) -> Iterator[Seen]:
@@ -107,10 +103,10 @@ def object_stuck(facts: Facts) -> Iterator[Seen]:
         is_protected = all(name == "foregroundDeletion" or name.endswith("-protection") for name in finalizers)
         if is_protected and is_pod_leaving:
             continue
-        name = _named(resource, obj)
+        name = ref(resource, obj)
         remedy = _release(resource, obj)
         if is_protected:
-            remedy = f"it goes when nothing uses it any more: kubectl describe {name}"
+            remedy = f"it goes when nothing uses it any more: {name.describe()}"
         causes = (
             Match("crd-stuck", (f"crd/{resource}",)),
             Match("namespace-stuck", (f"namespace/{meta.namespace(obj)}",)),
@@ -118,7 +114,7 @@ def object_stuck(facts: Facts) -> Iterator[Seen]:
         why = f"finalizers hold it: {', '.join(sorted(finalizers))}"
         if users := _users(facts, resource, obj):
             why += f"; it is still used by {', '.join(users[:NAMED_MAX])}"
-        yield Seen(name, "Terminating", why, remedy, causes=causes)
+        yield Seen(str(name), "Terminating", why, remedy, causes=causes)
 
 
 CONDITIONS = (

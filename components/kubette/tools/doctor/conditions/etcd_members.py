@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.stdx import go_booleans
-from kubette.tools.doctor import etcd_view, reading, settings
+from kubette.tools.doctor import _commands, etcd_view, reading, settings
 from kubette.tools.doctor.conditions.host import BUSY_THREADS_PER_CPU
 from kubette.tools.doctor.facts import Etcd, Facts, Machine
 from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Match, Seen
@@ -133,7 +133,7 @@ def _ends(url: str) -> tuple[str, str]:
 
 def _show_certificate(machine: Machine) -> str:
     path = etcd_view.flags(machine).get("peer-cert-file", "FILE")
-    return f"on {machine.name}: openssl x509 -noout -issuer -dates -ext subjectAltName,extendedKeyUsage -in {path}"
+    return f"on {machine.name}: {_commands.certificate(path)}"
 
 
 def _blame(caller: Machine, called: Machine, url: str, error: str) -> tuple[Machine, str, str]:

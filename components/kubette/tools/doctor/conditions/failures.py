@@ -6,7 +6,9 @@ Each finding lists the conditions that would explain it. It is shown only if non
 import re
 from collections.abc import Callable, Iterable, Iterator
 
+from kubette.stdx import _shell
 from kubette.tools.doctor import remedies
+from kubette.tools.doctor._commands import Ref
 from kubette.tools.doctor.conditions import control_plane, kubelet_access
 from kubette.tools.doctor.facts import Facts, Need, Outcome, Probe
 from kubette.tools.doctor.finding import ERROR, NOTE, Condition, Match, Seen
@@ -65,7 +67,7 @@ def webhook_failing(facts: Facts) -> Iterator[Seen]:
                 where,
                 probe.detail,
                 why,
-                f"{repair}; kubectl describe {resource} {configuration}",
+                f"{repair}; {Ref(resource, configuration).describe()}",
                 causes=(Match("webhook-unavailable", (where,), f'"{name}"'),),
                 effects=control_plane.webhook_effects(facts, name),
             )
@@ -102,9 +104,9 @@ def list_failed(facts: Facts) -> Iterator[Seen]:
         if re.search("transform|decrypt|no matching", first.detail):
             causes.append(Match("objects-undecryptable"))
         why = f"the API server cannot list {_listed(probe.subject for probe in probes)}"
-        remedy = f"kubectl get {first.subject} --all-namespaces; look at the API server's log"
+        remedy = _shell.command("kubectl get", first.subject, flags=["--all-namespaces"])
         if version:
-            remedy = f"kubectl describe apiservice {service}"
+            remedy = Ref("apiservice", service).describe()
         elif "conversion webhook" in first.detail:
             why += ", because the conversion webhook of the definition fails"
             remedy = "repair the server that spec.conversion of the CustomResourceDefinition names"
@@ -126,7 +128,8 @@ def client_refused(facts: Facts) -> Iterator[Seen]:
             yield _pod_refused(facts, probe, tuple(causes))
         else:
             why = f"a request to the API server with {probe.subject} has failed"
-            remedy = f"on {probe.machine}: kubectl get --raw=/api --kubeconfig={probe.subject}"
+            request = _shell.command("kubectl get --raw=/api", flags=[f"--kubeconfig={probe.subject}"])
+            remedy = f"on {probe.machine}: {request}"
             yield Seen(probe.machine, f"{probe.subject}: {probe.detail}", why, remedy, causes=tuple(causes))
 
 
@@ -140,10 +143,10 @@ def _pod_refused(facts: Facts, probe: Probe, causes: tuple[Match, ...]) -> Seen:
         remedy = remedies.restart_system_pods(facts, workload) or "new pods get new tokens"
     elif "forbidden" in probe.detail:
         cause = "its service account lacks a permission"
-        remedy = "kubectl get clusterrolebindings -o wide | grep " + workload.partition("/")[2]
+        remedy = "kubectl get clusterrolebindings -o wide"
     else:
         cause = "a request to the API server with the pod's credentials has failed"
-        remedy = f"kubectl -n kube-system logs {workload}"
+        remedy = _shell.command("kubectl -n kube-system logs", workload)
         if is_proxy:
             remedy = f"{remedy}; check the server in: kubectl -n kube-system get configmap kube-proxy -o yaml"
     return Seen(f"{workload} -n kube-system", probe.detail, f"{cause}, so {effect}", remedy, causes=causes)
@@ -201,7 +204,7 @@ def logs_unavailable(facts: Facts) -> Iterator[Seen]:
             _OF_STORAGE,
         )
         cause = "the API server cannot get logs from this node's kubelet"
-        remedy = f"kubectl describe {probe.subject}; on {probe.machine}: journalctl -u kubelet -n 20"
+        remedy = f"on {probe.machine}: journalctl -u kubelet -n 20"
         cause, remedy = kubelet_access.explain(facts, probe) or (cause, remedy)
         why = f"{cause}, so kubectl logs and kubectl exec fail there"
         yield Seen(probe.machine, probe.detail, why, remedy, causes=causes)

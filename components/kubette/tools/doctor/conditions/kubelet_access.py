@@ -2,7 +2,7 @@
 
 import re
 
-from kubette.tools.doctor import settings
+from kubette.tools.doctor import _commands, settings
 from kubette.tools.doctor.facts import Facts, Need, Probe
 
 _DROPPED = re.compile(r"i/o timeout|no route to host|no response")
@@ -25,7 +25,7 @@ def explain(facts: Facts, probe: Probe) -> tuple[str, str] | None:
         return "kube-apiserver shows the kubelet no client certificate", advice
     if user := re.search(r"Forbidden \(user=(?!system:anonymous)([^,]+),", probe.detail):
         advice = (
-            f'bind the ClusterRole system:kubelet-api-admin to the user "{user[1]}", or correct the subject of your '
+            "bind the ClusterRole system:kubelet-api-admin to that user, or correct the subject of your "
             "own binding: kubectl get clusterrolebindings -o wide | grep kubelet"
         )
         return f'kube-apiserver\'s client certificate is for the user "{user[1]}", who may not use nodes/proxy', advice
@@ -51,4 +51,4 @@ def _not_verified(facts: Facts, probe: Probe, authority: str) -> tuple[str, str]
         return f"{verifies}, but this kubelet has signed its own serving certificate", advice
     path = "/var/lib/kubelet/pki/kubelet-server-current.pem" if is_requested else own
     why = f"{verifies}, and {path} must be from that CA and have the address that the API server dials"
-    return why, f"on {machine.name}: openssl x509 -noout -issuer -dates -ext subjectAltName -in {path}"
+    return why, f"on {machine.name}: {_commands.certificate(str(path))}"

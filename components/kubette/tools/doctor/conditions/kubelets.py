@@ -9,6 +9,7 @@ from kubette.client import resources
 from kubette.stdx import go_booleans
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import reading, remedies, settings
+from kubette.tools.doctor._commands import ref
 from kubette.tools.doctor.conditions import runtime
 from kubette.tools.doctor.facts import Facts, Machine, Need, Outcome
 from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Match, Seen
@@ -122,7 +123,8 @@ def _bootstrap_obstacle(facts: Facts, line: str) -> tuple[str, str, str] | None:
         if not request or not is_for_client or get_in(request, "status", "conditions"):
             return None
         why = "the kubelet waits for its client certificate, and no binding has approved the request automatically"
-        return f"csr/{sent[1]} is Pending", why, f"check the request, and approve it: kubectl describe csr {sent[1]}"
+        pending = ref("csr", request)
+        return f"{pending} is Pending", why, f"check the request, and approve it: {pending.describe()}"
     told = reading.last_error([line]) if reading.is_recent(line, facts.now) else ""
     if re.search("Unauthorized|system:anonymous", told):
         why = "the API server does not accept the token of the kubelet's bootstrap kubeconfig"

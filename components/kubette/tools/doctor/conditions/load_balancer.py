@@ -5,7 +5,7 @@ import re
 from collections.abc import Iterator
 
 from kubette.stdx import ip_family
-from kubette.tools.doctor import etcd_view, settings
+from kubette.tools.doctor import _commands, etcd_view, settings
 from kubette.tools.doctor.conditions.host import BUSY_THREADS_PER_CPU
 from kubette.tools.doctor.facts import BALANCERS, NO_RESPONSE, Facts, Machine, Need, Outcome, Probe
 from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Match, Seen
@@ -118,7 +118,7 @@ def _failed(facts: Facts) -> Iterator[Seen]:
             continue
         told = _complaint(machine, unit)
         why = "this part of the API's load balancer exits as soon as it starts"
-        remedy = f"repair its file in {_FOLDERS[unit]}, and start it again: journalctl -u {unit} -n 20"
+        remedy = f"repair its file in {_FOLDERS[unit]}, and start it again: {_commands.journal(unit)}"
         if "assign requested address" in told:
             why = "it is told to listen on an address that this machine does not have now"
             remedy = "let it listen on all addresses; for a virtual address, you can also set net.ipv4.ip_nonlocal_bind"
@@ -164,7 +164,7 @@ def _broken(facts: Facts) -> Iterator[Seen]:
         return  # The kubeconfigs are more likely to be wrong.
     states = filter(None, (_state(machine, unit) for machine, unit in balancers))
     why = "; ".join([f"an API server works at its own address, but {_SIGNS[sign]}", *states])
-    looks = [f"on {machine.name}: systemctl status {unit}" for machine, unit in balancers]
+    looks = [f"on {machine.name}: {_commands.journal(unit)}" for machine, unit in balancers]
     remedy = "; ".join(looks) or f"find out what should lead from {facts.endpoint} to the API servers"
     if "Layer7" in why or ("EOF" in sign and any(_checks_without_tls(*each) for each in balancers)):
         remedy = f"a health check must ask for /readyz over TLS, with check-ssl, and needs anonymous access; {remedy}"

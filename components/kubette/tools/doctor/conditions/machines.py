@@ -6,9 +6,9 @@ from dataclasses import replace
 
 from kubette.apimachinery import meta
 from kubette.client import resources
-from kubette.stdx import ip_family
+from kubette.stdx import _shell, ip_family
 from kubette.stdx.mappings import get_in
-from kubette.tools.doctor import reading, remedies, settings
+from kubette.tools.doctor import _commands, reading, remedies, settings
 from kubette.tools.doctor.facts import CONTROL_PLANE, MANIFESTS, Facts, Machine, Need, Outcome
 from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Match, Remedy, Seen
 
@@ -96,7 +96,7 @@ def _stopped(machine: Machine, name: str, unit: dict[str, str], effect: str) -> 
         why = f"it was stopped, or never started: {effect}"
         return Seen(machine.name, _state(name, unit), why, remedies.start_unit(machine, name))
     why = f"it exits as soon as it starts: {_cause(machine, name, unit)}; {effect}"
-    remedy = f"repair what its journal names, and restart it: journalctl -u {name} -n 20"
+    remedy = f"repair what its journal names, and restart it: {_commands.journal(name)}"
     if "existing bootstrap client certificate" in why:
         remedy = "it needs a new client certificate; see the finding about the expired one"
     if "error while parsing file" in why and (path := machine.flags(name).get("encryption-provider-config")):
@@ -172,7 +172,7 @@ def unit_not_loaded(facts: Facts) -> Iterator[Seen]:
             if unit.get("LoadState") in ("bad-setting", "error"):
                 what = f"{name}.service: Loaded: {unit['LoadState']}"
                 why = f"systemd refuses its files, so it cannot be started or restarted: {unit.get('LoadError', '')}"
-                remedy = f"repair its files, and let systemd reload them: systemctl cat {name}; journalctl -u {name}"
+                remedy = f"repair its files, and let systemd reload them: {_shell.command('systemctl cat', name)}"
                 yield Seen(machine.name, what, why, remedy)
 
 

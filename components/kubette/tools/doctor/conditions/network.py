@@ -98,7 +98,7 @@ def cni_broken(facts: Facts) -> Iterator[Seen]:
         first = _first_cni_file(facts, name)
         why = f"the runtime uses {first}, the first file by name" if first else "/etc/cni/net.d has no configuration"
         machine = facts.machine_of(name)
-        remedy = f"on {machine.name if machine else name}: ls /etc/cni/net.d /opt/cni/bin"
+        remedy = f"on {machine.name if machine else 'that node'}: ls /etc/cni/net.d /opt/cni/bin"
         yield Seen(f"node/{name}", message, f"no pod of this node gets an address; {why}", remedy)
 
 

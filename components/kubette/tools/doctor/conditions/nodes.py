@@ -8,6 +8,7 @@ from kubette.client import resources
 from kubette.stdx import go_booleans
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import reading, remedies, settings
+from kubette.tools.doctor._commands import ref
 from kubette.tools.doctor.facts import Facts, Need
 from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Match, Remedy, Seen
 
@@ -39,7 +40,7 @@ def not_ready(facts: Facts) -> Iterator[Seen]:
         if ready.get("status") == "Unknown":
             why = "its kubelet has stopped renewing its lease: after 5 minutes its pods are replaced elsewhere"
             if hollow_nodes.LABEL in meta.labels(node):
-                remedy = f"kubectl describe node {name}"
+                remedy = ref("node", node).describe()
             elif machine is None:
                 remedy = "no machine has this node name; if its machine was renamed, this Node is a leftover"
             elif machine.state == "running":
@@ -48,7 +49,7 @@ def not_ready(facts: Facts) -> Iterator[Seen]:
                 remedy = f"see the finding about {machine.name}, which is {machine.state}"
         else:
             why = "its kubelet is alive and says why it cannot take pods"
-            remedy = f"kubectl describe node {name}"
+            remedy = ref("node", node).describe()
             if machine:
                 remedy += f"; on {machine.name}: journalctl -u kubelet -n 20"
         yield Seen(f"node/{name}", what, why, remedy)
@@ -98,7 +99,7 @@ def pressure(facts: Facts) -> Iterator[Seen]:
                     f"node/{name}",
                     f"{kind}: {condition.get('reason')}: {condition.get('message')}",
                     why,
-                    f"kubectl describe node {name}",
+                    ref("node", node).describe(),
                 )
 
 

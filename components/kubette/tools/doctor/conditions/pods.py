@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from kubette.api import pod_resources
 from kubette.apimachinery import k8s, meta, quantity
 from kubette.client import resources
+from kubette.stdx import _shell
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import pod_states, reading
 from kubette.tools.doctor.conditions import references
@@ -160,12 +161,12 @@ def stuck_terminating(facts: Facts) -> Iterator[Seen]:
             elif ready.get("status") != "True":
                 why = f"its node {node} is not Ready: only its kubelet can say that the containers have ended"
                 remedy = (
-                    f"bring {node} back; only if it is surely off, the taint node.kubernetes.io/out-of-service "
+                    "bring that node back; only if it is surely off, the taint node.kubernetes.io/out-of-service "
                     "with the effect NoExecute releases its pods and their volumes"
                 )
             else:
                 why = "its kubelet has not reported the end of its containers"
-                remedy = f"on {node}: journalctl -u kubelet -n 20"
+                remedy = f"on {_shell.quote(str(node))}: journalctl -u kubelet -n 20"
             yield Seen(pod_states.where(pod), "Terminating", why, remedy)
 
 

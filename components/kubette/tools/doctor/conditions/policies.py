@@ -10,6 +10,7 @@ from kubette.apimachinery import k8s, meta, selectors
 from kubette.client import resources
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import pod_states, reading, settings
+from kubette.tools.doctor._commands import ref
 from kubette.tools.doctor.facts import Facts
 from kubette.tools.doctor.finding import NOTE, WARNING, Condition, Seen
 
@@ -94,9 +95,7 @@ def _blocks_service(facts: Facts) -> Iterator[Seen]:
         for port in service["spec"].get("ports") or ():
             if why := _why_closed(facts, server, port):
                 what = f"no pod may use port {port['port']} of service/{meta.name(service)}, because {why}"
-                yield Seen(
-                    _where(policies), what, why, f"kubectl describe networkpolicies{reading.in_namespace(server)}"
-                )
+                yield Seen(_where(policies), what, why, ref("networkpolicy", policies[0]).describe())
 
 
 CONDITIONS = (

@@ -4,8 +4,10 @@ from collections.abc import Iterator, Sequence
 
 from kubette.apimachinery import k8s, meta
 from kubette.client import resources
+from kubette.stdx import _shell
 from kubette.stdx.mappings import get_in
-from kubette.tools.doctor import log_causes, pod_states, reading
+from kubette.tools.doctor import _commands, log_causes, pod_states, reading
+from kubette.tools.doctor._commands import ref
 from kubette.tools.doctor.facts import CONTROL_PLANE, Facts, LogLine
 from kubette.tools.doctor.finding import ERROR, NOTE, WARNING, Condition, Match, Seen
 
@@ -27,8 +29,9 @@ def _log(facts: Facts, pod: k8s.Pod, status: k8s.ContainerStatus, runs_ago: int 
     return facts.logs.get((meta.uid(pod), status["name"], status.get("restartCount", 0) - runs_ago), ())
 
 
-def _logs_command(pod: k8s.Pod, status: k8s.ContainerStatus, flag: str = "") -> str:
-    return f"kubectl logs {meta.name(pod)} -c {status['name']}{flag}{reading.in_namespace(pod)}"
+def _logs_command(pod: k8s.Pod, status: k8s.ContainerStatus, *more: str) -> str:
+    flags = ["-c", status["name"], *more, *_commands.in_namespace(meta.namespace(pod))]
+    return _shell.command("kubectl logs", meta.name(pod), flags=flags)
 
 
 def _last_end(status: k8s.ContainerStatus) -> k8s.ContainerStateTerminated:
@@ -70,7 +73,8 @@ def _why_ended(facts: Facts, pod: k8s.Pod, status: k8s.ContainerStatus) -> log_c
     container = pod_states.container_of(pod, status)
     code = ended.get("exitCode") or 0
     message = " ".join((ended.get("message") or "").split())
-    command = _logs_command(pod, status, "" if get_in(status, "state", "terminated") else " --previous")
+    flags = [] if get_in(status, "state", "terminated") else ["--previous"]
+    command = _logs_command(pod, status, *flags)
     if ended.get("reason") == "OOMKilled":
         return log_causes.Cause("it used more memory than its limit", f"raise the limit: {pod_states.describe(pod)}")
     if ended.get("reason") == "StartError" and message:
@@ -80,7 +84,7 @@ def _why_ended(facts: Facts, pod: k8s.Pod, status: k8s.ContainerStatus) -> log_c
         return cause
     has_hook = get_in(container, "lifecycle", "postStart")
     if has_hook and reading.event_messages(facts, pod, "FailedPostStartHook"):
-        advice = f"the kubelet's journal on {pod['spec'].get('nodeName')} has the hook's output"
+        advice = "the journal of its node's kubelet has the hook's output"
         return log_causes.Cause("the kubelet stopped it, because its postStart hook has failed", advice)
     why = _EXIT_CODES.get(code, "the program exited with an error")
     if not code:
@@ -205,11 +209,11 @@ def _job_failed(facts: Facts) -> Iterator[Seen]:
         if not meta.is_condition_true(job, "Failed"):
             continue
         failure = reading.condition(job, "Failed")
-        name = f"job/{meta.name(job)}{reading.in_namespace(job)}"
-        cause = log_causes.Cause("its pods were deleted, together with their logs", f"kubectl describe {name}")
+        name = ref("job", job)
+        cause = log_causes.Cause("its pods were deleted, together with their logs", name.describe())
         if pod := pods.get(meta.uid(job)):
             cause = _why_failed(facts, pod)
-        yield Seen(name, f"{failure.get('reason')}: {failure.get('message')}", cause.why, cause.advice)
+        yield Seen(str(name), f"{failure.get('reason')}: {failure.get('message')}", cause.why, cause.advice)
 
 
 def _held_by_sidecar(facts: Facts) -> Iterator[Seen]:

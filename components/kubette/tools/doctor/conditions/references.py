@@ -7,6 +7,7 @@ from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import pod_states, reading
+from kubette.tools.doctor._commands import ref
 from kubette.tools.doctor.facts import Facts
 from kubette.tools.doctor.finding import NOTE, WARNING, Condition, Seen
 
@@ -31,10 +32,6 @@ def _settled(facts: Facts, obj: k8s.KubeObject | Object) -> bool:
     return reading.age_s(obj, facts.now) > _YOUNG_S and not meta.is_being_deleted(obj)
 
 
-def _where(kind: str, obj: k8s.KubeObject | Object) -> str:
-    return f"{kind}/{meta.name(obj)}{reading.in_namespace(obj)}"
-
-
 def _ingresses(facts: Facts) -> list[k8s.Ingress]:
     return [each for each in facts.all(resources.INGRESSES) if _settled(facts, each)]
 
@@ -45,15 +42,15 @@ def _ingress_unserved(facts: Facts) -> Iterator[Seen]:
         wanted = ingress["spec"].get("ingressClassName") or meta.annotations(ingress).get("kubernetes.io/ingress.class")
         if wanted in classes or get_in(ingress, "status", "loadBalancer", "ingress"):
             continue
-        where = _where("ingress", ingress)
+        where = ref("ingress", ingress)
         if not classes:
             why = "the cluster has no IngressClass, so probably no controller serves it"
             remedy = "install an ingress controller; see kubette addon enable --help"
-            yield Seen(where, f"it has no address; {why}", why, remedy, is_note=True)
+            yield Seen(str(where), f"it has no address; {why}", why, remedy, is_note=True)
             continue
         why = f"its class {wanted} does not exist" if wanted else "it names no class"
         remedy = f"set its ingressClassName to {' or '.join(classes)}"
-        yield Seen(where, "it has no address", f"{why}, so the ingress controllers ignore it", remedy)
+        yield Seen(str(where), "it has no address", f"{why}, so the ingress controllers ignore it", remedy)
 
 
 def _backends(ingress: k8s.Ingress) -> Iterator[k8s.IngressServiceBackend]:
@@ -77,14 +74,14 @@ def _backend_fault(facts: Facts, namespace: str, backend: k8s.IngressServiceBack
 
 def _ingress_broken(facts: Facts) -> Iterator[Seen]:
     for ingress in _ingresses(facts):
-        where = _where("ingress", ingress)
+        where = ref("ingress", ingress)
         namespace = meta.namespace(ingress)
         for backend in _backends(ingress):
             if why := _backend_fault(facts, namespace, backend):
-                yield Seen(where, "one of its backends gets no requests", why, f"kubectl describe {where}")
+                yield Seen(str(where), "one of its backends gets no requests", why, where.describe())
         for name in filter(None, (each.get("secretName") for each in ingress["spec"].get("tls") or ())):
             if why := absence(facts, "Secret", namespace, name):
-                yield Seen(where, "it cannot be served with its own certificate", why, f"kubectl describe {where}")
+                yield Seen(str(where), "it cannot be served with its own certificate", why, where.describe())
 
 
 def _is_built_in(obj: Object) -> bool:
@@ -109,9 +106,9 @@ def _binding_dangling(facts: Facts) -> Iterator[Seen]:
             absent = [_absent_account(facts, namespace, subject) for subject in binding.get("subjects") or ()]
             if all(absent):  # A binding may list several subjects to fit several kinds of installation.
                 faults += absent
-            where = _where(kind, binding)
+            where = ref(kind, binding)
             for why in filter(None, faults):
-                yield Seen(where, why, "a binding grants nothing through a wrong name", f"kubectl describe {where}")
+                yield Seen(str(where), why, "a binding grants nothing through a wrong name", where.describe())
 
 
 def _misspelt(groups: Sequence[str], resource: str) -> str | None:
@@ -132,7 +129,7 @@ def _rule_void(facts: Facts) -> Iterator[Seen]:
             for rule in () if _is_built_in(role) else role.get("rules") or ():
                 faults = (_misspelt(rule.get("apiGroups") or (), resource) for resource in rule.get("resources") or ())
                 if why := next(filter(None, faults), None):
-                    yield Seen(_where(kind, role), why, why, "correct the rule's resources or apiGroups")
+                    yield Seen(str(ref(kind, role)), why, why, "correct the rule's resources or apiGroups")
 
 
 def _sub_path_missing(facts: Facts) -> Iterator[Seen]:
@@ -162,7 +159,7 @@ def _pod_names_missing(facts: Facts) -> Iterator[Seen]:
         name = owner["spec"].get("serviceName")
         if name and _settled(facts, owner) and (why := absence(facts, "Service", meta.namespace(owner), name)):
             remedy = "if they need names, create a headless Service with the name that serviceName gives"
-            yield Seen(_where("statefulset", owner), f"its pods have no names in DNS, because {why}", why, remedy)
+            yield Seen(str(ref("statefulset", owner)), f"its pods have no names in DNS, because {why}", why, remedy)
 
 
 CONDITIONS = (

@@ -4,8 +4,10 @@ from collections.abc import Iterator
 
 from kubette.apimachinery import k8s, meta
 from kubette.client import resources
+from kubette.stdx import _shell
 from kubette.stdx.mappings import get_in
-from kubette.tools.doctor import reading, settings
+from kubette.tools.doctor import _commands, reading, settings
+from kubette.tools.doctor._commands import Ref, ref
 from kubette.tools.doctor.facts import Facts, Need, Outcome
 from kubette.tools.doctor.finding import ERROR, NOTE, WARNING, Condition, Match, Seen
 from kubette.tools.doctor.probes import targets
@@ -22,7 +24,11 @@ def _selecting(facts: Facts) -> Iterator[tuple[k8s.Service, list[k8s.Pod]]]:
 
 
 def _where(service: k8s.Service) -> str:
-    return f"service/{service['metadata']['name']}{reading.in_namespace(service)}"
+    return str(ref("service", service))
+
+
+def _list_pods(service: k8s.Service) -> str:
+    return _shell.command("kubectl get pods --show-labels", flags=_commands.in_namespace(meta.namespace(service)))
 
 
 def selects_nothing(facts: Facts) -> Iterator[Seen]:
@@ -38,8 +44,8 @@ def selects_nothing(facts: Facts) -> Iterator[Seen]:
                 yield Seen(_where(service), what, why, "scale it up when you need it", is_note=True)
             else:
                 why = f"it selects the pods of {name}, which has none"
-                remedy = f"kubectl describe {name}{reading.in_namespace(service)}"
-                causes = (Match("pods-refused", words=name.partition("/")[2]),)
+                remedy = name.describe()
+                causes = (Match("pods-refused", words=name.name),)
                 yield Seen(_where(service), "Endpoints: <none>", why, remedy, causes=causes)
             continue
         selector = service["spec"]["selector"]
@@ -60,18 +66,18 @@ def selects_nothing(facts: Facts) -> Iterator[Seen]:
             _where(service),
             "Endpoints: <none>",
             why,
-            f"kubectl get pods --show-labels{reading.in_namespace(service)}; kubectl describe {_where(service)}",
+            _list_pods(service),
         )
 
 
-def _workload_of(facts: Facts, service: k8s.Service) -> tuple[str, bool] | None:
+def _workload_of(facts: Facts, service: k8s.Service) -> tuple[Ref, bool] | None:
     """Return a workload whose pods the Service would select, and whether it is scaled to 0."""
     for kind in ("deployment", "statefulset", "daemonset"):
         for workload in facts.listed(f"{kind}s"):
             labels = get_in(workload, "spec", "template", "metadata", "labels")
             is_near = meta.namespace(workload) == meta.namespace(service)
             if is_near and reading.matches(labels, service["spec"]["selector"]):
-                return f"{kind}/{meta.name(workload)}", workload["spec"].get("replicas") == 0
+                return ref(kind, workload), workload["spec"].get("replicas") == 0
     return None
 
 
@@ -85,16 +91,14 @@ def no_ready_endpoints(facts: Facts) -> Iterator[Seen]:
         ):
             if all(reading.age_s(p, facts.now) > 20 for p in alive):
                 why = f"{len(alive)} pods have its labels, none of them is Ready"
-                yield Seen(
-                    _where(service), "no endpoint is ready", why, f"kubectl get pods{reading.in_namespace(service)}"
-                )
+                yield Seen(_where(service), "no endpoint is ready", why, _list_pods(service))
 
 
 def target_port(facts: Facts) -> Iterator[Seen]:
     for service, pods in _selecting(facts):
         declared = reading.declared_ports(pods)
         names = {port["name"] for port in declared if port.get("name")}
-        remedy = f"compare the targetPort with the port of the pods' server: kubectl describe {_where(service)}"
+        remedy = f"compare the targetPort with the port of the pods' server: {ref('service', service).describe()}"
         for port in service["spec"].get("ports") or []:
             target = port.get("targetPort")
             if isinstance(target, str) and not target.isdigit() and pods and target not in names:
@@ -161,8 +165,8 @@ def _load_balancer_pending(facts: Facts) -> Iterator[Seen]:
             owner = service["spec"].get("loadBalancerClass")
             why = f"no controller serves its loadBalancerClass {owner}" if owner else "nothing has given it an address"
             told = reading.event_messages(facts, service, "SyncLoadBalancerFailed", "AllocationFailed")
-            where = _where(service)
-            yield Seen(where, "EXTERNAL-IP: <pending>", told[0] if told else why, f"kubectl describe {where}")
+            where = ref("service", service)
+            yield Seen(str(where), "EXTERNAL-IP: <pending>", told[0] if told else why, where.describe())
 
 
 CONDITIONS = (

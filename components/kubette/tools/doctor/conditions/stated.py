@@ -8,6 +8,7 @@ from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import log_causes, reading
+from kubette.tools.doctor._commands import Ref, ref
 from kubette.tools.doctor.facts import Facts
 from kubette.tools.doctor.finding import NOTE, WARNING, Condition, Match, Seen
 
@@ -37,13 +38,13 @@ def _autoscaler_failing(facts: Facts) -> Iterator[Seen]:
         failure = next((each for each in conditions if each.get("status") == "False"), None)
         if failure is None or failure.get("reason") == "ScalingDisabled":
             continue
-        name = f"hpa/{meta.name(autoscaler)}{reading.in_namespace(autoscaler)}"
+        name = ref("hpa", autoscaler)
         what = f"{failure.get('reason')}: {failure.get('message')}"
         why = next((why for words, why in _OF_AUTOSCALERS if words in what), "it does not scale until that is mended")
         is_early = (
             "no metrics returned from resource" in what or "did not receive metrics" in what
         )  # New pods have none.
-        yield Seen(name, what, why, f"kubectl describe {name}", is_note=is_early)
+        yield Seen(str(name), what, why, name.describe(), is_note=is_early)
 
 
 def _unmet(status: object) -> Iterator[Object]:
@@ -62,10 +63,10 @@ def _unmet(status: object) -> Iterator[Object]:
 def _custom_unready(facts: Facts) -> Iterator[Seen]:
     for obj in facts.custom_objects:
         for condition in islice(_unmet(obj.get("status")), 1):
-            name = f"{obj.get('kind', '').lower()}/{meta.name(obj)}{reading.in_namespace(obj)}"
+            name = ref(obj.get("kind", "").lower(), obj)
             told = ": ".join(str(condition[field]) for field in ("reason", "message") if condition.get(field))
             what = f"{condition['type']}=False {log_causes.shortened(told)}".strip()
-            yield Seen(name, what, "its controller says so", f"kubectl describe {name}")
+            yield Seen(str(name), what, "its controller says so", name.describe())
 
 
 def _release_pending(facts: Facts) -> Iterator[Seen]:
@@ -101,10 +102,10 @@ def _warning_repeats(facts: Facts) -> Iterator[Seen]:
         if event.get("type") != "Warning" or reason in _JUDGED_REASONS or about.get("kind") == _JUDGED_KIND:
             continue
         if _is_repeating(event, facts.now) and not _has_gone(facts, about):
-            name = f"{about.get('kind', '').lower()}/{about.get('name')}{reading.in_namespace({'metadata': about})}"
+            name = Ref(about.get("kind", "").lower(), about.get("name", ""), about.get("namespace", ""))
             what = f"{reason}: {log_causes.shortened(event.get('message') or '')}"
-            causes = (Match(".*", (name,)),)
-            found[name, reason] = Seen(name, what, "this warning repeats", f"kubectl describe {name}", causes=causes)
+            causes = (Match(".*", (str(name),)),)
+            found[name, reason] = Seen(str(name), what, "this warning repeats", name.describe(), causes=causes)
     yield from found.values()
 
 

@@ -4,9 +4,9 @@ import posixpath
 import re
 from collections.abc import Iterator
 
-from kubette.stdx import go_yaml, ip_family
+from kubette.stdx import _shell, go_yaml, ip_family
 from kubette.stdx.mappings import get_in
-from kubette.tools.doctor import reading, remedies, settings
+from kubette.tools.doctor import _commands, reading, remedies, settings
 from kubette.tools.doctor.conditions import api_configuration, static_pod_probes
 from kubette.tools.doctor.facts import CONTROL_PLANE, MANIFESTS, Container, Facts, Machine, Manifest, Need
 from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Match, Seen
@@ -108,8 +108,8 @@ def missing(facts: Facts) -> Iterator[Seen]:
                     "was removed"
                 )
                 remedy = remedies.write_manifest(facts, machine, component)
-                search = f"move the file back; to look for it: find /etc /root /tmp -name '{component}.yaml*'"
-                yield Seen(machine.name, what, why, remedy or search)
+                search = _shell.command("find /etc /root /tmp", flags=["-name", f"{component}.yaml*"])
+                yield Seen(machine.name, what, why, remedy or f"move the file back; to look for it: {search}")
 
 
 def _broken(machine: Machine) -> Iterator[Container]:
@@ -168,7 +168,7 @@ def crash_loop(facts: Facts) -> Iterator[Seen]:
                     machine.name,
                     what,
                     why,
-                    f"crictl ps -a --name {container.name}; crictl logs ID; cat {MANIFESTS}/{container.name}.yaml",
+                    f"{_commands.containers(container.name)}; crictl logs ID",
                     causes=_OF_LOST_LEASE if "leaderelection lost" in told else (unmounted,),
                 )
 
@@ -210,7 +210,7 @@ def file_missing(facts: Facts) -> Iterator[Seen]:
         near = reading.near(path, (other for other in machine.files if other.rpartition("/")[0] == folder))
         what = f"open {path}: no such file or directory"
         why = f"{component} is started with --{flag}={path}{near}"
-        yield Seen(machine.name, what, why, f"ls {folder}; correct {machine.file_to_edit(component, path)}")
+        yield Seen(machine.name, what, why, f"correct {machine.file_to_edit(component, path)}")
 
 
 def _missing_files(facts: Facts) -> Iterator[tuple[Machine, str, str, str]]:

@@ -8,6 +8,7 @@ from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import pod_states, reading
+from kubette.tools.doctor._commands import ref
 from kubette.tools.doctor.conditions import references
 from kubette.tools.doctor.facts import Facts
 from kubette.tools.doctor.finding import ERROR, Condition, Match, Seen
@@ -19,10 +20,6 @@ _NAMED_MAX = 3
 def users(facts: Facts, claim: k8s.KubeObject | Object) -> list[k8s.Pod]:
     inside = (pod for pod in facts.all(resources.PODS) if meta.namespace(pod) == meta.namespace(claim))
     return [pod for pod in inside if meta.name(claim) in volumes.claims_of(pod)]
-
-
-def _named(claim: k8s.PersistentVolumeClaim) -> str:
-    return f"{meta.name(claim)}{reading.in_namespace(claim)}"
 
 
 def _misfits(facts: Facts, claim: k8s.PersistentVolumeClaim) -> Iterator[str]:
@@ -80,9 +77,10 @@ def claim_pending(facts: Facts) -> Iterator[Seen]:
         # A claim that waits for its pod's node is not to blame if no node would take the pod anyway.
         blocked = [pod for pod in users(facts, claim) if "volume" not in _scheduler_says(pod).lower()]
         causes = tuple(Match("pod-(unschedulable|not-noticed)", (pod_states.where(pod),)) for pod in blocked)
-        remedy = f"kubectl describe pvc {_named(claim)}; kubectl get pv,storageclass"
+        where = ref("persistentvolumeclaim", claim)
+        remedy = f"{where.describe()}; kubectl get pv,storageclass"
         what = ": ".join(["Pending", *told[:1]])
-        yield Seen(f"persistentvolumeclaim/{_named(claim)}", what, "; ".join(reasons), remedy, causes=causes)
+        yield Seen(str(where), what, "; ".join(reasons), remedy, causes=causes)
 
 
 def _scheduler_says(pod: k8s.Pod) -> str:
@@ -93,7 +91,8 @@ def _claim_lost(facts: Facts) -> Iterator[Seen]:
     for claim in facts.all(resources.PERSISTENTVOLUMECLAIMS):
         if get_in(claim, "status", "phase") == "Lost":
             why = "; ".join(_misfits(facts, claim)) or "it was bound, but its volume no longer belongs to it"
-            yield Seen(f"persistentvolumeclaim/{_named(claim)}", "Lost", why, f"kubectl describe pvc {_named(claim)}")
+            where = ref("persistentvolumeclaim", claim)
+            yield Seen(str(where), "Lost", why, where.describe())
 
 
 CONDITIONS = (

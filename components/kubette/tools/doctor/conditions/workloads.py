@@ -7,6 +7,7 @@ from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import pod_states, reading, remedies
+from kubette.tools.doctor._commands import ref
 from kubette.tools.doctor.facts import Facts
 from kubette.tools.doctor.finding import ERROR, NOTE, WARNING, Condition, Seen
 
@@ -76,32 +77,31 @@ def create_refused(facts: Facts) -> Iterator[Seen]:
     for kind in ("replicaset", "replicationcontroller", "statefulset", "daemonset", "job"):
         for owner in facts.listed(f"{kind}s"):
             if message := _refusal(facts, kind, owner):
-                namespace = reading.in_namespace(owner)
-                name = f"{kind}/{meta.name(owner)}{namespace}"
-                why, remedy = next((why, remedy) for words, why, remedy in _REFUSALS if words in message)
-                yield Seen(name, f"FailedCreate: {message}", why, remedy.format(name=name, namespace=namespace))
+                name = ref(kind, owner)
+                why = next(why for words, why, _ in _REFUSALS if words in message)
+                yield Seen(str(name), f"FailedCreate: {message}", why, name.describe())
 
 
 def progress(facts: Facts) -> Iterator[Seen]:
     for deployment in facts.all(resources.DEPLOYMENTS):
         condition = reading.condition(deployment, "Progressing")
         if condition.get("reason") == "ProgressDeadlineExceeded":
-            name = f"deployment/{deployment['metadata']['name']}{reading.in_namespace(deployment)}"
+            name = ref("deployment", deployment)
             why = "the new pods did not become available in time (progressDeadlineSeconds)"
             revision = _serving_revision(facts, deployment)
             remedy = None
             if revision and not deployment["spec"].get("paused"):
                 remedy = remedies.undo_rollout(facts, meta.namespace(deployment), meta.name(deployment), revision)
-            yield Seen(name, str(condition.get("message")), why, remedy or f"kubectl describe {name}")
+            yield Seen(str(name), str(condition.get("message")), why, remedy or name.describe())
 
 
 def _paused(facts: Facts) -> Iterator[Seen]:
     for deployment in facts.all(resources.DEPLOYMENTS):
         spec = deployment["spec"]
         if spec.get("paused") and (get_in(deployment, "status", "updatedReplicas") or 0) < spec.get("replicas", 1):
-            name = f"deployment/{meta.name(deployment)}{reading.in_namespace(deployment)}"
+            name = ref("deployment", deployment)
             why = "its rollout is paused"
-            yield Seen(name, f"its pods do not follow its template, because {why}", why, "resume the rollout")
+            yield Seen(str(name), f"its pods do not follow its template, because {why}", why, "resume the rollout")
 
 
 def _serving_revision(facts: Facts, deployment: k8s.Deployment) -> int | None:
@@ -150,9 +150,9 @@ def _daemons_nowhere(facts: Facts) -> Iterator[Seen]:
     for daemons in facts.all(resources.DAEMONSETS):
         status = daemons.get("status") or {}
         if status.get("observedGeneration") and not status.get("desiredNumberScheduled"):
-            name = f"daemonset/{meta.name(daemons)}{reading.in_namespace(daemons)}"
+            name = ref("daemonset", daemons)
             why = "every node lacks a label that it selects, or has a taint that it does not tolerate"
-            yield Seen(name, f"it wants no pods, because {why}", why, f"kubectl describe {name}")
+            yield Seen(str(name), f"it wants no pods, because {why}", why, name.describe())
 
 
 def quota_full(facts: Facts) -> Iterator[Seen]:
@@ -164,11 +164,9 @@ def quota_full(facts: Facts) -> Iterator[Seen]:
             key for key, limit in hard.items() if str(limit) not in ("0", "0m") and str(used.get(key)) == str(limit)
         ]
         if full:
-            name = f"resourcequota/{quota['metadata']['name']}{reading.in_namespace(quota)}"
+            name = ref("resourcequota", quota)
             what = ", ".join(f"{key}: used {used[key]} of {hard[key]}" for key in full)
-            yield Seen(
-                name, what, "the next object of this kind is refused: exceeded quota", f"kubectl describe {name}"
-            )
+            yield Seen(str(name), what, "the next object of this kind is refused: exceeded quota", name.describe())
 
 
 def default_account(facts: Facts) -> Iterator[Seen]:

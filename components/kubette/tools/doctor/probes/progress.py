@@ -10,6 +10,7 @@ from kubette.client.resources import Resource
 from kubette.stdx import go_booleans
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import reading, settings
+from kubette.tools.doctor._commands import ref
 from kubette.tools.doctor.facts import Facts, Machine
 
 LEADERS = ("kube-controller-manager", "kube-scheduler")
@@ -81,18 +82,13 @@ def _settled(facts: Facts, resource: Resource) -> Iterator[Object]:
             yield obj
 
 
-def _named(resource: Resource, obj: Object) -> str:
-    return f"{resource.kind.lower()}/{meta.name(obj)}{reading.in_namespace(obj)}"
-
-
 def _unobserved(facts: Facts) -> Iterator[Lag]:
     for controller, resource in _OBSERVING.items():
         for obj in _settled(facts, resource):
             observed = get_in(obj, "status", "observedGeneration") or 0
             if observed < meta.generation(obj):
-                what = (
-                    f"{_named(resource, obj)} has generation {meta.generation(obj)}, but observedGeneration {observed}"
-                )
+                name = ref(resource.kind.lower(), obj)
+                what = f"{name} has generation {meta.generation(obj)}, but observedGeneration {observed}"
                 yield Lag(controller, what, (resource,))
 
 
@@ -100,10 +96,10 @@ def _without_status(facts: Facts) -> Iterator[Lag]:
     for job in _settled(facts, resources.JOBS):
         is_ours = job["spec"].get("managedBy", "kubernetes.io/job-controller") == "kubernetes.io/job-controller"
         if is_ours and not job["spec"].get("suspend") and not job.get("status"):
-            yield Lag("job", f"{_named(resources.JOBS, job)} has not started", (resources.JOBS,))
+            yield Lag("job", f"{ref('job', job)} has not started", (resources.JOBS,))
     for quota in _settled(facts, resources.RESOURCEQUOTAS):
         if get_in(quota, "spec", "hard") and not get_in(quota, "status", "hard"):
-            what = f"{_named(resources.RESOURCEQUOTAS, quota)} has no status"
+            what = f"{ref('resourcequota', quota)} has no status"
             yield Lag("resourcequota", what, (resources.RESOURCEQUOTAS,))
     for request in _settled(facts, resources.CERTIFICATESIGNINGREQUESTS):
         is_due = meta.is_condition_true(request, "Approved") and not meta.is_condition_true(request, "Failed")
@@ -120,7 +116,7 @@ def _without_endpoints(facts: Facts) -> Iterator[Lag]:
     for service in _settled(facts, resources.SERVICES) if facts.knows("endpointslices") else ():
         if not service["spec"].get("selector") or service["spec"].get("type") == "ExternalName":
             continue
-        name = _named(resources.SERVICES, service)
+        name = ref("service", service)
         if meta.key(service) not in slices:
             yield Lag("endpointslice", f"{name} has no EndpointSlice", sources)
         for endpoint in reading.ready_endpoints(slices.get(meta.key(service), ())) if facts.knows("pods") else ():

@@ -148,7 +148,7 @@ STORIES: list[tuple[str, Break, str]] = [
             "certificatesigningrequests",
             obj("jane", spec={"username": "admin", "signerName": "kubernetes.io/kube-apiserver-client"}),
         ),
-        "kubectl describe csr jane",
+        "kubectl describe csr/jane",
     ),
     ("bootstrap-token-expired", listed("secrets", token(60)), 'token ID "abcdef"'),
     (

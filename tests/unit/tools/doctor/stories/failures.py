@@ -30,7 +30,7 @@ STORIES: list[tuple[str, Break, str]] = [
     (
         "webhook-failing",
         both(BACKED, listed("mutatingwebhookconfigurations", webhook("web")), probed(Need.WRITE, "x", BAD_WEBHOOK)),
-        "kubectl describe mutatingwebhookconfigurations policy",
+        "kubectl describe mutatingwebhookconfigurations/policy",
     ),
     ("controller-behind", probed(Need.CONTROLLERS, "job", "job/a has not started"), "the job controller"),
     ("logs-unavailable", probed(Need.LOGS, "node/node01", "a new error", "node01"), "a new error"),

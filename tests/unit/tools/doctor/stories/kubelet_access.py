@@ -39,7 +39,7 @@ STORIES = [
     ("kubelet-bootstrap-stuck", bootstrapping('"Certificate signing request was sent" csr="csr-a"'), "is Pending"),
     ("machine-clock-wrong", probed(Need.CLIENT, "a", TOO_EARLY, "node01"), "120 minutes behind"),
     ("node-address-wrong", both(OTHER_ADDRESS, no_logs("i/o timeout")), "--node-ip=192.168.56.12"),
-    ("logs-unavailable", no_logs("Forbidden (user=api, verb=get)"), 'kubelet-api-admin to the user "api"'),
+    ("logs-unavailable", no_logs("Forbidden (user=api, verb=get)"), 'the user "api", who may not'),
     ("logs-unavailable", no_logs("dial tcp: lookup node01 on 10.0.0.1:53: no such host"), "add node01 to /etc/hosts"),
     ("logs-unavailable", both(VERIFYING, no_logs("x509: no IP SANs")), "set serverTLSBootstrap"),
     (

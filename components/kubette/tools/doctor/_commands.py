@@ -1,0 +1,44 @@
+"""Pure: names the objects of findings, and builds the commands with which a user looks at them."""
+
+from dataclasses import dataclass
+
+from kubette.apimachinery import k8s, meta
+from kubette.apimachinery.objects import Object
+from kubette.stdx import _shell
+
+
+@dataclass(frozen=True, slots=True)
+class Ref:
+    """An object of the API. Its text is for reading only, because it is not quoted."""
+
+    kind: str
+    name: str
+    namespace: str = ""
+
+    def __str__(self) -> str:
+        return " ".join([f"{self.kind}/{self.name}", *in_namespace(self.namespace)])
+
+    def describe(self) -> str:
+        return _shell.command("kubectl describe", f"{self.kind}/{self.name}", flags=in_namespace(self.namespace))
+
+
+def ref(kind: str, obj: k8s.KubeObject | Object) -> Ref:
+    return Ref(kind, meta.name(obj), meta.namespace(obj))
+
+
+def in_namespace(namespace: str) -> list[str]:
+    """Return kubectl's flag for a namespace, or nothing for `default`."""
+    return [] if namespace in ("", "default") else ["-n", namespace]
+
+
+def journal(unit: str) -> str:
+    return _shell.command("journalctl", flags=["-u", unit, "-n", "20"])
+
+
+def containers(component: str) -> str:
+    return _shell.command("crictl ps -a", flags=["--name", component])
+
+
+def certificate(path: str) -> str:
+    flags = ["-subject", "-issuer", "-dates", "-ext", "subjectAltName,extendedKeyUsage", "-in", path]
+    return _shell.command("openssl x509 -noout", flags=flags)
