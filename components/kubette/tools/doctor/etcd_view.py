@@ -4,13 +4,14 @@ from collections.abc import Mapping
 from urllib.parse import urlsplit
 
 from kubette.apimachinery.objects import Object
-from kubette.tools.doctor import settings
+from kubette.tools.doctor import _links, settings
+from kubette.tools.doctor._failures import Failure
+from kubette.tools.doctor._links import Address, Component, Link, link
 from kubette.tools.doctor.facts import Etcd, Facts, Machine
-from kubette.tools.doctor.finding import Match
 
-FORBIDDEN = Match(
-    "(list|write)-failed|client-refused|logs-unavailable|administrator-forbidden|kubectl-misconfigured",
-    words="orbidden",
+_OF_REQUESTS = ("list-failed", "write-failed", "client-refused")
+FORBIDDEN = link(
+    *_OF_REQUESTS, "logs-unavailable", "administrator-forbidden", "kubectl-misconfigured", about=Failure.FORBIDDEN
 )
 _LOOPBACKS = ("127.0.0.1", "::1", "localhost")
 
@@ -75,31 +76,31 @@ def member_on(facts: Facts, machine: Machine) -> Object | None:
     return next((each for each in etcd.members if machine_of(facts, each) is machine), None) if etcd else None
 
 
-def effects_on_api(machine: Machine) -> tuple[Match, ...]:
+def effects_on_api(machine: Machine) -> tuple[Link, ...]:
     """Return what follows when a machine's member serves nobody, and its API server has no other."""
     servers = machine.flags("kube-apiserver").get("etcd-servers", "").split(",")
     if not all(is_loopback(url) or host(url) == machine.address for url in servers):
         return ()
     here = (machine.name,)
     effects = [
-        Match("apiserver-unreachable"),
-        *(Match("static-pod-crash-loop|unit-not-running", here, words) for words in ("kube-apiserver", "leaderelect")),
+        link("apiserver-unreachable"),
+        link(*_links.EXITS, at=here, about=Component("kube-apiserver")),
+        link(*_links.EXITS, at=here, about=Failure.LOST_LEASE),
         # A load balancer sends some requests there, until its health checks fail.
-        *(Match("(list|write)-failed|client-refused", words=words) for words in (": EOF", "no response", "etcdserver")),
-        Match("client-refused", words=f"//{settings.api_address(machine)}:"),
+        *(link(*_OF_REQUESTS, about=failure) for failure in (Failure.CLOSED, Failure.TIMEOUT, Failure.OF_ETCD)),
+        link("client-refused", about=Address(settings.api_address(machine))),
     ]
     if host(settings.server(machine, settings.KUBELET_KUBECONFIG)) in (settings.api_address(machine), *_LOOPBACKS):
-        effects.append(Match("node-not-ready|logs-unavailable", (machine.name, f"node/{machine.node_name}")))
+        effects.append(link("node-not-ready", "logs-unavailable", at=_links.places(machine)))
     return tuple(effects)
 
 
-def effects_of_absence(facts: Facts, machine: Machine) -> tuple[Match, ...]:
+def effects_of_absence(facts: Facts, machine: Machine) -> tuple[Link, ...]:
     """Return the findings that say only that a machine's member does not work."""
     member = member_on(facts, machine) or {}
     return (
-        Match("etcd-(unavailable|member-unreachable)", (machine.name, member.get("name", ""))),
-        *(Match("etcd-member-unstarted", words=url) for url in member.get("peerURLs", ())),
-        Match("static-pod-crash-loop", (machine.name,), "\netcd: "),
-        Match("unit-not-running", (machine.name,), "etcd.service"),
+        link("etcd-unavailable", "etcd-member-unreachable", at=(machine.name, member.get("name", ""))),
+        *(link("etcd-member-unstarted", about=Address(url)) for url in member.get("peerURLs", ())),
+        link(*_links.EXITS, at=(machine.name,), about=Component("etcd")),
         *effects_on_api(machine),
     )

@@ -48,4 +48,4 @@ def weighed(seen: Seen, proof: str | None) -> Seen:
     if proof:
         return replace(seen, why=f"{seen.why}; the cluster shows: {proof[:_QUOTE_MAX]}")
     what = f"{seen.what.partition(': ')[0]}: {seen.why}; but nothing was seen to fail because of it"
-    return Seen(seen.where, what, seen.why, "leave it as it is until something fails", is_note=True)
+    return replace(seen, what=what, remedy="leave it as it is until something fails", is_note=True)

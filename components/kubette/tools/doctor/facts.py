@@ -15,6 +15,7 @@ from kubette.apimachinery.objects import Kind, Object
 from kubette.client.resources import Resource
 from kubette.machines.statuses import GatewayStatus
 from kubette.stdx.mappings import get_in
+from kubette.tools.doctor import _failures
 from kubette.tools.log_check.incidents import Incident
 
 CONTROL_PLANE = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
@@ -22,7 +23,7 @@ BALANCERS = ("haproxy", "keepalived", "nginx")  # the units of a user's own load
 
 UNLISTED = "/"  # The entries of a directory that the host may not read. No entry can have this name.
 MANIFESTS = "/etc/kubernetes/manifests"
-NO_RESPONSE = "the request got no response in time"
+NO_RESPONSE = _failures.NO_RESPONSE
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,6 +72,11 @@ class Manifest:
     @property
     def name(self) -> str:
         return str(get_in(self.document or {}, "metadata", "name") or "")
+
+    @property
+    def component(self) -> str:
+        """Return the component that the file's name stands for. Unlike `name`, this needs no valid content."""
+        return self.path.rpartition("/")[2].removesuffix(".yaml")
 
     @property
     def container(self) -> k8s.Container:
@@ -151,6 +157,10 @@ class Probe:
     outcome: Outcome
     detail: str = ""
     machine: str = ""
+
+    @property
+    def failure(self) -> _failures.Failure:
+        return _failures.classify(self.detail)
 
 
 @dataclass(frozen=True, slots=True)

@@ -6,6 +6,7 @@ from dataclasses import asdict, dataclass
 from typing import Any
 
 from kubette.stdx._printable import one_line
+from kubette.tools.doctor._links import Link, Topic
 from kubette.tools.doctor.facts import Facts
 
 ERROR = "error"
@@ -36,7 +37,10 @@ class Remedy:
 
 @dataclass(frozen=True, slots=True)
 class Match:
-    """Selects findings: by a pattern for their whole id, by one of their places, and by words that they contain."""
+    """Selects findings: by a pattern for their whole id, by one of their places, and by words that they contain.
+
+    A `Link` does that without patterns, and rules should prefer it.
+    """
 
     ids: str
     places: tuple[str, ...] = ()
@@ -60,8 +64,9 @@ class Seen:
     why: str
     remedy: Remedy | str  # Text may name only commands that change nothing.
     is_note: bool = False  # This case is no fault, whatever its condition's severity.
-    causes: tuple[Match, ...] = ()
-    effects: tuple[Match, ...] = ()
+    causes: tuple[Link | Match, ...] = ()
+    effects: tuple[Link | Match, ...] = ()
+    about: tuple[Topic, ...] = ()  # what the links of other cases can select it by
 
 
 @dataclass(frozen=True, slots=True)
@@ -101,12 +106,18 @@ def examine(facts: Facts, conditions: Iterable[Condition]) -> list[Finding]:
             continue
         for seen in own_cases:
             cases[_finding(condition.id, NOTE if seen.is_note else condition.severity, seen)] = seen
-    effects = {(finding.id, match) for finding, seen in cases.items() for match in seen.effects}
+    effects = {(finding.id, link) for finding, seen in cases.items() for link in seen.effects}
     all_faults = faults(cases)
+
+    def selects(link: Link | Match, other: Finding) -> bool:
+        if isinstance(link, Match):
+            return link.selects(other)
+        return link.selects(other.id, cases[other].where, cases[other].about)
+
     found = []
     for finding, seen in cases.items():
-        is_effect = any(source != finding.id and match.selects(finding) for source, match in effects)
-        has_cause = any(match.selects(other) for match in seen.causes for other in all_faults if other != finding)
+        is_effect = any(source != finding.id and selects(link, finding) for source, link in effects)
+        has_cause = any(selects(link, other) for link in seen.causes for other in all_faults if other != finding)
         if not is_effect and not has_cause:
             found.append(finding)
     return sorted(found, key=lambda finding: (ERROR, WARNING, NOTE).index(finding.severity))

@@ -1,17 +1,20 @@
 """Each condition named in a cluster that is broken so, and none in one that is whole."""
 
+import ast
 import functools
 import importlib
 import pkgutil
 import re
 import subprocess
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import fields, is_dataclass, replace
+from pathlib import Path
 from typing import Any
 
 import pytest
 
-from kubette.tools.doctor import conditions, finding, report
+from kubette.tools.doctor import _links, conditions, finding, report
+from kubette.tools.doctor.conditions import failures
 from kubette.tools.doctor.facts import (
     Etcd,
     Facts,
@@ -144,6 +147,37 @@ def test_the_names_in_every_story_stay_text(kind: str) -> None:
     script = "\n".join(lines) + "\n"
     done = subprocess.run(["bash", "-c", HARMLESS_SHELL], input=script, capture_output=True, text=True, check=False)
     assert lines & set(done.stderr.splitlines()) == set()
+
+
+def reworded(condition: finding.Condition) -> finding.Condition:
+    def find(facts: Facts) -> Iterator[finding.Seen]:
+        for seen in condition.find(facts):
+            yield replace(seen, what=seen.what.encode().hex(), why=seen.why.encode().hex())
+
+    return replace(condition, find=find)
+
+
+@pytest.mark.more
+def test_rewording_the_messages_changes_no_diagnosis() -> None:
+    table = list(map(reworded, conditions.TABLE))
+    # Failed probes give the links of each story something to hide.
+    failed = [probed(need, KUBELET_CONF, error, "node01") for need in Need for error in (BAD_WEBHOOK, "i/o timeout")]
+    for condition, broken, _ in STORIES:
+        facts = replace(both(broken, *failed)(healthy.facts()), threads_per_cpu=0)
+        diagnosis = [(one.id, one.severity, one.where) for one in found(facts)]
+        assert [(one.id, one.severity, one.where) for one in finding.examine(facts, table)] == diagnosis, condition
+
+
+@pytest.mark.more
+def test_every_link_names_conditions_that_exist() -> None:
+    named = set()
+    for path in Path(finding.__file__).parent.rglob("*.py"):
+        for node in ast.walk(ast.parse(path.read_text())):
+            match node:
+                case ast.Call(ast.Name("link"), words) | ast.keyword("sparing", ast.Tuple(words)):
+                    named.update(word.value for word in words if isinstance(word, ast.Constant))
+    shared = (_links.ETCD_OUTAGES, _links.RUNTIME_OUTAGES, _links.EXITS, failures._OF_CERTIFICATES, failures._OF_NODE)
+    assert named.union(*shared, failures._OF_KUBECONFIGS) <= {condition.id for condition in conditions.TABLE}
 
 
 def test_every_condition_has_a_story_and_a_name_of_its_own() -> None:

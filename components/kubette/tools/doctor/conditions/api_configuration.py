@@ -6,6 +6,8 @@ from dataclasses import dataclass
 
 from kubette.stdx import go_yaml
 from kubette.tools.doctor import reading
+from kubette.tools.doctor._failures import Failure, classify
+from kubette.tools.doctor._links import Component
 from kubette.tools.doctor.facts import Facts, Machine, Need, Outcome
 from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Seen
 
@@ -22,7 +24,6 @@ _WORDS_BY_FLAG = {
     "authentication-token-webhook-config-file": "authentication webhook",
     "authorization-webhook-config-file": "webhook authorizer",
 }
-_UNDECRYPTABLE = re.compile(r"unable to transform|no matching (prefix|key)|identity transformer tried|decrypt")
 _OIDC_FAILURE = "oidc authenticator: initializing plugin"
 
 
@@ -53,7 +54,8 @@ def invalid(facts: Facts) -> Iterator[Seen]:
     for refusal in refusals(facts):
         path = refusal.machine.flags(_SERVER)[refusal.flag]
         why = f"{_SERVER} exits at each start, because it refuses the file of --{refusal.flag}"
-        yield Seen(refusal.machine.name, refusal.error, why, f"correct {path}; the next start reads it again")
+        remedy = f"correct {path}; the next start reads it again"
+        yield Seen(refusal.machine.name, refusal.error, why, remedy, about=(Component(_SERVER),))
 
 
 def audit_without_effect(facts: Facts) -> Iterator[Seen]:
@@ -83,10 +85,12 @@ def _is_lost_with_container(machine: Machine, path: str) -> bool:
 def undecryptable(facts: Facts) -> Iterator[Seen]:
     details = [probe.detail for probe in facts.tried(Need.LIST, Outcome.FAILED)]
     errors = [error for error in (facts.api_error, *details) if error]
+    if not errors:
+        return  # An old line of the log proves nothing once everything can be listed again.
     for machine in facts.control_planes:
-        told = next((line for line in (*errors, *reversed(machine.log(_SERVER))) if _UNDECRYPTABLE.search(line)), "")
-        # An old line of the log proves nothing once everything can be listed again.
-        if not told or not errors:
+        lines = (*errors, *reversed(machine.log(_SERVER)))
+        told = next((line for line in lines if classify(line) is Failure.UNDECRYPTABLE), "")
+        if not told:
             continue
         path = machine.flags(_SERVER).get("encryption-provider-config")
         if path:

@@ -10,10 +10,21 @@ from datetime import UTC, datetime
 
 from kubette.client import resources
 from kubette.stdx import ip_family
-from kubette.tools.doctor import _commands, evidence, reading, remedies, settings
+from kubette.tools.doctor import (
+    _commands,
+    _failures,
+    _links,
+    etcd_view,
+    evidence,
+    reading,
+    remedies,
+    settings,
+)
+from kubette.tools.doctor._failures import Failure
+from kubette.tools.doctor._links import Address, FilePath, link
 from kubette.tools.doctor.conditions import signing_requests
 from kubette.tools.doctor.facts import Certificate, Facts, Machine, Need, Outcome
-from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Match, Remedy, Seen
+from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Remedy, Seen
 from kubette.tools.doctor.probes import targets
 
 SOON_S = 30 * 86400.0  # kubeadm's certificates live a year; a month is time enough to notice
@@ -136,8 +147,8 @@ def _proof(facts: Facts, machine: Machine, path: str, pattern: str = evidence.UN
         return None
     if path == _KUBELET_SERVING and "x509" in pattern:
         # Only an API server that verifies kubelets can object to this one.
-        errors = (each.detail for each in facts.tried(Need.LOGS, Outcome.FAILED, machine.name))
-        return next((error for error in errors if "x509" in error), None)
+        failed = facts.tried(Need.LOGS, Outcome.FAILED, machine.name)
+        return next((each.detail for each in failed if each.failure in _failures.OF_CERTIFICATE), None)
     return evidence.failure(facts, machine, pattern)
 
 
@@ -152,8 +163,10 @@ def _merged(cases: Iterator[Seen]) -> Iterator[Seen]:
     for seen in cases:
         groups.setdefault(seen.remedy if isinstance(seen.remedy, Remedy) else seen, []).append(seen)
     for first, *others in groups.values():
-        paths = ", ".join(each.what.split()[0].rstrip(":") for each in others)
-        yield replace(first, why=f"{first.why}; the same goes for {paths}") if others else first
+        about = sum((each.about for each in others), first.about)
+        files = [topic.path for topic in dict.fromkeys(about) if isinstance(topic, FilePath)]
+        more = f"; the same goes for {', '.join(files[1:])}" if files[1:] else ""
+        yield replace(first, why=first.why + more, about=about)
 
 
 def _each_expired(facts: Facts) -> Iterator[Seen]:
@@ -169,7 +182,8 @@ def _each_expired(facts: Facts) -> Iterator[Seen]:
                 continue
             what = f"x509: certificate has expired or is not yet valid: current time {_date(facts.now)} is {limit}"
             remedy = _renewal(facts, machine, certificate.path) or _by_hand(certificate)
-            seen = Seen(machine.name, f"{certificate.path}: {what}", why, remedy)
+            about = _links.of_file(machine, certificate.path)
+            seen = Seen(machine.name, f"{certificate.path}: {what}", why, remedy, about=about)
             # The remedy for a kubelet replaces its files, and by default nobody verifies its serving certificate.
             if _is_the_kubelets(certificate.path):
                 seen = evidence.weighed(
@@ -191,7 +205,8 @@ def _each_expiring(facts: Facts) -> Iterator[Seen]:
                 why = f"it expires in {int(left // 86400)} days, and is then rejected"
                 if not _is_the_kubelets(certificate.path):
                     renewal = remedies.renew_certificates(facts, machine, certificate.path)
-                    yield Seen(machine.name, what, why, renewal or _by_hand(certificate))
+                    about = (FilePath(certificate.path),)  # It still works, so it explains no component's failure.
+                    yield Seen(machine.name, what, why, renewal or _by_hand(certificate), about=about)
                 elif certificate.path != _KUBELET_SERVING:
                     remedy = "the kubelet should renew it by itself: kubectl get csr; journalctl -u kubelet -n 20"
                     yield Seen(machine.name, what, why, remedy)
@@ -201,11 +216,11 @@ def not_restarted(facts: Facts) -> Iterator[Seen]:
     """Report components that are refused although their files are good. They have read them before a renewal."""
     for machine in facts.powered:
         names = [name for name in ("kube-controller-manager", "kube-scheduler") if _is_stale(facts, machine, name)]
-        effects = [Match("leader-lost|controller-behind", (name,)) for name in names]
-        is_refused = any("provide credentials" in each.detail for each in facts.tried(Need.LOGS, Outcome.FAILED))
+        effects = [link("leader-lost", "controller-behind", at=(name,)) for name in names]
+        is_refused = any(each.failure is Failure.UNAUTHORIZED for each in facts.tried(Need.LOGS, Outcome.FAILED))
         if names and is_refused:  # The API server's certificate for kubelets was renewed at the same time.
             names.append("kube-apiserver")
-            effects.append(Match("logs-unavailable", words="provide credentials"))
+            effects.append(link("logs-unavailable", about=Failure.UNAUTHORIZED))
         if names:
             why = "the certificates on disk are valid, but a process keeps the one that it has read before a renewal"
             remedy = remedies.restart_components(machine, names) or "restart them"
@@ -235,7 +250,13 @@ def wrong_signer(facts: Facts) -> Iterator[Seen]:
                 )
                 remedy = f"find out which of the two was replaced: {_inspection(path)}; {_inspection(authority)}"
                 signing = remedies.sign_worker_kubelet(facts, machine) if path == _KUBELET_CLIENT else None
-                seen = Seen(machine.name, what, f"{by}, not by {authority}", signing or remedy)
+                seen = Seen(
+                    machine.name,
+                    what,
+                    f"{by}, not by {authority}",
+                    signing or remedy,
+                    about=_links.of_file(machine, path),
+                )
                 yield evidence.weighed(seen, _proof(facts, machine, path))
 
 
@@ -266,6 +287,7 @@ def trust(facts: Facts) -> Iterator[Seen]:
                     what,
                     f"{why} ({judge} --{judge_flag}={authority})",
                     f"correct {machine.file_to_edit(component, path)}",
+                    about=_links.of_file(machine, path),
                 )
 
 
@@ -286,7 +308,7 @@ def key_mismatch(facts: Facts) -> Iterator[Seen]:
                 remedy = f"put back the one that was replaced, or sign a new pair; {_inspection(certificate)}"
                 if own := next((path for path, each in machine.keys.items() if each == known[certificate].key), None):
                     remedy = f"the certificate's key is {own}: name that file in place of {key}"
-                seen = Seen(machine.name, what, why, remedy)
+                seen = Seen(machine.name, what, why, remedy, about=_links.of_file(machine, certificate))
                 yield evidence.weighed(
                     seen, _proof(facts, machine, certificate, r"(?i)private key|key.values.mismatch")
                 )
@@ -328,10 +350,11 @@ def serving_names(facts: Facts) -> Iterator[Seen]:
             why = f"{path} lacks {', '.join(missing)} among its SANs, so clients that connect there refuse the server"
             remedy = remedies.add_serving_names(facts, machine, certificate, missing)
             by_hand = f"sign a new one that also keeps all its present names: {', '.join(certificate.names)}"
-            effects = [Match("kubeconfig-server-wrong", words=f"names https://{name}") for name in missing]
-            effects.append(Match("list-failed", words="x509: certificate is"))
+            effects = [link("kubeconfig-server-wrong", about=Address(name)) for name in missing]
+            effects.append(link("list-failed", about=Failure.WRONG_NAME))
             if settings.field(facts.find(resources.SERVICES, "default/kubernetes"), "spec", "clusterIP") in missing:
-                effects += [Match("dns-down", words="available"), Match("pod-not-ready|lookup-failed", words="coredns")]
+                effects.append(link("dns-down", about=_links.DNS))
+                effects.append(link("pod-not-ready", at=_links.addon_places(facts, _links.DNS)))
             yield Seen(machine.name, refused[missing[0]], why, remedy or by_hand, effects=tuple(effects))
 
 
@@ -387,10 +410,10 @@ def kubeconfig_server(facts: Facts) -> Iterator[Seen]:
             why = f"the other clients use https://{facts.endpoint}, and this file names {server}"
             remedy = remedies.set_server(facts, machine, path) or f"find out what should respond at {server}"
             # While no API server runs, the right address fails too.
-            proof = (
-                _refusal(facts, machine, path, r'^Get "(?!.*x509)|no response') if facts.objects is not None else None
-            )
-            yield evidence.weighed(Seen(machine.name, f"{path}: server: {server}", why, remedy), proof)
+            probe = evidence.of_kubeconfig(facts, machine, path) if facts.objects is not None else None
+            proof = probe.detail if probe and probe.failure in (*_failures.OF_CONNECTION, Failure.NOT_TLS) else None
+            about = (*_links.of_file(machine, path), Address(etcd_view.host(server)))
+            yield evidence.weighed(Seen(machine.name, f"{path}: server: {server}", why, remedy, about=about), proof)
 
 
 def _embedded(facts: Facts, machine: Machine, part: str) -> Iterator[tuple[str, Certificate]]:
@@ -418,7 +441,8 @@ def kubeconfig_authority(facts: Facts) -> Iterator[Seen]:
                 what = f"{path}: x509: certificate signed by unknown authority"
                 why = "its certificate-authority-data is not this cluster's CA: its user does not trust the API server"
                 remedy = _with_current_authority(facts, machine, path) or _inspection(certificate.path)
-                yield evidence.weighed(Seen(machine.name, what, why, remedy), _refusal(facts, machine, path, "x509"))
+                seen = Seen(machine.name, what, why, remedy, about=_links.of_file(machine, path))
+                yield evidence.weighed(seen, _refusal(facts, machine, path, "x509"))
 
 
 def _with_current_authority(facts: Facts, machine: Machine, path: str) -> Remedy | None:
@@ -443,7 +467,7 @@ def kubeconfig_client(facts: Facts) -> Iterator[Seen]:
                 what = f"{path}: You must be logged in to the server (Unauthorized)"
                 why = f"its client certificate {certificate.subject} was not signed by this cluster's CA"
                 remedy = remedies.renew_kubeconfig(facts, machine, path) or _inspection(certificate.path)
-                seen = Seen(machine.name, what, why, remedy)
+                seen = Seen(machine.name, what, why, remedy, about=_links.of_file(machine, path))
                 yield evidence.weighed(seen, _refusal(facts, machine, path, evidence.UNTRUSTED))
 
 

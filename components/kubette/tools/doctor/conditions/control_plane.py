@@ -7,11 +7,13 @@ from kubette.apimachinery import k8s, meta
 from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.stdx.mappings import get_in
-from kubette.tools.doctor import _commands, reading, remedies
+from kubette.tools.doctor import _commands, _links, reading, remedies
 from kubette.tools.doctor._commands import ref
+from kubette.tools.doctor._failures import Failure
+from kubette.tools.doctor._links import Link, Webhook, link
 from kubette.tools.doctor.conditions import load_balancer
 from kubette.tools.doctor.facts import Facts, Need, Outcome
-from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Match, Seen
+from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Seen
 from kubette.tools.doctor.probes import progress, writes
 
 LEADERS = progress.LEADERS
@@ -44,8 +46,11 @@ def apiserver_down(facts: Facts) -> Iterator[Seen]:
             else "journalctl -u kube-apiserver -n 20"
         )
         # Without its RBAC rules, a running API server refuses even the request for its version.
-        causes = (Match("etcd-(emptied|data-dir-not-mounted|split)"),) if "forbidden" in facts.api_error else ()
-        yield Seen("kube-apiserver", facts.api_error, why, remedy, causes=causes)
+        about = _links.of_error(facts.api_error)
+        causes = (
+            (link("etcd-emptied", "etcd-data-dir-not-mounted", "etcd-split"),) if Failure.FORBIDDEN in about else ()
+        )
+        yield Seen("kube-apiserver", facts.api_error, why, remedy, causes=causes, about=about)
 
 
 def administrator_forbidden(facts: Facts) -> Iterator[Seen]:
@@ -59,6 +64,7 @@ def administrator_forbidden(facts: Facts) -> Iterator[Seen]:
             facts.api_error,
             why,
             remedies.bind_administrators(facts) or "as a member of system:masters: kubectl get clusterrolebindings",
+            about=(Failure.FORBIDDEN,),
         )
 
 
@@ -89,7 +95,7 @@ def leader_lost(facts: Facts) -> Iterator[Seen]:
         recent = [line for m in facts.powered for line in m.log(name) if reading.is_recent(line, facts.now)]
         if told := reading.last_error(recent):
             why += f"; it says: {told}"
-        yield Seen(name, what, why, look)
+        yield Seen(name, what, why, look, about=_links.of_error(told))
 
 
 def _version(text: str) -> releases.Release | None:
@@ -173,7 +179,7 @@ def apiservice_unavailable(facts: Facts) -> Iterator[Seen]:
         why = "an aggregated API cannot be reached, so kubectl prints warnings and namespaces cannot be deleted"
         is_booting = any(machine.uptime_s < AGGREGATION_S for machine in facts.control_planes)
         if is_booting and condition.get("reason") == "FailedDiscoveryCheck":
-            effects = (Match("list-failed", words=name.partition(".")[2]),)
+            effects = (link("list-failed", about=ref("apiservice", service)),)
             yield Seen(where, f"it is not available yet: {what}", why, "wait a moment", is_note=True, effects=effects)
         else:
             remedy = f"bring its Service up, unless it was uninstalled: {ref('apiservice', service).describe()}"
@@ -188,23 +194,23 @@ def webhooks(facts: Facts) -> Iterator[tuple[str, str, Object]]:
                 yield resource, meta.key(configuration), webhook
 
 
-def webhook_effects(facts: Facts, name: str) -> tuple[Match, ...]:
+def webhook_effects(facts: Facts, name: str) -> tuple[Link, ...]:
     """Return what a broken webhook causes. Components log its name when it refuses their leases and their status."""
-    words = f'failed calling webhook "{name}"'
+    webhook = Webhook(name)
 
     def is_refused(log: tuple[str, ...]) -> bool:
-        return any(words in line.replace("\\", "") for line in log)
+        return webhook in map(_links.webhook_in, log)
 
-    effects = [Match("(?!webhook-).*", words=words)]
+    effects = [link(about=webhook, sparing=("webhook-unavailable", "webhook-failing"))]
     for machine in facts.powered:
         if is_refused(machine.log("kubelet")):
-            effects.append(Match("node-not-ready|kube-proxy-missing", (f"node/{machine.node_name}",)))
+            effects.append(link("node-not-ready", "kube-proxy-missing", at=(f"node/{machine.node_name}",)))
             # Pods that cannot report their new addresses leave the Services with old endpoints.
-            effects.append(Match("lookup-failed|dns-down"))
+            effects.append(link("lookup-failed", "dns-down"))
         for leader in LEADERS:
             if is_refused(machine.log(leader)):
-                effects.append(Match("leader-lost", (leader,)))
-                effects.append(Match("static-pod-crash-loop|unit-not-running", (machine.name,), "leaderelection lost"))
+                effects.append(link("leader-lost", at=(leader,)))
+                effects.append(link(*_links.EXITS, at=(machine.name,), about=Failure.LOST_LEASE))
     return tuple(effects)
 
 
@@ -225,7 +231,8 @@ def webhook_down(facts: Facts) -> Iterator[Seen]:
         what = f'Internal error occurred: failed calling webhook "{webhook.get("name")}": {told}'
         why = "its failurePolicy is Fail, so every matching request is refused while the webhook does not respond"
         remedy = "bring its pods up; if it was uninstalled, this configuration is a leftover"
-        yield Seen(f"{resource}/{configuration}", what, why, remedy, effects=webhook_effects(facts, webhook["name"]))
+        effects = webhook_effects(facts, webhook["name"])
+        yield Seen(f"{resource}/{configuration}", what, why, remedy, effects=effects, about=(Webhook(webhook["name"]),))
 
 
 def csr_pending(facts: Facts) -> Iterator[Seen]:

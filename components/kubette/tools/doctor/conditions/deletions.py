@@ -9,9 +9,10 @@ from kubette.stdx import _shell
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import reading
 from kubette.tools.doctor._commands import ref
+from kubette.tools.doctor._links import link
 from kubette.tools.doctor.conditions import storage
 from kubette.tools.doctor.facts import Facts
-from kubette.tools.doctor.finding import WARNING, Condition, Match, Seen
+from kubette.tools.doctor.finding import WARNING, Condition, Seen
 
 STUCK_S = 15.0  # A controller removes its finalizer within a second or two, unless it waits for something.
 NAMESPACE_STUCK_S = 60.0  # Its pods have a grace period of 30 s by default.
@@ -108,8 +109,8 @@ def object_stuck(facts: Facts) -> Iterator[Seen]:
         if is_protected:
             remedy = f"it goes when nothing uses it any more: {name.describe()}"
         causes = (
-            Match("crd-stuck", (f"crd/{resource}",)),
-            Match("namespace-stuck", (f"namespace/{meta.namespace(obj)}",)),
+            link("crd-stuck", at=(f"crd/{resource}",)),
+            link("namespace-stuck", at=(f"namespace/{meta.namespace(obj)}",)),
         )
         why = f"finalizers hold it: {', '.join(sorted(finalizers))}"
         if users := _users(facts, resource, obj):

@@ -8,15 +8,16 @@ from dataclasses import replace
 from kubette.apimachinery.objects import Object
 from kubette.cluster.upstream import etcd_support
 from kubette.stdx.mappings import get_in
-from kubette.tools.doctor import etcd_view, evidence, remedies
+from kubette.tools.doctor import _links, etcd_view, evidence, remedies
+from kubette.tools.doctor._failures import Failure, classify
+from kubette.tools.doctor._links import Address, Topic, link
 from kubette.tools.doctor.conditions import etcd_members
 from kubette.tools.doctor.facts import NO_RESPONSE, UNLISTED, Etcd, Facts, File, Machine, Need
-from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Match, Seen
+from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Seen
 
 QUOTA_BYTES = 2 << 30  # etcd's own default
 NEAR_QUOTA = 0.8
 _MAKE_ROOM = "compact the history and defragment each member, or raise the quota"
-_DENIED = "etcdserver: (permission denied|user name is empty)"
 _DEFAULT_DATA_DIR = "/var/lib/etcd"
 
 
@@ -51,12 +52,13 @@ def down(facts: Facts) -> Iterator[Seen]:
         else:
             why = f"the external etcd does not respond at {machine.flags('kube-apiserver').get('etcd-servers')}"
             remedy = "on the machine of etcd: systemctl status etcd; journalctl -u etcd -n 20"
+        about = _links.of_error(etcd.error)
         # An API server that writes has reached etcd, so only the doctor's own connection has failed.
         if facts.works(Need.WRITE):
             what = f"the doctor could not ask etcd, although the API server works: {etcd.error}"
-            yield Seen(machine.name, what, why, remedy, is_note=True)
+            yield Seen(machine.name, what, why, remedy, is_note=True, about=about)
         else:
-            yield Seen(machine.name, etcd.error, f"{why}, so kube-apiserver cannot read or write", remedy)
+            yield Seen(machine.name, etcd.error, f"{why}, so kube-apiserver cannot read or write", remedy, about=about)
 
 
 def _waiting_for_quorum(facts: Facts) -> Iterator[Seen]:
@@ -67,7 +69,7 @@ def _waiting_for_quorum(facts: Facts) -> Iterator[Seen]:
         missing = [each for each in voters if failed.issuperset(each["peerURLs"])]
         if voters and len(voters) - len(missing) <= len(voters) // 2:
             what = f"the member on {machine.name} has started, but serves no clients before it has a leader"
-            yield replace(_too_few(facts, what, voters, missing), causes=(Match("etcd-peer-unreachable"),))
+            yield replace(_too_few(facts, what, voters, missing), causes=(link("etcd-peer-unreachable"),))
 
 
 def _without_quorum(facts: Facts, etcd: Etcd) -> Seen:
@@ -78,14 +80,15 @@ def _without_quorum(facts: Facts, etcd: Etcd) -> Seen:
     left = len(voters) - len(missing)
     is_leaderless = any(status.get("leader") == 0 for status in statuses.values())
     what = "etcdserver: no leader" if is_leaderless else etcd.read_error
+    about = () if is_leaderless else _links.of_error(etcd.read_error)
     if left >= quorum:
         why = (
             f"{left} of {len(voters)} members run, but they cannot agree on a read; a quorum of {quorum} must reach "
             "each other's peer URLs, trust each other's certificates and be able to write to disk"
         )
         remedy = "see the other findings, or look for the errors about peers or disks in each member's log"
-        return Seen("etcd", what, why, remedy)
-    return _too_few(facts, what, voters, missing)
+        return Seen("etcd", what, why, remedy, about=about)
+    return replace(_too_few(facts, what, voters, missing), about=about)
 
 
 def _too_few(facts: Facts, what: str, voters: list[Object], missing: list[Object]) -> Seen:
@@ -120,7 +123,7 @@ def emptied(facts: Facts) -> Iterator[Seen]:
                 f"etcd uses the machine's {used}, but there is other data of etcd in {' and '.join(others)}; point "
                 f"the volume's hostPath or --data-dir to the right one. Without such data: {remedy}"
             )
-        causes = (Match("etcd-data-dir-not-mounted", (machine.name,)),)
+        causes = (link("etcd-data-dir-not-mounted", at=(machine.name,)),)
         yield Seen(machine.name, f"etcdctl get {etcd.lacks}: no such key", why, remedy, causes=causes)
 
 
@@ -163,12 +166,12 @@ def split(facts: Facts) -> Iterator[Seen]:
         "all members must start from the same snapshot: save a snapshot of the member with the "
         "right data, stop all members, and restore it on each with those three flags and the same --initial-cluster"
     )
-    effects = [Match("etcd-member-unreachable")]
+    effects = [link("etcd-member-unreachable")]
     strays = [machine for machine, etcd in etcd_view.answers(facts) if etcd.is_local and len(etcd.members) == 1]
     if len(strays) == 1 and any(len(names) > 1 and not etcd.read_error for etcd, names in clusters):
         rejoining = etcd_members.rejoining(facts, strays[0])
         remedy = f"if you do not need the data of {strays[0].name}, {rejoining}. Otherwise {remedy}"
-        effects += (Match("etcd-emptied"), etcd_view.FORBIDDEN, *etcd_view.effects_on_api(strays[0]))
+        effects += (link("etcd-emptied"), etcd_view.FORBIDDEN, *etcd_view.effects_on_api(strays[0]))
     yield Seen("etcd", "; ".join(seen), why, remedy, effects=tuple(effects))
 
 
@@ -185,13 +188,16 @@ def member_unreachable(facts: Facts) -> Iterator[Seen]:
         name = member.get("name")
         if member["ID"] in working or not name:
             continue
-        what = f"failed to get the status of endpoint {_url(member)}: {etcd.unreached.get(_url(member), NO_RESPONSE)}"
+        error = etcd.unreached.get(_url(member), NO_RESPONSE)
+        what = f"failed to get the status of endpoint {_url(member)}: {error}"
+        about: tuple[Topic, ...] = (classify(error), Address(etcd_view.host(_url(member))))
         if member["ID"] in statuses:
             what = "etcdserver: no leader; this member runs, but is cut off from the others"
+            about = ()
         if left < quorum:
             # The read has worked, so more members are there than have responded to the doctor.
             why = "etcd has a quorum, and the doctor could not tell whether this member is part of it"
-            yield Seen(name, f"{why}: {what}", why, "run kubette doctor again", is_note=True)
+            yield Seen(name, f"{why}: {what}", why, "run kubette doctor again", is_note=True, about=about)
             continue
         why = (
             f"{left} of {len(voters)} voting members respond, and the quorum is {quorum}, so "
@@ -202,7 +208,7 @@ def member_unreachable(facts: Facts) -> Iterator[Seen]:
         if machine and machine.state != "running":
             look = f"see the finding about {machine.name}, which is {machine.state}"
         remedy = f"{look}. If it is gone for good, take the member {_id(member)} out of etcd"
-        yield Seen(name, what, why, remedy, effects=etcd_view.effects_on_api(machine) if machine else ())
+        yield Seen(name, what, why, remedy, effects=etcd_view.effects_on_api(machine) if machine else (), about=about)
 
 
 def unstarted(facts: Facts) -> Iterator[Seen]:
@@ -219,6 +225,7 @@ def unstarted(facts: Facts) -> Iterator[Seen]:
                 f"{_id(member)}, unstarted",
                 why,
                 f"start it with --initial-cluster-state=existing, or take the member {_id(member)} out again",
+                about=tuple(map(Address, member.get("peerURLs") or ())),
             )
 
 
@@ -263,7 +270,7 @@ def alarm(facts: Facts) -> Iterator[Seen]:
 
 def _api_server_denied(facts: Facts) -> Iterator[Seen]:
     for machine in facts.control_planes:
-        error = evidence.failure(facts, machine, _DENIED)
+        error = evidence.failure(facts, machine, Failure.DENIED_BY_ETCD.value)
         if error is None or facts.works(Need.LIST):
             continue
         path = machine.flags("kube-apiserver").get("etcd-certfile", "its client certificate")
@@ -273,9 +280,9 @@ def _api_server_denied(facts: Facts) -> Iterator[Seen]:
         )
         remedy = "as etcd's user root, give a user of that name the role root, or turn authentication off again"
         effects = (
-            Match(".*", words="etcdserver: permission denied"),
-            Match("list-failed|apiserver-unreachable"),
-            Match("static-pod-crash-loop|unit-not-running", words="leaderelection lost"),
+            link(about=Failure.DENIED_BY_ETCD),
+            link("list-failed", "apiserver-unreachable"),
+            link(*_links.EXITS, about=Failure.LOST_LEASE),
         )
         yield Seen("etcd", error, why, remedy, effects=effects)
         return

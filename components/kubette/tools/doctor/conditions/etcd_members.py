@@ -9,10 +9,12 @@ from collections.abc import Iterator
 from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.stdx import go_booleans
-from kubette.tools.doctor import _commands, etcd_view, reading, settings
+from kubette.tools.doctor import _commands, _failures, etcd_view, reading, settings
+from kubette.tools.doctor._failures import Failure, classify
+from kubette.tools.doctor._links import Component, link
 from kubette.tools.doctor.conditions.host import BUSY_THREADS_PER_CPU
 from kubette.tools.doctor.facts import Etcd, Facts, Machine
-from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Match, Seen
+from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Seen
 
 _LINES_OF_A_RESTART = 8
 _REMOVED = "the member has been permanently removed from the cluster"
@@ -77,7 +79,7 @@ def _refused(facts: Facts) -> Iterator[Seen]:
     for machine in facts.powered:
         told = _last_words(machine)
         if why := next((why for words, why in _REFUSALS.items() if re.search(words, told)), None):
-            effects = (*etcd_view.effects_of_absence(facts, machine), Match("etcd-members-even"))
+            effects = (*etcd_view.effects_of_absence(facts, machine), link("etcd-members-even"))
             if "tocommit" in told:  # Until its panic, the empty member has served an API server without RBAC rules.
                 effects += (etcd_view.FORBIDDEN,)
             yield Seen(machine.name, f"etcd: {told}", why, rejoining(facts, machine), effects=effects)
@@ -114,8 +116,8 @@ def _broken_links(facts: Facts) -> Iterator[tuple[Machine, Machine, str, str]]:
             if not error or called is None or called is caller or not (called.etcd and called.etcd.settings):
                 continue
             own = called.etcd.peers.get(url, {}).get("error", "")
-            is_starting = "connection refused" in own and _listens_at(called, url) and called.etcd.error
-            is_only_late = "i/o timeout" in error and facts.threads_per_cpu >= BUSY_THREADS_PER_CPU
+            is_starting = classify(own) is Failure.REFUSED and _listens_at(called, url) and called.etcd.error
+            is_only_late = classify(error) is Failure.TIMEOUT and facts.threads_per_cpu >= BUSY_THREADS_PER_CPU
             if not is_starting and (not is_only_late or _is_ailing(caller) or _is_ailing(called)):
                 yield caller, called, url, error
 
@@ -146,7 +148,7 @@ def _blame(caller: Machine, called: Machine, url: str, error: str) -> tuple[Mach
         why = f"etcd runs and listens at {url}, so a firewall or the network keeps its peers from that port"
         return called, why, f"look at the packet filters of both ends; all members need TCP port {_ends(url)[1]}"
     needs = "each member needs one of its own from etcd's CA, with its address, and for both servers and clients"
-    if "x509" in error:
+    if classify(error) in _failures.OF_CERTIFICATE:
         return called, f"its peers do not accept its peer certificate; {needs}", _show_certificate(called)
     why = f"its peers close its connections, as they do when they reject its peer certificate; {needs}"
     return caller, why, f'look for "rejected connection" in their logs; {_show_certificate(caller)}'
@@ -155,14 +157,15 @@ def _blame(caller: Machine, called: Machine, url: str, error: str) -> tuple[Mach
 def _unreachable(facts: Facts) -> Iterator[Seen]:
     blamed: set[str] = set()
     # A certificate's error says more than the closed connection in the other direction.
-    for caller, called, url, error in sorted(_broken_links(facts), key=lambda link: "x509" not in link[3]):
+    broken = sorted(_broken_links(facts), key=lambda each: classify(each[3]) not in _failures.OF_CERTIFICATE)
+    for caller, called, url, error in broken:
         machine, why, remedy = _blame(caller, called, url, error)
         if machine.name in blamed:
             continue
         blamed.add(machine.name)
         causes = (
-            Match("etcd-(member-refused|cluster-id-mismatch)", (caller.name, called.name)),
-            Match("certificate-expired", (caller.name, called.name), "etcd"),
+            link("etcd-member-refused", "etcd-cluster-id-mismatch", at=(caller.name, called.name)),
+            link("certificate-expired", at=(caller.name, called.name), about=Component("etcd")),
         )
         effects = etcd_view.effects_of_absence(facts, machine) if _is_ailing(machine) else ()
         what = f'from {caller.name}: Get "{url}/members": {error}'
@@ -225,7 +228,9 @@ def _left_behind(facts: Facts) -> Iterator[Seen]:
                 "the machine was wiped, but its member was not removed; it counts for the quorum, and stands in "
                 "the way of a new control plane"
             )
-            of_failed_join = Match("node-not-joined|apiserver-etcd-endpoint-wrong|manifest-missing", (machine.name,))
+            of_failed_join = link(
+                "node-not-joined", "apiserver-etcd-endpoint-wrong", "manifest-missing", at=(machine.name,)
+            )
             effects = (*etcd_view.effects_of_absence(facts, machine), of_failed_join)
             remedy = f"{remove}; then reset the machine if a join has failed on it, and join it as a control plane"
             yield Seen(machine.name, what, why, remedy, effects=effects)

@@ -7,21 +7,27 @@ import re
 from collections.abc import Callable, Iterable, Iterator
 
 from kubette.stdx import _shell
-from kubette.tools.doctor import remedies
+from kubette.tools.doctor import _failures, _links, remedies
 from kubette.tools.doctor._commands import Ref
+from kubette.tools.doctor._failures import Failure
+from kubette.tools.doctor._links import Component, FilePath, Link, Topic, Webhook, link
 from kubette.tools.doctor.conditions import control_plane, kubelet_access
 from kubette.tools.doctor.facts import Facts, Need, Outcome, Probe
-from kubette.tools.doctor.finding import ERROR, NOTE, Condition, Match, Seen
+from kubette.tools.doctor.finding import ERROR, NOTE, Condition, Seen
 
 NAMED_MAX = 3
-_WEBHOOK = re.compile(r'failed calling webhook "([^"]+)"')
-_UNAUTHORIZED = re.compile(r"Unauthorized|logged in|provide credentials")
-_NO_RESPONSE = re.compile(r"dial tcp|connection re|no response|[Tt]imeout|deadline|EOF")
-_OF_STORAGE = Match("etcd-(unavailable|emptied|alarm)|administrator-forbidden|authorization-mode-wrong")
-_OF_CERTIFICATES = "certificate-(expired|signer-wrong|not-trusted|key-mismatch)|apiserver-certificate-names"
-_OF_RUNTIME = "container-runtime-not-running|runtime-(cri-disabled|plugin-failed)"
-_OF_NODE = "node-not-(ready|joined)|kubelet-(not-running|config-invalid|flag-unknown)|" + _OF_RUNTIME
-_OF_COMPONENTS = "static-pod-.*|component-(flag|file|volume|config)-.*|manifest-(missing|unparsable)|unit-not-running"
+_OF_STORAGE = link(
+    "etcd-unavailable", "etcd-emptied", "etcd-alarm", "administrator-forbidden", "authorization-mode-wrong"
+)
+_OF_CERTIFICATES = (
+    *("certificate-expired", "certificate-signer-wrong", "certificate-not-trusted", "certificate-key-mismatch"),
+    "apiserver-certificate-names",
+)
+_OF_KUBECONFIGS = ("kubeconfig-server-wrong", "kubeconfig-ca-mismatch", "kubeconfig-client-unknown")
+_OF_NODE = (
+    *("node-not-ready", "node-not-joined", "kubelet-not-running", "kubelet-config-invalid", "kubelet-flag-unknown"),
+    *("kubelet-not-registered", *_links.RUNTIME_OUTAGES),
+)
 
 
 def _listed(names: Iterable[str]) -> str:
@@ -38,60 +44,44 @@ def _grouped(probes: Iterable[Probe], key: Callable[[Probe], str]) -> Iterable[l
 
 
 def _places(facts: Facts, name: str) -> tuple[str, ...]:
-    """Return the names under which findings speak of a machine."""
-    return (name, *(f"node/{machine.node_name}" for machine in facts.machines if machine.name == name))
+    return next((_links.places(machine) for machine in facts.machines if machine.name == name), (name,))
+
+
+def _about(probe: Probe) -> tuple[Topic, ...]:
+    return _links.of_error(probe.detail)
 
 
 def _without_path(probe: Probe) -> str:
     return re.sub(r'"https://[^"]*"', "", probe.detail)
 
 
-def _webhook_of(probe: Probe) -> str | None:
-    """Return the webhook that has failed. It need not be the one that the dry run was meant for."""
-    found = _WEBHOOK.search(probe.detail)
-    return found[1] if found else None
-
-
 def webhook_failing(facts: Facts) -> Iterator[Seen]:
-    for probe, *_ in _grouped(filter(_webhook_of, facts.tried(Need.WRITE, Outcome.FAILED)), _webhook_key):
-        name = _webhook_key(probe)
-        for resource, configuration, hook in control_plane.webhooks(facts):
-            if hook["name"] != name:
-                continue
-            where = f"{resource}/{configuration}"
-            why = "a dry run shows that the API server cannot call it, and so it refuses every matching request"
-            repair = "look at the log of the webhook's server"
-            if "x509" in probe.detail:
-                repair = "renew the webhook's certificate, or put its CA into caBundle"
-            yield Seen(
-                where,
-                probe.detail,
-                why,
-                f"{repair}; {Ref(resource, configuration).describe()}",
-                causes=(Match("webhook-unavailable", (where,), f'"{name}"'),),
-                effects=control_plane.webhook_effects(facts, name),
-            )
-
-
-def _webhook_key(probe: Probe) -> str:
-    return _webhook_of(probe) or ""
+    # The webhook that has failed need not be the one that the dry run was meant for.
+    failed = {_links.webhook_in(probe.detail): probe for probe in reversed(facts.tried(Need.WRITE, Outcome.FAILED))}
+    for resource, configuration, hook in control_plane.webhooks(facts):
+        webhook = Webhook(hook["name"])
+        if webhook not in failed:
+            continue
+        where = Ref(resource, configuration)
+        why = "a dry run shows that the API server cannot call it, and so it refuses every matching request"
+        causes = (link("webhook-unavailable", at=(str(where),), about=webhook),)
+        effects = control_plane.webhook_effects(facts, webhook.name)
+        yield Seen(str(where), failed[webhook].detail, why, where.describe(), causes=causes, effects=effects)
 
 
 def write_failed(facts: Facts) -> Iterator[Seen]:
-    for probes in _grouped(facts.tried(Need.WRITE, Outcome.FAILED), lambda p: _webhook_of(p) or _policy_or_error(p)):
+    for probes in _grouped(facts.tried(Need.WRITE, Outcome.FAILED), _gate_or_error):
         detail = probes[0].detail
         causes = [_OF_STORAGE]
-        if name := _webhook_of(probes[0]):
-            causes.append(Match("webhook-.*", words=f'"{name}"'))
-        if "conversion webhook" in detail:
-            causes.append(Match("list-failed", words="conversion webhook"))
+        if probes[0].failure is Failure.NOT_CONVERTED:
+            causes.append(link("list-failed", about=Failure.NOT_CONVERTED))
         why = f"a dry run has failed, so real writes fail too; it was meant for: {_listed(p.subject for p in probes)}"
         remedy = "look at the API server's log, and at the webhooks and admission policies that match"
-        yield Seen("kube-apiserver", detail, why, remedy, causes=tuple(causes))
+        yield Seen("kube-apiserver", detail, why, remedy, causes=tuple(causes), about=_about(probes[0]))
 
 
-def _policy_or_error(probe: Probe) -> str:
-    found = re.search(r"[Pp]olicy '[^']+'", probe.detail)
+def _gate_or_error(probe: Probe) -> str:
+    found = re.search(r"""calling webhook "[^"]+"|[Pp]olicy '[^']+'""", probe.detail)
     return found[0] if found else _without_path(probe)
 
 
@@ -99,49 +89,51 @@ def list_failed(facts: Facts) -> Iterator[Seen]:
     for probes in _grouped(facts.tried(Need.LIST, Outcome.FAILED), _without_path):
         first = probes[0]
         group, _, version = first.subject.partition("/")
-        service = f"{version}.{group}" if version else first.subject.partition(".")[2]
-        causes = [_OF_STORAGE, Match("apiservice-unavailable", (f"apiservice/{service}",))]
-        if re.search("transform|decrypt|no matching", first.detail):
-            causes.append(Match("objects-undecryptable"))
+        service = Ref("apiservice", f"{version}.{group}" if version else first.subject.partition(".")[2])
+        causes = [_OF_STORAGE, link("apiservice-unavailable", at=(str(service),))]
+        if first.failure is Failure.UNDECRYPTABLE:
+            causes.append(link("objects-undecryptable"))
         why = f"the API server cannot list {_listed(probe.subject for probe in probes)}"
         remedy = _shell.command("kubectl get", first.subject, flags=["--all-namespaces"])
         if version:
-            remedy = Ref("apiservice", service).describe()
-        elif "conversion webhook" in first.detail:
+            remedy = service.describe()
+        elif first.failure is Failure.NOT_CONVERTED:
             why += ", because the conversion webhook of the definition fails"
             remedy = "repair the server that spec.conversion of the CustomResourceDefinition names"
-        yield Seen("kube-apiserver", first.detail, why, remedy, causes=tuple(causes))
+        yield Seen("kube-apiserver", first.detail, why, remedy, causes=tuple(causes), about=(service, *_about(first)))
 
 
 def client_refused(facts: Facts) -> Iterator[Seen]:
     for probe in facts.tried(Need.CLIENT, Outcome.FAILED):
         here = _places(facts, probe.machine)
-        causes = [Match("apiserver-unreachable|service-account-key-mismatch"), _OF_STORAGE]
-        causes += [Match(_OF_CERTIFICATES, here), Match("kubeconfig-.*", here, probe.subject)]
-        if "x509" in probe.detail:
-            causes.append(Match(_OF_CERTIFICATES))
-        if _NO_RESPONSE.search(probe.detail):
-            causes.append(Match(_OF_COMPONENTS, words="kube-apiserver"))
+        causes = [link("apiserver-unreachable", "service-account-key-mismatch"), _OF_STORAGE]
+        file = FilePath(probe.subject)
+        causes += [link(*_OF_CERTIFICATES, at=here), link(*_OF_KUBECONFIGS, at=here, about=file)]
+        if probe.failure in _failures.OF_CERTIFICATE:
+            causes.append(link(*_OF_CERTIFICATES))
+        if probe.failure in _failures.OF_CONNECTION:
+            causes.append(link(about=Component("kube-apiserver")))
         if "kubelet" in probe.subject:
-            causes.append(Match("kubelet-not-(running|registered)", here))
+            causes.append(link("kubelet-not-running", "kubelet-not-registered", at=here))
         if probe.subject.startswith("pod/"):
             yield _pod_refused(facts, probe, tuple(causes))
         else:
             why = f"a request to the API server with {probe.subject} has failed"
             request = _shell.command("kubectl get --raw=/api", flags=[f"--kubeconfig={probe.subject}"])
             remedy = f"on {probe.machine}: {request}"
-            yield Seen(probe.machine, f"{probe.subject}: {probe.detail}", why, remedy, causes=tuple(causes))
+            what = f"{probe.subject}: {probe.detail}"
+            yield Seen(probe.machine, what, why, remedy, causes=tuple(causes), about=(file, *_about(probe)))
 
 
-def _pod_refused(facts: Facts, probe: Probe, causes: tuple[Match, ...]) -> Seen:
+def _pod_refused(facts: Facts, probe: Probe, causes: tuple[Link, ...]) -> Seen:
     """Describe a pod's failed API request. The pod is not named, so that a workload's pods share one finding."""
     is_proxy = probe.subject.startswith("pod/kube-proxy")
     workload = "daemonset/kube-proxy" if is_proxy else "deployment/coredns"
     effect = "new Services and endpoints do not work" if is_proxy else "the names of new Services are not found"
-    if _UNAUTHORIZED.search(probe.detail):
+    if probe.failure is Failure.UNAUTHORIZED:
         cause = "the API server refuses the pod's token, which has expired or was signed with an earlier key"
         remedy = remedies.restart_system_pods(facts, workload) or "new pods get new tokens"
-    elif "forbidden" in probe.detail:
+    elif probe.failure is Failure.FORBIDDEN:
         cause = "its service account lacks a permission"
         remedy = "kubectl get clusterrolebindings -o wide"
     else:
@@ -149,16 +141,18 @@ def _pod_refused(facts: Facts, probe: Probe, causes: tuple[Match, ...]) -> Seen:
         remedy = _shell.command("kubectl -n kube-system logs", workload)
         if is_proxy:
             remedy = f"{remedy}; check the server in: kubectl -n kube-system get configmap kube-proxy -o yaml"
-    return Seen(f"{workload} -n kube-system", probe.detail, f"{cause}, so {effect}", remedy, causes=causes)
+    return Seen(
+        f"{workload} -n kube-system", probe.detail, f"{cause}, so {effect}", remedy, causes=causes, about=_about(probe)
+    )
 
 
-def _proxy_causes(facts: Facts, machine: str) -> list[Match]:
+def _proxy_causes(facts: Facts, machine: str) -> list[Link]:
     here = _places(facts, machine)
     return [
-        Match(f"{_OF_NODE}|kubelet-not-registered|kube-proxy-(missing|crash-loop)", (*here, "kube-system/kube-proxy")),
-        Match("unit-not-running|kubeconfig-.*", here, "kube-proxy"),
-        Match("client-refused|pod-.*", words="kube-proxy"),
-        Match("service-account-key-mismatch"),
+        link(*_OF_NODE, "kube-proxy-missing", "kube-proxy-crash-loop", at=(*here, "kube-system/kube-proxy")),
+        link(at=here, about=Component("kube-proxy")),
+        link(at=_links.addon_places(facts, _links.PROXY)),
+        link("service-account-key-mismatch"),
     ]
 
 
@@ -173,55 +167,60 @@ def service_unreachable(facts: Facts) -> Iterator[Seen]:
         remedy = f"on {first.machine}: journalctl -u kube-proxy -n 20"
         if facts.style == "kubeadm":
             remedy = "kubectl -n kube-system logs -l k8s-app=kube-proxy --prefix"
-        yield Seen(first.machine, first.detail, why, remedy, causes=tuple(_proxy_causes(facts, first.machine)))
+        causes = tuple(_proxy_causes(facts, first.machine))
+        yield Seen(first.machine, first.detail, why, remedy, causes=causes, about=_about(first))
 
 
 def lookup_failed(facts: Facts) -> Iterator[Seen]:
     for first, *_ in _grouped(facts.tried(Need.LOOKUP, Outcome.FAILED), lambda probe: probe.machine):
         causes = [
             *_proxy_causes(facts, first.machine),
-            Match("service-unreachable|kubelet-cluster-dns-wrong", (first.machine,)),
+            link("service-unreachable", "kubelet-cluster-dns-wrong", at=(first.machine,)),
             # The DNS pods may be on any node.
-            Match("dns-down|corefile-invalid|cni-broken|machine-off|node-not-ready"),
-            Match("client-refused|pod-.*", words="coredns"),
-            Match("leader-lost", ("kube-controller-manager",)),  # Nobody updates the endpoints of DNS.
-            Match("service-.*", words="kube-dns"),
+            link("dns-down", "corefile-invalid", "cni-broken", "machine-off", "node-not-ready"),
+            link(at=_links.addon_places(facts, _links.DNS)),
+            link("leader-lost", at=("kube-controller-manager",)),  # Nobody updates the endpoints of DNS.
         ]
         why = "the DNS server that this node gives to its pods does not resolve the name of a Service"
         remedy = "kubectl -n kube-system logs -l k8s-app=kube-dns; kubectl -n kube-system get configmap coredns -o yaml"
-        yield Seen(first.machine, first.detail, why, remedy, causes=tuple(causes))
+        yield Seen(first.machine, first.detail, why, remedy, causes=tuple(causes), about=_about(first))
 
 
 def logs_unavailable(facts: Facts) -> Iterator[Seen]:
-    of_kubelet = "kubelet-(not-registered|certificate-pending|client-ca-wrong|server-closed|node-ip-wrong)"
+    of_kubelet = (
+        "kubelet-certificate-pending",
+        "kubelet-client-ca-wrong",
+        "kubelet-server-closed",
+        "kubelet-node-ip-wrong",
+    )
+    shown = [machine.flags("kube-apiserver").get("kubelet-client-certificate", "") for machine in facts.control_planes]
     for probe in facts.tried(Need.LOGS, Outcome.FAILED):
+        here = _places(facts, probe.machine)
         causes = (
-            Match(
-                f"{_OF_NODE}|{of_kubelet}|{_OF_CERTIFICATES}|kubeconfig-.*", _places(facts, probe.machine), "kubelet"
-            ),
-            Match(f"{_OF_NODE}|{of_kubelet}", _places(facts, probe.machine)),
-            Match(_OF_CERTIFICATES, words="apiserver-kubelet-client"),
+            link(*_OF_NODE, *of_kubelet, at=here),
+            link(*_OF_CERTIFICATES, *_OF_KUBECONFIGS, at=here, about=Component("kubelet")),
+            *(link(*_OF_CERTIFICATES, about=FilePath(path)) for path in shown),
             _OF_STORAGE,
         )
         cause = "the API server cannot get logs from this node's kubelet"
         remedy = f"on {probe.machine}: journalctl -u kubelet -n 20"
         cause, remedy = kubelet_access.explain(facts, probe) or (cause, remedy)
         why = f"{cause}, so kubectl logs and kubectl exec fail there"
-        yield Seen(probe.machine, probe.detail, why, remedy, causes=causes)
+        yield Seen(probe.machine, probe.detail, why, remedy, causes=causes, about=_about(probe))
 
 
 def controller_behind(facts: Facts) -> Iterator[Seen]:
     causes = (
-        Match("leader-lost", ("kube-controller-manager",)),
-        Match(f"{_OF_COMPONENTS}|kubeconfig-.*|client-refused|certificate-expired", words="controller-manager"),
-        Match("controllers-disabled|webhook-.*|write-failed"),
+        link("leader-lost", at=("kube-controller-manager",)),
+        link(about=Component("kube-controller-manager")),
+        link("controllers-disabled", "webhook-unavailable", "webhook-failing", "write-failed"),
         _OF_STORAGE,
     )
     for first, *others in _grouped(facts.tried(Need.CONTROLLERS, Outcome.FAILED), lambda probe: probe.subject):
         what = first.detail + (f", and {len(others)} more are waiting" if others else "")
         why = f"the {first.subject} controller has not done this work: it is stuck, or its writes are refused"
         remedy = "look for its errors in the log of kube-controller-manager"
-        yield Seen("kube-controller-manager", what, why, remedy, causes=causes)
+        yield Seen("kube-controller-manager", what, why, remedy, causes=causes, about=(Component(first.subject),))
 
 
 def untried(facts: Facts) -> Iterator[Seen]:
@@ -231,7 +230,8 @@ def untried(facts: Facts) -> Iterator[Seen]:
         which = _listed(probe.machine or probe.subject for probe in probes)
         what = f"{needs} ({which})" if which else needs
         why = probes[0].detail
-        yield Seen("not tried", f"{what}, because {why}", why, "run kubette doctor again when that has changed")
+        remedy = "run kubette doctor again when that has changed"
+        yield Seen("not tried", f"{what}, because {why}", why, remedy, about=(probes[0].failure,))
 
 
 CONDITIONS = (

@@ -6,8 +6,9 @@ from collections.abc import Iterator
 from kubette.client import resources
 from kubette.stdx import ip_family
 from kubette.tools.doctor import joining, settings
+from kubette.tools.doctor._links import Address, link
 from kubette.tools.doctor.facts import Facts, Machine, Need, Outcome
-from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Match, Seen
+from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Seen
 
 _KUBEADM_CONFIG = "kube-system/kubeadm-config"
 _ROTATED_CERTIFICATE = "/var/lib/kubelet/pki/kubelet-client-current.pem"
@@ -36,10 +37,10 @@ def _foreign_address(facts: Facts) -> Iterator[Seen]:
             f"control plane has never worked, set it up again with the advertise address {machine.address}"
         )
         effects = (
-            Match("static-pod-crash-loop|etcd-unavailable|kubelet-not-registered", (machine.name,)),
-            Match("apiserver-unreachable"),
-            Match("client-refused|kubeconfig-server-wrong|etcd-member-unreachable", words=address),
-            Match("leader-lost|logs-unavailable|load-balancer-broken", words=address),
+            link("static-pod-crash-loop", "etcd-unavailable", "kubelet-not-registered", at=(machine.name,)),
+            link("apiserver-unreachable"),
+            link("client-refused", "kubeconfig-server-wrong", "etcd-member-unreachable", about=Address(address)),
+            link("leader-lost", "logs-unavailable", "load-balancer-broken", about=Address(address)),
         )
         yield Seen(machine.name, proof, why, remedy, effects=effects)
 
@@ -54,7 +55,7 @@ def _name_taken(facts: Facts) -> Iterator[Seen]:
                 f'a Node with name "{name}" already exists in the cluster',
                 f"this machine cannot join, because its hostname is the name of the Node of machine {owner.name}",
                 "keep that Node; give this machine another hostname, reset it if a join was refused, and join it",
-                effects=(Match("node-not-joined", (machine.name,)),),
+                effects=(link("node-not-joined", at=(machine.name,)),),
             )
 
 
@@ -65,7 +66,7 @@ def _unjoined(facts: Facts) -> list[Machine]:
 def _against_joins(facts: Facts, where: str, what: str, why: str, remedy: str) -> Seen:
     """Return an obstacle to joins. It is only a note while no machine waits for one."""
     if names := tuple(machine.name for machine in _unjoined(facts)):
-        return Seen(where, what, why, remedy, effects=(Match("node-not-joined", names),))
+        return Seen(where, what, why, remedy, effects=(link("node-not-joined", at=names),))
     return Seen(where, f"{what}; {why}", why, remedy, is_note=True)
 
 
@@ -93,8 +94,11 @@ def _join_blocked(facts: Facts) -> Iterator[Seen]:
             if probe.subject != joining.SUBJECT or server is None:
                 continue
             why, remedy = _why_out_of_reach(facts, *server)
-            effects = (Match("node-not-joined", (machine.name,)), Match("service-unreachable", words=joining.SUBJECT))
-            causes = (Match("cluster-info-outdated|advertise-address-wrong|load-balancer-.*"),)
+            effects = (link("node-not-joined", "service-unreachable", at=(machine.name,)),)
+            causes = (
+                link("cluster-info-outdated", "advertise-address-wrong"),
+                link("load-balancer-port-taken", "load-balancer-failed", "load-balancer-broken"),
+            )
             what = f"this machine cannot join: {probe.detail}"
             yield Seen(machine.name, what, why, remedy, causes=causes, effects=effects)
 
@@ -157,7 +161,7 @@ def _kubelet_identity(facts: Facts) -> Iterator[Seen]:
                     "the kubelet has another user's credentials, and an upgrade looks for a Node with that user's name",
                     f"give the kubelet a kubeconfig for system:node:{machine.node_name} in the group system:nodes; "
                     f"before it restarts, also move {_ROTATED_CERTIFICATE} away, because it prefers that file",
-                    causes=(Match("kubelet-not-.*", (machine.name,)),),
+                    causes=(link("kubelet-not-running", "kubelet-not-registered", at=(machine.name,)),),
                 )
                 break
 

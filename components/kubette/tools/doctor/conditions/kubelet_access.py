@@ -2,16 +2,15 @@
 
 import re
 
-from kubette.tools.doctor import _commands, settings
+from kubette.tools.doctor import _commands, _failures, settings
+from kubette.tools.doctor._failures import Failure
 from kubette.tools.doctor.facts import Facts, Need, Probe
-
-_DROPPED = re.compile(r"i/o timeout|no route to host|no response")
 
 
 def explain(facts: Facts, probe: Probe) -> tuple[str, str] | None:
     """Return the cause and the advice, if the error shows them."""
     authority = _server_flag(facts, "kubelet-certificate-authority")
-    if "x509" in probe.detail and authority:
+    if probe.failure in _failures.OF_CERTIFICATE and authority:
         return _not_verified(facts, probe, authority)
     if name := re.search(r"dial tcp: lookup ([\w.-]+)", probe.detail):
         advice = (
@@ -19,7 +18,7 @@ def explain(facts: Facts, probe: Probe) -> tuple[str, str] | None:
             "--kubelet-preferred-address-types=InternalIP"
         )
         return "kube-apiserver dials the node by its host name, which it cannot resolve", advice
-    is_anonymous = re.search(r"provide credentials|Unauthorized|user=system:anonymous", probe.detail)
+    is_anonymous = probe.failure in (Failure.UNAUTHORIZED, Failure.ANONYMOUS)
     if is_anonymous and not _server_flag(facts, "kubelet-client-certificate"):
         advice = "give kube-apiserver --kubelet-client-certificate and --kubelet-client-key"
         return "kube-apiserver shows the kubelet no client certificate", advice
@@ -29,7 +28,7 @@ def explain(facts: Facts, probe: Probe) -> tuple[str, str] | None:
             "own binding: kubectl get clusterrolebindings -o wide | grep kubelet"
         )
         return f'kube-apiserver\'s client certificate is for the user "{user[1]}", who may not use nodes/proxy', advice
-    if _DROPPED.search(probe.detail) and facts.works(Need.CLIENT, probe.machine):
+    if probe.failure in (Failure.TIMEOUT, Failure.NO_ROUTE) and facts.works(Need.CLIENT, probe.machine):
         why = "the node reaches the API server, but requests in the other direction get no response"
         return why, f"look for a firewall that blocks the kubelet's port on {probe.machine}; kubectl get nodes -o wide"
     return None

@@ -8,11 +8,13 @@ from kubette.apimachinery import meta
 from kubette.client import resources
 from kubette.stdx import go_booleans
 from kubette.stdx.mappings import get_in
-from kubette.tools.doctor import reading, remedies, settings
+from kubette.tools.doctor import _links, reading, remedies, settings
 from kubette.tools.doctor._commands import ref
+from kubette.tools.doctor._failures import Failure, classify
+from kubette.tools.doctor._links import Component, link
 from kubette.tools.doctor.conditions import runtime
 from kubette.tools.doctor.facts import Facts, Machine, Need, Outcome
-from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Match, Seen
+from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Seen
 
 _NO_STREAMS = "kubectl logs and kubectl exec fail for the pods of this node"
 _BOOTSTRAP_STEP = re.compile(r"cannot create certificate signing request|signing request was sent|skipping bootstrap")
@@ -40,7 +42,8 @@ def not_registered(facts: Facts) -> Iterator[Seen]:
         if outcomes and "Unable" in outcomes[-1] and reading.is_recent(outcomes[-1], facts.now):
             why = "the API server is up, but the kubelet gets this error each time it tries to register its node"
             remedy = "check its --kubeconfig and --hostname-override: systemctl cat kubelet"
-            yield Seen(machine.name, reading.last_error(outcomes), why, remedy)
+            told = reading.last_error(outcomes)
+            yield Seen(machine.name, told, why, remedy, about=_links.of_error(told))
 
 
 def _recent_error(machine: Machine, now: float, *words: str) -> str:
@@ -70,7 +73,10 @@ def node_address_wrong(facts: Facts) -> Iterator[Seen]:
             remedy = f"give the kubelet --node-ip={machine.address}, and restart it"
             if facts.style == "kubeadm":
                 remedy += "; use KUBELET_EXTRA_ARGS in /etc/default/kubelet, which overrides a drop-in's Environment"
-            effects = (Match("logs-unavailable", (machine.name,)), Match("probe-untried", words="no pod runs there"))
+            effects = (
+                link("logs-unavailable", at=(machine.name,)),
+                link("probe-untried", about=Failure.NOTHING_TO_TRY),
+            )
             yield Seen(machine.name, f"InternalIP: {addresses[0]}", why, remedy, effects=effects)
 
 
@@ -78,9 +84,10 @@ def _is_not_reached(facts: Facts, machine: Machine) -> bool:
     if not machine.runs("kubelet"):
         return False
     if failed := facts.tried(Need.LOGS, Outcome.FAILED, machine.name):
-        return bool(re.search("timeout|no response|no route|unreachable", failed[0].detail))
+        return failed[0].failure in (Failure.TIMEOUT, Failure.NO_ROUTE)
     # Another node's kubelet responds, but knows none of this one's pods.
-    finds_none = any("no pod" in each.detail for each in facts.tried(Need.LOGS, Outcome.UNTRIED, machine.name))
+    untried = facts.tried(Need.LOGS, Outcome.UNTRIED, machine.name)
+    finds_none = any(each.failure is Failure.NOTHING_TO_TRY for each in untried)
     pods = (pod for pod in facts.all(resources.PODS) if get_in(pod, "spec", "nodeName") == machine.node_name)
     return finds_none and any(meta.is_condition_true(pod, "Ready") and not meta.is_being_deleted(pod) for pod in pods)
 
@@ -97,9 +104,9 @@ def clock_wrong(facts: Facts) -> Iterator[Seen]:
         if minutes > 1 and is_behind == (reading.moment(found[3]) < facts.now):
             why = f"this machine's clock is {minutes} minutes {'behind' if is_behind else 'ahead of'} the cluster's"
             effects = (
-                Match("kubelet-not-(registered|running)|node-not-ready", (machine.name, f"node/{machine.node_name}")),
-                Match("client-refused|logs-unavailable", (machine.name,)),
-                Match("client-refused", words=f"is {found[2]} {found[3]}"),
+                link("kubelet-not-registered", "kubelet-not-running", "node-not-ready", at=_links.places(machine)),
+                link("client-refused", "logs-unavailable", at=(machine.name,)),
+                link("client-refused", at=(str(_links.DNS), str(_links.PROXY)), about=Failure.WRONG_DATE),
             )
             remedy = "correct its clock; if a fault has moved it, see kubette chaos heal --help"
             yield Seen(machine.name, found[0], why, remedy, effects=effects)
@@ -111,7 +118,7 @@ def bootstrap_stuck(facts: Facts) -> Iterator[Seen]:
         is_trying = machine.runs("kubelet") or machine.has_ended("kubelet")
         is_bootstrapping = any("bootstrap" in path for path in machine.files) and is_trying
         if is_bootstrapping and steps and (found := _bootstrap_obstacle(facts, steps[-1])):
-            effects = (Match("node-not-joined|node-missing|kubelet-not-running", (machine.name,)),)
+            effects = (link("node-not-joined", "node-missing", "kubelet-not-running", at=(machine.name,)),)
             yield Seen(machine.name, *found, effects=effects)
 
 
@@ -126,10 +133,10 @@ def _bootstrap_obstacle(facts: Facts, line: str) -> tuple[str, str, str] | None:
         pending = ref("csr", request)
         return f"{pending} is Pending", why, f"check the request, and approve it: {pending.describe()}"
     told = reading.last_error([line]) if reading.is_recent(line, facts.now) else ""
-    if re.search("Unauthorized|system:anonymous", told):
+    if classify(told) in (Failure.UNAUTHORIZED, Failure.ANONYMOUS):
         why = "the API server does not accept the token of the kubelet's bootstrap kubeconfig"
         return told, why, "check that the token exists and has not expired, and look for --enable-bootstrap-token-auth"
-    if "is forbidden" in told:
+    if classify(told) is Failure.FORBIDDEN:
         why = "the user of the kubelet's bootstrap kubeconfig may not ask for a certificate"
         return told, why, "bind the ClusterRole system:node-bootstrapper to that user or to its group"
     return None
@@ -212,7 +219,8 @@ def static_pod_not_started(facts: Facts) -> Iterator[Seen]:
             refusal = _recent_error(machine, facts.now, "Could not process manifest", of_file)
             if cause := (refusal if of_file in latest else _start_failure(journal, pod)):
                 why = f"the kubelet cannot start the pod of {manifest.path}"
-                yield Seen(machine.name, cause, why, f"correct {manifest.path}")
+                about = (Component(manifest.component), *_links.of_error(cause))
+                yield Seen(machine.name, cause, why, f"correct {manifest.path}", about=about)
 
 
 def _start_failure(journal: Sequence[str], pod: str) -> str:

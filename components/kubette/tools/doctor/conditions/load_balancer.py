@@ -5,10 +5,12 @@ import re
 from collections.abc import Iterator
 
 from kubette.stdx import ip_family
-from kubette.tools.doctor import _commands, etcd_view, settings
+from kubette.tools.doctor import _commands, _links, etcd_view, settings
+from kubette.tools.doctor._failures import Failure, classify
+from kubette.tools.doctor._links import Address, FilePath, Link, link
 from kubette.tools.doctor.conditions.host import BUSY_THREADS_PER_CPU
-from kubette.tools.doctor.facts import BALANCERS, NO_RESPONSE, Facts, Machine, Need, Outcome, Probe
-from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Match, Seen
+from kubette.tools.doctor.facts import BALANCERS, Facts, Machine, Need, Outcome, Probe
+from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Seen
 
 _FOLDERS = {"haproxy": "/etc/haproxy/", "keepalived": "/etc/keepalived/", "nginx": "/etc/nginx/"}
 _LISTENS = re.compile(r"^\s*(?:bind|listen)\s+(?:(\S*):)?(\d+)\b", re.MULTILINE)
@@ -17,21 +19,16 @@ _SECONDS = {"ms": 0.001, "s": 1, "m": 60, "h": 3600, "d": 86400}
 _PING_S = 30  # client-go pings an HTTP/2 connection that has been silent for this long.
 _WILDCARDS = ("", "*", "0.0.0.0", "::", "[::]")
 _COMPLAINT = re.compile(r"\[ALERT\]|\[emerg\]|Failed at step|configuration file|doesn't exist")
-# Maps a client's error to what it says about the load balancer.
-_SIGNS = {
-    "lookup ": "the endpoint's name is not resolved",
-    "connection refused": "nothing listens on that port of the machine with this address",
-    "no route to host": "no machine has this address; if it is a virtual one, keepalived has no master",
-    "first record does not look like|HTTP response to HTTPS": (
-        "the load balancer responds in plain HTTP; it must pass TCP through, with mode tcp in HAProxy or a stream "
-        "block in nginx"
-    ),
-    "unknown authority|system:anonymous": (
-        "the load balancer ends TLS itself, so clients and API servers do not see each other's certificates; it must "
-        "pass TCP through"
-    ),
-    "EOF|connection reset": "the load balancer closes the connections, as it does when it has no healthy server",
-    f"{NO_RESPONSE}|i/o timeout": "the load balancer or a firewall in front of it lets the connections hang",
+# Maps the failure that all clients have to what it says about the endpoint.
+_MEANINGS = {
+    Failure.UNRESOLVED: "its name is not resolved",
+    Failure.REFUSED: "it refuses connections",
+    Failure.NO_ROUTE: "no route leads to its address",
+    Failure.NOT_TLS: "it responds without TLS; a load balancer must pass TCP through, as with HAProxy's mode tcp",
+    Failure.UNVERIFIED: "the clients do not trust its certificate; a load balancer must pass TCP through",
+    Failure.ANONYMOUS: "the clients' certificates do not arrive; a load balancer must pass TCP through",
+    Failure.CLOSED: "it closes the connections",
+    Failure.TIMEOUT: "it does not respond",
 }
 
 
@@ -47,12 +44,10 @@ def _requests(facts: Facts, outcome: Outcome) -> Iterator[tuple[Machine, Probe, 
                 yield machine, probe, server.rstrip("/")
 
 
-def _effects_on(machine: Machine, probe: Probe) -> list[Match]:
-    effects = [Match("client-refused|kubeconfig-server-wrong", (machine.name,), probe.subject)]
+def _effects_on(machine: Machine, probe: Probe) -> list[Link]:
+    effects = [link("client-refused", "kubeconfig-server-wrong", at=(machine.name,), about=FilePath(probe.subject))]
     if "kubelet" in probe.subject:
-        effects.append(
-            Match("node-not-ready|kubelet-not-registered|logs-unavailable", (machine.name, f"node/{machine.node_name}"))
-        )
+        effects.append(link("node-not-ready", "kubelet-not-registered", "logs-unavailable", at=_links.places(machine)))
     return effects
 
 
@@ -100,7 +95,7 @@ def _port_taken(facts: Facts) -> Iterator[Seen]:
                 what = f"{path}: {unit} and kube-apiserver both want port {machine.api_port}"
                 why = "whichever comes second fails: Port is in use, or address already in use"
                 remedy = f"give {unit} another port, such as 8443, and name that port in the control plane's endpoint"
-                effects = (Match("load-balancer-failed|static-pod-crash-loop", (machine.name,), "already in use"),)
+                effects = (link("load-balancer-failed", *_links.EXITS, at=(machine.name,), about=Failure.PORT_IN_USE),)
                 yield Seen(machine.name, what, why, remedy, effects=effects)
 
 
@@ -122,7 +117,7 @@ def _failed(facts: Facts) -> Iterator[Seen]:
         if "assign requested address" in told:
             why = "it is told to listen on an address that this machine does not have now"
             remedy = "let it listen on all addresses; for a virtual address, you can also set net.ipv4.ip_nonlocal_bind"
-        yield Seen(machine.name, f"{unit}: {told}", why, remedy)
+        yield Seen(machine.name, f"{unit}: {told}", why, remedy, about=(classify(told),))
 
 
 def _state(machine: Machine, unit: str) -> str:
@@ -132,13 +127,6 @@ def _state(machine: Machine, unit: str) -> str:
     if not changes or re.search(" is UP|MASTER", changes[-1]):
         return ""
     return f"{unit} on {machine.name} says: {changes[-1].partition(', check duration')[0]}"
-
-
-def _common_sign(errors: list[str]) -> str | None:
-    for words in _SIGNS:
-        if all(re.search(words, error) for error in errors):
-            return words
-    return None
 
 
 def _checks_without_tls(machine: Machine, unit: str) -> bool:
@@ -155,23 +143,26 @@ def _broken(facts: Facts) -> Iterator[Seen]:
     failed = [(machine, probe) for machine, probe, server in _requests(facts, Outcome.FAILED) if server == endpoint]
     if not failed or endpoint in own | working or not (working and facts.knows("nodes")):
         return
-    error = failed[0][1].detail
-    sign = _common_sign([probe.detail for _, probe in failed])
-    if sign is None or (NO_RESPONSE in sign and facts.threads_per_cpu >= BUSY_THREADS_PER_CPU):
+    first = failed[0][1]
+    failure = first.failure
+    if failure not in _MEANINGS or any(probe.failure is not failure for _, probe in failed):
+        return
+    if failure is Failure.TIMEOUT and facts.threads_per_cpu >= BUSY_THREADS_PER_CPU:
         return
     balancers = list(_balancers(facts))
-    if "unknown authority" in sign and not balancers:
+    if failure in (Failure.UNVERIFIED, Failure.ANONYMOUS) and not balancers:
         return  # The kubeconfigs are more likely to be wrong.
     states = filter(None, (_state(machine, unit) for machine, unit in balancers))
-    why = "; ".join([f"an API server works at its own address, but {_SIGNS[sign]}", *states])
+    why = "; ".join([f"an API server works at its own address, but not at the endpoint: {_MEANINGS[failure]}", *states])
     looks = [f"on {machine.name}: {_commands.journal(unit)}" for machine, unit in balancers]
     remedy = "; ".join(looks) or f"find out what should lead from {facts.endpoint} to the API servers"
-    if "Layer7" in why or ("EOF" in sign and any(_checks_without_tls(*each) for each in balancers)):
+    if failure is Failure.CLOSED and any(_checks_without_tls(*each) for each in balancers):
         remedy = f"a health check must ask for /readyz over TLS, with check-ssl, and needs anonymous access; {remedy}"
     effects = [match for machine, probe in failed for match in _effects_on(machine, probe)]
-    effects.append(Match("client-refused", words=endpoint))
-    causes = (Match("load-balancer-(failed|port-taken)"),) if "refused" in sign else ()
-    yield Seen(facts.endpoint, error, why, remedy, causes=causes, effects=tuple(effects))
+    effects.append(link("client-refused", about=Address(facts.endpoint)))
+    causes = (link("load-balancer-failed", "load-balancer-port-taken"),) if failure is Failure.REFUSED else ()
+    about = _links.of_error(first.detail)
+    yield Seen(facts.endpoint, first.detail, why, remedy, causes=causes, effects=tuple(effects), about=about)
 
 
 def _idle_limit_s(unit: str, text: str) -> float:

@@ -8,9 +8,11 @@ from kubette.apimachinery import meta
 from kubette.client import resources
 from kubette.stdx import _shell, ip_family
 from kubette.stdx.mappings import get_in
-from kubette.tools.doctor import _commands, reading, remedies, settings
+from kubette.tools.doctor import _commands, _links, reading, remedies, settings
+from kubette.tools.doctor._failures import Failure, classify
+from kubette.tools.doctor._links import Component, link
 from kubette.tools.doctor.facts import CONTROL_PLANE, MANIFESTS, Facts, Machine, Need, Outcome
-from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Match, Remedy, Seen
+from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Remedy, Seen
 
 _CONFIG_ERROR = re.compile(
     r"(failed to load kubelet config file.*|failed to load Kubelet config file.*|.*KubeletConfiguration.*)"
@@ -94,15 +96,16 @@ def _state(name: str, unit: dict[str, str]) -> str:
 def _stopped(machine: Machine, name: str, unit: dict[str, str], effect: str) -> Seen:
     if unit["ActiveState"] == "inactive":
         why = f"it was stopped, or never started: {effect}"
-        return Seen(machine.name, _state(name, unit), why, remedies.start_unit(machine, name))
+        return Seen(machine.name, _state(name, unit), why, remedies.start_unit(machine, name), about=(Component(name),))
+    told = _last_error(machine, name)
     why = f"it exits as soon as it starts: {_cause(machine, name, unit)}; {effect}"
     remedy = f"repair what its journal names, and restart it: {_commands.journal(name)}"
-    if "existing bootstrap client certificate" in why:
-        remedy = "it needs a new client certificate; see the finding about the expired one"
-    if "error while parsing file" in why and (path := machine.flags(name).get("encryption-provider-config")):
-        remedy = f"correct {path}, and restart {name}"
-    causes = (Match("etcd-.*|apiserver-unreachable"),) if "leaderelection lost" in why else ()
-    return Seen(machine.name, _state(name, unit), why, remedy, causes=causes)
+    about = (Component(name), *_links.of_error(told))
+    causes = {
+        Failure.LOST_LEASE: (link(*_links.ETCD_OUTAGES, "apiserver-unreachable"),),
+        Failure.NO_RUNTIME: (link(*_links.RUNTIME_OUTAGES, at=(machine.name,)),),
+    }
+    return Seen(machine.name, _state(name, unit), why, remedy, causes=causes.get(classify(told), ()), about=about)
 
 
 def kubelet_config(facts: Facts) -> Iterator[Seen]:
@@ -143,11 +146,8 @@ def kubelet_down(facts: Facts) -> Iterator[Seen]:
         if machine.name in known:
             continue
         seen = _stopped(machine, name, unit, "no pod of this machine is started or watched, static pods included")
-        if "running with swap on" in seen.why:
+        if Failure.SWAP_ON in seen.about:
             seen = replace(seen, remedy=remedies.turn_swap_off(machine))
-        if "validate CRI v1" in seen.why:
-            of_runtime = "container-runtime-not-running|runtime-(cri-disabled|plugin-failed)"
-            seen = replace(seen, causes=(Match(of_runtime, (machine.name,)),))
         yield seen
 
 
@@ -207,9 +207,8 @@ def not_joined(facts: Facts) -> Iterator[Seen]:
     if facts.by_hand and facts.is_running and not any(map(_has_begun, facts.machines)):
         what = "Kubernetes is not set up yet, because the cluster was created with --machines-only"
         remedy = _FOUND_CLUSTER if facts.style == "kubeadm" else "install etcd and the other components as units"
-        effects = (
-            Match("apiserver-unreachable|etcd-unavailable|(kubelet|container-runtime)-not-running|unit-disabled"),
-        )
+        of_units = link("kubelet-not-running", "container-runtime-not-running", "unit-disabled")
+        effects = (link("apiserver-unreachable", "etcd-unavailable"), of_units)
         yield Seen("cluster", what, "setting it up is left to you", remedy, is_note=True, effects=effects)
         return
     for machine in facts.powered:
@@ -243,7 +242,7 @@ def _without_kubeconfig(facts: Facts, machine: Machine) -> Seen:
     remedy = _joining(facts, machine, is_ready)
     # The cluster misses nothing if the user has deleted the Node too, or has yet to join the machine.
     if node is None and (facts.by_hand or (facts.knows("nodes") and machine.is_reset)):
-        effects = (Match("unit-disabled", (machine.name,)),)
+        effects = (link("unit-disabled", at=(machine.name,)),)
         what = f"this machine is not a node, because {why}"  # A note is printed without its reason.
         return Seen(machine.name, what, why, remedy, is_note=True, effects=effects)
     return Seen(machine.name, what, why, remedy)

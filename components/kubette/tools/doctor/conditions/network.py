@@ -6,13 +6,13 @@ from collections.abc import Iterator
 from kubette.apimachinery import meta
 from kubette.client import resources
 from kubette.stdx.mappings import get_in
-from kubette.tools.doctor import log_causes, pod_states, reading, settings
+from kubette.tools.doctor import _links, log_causes, pod_states, reading, settings
+from kubette.tools.doctor._failures import Failure
+from kubette.tools.doctor._links import Link, link
 from kubette.tools.doctor.facts import Container, Facts, Machine, Need, Outcome, Probe
-from kubette.tools.doctor.finding import ERROR, NOTE, Condition, Match, Seen
-from kubette.tools.doctor.probes import targets
+from kubette.tools.doctor.finding import ERROR, NOTE, Condition, Seen
 
 _COREFILE = "configmap/coredns -n kube-system"
-_DNS_CRASHES = (Match("pod-crash-loop", words="pod/coredns"),)
 _EDIT_COREFILE = "correct the Corefile: kubectl -n kube-system get configmap coredns -o yaml"
 _COREFILE_ERROR = re.compile(r"Error during parsing|Syntax error|plugin/\w+: ")
 _FORWARD_ERROR = re.compile(r"plugin/errors: 2 .*: (read|dial) (udp|tcp) ")
@@ -28,29 +28,30 @@ def corefile_invalid(facts: Facts) -> Iterator[Seen]:
                 yield from _corefile_fault(facts, machine, container)
 
 
-def _loop(facts: Facts, machine: Machine) -> Seen:
+def _loop(facts: Facts, machine: Machine, crashes: tuple[Link, ...]) -> Seen:
     what = "plugin/loop: Loop detected"
     corefile = get_in(facts.find(resources.CONFIGMAPS, "kube-system/coredns"), "data", "Corefile") or ""
     if not re.search(r"(?m)^\s*forward \. /etc/resolv\.conf", corefile):
         why = "the Corefile forwards to a server that forwards back to CoreDNS, so CoreDNS exits at each start"
-        return Seen(_COREFILE, what, why, _EDIT_COREFILE, effects=_DNS_CRASHES)
+        return Seen(_COREFILE, what, why, _EDIT_COREFILE, effects=crashes)
     path = settings.of_kubelet(machine, "resolv-conf", "resolvConf") or "/etc/resolv.conf"
     why = (
         f"CoreDNS forwards to the nameservers in this node's {path}, and its queries come back; "
         "in a pod, a loopback address such as 127.0.0.53 is the pod itself"
     )
     remedy = "point the kubelet's resolvConf at a file with the real nameservers, and then replace the DNS pods"
-    return Seen(machine.name, what, why, remedy, effects=_DNS_CRASHES)
+    return Seen(machine.name, what, why, remedy, effects=crashes)
 
 
 def _corefile_fault(facts: Facts, machine: Machine, container: Container) -> Iterator[Seen]:
     if container.state == "CONTAINER_EXITED":
         told = "".join(container.log[-1:])
+        crashes = (link("pod-crash-loop", at=_links.addon_places(facts, _links.DNS)),)
         if "plugin/loop" in told:
-            yield _loop(facts, machine)
+            yield _loop(facts, machine, crashes)
         elif _COREFILE_ERROR.search(told) and not told.startswith("["):
             why = "CoreDNS refuses the Corefile, and exits at each start"
-            yield Seen(_COREFILE, told, why, _EDIT_COREFILE, effects=_DNS_CRASHES)
+            yield Seen(_COREFILE, told, why, _EDIT_COREFILE, effects=crashes)
         return
     reloads = [line for line in container.log if _RELOAD.search(line)]
     if reloads and "failed" in reloads[-1]:
@@ -73,10 +74,10 @@ def cni_broken(facts: Facts) -> Iterator[Seen]:
     if reading.awaits_cni(facts) and facts.all(resources.NODES):
         what = "the nodes are NotReady until you install a network plugin, because the default one is disabled"
         effects = (
-            Match("node-not-ready", words="NetworkPluginNotReady"),
-            Match("dns-down", words="available"),
-            Match("pod-unschedulable", words="untolerated taint"),
-            Match("rollout-stuck", words="coredns"),
+            link("node-not-ready", about=Failure.NO_NETWORK_PLUGIN),
+            link("dns-down", about=_links.DNS),
+            link("pod-unschedulable", about=Failure.TAINTED),
+            link("rollout-stuck", at=(str(_links.DNS),)),
         )
         why = "/etc/cni/net.d has no configuration"
         yield Seen("cluster", what, why, "install a CNI plugin", is_note=True, effects=effects)
@@ -115,23 +116,25 @@ def _lost_traffic(facts: Facts) -> list[Probe]:
 
 
 def _traffic_blocked(facts: Facts) -> Iterator[Seen]:
-    for probe in {one.machine: one for one in _lost_traffic(facts) if targets.OBSTACLES in one.detail}.values():
-        error, _, obstacles = probe.detail.partition(targets.OBSTACLES)
-        why = f"a node must pass on the packets of its pods, but this one has {obstacles}"
-        remedy = f"on {probe.machine}, let the firewall accept the packets from and to the pod network"
-        if obstacles.startswith("net."):
-            remedy = f"on {probe.machine}, set that parameter to 1, and look for it in /etc/sysctl.d"
-        effects = (Match("pod-network-broken"), Match("lookup-failed|service-unreachable", words="i/o timeout"))
-        yield Seen(probe.machine, f"a pod cannot reach {probe.subject}: {error}", why, remedy, effects=effects)
+    blocked = {one.machine: one for one in _lost_traffic(facts) if one.failure is Failure.NOT_FORWARDED}
+    effects = (link("pod-network-broken"), link("lookup-failed", "service-unreachable", about=Failure.TIMEOUT))
+    for probe in blocked.values():
+        why = "a node must pass on the packets of its pods, and that setting can stop them"
+        remedy = f"on {probe.machine}, turn forwarding on, and let the firewall accept the pod network's packets"
+        yield Seen(probe.machine, f"a pod cannot reach {probe.subject}: {probe.detail}", why, remedy, effects=effects)
 
 
 def _network_broken(facts: Facts) -> Iterator[Seen]:
     # Each connection may go to another endpoint, so a broken endpoint fails only some of them.
-    causes = (Match("machine-.*|node-not-ready|cni-broken|dns-down|corefile-invalid|kube-proxy-.*|apiserver-.*"),)
+    causes = (
+        link("machine-off", "machine-clock-wrong", "node-not-ready", "cni-broken", "dns-down", "corefile-invalid"),
+        link("kube-proxy-missing", "kube-proxy-crash-loop", "apiserver-unreachable", "apiserver-etcd-endpoint-wrong"),
+    )
     for probe in {one.machine: one for one in _lost_traffic(facts)}.values():
         why = "no network policy forbids it, so the packets get lost in the pod network"
         remedy = "look at the network plugin, and at the nodes' routes and firewalls"
-        yield Seen(probe.machine, f"a pod cannot reach {probe.subject}: {probe.detail}", why, remedy, causes=causes)
+        what = f"a pod cannot reach {probe.subject}: {probe.detail}"
+        yield Seen(probe.machine, what, why, remedy, causes=causes, about=(probe.failure,))
 
 
 def _without_cluster_dns(facts: Facts) -> Iterator[Seen]:

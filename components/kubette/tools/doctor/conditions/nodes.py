@@ -7,10 +7,12 @@ from kubette.apimachinery import k8s, meta
 from kubette.client import resources
 from kubette.stdx import go_booleans
 from kubette.stdx.mappings import get_in
-from kubette.tools.doctor import reading, remedies, settings
+from kubette.tools.doctor import _links, reading, remedies, settings
 from kubette.tools.doctor._commands import ref
+from kubette.tools.doctor._failures import Failure, classify
+from kubette.tools.doctor._links import Topic, link
 from kubette.tools.doctor.facts import Facts, Need
-from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Match, Remedy, Seen
+from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Remedy, Seen
 
 _PRESSURES = {
     "MemoryPressure": "the kubelet evicts pods, those over their memory requests first",
@@ -52,7 +54,7 @@ def not_ready(facts: Facts) -> Iterator[Seen]:
             remedy = ref("node", node).describe()
             if machine:
                 remedy += f"; on {machine.name}: journalctl -u kubelet -n 20"
-        yield Seen(f"node/{name}", what, why, remedy)
+        yield Seen(f"node/{name}", what, why, remedy, about=(classify(ready.get("message") or ""),))
 
 
 def missing(facts: Facts) -> Iterator[Seen]:
@@ -111,9 +113,9 @@ def pod_cidr(facts: Facts) -> Iterator[Seen]:
             continue  # Many network plugins manage the addresses themselves.
         if not get_in(node, "spec", "podCIDR") and reading.age_s(node, facts.now) > STARTING_S:
             where = f"node/{meta.key(node)}"
-            effects = [Match("node-not-ready", (where,), "NetworkPluginNotReady")]
+            effects = [link("node-not-ready", at=(where,), about=Failure.NO_NETWORK_PLUGIN)]
             if not any(get_in(each, "spec", "podCIDR") for each in facts.all(resources.NODES)):
-                effects += [Match("dns-down", words="available"), Match("pod-unschedulable", words="untolerated taint")]
+                effects += [link("dns-down", about=_links.DNS), link("pod-unschedulable", about=Failure.TAINTED)]
             why, remedy = _why_no_pod_cidr(facts, node, allocates)
             yield Seen(where, "spec.podCIDR is not set", why, remedy, effects=tuple(effects))
 
@@ -143,6 +145,7 @@ def dns_down(facts: Facts) -> Iterator[Seen]:
         return
     what = ""
     why = ""
+    about: tuple[Topic, ...] = ()
     deployment = facts.find(resources.DEPLOYMENTS, "kube-system/coredns")
     service = settings.dns_service(facts)
     remedy: Remedy | str = "kubectl -n kube-system describe deployment coredns"
@@ -161,13 +164,16 @@ def dns_down(facts: Facts) -> Iterator[Seen]:
     elif not get_in(deployment, "status", "availableReplicas") and reading.age_s(deployment, facts.now) > STARTING_S:
         what = f"coredns 0/{deployment['spec'].get('replicas', 1)} available"
         why = "its pods do not become Ready"
+        about = (_links.DNS,)  # Only this case can follow from another fault.
     is_installed = service is not None and deployment is not None
     if what and is_installed and not facts.wants_proxy and not facts.works(Need.SERVICE):
         what = "the proxy mode is none, so DNS waits until something replaces kube-proxy"
-        effects = (Match("pod-not-ready|rollout-stuck", words="coredns"),)
+        effects = (link("pod-not-ready", "rollout-stuck", at=_links.addon_places(facts, _links.DNS)),)
         yield Seen("kube-system/coredns", what, why, "install a Service proxy", is_note=True, effects=effects)
     elif what:
-        yield Seen("kube-system/coredns", what, f"{why}: no name of a Service is resolved in any pod", remedy)
+        yield Seen(
+            "kube-system/coredns", what, f"{why}: no name of a Service is resolved in any pod", remedy, about=about
+        )
 
 
 def proxy_missing(facts: Facts) -> Iterator[Seen]:
@@ -226,7 +232,7 @@ def proxy_crashing(facts: Facts) -> Iterator[Seen]:
             if told := reading.last_error(container.log[-2:]):
                 why = "kube-proxy exits at each start, so the rules of this node no longer follow the Services"
                 remedy = "kubectl -n kube-system get configmap/kube-proxy daemonset/kube-proxy -o yaml"
-                yield Seen(machine.name, told, why, remedy)
+                yield Seen(machine.name, told, why, remedy, about=(classify(told),))
 
 
 def _is_proxy(pod: k8s.Pod) -> bool:

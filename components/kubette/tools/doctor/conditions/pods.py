@@ -9,6 +9,7 @@ from kubette.client import resources
 from kubette.stdx import _shell
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import pod_states, reading
+from kubette.tools.doctor._failures import classify
 from kubette.tools.doctor.conditions import references
 from kubette.tools.doctor.facts import Facts
 from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Seen
@@ -139,7 +140,8 @@ def mount(facts: Facts) -> Iterator[Seen]:
             why = _missing_object(facts, pod, message) or _why_not_mounted(pod, message)
             # Each attempt has a new sandbox, whose id would make the same failure look like another.
             key = (pod_states.where(pod), _SANDBOX_ID.sub("", message.removeprefix("(combined from similar events): ")))
-            seen[key] = Seen(pod_states.where(pod), f"{reason}: {message}", why, pod_states.describe(pod))
+            what = f"{reason}: {message}"
+            seen[key] = Seen(pod_states.where(pod), what, why, pod_states.describe(pod), about=(classify(message),))
     yield from seen.values()
 
 

@@ -8,8 +8,9 @@ from kubette.stdx import _shell
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import _commands, log_causes, pod_states, reading
 from kubette.tools.doctor._commands import ref
+from kubette.tools.doctor._links import link
 from kubette.tools.doctor.facts import CONTROL_PLANE, Facts, LogLine
-from kubette.tools.doctor.finding import ERROR, NOTE, WARNING, Condition, Match, Seen
+from kubette.tools.doctor.finding import ERROR, NOTE, WARNING, Condition, Seen
 
 _RECENT_S = 45.0  # Most clients try again within this time.
 _WAITING_S = 30.0
@@ -171,7 +172,7 @@ def not_ready(facts: Facts) -> Iterator[Seen]:
             why = "its containers are ready, but no controller has set the condition of its readiness gate"
         if told:
             where = pod_states.where(pod)
-            causes = (Match("pod-(crash-loop|liveness-failing)", (where,)),)
+            causes = (link("pod-crash-loop", "pod-liveness-failing", at=(where,)),)
             yield Seen(where, f"Running, not Ready: {told}", why, pod_states.describe(pod), causes=causes)
 
 
@@ -246,7 +247,7 @@ def _logs_error(facts: Facts) -> Iterator[Seen]:
         for line in reversed(_log(facts, pod, status)):
             if line.age_s < _RECENT_S and (cause := log_causes.in_cluster(facts, pod, line.text)):
                 what = f"{cause.why}; {line.age_s:.0f} s ago its log said: {log_causes.shortened(line.text)}"
-                causes = (Match("client-refused"),) if meta.namespace(pod) == "kube-system" else ()
+                causes = (link("client-refused"),) if meta.namespace(pod) == "kube-system" else ()
                 yield Seen(pod_states.where(pod), what, cause.why, cause.advice, causes=causes)
                 break
 

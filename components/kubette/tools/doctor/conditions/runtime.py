@@ -6,12 +6,13 @@ from collections.abc import Iterator
 from kubette.client import resources
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import reading
+from kubette.tools.doctor._failures import Failure, classify
+from kubette.tools.doctor._links import link
 from kubette.tools.doctor.facts import Facts, Machine
-from kubette.tools.doctor.finding import ERROR, Condition, Match, Seen
+from kubette.tools.doctor.finding import ERROR, Condition, Seen
 
 _EDIT = "correct /etc/containerd/config.toml, and restart containerd"
 _PLUGIN_FAILURE = re.compile(r'failed to load plugin.* error="(invalid (?:[^"\\]|\\.)*)"')
-_NO_SANDBOX_IMAGE = "failed to get sandbox image"
 
 
 def plugin_failed(facts: Facts) -> Iterator[Seen]:
@@ -25,11 +26,11 @@ def plugin_failed(facts: Facts) -> Iterator[Seen]:
 
 def sandbox_image_missing(facts: Facts) -> Iterator[Seen]:
     for machine in facts.powered:
-        if told := next((error for error in _sandbox_errors(facts, machine) if _NO_SANDBOX_IMAGE in error), None):
+        errors = _sandbox_errors(facts, machine)
+        if told := next((error for error in errors if classify(error) is Failure.NO_SANDBOX_IMAGE), None):
             why = "every pod needs the image that containerd's setting sandbox (or sandbox_image) names"
-            effects = (Match("pod-.*|static-pod-not-started", words=_NO_SANDBOX_IMAGE),)
-            what = told[told.index(_NO_SANDBOX_IMAGE) :]
-            yield Seen(machine.name, what, why, f"make that image available, or {_EDIT}", effects=effects)
+            effects = (link(about=Failure.NO_SANDBOX_IMAGE),)
+            yield Seen(machine.name, told, why, f"make that image available, or {_EDIT}", effects=effects)
 
 
 def _sandbox_errors(facts: Facts, machine: Machine) -> Iterator[str]:

@@ -8,8 +8,10 @@ from kubette.apimachinery import k8s, meta, quantity
 from kubette.client import resources
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import pod_states, reading
+from kubette.tools.doctor._failures import classify
+from kubette.tools.doctor._links import link
 from kubette.tools.doctor.facts import Facts
-from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Match, Seen
+from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Seen
 
 UNSCHEDULED_S = 10.0
 _USER_PRIORITY_MAX = 1_000_000_000
@@ -81,7 +83,7 @@ def unschedulable(facts: Facts) -> Iterator[Seen]:
                 remedy = f"if its old pods are in the way, give its strategy a maxUnavailable of 1; {decoded[0][2]}"
                 yield Seen(pod_states.where(pod), f"Pending: {message}", why, remedy)
             else:
-                yield Seen(pod_states.where(pod), f"Pending: {message}", why, decoded[0][2])
+                yield Seen(pod_states.where(pod), f"Pending: {message}", why, decoded[0][2], about=(classify(message),))
 
 
 def _replicas_exceed_nodes(facts: Facts) -> Iterator[Seen]:
@@ -95,7 +97,7 @@ def _replicas_exceed_nodes(facts: Facts) -> Iterator[Seen]:
             where = pod_states.where(pod)
             why = "its replicas must keep apart, and each node that could take it is too close to one of them"
             remedy = "add a node, lower the replicas, or make the anti-affinity a preferred one"
-            yield Seen(where, f"Pending: {message}", why, remedy, effects=(Match("pod-unschedulable", (where,)),))
+            yield Seen(where, f"Pending: {message}", why, remedy, effects=(link("pod-unschedulable", at=(where,)),))
 
 
 def _repels_itself(pod: k8s.Pod) -> bool:

@@ -8,8 +8,10 @@ from kubette.stdx import _shell
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import _commands, reading, settings
 from kubette.tools.doctor._commands import Ref, ref
+from kubette.tools.doctor._failures import Failure
+from kubette.tools.doctor._links import link
 from kubette.tools.doctor.facts import Facts, Need, Outcome
-from kubette.tools.doctor.finding import ERROR, NOTE, WARNING, Condition, Match, Seen
+from kubette.tools.doctor.finding import ERROR, NOTE, WARNING, Condition, Seen
 from kubette.tools.doctor.probes import targets
 
 _YOUNG_S = 5.0  # Its pods may be created just after it.
@@ -45,7 +47,7 @@ def selects_nothing(facts: Facts) -> Iterator[Seen]:
             else:
                 why = f"it selects the pods of {name}, which has none"
                 remedy = name.describe()
-                causes = (Match("pods-refused", words=name.name),)
+                causes = (link("pods-refused", about=name),)
                 yield Seen(_where(service), "Endpoints: <none>", why, remedy, causes=causes)
             continue
         selector = service["spec"]["selector"]
@@ -116,13 +118,14 @@ def _closed_ports(facts: Facts, service: k8s.Service, remedy: str) -> Iterator[S
         port = ports.get(probe.subject)
         if port is None:
             continue
-        what, _, why = f"targetPort {port['targetPort']}: {probe.detail}".partition("; ")
-        if targets.ON_LOOPBACK in why:
+        what = f"targetPort {port['targetPort']}: {probe.detail}"
+        why = "a pod of this Service accepts no connection on that port"
+        if probe.failure is Failure.ONLY_ON_LOOPBACK:
             yield Seen(_where(service), what, why, "make the pod's server listen on all addresses, such as 0.0.0.0")
-        elif (may_be_unused or why == targets.NO_SERVER) and port not in reading.undeclared_ports(facts, service):
-            yield Seen(_where(service), f"{what}; {why}", why, remedy, is_note=True)
-        else:
-            yield Seen(_where(service), what, why, remedy)
+            continue
+        is_doubtful = may_be_unused or probe.failure is Failure.NOT_LISTENING
+        is_note = is_doubtful and port not in reading.undeclared_ports(facts, service)
+        yield Seen(_where(service), what, why, remedy, is_note=is_note)
 
 
 def _limit(facts: Facts, service: k8s.Service, slices: list[k8s.EndpointSlice]) -> tuple[str, str] | None:

@@ -1,16 +1,25 @@
 """Pure: finds full disks and exhausted limits of the host. They break components whose configuration is right."""
 
-import re
 from collections.abc import Iterator, Sequence
 
 from kubette.tools.doctor import reading
+from kubette.tools.doctor._failures import Failure, classify
+from kubette.tools.doctor._links import link
 from kubette.tools.doctor.facts import CONTROL_PLANE, Facts
-from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Match, Seen
+from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Seen
 
-_NO_ROOM = re.compile(r"no space left on device|disk quota exceeded", re.IGNORECASE)
-_NO_INOTIFY = re.compile(r"(inotify|fsnotify|watcher).*(too many open files|no space left on device)", re.IGNORECASE)
 # A full disk can cause almost anything, and can even truncate a file that the user has just saved.
-_ALL_CONSEQUENCES = (Match(r"(?!operation-|cluster-stopped|machine-off|host-inotify-).*"),)
+_ALL_CONSEQUENCES = (
+    link(
+        sparing=(
+            "operation-interrupted",
+            "operation-under-way",
+            "cluster-stopped",
+            "machine-off",
+            "host-inotify-exhausted",
+        )
+    ),
+)
 _HELD_BACK = "other findings are left out until the disk has room"
 
 
@@ -26,7 +35,7 @@ def machine_disk(facts: Facts) -> Iterator[Seen]:
         for component in filter(machine.has_ended, ("kubelet", "containerd", *CONTROL_PLANE)):
             log = reading.last_run(machine.log(component))
             told = reading.last_error(log) or "".join(log[-1:])
-            if _NO_ROOM.search(told) and not _NO_INOTIFY.search(told):
+            if classify(told) is Failure.NO_SPACE:
                 why = f"{component} has exited because its disk was full; {_HELD_BACK}"
                 remedy = f"on {machine.name}: df -h; free some space, and {component} starts again by itself"
                 yield Seen(machine.name, f"{component}: {told}", why, remedy, effects=_ALL_CONSEQUENCES)
@@ -35,23 +44,23 @@ def machine_disk(facts: Facts) -> Iterator[Seen]:
 def inotify(facts: Facts) -> Iterator[Seen]:
     """Report that no file can be watched now, or that a program has exited for that reason."""
     errors = [machine.inotify_error for machine in facts.powered if machine.inotify_error]
-    effects = []
     for machine in facts.powered:
         logs: list[Sequence[str]] = [c.log for c in machine.containers if c.state == "CONTAINER_EXITED"]
         logs += [reading.last_run(machine.log(unit)) for unit in machine.units if machine.has_ended(unit)]
         for log in logs:
             told = reading.last_error(log)
-            if _NO_INOTIFY.search(told):
+            if classify(told) is Failure.NO_INOTIFY:
                 errors.append(told)
-                effects.append(Match("static-pod-crash-loop|kube-proxy-crash-loop", (machine.name,), told))
     if errors:
-        sysctl = "max_user_watches" if _NO_ROOM.search(errors[0]) else "max_user_instances"
+        sysctl = "max_user_watches" if "no space left" in errors[0].lower() else "max_user_instances"
         why = (
             f"all programs of this user share the limit fs.inotify.{sysctl}, and it is used up; kubette's own "
             "programs then poll their files, but upstream's kubelet and many images do not start"
         )
         remedy = f"stop other clusters, or raise the limit fs.inotify.{sysctl}"
-        yield Seen("host", f"inotify: {errors[0].partition('; ')[0]}", why, remedy, effects=tuple(effects))
+        yield Seen(
+            "host", f"inotify: {errors[0].partition('; ')[0]}", why, remedy, effects=(link(about=Failure.NO_INOTIFY),)
+        )
 
 
 CONDITIONS = (

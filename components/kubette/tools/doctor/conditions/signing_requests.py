@@ -5,9 +5,10 @@ from collections.abc import Iterator
 from kubette.apimachinery import k8s, meta
 from kubette.client import resources
 from kubette.stdx.mappings import get_in
-from kubette.tools.doctor import reading
+from kubette.tools.doctor import _links, reading
+from kubette.tools.doctor._links import link
 from kubette.tools.doctor.facts import Facts
-from kubette.tools.doctor.finding import ERROR, NOTE, Condition, Match, Seen
+from kubette.tools.doctor.finding import ERROR, NOTE, Condition, Seen
 
 _MANAGER = "kube-controller-manager"
 _SIGNING_S = 10.0
@@ -39,7 +40,7 @@ def signer_off(facts: Facts) -> Iterator[Seen]:
                 f"{_MANAGER} has been given no CA, so it signs nothing",
                 "set --cluster-signing-cert-file and --cluster-signing-key-file in "
                 f"{machine.file_to_edit(_MANAGER, 'ExecStart')}; with an external CA, sign the request yourself",
-                effects=(Match("controller-behind", words="certificatesigningrequest-signing"),),
+                effects=(link("controller-behind", about=_links.SIGNER),),
             )
 
 

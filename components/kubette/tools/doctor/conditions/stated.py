@@ -7,10 +7,11 @@ from kubette.apimachinery import k8s, meta
 from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.stdx.mappings import get_in
-from kubette.tools.doctor import log_causes, reading
+from kubette.tools.doctor import _links, log_causes, reading
 from kubette.tools.doctor._commands import Ref, ref
+from kubette.tools.doctor._links import link
 from kubette.tools.doctor.facts import Facts
-from kubette.tools.doctor.finding import NOTE, WARNING, Condition, Match, Seen
+from kubette.tools.doctor.finding import NOTE, WARNING, Condition, Seen
 
 _RECENT_S = 120.0
 # After a burst of events about one object, a component sends only one in five minutes.
@@ -104,8 +105,11 @@ def _warning_repeats(facts: Facts) -> Iterator[Seen]:
         if _is_repeating(event, facts.now) and not _has_gone(facts, about):
             name = Ref(about.get("kind", "").lower(), about.get("name", ""), about.get("namespace", ""))
             what = f"{reason}: {log_causes.shortened(event.get('message') or '')}"
-            causes = (Match(".*", (str(name),)),)
-            found[name, reason] = Seen(str(name), what, "this warning repeats", name.describe(), causes=causes)
+            causes = (link(at=(str(name),)),)
+            topics = _links.of_error(event.get("message") or "")
+            found[name, reason] = Seen(
+                str(name), what, "this warning repeats", name.describe(), causes=causes, about=topics
+            )
     yield from found.values()
 
 

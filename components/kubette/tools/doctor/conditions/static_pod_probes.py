@@ -7,9 +7,10 @@ from kubette.apimachinery import k8s, meta
 from kubette.client import resources
 from kubette.stdx import go_booleans
 from kubette.stdx.mappings import get_in
-from kubette.tools.doctor import reading
+from kubette.tools.doctor import _links, reading
+from kubette.tools.doctor._links import Component, link
 from kubette.tools.doctor.facts import Facts, Machine
-from kubette.tools.doctor.finding import ERROR, Condition, Match, Seen
+from kubette.tools.doctor.finding import ERROR, Condition, Seen
 
 _STARTING_S = 30.0  # Any probe may fail while its program starts.
 _RECENT_S = 25.0
@@ -66,11 +67,14 @@ def _explained(machine: Machine, pod: k8s.Pod, message: str) -> Iterator[Seen]:
                 "/livez and /readyz"
             )
         causes = (
-            Match("etcd-.*|apiserver-etcd-endpoint-wrong"),
-            Match("node-not-ready|kubelet-not-running", (machine.name, f"node/{machine.node_name}")),
-            Match("static-pod-crash-loop|component-.*", (machine.name,), manifest.name),
+            link(*_links.ETCD_OUTAGES, "apiserver-etcd-endpoint-wrong"),
+            link("node-not-ready", "kubelet-not-running", at=_links.places(machine)),
+            link(at=(machine.name,), about=Component(manifest.name), sparing=("static-pod-probe-failing",)),
         )
-        yield Seen(machine.name, f"{manifest.name}: {message}", f"{cause}, so {effect}", remedy, causes=causes)
+        what = f"{manifest.name}: {message}"
+        yield Seen(
+            machine.name, what, f"{cause}, so {effect}", remedy, causes=causes, about=(Component(manifest.name),)
+        )
 
 
 CONDITIONS = (Condition("static-pod-probe-failing", ERROR, "a static pod runs, but its probe fails", probe_failing),)

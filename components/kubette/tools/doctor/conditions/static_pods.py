@@ -6,10 +6,12 @@ from collections.abc import Iterator
 
 from kubette.stdx import _shell, go_yaml, ip_family
 from kubette.stdx.mappings import get_in
-from kubette.tools.doctor import _commands, reading, remedies, settings
+from kubette.tools.doctor import _commands, _links, reading, remedies, settings
+from kubette.tools.doctor._failures import Failure, classify
+from kubette.tools.doctor._links import Component, link
 from kubette.tools.doctor.conditions import api_configuration, static_pod_probes
 from kubette.tools.doctor.facts import CONTROL_PLANE, MANIFESTS, Container, Facts, Machine, Manifest, Need
-from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Match, Seen
+from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Seen
 
 _UNKNOWN_FLAG = re.compile(r"(?:unknown flag: --?|flag provided but not defined: --?)([\w-]+)")
 _BAD_VALUE = re.compile(r"invalid argument .*? for \"?--([\w-]+)")
@@ -19,7 +21,7 @@ _FILE_FLAG = re.compile(
     r"authorization-kubeconfig)$"
 )
 # A leader exits when it cannot renew its lease, and nothing is wrong with its manifest.
-_OF_LOST_LEASE = (Match("etcd-(unavailable|alarm)|apiserver-unreachable"),)
+_OF_LOST_LEASE = (link("etcd-unavailable", "etcd-alarm", "apiserver-unreachable"),)
 _DANGEROUS_PLUGINS = {
     "NamespaceLifecycle": "objects can be made in namespaces that do not exist or are being deleted",
     "ServiceAccount": "pods get no service account and no token: what talks to the API from a pod fails",
@@ -53,6 +55,7 @@ def unparsable(facts: Facts) -> Iterator[Seen]:
                     what,
                     why,
                     f"correct {manifest.path}; the kubelet reads it again by itself within 20 s",
+                    about=(Component(manifest.component),),
                 )
 
 
@@ -97,7 +100,7 @@ def missing(facts: Facts) -> Iterator[Seen]:
             machine.flags("kube-apiserver").get("etcd-servers", "127.0.0.1")
         )
         present = {m.name.removesuffix(f"-{machine.node_name}") for m in machine.manifests} | {
-            m.path.rpartition("/")[2].removesuffix(".yaml") for m in machine.manifests
+            m.component for m in machine.manifests
         }
         for component in CONTROL_PLANE:
             is_unit = get_in(machine.units, component, "LoadState") == "loaded"
@@ -109,7 +112,13 @@ def missing(facts: Facts) -> Iterator[Seen]:
                 )
                 remedy = remedies.write_manifest(facts, machine, component)
                 search = _shell.command("find /etc /root /tmp", flags=["-name", f"{component}.yaml*"])
-                yield Seen(machine.name, what, why, remedy or f"move the file back; to look for it: {search}")
+                yield Seen(
+                    machine.name,
+                    what,
+                    why,
+                    remedy or f"move the file back; to look for it: {search}",
+                    about=(Component(component),),
+                )
 
 
 def _broken(machine: Machine) -> Iterator[Container]:
@@ -128,7 +137,8 @@ def wrong_flag(facts: Facts) -> Iterator[Seen]:
     for machine, component, flag, line in _refused_flags(facts):
         what = line.strip().removeprefix("Error: ")
         why = f"{component} does not start with --{flag}{reading.near(flag, machine.programs.get(component, ()))}"
-        yield Seen(machine.name, what, why, f"correct {machine.file_to_edit(component, f'--{flag}')}")
+        remedy = f"correct {machine.file_to_edit(component, f'--{flag}')}"
+        yield Seen(machine.name, what, why, remedy, about=(Component(component),))
 
 
 def _refused_flags(facts: Facts) -> Iterator[tuple[Machine, str, str, str]]:
@@ -159,7 +169,7 @@ def crash_loop(facts: Facts) -> Iterator[Seen]:
             if (machine.name, container.name) not in explained and container.state == "CONTAINER_EXITED":
                 told = reading.last_error(container.log) or (container.log[-1] if container.log else "it wrote nothing")
                 what = f"{container.name}: {told}"
-                unmounted = Match("component-volume-missing", (machine.name,), f"/{container.name}.yaml mounts its")
+                unmounted = link("component-volume-missing", at=(machine.name,), about=Component(container.name))
                 why = (
                     f"the container of {container.name} exits after each start (attempt "
                     f"{container.attempt}), and is restarted with a growing back-off"
@@ -169,7 +179,8 @@ def crash_loop(facts: Facts) -> Iterator[Seen]:
                     what,
                     why,
                     f"{_commands.containers(container.name)}; crictl logs ID",
-                    causes=_OF_LOST_LEASE if "leaderelection lost" in told else (unmounted,),
+                    causes=_OF_LOST_LEASE if classify(told) is Failure.LOST_LEASE else (unmounted,),
+                    about=(Component(container.name), *_links.of_error(told)),
                 )
 
 
@@ -200,6 +211,7 @@ def image(facts: Facts) -> Iterator[Seen]:
                 f'Failed to pull image "{wanted}"',
                 why,
                 f"check the registry, and the image in {manifest.path}",
+                about=(Component(manifest.component),),
             )
 
 
@@ -210,7 +222,9 @@ def file_missing(facts: Facts) -> Iterator[Seen]:
         near = reading.near(path, (other for other in machine.files if other.rpartition("/")[0] == folder))
         what = f"open {path}: no such file or directory"
         why = f"{component} is started with --{flag}={path}{near}"
-        yield Seen(machine.name, what, why, f"correct {machine.file_to_edit(component, path)}")
+        yield Seen(
+            machine.name, what, why, f"correct {machine.file_to_edit(component, path)}", about=(Component(component),)
+        )
 
 
 def _missing_files(facts: Facts) -> Iterator[tuple[Machine, str, str, str]]:
@@ -246,7 +260,7 @@ def host_path_missing(facts: Facts) -> Iterator[Seen]:
     """Report a flag whose directory no volume of the pod mounts into the container."""
     for machine in _kubeadm_control_planes(facts):
         for manifest in machine.manifests:
-            component = manifest.path.rpartition("/")[2].removesuffix(".yaml")
+            component = manifest.component
             if component not in CONTROL_PLANE or manifest.error or not isinstance(manifest.document, dict):
                 continue
             volumes = {v.get("name") for v in get_in(manifest.document, "spec", "volumes") or []}
@@ -258,6 +272,7 @@ def host_path_missing(facts: Facts) -> Iterator[Seen]:
                         what,
                         f"{manifest.path} mounts a volume that it does not define",
                         f"correct {manifest.path}",
+                        about=(Component(component),),
                     )
             mounted = [
                 posixpath.normpath(str(mount.get("mountPath", ""))).rstrip("/")
@@ -277,6 +292,7 @@ def host_path_missing(facts: Facts) -> Iterator[Seen]:
                         what,
                         why,
                         f"add a hostPath volume and a volumeMount for {value} to {manifest.path}",
+                        about=(Component(component),),
                     )
 
 
@@ -293,7 +309,8 @@ def host_path_wrong(facts: Facts) -> Iterator[Seen]:
                 is_empty = "no configuration" in told and inside == machine.flags(container.name).get("kubeconfig")
                 if source != inside and (is_empty or (inside in told and "no such file" in told)):
                     why = f"{container.name} sees the machine's {source} at {inside}"
-                    yield Seen(machine.name, told, why, f"correct that hostPath in {manifest.path}")
+                    remedy = f"correct that hostPath in {manifest.path}"
+                    yield Seen(machine.name, told, why, remedy, about=(Component(container.name),))
 
 
 def _etcd_urls(machine: Machine) -> set[str]:

@@ -9,9 +9,10 @@ from kubette.client import resources
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import pod_states, reading
 from kubette.tools.doctor._commands import ref
+from kubette.tools.doctor._links import link
 from kubette.tools.doctor.conditions import references
 from kubette.tools.doctor.facts import Facts
-from kubette.tools.doctor.finding import ERROR, Condition, Match, Seen
+from kubette.tools.doctor.finding import ERROR, Condition, Seen
 
 _PENDING_S = 10.0
 _NAMED_MAX = 3
@@ -76,7 +77,7 @@ def claim_pending(facts: Facts) -> Iterator[Seen]:
             reasons.insert(0, _why_not_provisioned(facts, claim))
         # A claim that waits for its pod's node is not to blame if no node would take the pod anyway.
         blocked = [pod for pod in users(facts, claim) if "volume" not in _scheduler_says(pod).lower()]
-        causes = tuple(Match("pod-(unschedulable|not-noticed)", (pod_states.where(pod),)) for pod in blocked)
+        causes = tuple(link("pod-unschedulable", "pod-not-noticed", at=(pod_states.where(pod),)) for pod in blocked)
         where = ref("persistentvolumeclaim", claim)
         remedy = f"{where.describe()}; kubectl get pv,storageclass"
         what = ": ".join(["Pending", *told[:1]])

@@ -6,8 +6,8 @@ from kubette.apimachinery import k8s, meta
 from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.stdx.mappings import get_in
-from kubette.tools.doctor import pod_states, reading, remedies
-from kubette.tools.doctor._commands import ref
+from kubette.tools.doctor import _links, pod_states, reading, remedies
+from kubette.tools.doctor._commands import Ref, ref
 from kubette.tools.doctor.facts import Facts
 from kubette.tools.doctor.finding import ERROR, NOTE, WARNING, Condition, Seen
 
@@ -72,6 +72,12 @@ def _refusal(facts: Facts, kind: str, owner: Object) -> str | None:
     return None
 
 
+def _workload(name: Ref, owner: Object) -> Ref:
+    """Return the object that the user has made, such as the Deployment of a ReplicaSet."""
+    above = meta.controller_of(owner)
+    return Ref(above["kind"].lower(), above["name"], name.namespace) if above else name
+
+
 def create_refused(facts: Facts) -> Iterator[Seen]:
     """Report controllers that are not allowed to create their pods."""
     for kind in ("replicaset", "replicationcontroller", "statefulset", "daemonset", "job"):
@@ -79,7 +85,8 @@ def create_refused(facts: Facts) -> Iterator[Seen]:
             if message := _refusal(facts, kind, owner):
                 name = ref(kind, owner)
                 why = next(why for words, why, _ in _REFUSALS if words in message)
-                yield Seen(str(name), f"FailedCreate: {message}", why, name.describe())
+                about = (_workload(name, owner), *_links.of_error(message))
+                yield Seen(str(name), f"FailedCreate: {message}", why, name.describe(), about=about)
 
 
 def progress(facts: Facts) -> Iterator[Seen]:

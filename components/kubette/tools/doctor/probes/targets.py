@@ -22,10 +22,6 @@ DNS_CACHE_S = 35.0  # For this long, DNS may give the address of an earlier Serv
 ENDPOINTS_MAX = 8
 _STARTING_S = 10.0  # A pod without a readiness probe is ready before its server listens.
 PROXY = "kube-proxy"
-# The probes say these things, and the conditions recognise them.
-NO_SERVER = "nothing in the pod listens on any TCP port"
-ON_LOOPBACK = "which only the pod itself can reach"
-OBSTACLES = "; this node has "
 _KUBECONFIGS = (
     "/etc/kubernetes/admin.conf",
     "/etc/kubernetes/super-admin.conf",

@@ -29,7 +29,7 @@ STORIES: list[tuple[str, Break, str]] = [
     (
         "pod-traffic-blocked",
         probed(Need.POD_TRAFFIC, "pod/a", f"{LOST}; this node has net.ipv4.ip_forward = 0", "node01"),
-        "set that parameter to 1",
+        "net.ipv4.ip_forward = 0",
     ),
     (
         "corefile-invalid",
