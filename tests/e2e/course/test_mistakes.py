@@ -207,7 +207,6 @@ def test_draining_the_last_node(cluster: Cluster, style: str) -> None:
             )
         reason = eventually(lambda: found(cluster, "pod-unschedulable"), lambda text: "pod/last-" in text, 40)
         assert "2 node(s) were unschedulable" in reason
-        assert "nodes are cordoned" in reason
         assert "kubectl uncordon node01" in found(cluster, "node-cordoned")
     finally:
         kubectl("uncordon", "node01", "node02")

@@ -12,6 +12,7 @@ NO_POD = "no pod runs there"
 NO_SERVER = "nothing in the pod listens on any TCP port"
 ON_LOOPBACK = "which only the pod itself can reach"
 OBSTACLES = "; this node has "
+UNKNOWN = "the cause is unknown"
 
 
 class Failure(Enum):

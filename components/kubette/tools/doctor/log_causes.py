@@ -19,20 +19,6 @@ _UNKNOWN_HOST = re.compile(
     r"(?:lookup (?=\S+(?: on \S+)?: )|bad address '|can't resolve '|server can't find |[Cc]ould not resolve host: |"
     r"ENOTFOUND |EAI_AGAIN |UnknownHostException: |host not found in upstream \"|translate host name \")([\w.-]+)"
 )
-# The runtime has found the program, and the kernel then misses something else.
-_NO_INTERPRETER = r"^exec \S+: no such file"
-_ADVICE = (
-    (_NO_INTERPRETER, "the image lacks its interpreter or its libc; a script may have Windows line endings"),
-    (r'exec: ".*": permission denied', "the file is not executable; one from a ConfigMap needs defaultMode: 0755"),
-    (r'exec: "[^"]* [^"]*"', "each word of a command needs its own item in the list"),
-    (r'exec: "-', "command replaces the image's entrypoint, so flags belong in args"),
-    (r"error mounting .*not a directory", "only a file can be mounted on a file, so the subPath must name one"),
-    (r"exec format error", "build the image for this computer's processor, or begin the script with a #! line"),
-    (r"address (already )?in use", "a pod's containers share their ports, and with hostNetwork also the node's"),
-    (r"read-only file system", "readOnlyRootFilesystem, ConfigMaps and Secrets allow no writes, so use an emptyDir"),
-    (r"(localhost|127\.0\.0\.1).*refused|ECONNREFUSED (127|::1)", "localhost is the pod itself, and no other pod"),
-    (r"permission denied|operation not permitted", "look at the user, the fsGroup and the capabilities of the pod"),
-)
 
 
 @dataclass(frozen=True, slots=True)
@@ -55,23 +41,13 @@ def shortened(line: str) -> str:
     return line if len(line) <= _QUOTE_MAX else f"{line[:half]} … {line[-half:]}"
 
 
-def advice(container: k8s.Container, line: str) -> str | None:
-    """Return what may cure an error of a container's program, or of its start."""
-    if re.search(r"(?i)no such file|not found|cannot find|can't open", line) and not re.search(_NO_INTERPRETER, line):
-        for mount in container.get("volumeMounts") or ():
-            directory = mount["mountPath"].rstrip("/")
-            if re.search(rf"(?<![\w./-]){re.escape(directory)}/", line):
-                return f"the volume {mount['name']} hides what the image has in {directory}; a subPath mounts one file"
-    return next((text for pattern, text in _ADVICE if re.search(pattern, line, re.IGNORECASE)), None)
-
-
 def in_cluster(facts: Facts, pod: k8s.Pod, line: str) -> Cause | None:
     """Return what in the cluster causes the error of a line, if the objects show that."""
     if found := _FORBIDDEN.search(line):
         namespace, account, verb, resource = found.groups()
-        why = f"no role lets the service account {namespace}/{account} {verb} {resource}"
+        why = f"the API server did not let the service account {namespace}/{account} {verb} {resource}"
         where = _shell.command("kubectl get rolebindings,clusterrolebindings", flags=["-n", namespace, "-o", "wide"])
-        return Cause(why, f"bind such a role to it, or give the pod another serviceAccountName: {where}")
+        return Cause(why, f"if it needs that, bind such a role to it: {where}")
     if found := _UNKNOWN_HOST.search(line):
         return _unknown_host(facts, pod, found[1].rstrip("."))
     return None

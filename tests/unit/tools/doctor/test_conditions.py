@@ -14,7 +14,7 @@ from typing import Any
 import pytest
 
 from kubette.tools.doctor import _links, conditions, finding, report
-from kubette.tools.doctor.conditions import failures
+from kubette.tools.doctor.conditions import failures, static_pods
 from kubette.tools.doctor.facts import (
     Etcd,
     Facts,
@@ -161,7 +161,7 @@ def reworded(condition: finding.Condition) -> finding.Condition:
 def test_rewording_the_messages_changes_no_diagnosis() -> None:
     table = list(map(reworded, conditions.TABLE))
     # Failed probes give the links of each story something to hide.
-    failed = [probed(need, KUBELET_CONF, error, "node01") for need in Need for error in (BAD_WEBHOOK, "i/o timeout")]
+    failed = [probed(need, KUBELET_CONF, "i/o timeout", "node01") for need in (Need.CLIENT, Need.LOGS, Need.LOOKUP)]
     for condition, broken, _ in STORIES:
         facts = replace(both(broken, *failed)(healthy.facts()), threads_per_cpu=0)
         diagnosis = [(one.id, one.severity, one.where) for one in found(facts)]
@@ -177,7 +177,9 @@ def test_every_link_names_conditions_that_exist() -> None:
                 case ast.Call(ast.Name("link"), words) | ast.keyword("sparing", ast.Tuple(words)):
                     named.update(word.value for word in words if isinstance(word, ast.Constant))
     shared = (_links.ETCD_OUTAGES, _links.RUNTIME_OUTAGES, _links.EXITS, failures._OF_CERTIFICATES, failures._OF_NODE)
-    assert named.union(*shared, failures._OF_KUBECONFIGS) <= {condition.id for condition in conditions.TABLE}
+    assert named.union(*shared, failures._OF_KUBECONFIGS, static_pods._OF_SETTINGS) <= {
+        condition.id for condition in conditions.TABLE
+    }
 
 
 def test_every_condition_has_a_story_and_a_name_of_its_own() -> None:

@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from kubette.stdx import go_yaml
-from kubette.tools.doctor import reading
+from kubette.tools.doctor import _mounts, reading
 from kubette.tools.doctor._failures import Failure, classify
 from kubette.tools.doctor._links import Component
 from kubette.tools.doctor.facts import Facts, Machine, Need, Outcome
@@ -78,8 +78,7 @@ def _is_lost_with_container(machine: Machine, path: str) -> bool:
     manifest = machine.manifest(_SERVER)
     if manifest is None or manifest.error or not path.startswith("/") or path.startswith("/dev/"):
         return False
-    mounted = [str(mount.get("mountPath", "")).rstrip("/") for mount in manifest.container.get("volumeMounts") or []]
-    return not any(f"{path}/".startswith(f"{directory}/") for directory in mounted)
+    return _mounts.point_of(manifest, path) is None
 
 
 def undecryptable(facts: Facts) -> Iterator[Seen]:

@@ -53,27 +53,9 @@ _WRONG_NAME = re.compile(r"x509: .*(?:, not|certificate for|wanted to match) ([\
 _AUTHORITIES = ("/etc/kubernetes/pki/ca.crt", "/var/lib/kubernetes/ca.crt", "/var/lib/kubelet/ca.crt")
 # Pairs the flag for a certificate of etcd or its clients with the peer's flag for the CA that must have signed it.
 _TRUST = (
-    (
-        "kube-apiserver",
-        "etcd-certfile",
-        "etcd",
-        "trusted-ca-file",
-        "etcd does not know the CA of this client certificate and refuses the connection",
-    ),
-    (
-        "etcd",
-        "cert-file",
-        "kube-apiserver",
-        "etcd-cafile",
-        "kube-apiserver does not know the CA that signed etcd's serving certificate",
-    ),
-    (
-        "kube-apiserver",
-        "kubelet-client-certificate",
-        "kube-apiserver",
-        "client-ca-file",
-        "kubelets do not know the CA of this client certificate",
-    ),
+    ("kube-apiserver", "etcd-certfile", "etcd", "trusted-ca-file"),
+    ("etcd", "cert-file", "kube-apiserver", "etcd-cafile"),
+    ("kube-apiserver", "kubelet-client-certificate", "kube-apiserver", "client-ca-file"),
 )
 _PAIRS = (
     ("tls-cert-file", "tls-private-key-file"),
@@ -105,7 +87,7 @@ def _by_hand(certificate: Certificate) -> str:
         return "the kubelet signs a new one when it starts without this file and its key"
     if certificate.path.startswith(settings.ROOT_KUBECONFIG):
         return "renew the kubeconfig from which this one was copied, and then run kubette doctor again"
-    return "see to the other findings first; if this one stays, sign a new one with the CA and restart what uses it"
+    return "sign a new one with the CA, and restart what uses it"
 
 
 def _renewal(facts: Facts, machine: Machine, path: str) -> Remedy | None:
@@ -174,10 +156,10 @@ def _each_expired(facts: Facts) -> Iterator[Seen]:
         for certificate in _in_use(machine):
             if certificate.not_after <= facts.now:
                 limit = f"after {_date(certificate.not_after)}"
-                why = f"{certificate.subject} ended"
+                why = f"{certificate.subject} has expired"
             elif certificate.not_before > facts.now + 60:
                 limit = f"before {_date(certificate.not_before)}"
-                why = "the clock was ahead when it was made"
+                why = f"{certificate.subject} begins in the future"
             else:
                 continue
             what = f"x509: certificate has expired or is not yet valid: current time {_date(facts.now)} is {limit}"
@@ -222,7 +204,7 @@ def not_restarted(facts: Facts) -> Iterator[Seen]:
             names.append("kube-apiserver")
             effects.append(link("logs-unavailable", about=Failure.UNAUTHORIZED))
         if names:
-            why = "the certificates on disk are valid, but a process keeps the one that it has read before a renewal"
+            why = "the running process is refused, although its kubeconfig on disk works"
             remedy = remedies.restart_components(machine, names) or "restart them"
             yield Seen(machine.name, f"{', '.join(names)}: Unauthorized", why, remedy, effects=tuple(effects))
 
@@ -243,17 +225,13 @@ def wrong_signer(facts: Facts) -> Iterator[Seen]:
         for path, authority in _SIGNERS.items():
             if path in known and authority in known and not _is_signed_by(known[path], known[authority], known):
                 what = f"{path}: x509: certificate signed by unknown authority"
-                by = (
-                    f"it was signed by {known[path].signer}"
-                    if known[path].signer
-                    else f"its issuer {known[path].issuer} is not a CA of this machine"
-                )
+                by = f"it was signed by {known[path].signer or known[path].issuer}"
                 remedy = f"find out which of the two was replaced: {_inspection(path)}; {_inspection(authority)}"
                 signing = remedies.sign_worker_kubelet(facts, machine) if path == _KUBELET_CLIENT else None
                 seen = Seen(
                     machine.name,
                     what,
-                    f"{by}, not by {authority}",
+                    f"{by}, and not by {authority}",
                     signing or remedy,
                     about=_links.of_file(machine, path),
                 )
@@ -273,7 +251,7 @@ def trust(facts: Facts) -> Iterator[Seen]:
     """Report certificates that the peer's CA has not signed. They are found by flags, whatever their file names."""
     for machine in facts.control_planes:
         known = _by_path(machine)
-        for component, flag, judge, judge_flag, why in _TRUST:
+        for component, flag, judge, judge_flag in _TRUST:
             # The files may mislead, because of an intermediate CA or because the kubelets have a CA of their own.
             need = Need.WRITE if "etcd" in (component, judge) else Need.LOGS
             if facts.works(need) and not evidence.failure(facts, machine, evidence.UNTRUSTED):
@@ -281,14 +259,10 @@ def trust(facts: Facts) -> Iterator[Seen]:
             path = machine.flags(component).get(flag, "")
             authority = machine.flags(judge).get(judge_flag, "")
             if path in known and authority in known and not _is_signed_by(known[path], known[authority], known):
-                what = f"{component} --{flag}={path}: x509: certificate signed by unknown authority"
-                yield Seen(
-                    machine.name,
-                    what,
-                    f"{why} ({judge} --{judge_flag}={authority})",
-                    f"correct {machine.file_to_edit(component, path)}",
-                    about=_links.of_file(machine, path),
-                )
+                what = f"{component}: --{flag}={path}"
+                why = f"this certificate was not signed by the CA of {judge} --{judge_flag}={authority}"
+                remedy = f"correct one of these flags; the first is in {machine.file_to_edit(component, path)}"
+                yield Seen(machine.name, what, why, remedy, about=_links.of_file(machine, path))
 
 
 def key_mismatch(facts: Facts) -> Iterator[Seen]:
@@ -306,8 +280,6 @@ def key_mismatch(facts: Facts) -> Iterator[Seen]:
                 what = f"{certificate}, {key}: tls: private key does not match public key"
                 why = "the certificate and the key belong to different key pairs"
                 remedy = f"put back the one that was replaced, or sign a new pair; {_inspection(certificate)}"
-                if own := next((path for path, each in machine.keys.items() if each == known[certificate].key), None):
-                    remedy = f"the certificate's key is {own}: name that file in place of {key}"
                 seen = Seen(machine.name, what, why, remedy, about=_links.of_file(machine, certificate))
                 yield evidence.weighed(
                     seen, _proof(facts, machine, certificate, r"(?i)private key|key.values.mismatch")
@@ -439,7 +411,7 @@ def kubeconfig_authority(facts: Facts) -> Iterator[Seen]:
         for path, certificate in _embedded(facts, machine, "certificate authority"):
             if not certificate.all_keys & keys:
                 what = f"{path}: x509: certificate signed by unknown authority"
-                why = "its certificate-authority-data is not this cluster's CA: its user does not trust the API server"
+                why = "its certificate-authority-data is not this cluster's CA"
                 remedy = _with_current_authority(facts, machine, path) or _inspection(certificate.path)
                 seen = Seen(machine.name, what, why, remedy, about=_links.of_file(machine, path))
                 yield evidence.weighed(seen, _refusal(facts, machine, path, "x509"))
@@ -495,7 +467,7 @@ CONDITIONS = (
         serving_names,
     ),
     *signing_requests.CONDITIONS,
-    Condition("key-permissions", WARNING, "a private key or kubeconfig can be read by everybody", permissions),
+    Condition("key-permissions", WARNING, "others can read a private key or a kubeconfig", permissions),
     Condition(
         "kubeconfig-server-wrong",
         ERROR,

@@ -9,7 +9,7 @@ from kubette.client import resources
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import _commands, _links, reading, remedies
 from kubette.tools.doctor._commands import ref
-from kubette.tools.doctor._failures import Failure
+from kubette.tools.doctor._failures import UNKNOWN, Failure
 from kubette.tools.doctor._links import Link, Webhook, link
 from kubette.tools.doctor.conditions import load_balancer
 from kubette.tools.doctor.facts import Facts, Need, Outcome
@@ -20,52 +20,32 @@ LEADERS = progress.LEADERS
 ELECTION_S = 25.0  # A lease lasts 15 s, and the API server needs some more to start.
 # Upstream's first check of an aggregated API may come before kube-proxy's rules, and the next comes after 30 s.
 AGGREGATION_S = 60.0
-_EFFECTS = {
-    "kube-controller-manager": "no replica is created or replaced, no lost node is noticed, and no endpoint is updated",
-    "kube-scheduler": "new pods stay Pending without a node and without an event",
-}
 
 
 def apiserver_down(facts: Facts) -> Iterator[Seen]:
-    if facts.is_running and facts.objects is None:
-        states = []
-        for machine in facts.control_planes:
-            container = machine.container("kube-apiserver")
-            unit = machine.units.get("kube-apiserver") or {}
-            if container:
-                states.append(
-                    f"{machine.name}: its container is {container.state.removeprefix('CONTAINER_').lower()} (attempt "
-                    f"{container.attempt})"
-                )
-            elif unit.get("LoadState") == "loaded":
-                states.append(f"{machine.name}: its unit is {unit.get('ActiveState')}")
-        why = "; ".join(states) or "no kube-apiserver was started: the kubelet or its manifest is the cause"
-        remedy = (
-            "look at the other findings first; then, on a control plane: crictl ps -a"
-            if facts.style == "kubeadm"
-            else "journalctl -u kube-apiserver -n 20"
-        )
-        # Without its RBAC rules, a running API server refuses even the request for its version.
-        about = _links.of_error(facts.api_error)
-        causes = (
-            (link("etcd-emptied", "etcd-data-dir-not-mounted", "etcd-split"),) if Failure.FORBIDDEN in about else ()
-        )
-        yield Seen("kube-apiserver", facts.api_error, why, remedy, causes=causes, about=about)
+    if not facts.is_running or facts.objects is not None:
+        return
+    running = [machine.name for machine in facts.control_planes if machine.runs("kube-apiserver")]
+    why = f"it runs on {', '.join(running) or 'no control plane'}; {UNKNOWN}"
+    remedy = f"on a control plane: {_look_at(facts, 'kube-apiserver')}"
+    about = _links.of_error(facts.api_error)
+    if facts.tried(Need.CLIENT, Outcome.WORKED):
+        why = "it responds to requests from the machines, but this request from your computer has failed"
+        remedy = "look at the way from your computer to the machines: kubette status"
+    # Without its RBAC rules, a running API server refuses even the request for its version.
+    causes = (link("etcd-emptied", "etcd-data-dir-not-mounted", "etcd-split"),) if Failure.FORBIDDEN in about else ()
+    yield Seen("kube-apiserver", facts.api_error, why, remedy, causes=causes, about=about)
+
+
+def _look_at(facts: Facts, component: str) -> str:
+    return _commands.containers(component) if facts.style == "kubeadm" else _commands.journal(component)
 
 
 def administrator_forbidden(facts: Facts) -> Iterator[Seen]:
     if facts.objects is not None and "is forbidden: User" in facts.api_error and not facts.is_emptied:
-        why = (
-            "no binding grants permissions to the group in the administrator's certificate; with kubeadm, "
-            "the ClusterRoleBinding kubeadm:cluster-admins does that"
-        )
-        yield Seen(
-            "kube-apiserver",
-            facts.api_error,
-            why,
-            remedies.bind_administrators(facts) or "as a member of system:masters: kubectl get clusterrolebindings",
-            about=(Failure.FORBIDDEN,),
-        )
+        why = "the API server knows the administrator, but its authorizers do not allow this request"
+        remedy = remedies.bind_administrators(facts) or "look for the ClusterRoleBinding kubeadm:cluster-admins"
+        yield Seen("kube-apiserver", facts.api_error, why, remedy, about=(Failure.FORBIDDEN,))
 
 
 def leader_lost(facts: Facts) -> Iterator[Seen]:
@@ -76,26 +56,16 @@ def leader_lost(facts: Facts) -> Iterator[Seen]:
         is_campaigning = any(m.uptime_s < ELECTION_S and m.runs(name) for m in facts.control_planes)
         if name in renewing or is_campaigning:
             continue
-        spec = leases.get(f"kube-system/{name}")
-        limit = 2 * float((spec or {}).get("leaseDurationSeconds") or 15)
-        renewed = reading.moment((spec or {}).get("renewTime"))
-        if spec is not None and spec.get("holderIdentity") and facts.now - renewed <= limit:
+        spec = leases.get(f"kube-system/{name}", {})
+        holder = spec.get("holderIdentity")
+        silent_s = facts.now - reading.moment(spec.get("renewTime"))
+        if holder and silent_s <= 2 * (spec.get("leaseDurationSeconds") or 15):
             continue
-        if spec is None:
-            what = f'leases.coordination.k8s.io "{name}" not found'
-        elif not spec.get("holderIdentity"):
-            what = f"lease kube-system/{name}: holderIdentity is empty"
-        else:
-            what = (
-                f"lease kube-system/{name}: held by {spec['holderIdentity']}, not renewed for "
-                f"{int(facts.now - renewed)} s"
-            )
-        look = _commands.containers(name) if facts.style == "kubeadm" else _commands.journal(name)
-        why = f"no {name} is active: {_EFFECTS[name]}"
+        state = f"held by {holder}, not renewed for {int(silent_s)} s" if holder else "nobody holds it"
         recent = [line for m in facts.powered for line in m.log(name) if reading.is_recent(line, facts.now)]
-        if told := reading.last_error(recent):
-            why += f"; it says: {told}"
-        yield Seen(name, what, why, look, about=_links.of_error(told))
+        told = reading.last_error(recent)
+        why = f"no {name} is active; " + (f"it says: {told}" if told else UNKNOWN)
+        yield Seen(name, f"lease kube-system/{name}: {state}", why, _look_at(facts, name), about=_links.of_error(told))
 
 
 def _version(text: str) -> releases.Release | None:
@@ -114,44 +84,42 @@ def _versions(facts: Facts, label: str, *names: str) -> Iterator[tuple[k8s.Pod, 
             yield pod, get_in(pod, "spec", "nodeName") or "?", version
 
 
+def _servers(facts: Facts) -> dict[str, releases.Release]:
+    """Return the API servers' releases by their nodes. They differ during an upgrade, and any of them may respond."""
+    return {node: version for _, node, version in _versions(facts, "component", "kube-apiserver")}
+
+
 def component_skew(facts: Facts) -> Iterator[Seen]:
-    if not (apiserver := _version(facts.version)):
-        return
     for pod, node, version in _versions(facts, "component", *LEADERS):
-        if meta.namespace(pod) == "kube-system" and (against := releases.component_skew(version, apiserver)):
+        # The server on its own machine is the only one that it is sure to use.
+        server = _servers(facts).get(node)
+        if server and meta.namespace(pod) == "kube-system" and (against := releases.component_skew(version, server)):
             component = meta.labels(pod)["component"]
-            what = f"{component} {version} beside kube-apiserver {apiserver}"
+            what = f"{component} {version} beside kube-apiserver {server}"
             yield Seen(node, what, f"{component} {against}", "kubeadm upgrade plan")
 
 
+def _node_skew(facts: Facts, node: str, component: str, version: releases.Release) -> Iterator[Seen]:
+    """Report a kubelet or a kube-proxy that fits none of the API servers."""
+    servers = sorted(filter(None, (*_servers(facts).values(), _version(facts.version))))
+    if servers and releases.is_newer_line(version, servers[-1]):
+        what = f"{component} {version} beside kube-apiserver {servers[-1]}"
+        yield Seen(node, what, f"{component} must not be newer than kube-apiserver", "upgrade the control plane first")
+    elif servers and releases.is_newer_line(releases.oldest_kubelet(servers[0]), version):
+        what = f"{component} {version} beside kube-apiserver {servers[0]}"
+        why = f"{component} may be at most {releases.KUBELET_LINES_BEHIND} minor versions older than kube-apiserver"
+        yield Seen(node, what, why, f"upgrade it to at most {servers[0]}")
+
+
 def kubelet_skew(facts: Facts) -> Iterator[Seen]:
-    apiserver = _version(facts.version)
-    for node in facts.all(resources.NODES) if apiserver else ():
-        version = _version(str(get_in(node, "status", "nodeInfo", "kubeletVersion") or ""))
-        if version is None or apiserver is None:
-            continue
-        name = meta.key(node)
-        what = f"kubelet {version} beside kube-apiserver {apiserver}"
-        if releases.is_newer_line(version, apiserver):
-            remedy = f"upgrade the control plane first, or go back to kubelet {apiserver}; see kubeadm upgrade plan"
-            yield Seen(name, what, "kubelet must not be newer than kube-apiserver", remedy)
-        elif releases.is_newer_line(releases.oldest_kubelet(apiserver), version):
-            why = f"kubelet may be at most {releases.KUBELET_LINES_BEHIND} minor versions older than kube-apiserver"
-            yield Seen(name, what, why, f"drain the node, and upgrade its kubelet to at most {apiserver}")
+    for node in facts.all(resources.NODES):
+        if version := _version(str(get_in(node, "status", "nodeInfo", "kubeletVersion") or "")):
+            yield from _node_skew(facts, meta.name(node), "kubelet", version)
 
 
 def proxy_skew(facts: Facts) -> Iterator[Seen]:
-    if not (apiserver := _version(facts.version)):
-        return
     for _, node, version in _versions(facts, "k8s-app", "kube-proxy"):
-        is_too_new = releases.is_newer_line(version, apiserver)
-        if is_too_new or releases.is_newer_line(releases.oldest_kubelet(apiserver), version):
-            what = f"kube-proxy {version} beside kube-apiserver {apiserver}"
-            why = (
-                f"kube-proxy must not be newer than kube-apiserver and may be at most {releases.KUBELET_LINES_BEHIND} "
-                "minor versions older"
-            )
-            yield Seen(node, what, why, f"give the DaemonSet kube-proxy an image of {apiserver}")
+        yield from _node_skew(facts, node, "kube-proxy", version)
 
 
 def apiservers_skew(facts: Facts) -> Iterator[Seen]:
@@ -160,12 +128,8 @@ def apiservers_skew(facts: Facts) -> Iterator[Seen]:
         oldest = min(versions)
         newest = max(versions)
         what = f"kube-apiserver {oldest} on {versions[oldest]}, {newest} on {versions[newest]}"
-        yield Seen(
-            versions[oldest],
-            what,
-            "the newest and the oldest kube-apiserver must be within one minor version",
-            f"upgrade the control plane of {versions[oldest]}, one minor version at a time",
-        )
+        why = "the newest and the oldest kube-apiserver must be within one minor version"
+        yield Seen(versions[oldest], what, why, "upgrade the oldest control plane, one minor version at a time")
 
 
 def apiservice_unavailable(facts: Facts) -> Iterator[Seen]:
@@ -176,7 +140,7 @@ def apiservice_unavailable(facts: Facts) -> Iterator[Seen]:
         name = meta.key(service)
         where = f"apiservice/{name}"
         what = f"{condition.get('reason')}: {condition.get('message')}"
-        why = "an aggregated API cannot be reached, so kubectl prints warnings and namespaces cannot be deleted"
+        why = "the API server cannot use this aggregated API"
         is_booting = any(machine.uptime_s < AGGREGATION_S for machine in facts.control_planes)
         if is_booting and condition.get("reason") == "FailedDiscoveryCheck":
             effects = (link("list-failed", about=ref("apiservice", service)),)
@@ -228,7 +192,7 @@ def webhook_down(facts: Facts) -> Iterator[Seen]:
             continue
         else:
             told = f'no endpoints available for service "{service.get("name")}"'
-        what = f'Internal error occurred: failed calling webhook "{webhook.get("name")}": {told}'
+        what = f'webhook "{webhook.get("name")}": {told}'
         why = "its failurePolicy is Fail, so every matching request is refused while the webhook does not respond"
         remedy = "bring its pods up; if it was uninstalled, this configuration is a leftover"
         effects = webhook_effects(facts, webhook["name"])
@@ -240,17 +204,10 @@ def csr_pending(facts: Facts) -> Iterator[Seen]:
         conditions = get_in(csr, "status", "conditions") or []
         # If anything approves a request automatically, it does so at once.
         if not conditions and reading.age_s(csr, facts.now) > 30:
-            name = meta.key(csr)
-            spec = csr.get("spec") or {}
-            why = (
-                f"{spec.get('username')} asks {spec.get('signerName')} for a certificate, and nobody has "
-                "approved or denied it"
-            )
+            request = ref("csr", csr)
+            why = f"nobody has approved or denied this request of {get_in(csr, 'spec', 'username')}"
             yield Seen(
-                f"csr/{name}",
-                "Pending",
-                why,
-                f"see what it asks for before you approve it: {ref('csr', csr).describe()}",
+                str(request), "Pending", why, f"see what it asks for before you approve it: {request.describe()}"
             )
 
 
@@ -258,10 +215,7 @@ def token_expired(facts: Facts) -> Iterator[Seen]:
     for token in reading.bootstrap_tokens(facts.all(resources.SECRETS)):
         if token.expires <= facts.now:
             what = f"bootstrap token {token.id} has expired"
-            why = (
-                "a join with it fails: could not find a JWS signature in the cluster-info ConfigMap for "
-                f'token ID "{token.id}"'
-            )
+            why = f'a join with the token ID "{token.id}" fails'
             yield Seen(f"secret/bootstrap-token-{token.id}", what, why, "join with another token: kubeadm token list")
 
 

@@ -9,6 +9,7 @@ from kubette.stdx import _shell
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import reading
 from kubette.tools.doctor._commands import ref
+from kubette.tools.doctor._failures import UNKNOWN
 from kubette.tools.doctor._links import link
 from kubette.tools.doctor.conditions import storage
 from kubette.tools.doctor.facts import Facts
@@ -57,7 +58,7 @@ def definition_stuck(facts: Facts) -> Iterator[Seen]:
             why = f"a definition is deleted after its objects, and {_held(instances)}"
             remedy = _release(*instances[0])
         else:
-            why = f"its objects cannot be listed or deleted, or {_held([(_DEFINITIONS, definition)])}"
+            why = f"{_held([(_DEFINITIONS, definition)])}, and {UNKNOWN}"
             remedy = ref("crd", definition).describe()
         yield Seen(f"crd/{name}", f"Terminating: {told}", why, remedy)
 

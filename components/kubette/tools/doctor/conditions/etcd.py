@@ -8,8 +8,8 @@ from dataclasses import replace
 from kubette.apimachinery.objects import Object
 from kubette.cluster.upstream import etcd_support
 from kubette.stdx.mappings import get_in
-from kubette.tools.doctor import _links, etcd_view, evidence, remedies
-from kubette.tools.doctor._failures import Failure, classify
+from kubette.tools.doctor import _commands, _links, _mounts, etcd_view, evidence, remedies
+from kubette.tools.doctor._failures import UNKNOWN, Failure, classify
 from kubette.tools.doctor._links import Address, Topic, link
 from kubette.tools.doctor.conditions import etcd_members
 from kubette.tools.doctor.facts import NO_RESPONSE, UNLISTED, Etcd, Facts, File, Machine, Need
@@ -48,7 +48,7 @@ def down(facts: Facts) -> Iterator[Seen]:
     for machine, etcd in etcd_view.answers(facts):
         if etcd.is_local:
             why = "etcd does not respond on this machine"
-            remedy = _restart(facts, machine.name)
+            remedy = _look_at(facts, machine.name)
         else:
             why = f"the external etcd does not respond at {machine.flags('kube-apiserver').get('etcd-servers')}"
             remedy = "on the machine of etcd: systemctl status etcd; journalctl -u etcd -n 20"
@@ -58,7 +58,7 @@ def down(facts: Facts) -> Iterator[Seen]:
             what = f"the doctor could not ask etcd, although the API server works: {etcd.error}"
             yield Seen(machine.name, what, why, remedy, is_note=True, about=about)
         else:
-            yield Seen(machine.name, etcd.error, f"{why}, so kube-apiserver cannot read or write", remedy, about=about)
+            yield Seen(machine.name, etcd.error, f"{why}; {UNKNOWN}", remedy, about=about)
 
 
 def _waiting_for_quorum(facts: Facts) -> Iterator[Seen]:
@@ -82,11 +82,8 @@ def _without_quorum(facts: Facts, etcd: Etcd) -> Seen:
     what = "etcdserver: no leader" if is_leaderless else etcd.read_error
     about = () if is_leaderless else _links.of_error(etcd.read_error)
     if left >= quorum:
-        why = (
-            f"{left} of {len(voters)} members run, but they cannot agree on a read; a quorum of {quorum} must reach "
-            "each other's peer URLs, trust each other's certificates and be able to write to disk"
-        )
-        remedy = "see the other findings, or look for the errors about peers or disks in each member's log"
+        why = f"{left} of {len(voters)} members run, but they cannot agree on a read; {UNKNOWN}"
+        remedy = "look for errors about peers or disks in each member's log"
         return Seen("etcd", what, why, remedy, about=about)
     return replace(_too_few(facts, what, voters, missing), about=about)
 
@@ -95,10 +92,7 @@ def _too_few(facts: Facts, what: str, voters: list[Object], missing: list[Object
     quorum = len(voters) // 2 + 1
     left = len(voters) - len(missing)
     names = ", ".join(str(member.get("name") or f"{_id(member)} (never started)") for member in missing)
-    why = (
-        f"{left} of {len(voters)} members run, and the quorum is {quorum}; without it, etcd cannot elect a leader, "
-        f"accept a write or remove a member; these do not respond: {names}"
-    )
+    why = f"{left} of {len(voters)} members run, and the quorum is {quorum}; these do not respond: {names}"
     remedy = (
         "start the missing members. If they are lost for good, copy the data directory of one that is left, start it "
         "once with --force-new-cluster, and remove that flag again; or restore a snapshot"
@@ -112,10 +106,7 @@ def emptied(facts: Facts) -> Iterator[Seen]:
     for machine, etcd in etcd_view.answers(facts):
         if not etcd.lacks or not facts.is_emptied:
             continue
-        why = (
-            "etcd started with an empty data directory, so it has none of the cluster's objects; that includes the "
-            "RBAC rules, so the administrator gets Forbidden"
-        )
+        why = "etcd works, but has neither this key from the cluster's setup nor any workload"
         remedy = "restore a snapshot into a new directory, and let etcd use that directory"
         used = _host_path(machine)
         if others := [path for path in _with_data(machine) if path != used]:
@@ -157,14 +148,10 @@ def split(facts: Facts) -> Iterator[Seen]:
     for etcd, names in clusters:
         members = ", ".join(str(member.get("name") or _id(member)) for member in etcd.members)
         seen.append(f"{', '.join(names)}: cluster {etcd.cluster_id:x}, whose member list is {members}")
-    why = (
-        f"these are {len(clusters)} separate clusters; a member that starts empty, or that is restored without "
-        "--name, --initial-cluster and --initial-advertise-peer-urls, forms its own; each API server reads its own "
-        "etcd, so their data drift apart"
-    )
+    why = f"these are {len(clusters)} separate clusters, so their data drift apart"
     remedy = (
-        "all members must start from the same snapshot: save a snapshot of the member with the "
-        "right data, stop all members, and restore it on each with those three flags and the same --initial-cluster"
+        "save a snapshot of the member with the right data, stop all members, and restore it on each with its own "
+        "--name and --initial-advertise-peer-urls, and with the same --initial-cluster"
     )
     effects = [link("etcd-member-unreachable")]
     strays = [machine for machine, etcd in etcd_view.answers(facts) if etcd.is_local and len(etcd.members) == 1]
@@ -192,7 +179,7 @@ def member_unreachable(facts: Facts) -> Iterator[Seen]:
         what = f"failed to get the status of endpoint {_url(member)}: {error}"
         about: tuple[Topic, ...] = (classify(error), Address(etcd_view.host(_url(member))))
         if member["ID"] in statuses:
-            what = "etcdserver: no leader; this member runs, but is cut off from the others"
+            what = "etcdserver: no leader; this member runs, but does not follow the others' leader"
             about = ()
         if left < quorum:
             # The read has worked, so more members are there than have responded to the doctor.
@@ -204,7 +191,7 @@ def member_unreachable(facts: Facts) -> Iterator[Seen]:
             f"{left - quorum or 'no'} more may be lost"
         )
         machine = etcd_view.machine_of(facts, member)
-        look = _restart(facts, machine.name if machine else name)
+        look = _look_at(facts, machine.name if machine else name)
         if machine and machine.state != "running":
             look = f"see the finding about {machine.name}, which is {machine.state}"
         remedy = f"{look}. If it is gone for good, take the member {_id(member)} out of etcd"
@@ -215,31 +202,18 @@ def unstarted(facts: Facts) -> Iterator[Seen]:
     etcd = etcd_view.with_quorum(facts)  # Without one, no member can be removed.
     for member in etcd.members if etcd else ():
         if not member.get("name"):
-            peers = ", ".join(str(u) for u in member.get("peerURLs") or [])
-            effect = (
-                "takes the place of any other learner" if member.get("isLearner") else "counts for the quorum already"
-            )
-            why = f"a member was added for {peers} and never started; it {effect}"
-            yield Seen(
-                "etcd",
-                f"{_id(member)}, unstarted",
-                why,
-                f"start it with --initial-cluster-state=existing, or take the member {_id(member)} out again",
-                about=tuple(map(Address, member.get("peerURLs") or ())),
-            )
+            peers = member.get("peerURLs") or ()
+            why = f"a member was added for {', '.join(peers)} and has not started"
+            remedy = f"start it with --initial-cluster-state=existing, or take the member {_id(member)} out again"
+            yield Seen("etcd", f"{_id(member)}, unstarted", why, remedy, about=tuple(map(Address, peers)))
 
 
 def learner(facts: Facts) -> Iterator[Seen]:
     etcd = etcd_view.best(facts)
     for member in etcd.members if etcd else ():
         if member.get("isLearner") and member.get("name"):
-            why = "a learner receives the log, but has no vote and serves no reads; promote it when it has caught up"
-            yield Seen(
-                str(member.get("name") or "etcd"),
-                f"{_id(member)}: learner, not promoted",
-                why,
-                f"compare the RAFT INDEX of {_id(member)} with the leader's: etcdctl endpoint status --cluster",
-            )
+            remedy = "promote it when its RAFT INDEX is the leader's: etcdctl endpoint status --cluster"
+            yield Seen(member["name"], f"{_id(member)}: learner, not promoted", "a learner has no vote", remedy)
 
 
 def alarm(facts: Facts) -> Iterator[Seen]:
@@ -248,24 +222,13 @@ def alarm(facts: Facts) -> Iterator[Seen]:
     for kind in ("NOSPACE", "CORRUPT"):
         line = ", ".join(each.strip() for each in alarms if kind in each)
         if "NOSPACE" in line:
-            why = (
-                "the database has reached --quota-backend-bytes: reads go on, writes are refused with mvcc: "
-                "database space exceeded; the alarm stays until it is disarmed, even when there is room again"
-            )
+            why = "etcd has run out of space, and refuses writes until the alarm is disarmed"
             revisions = [get_in(status, "header", "revision") or 0 for status in _statuses(facts).values()]
             remedy = remedies.free_etcd_space(facts, max(revisions, default=0))
             yield Seen("etcd", line, why, remedy or f"{_MAKE_ROOM}; then disarm the alarm")
         elif "CORRUPT" in line:
-            why = "members disagree about the data of one revision"
-            yield Seen(
-                "etcd",
-                line,
-                why,
-                (
-                    "find the member that differs (etcdctl endpoint hashkv --cluster), remove it, and add it anew with "
-                    "an empty data directory"
-                ),
-            )
+            remedy = "find the member that differs, and replace it: etcdctl endpoint hashkv --cluster"
+            yield Seen("etcd", line, "etcd has found that a member's data is corrupt", remedy)
 
 
 def _api_server_denied(facts: Facts) -> Iterator[Seen]:
@@ -274,10 +237,7 @@ def _api_server_denied(facts: Facts) -> Iterator[Seen]:
         if error is None or facts.works(Need.LIST):
             continue
         path = machine.flags("kube-apiserver").get("etcd-certfile", "its client certificate")
-        why = (
-            "etcd's own authentication is on. The API server has no password, so etcd takes the common name of "
-            f"{path} for its user, and that user is missing or lacks permissions"
-        )
+        why = f"etcd's own authentication is on, and refuses the user that the common name of {path} stands for"
         remedy = "as etcd's user root, give a user of that name the role root, or turn authentication off again"
         effects = (
             link(about=Failure.DENIED_BY_ETCD),
@@ -325,10 +285,7 @@ def even(facts: Facts) -> Iterator[Seen]:
     etcd = etcd_view.best(facts)
     count = len(_voters(etcd)) if etcd and not etcd.read_error else 0
     if count and count % 2 == 0:
-        why = (
-            f"{count} members need {count // 2 + 1} and survive the loss of {count // 2 - 1}, no more than "
-            f"{count - 1} members do"
-        )
+        why = f"they tolerate the loss of {count // 2 - 1}, and so would {count - 1} members"
         yield Seen("etcd", f"{count} voting members", why, "add one more control plane, or remove one member")
 
 
@@ -345,24 +302,12 @@ def data_dir(facts: Facts) -> Iterator[Seen]:
             remedy = "put the directory back before etcd restarts"
             yield Seen(machine.name, what, "the directory was moved or removed", remedy, is_note=True)
         elif folder is None or (not answered and {"member", UNLISTED}.isdisjoint(folder.text.split())):
-            why = (
-                "etcd is configured with this directory; if it is empty, etcd starts a new, empty cluster "
-                "and ignores what was restored elsewhere"
-            )
-            yield Seen(
-                machine.name,
-                f"--data-dir {path}: {'no such directory' if folder is None else 'it is empty'}",
-                why,
-                "point --data-dir (or the hostPath) to the directory with the data: ls -d /var/lib/etcd*/member",
-            )
+            what = f"--data-dir {path}: {'no such directory' if folder is None else 'it is empty'}"
+            remedy = "point --data-dir (or the hostPath) to the directory with the data: ls -d /var/lib/etcd*/member"
+            yield Seen(machine.name, what, "etcd does not respond, and its directory has no data", remedy)
         elif (user := get_in(machine.units, "etcd", "User")) and _is_locked_out(machine, user, folder):
-            what = f"cannot access data directory: open {path}: permission denied"
-            yield Seen(
-                machine.name,
-                what,
-                f"the unit runs as {user}, but the directory belongs to root",
-                remedies.give_data_to_etcd(machine, user, path),
-            )
+            why = f"the unit runs as {user}, but {path} belongs to root"
+            yield Seen(machine.name, "etcd does not respond", why, remedies.give_data_to_etcd(machine, user, path))
 
 
 def _is_locked_out(machine: Machine, user: str, folder: File) -> bool:
@@ -375,13 +320,8 @@ def data_dir_open(facts: Facts) -> Iterator[Seen]:
         path = _host_path(machine) or ""
         folder = machine.folders.get(path)
         if folder is not None and folder.mode & 0o077:
-            why = "whoever can read it has every Secret of the cluster"
-            yield Seen(
-                machine.name,
-                f'directory "{path}" exist without desired file permission. Mode is 0{folder.mode:o}',
-                why,
-                remedies.make_private(machine, path) or "let only etcd's user enter it",
-            )
+            remedy = remedies.make_private(machine, path) or "let only etcd's user enter it"
+            yield Seen(machine.name, f"{path}: Mode is 0{folder.mode:o}", "it holds all objects and Secrets", remedy)
 
 
 def data_dir_not_mounted(facts: Facts) -> Iterator[Seen]:
@@ -396,10 +336,7 @@ def data_dir_not_mounted(facts: Facts) -> Iterator[Seen]:
         )
         if on_machine is None:
             what = f"--data-dir={inside}: no hostPath volume of etcd's pod is mounted there"
-            why = (
-                "etcd sees an empty directory in its container, and loses what it writes there; the data on the "
-                "machine is untouched"
-            )
+            why = "etcd does not see the machine's data, and what it writes does not outlive its pod"
             yield Seen(machine.name, what, why, remedy)
         elif is_unused and inside != _DEFAULT_DATA_DIR:  # After a correct restore, the old data stays in the default.
             what = f"etcd does not use the data in {inside}, because its volume's hostPath leads to {on_machine}"
@@ -424,16 +361,7 @@ def _host_path(machine: Machine) -> str | None:
     manifest = machine.manifest("etcd")
     if not inside or manifest is None or manifest.error or not manifest.document:
         return inside
-    volumes = {volume.get("name"): volume for volume in get_in(manifest.document, "spec", "volumes") or []}
-    mounts = {mount.get("mountPath", "").rstrip("/"): mount for mount in manifest.container.get("volumeMounts") or []}
-    # A mount hides those above it, so the longest path counts.
-    for point in sorted(mounts, key=len, reverse=True):
-        if not f"{inside}/".startswith(f"{point}/"):
-            continue
-        source = get_in(volumes.get(mounts[point].get("name")) or {}, "hostPath", "path")
-        below = f"{mounts[point].get('subPath', '')}/{inside.removeprefix(point)}"
-        return posixpath.normpath(f"{source}/{below}") if source else None
-    return None
+    return _mounts.on_machine(manifest, inside)
 
 
 def _id(member: dict[str, object]) -> str:
@@ -445,12 +373,9 @@ def _url(member: dict[str, object]) -> str:
     return str(urls[0]) if isinstance(urls, list) and urls else "?"
 
 
-def _restart(facts: Facts, name: str) -> str:
-    return (
-        f"on {name}: crictl ps -a --name etcd; crictl logs ID"
-        if any(machine.manifest("etcd") for machine in facts.machines)
-        else f"on {name}: systemctl status etcd; journalctl -u etcd -n 20"
-    )
+def _look_at(facts: Facts, name: str) -> str:
+    is_pod = any(machine.manifest("etcd") for machine in facts.machines)
+    return f"on {name}: {_commands.containers('etcd') if is_pod else _commands.journal('etcd')}"
 
 
 CONDITIONS = (
@@ -472,5 +397,5 @@ CONDITIONS = (
     Condition("etcd-members-even", WARNING, "an even number of members", even),
     Condition("etcd-too-old", WARNING, "etcd is too old for upstream's API server", _too_old),
     Condition("etcd-near-quota", WARNING, "etcd's database is nearly full", near_quota),
-    Condition("etcd-data-dir-open", WARNING, "etcd's data directory can be read by everybody", data_dir_open),
+    Condition("etcd-data-dir-open", WARNING, "others can read etcd's data directory", data_dir_open),
 )

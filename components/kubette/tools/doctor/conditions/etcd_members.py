@@ -10,7 +10,7 @@ from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.stdx import go_booleans
 from kubette.tools.doctor import _commands, _failures, etcd_view, reading, settings
-from kubette.tools.doctor._failures import Failure, classify
+from kubette.tools.doctor._failures import UNKNOWN, Failure, classify
 from kubette.tools.doctor._links import Component, link
 from kubette.tools.doctor.conditions.host import BUSY_THREADS_PER_CPU
 from kubette.tools.doctor.facts import Etcd, Facts, Machine
@@ -25,15 +25,9 @@ _DAMAGED = (
 # Maps a member's last words to what lies behind them.
 _REFUSALS = {
     _REMOVED: "its data directory belongs to a member that was removed, and etcd never takes an ID back",
-    "has already been bootstrapped|Was the raft log corrupted": (
-        "the cluster knows this member, but its data is gone; it has forgotten its votes and writes, so it may not "
-        "return with its old ID"
-    ),
-    "error validating peerURLs": (
-        "a member without data can join only after it was added, and its --initial-cluster must then list exactly "
-        "the cluster's members"
-    ),
-    _DAMAGED: "the files in its data directory are damaged or incomplete, as after a power cut or a partial copy",
+    "has already been bootstrapped|Was the raft log corrupted": "the cluster knows this member, but its data is gone",
+    "error validating peerURLs": "its --initial-cluster differs from the cluster's member list",
+    _DAMAGED: "the files in its data directory are damaged or incomplete",
 }
 
 
@@ -94,11 +88,7 @@ def _foreign(facts: Facts) -> Iterator[Seen]:
         if not etcd.error or own is None or other is None:
             continue
         what = f"cluster ID mismatch: this member has {own:x}, and {other} has {ids[other]:x}"
-        why = (
-            "they were not founded or restored together, with the same --initial-cluster and token; a member that "
-            "joins later needs --initial-cluster-state=existing. The ID is stored with the data, so correcting the "
-            "flags is not enough"
-        )
+        why = "they belong to different clusters; the ID is stored with the data, so no flag can correct it"
         remedy = rejoining(facts, machine)
         yield Seen(machine.name, what, why, remedy, effects=etcd_view.effects_of_absence(facts, machine))
 
@@ -144,14 +134,11 @@ def _blame(caller: Machine, called: Machine, url: str, error: str) -> tuple[Mach
         listening = etcd_view.flags(called).get("listen-peer-urls", "http://localhost:2380")
         why = f"the cluster knows this member as {url}, but it listens for peers at {listening}"
         return called, why, "correct its --listen-peer-urls, or update its peer URL in etcd's member list"
-    if error.startswith("dial tcp"):
-        why = f"etcd runs and listens at {url}, so a firewall or the network keeps its peers from that port"
-        return called, why, f"look at the packet filters of both ends; all members need TCP port {_ends(url)[1]}"
-    needs = "each member needs one of its own from etcd's CA, with its address, and for both servers and clients"
     if classify(error) in _failures.OF_CERTIFICATE:
-        return called, f"its peers do not accept its peer certificate; {needs}", _show_certificate(called)
-    why = f"its peers close its connections, as they do when they reject its peer certificate; {needs}"
-    return caller, why, f'look for "rejected connection" in their logs; {_show_certificate(caller)}'
+        return called, "its peers do not accept its peer certificate", _show_certificate(called)
+    suspect = called if error.startswith("dial tcp") else caller
+    why = f"both members run, and {called.name} is set to listen at that URL; {UNKNOWN}"
+    return suspect, why, 'look for a firewall between them, and for "rejected connection" in their logs'
 
 
 def _unreachable(facts: Facts) -> Iterator[Seen]:
@@ -184,10 +171,7 @@ def _wrong_peer_url(facts: Facts) -> Iterator[Seen]:
         what = f"etcd's member list has the peer URL {','.join(listed)} for this member"
         if set(listed) == set(wanted) or not any(_is_dead_end(etcd, url) for url in listed):
             continue
-        why = (
-            "the other members cannot reach it there. The list is stored with the data, so it does not follow the "
-            "flags; a restore without --initial-advertise-peer-urls writes http://localhost:2380"
-        )
+        why = "that URL does not lead to it; the list is stored with the data, so it does not follow the flags"
         remedy = f"update the member {own['ID']:x} to the peer URL {','.join(wanted)}, and then repeat a failed join"
         joining = [each for each in facts.powered if "cannot fetch cluster info" in _last_words(each)]
         effects = tuple(match for each in joining for match in etcd_view.effects_of_absence(facts, each))
@@ -224,10 +208,7 @@ def _left_behind(facts: Facts) -> Iterator[Seen]:
         remove = f"remove the member {member['ID']:x} from etcd"
         has_no_node = facts.knows("nodes") and not facts.find(resources.NODES, machine.node_name)
         if _is_wiped(machine):
-            why = (
-                "the machine was wiped, but its member was not removed; it counts for the quorum, and stands in "
-                "the way of a new control plane"
-            )
+            why = "the machine was wiped, but its member still counts for the quorum"
             of_failed_join = link(
                 "node-not-joined", "apiserver-etcd-endpoint-wrong", "manifest-missing", at=(machine.name,)
             )

@@ -9,11 +9,11 @@ from collections.abc import Callable, Iterable, Iterator
 from kubette.stdx import _shell
 from kubette.tools.doctor import _failures, _links, remedies
 from kubette.tools.doctor._commands import Ref
-from kubette.tools.doctor._failures import Failure
+from kubette.tools.doctor._failures import UNKNOWN, Failure
 from kubette.tools.doctor._links import Component, FilePath, Link, Topic, Webhook, link
 from kubette.tools.doctor.conditions import control_plane, kubelet_access
 from kubette.tools.doctor.facts import Facts, Need, Outcome, Probe
-from kubette.tools.doctor.finding import ERROR, NOTE, Condition, Seen
+from kubette.tools.doctor.finding import ERROR, NOTE, Condition, Remedy, Seen
 
 NAMED_MAX = 3
 _OF_STORAGE = link(
@@ -75,7 +75,7 @@ def write_failed(facts: Facts) -> Iterator[Seen]:
         causes = [_OF_STORAGE]
         if probes[0].failure is Failure.NOT_CONVERTED:
             causes.append(link("list-failed", about=Failure.NOT_CONVERTED))
-        why = f"a dry run has failed, so real writes fail too; it was meant for: {_listed(p.subject for p in probes)}"
+        why = f"a dry run has failed; it was meant for: {_listed(p.subject for p in probes)}"
         remedy = "look at the API server's log, and at the webhooks and admission policies that match"
         yield Seen("kube-apiserver", detail, why, remedy, causes=tuple(causes), about=_about(probes[0]))
 
@@ -97,9 +97,6 @@ def list_failed(facts: Facts) -> Iterator[Seen]:
         remedy = _shell.command("kubectl get", first.subject, flags=["--all-namespaces"])
         if version:
             remedy = service.describe()
-        elif first.failure is Failure.NOT_CONVERTED:
-            why += ", because the conversion webhook of the definition fails"
-            remedy = "repair the server that spec.conversion of the CustomResourceDefinition names"
         yield Seen("kube-apiserver", first.detail, why, remedy, causes=tuple(causes), about=(service, *_about(first)))
 
 
@@ -127,23 +124,14 @@ def client_refused(facts: Facts) -> Iterator[Seen]:
 
 def _pod_refused(facts: Facts, probe: Probe, causes: tuple[Link, ...]) -> Seen:
     """Describe a pod's failed API request. The pod is not named, so that a workload's pods share one finding."""
-    is_proxy = probe.subject.startswith("pod/kube-proxy")
-    workload = "daemonset/kube-proxy" if is_proxy else "deployment/coredns"
-    effect = "new Services and endpoints do not work" if is_proxy else "the names of new Services are not found"
+    where = _links.PROXY if probe.subject.startswith("pod/kube-proxy") else _links.DNS
+    workload = f"{where.kind}/{where.name}"
+    why = "a request to the API server with the pod's credentials has failed"
+    remedy: Remedy | str = _shell.command("kubectl -n kube-system logs", workload)
     if probe.failure is Failure.UNAUTHORIZED:
-        cause = "the API server refuses the pod's token, which has expired or was signed with an earlier key"
+        why = "the API server refuses the pod's token"
         remedy = remedies.restart_system_pods(facts, workload) or "new pods get new tokens"
-    elif probe.failure is Failure.FORBIDDEN:
-        cause = "its service account lacks a permission"
-        remedy = "kubectl get clusterrolebindings -o wide"
-    else:
-        cause = "a request to the API server with the pod's credentials has failed"
-        remedy = _shell.command("kubectl -n kube-system logs", workload)
-        if is_proxy:
-            remedy = f"{remedy}; check the server in: kubectl -n kube-system get configmap kube-proxy -o yaml"
-    return Seen(
-        f"{workload} -n kube-system", probe.detail, f"{cause}, so {effect}", remedy, causes=causes, about=_about(probe)
-    )
+    return Seen(str(where), probe.detail, why, remedy, causes=causes, about=_about(probe))
 
 
 def _proxy_causes(facts: Facts, machine: str) -> list[Link]:
@@ -159,11 +147,7 @@ def _proxy_causes(facts: Facts, machine: str) -> list[Link]:
 def service_unreachable(facts: Facts) -> Iterator[Seen]:
     for probes in _grouped(facts.tried(Need.SERVICE, Outcome.FAILED), lambda probe: probe.machine):
         first = probes[0]
-        services = _listed(probe.subject for probe in probes if probe.subject != "kube-proxy")
-        reasons = [f"this node cannot reach {services}"] if services else []
-        if any(probe.subject == "kube-proxy" for probe in probes):
-            reasons.append("kube-proxy hangs, cannot write its rules, or has lost its health port to another program")
-        why = "; ".join(reasons)
+        why = f"this node gets no good response from {_listed(probe.subject for probe in probes)}; {UNKNOWN}"
         remedy = f"on {first.machine}: journalctl -u kube-proxy -n 20"
         if facts.style == "kubeadm":
             remedy = "kubectl -n kube-system logs -l k8s-app=kube-proxy --prefix"
@@ -202,10 +186,9 @@ def logs_unavailable(facts: Facts) -> Iterator[Seen]:
             *(link(*_OF_CERTIFICATES, about=FilePath(path)) for path in shown),
             _OF_STORAGE,
         )
-        cause = "the API server cannot get logs from this node's kubelet"
+        cause = f"the API server cannot get logs from this node's kubelet, and {UNKNOWN}"
         remedy = f"on {probe.machine}: journalctl -u kubelet -n 20"
-        cause, remedy = kubelet_access.explain(facts, probe) or (cause, remedy)
-        why = f"{cause}, so kubectl logs and kubectl exec fail there"
+        why, remedy = kubelet_access.explain(facts, probe) or (cause, remedy)
         yield Seen(probe.machine, probe.detail, why, remedy, causes=causes, about=_about(probe))
 
 
@@ -218,7 +201,7 @@ def controller_behind(facts: Facts) -> Iterator[Seen]:
     )
     for first, *others in _grouped(facts.tried(Need.CONTROLLERS, Outcome.FAILED), lambda probe: probe.subject):
         what = first.detail + (f", and {len(others)} more are waiting" if others else "")
-        why = f"the {first.subject} controller has not done this work: it is stuck, or its writes are refused"
+        why = f"the {first.subject} controller has not done this work; {UNKNOWN}"
         remedy = "look for its errors in the log of kube-controller-manager"
         yield Seen("kube-controller-manager", what, why, remedy, causes=causes, about=(Component(first.subject),))
 

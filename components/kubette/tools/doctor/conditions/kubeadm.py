@@ -31,11 +31,7 @@ def _foreign_address(facts: Facts) -> Iterator[Seen]:
         if address == machine.address or not (proof := _proof_of_absence(facts, machine, address)):
             continue
         why = f"the control plane was set up for the address {address}, but this machine has {machine.address}"
-        remedy = (
-            f"if the machine's address has changed, give it {address} again, or else replace that in the manifests, "
-            "the kubeconfigs of all nodes, the certificates, and the ConfigMaps cluster-info and kube-proxy; if the "
-            f"control plane has never worked, set it up again with the advertise address {machine.address}"
-        )
+        remedy = f"give the machine {address} again; or, if it has never worked, set it up anew for {machine.address}"
         effects = (
             link("static-pod-crash-loop", "etcd-unavailable", "kubelet-not-registered", at=(machine.name,)),
             link("apiserver-unreachable"),
@@ -93,7 +89,8 @@ def _join_blocked(facts: Facts) -> Iterator[Seen]:
         for probe in facts.tried(Need.SERVICE, Outcome.FAILED, machine.name):
             if probe.subject != joining.SUBJECT or server is None:
                 continue
-            why, remedy = _why_out_of_reach(facts, *server)
+            why = f"the API server works, but this machine does not reach it at {ip_family.host_port(*server)}"
+            remedy = "check that this address leads to the API server, and look at this machine's routes and firewall"
             effects = (link("node-not-joined", "service-unreachable", at=(machine.name,)),)
             causes = (
                 link("cluster-info-outdated", "advertise-address-wrong"),
@@ -101,26 +98,6 @@ def _join_blocked(facts: Facts) -> Iterator[Seen]:
             )
             what = f"this machine cannot join: {probe.detail}"
             yield Seen(machine.name, what, why, remedy, causes=causes, effects=effects)
-
-
-def _why_out_of_reach(facts: Facts, host: str, port: int) -> tuple[str, str]:
-    """Return why a machine cannot reach an API server that works, and what to do."""
-    owner = next((each for each in facts.control_planes if settings.api_address(each) == host), None)
-    if owner is None or port != owner.api_port:
-        return (
-            f"the API server works, but the endpoint {ip_family.host_port(host, port)} does not lead to it from here",
-            "check the endpoint's entry in this machine's /etc/hosts or in DNS, and its load balancer",
-        )
-    if owner.address != host:
-        return (
-            f"{owner.name} advertises {host}, but its address on the network of the other machines is {owner.address}",
-            f"give this machine a route to {host}; or, if the cluster is new and holds nothing, set it up with "
-            f"--apiserver-advertise-address={owner.address}, because the default is the default route's address",
-        )
-    return (
-        f"the API server on {owner.name} works, but this machine's packets do not reach it",
-        f"look for a firewall rule against port {port} on both machines, and check this machine's routes",
-    )
 
 
 def _stored_settings(facts: Facts) -> Iterator[Seen]:
@@ -158,7 +135,7 @@ def _kubelet_identity(facts: Facts) -> Iterator[Seen]:
                 yield Seen(
                     machine.name,
                     f"{each.path} belongs to {each.subject}",
-                    "the kubelet has another user's credentials, and an upgrade looks for a Node with that user's name",
+                    "the kubelet has another user's credentials",
                     f"give the kubelet a kubeconfig for system:node:{machine.node_name} in the group system:nodes; "
                     f"before it restarts, also move {_ROTATED_CERTIFICATE} away, because it prefers that file",
                     causes=(link("kubelet-not-running", "kubelet-not-registered", at=(machine.name,)),),

@@ -4,7 +4,7 @@ import re
 
 from kubette.tools.doctor import _commands, _failures, settings
 from kubette.tools.doctor._failures import Failure
-from kubette.tools.doctor.facts import Facts, Need, Probe
+from kubette.tools.doctor.facts import Facts, Probe
 
 
 def explain(facts: Facts, probe: Probe) -> tuple[str, str] | None:
@@ -12,25 +12,16 @@ def explain(facts: Facts, probe: Probe) -> tuple[str, str] | None:
     authority = _server_flag(facts, "kubelet-certificate-authority")
     if probe.failure in _failures.OF_CERTIFICATE and authority:
         return _not_verified(facts, probe, authority)
-    if name := re.search(r"dial tcp: lookup ([\w.-]+)", probe.detail):
-        advice = (
-            f"add {name[1]} to /etc/hosts on each control plane, or give kube-apiserver "
-            "--kubelet-preferred-address-types=InternalIP"
-        )
+    if probe.failure is Failure.UNRESOLVED:
+        advice = "let the control planes resolve it, or set --kubelet-preferred-address-types=InternalIP"
         return "kube-apiserver dials the node by its host name, which it cannot resolve", advice
     is_anonymous = probe.failure in (Failure.UNAUTHORIZED, Failure.ANONYMOUS)
     if is_anonymous and not _server_flag(facts, "kubelet-client-certificate"):
         advice = "give kube-apiserver --kubelet-client-certificate and --kubelet-client-key"
         return "kube-apiserver shows the kubelet no client certificate", advice
     if user := re.search(r"Forbidden \(user=(?!system:anonymous)([^,]+),", probe.detail):
-        advice = (
-            "bind the ClusterRole system:kubelet-api-admin to that user, or correct the subject of your "
-            "own binding: kubectl get clusterrolebindings -o wide | grep kubelet"
-        )
+        advice = "bind the ClusterRole system:kubelet-api-admin to that user"
         return f'kube-apiserver\'s client certificate is for the user "{user[1]}", who may not use nodes/proxy', advice
-    if probe.failure in (Failure.TIMEOUT, Failure.NO_ROUTE) and facts.works(Need.CLIENT, probe.machine):
-        why = "the node reaches the API server, but requests in the other direction get no response"
-        return why, f"look for a firewall that blocks the kubelet's port on {probe.machine}; kubectl get nodes -o wide"
     return None
 
 

@@ -41,7 +41,7 @@ def not_registered(facts: Facts) -> Iterator[Seen]:
         ]
         if outcomes and "Unable" in outcomes[-1] and reading.is_recent(outcomes[-1], facts.now):
             why = "the API server is up, but the kubelet gets this error each time it tries to register its node"
-            remedy = "check its --kubeconfig and --hostname-override: systemctl cat kubelet"
+            remedy = "look at its flags: systemctl cat kubelet"
             told = reading.last_error(outcomes)
             yield Seen(machine.name, told, why, remedy, about=_links.of_error(told))
 
@@ -71,8 +71,6 @@ def node_address_wrong(facts: Facts) -> Iterator[Seen]:
         if addresses and machine.address not in addresses and _is_not_reached(facts, machine):
             why = f"the API server does not reach this kubelet at the address that it reports, so {_NO_STREAMS}"
             remedy = f"give the kubelet --node-ip={machine.address}, and restart it"
-            if facts.style == "kubeadm":
-                remedy += "; use KUBELET_EXTRA_ARGS in /etc/default/kubelet, which overrides a drop-in's Environment"
             effects = (
                 link("logs-unavailable", at=(machine.name,)),
                 link("probe-untried", about=Failure.NOTHING_TO_TRY),
@@ -129,7 +127,7 @@ def _bootstrap_obstacle(facts: Facts, line: str) -> tuple[str, str, str] | None:
         is_for_client = get_in(request, "spec", "signerName") == "kubernetes.io/kube-apiserver-client-kubelet"
         if not request or not is_for_client or get_in(request, "status", "conditions"):
             return None
-        why = "the kubelet waits for its client certificate, and no binding has approved the request automatically"
+        why = "the kubelet waits for its client certificate, and nobody has approved the request"
         pending = ref("csr", request)
         return f"{pending} is Pending", why, f"check the request, and approve it: {pending.describe()}"
     told = reading.last_error([line]) if reading.is_recent(line, facts.now) else ""
@@ -147,12 +145,10 @@ def no_serving_certificate(facts: Facts) -> Iterator[Seen]:
         flags = machine.flags("kubelet")
         asks = config.get("serverTLSBootstrap") or go_booleans.of_flag(flags.get("rotate-server-certificates"))
         if asks and "cert-dir" not in flags and "/var/lib/kubelet/pki/kubelet-server-current.pem" not in machine.files:
-            why = (
-                f"with serverTLSBootstrap, the kubelet has no certificate until you approve its request; {_NO_STREAMS}"
-            )
+            why = "with serverTLSBootstrap, it gets none until you approve its request"
             request = _serving_request(facts, machine)
             remedy = remedies.approve_serving_request(facts, request) if request else None
-            yield Seen(machine.name, "remote error: tls: internal error", why, remedy or "kubectl get csr")
+            yield Seen(machine.name, "the kubelet has no serving certificate", why, remedy or "kubectl get csr")
 
 
 def _serving_request(facts: Facts, machine: Machine) -> str | None:

@@ -5,7 +5,7 @@ import re
 from collections.abc import Iterator
 
 from kubette.stdx import ip_family
-from kubette.tools.doctor import _commands, _links, etcd_view, settings
+from kubette.tools.doctor import _commands, _failures, _links, etcd_view, settings
 from kubette.tools.doctor._failures import Failure, classify
 from kubette.tools.doctor._links import Address, FilePath, Link, link
 from kubette.tools.doctor.conditions.host import BUSY_THREADS_PER_CPU
@@ -19,17 +19,8 @@ _SECONDS = {"ms": 0.001, "s": 1, "m": 60, "h": 3600, "d": 86400}
 _PING_S = 30  # client-go pings an HTTP/2 connection that has been silent for this long.
 _WILDCARDS = ("", "*", "0.0.0.0", "::", "[::]")
 _COMPLAINT = re.compile(r"\[ALERT\]|\[emerg\]|Failed at step|configuration file|doesn't exist")
-# Maps the failure that all clients have to what it says about the endpoint.
-_MEANINGS = {
-    Failure.UNRESOLVED: "its name is not resolved",
-    Failure.REFUSED: "it refuses connections",
-    Failure.NO_ROUTE: "no route leads to its address",
-    Failure.NOT_TLS: "it responds without TLS; a load balancer must pass TCP through, as with HAProxy's mode tcp",
-    Failure.UNVERIFIED: "the clients do not trust its certificate; a load balancer must pass TCP through",
-    Failure.ANONYMOUS: "the clients' certificates do not arrive; a load balancer must pass TCP through",
-    Failure.CLOSED: "it closes the connections",
-    Failure.TIMEOUT: "it does not respond",
-}
+# These failures can lie on the way to the API servers.
+_OF_THE_WAY = (*_failures.OF_CONNECTION, Failure.NOT_TLS, Failure.UNVERIFIED, Failure.ANONYMOUS)
 
 
 def _own_server(machine: Machine) -> str:
@@ -114,9 +105,6 @@ def _failed(facts: Facts) -> Iterator[Seen]:
         told = _complaint(machine, unit)
         why = "this part of the API's load balancer exits as soon as it starts"
         remedy = f"repair its file in {_FOLDERS[unit]}, and start it again: {_commands.journal(unit)}"
-        if "assign requested address" in told:
-            why = "it is told to listen on an address that this machine does not have now"
-            remedy = "let it listen on all addresses; for a virtual address, you can also set net.ipv4.ip_nonlocal_bind"
         yield Seen(machine.name, f"{unit}: {told}", why, remedy, about=(classify(told),))
 
 
@@ -129,12 +117,6 @@ def _state(machine: Machine, unit: str) -> str:
     return f"{unit} on {machine.name} says: {changes[-1].partition(', check duration')[0]}"
 
 
-def _checks_without_tls(machine: Machine, unit: str) -> bool:
-    """Read this from the configuration, because a log of connections soon buries the line about the failed check."""
-    text = "".join(_configurations(machine, unit).values())
-    return "httpchk" in text and not re.search(r"(?m)(\s|check-)ssl(\s|$)", text)
-
-
 def _broken(facts: Facts) -> Iterator[Seen]:
     """Report an endpoint that fails for every client, although an API server works at its own address."""
     endpoint = f"https://{facts.endpoint}"
@@ -145,7 +127,7 @@ def _broken(facts: Facts) -> Iterator[Seen]:
         return
     first = failed[0][1]
     failure = first.failure
-    if failure not in _MEANINGS or any(probe.failure is not failure for _, probe in failed):
+    if failure not in _OF_THE_WAY or any(probe.failure is not failure for _, probe in failed):
         return
     if failure is Failure.TIMEOUT and facts.threads_per_cpu >= BUSY_THREADS_PER_CPU:
         return
@@ -153,11 +135,9 @@ def _broken(facts: Facts) -> Iterator[Seen]:
     if failure in (Failure.UNVERIFIED, Failure.ANONYMOUS) and not balancers:
         return  # The kubeconfigs are more likely to be wrong.
     states = filter(None, (_state(machine, unit) for machine, unit in balancers))
-    why = "; ".join([f"an API server works at its own address, but not at the endpoint: {_MEANINGS[failure]}", *states])
+    why = "; ".join(["an API server works at its own address, but the endpoint fails for all its clients", *states])
     looks = [f"on {machine.name}: {_commands.journal(unit)}" for machine, unit in balancers]
     remedy = "; ".join(looks) or f"find out what should lead from {facts.endpoint} to the API servers"
-    if failure is Failure.CLOSED and any(_checks_without_tls(*each) for each in balancers):
-        remedy = f"a health check must ask for /readyz over TLS, with check-ssl, and needs anonymous access; {remedy}"
     effects = [match for machine, probe in failed for match in _effects_on(machine, probe)]
     effects.append(link("client-refused", about=Address(facts.endpoint)))
     causes = (link("load-balancer-failed", "load-balancer-port-taken"),) if failure is Failure.REFUSED else ()

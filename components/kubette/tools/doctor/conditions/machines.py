@@ -9,7 +9,7 @@ from kubette.client import resources
 from kubette.stdx import _shell, ip_family
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import _commands, _links, reading, remedies, settings
-from kubette.tools.doctor._failures import Failure, classify
+from kubette.tools.doctor._failures import UNKNOWN, Failure, classify
 from kubette.tools.doctor._links import Component, link
 from kubette.tools.doctor.facts import CONTROL_PLANE, MANIFESTS, Facts, Machine, Need, Outcome
 from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Remedy, Seen
@@ -38,11 +38,9 @@ def machine_off(facts: Facts) -> Iterator[Seen]:
         if machine.state != "running":
             power_on = remedies.resume_machine if machine.state == "paused" else remedies.start_machine
             reason = f" ({machine.reason})" if machine.reason else ""
-            why = (
-                "nothing on it runs: its node becomes NotReady after 40 to 50 s, and its pods are "
-                "replaced 5 minutes later"
+            yield Seen(
+                machine.name, f"the machine is {machine.state}{reason}", "nothing on it runs", power_on(facts, machine)
             )
-            yield Seen(machine.name, f"the machine is {machine.state}{reason}", why, power_on(facts, machine))
 
 
 def _units(facts: Facts, *names: str) -> Iterator[tuple[Machine, str, dict[str, str]]]:
@@ -72,13 +70,11 @@ def _last_error(machine: Machine, name: str) -> str:
 
 def _cause(machine: Machine, name: str, unit: dict[str, str]) -> str:
     """Return a unit's last error, and what lies behind the errors that mislead."""
-    told = _last_error(machine, name) or "its journal says why"
+    told = _last_error(machine, name) or UNKNOWN
     if "unable to load bootstrap kubeconfig" in told:
         run = reading.last_run(machine.journals.get(name, ()))
         if first := reading.last_error(line for line in run if "existing bootstrap client" in line):
             return f"{first}; {told}"
-    if told.endswith("Exec format error"):
-        return f"{told}, so that file is for another processor, or is no program at all"
     if "no client provided" in told:
         return f"{told}, because it has no --kubeconfig"
     if unit.get("User", "") not in ("", "root", "0"):
@@ -93,12 +89,12 @@ def _state(name: str, unit: dict[str, str]) -> str:
     return f"{name}.service: {state}"
 
 
-def _stopped(machine: Machine, name: str, unit: dict[str, str], effect: str) -> Seen:
+def _stopped(machine: Machine, name: str, unit: dict[str, str]) -> Seen:
     if unit["ActiveState"] == "inactive":
-        why = f"it was stopped, or never started: {effect}"
+        why = "it was stopped, or never started"
         return Seen(machine.name, _state(name, unit), why, remedies.start_unit(machine, name), about=(Component(name),))
     told = _last_error(machine, name)
-    why = f"it exits as soon as it starts: {_cause(machine, name, unit)}; {effect}"
+    why = f"it does not stay up: {_cause(machine, name, unit)}"
     remedy = f"repair what its journal names, and restart it: {_commands.journal(name)}"
     about = (Component(name), *_links.of_error(told))
     causes = {
@@ -127,16 +123,8 @@ def kubelet_flags(facts: Facts) -> Iterator[Seen]:
     for machine, name, unit in _units(facts, "kubelet"):
         for line in reversed(reading.last_run(machine.journals.get(name, ()))):
             if unit["ActiveState"] != "inactive" and (found := _FLAG_ERROR.search(reading.last_error([line]) or line)):
-                why = (
-                    "the kubelet's command line has a flag that it refuses: look into its unit, its drop-ins and "
-                    "kubeadm-flags.env"
-                )
-                yield Seen(
-                    machine.name,
-                    found[1],
-                    why,
-                    "systemctl cat kubelet; cat /var/lib/kubelet/kubeadm-flags.env /etc/default/kubelet",
-                )
+                remedy = "systemctl cat kubelet; cat /var/lib/kubelet/kubeadm-flags.env /etc/default/kubelet"
+                yield Seen(machine.name, found[1], "the kubelet refuses a flag of its command line", remedy)
                 break
 
 
@@ -145,7 +133,7 @@ def kubelet_down(facts: Facts) -> Iterator[Seen]:
     for machine, name, unit in _units(facts, "kubelet"):
         if machine.name in known:
             continue
-        seen = _stopped(machine, name, unit, "no pod of this machine is started or watched, static pods included")
+        seen = _stopped(machine, name, unit)
         if Failure.SWAP_ON in seen.about:
             seen = replace(seen, remedy=remedies.turn_swap_off(machine))
         yield seen
@@ -153,7 +141,7 @@ def kubelet_down(facts: Facts) -> Iterator[Seen]:
 
 def runtime_down(facts: Facts) -> Iterator[Seen]:
     for machine, name, unit in _units(facts, "containerd"):
-        yield _stopped(machine, name, unit, "the kubelet cannot start containers and reports the node as NotReady")
+        yield _stopped(machine, name, unit)
 
 
 def unit_down(facts: Facts) -> Iterator[Seen]:
@@ -163,7 +151,7 @@ def unit_down(facts: Facts) -> Iterator[Seen]:
         is_spare = facts.style == "kubeadm" and unit["ActiveState"] == "inactive" and name not in machine.commands
         if is_spare or machine.manifest(name) or machine.container(name):
             continue
-        yield _stopped(machine, name, unit, "on this machine it is a unit, and nothing else starts it")
+        yield _stopped(machine, name, unit)
 
 
 def unit_not_loaded(facts: Facts) -> Iterator[Seen]:
@@ -194,12 +182,8 @@ def unit_disabled(facts: Facts) -> Iterator[Seen]:
             if unit.get("LoadState") == "masked" or unit.get("UnitFileState") in ("disabled", "masked"):
                 state = unit.get("UnitFileState") or "masked"
                 enable = remedies.unmask_unit if state == "masked" else remedies.enable_unit
-                yield Seen(
-                    machine.name,
-                    f"{name}.service: {state}",
-                    "it will not start after the next reboot of this machine",
-                    enable(machine, name),
-                )
+                why = "a reboot of this machine does not start it by itself"
+                yield Seen(machine.name, f"{name}.service: {state}", why, enable(machine, name))
 
 
 def not_joined(facts: Facts) -> Iterator[Seen]:
@@ -308,16 +292,9 @@ def static_pod_path(facts: Facts) -> Iterator[Seen]:
         is_missed = any(machine.manifest(name) and not machine.runs(name) for name in CONTROL_PLANE)
         if path != MANIFESTS and is_missed:
             what = f'staticPodPath: "{path}"' if path else "staticPodPath is not set"
-            why = (
-                f"the control plane's manifests are in {MANIFESTS}, but this kubelet looks elsewhere, so it "
-                "has stopped those pods"
-            )
-            yield Seen(
-                machine.name,
-                what,
-                why,
-                f"correct staticPodPath in {settings.kubelet_file(machine)}, and restart the kubelet",
-            )
+            why = f"the control plane's manifests are in {MANIFESTS}, but this kubelet does not look there"
+            remedy = f"correct staticPodPath in {settings.kubelet_file(machine)}, and restart the kubelet"
+            yield Seen(machine.name, what, why, remedy)
 
 
 def cluster_dns(facts: Facts) -> Iterator[Seen]:
@@ -331,7 +308,7 @@ def cluster_dns(facts: Facts) -> Iterator[Seen]:
             continue  # The user may have another DNS server, such as a cache on each node.
         configured = settings.dns_server(machine)
         if ip_family.canonical(configured) != ip_family.canonical(address):
-            why = f"the Service of the cluster's DNS is at {address}, and pods that start here resolve no Service"
+            why = f"the Service of the cluster's DNS is at {address}, but this node gives its pods another server"
             remedy = f"correct clusterDNS in {path}, and restart the kubelet; only new pods get the new address"
             yield Seen(machine.name, f"clusterDNS: {configured or '(not set)'}", why, remedy)
 

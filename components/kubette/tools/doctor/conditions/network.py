@@ -7,9 +7,9 @@ from kubette.apimachinery import meta
 from kubette.client import resources
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import _links, log_causes, pod_states, reading, settings
-from kubette.tools.doctor._failures import Failure
-from kubette.tools.doctor._links import Link, link
-from kubette.tools.doctor.facts import Container, Facts, Machine, Need, Outcome, Probe
+from kubette.tools.doctor._failures import UNKNOWN, Failure
+from kubette.tools.doctor._links import link
+from kubette.tools.doctor.facts import Container, Facts, Need, Outcome, Probe
 from kubette.tools.doctor.finding import ERROR, NOTE, Condition, Seen
 
 _COREFILE = "configmap/coredns -n kube-system"
@@ -25,30 +25,17 @@ def corefile_invalid(facts: Facts) -> Iterator[Seen]:
     for machine in facts.powered:
         for container in machine.containers:
             if container.name == "coredns" and container.namespace == "kube-system":
-                yield from _corefile_fault(facts, machine, container)
+                yield from _corefile_fault(facts, container)
 
 
-def _loop(facts: Facts, machine: Machine, crashes: tuple[Link, ...]) -> Seen:
-    what = "plugin/loop: Loop detected"
-    corefile = get_in(facts.find(resources.CONFIGMAPS, "kube-system/coredns"), "data", "Corefile") or ""
-    if not re.search(r"(?m)^\s*forward \. /etc/resolv\.conf", corefile):
-        why = "the Corefile forwards to a server that forwards back to CoreDNS, so CoreDNS exits at each start"
-        return Seen(_COREFILE, what, why, _EDIT_COREFILE, effects=crashes)
-    path = settings.of_kubelet(machine, "resolv-conf", "resolvConf") or "/etc/resolv.conf"
-    why = (
-        f"CoreDNS forwards to the nameservers in this node's {path}, and its queries come back; "
-        "in a pod, a loopback address such as 127.0.0.53 is the pod itself"
-    )
-    remedy = "point the kubelet's resolvConf at a file with the real nameservers, and then replace the DNS pods"
-    return Seen(machine.name, what, why, remedy, effects=crashes)
-
-
-def _corefile_fault(facts: Facts, machine: Machine, container: Container) -> Iterator[Seen]:
+def _corefile_fault(facts: Facts, container: Container) -> Iterator[Seen]:
     if container.state == "CONTAINER_EXITED":
         told = "".join(container.log[-1:])
         crashes = (link("pod-crash-loop", at=_links.addon_places(facts, _links.DNS)),)
         if "plugin/loop" in told:
-            yield _loop(facts, machine, crashes)
+            why = "CoreDNS has found that the queries which it forwards come back to it, so it exits"
+            remedy = "check the Corefile's forward lines, and the nameservers in the file of the kubelet's resolvConf"
+            yield Seen(_COREFILE, told, why, remedy, effects=crashes)
         elif _COREFILE_ERROR.search(told) and not told.startswith("["):
             why = "CoreDNS refuses the Corefile, and exits at each start"
             yield Seen(_COREFILE, told, why, _EDIT_COREFILE, effects=crashes)
@@ -100,7 +87,7 @@ def cni_broken(facts: Facts) -> Iterator[Seen]:
         why = f"the runtime uses {first}, the first file by name" if first else "/etc/cni/net.d has no configuration"
         machine = facts.machine_of(name)
         remedy = f"on {machine.name if machine else 'that node'}: ls /etc/cni/net.d /opt/cni/bin"
-        yield Seen(f"node/{name}", message, f"no pod of this node gets an address; {why}", remedy)
+        yield Seen(f"node/{name}", message, f"the network plugin fails on this node; {why}", remedy)
 
 
 def _first_cni_file(facts: Facts, name: str) -> str:
@@ -131,7 +118,7 @@ def _network_broken(facts: Facts) -> Iterator[Seen]:
         link("kube-proxy-missing", "kube-proxy-crash-loop", "apiserver-unreachable", "apiserver-etcd-endpoint-wrong"),
     )
     for probe in {one.machine: one for one in _lost_traffic(facts)}.values():
-        why = "no network policy forbids it, so the packets get lost in the pod network"
+        why = f"no network policy forbids it, and {UNKNOWN}"
         remedy = "look at the network plugin, and at the nodes' routes and firewalls"
         what = f"a pod cannot reach {probe.subject}: {probe.detail}"
         yield Seen(probe.machine, what, why, remedy, causes=causes, about=(probe.failure,))

@@ -9,17 +9,12 @@ from kubette.stdx import go_booleans
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import _links, reading, remedies, settings
 from kubette.tools.doctor._commands import ref
-from kubette.tools.doctor._failures import Failure, classify
+from kubette.tools.doctor._failures import UNKNOWN, Failure, classify
 from kubette.tools.doctor._links import Topic, link
 from kubette.tools.doctor.facts import Facts, Need
 from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Remedy, Seen
 
-_PRESSURES = {
-    "MemoryPressure": "the kubelet evicts pods, those over their memory requests first",
-    "DiskPressure": "the kubelet deletes images and evicts pods until there is room",
-    "PIDPressure": "too many processes: new pods are refused",
-    "NetworkUnavailable": "no route leads to its pods",
-}
+_PRESSURES = ("MemoryPressure", "DiskPressure", "PIDPressure", "NetworkUnavailable")
 STARTING_S = 20.0  # the time that a new pod, DaemonSet or namespace gets to start
 
 
@@ -39,21 +34,16 @@ def not_ready(facts: Facts) -> Iterator[Seen]:
             f"{ready.get('message', 'the kubelet has not reported yet')}"
         )
         machine = facts.machine_of(name)
-        if ready.get("status") == "Unknown":
-            why = "its kubelet has stopped renewing its lease: after 5 minutes its pods are replaced elsewhere"
-            if hollow_nodes.LABEL in meta.labels(node):
-                remedy = ref("node", node).describe()
-            elif machine is None:
-                remedy = "no machine has this node name; if its machine was renamed, this Node is a leftover"
-            elif machine.state == "running":
-                remedy = f"on {machine.name}: systemctl status kubelet"
-            else:
-                remedy = f"see the finding about {machine.name}, which is {machine.state}"
-        else:
-            why = "its kubelet is alive and says why it cannot take pods"
-            remedy = ref("node", node).describe()
-            if machine:
-                remedy += f"; on {machine.name}: journalctl -u kubelet -n 20"
+        why = "its kubelet reports this itself"
+        if ready.get("status") != "False":
+            why = f"no report of its kubelet arrives, and {UNKNOWN}"
+        remedy = ref("node", node).describe()
+        if machine and machine.state == "running":
+            remedy += f"; on {machine.name}: journalctl -u kubelet -n 20"
+        elif machine:
+            why = f"its machine {machine.name} is {machine.state}"
+        elif hollow_nodes.LABEL not in meta.labels(node):
+            why = "no machine has this node name"
         yield Seen(f"node/{name}", what, why, remedy, about=(classify(ready.get("message") or ""),))
 
 
@@ -66,23 +56,16 @@ def missing(facts: Facts) -> Iterator[Seen]:
         if kubeconfigs & machine.files.keys() and machine.node_name not in known:
             is_refused = any("Unable to register" in line for line in machine.log("kubelet")[-20:])
             can_register = kubeconfigs & settings.working_kubeconfigs(facts, machine) and not is_refused
-            why = (
-                "the Node was deleted, or its kubelet cannot reach the API server; a kubelet registers its "
-                "node when it starts"
-            )
-            yield Seen(
-                machine.name,
-                f'nodes "{machine.node_name}" not found',
-                why,
-                remedies.register_node(machine) if can_register else "journalctl -u kubelet -n 20",
-            )
+            why = "this machine has joined, but has no Node; a kubelet registers its node only when it starts"
+            remedy = remedies.register_node(machine) if can_register else "journalctl -u kubelet -n 20"
+            yield Seen(machine.name, f'nodes "{machine.node_name}" not found', why, remedy)
 
 
 def cordoned(facts: Facts) -> Iterator[Seen]:
     for node in facts.all(resources.NODES):
         if get_in(node, "spec", "unschedulable"):
             name = meta.key(node)
-            why = "it was cordoned or drained, so its pods keep running but no new ones are scheduled on it"
+            why = "it was cordoned or drained, so no new pods are scheduled on it"
             yield Seen(
                 f"node/{name}",
                 "Ready,SchedulingDisabled" if meta.is_condition_true(node, "Ready") else "SchedulingDisabled",
@@ -93,16 +76,12 @@ def cordoned(facts: Facts) -> Iterator[Seen]:
 
 def pressure(facts: Facts) -> Iterator[Seen]:
     for node in facts.all(resources.NODES):
-        for kind, why in _PRESSURES.items():
+        for kind in _PRESSURES:
             condition = reading.condition(node, kind)
             if condition.get("status") == "True":
-                name = meta.key(node)
-                yield Seen(
-                    f"node/{name}",
-                    f"{kind}: {condition.get('reason')}: {condition.get('message')}",
-                    why,
-                    ref("node", node).describe(),
-                )
+                where = ref("node", node)
+                what = f"{kind}: {condition.get('reason')}: {condition.get('message')}"
+                yield Seen(str(where), what, "the node reports this itself", where.describe())
 
 
 def pod_cidr(facts: Facts) -> Iterator[Seen]:
@@ -163,7 +142,7 @@ def dns_down(facts: Facts) -> Iterator[Seen]:
         remedy = remedies.scale_dns(facts) or remedy
     elif not get_in(deployment, "status", "availableReplicas") and reading.age_s(deployment, facts.now) > STARTING_S:
         what = f"coredns 0/{deployment['spec'].get('replicas', 1)} available"
-        why = "its pods do not become Ready"
+        why = f"its pods do not become Ready, and {UNKNOWN}"
         about = (_links.DNS,)  # Only this case can follow from another fault.
     is_installed = service is not None and deployment is not None
     if what and is_installed and not facts.wants_proxy and not facts.works(Need.SERVICE):
@@ -171,9 +150,7 @@ def dns_down(facts: Facts) -> Iterator[Seen]:
         effects = (link("pod-not-ready", "rollout-stuck", at=_links.addon_places(facts, _links.DNS)),)
         yield Seen("kube-system/coredns", what, why, "install a Service proxy", is_note=True, effects=effects)
     elif what:
-        yield Seen(
-            "kube-system/coredns", what, f"{why}: no name of a Service is resolved in any pod", remedy, about=about
-        )
+        yield Seen("kube-system/coredns", what, why, remedy, about=about)
 
 
 def proxy_missing(facts: Facts) -> Iterator[Seen]:
@@ -182,13 +159,9 @@ def proxy_missing(facts: Facts) -> Iterator[Seen]:
     if not any(meta.key(d) == "kube-system/kube-proxy" for d in facts.all(resources.DAEMONSETS)):
         if _has_own_proxy(facts) or settings.field(settings.of_kubeadm(facts), "proxy", "disabled"):
             return
-        why = "Services have no proxy rules, so their addresses do not work, unless something else replaces kube-proxy"
-        yield Seen(
-            "kube-system/kube-proxy",
-            'daemonsets.apps "kube-proxy" not found',
-            why,
-            remedies.install_proxy(facts) or "install it; see kubeadm init phase addon kube-proxy --help",
-        )
+        why = "nothing was found that keeps the nodes' rules for Services up to date"
+        remedy = remedies.install_proxy(facts) or "install it; see kubeadm init phase addon kube-proxy --help"
+        yield Seen("kube-system/kube-proxy", 'daemonsets.apps "kube-proxy" not found', why, remedy)
         return
     running = {
         get_in(p, "spec", "nodeName")
@@ -199,16 +172,8 @@ def proxy_missing(facts: Facts) -> Iterator[Seen]:
         name = meta.key(node)
         is_old = reading.age_s(node, facts.now) > STARTING_S
         if name not in running and is_old and meta.is_condition_true(node, "Ready") and _machine(facts, name):
-            why = (
-                "no kube-proxy runs there: from this node no Service can be reached; the DaemonSet's node selector or "
-                "its pod's state says why"
-            )
-            yield Seen(
-                f"node/{name}",
-                "kube-proxy: no running pod",
-                why,
-                "kubectl -n kube-system get daemonset kube-proxy; kubectl -n kube-system describe daemonset kube-proxy",
-            )
+            why = f"this node's rules do not follow the Services, and {UNKNOWN}"
+            yield Seen(f"node/{name}", "kube-proxy: no running pod", why, _links.PROXY.describe())
 
 
 def _has_own_proxy(facts: Facts) -> bool:

@@ -3,13 +3,12 @@
 import re
 from collections.abc import Iterator
 
-from kubette.api import pod_resources
-from kubette.apimachinery import k8s, meta, quantity
+from kubette.apimachinery import k8s, meta
 from kubette.client import resources
 from kubette.stdx import _shell
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import pod_states, reading
-from kubette.tools.doctor._failures import classify
+from kubette.tools.doctor._failures import UNKNOWN, classify
 from kubette.tools.doctor.conditions import references
 from kubette.tools.doctor.facts import Facts
 from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Seen
@@ -18,32 +17,8 @@ _STUCK_S = 30.0
 _SETUP_FAILURES = ("FailedMount", "FailedAttachVolume", "FailedCreatePodSandBox")
 _STARTING = ("ContainerCreating", "PodInitializing")
 _SANDBOX_ID = re.compile(r"[0-9a-f]{64}")
-# The images that learners commonly use. Those of the cluster's own pods are added to them.
-_IMAGES = (
-    "nginx",
-    "busybox",
-    "alpine",
-    "httpd",
-    "redis",
-    "mysql",
-    "postgres",
-    "python",
-    "node",
-    "ubuntu",
-    "debian",
-    "memcached",
-    "mongo",
-    "rabbitmq",
-)
-_CHECK_IMAGE = "check its name and tag; for an image that you have built, see kubette load --help"
-# These errors of a pull say nothing against the image's name.
-_PULL_ADVICE = (
-    (r"pull policy of Never", "the nodes do not see your computer's images; see kubette load --help"),
-    (r"x509|HTTP response to HTTPS", "look at the registry's CA and scheme in the node's /etc/containerd/certs.d"),
-    (r"dial tcp|connection re|i/o timeout", "check that the registry runs, and that the node can reach it"),
-    (r"401 Unauthorized|403 Forbidden|no basic auth", "check the pod's imagePullSecrets"),
-    (r"Too Many Requests|toomanyrequests", "the registry limits your pulls, so wait or log in"),
-)
+_PULL_FAILURES = ("ErrImagePull", "ImagePullBackOff", "InvalidImageName", "ErrImageNeverPull")
+_CHECK_IMAGE = "check the image's name and its registry; for an image that you have built, see kubette load --help"
 
 
 def _waiting(facts: Facts) -> Iterator[tuple[k8s.Pod, k8s.ContainerStatus, k8s.ContainerStateWaiting]]:
@@ -53,26 +28,17 @@ def _waiting(facts: Facts) -> Iterator[tuple[k8s.Pod, k8s.ContainerStatus, k8s.C
 
 
 def image(facts: Facts) -> Iterator[Seen]:
-    used = {
-        str(s.get("image", "")).partition(":")[0]
-        for p in facts.all(resources.PODS)
-        for s in reading.container_statuses(p)
-        if (s.get("imageID") or "")
-    }
     for pod, status, waiting in _waiting(facts):
-        if waiting.get("reason") in ("ErrImagePull", "ImagePullBackOff", "InvalidImageName", "ErrImageNeverPull"):
-            wanted = status.get("image") or ""
-            near = reading.near(wanted.partition(":")[0], {*_IMAGES, *used} - {wanted.partition(":")[0]})
-            told = _pull_error(facts, pod, wanted, waiting.get("message") or "")
-            cause = told.rpartition('": ')[2]  # What comes before it only repeats the image and its URL.
-            why = f'the image "{wanted}" cannot be pulled: {cause}'
-            advice = next((advice for pattern, advice in _PULL_ADVICE if re.search(pattern, told)), None)
-            if advice is None:
-                why += near
-            for secret in pod["spec"].get("imagePullSecrets") or ():
-                if missing := references.absence(facts, "Secret", meta.namespace(pod), secret.get("name", "")):
-                    why += f"; it names a pull secret, but {missing}"
-            yield Seen(pod_states.where(pod), f"{waiting['reason']}: {told}", why, advice or _CHECK_IMAGE)
+        if waiting.get("reason") not in _PULL_FAILURES:
+            continue
+        wanted = status.get("image") or ""
+        told = _pull_error(facts, pod, wanted, waiting.get("message") or "")
+        cause = told.rpartition('": ')[2]  # What comes before it only repeats the image and its URL.
+        why = f'the image "{wanted}" cannot be pulled: {cause}'
+        for secret in pod["spec"].get("imagePullSecrets") or ():
+            if missing := references.absence(facts, "Secret", meta.namespace(pod), secret.get("name", "")):
+                why += f"; it names a pull secret, but {missing}"
+        yield Seen(pod_states.where(pod), f"{waiting['reason']}: {told}", why, _CHECK_IMAGE)
 
 
 def _pull_error(facts: Facts, pod: k8s.Pod, image: str, message: str) -> str:
@@ -100,20 +66,7 @@ def config_error(facts: Facts) -> Iterator[Seen]:
         if waiting.get("reason") in ("CreateContainerConfigError", "CreateContainerError"):
             message = waiting.get("message") or ""
             why = _missing_object(facts, pod, message) or f"the kubelet cannot prepare container {status['name']}"
-            if "runAsNonRoot" in message:
-                why = "the kubelet cannot see that the image's user is not root, so the pod needs a numeric runAsUser"
             yield Seen(pod_states.where(pod), f"{waiting['reason']}: {message}", why, pod_states.describe(pod))
-
-
-def _why_not_mounted(pod: k8s.Pod, message: str) -> str:
-    limit = pod_resources.total(pod["spec"], "limits").get("memory")
-    if limit is not None and quantity.zero() < limit < quantity.parse("1Mi"):
-        return f"its memory limit is only {limit} bytes; m means thousandths, and Mi means mebibytes"
-    if "hostPath type check failed" in message:
-        return f"a hostPath is a path on the node {pod['spec'].get('nodeName')}, and not on your computer"
-    if "no volume plugin matched" in message:
-        return "kubette's kubelet cannot mount this type of volume, which includes NFS, iSCSI and the disks of clouds"
-    return "its containers wait for this, and the kubelet keeps trying"
 
 
 def _hook_waiting(facts: Facts) -> Iterator[Seen]:
@@ -137,7 +90,7 @@ def mount(facts: Facts) -> Iterator[Seen]:
         reason = event.get("reason")
         if pod and reason in _SETUP_FAILURES and about.get("uid") == pod["metadata"].get("uid"):
             message = str(event.get("message"))
-            why = _missing_object(facts, pod, message) or _why_not_mounted(pod, message)
+            why = _missing_object(facts, pod, message) or "its containers wait for this, and the kubelet keeps trying"
             # Each attempt has a new sandbox, whose id would make the same failure look like another.
             key = (pod_states.where(pod), _SANDBOX_ID.sub("", message.removeprefix("(combined from similar events): ")))
             what = f"{reason}: {message}"
@@ -167,7 +120,7 @@ def stuck_terminating(facts: Facts) -> Iterator[Seen]:
                     "with the effect NoExecute releases its pods and their volumes"
                 )
             else:
-                why = "its kubelet has not reported the end of its containers"
+                why = f"its node is Ready and no finalizer holds it, so {UNKNOWN}"
                 remedy = f"on {_shell.quote(str(node))}: journalctl -u kubelet -n 20"
             yield Seen(pod_states.where(pod), "Terminating", why, remedy)
 

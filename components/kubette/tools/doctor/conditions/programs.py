@@ -8,6 +8,7 @@ from kubette.stdx import _shell
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import _commands, log_causes, pod_states, reading
 from kubette.tools.doctor._commands import ref
+from kubette.tools.doctor._failures import UNKNOWN
 from kubette.tools.doctor._links import link
 from kubette.tools.doctor.facts import CONTROL_PLANE, Facts, LogLine
 from kubette.tools.doctor.finding import ERROR, NOTE, WARNING, Condition, Seen
@@ -16,14 +17,7 @@ _RECENT_S = 45.0  # Most clients try again within this time.
 _WAITING_S = 30.0
 _TRIAL_S = 300.0  # A container that has run for so long since its restart is well again.
 _BACKING_OFF = ("CrashLoopBackOff", "RunContainerError", "StartError")
-_EXIT_CODES = {
-    0: "the program exits by itself, but restartPolicy Always expects it to keep running",
-    126: "the command cannot be executed",
-    127: "the command was not found",
-    137: "it was killed (SIGKILL)",
-    139: "the program crashed (segmentation fault)",
-    143: "it was asked to stop (SIGTERM)",
-}
+_UNSEEN_ENDS = ("Unknown", "ContainerStatusUnknown")
 
 
 def _log(facts: Facts, pod: k8s.Pod, status: k8s.ContainerStatus, runs_ago: int = 0) -> Sequence[LogLine]:
@@ -72,39 +66,44 @@ def _killing_probe(facts: Facts, pod: k8s.Pod, status: k8s.ContainerStatus) -> l
 def _why_ended(facts: Facts, pod: k8s.Pod, status: k8s.ContainerStatus) -> log_causes.Cause:
     ended = _last_end(status)
     container = pod_states.container_of(pod, status)
-    code = ended.get("exitCode") or 0
     message = " ".join((ended.get("message") or "").split())
     flags = [] if get_in(status, "state", "terminated") else ["--previous"]
     command = _logs_command(pod, status, *flags)
+    if ended.get("reason") in _UNSEEN_ENDS:
+        return log_causes.Cause("its end was not observed, as happens when its node restarts", pod_states.describe(pod))
     if ended.get("reason") == "OOMKilled":
-        return log_causes.Cause("it used more memory than its limit", f"raise the limit: {pod_states.describe(pod)}")
+        limit = get_in(container, "resources", "limits", "memory") or "not set"
+        return log_causes.Cause(f"it was killed for lack of memory; its limit is {limit}", pod_states.describe(pod))
     if ended.get("reason") == "StartError" and message:
-        why = f"the runtime cannot start it: {message}"
-        return log_causes.Cause(why, log_causes.advice(container, message) or pod_states.describe(pod))
+        return log_causes.Cause(f"the runtime cannot start it: {message}", pod_states.describe(pod))
     if cause := _killing_probe(facts, pod, status):
         return cause
     has_hook = get_in(container, "lifecycle", "postStart")
     if has_hook and reading.event_messages(facts, pod, "FailedPostStartHook"):
         advice = "the journal of its node's kubelet has the hook's output"
-        return log_causes.Cause("the kubelet stopped it, because its postStart hook has failed", advice)
-    why = _EXIT_CODES.get(code, "the program exited with an error")
-    if not code:
+        return log_causes.Cause("an event says that its postStart hook has failed", advice)
+    if not ended.get("exitCode"):
+        why = "it has ended without an error, but its restart policy expects it to keep running"
         return log_causes.Cause(why, f"give it a command that keeps running, or use a Job: {command}")
     log = _log(facts, pod, status, runs_ago=1 if "running" in status.get("state", {}) else 0)
     line = log_causes.telling_line(log) or log_causes.shortened(message)
-    return _with_quote(facts, pod, status, line, log_causes.Cause(why, command))
+    return _with_quote(facts, pod, line, log_causes.Cause(UNKNOWN, command))
 
 
-def _with_quote(
-    facts: Facts, pod: k8s.Pod, status: k8s.ContainerStatus, line: str, known: log_causes.Cause
-) -> log_causes.Cause:
-    """Add a line of the log to what is known, together with its meaning."""
+def _with_quote(facts: Facts, pod: k8s.Pod, line: str, known: log_causes.Cause) -> log_causes.Cause:
+    """Add a line of the log to what is known, together with what the cluster's objects show about it."""
     if not line:
         return known
-    if advice := log_causes.advice(pod_states.container_of(pod, status), line):
-        known = log_causes.Cause(known.why, f"{advice}; {known.advice}")
     cause = log_causes.in_cluster(facts, pod, line) or known
     return log_causes.Cause(f"{cause.why}; its log says: {line}", cause.advice)
+
+
+def _has_ended_before_boot(facts: Facts, pod: k8s.Pod, status: k8s.ContainerStatus) -> bool:
+    """Return whether the last run may have been ended by a reboot, which says nothing about its program."""
+    ended = _last_end(status)
+    machine = facts.machine_of(pod["spec"].get("nodeName", ""))
+    booted = facts.now - machine.uptime_s if machine else 0.0
+    return ended.get("reason") in _UNSEEN_ENDS or 0 < reading.moment(ended.get("finishedAt")) < booted
 
 
 def _is_looping(facts: Facts, pod: k8s.Pod, status: k8s.ContainerStatus) -> bool:
@@ -112,10 +111,12 @@ def _is_looping(facts: Facts, pod: k8s.Pod, status: k8s.ContainerStatus) -> bool
     state = status.get("state") or {}
     restarts = status.get("restartCount", 0)
     ended = _last_end(status)
+    if _has_ended_before_boot(facts, pod, status):
+        return False
     if "waiting" in state:
         return state["waiting"].get("reason") in _BACKING_OFF
-    if not restarts or ended.get("reason") == "Unknown" or pod["spec"].get("restartPolicy") == "Never":
-        return False  # An unknown end comes from a reboot.
+    if not restarts or pod["spec"].get("restartPolicy") == "Never":
+        return False
     has_backed_off = bool(reading.event_messages(facts, pod, "BackOff"))
     if "terminated" in state:
         must_run = pod["spec"].get("restartPolicy") == "Always" and not _is_init(pod, status)
@@ -138,7 +139,7 @@ def _is_init(pod: k8s.Pod, status: k8s.ContainerStatus) -> bool:
 def crash_loop(facts: Facts) -> Iterator[Seen]:
     for pod, status in pod_states.containers(facts):
         if _is_looping(facts, pod, status) and not _is_control_plane(facts, pod):
-            reason = get_in(status, "state", "waiting", "reason") or "CrashLoopBackOff"
+            reason = get_in(status, "state", "waiting", "reason") or "Restarting"
             what = f"{reason}: {_ending(status)}; it was started {status.get('restartCount', 0) + 1} times"
             cause = _why_ended(facts, pod, status)
             yield Seen(pod_states.where(pod), what, cause.why, cause.advice)
@@ -181,7 +182,7 @@ def _init_waiting(facts: Facts) -> Iterator[Seen]:
         if _is_init(pod, status) and _running_s(facts, status) > _WAITING_S:
             what = f"Init: {status['name']} has been running for {_running_s(facts, status):.0f} s"
             known = log_causes.Cause("the other containers start when it has finished", _logs_command(pod, status))
-            cause = _with_quote(facts, pod, status, log_causes.telling_line(_log(facts, pod, status)), known)
+            cause = _with_quote(facts, pod, log_causes.telling_line(_log(facts, pod, status)), known)
             yield Seen(pod_states.where(pod), what, cause.why, cause.advice)
 
 
@@ -192,7 +193,7 @@ def _why_failed(facts: Facts, pod: k8s.Pod) -> log_causes.Cause:
         if get_in(status, "state", "terminated", "exitCode"):
             cause = _why_ended(facts, pod, status)
             return log_causes.Cause(f"{_ending(status)}: {cause.why}", cause.advice)
-    return log_causes.Cause("its phase is Failed", pod_states.describe(pod))
+    return log_causes.Cause(UNKNOWN, pod_states.describe(pod))
 
 
 def _failed_pods(facts: Facts) -> list[k8s.Pod]:
@@ -211,7 +212,7 @@ def _job_failed(facts: Facts) -> Iterator[Seen]:
             continue
         failure = reading.condition(job, "Failed")
         name = ref("job", job)
-        cause = log_causes.Cause("its pods were deleted, together with their logs", name.describe())
+        cause = log_causes.Cause(f"none of its failed pods is left, so {UNKNOWN}", name.describe())
         if pod := pods.get(meta.uid(job)):
             cause = _why_failed(facts, pod)
         yield Seen(str(name), f"{failure.get('reason')}: {failure.get('message')}", cause.why, cause.advice)

@@ -44,13 +44,13 @@ def _ingress_unserved(facts: Facts) -> Iterator[Seen]:
             continue
         where = ref("ingress", ingress)
         if not classes:
-            why = "the cluster has no IngressClass, so probably no controller serves it"
+            why = "the cluster has no IngressClass"
             remedy = "install an ingress controller; see kubette addon enable --help"
             yield Seen(str(where), f"it has no address; {why}", why, remedy, is_note=True)
             continue
         why = f"its class {wanted} does not exist" if wanted else "it names no class"
         remedy = f"set its ingressClassName to {' or '.join(classes)}"
-        yield Seen(str(where), "it has no address", f"{why}, so the ingress controllers ignore it", remedy)
+        yield Seen(str(where), "it has no address", why, remedy)
 
 
 def _backends(ingress: k8s.Ingress) -> Iterator[k8s.IngressServiceBackend]:

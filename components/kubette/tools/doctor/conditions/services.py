@@ -50,26 +50,13 @@ def selects_nothing(facts: Facts) -> Iterator[Seen]:
                 causes = (link("pods-refused", about=name),)
                 yield Seen(_where(service), "Endpoints: <none>", why, remedy, causes=causes)
             continue
-        selector = service["spec"]["selector"]
-        namespace = service["metadata"].get("namespace")
-        typed = ",".join(f"{key}={value}" for key, value in selector.items())
-        labels = {
-            f"{k}={v}"
-            for p in facts.all(resources.PODS)
-            if p["metadata"].get("namespace") == namespace
-            for k, v in meta.labels(p).items()
-        }
-        why = f"no pod in namespace {namespace} has the labels {typed}"
-        absent = [label for label in typed.split(",") if label not in labels]
-        if absent and len(selector) > 1:
-            why += f"; a pod needs all of them, and none has {absent[0]}"
-        why += reading.near(absent[0], labels) if absent else ""
-        yield Seen(
-            _where(service),
-            "Endpoints: <none>",
-            why,
-            _list_pods(service),
-        )
+        wanted = [f"{key}={value}" for key, value in service["spec"]["selector"].items()]
+        inside = [pod for pod in facts.all(resources.PODS) if meta.namespace(pod) == meta.namespace(service)]
+        labels = {f"{key}={value}" for pod in inside for key, value in meta.labels(pod).items()}
+        why = f"no pod in namespace {meta.namespace(service)} has the labels {','.join(wanted)}"
+        if absent := [label for label in wanted if label not in labels]:
+            why += f"; none has {absent[0]}{reading.near(absent[0], labels)}"
+        yield Seen(_where(service), "Endpoints: <none>", why, _list_pods(service))
 
 
 def _workload_of(facts: Facts, service: k8s.Service) -> tuple[Ref, bool] | None:
@@ -166,7 +153,7 @@ def _load_balancer_pending(facts: Facts) -> Iterator[Seen]:
         )
         if is_pending and reading.age_s(service, facts.now) > 2 * _YOUNG_S:
             owner = service["spec"].get("loadBalancerClass")
-            why = f"no controller serves its loadBalancerClass {owner}" if owner else "nothing has given it an address"
+            why = "nothing has given it an address" + (f"; it has the loadBalancerClass {owner}" if owner else "")
             told = reading.event_messages(facts, service, "SyncLoadBalancerFailed", "AllocationFailed")
             where = ref("service", service)
             yield Seen(str(where), "EXTERNAL-IP: <pending>", told[0] if told else why, where.describe())

@@ -53,10 +53,7 @@ def inotify(facts: Facts) -> Iterator[Seen]:
                 errors.append(told)
     if errors:
         sysctl = "max_user_watches" if "no space left" in errors[0].lower() else "max_user_instances"
-        why = (
-            f"all programs of this user share the limit fs.inotify.{sysctl}, and it is used up; kubette's own "
-            "programs then poll their files, but upstream's kubelet and many images do not start"
-        )
+        why = f"all programs of this user share the limit fs.inotify.{sysctl}, and one of them has reached it"
         remedy = f"stop other clusters, or raise the limit fs.inotify.{sysctl}"
         yield Seen(
             "host", f"inotify: {errors[0].partition('; ')[0]}", why, remedy, effects=(link(about=Failure.NO_INOTIFY),)

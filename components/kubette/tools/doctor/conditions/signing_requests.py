@@ -58,5 +58,5 @@ def not_issued(facts: Facts) -> Iterator[Seen]:
 
 CONDITIONS = (
     Condition("csr-signer-off", ERROR, "kube-controller-manager has no CA to sign requests with", signer_off),
-    Condition("csr-not-issued", NOTE, "a request does not fit any built-in signer", not_issued),
+    Condition("csr-not-issued", NOTE, "an approved request has got no certificate", not_issued),
 )

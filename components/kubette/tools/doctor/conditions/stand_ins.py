@@ -13,7 +13,7 @@ def running(facts: Facts) -> Iterator[Seen]:
         for container in machine.containers:
             if container.stand_in and container.state == "CONTAINER_RUNNING":
                 what = f"container {container.name} runs a stand-in from {container.stand_in}"
-                why = "when it started, the cluster was offline or the host had no route to the internet"
+                why = "the real image was not available when it started"
                 yield Seen(f"pod {container.namespace}/{container.pod}", what, why, _REMEDY)
 
 

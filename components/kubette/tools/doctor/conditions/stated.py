@@ -1,5 +1,6 @@
 """Pure: quotes the failures that controllers report themselves, in conditions and in events."""
 
+import re
 from collections.abc import Iterator
 from itertools import islice
 
@@ -24,13 +25,6 @@ _JUDGED_REASONS = (
     *("NetworkNotReady", "NodeNotReady", "ProvisioningFailed", "Unhealthy"),
 )
 _OF_SUCCESS = ("Ready", "Available", "Accepted", "Programmed", "ResolvedRefs", "Synced")
-_OF_AUTOSCALERS = (
-    ("missing request for", "a utilization is a share of the request, so every container of the pods needs one"),
-    ("unable to get the target's current scale", "its scaleTargetRef names nothing that can be scaled"),
-    ("controlled by multiple HPAs", "another autoscaler has the same pods"),
-    ("custom metrics API", "no adapter, such as the one for Prometheus, provides this metric"),
-    ("external metrics API", "no adapter, such as KEDA, provides this metric"),
-)
 
 
 def _autoscaler_failing(facts: Facts) -> Iterator[Seen]:
@@ -41,11 +35,10 @@ def _autoscaler_failing(facts: Facts) -> Iterator[Seen]:
             continue
         name = ref("hpa", autoscaler)
         what = f"{failure.get('reason')}: {failure.get('message')}"
-        why = next((why for words, why in _OF_AUTOSCALERS if words in what), "it does not scale until that is mended")
-        is_early = (
-            "no metrics returned from resource" in what or "did not receive metrics" in what
-        )  # New pods have none.
-        yield Seen(str(name), what, why, name.describe(), is_note=is_early)
+        why = "it does not scale until that is mended"
+        # New pods have no metrics yet.
+        is_early = re.search("no metrics returned from resource|did not receive metrics", failure.get("message") or "")
+        yield Seen(str(name), what, why, name.describe(), is_note=bool(is_early))
 
 
 def _unmet(status: object) -> Iterator[Object]:

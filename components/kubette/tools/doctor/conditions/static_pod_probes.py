@@ -56,7 +56,6 @@ def _explained(machine: Machine, pod: k8s.Pod, message: str) -> Iterator[Seen]:
     for manifest in machine.manifests:
         if f"{manifest.name}-{machine.node_name}" != meta.name(pod):
             continue
-        effect = "the pod stays unready" if message.startswith("Readiness") else "the kubelet keeps restarting it"
         cause = "its container runs, but does not respond as the probe expects"
         remedy = f"compare the host, port, scheme and path of the probes in {manifest.path} with the flags"
         is_open = go_booleans.of_flag(machine.flags(manifest.name).get("anonymous-auth"), default=True)
@@ -72,9 +71,7 @@ def _explained(machine: Machine, pod: k8s.Pod, message: str) -> Iterator[Seen]:
             link(at=(machine.name,), about=Component(manifest.name), sparing=("static-pod-probe-failing",)),
         )
         what = f"{manifest.name}: {message}"
-        yield Seen(
-            machine.name, what, f"{cause}, so {effect}", remedy, causes=causes, about=(Component(manifest.name),)
-        )
+        yield Seen(machine.name, what, cause, remedy, causes=causes, about=(Component(manifest.name),))
 
 
 CONDITIONS = (Condition("static-pod-probe-failing", ERROR, "a static pod runs, but its probe fails", probe_failing),)

@@ -1,35 +1,33 @@
 """Pure: finds unreadable control plane manifests, misspelt fields, images and flags, and missing files."""
 
-import posixpath
 import re
 from collections.abc import Iterator
 
-from kubette.stdx import _shell, go_yaml, ip_family
+from kubette.stdx import go_yaml, ip_family
 from kubette.stdx.mappings import get_in
-from kubette.tools.doctor import _commands, _links, reading, remedies, settings
-from kubette.tools.doctor._failures import Failure, classify
+from kubette.tools.doctor import _commands, _links, _mounts, reading, remedies, settings
+from kubette.tools.doctor._failures import Failure
 from kubette.tools.doctor._links import Component, link
-from kubette.tools.doctor.conditions import api_configuration, static_pod_probes
-from kubette.tools.doctor.facts import CONTROL_PLANE, MANIFESTS, Container, Facts, Machine, Manifest, Need
+from kubette.tools.doctor.conditions import static_pod_probes
+from kubette.tools.doctor.facts import CONTROL_PLANE, MANIFESTS, Container, Facts, Machine, Need
 from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Seen
 
-_UNKNOWN_FLAG = re.compile(r"(?:unknown flag: --?|flag provided but not defined: --?)([\w-]+)")
-_BAD_VALUE = re.compile(r"invalid argument .*? for \"?--([\w-]+)")
+_REFUSED_FLAG = re.compile(r'(?:unknown flag: |flag provided but not defined: |invalid argument .*? for "?)--?([\w-]+)')
 # Flags whose value is a file that must exist when the component starts.
 _FILE_FLAG = re.compile(
     r"-(file|cafile|certfile|keyfile|certificate|authority|key)$|^(kubeconfig|config|authentication-kubeconfig|"
     r"authorization-kubeconfig)$"
 )
-# A leader exits when it cannot renew its lease, and nothing is wrong with its manifest.
-_OF_LOST_LEASE = (link("etcd-unavailable", "etcd-alarm", "apiserver-unreachable"),)
-_DANGEROUS_PLUGINS = {
-    "NamespaceLifecycle": "objects can be made in namespaces that do not exist or are being deleted",
-    "ServiceAccount": "pods get no service account and no token: what talks to the API from a pod fails",
-    "MutatingAdmissionWebhook": "no mutating webhook is called",
-    "ValidatingAdmissionWebhook": "no validating webhook is called",
-    "DefaultTolerationSeconds": "pods on a lost node are not replaced after 300 s",
-    "Priority": "pods with a priority class are refused or have no priority",
-}
+_OF_SETTINGS = (
+    "component-flag-invalid",
+    "component-file-missing",
+    "component-volume-missing",
+    "component-config-invalid",
+)
+_ESSENTIAL_PLUGINS = (
+    *("NamespaceLifecycle", "ServiceAccount", "DefaultTolerationSeconds", "Priority"),
+    *("MutatingAdmissionWebhook", "ValidatingAdmissionWebhook"),
+)
 
 
 def _is_local(urls: str) -> bool:
@@ -48,28 +46,18 @@ def unparsable(facts: Facts) -> Iterator[Seen]:
     for machine in facts.machines:
         for manifest in machine.manifests:
             if manifest.error:
-                what = f'"Could not process manifest file" err="{manifest.error}" path="{manifest.path}"'
-                why = "the kubelet cannot parse this file, so it stops the pod when it next rereads the directory"
-                yield Seen(
-                    machine.name,
-                    what,
-                    why,
-                    f"correct {manifest.path}; the kubelet reads it again by itself within 20 s",
-                    about=(Component(manifest.component),),
-                )
+                what = f"{manifest.path}: {manifest.error}"
+                why = "the kubelet cannot run a pod from this file"
+                about = (Component(manifest.component),)
+                yield Seen(machine.name, what, why, f"correct {manifest.path}", about=about)
 
 
 def unknown_field(facts: Facts) -> Iterator[Seen]:
     for machine in facts.machines:
         for manifest in machine.manifests:
             for path in manifest.unknown:
-                why = (
-                    f"{manifest.path} has a field that a Pod does not have; it is misspelt or wrongly "
-                    "indented, and is silently dropped"
-                )
-                yield Seen(
-                    machine.name, f'unknown field "{path}"', why, f"kubectl explain pod.spec; correct {manifest.path}"
-                )
+                why = "a Pod has no such field, so the kubelet ignores it"
+                yield Seen(machine.name, f'unknown field "{path}"', why, f"correct {manifest.path}")
 
 
 def duplicate(facts: Facts) -> Iterator[Seen]:
@@ -106,88 +94,45 @@ def missing(facts: Facts) -> Iterator[Seen]:
             is_unit = get_in(machine.units, component, "LoadState") == "loaded"
             if component not in present and not is_unit and not (component == "etcd" and external):
                 what = f"{MANIFESTS}/{component}.yaml: no such file or directory"
-                why = (
-                    f"the kubelet runs the manifests in this directory, so it stopped {component} when that file "
-                    "was removed"
-                )
-                remedy = remedies.write_manifest(facts, machine, component)
-                search = _shell.command("find /etc /root /tmp", flags=["-name", f"{component}.yaml*"])
-                yield Seen(
-                    machine.name,
-                    what,
-                    why,
-                    remedy or f"move the file back; to look for it: {search}",
-                    about=(Component(component),),
-                )
+                why = f"without a manifest or a unit, nothing starts {component}"
+                remedy = remedies.write_manifest(facts, machine, component) or "move the file back"
+                yield Seen(machine.name, what, why, remedy, about=(Component(component),))
 
 
-def _broken(machine: Machine) -> Iterator[Container]:
-    """Yield the control plane's containers that have exited unexpectedly."""
-    for component in CONTROL_PLANE:
-        container = machine.container(component)
-        if (
-            container
-            and machine.state == "running"
-            and (container.state == "CONTAINER_EXITED" or container.attempt >= 3)
-        ):
-            yield container
+def _exited(machine: Machine) -> list[Container]:
+    containers = filter(None, map(machine.container, CONTROL_PLANE))
+    return [each for each in containers if each.state == "CONTAINER_EXITED" and machine.state == "running"]
 
 
 def wrong_flag(facts: Facts) -> Iterator[Seen]:
-    for machine, component, flag, line in _refused_flags(facts):
-        what = line.strip().removeprefix("Error: ")
-        why = f"{component} does not start with --{flag}{reading.near(flag, machine.programs.get(component, ()))}"
-        remedy = f"correct {machine.file_to_edit(component, f'--{flag}')}"
-        yield Seen(machine.name, what, why, remedy, about=(Component(component),))
-
-
-def _refused_flags(facts: Facts) -> Iterator[tuple[Machine, str, str, str]]:
-    """Yield the machine, the component, the flag that it has refused, and the log line that says so."""
-    for machine in facts.machines:
-        ended = [(c.name, c.log) for c in _broken(machine)]
-        ended += [
-            (n, machine.journals.get(n, ()))
-            for n in CONTROL_PLANE
-            if get_in(machine.units, n, "SubState") in ("auto-restart", "failed")
-        ]
-        for component, log in ended:
-            found = next(
-                (m for line in reversed(log) for m in (_UNKNOWN_FLAG.search(line) or _BAD_VALUE.search(line),) if m),
-                None,
-            )
+    for machine in facts.powered:
+        for component in filter(machine.has_ended, CONTROL_PLANE):
+            found = next(filter(None, map(_REFUSED_FLAG.search, reversed(machine.log(component)))), None)
             # The line may be from an earlier attempt, and the flag may have been removed since.
-            if found and found[1] in machine.flags(component):
-                yield machine, component, found[1], found.string
+            if found is None or found[1] not in machine.flags(component):
+                continue
+            what = found.string.strip().removeprefix("Error: ")
+            near = reading.near(found[1], machine.programs.get(component, ()))
+            why = f"{component} does not start with --{found[1]}{near}"
+            remedy = f"correct {machine.file_to_edit(component, f'--{found[1]}')}"
+            yield Seen(machine.name, what, why, remedy, about=(Component(component),))
 
 
 def crash_loop(facts: Facts) -> Iterator[Seen]:
-    wrong_flags = (*_refused_flags(facts), *_missing_files(facts))
-    explained = {(machine.name, component) for machine, component, _, _ in wrong_flags}
-    explained |= {(refusal.machine.name, "kube-apiserver") for refusal in api_configuration.refusals(facts)}
     for machine in facts.machines:
-        for container in _broken(machine):
-            if (machine.name, container.name) not in explained and container.state == "CONTAINER_EXITED":
-                told = reading.last_error(container.log) or (container.log[-1] if container.log else "it wrote nothing")
-                what = f"{container.name}: {told}"
-                unmounted = link("component-volume-missing", at=(machine.name,), about=Component(container.name))
-                why = (
-                    f"the container of {container.name} exits after each start (attempt "
-                    f"{container.attempt}), and is restarted with a growing back-off"
-                )
-                yield Seen(
-                    machine.name,
-                    what,
-                    why,
-                    f"{_commands.containers(container.name)}; crictl logs ID",
-                    causes=_OF_LOST_LEASE if classify(told) is Failure.LOST_LEASE else (unmounted,),
-                    about=(Component(container.name), *_links.of_error(told)),
-                )
+        for container in _exited(machine):
+            told = reading.last_error(container.log) or (container.log[-1] if container.log else "it wrote nothing")
+            why = f"its container has exited in attempt {container.attempt}, and only its log can say why"
+            remedy = f"{_commands.containers(container.name)}; crictl logs ID"
+            about = (Component(container.name), *_links.of_error(told))
+            causes = [link(*_OF_SETTINGS, at=(machine.name,), about=Component(container.name))]
+            if Failure.LOST_LEASE in about:  # A leader exits when it cannot renew its lease.
+                causes.append(link("etcd-unavailable", "etcd-alarm", "apiserver-unreachable"))
+            yield Seen(machine.name, f"{container.name}: {told}", why, remedy, causes=tuple(causes), about=about)
 
 
 def image(facts: Facts) -> Iterator[Seen]:
     for machine in facts.powered:
-        manifests = [manifest for machine in facts.machines for manifest in machine.manifests]
-        used = {manifest.container.get("image", "") for manifest in manifests}
         for manifest in machine.manifests:
             wanted = str(manifest.container.get("image") or "")
             told = [
@@ -199,20 +144,11 @@ def image(facts: Facts) -> Iterator[Seen]:
             container = machine.container(name)
             if manifest.error or not told or (container and container.state == "CONTAINER_RUNNING"):
                 continue
-            component = wanted.rpartition("/")[2].partition(":")[0]
-            near = reading.near(
-                component, [*CONTROL_PLANE, *(str(i).rpartition("/")[2].partition(":")[0] for i in used if i != wanted)]
-            )
             cause = (reading.last_error(told) or told[-1]).rpartition('": ')[2].rstrip('"')
-            hint = "" if component in CONTROL_PLANE else near
-            why = f"{manifest.path} names an image that cannot be pulled: {cause}{hint}"
-            yield Seen(
-                machine.name,
-                f'Failed to pull image "{wanted}"',
-                why,
-                f"check the registry, and the image in {manifest.path}",
-                about=(Component(manifest.component),),
-            )
+            why = f"{manifest.path} names an image that cannot be pulled: {cause}"
+            remedy = f"check the registry, and the image in {manifest.path}"
+            about = (Component(manifest.component),)
+            yield Seen(machine.name, f'Failed to pull image "{wanted}"', why, remedy, about=about)
 
 
 def file_missing(facts: Facts) -> Iterator[Seen]:
@@ -220,11 +156,9 @@ def file_missing(facts: Facts) -> Iterator[Seen]:
     for machine, component, flag, path in _missing_files(facts):
         folder = path.rpartition("/")[0]
         near = reading.near(path, (other for other in machine.files if other.rpartition("/")[0] == folder))
-        what = f"open {path}: no such file or directory"
         why = f"{component} is started with --{flag}={path}{near}"
-        yield Seen(
-            machine.name, what, why, f"correct {machine.file_to_edit(component, path)}", about=(Component(component),)
-        )
+        remedy = f"correct {machine.file_to_edit(component, path)}"
+        yield Seen(machine.name, f"{path} does not exist", why, remedy, about=(Component(component),))
 
 
 def _missing_files(facts: Facts) -> Iterator[tuple[Machine, str, str, str]]:
@@ -244,16 +178,7 @@ def _is_mounted_from_elsewhere(machine: Machine, component: str, path: str) -> b
     manifest = machine.manifest(component)
     if manifest is None or manifest.error:
         return False
-    return any(source != inside and f"{path}/".startswith(f"{inside}/") for source, inside in _mounts(manifest))
-
-
-def _mounts(manifest: Manifest) -> Iterator[tuple[str, str]]:
-    """Yield each mount's path on the machine, and its path in the container."""
-    volumes = get_in(manifest.document or {}, "spec", "volumes") or []
-    sources = {volume.get("name"): get_in(volume, "hostPath", "path") for volume in volumes}
-    for mount in manifest.container.get("volumeMounts") or []:
-        inside = posixpath.normpath(mount.get("mountPath") or "/")
-        yield posixpath.normpath(sources.get(mount.get("name")) or inside), inside
+    return _mounts.on_machine(manifest, path) not in (None, path)
 
 
 def host_path_missing(facts: Facts) -> Iterator[Seen]:
@@ -264,50 +189,31 @@ def host_path_missing(facts: Facts) -> Iterator[Seen]:
             if component not in CONTROL_PLANE or manifest.error or not isinstance(manifest.document, dict):
                 continue
             volumes = {v.get("name") for v in get_in(manifest.document, "spec", "volumes") or []}
+            about = (Component(component),)
             for mount in manifest.container.get("volumeMounts") or []:
                 if mount.get("name") not in volumes:
                     what = f'spec.containers[0].volumeMounts: Not found: "{mount.get("name")}"'
-                    yield Seen(
-                        machine.name,
-                        what,
-                        f"{manifest.path} mounts a volume that it does not define",
-                        f"correct {manifest.path}",
-                        about=(Component(component),),
-                    )
-            mounted = [
-                posixpath.normpath(str(mount.get("mountPath", ""))).rstrip("/")
-                for mount in manifest.container.get("volumeMounts") or []
-            ]
+                    why = f"{manifest.path} mounts a volume that it does not define"
+                    yield Seen(machine.name, what, why, f"correct {manifest.path}", about=about)
             for flag, value in machine.flags(component).items():
-                if value in machine.files and not any(
-                    value == path or value.startswith(f"{path}/") for path in mounted
-                ):
-                    what = f"open {value}: no such file or directory"
-                    why = (
-                        f"--{flag} names a file of the machine, but no hostPath volume of {manifest.path} "
-                        "mounts its directory into the container"
-                    )
-                    yield Seen(
-                        machine.name,
-                        what,
-                        why,
-                        f"add a hostPath volume and a volumeMount for {value} to {manifest.path}",
-                        about=(Component(component),),
-                    )
+                if value in machine.files and _mounts.point_of(manifest, value) is None:
+                    why = "that is a file of the machine, but no hostPath volume mounts it into the container"
+                    remedy = f"add a hostPath volume and a volumeMount for it to {manifest.path}"
+                    yield Seen(machine.name, f"{component}: --{flag}={value}", why, remedy, about=about)
 
 
 def host_path_wrong(facts: Facts) -> Iterator[Seen]:
     """Report a volume that puts another path of the machine where a crashed component misses a file."""
     for machine in _kubeadm_control_planes(facts):
-        for container in _broken(machine):
+        for container in _exited(machine):
             manifest = machine.manifest(container.name)
-            if manifest is None or manifest.error or container.state != "CONTAINER_EXITED":
+            if manifest is None or manifest.error:
                 continue
             told = reading.last_error(container.log)
-            for source, inside in _mounts(manifest):
+            for inside, source in _mounts.sources(manifest).items():
                 # A hostPath of the type FileOrCreate gives an empty kubeconfig, and that error names no file.
                 is_empty = "no configuration" in told and inside == machine.flags(container.name).get("kubeconfig")
-                if source != inside and (is_empty or (inside in told and "no such file" in told)):
+                if source not in (None, inside) and (is_empty or (inside in told and "no such file" in told)):
                     why = f"{container.name} sees the machine's {source} at {inside}"
                     remedy = f"correct that hostPath in {manifest.path}"
                     yield Seen(machine.name, told, why, remedy, about=(Component(container.name),))
@@ -347,26 +253,17 @@ def etcd_endpoint(facts: Facts) -> Iterator[Seen]:
             is_direct = is_local or any(f"{each.address}:" in url.replace("]", "") for each in facts.machines)
             if not is_direct and facts.works(Need.WRITE) and not machine.has_ended("kube-apiserver"):
                 continue  # A DNS name or a load balancer may lead to etcd.
-            scheme = url.replace("http://", "https://") in listening
-            why = (
-                "etcd speaks TLS there: the address must begin with https://"
-                if scheme
-                else f"etcd listens at {', '.join(sorted(own or listening))}"
-            )
+            why = f"no member of etcd has that URL; etcd listens at {', '.join(sorted(own or listening))}"
             remedy = f"correct {machine.file_to_edit('kube-apiserver', url)}"
-            yield Seen(machine.name, f"kube-apiserver: --etcd-servers={url}", f"nothing listens there; {why}", remedy)
+            yield Seen(machine.name, f"kube-apiserver: --etcd-servers={url}", why, remedy)
 
 
 def plugin_disabled(facts: Facts) -> Iterator[Seen]:
     for machine in facts.control_planes:
         for plugin in machine.flags("kube-apiserver").get("disable-admission-plugins", "").split(","):
-            if plugin in _DANGEROUS_PLUGINS:
-                yield Seen(
-                    machine.name,
-                    f"kube-apiserver: --disable-admission-plugins={plugin}",
-                    _DANGEROUS_PLUGINS[plugin],
-                    "take it out of the flag",
-                )
+            if plugin in _ESSENTIAL_PLUGINS:
+                what = f"kube-apiserver: --disable-admission-plugins={plugin}"
+                yield Seen(machine.name, what, "ordinary workloads rely on this plugin", "take it out of the flag")
 
 
 def authorization(facts: Facts) -> Iterator[Seen]:
@@ -411,17 +308,9 @@ def controllers_disabled(facts: Facts) -> Iterator[Seen]:
         value = machine.flags("kube-controller-manager").get("controllers")
         off = [name for name in (value or "").split(",") if name.startswith("-")]
         if off or (value and "*" not in value.split(",")):
-            why = (
-                f"switched off: {', '.join(name[1:] for name in off)}"
-                if off
-                else "without * only those that are named run"
-            )
-            yield Seen(
-                machine.name,
-                f"kube-controller-manager: --controllers={value}",
-                why,
-                f"unless you mean that, correct {machine.file_to_edit('kube-controller-manager', '--controllers')}",
-            )
+            what = f"kube-controller-manager: --controllers={value}"
+            remedy = f"unless you mean that, correct {machine.file_to_edit('kube-controller-manager', '--controllers')}"
+            yield Seen(machine.name, what, "with this flag, some of the default controllers do not run", remedy)
 
 
 CONDITIONS = (

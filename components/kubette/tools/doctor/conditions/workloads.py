@@ -14,37 +14,6 @@ from kubette.tools.doctor.finding import ERROR, NOTE, WARNING, Condition, Seen
 _REVISION = "deployment.kubernetes.io/revision"
 _TEMPLATE_GENERATION = "deprecated.daemonset.template.generation"
 _YOUNG_S = 5.0  # the time that a controller may need to react
-# Words of a refusal, their meaning, and advice.
-_REFUSALS = (
-    ("exceeded quota", "the namespace's ResourceQuota is used up", "kubectl describe resourcequota{namespace}"),
-    (
-        "must specify",
-        "the ResourceQuota demands requests and limits that the pod does not state",
-        "state them, or give the namespace a LimitRange",
-    ),
-    (" usage per ", "the pod's resources are outside the namespace's LimitRange", "kubectl describe limits{namespace}"),
-    (
-        "violates PodSecurity",
-        "the namespace enforces a Pod Security Standard that the pod does not meet",
-        "set what the message lists in the securityContext of the pod's template",
-    ),
-    (
-        "ValidatingAdmissionPolicy",
-        "an admission policy refuses its pods",
-        "kubectl get validatingadmissionpolicies,validatingadmissionpolicybindings",
-    ),
-    (
-        "webhook",
-        "an admission webhook refuses its pods",
-        "kubectl get validatingwebhookconfigurations,mutatingwebhookconfigurations",
-    ),
-    (
-        "error looking up service account",
-        "the service account that its pods name does not exist",
-        "kubectl get serviceaccounts{namespace}",
-    ),
-    ("", "the API server refuses its pods", "kubectl describe {name}"),
-)
 
 
 def _lacks_pods(kind: str, owner: Object) -> bool:
@@ -84,7 +53,7 @@ def create_refused(facts: Facts) -> Iterator[Seen]:
         for owner in facts.listed(f"{kind}s"):
             if message := _refusal(facts, kind, owner):
                 name = ref(kind, owner)
-                why = next(why for words, why, _ in _REFUSALS if words in message)
+                why = "the API server has refused to create its pods"
                 about = (_workload(name, owner), *_links.of_error(message))
                 yield Seen(str(name), f"FailedCreate: {message}", why, name.describe(), about=about)
 
@@ -183,16 +152,8 @@ def default_account(facts: Facts) -> Iterator[Seen]:
         active = get_in(namespace, "status", "phase") == "Active"
         if active and f"{name}/default" not in accounts and reading.age_s(namespace, facts.now) > _YOUNG_S:
             what = f'error looking up service account {name}/default: serviceaccount "default" not found'
-            why = (
-                "every pod needs one; kube-controller-manager creates it, so that is down or its "
-                "serviceaccount controller is disabled"
-            )
-            yield Seen(
-                f"namespace/{name}",
-                what,
-                why,
-                "kubectl get pods -n kube-system; ps -aux | grep kube-controller-manager",
-            )
+            why = "every pod needs one, and kube-controller-manager has not created it"
+            yield Seen(f"namespace/{name}", what, why, "look at the log of kube-controller-manager")
 
 
 CONDITIONS = (

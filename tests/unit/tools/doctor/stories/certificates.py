@@ -26,12 +26,12 @@ STORIES: list[tuple[str, Break, str]] = [
     (
         "certificate-not-trusted",
         flag("kube-apiserver", "etcd-cafile", f"{PKI}/ca.crt"),
-        "does not know the CA that signed etcd's serving certificate",
+        "not signed by the CA of kube-apiserver --etcd-cafile",
     ),
     (
         "certificate-not-trusted",
         flag("kube-apiserver", "etcd-certfile", f"{PKI}/apiserver.crt"),
-        "etcd does not know the CA",
+        "not signed by the CA of etcd",
     ),
     ("key-permissions", file(0, f"{PKI}/ca.key", "key", 0o644), "chmod go-rwx"),
 ]

@@ -6,6 +6,7 @@ from kubette.tools.doctor.facts import (
     NO_RESPONSE,
     Etcd,
     File,
+    Need,
 )
 from unit.tools.doctor.breaks import (
     ALONE,
@@ -25,6 +26,7 @@ from unit.tools.doctor.breaks import (
     oidc_failed,
     old_etcd,
     on,
+    probed,
     restored_alone,
     spec,
     status,
@@ -65,9 +67,9 @@ STORIES: list[tuple[str, Break, str]] = [
     ("etcd-split", restored_alone, "cp10: cluster a, whose member list is a; cp11: cluster b"),
     ("etcd-split", answering(ALONE, ALONE, ALONE), "these are 3 separate clusters"),
     ("etcd-split", answering(member(1), ALONE, member(3)), "cp0, cp2: cluster 7"),
-    ("etcd-member-unreachable", answering(member(1, leader=0), member(2), member(3)), "is cut off from the others"),
+    ("etcd-member-unreachable", answering(member(1, leader=0), member(2), member(3)), "does not follow"),
     ("etcd-unavailable", answering(member(1, leader=0), Etcd(error="x")), "these do not respond: m2, m3"),
-    ("etcd-unavailable", answering(member(1, leader=0), member(2, leader=0)), "each other's peer URLs"),
+    ("etcd-unavailable", answering(member(1, leader=0), member(2, leader=0)), "cannot agree on a read"),
     ("etcd-data-dir-not-mounted", flag("etcd", "data-dir", "/var/lib/etcd-new"), "no hostPath volume"),
     ("etcd-emptied", both(emptied, RESTORED), "there is other data of etcd in /var/lib/etcd-new"),
     ("etcd-alarm", etcd(1, 1, alarms=("memberID:1 alarm:NOSPACE ",)), "disarm"),
@@ -82,10 +84,11 @@ STORIES: list[tuple[str, Break, str]] = [
         etcd(1, 1, members=({"ID": 0, "name": "m0"}, {"ID": 10, "name": "b", "isLearner": True})),
         "a: learner",
     ),
-    ("etcd-members-even", etcd(2, 2), "survive the loss of 0"),
+    ("etcd-members-even", etcd(2, 2), "the loss of 0"),
     ("etcd-too-old", old_etcd, "etcd 3.5.12 is too old"),
     ("etcd-near-quota", flag("etcd", "quota-backend-bytes", "1100000"), "1100000"),
     ("apiserver-unreachable", without_api, "connection refused"),
+    ("apiserver-unreachable", both(without_api, probed(Need.CLIENT, "a", "", "node01")), "responds to requests from"),
     (
         "administrator-forbidden",
         lambda facts: replace(
@@ -94,11 +97,11 @@ STORIES: list[tuple[str, Break, str]] = [
         "kubeadm:cluster-admins",
     ),
     ("leader-lost", spec("leases", "kube-scheduler", renewTime=stamp(90)), "not renewed for 90 s"),
-    ("leader-lost", listed("leases", keep=False), "no lost node is noticed"),
+    ("leader-lost", listed("leases", keep=False), "nobody holds it"),
     ("component-version-skew", image_tag("kube-scheduler", "v1.35.0"), "at most one minor version older"),
     (
         "component-version-skew",
-        both(lambda f: replace(f, version="v1.36.0"), image_tag("kube-scheduler", "v1.37.0")),
+        image_tag("kube-apiserver", "v1.36.0"),
         "must not be newer",
     ),
     (
@@ -176,4 +179,5 @@ STORIES: list[tuple[str, Break, str]] = [
     ),
     ("oidc-provider-unreachable", oidc_failed(10), "connection refused"),
 ]
-HARMLESS = [oidc_failed(120)]
+# A load balancer may give the doctor any API server of a cluster that is being upgraded.
+HARMLESS = [oidc_failed(120), lambda facts: replace(facts, version="v1.36.0")]

@@ -102,7 +102,7 @@ ALONE: list[tuple[str, Break, str]] = [
         both(RESTORED, ends(2, "cannot fetch cluster info")),
         f"member a to the peer URL {URLS[0]}",
     ),
-    ("etcd-emptied", both(emptied, lambda facts: replace(facts, objects=None, api_error="forbidden")), "Forbidden"),
+    ("etcd-emptied", both(emptied, lambda facts: replace(facts, objects=None, api_error="forbidden")), "no such key"),
     ("etcd-permission-denied", probed(Need.LIST, "pods", "etcdserver: permission denied"), "apiserver-etcd-client"),
     ("etcd-member-left-behind", both(others_list(MEMBERS[2]), HALF_JOINED), "remove the member c"),
     ("etcd-still-forced", both(trio, flag("etcd", "force-new-cluster", "true")), "drops all other members"),

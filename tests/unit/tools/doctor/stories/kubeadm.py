@@ -39,9 +39,9 @@ STORIES: list[tuple[str, Break, str]] = [
     ("cluster-info-outdated", both(unjoined(1), stored(KUBECONFIG.replace("56.11", "56.9"))), "192.168.56.9:6443"),
     ("kubeadm-config-unusable", both(unjoined(1), stored(configuration="a: b: c")), "not valid YAML"),
     ("kubeadm-config-unusable", both(unjoined(1), listed("configmaps", obj("cluster-info", "kube-public"))), "upload"),
-    ("join-blocked", cut_off_from("192.168.56.11"), "firewall rule against port 6443"),
-    ("join-blocked", cut_off_from("lb.test"), "the endpoint lb.test:6443"),
-    ("join-blocked", both(ELSEWHERE, cut_off_from("192.0.2.7")), "--apiserver-advertise-address=192.168.56.11"),
+    ("join-blocked", cut_off_from("192.168.56.11"), "at 192.168.56.11:6443"),
+    ("join-blocked", cut_off_from("lb.test"), "at lb.test:6443"),
+    ("join-blocked", both(ELSEWHERE, cut_off_from("192.0.2.7")), "at 192.0.2.7:6443"),
     (
         "kubelet-identity-wrong",
         both(on(1, certificates=(BORROWED,)), probed(Need.CLIENT, KUBELET, "", "node01")),

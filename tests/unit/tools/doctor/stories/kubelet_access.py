@@ -40,7 +40,7 @@ STORIES = [
     ("machine-clock-wrong", probed(Need.CLIENT, "a", TOO_EARLY, "node01"), "120 minutes behind"),
     ("node-address-wrong", both(OTHER_ADDRESS, no_logs("i/o timeout")), "--node-ip=192.168.56.12"),
     ("logs-unavailable", no_logs("Forbidden (user=api, verb=get)"), 'the user "api", who may not'),
-    ("logs-unavailable", no_logs("dial tcp: lookup node01 on 10.0.0.1:53: no such host"), "add node01 to /etc/hosts"),
+    ("logs-unavailable", no_logs("dial tcp: lookup node01 on 10.0.0.1:53: no such host"), "it cannot resolve"),
     ("logs-unavailable", both(VERIFYING, no_logs("x509: no IP SANs")), "set serverTLSBootstrap"),
     (
         "logs-unavailable",
@@ -48,7 +48,7 @@ STORIES = [
         "/a.crt must be from that CA",
     ),
     ("logs-unavailable", no_logs("Unauthorized"), "--kubelet-client-certificate"),
-    ("logs-unavailable", both(no_logs("no route to host"), probed(Need.CLIENT, "a", machine="node01")), "firewall"),
+    ("logs-unavailable", both(no_logs("no route to host"), probed(Need.CLIENT, "a", machine="node01")), "unknown"),
     (
         "static-pod-probe-failing",
         both(
@@ -57,8 +57,16 @@ STORIES = [
         ),
         "--anonymous-auth=false refuses",
     ),
-    ("static-pod-probe-failing", unhealthy("kube-scheduler", f"Liveness {REFUSED}", ready=True), "restarting"),
-    ("static-pod-probe-failing", unhealthy("kube-scheduler", f"Readiness {REFUSED}", ready=False), "stays unready"),
+    (
+        "static-pod-probe-failing",
+        unhealthy("kube-scheduler", f"Liveness {REFUSED}", ready=True),
+        "Liveness probe failed",
+    ),
+    (
+        "static-pod-probe-failing",
+        unhealthy("kube-scheduler", f"Readiness {REFUSED}", ready=False),
+        "Readiness probe failed",
+    ),
 ]
 HARMLESS = [
     both(OTHER_ADDRESS, probed(Need.LOGS, "node/node01", machine="node01")),

@@ -43,7 +43,7 @@ STORIES: list[tuple[str, Break, str]] = [
     ),
     ("pod-without-cluster-dns", spec("pods", "web-1", hostNetwork=True, dnsPolicy="ClusterFirst"), "WithHostNet"),
     ("corefile-invalid", container("coredns", "CONTAINER_EXITED", 2, BAD_COREFILE), "Corefile:7"),
-    ("corefile-invalid", container("coredns", "CONTAINER_EXITED", 2, "[FATAL] plugin/loop: Loop"), "forwards back"),
+    ("corefile-invalid", container("coredns", "CONTAINER_EXITED", 2, "[FATAL] plugin/loop: Loop"), "come back to it"),
     ("corefile-invalid", container("coredns", "CONTAINER_RUNNING", 0, RELOAD_FAILED), "before the edit"),
     ("cni-broken", status("nodes", "node01", conditions=[NO_NETWORK]), "/etc/cni/net.d has no configuration"),
     (

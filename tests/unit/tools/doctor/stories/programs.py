@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 from kubette.tools.doctor.facts import LogLine
-from unit.tools.doctor.breaks import WEB, both, listed, quick_event, spec, status
+from unit.tools.doctor.breaks import WEB, both, listed, on, quick_event, spec, status
 from unit.tools.doctor.healthy import obj, stamp
 
 FORBIDDEN = 'secrets is forbidden: User "system:serviceaccount:default:shop" cannot list resource "secrets"'
@@ -46,16 +46,22 @@ PROBED = both(
     quick_event("Unhealthy", "Liveness probe failed: refused", WEB),
 )
 KILLED = both(PROBED, quick_event("Killing", "Container main failed liveness probe, will be restarted", WEB))
-HIDDEN = spec("pods", "broken", containers=[{"name": "main", "volumeMounts": [{"name": "v", "mountPath": "/app/"}]}])
 HALF_DONE = [
     {"name": "main", "state": ended(0, reason="Completed", finishedAt=stamp(60))},
     {"name": "proxy", "state": running(90)},
 ]
 STORIES = [
     ("pod-held-by-sidecar", status("pods", "web-1", containerStatuses=HALF_DONE), "proxy still runs"),
-    ("pod-crash-loop", both(program(BACK_OFF, "exec /app/a.sh: no such file or directory"), HIDDEN), "line endings"),
-    ("pod-crash-loop", both(program(BACK_OFF, "Cannot find module '/app/a.js'"), HIDDEN), "volume v hides"),
-    ("pod-crash-loop", program(ended(128, reason="StartError", message='exec: "sleep 9": not found')), "its own item"),
+    (
+        "pod-crash-loop",
+        program(BACK_OFF, "exec /app/a.sh: no such file or directory"),
+        "unknown; its log says: exec /app/a.sh",
+    ),
+    (
+        "pod-crash-loop",
+        program(ended(128, reason="StartError", message='exec: "sleep 9": not found')),
+        "cannot start it: exec",
+    ),
     ("pod-liveness-failing", both(program(running(3)), KILLED), "after 10 s: Liveness probe failed: refused"),
     ("pod-crash-loop", both(program(BACK_OFF, last=ended(0)), KILLED), "Liveness probe failed"),
     ("pod-crash-loop", both(program(BACK_OFF, "oops", last=ended(startedAt=stamp(21))), KILLED), "says: oops"),
@@ -65,7 +71,7 @@ STORIES = [
         "default/shop list secrets",
     ),
     ("pod-crash-loop", program(BACK_OFF, "KeyError: 'URL'", "  at error.js", "bye"), "its log says: KeyError: 'URL'\n"),
-    ("pod-crash-loop", program(BACK_OFF, "exec /app: exec format error"), "this computer's processor"),
+    ("pod-crash-loop", program(BACK_OFF, "FATAL: permission denied for database"), "database\nkubectl logs"),
     ("pod-crash-loop", program(BACK_OFF, "Error: getaddrinfo ENOTFOUND kube-dns"), "use the name kube-dns.kube-system"),
     ("pod-crash-loop", both(program(ended(0)), BACKED_OFF), "expects it to keep running"),
     ("pod-crash-loop", both(program(running(3), "no licence", run=1), BACKED_OFF), "its log says: no licence"),
@@ -73,7 +79,12 @@ STORIES = [
     ("job-failed", nightly_job(60, FAILED_JOB), "BackoffLimitExceeded"),
     ("pod-failed", both(program(ended(), "no table"), status("pods", "broken", phase="Failed")), "says: no table"),
     ("pod-failed", status("pods", "web-1", phase="Failed", reason="Evicted", message="No room. "), "Evicted: No room."),
-    ("pod-logs-error", program(running(90), FORBIDDEN), "no role lets"),
+    (
+        "pod-failed",
+        both(program(ended(255, reason="Unknown")), status("pods", "broken", phase="Failed")),
+        "not observed",
+    ),
+    ("pod-logs-error", program(running(90), FORBIDDEN), "did not let"),
 ]
 HARMLESS = [
     both(program(running(3)), PROBED),
@@ -81,6 +92,8 @@ HARMLESS = [
     both(program(running(20)), BACKED_OFF),
     both(program(ended(0)), AS_INIT),
     program(ended(255, reason="Unknown")),
+    program(BACK_OFF, last=ended(255, reason="Unknown")),
+    both(program(ended(143)), on(1, uptime_s=10)),
     program(running(900), FORBIDDEN, age_s=300),
     program(running(90), "lookup example.com on 10.96.0.10:53: no such host"),
     both(nightly_job(120, FAILED_JOB), nightly_job(60, {"conditions": [{"type": "Complete", "status": "True"}]})),

@@ -56,7 +56,7 @@ STORIES: list[tuple[str, Break, str]] = [
             ),
             on(0, containers=lambda m: tuple(c for c in m.containers if c.name != "kube-scheduler")),
         ),
-        'did you mean "kube-scheduler"?',
+        "an image that cannot be pulled",
     ),
     (
         "component-flag-invalid",
@@ -104,9 +104,13 @@ STORIES: list[tuple[str, Break, str]] = [
     (
         "apiserver-etcd-endpoint-wrong",
         flag("kube-apiserver", "etcd-servers", "http://127.0.0.1:2379"),
-        "must begin with https://",
+        "etcd listens at https://",
     ),
-    ("admission-plugin-disabled", flag("kube-apiserver", "disable-admission-plugins", "ServiceAccount"), "no token"),
+    (
+        "admission-plugin-disabled",
+        flag("kube-apiserver", "disable-admission-plugins", "ServiceAccount"),
+        "ServiceAccount",
+    ),
     ("authorization-mode-wrong", flag("kube-apiserver", "authorization-mode", "AlwaysAllow"), "everybody"),
     ("authorization-mode-wrong", flag("kube-apiserver", "authorization-mode", "Node"), "Forbidden"),
     (

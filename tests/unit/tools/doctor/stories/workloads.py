@@ -68,9 +68,9 @@ HARMLESS = [
 ]
 STORIES: list[tuple[str, Break, str]] = [
     ("pods-refused", refused("jobs"), "job/a"),
-    ("pods-refused", refused("statefulsets"), "demands requests and limits"),
+    ("pods-refused", refused("statefulsets"), "must specify cpu"),
     ("pods-refused", refused("daemonsets", desiredNumberScheduled=2), "daemonset/a"),
-    ("autoscaler-failing", autoscaler("FailedGetResourceMetric", "missing request for cpu"), "share of the request"),
+    ("autoscaler-failing", autoscaler("FailedGetResourceMetric", "missing request for cpu"), "missing request for cpu"),
     ("warning-repeats", warned("Certificate", count=30, ago_s=200), "kubectl describe certificate/a -n shop"),
     ("caveat", caveat(), "HostLoginUsed: Text."),
     ("rollout-paused", spec("deployments", "coredns", paused=True), "do not follow its template"),
@@ -122,7 +122,7 @@ STORIES: list[tuple[str, Break, str]] = [
                 },
             ),
         ),
-        "ResourceQuota is used up",
+        "exceeded quota: q",
     ),
     (
         "rollout-stuck",
