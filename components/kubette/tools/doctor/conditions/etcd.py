@@ -227,8 +227,8 @@ def alarm(facts: Facts) -> Iterator[Seen]:
             remedy = remedies.free_etcd_space(facts, max(revisions, default=0))
             yield Seen("etcd", line, why, remedy or f"{_MAKE_ROOM}; then disarm the alarm")
         elif "CORRUPT" in line:
-            remedy = "find the member that differs, and replace it: etcdctl endpoint hashkv --cluster"
-            yield Seen("etcd", line, "etcd has found that a member's data is corrupt", remedy)
+            advice = "find the member that differs, and replace it: etcdctl endpoint hashkv --cluster"
+            yield Seen("etcd", line, "etcd has found that a member's data is corrupt", advice)
 
 
 def _api_server_denied(facts: Facts) -> Iterator[Seen]:

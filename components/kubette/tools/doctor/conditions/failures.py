@@ -171,17 +171,12 @@ def lookup_failed(facts: Facts) -> Iterator[Seen]:
 
 
 def logs_unavailable(facts: Facts) -> Iterator[Seen]:
-    of_kubelet = (
-        "kubelet-certificate-pending",
-        "kubelet-client-ca-wrong",
-        "kubelet-server-closed",
-        "kubelet-node-ip-wrong",
-    )
     shown = [machine.flags("kube-apiserver").get("kubelet-client-certificate", "") for machine in facts.control_planes]
     for probe in facts.tried(Need.LOGS, Outcome.FAILED):
         here = _places(facts, probe.machine)
         causes = (
-            link(*_OF_NODE, *of_kubelet, at=here),
+            link(*_OF_NODE, "kubelet-node-ip-wrong", at=here),
+            link("kubelet-certificate-pending", "kubelet-client-ca-wrong", "kubelet-server-closed", at=here),
             link(*_OF_CERTIFICATES, *_OF_KUBECONFIGS, at=here, about=Component("kubelet")),
             *(link(*_OF_CERTIFICATES, about=FilePath(path)) for path in shown),
             _OF_STORAGE,

@@ -38,9 +38,8 @@ def machine_off(facts: Facts) -> Iterator[Seen]:
         if machine.state != "running":
             power_on = remedies.resume_machine if machine.state == "paused" else remedies.start_machine
             reason = f" ({machine.reason})" if machine.reason else ""
-            yield Seen(
-                machine.name, f"the machine is {machine.state}{reason}", "nothing on it runs", power_on(facts, machine)
-            )
+            what = f"the machine is {machine.state}{reason}"
+            yield Seen(machine.name, what, "nothing on it runs", power_on(facts, machine))
 
 
 def _units(facts: Facts, *names: str) -> Iterator[tuple[Machine, str, dict[str, str]]]:

@@ -50,6 +50,8 @@ def _probe_error(facts: Facts, pod: k8s.Pod, kind: str) -> str:
 
 def _killing_probe(facts: Facts, pod: k8s.Pod, status: k8s.ContainerStatus) -> log_causes.Cause | None:
     """Describe the probe that has ended the last run. Events are throttled, so their times cannot tell that."""
+    if _has_ended_before_boot(facts, pod, status):
+        return None
     container = pod_states.container_of(pod, status)
     killings = "\n".join(reading.event_messages(facts, pod, "Killing"))
     for kind, probe in (("startup", container.get("startupProbe")), ("liveness", container.get("livenessProbe"))):

@@ -55,9 +55,8 @@ def inotify(facts: Facts) -> Iterator[Seen]:
         sysctl = "max_user_watches" if "no space left" in errors[0].lower() else "max_user_instances"
         why = f"all programs of this user share the limit fs.inotify.{sysctl}, and one of them has reached it"
         remedy = f"stop other clusters, or raise the limit fs.inotify.{sysctl}"
-        yield Seen(
-            "host", f"inotify: {errors[0].partition('; ')[0]}", why, remedy, effects=(link(about=Failure.NO_INOTIFY),)
-        )
+        crashes = link("static-pod-crash-loop", "kube-proxy-crash-loop", about=Failure.NO_INOTIFY)
+        yield Seen("host", f"inotify: {errors[0].partition('; ')[0]}", why, remedy, effects=(crashes,))
 
 
 CONDITIONS = (
