@@ -1,11 +1,8 @@
-"""`kubette doctor`: what is wrong with a cluster, why, and what to do; it works on a cluster whose API server is down,
-or that is stopped.
+"""`kubette doctor`: shows what fails in a cluster and what may have caused it, even if the cluster is stopped.
 
-It first collects facts and tries what a user needs (`gather`, `probes/`). All judgement is pure (`conditions/`).
 The exit code is 1 when a fault was found.
 """
 
-import dataclasses
 import json
 import os
 
@@ -25,7 +22,7 @@ class Options(common_flags.ClusterOptions):
 
 
 def flags() -> FlagSet:
-    description = "Diagnose a cluster. Each problem is printed with its cause and its remedy."
+    description = "Diagnose a cluster. Show what fails, which errors repeat, what has changed, and any known cause."
     return common_flags.flag_set("doctor", description, options=Options)
 
 
@@ -36,12 +33,12 @@ def run(options: Options) -> int:
     from kubette.machines.host import ownership
     from kubette.machines.isolation import apparmor
     from kubette.stdx.tables import table
-    from kubette.tools.doctor import conditions, finding, gather, report, user_kubeconfig
+    from kubette.tools.doctor import _examination, _plumbing, conditions, report
     from kubette.tools.lab import exam_record
 
     common_flags.check_output(options.output)
     if options.list:
-        print(table(report.known(conditions.TABLE)))
+        print(table([*report.known(conditions.TABLE), *_plumbing.ROWS]))
         return 0
     if options.apparmor_profile:
         program = interpreter.installed_program("kubette", "kubette").resolve()
@@ -53,16 +50,9 @@ def run(options: Options) -> int:
         return _check_host(as_json=options.output == "json")
     cluster = operations.load(cluster_dir)
     exam_record.refuse_diagnosis(cluster_dir)
-    facts = gather.gather(cluster_dir, cluster)
-    if facts.knows("namespaces") and not cluster.by_hand:
-        complaint = user_kubeconfig.complaint(dict(os.environ), cluster.api_port, facts)
-        facts = dataclasses.replace(facts, kubectl_complaint=complaint)
-    findings = finding.examine(facts, conditions.TABLE)
-    if options.output == "json":
-        print(json.dumps(report.document(options.name, findings, facts.probes), indent=2))
-    else:
-        print(report.text(options.name, findings, len(conditions.TABLE), facts.probes))
-    return 1 if finding.faults(findings) else 0
+    examination = _examination.run(cluster_dir, cluster, os.environ, remembers=True)
+    print(json.dumps(examination.document(), indent=2) if options.output == "json" else examination.text())
+    return 1 if examination.has_failure else 0
 
 
 def _check_host(as_json: bool) -> int:

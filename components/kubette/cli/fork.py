@@ -8,6 +8,7 @@ from kubette.cluster.access import kubeconfig_file
 from kubette.cluster.progress import Progress
 from kubette.component_base.cli import option
 from kubette.component_base.cli.flags import FlagSet
+from kubette.tools.doctor import _last_healthy
 
 USAGE = "kubette fork NAME"
 
@@ -36,4 +37,5 @@ def run(options: Options) -> int:
     changes = {"api_port": options.api_port if "api-port" in options.changed else None}
     cluster = lifecycle.fork(source, target, changes, progress, kubeconfig=announcement.users_kubeconfig())
     announcement.describe(target, cluster, progress, before)
+    _last_healthy.remember(target, cluster)
     return 0

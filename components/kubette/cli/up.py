@@ -14,6 +14,7 @@ from kubette.component_base.cli import option
 from kubette.component_base.cli.flags import FlagSet
 from kubette.component_base.cli.flags import Options as BaseOptions
 from kubette.machines import confinement, spec
+from kubette.tools.doctor import _last_healthy
 
 
 def _help(setting: str) -> str:
@@ -98,5 +99,8 @@ def run(options: Options) -> int:
     before = kubeconfig_file.current_context(dict(os.environ))
     progress = Progress()
     cluster = lifecycle.up(settings, progress, retain=options.retain, kubeconfig=announcement.users_kubeconfig())
-    announcement.describe(lifecycle.locate(settings["name"]), cluster, progress, before)
+    cluster_dir = lifecycle.locate(settings["name"])
+    announcement.describe(cluster_dir, cluster, progress, before)
+    if not cluster.by_hand:
+        _last_healthy.remember(cluster_dir, cluster)
     return 0

@@ -31,6 +31,7 @@ FILES = (
     "lab.json",
     "exam.json",
     "exam.lock",
+    "last-healthy.json",
     "restore.json",
     "owner",
     "kubeconfig.lock",

@@ -10,6 +10,7 @@ import dataclasses
 import math
 import os
 import re
+from collections.abc import Collection
 
 from kubette.client import kubeconfig, rest
 from kubette.cluster import fault_journal
@@ -34,8 +35,11 @@ WHOLE_S = 12.5
 SECOND_ROUND_S_MIN = 6.0
 
 
-def gather(cluster_dir: layout.Layout, cluster: spec.Cluster) -> Facts:
-    """Collect all facts about a cluster, and try what a user needs of it. Nothing in the cluster is changed."""
+def gather(cluster_dir: layout.Layout, cluster: spec.Cluster, silent: Collection[str] = ()) -> Facts:
+    """Collect all facts about a cluster, and try what a user needs of it. Nothing in the cluster is changed.
+
+    The machines in `silent` are not asked for a report, because their PID 1 would not respond.
+    """
     began = SYSTEM_CLOCK.monotonic()
     states: dict[str, MachineStatus] = {}
     surroundings: GatewayStatus = {}
@@ -51,7 +55,7 @@ def gather(cluster_dir: layout.Layout, cluster: spec.Cluster) -> Facts:
         for m in cluster.nodes
     }
     pids = {name: each["pid"] for name, each in states.items() if each["state"] == "running" and name in wanted}
-    started = machine_report.start_all(pids, wanted)
+    started = machine_report.start_all({name: pid for name, pid in pids.items() if name not in silent}, wanted)
     try:
         listing = _listing(cluster_dir, cluster) if states else lists.Listing(error="the cluster is stopped")
         # Ages are counted from here, so that slow probes do not make a lease look old.

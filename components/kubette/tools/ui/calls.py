@@ -77,13 +77,13 @@ def _why(cluster_dir: layout.Layout, action: str, values: Values) -> int:
 
 def _doctor(cluster_dir: layout.Layout, action: str, values: Values) -> int:
     from kubette.cluster.operations import report as operations
-    from kubette.tools.doctor import conditions, finding, gather, report
+    from kubette.tools.doctor import _examination
     from kubette.tools.lab import exam_record
 
     exam_record.refuse_diagnosis(cluster_dir)
-    findings = finding.examine(gather.gather(cluster_dir, operations.load(cluster_dir)), conditions.TABLE)
-    print(json.dumps(report.document(cluster_dir.root.name, findings), indent=2))
-    return 1 if finding.faults(findings) else 0
+    examination = _examination.run(cluster_dir, operations.load(cluster_dir), remembers=True)
+    print(json.dumps(examination.document(), indent=2))
+    return 1 if examination.has_failure else 0
 
 
 def _lab(cluster_dir: layout.Layout, action: str, values: Values) -> int:

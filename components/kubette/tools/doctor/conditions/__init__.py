@@ -67,3 +67,15 @@ TABLE: tuple[Condition, ...] = (
     *stand_ins.CONDITIONS,
     *caveats.CONDITIONS,
 )
+
+# These say that something fails. They do not prove why, unless they come with commands that cure it.
+_SYMPTOMS = (
+    *("apiserver-unreachable", "client-refused", "controller-behind", "etcd-member-unreachable", "etcd-unavailable"),
+    *("kubelet-not-registered", "kubelet-not-running", "container-runtime-not-running", "unit-not-running"),
+    *("leader-lost", "list-failed", "logs-unavailable", "lookup-failed", "node-not-ready", "write-failed"),
+    *("pod-crash-loop", "kube-proxy-crash-loop", "static-pod-crash-loop", "static-pod-probe-failing"),
+    *("pod-network-broken", "pod-not-noticed", "pod-not-ready", "process-unresponsive", "rollout-stuck"),
+    *("service-unreachable", "service-without-endpoints"),
+)
+# The beginnings of the IDs of conditions that rest on requests which the gateway forwards.
+_BEHIND_GATEWAY = ("apiserver-unreachable", "client-refused", "kubelet-not-registered", "load-balancer-")

@@ -64,8 +64,8 @@ export function WhyPod({ pod }) {
 }
 
 function Doctor({ round }) {
-  const show = ({ findings }) => {
-    if (!findings.length) return html`<p><${Badge} health="ok">Nothing is wrong<//></p>`;
+  const listed = (findings) => {
+    if (!findings.length) return html`<p><${Badge} health="ok">No failure found<//></p>`;
     return [...groupBy(findings, (finding) => finding.id)].map(([id, some]) => html`<details class="trouble-kind" key=${id}>
       <summary><${Icon} name=${some[0].severity === "error" ? "failing" : "waiting"} /><span><b>${id}</b> ${some.length > 1 ? `×${some.length}` : some[0].where}</span></summary>
       ${[...groupBy(some, (finding) => finding.why).values()].slice(0, NAMED_MAX).map(([first, ...alike]) => html`<dl>
@@ -76,6 +76,9 @@ function Doctor({ round }) {
       </dl>`)}
     </details>`);
   };
+  const show = ({ evidence, findings }) => html`
+    ${evidence.length > 0 && html`<${Text} label="What the doctor has seen">${evidence.join("\n")}<//>`}
+    ${listed(findings)}`;
   return html`<${Awaited} answer=${useJson("doctor", {}, [round])} show=${show} />`;
 }
 

@@ -1,0 +1,169 @@
+"""Pure: picks the errors that still repeat from any program's log, with one entry for each text.
+
+No program says that an error is over. So an error counts as over when its next line is overdue, by its own rhythm.
+"""
+
+import itertools
+import json
+import re
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, replace
+from typing import NamedTuple
+
+from kubette.apimachinery import meta
+from kubette.client import resources
+from kubette.stdx.mappings import get_in
+from kubette.tools.doctor import log_causes, reading
+from kubette.tools.doctor.facts import Facts
+from kubette.tools.log_export import redaction
+
+_PAUSE_S_MAX = 150.0  # After a longer pause, the same text begins a new series.
+_OVERDUE_S = 3.0
+# Programs complain about each other while they start, so a cluster that works is held to these limits too.
+_SPAN_S_MIN = 10.0
+_SETTLING_S = 20.0
+_HEADER = re.compile(r'^[IWEF]\d{4} [\d:.]+ +\d+ \S+\] |^time="[^"]*" level=\w+ ')
+_ERROR = re.compile(
+    r"^[WEF]\d{4} |^I\d{4} .*( err=|handshake error)|\blevel=(warning|error|fatal)\b"
+    r'|^\{.*"(level":"(warn|error|fatal|panic)"|err":)|(?i:\[(warning|error|fatal|crit|alert|emerg)\]|^(error|fatal|panic)\b)'
+)
+_QUOTED = r'"(?:[^"\\]|\\.)*"'
+_CAUSE = re.compile(rf"\b(?:err|error)=({_QUOTED})")
+_DIAL = re.compile(r"dial tcp \S+ [a-z/: ]+")
+_VARYING = re.compile(r'\\"[^"]*"|"[^"]*"|[\w./:-]*\d[\w./:-]*')
+# These follow from another program's failure, and say little about its cause.
+_ECHO = re.compile(r"connection refused|connection reset|deadline exceeded|timed out|[Tt]imeout|no route to host|EOF")
+
+
+class Line(NamedTuple):
+    """A line of a log, or an event. `source` is a program or an object, and `is_error` is the journal's verdict."""
+
+    source: str
+    machine: str
+    age_s: float
+    text: str
+    is_error: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class Entry:
+    """An error that repeats, or the exit of a program. `text` is the newest wording."""
+
+    sources: tuple[str, ...]
+    machines: tuple[str, ...]
+    text: str
+    count: int
+    first_age_s: float
+    last_age_s: float
+    is_exit: bool = False
+    is_workload: bool = False
+
+
+def is_error(line: Line) -> bool:
+    return line.is_error or bool(_ERROR.search(line.text))
+
+
+def repeating(lines: Iterable[Line]) -> list[Entry]:
+    """Return the errors that have been logged more than once, and are not overdue."""
+    entries = []
+    for alike in _by_text(filter(is_error, lines)):
+        series = alike[:1]
+        for earlier in alike[1:]:
+            if earlier.age_s - series[-1].age_s > _PAUSE_S_MAX:
+                break
+            series.append(earlier)
+        moments = sorted({round(line.age_s) for line in series})  # Many lines at once are one attempt.
+        pauses = [later - sooner for sooner, later in itertools.pairwise(moments[:4])]
+        if pauses and series[0].age_s <= 2 * max(pauses) + _OVERDUE_S:  # A back-off doubles.
+            entries.append(_entry(series))
+    return entries
+
+
+def exits(lines: Iterable[Line], is_workload: bool = False) -> list[Entry]:
+    """Return an entry for each kind of exit that these lines describe."""
+    return [_entry(alike, True, is_workload) for alike in _by_text(lines)]
+
+
+def of_events(facts: Facts) -> list[Entry]:
+    """Return the Warning events that repeat. Their writers count them, but send only some of the repetitions."""
+    lines = []
+    counts = {}
+    for event in facts.all(resources.EVENTS):
+        about = event.get("involvedObject") or {}
+        count = get_in(event, "series", "count") or event.get("count") or 1
+        age_s = facts.now - reading.moment(get_in(event, "series", "lastObservedTime") or event.get("lastTimestamp"))
+        is_gone = about.get("kind") == "Pod" and about.get("uid") not in map(meta.uid, facts.all(resources.PODS))
+        if event.get("type") == "Warning" and count > 1 and age_s < _PAUSE_S_MAX and not is_gone:
+            source = f"{about.get('kind', '').lower()} {about.get('name')}"
+            line = Line(source, "", age_s, f"{event.get('reason')}: {event.get('message')}")
+            lines.append(line)
+            counts[line] = (count, facts.now - reading.moment(event.get("firstTimestamp") or event.get("eventTime")))
+    entries = []
+    for alike in _by_text(lines):
+        count, first_age_s = max(counts[line] for line in alike)
+        entries.append(replace(_entry(alike, is_workload=True), count=count, first_age_s=round(first_age_s, 1)))
+    return entries
+
+
+def persists(entry: Entry, started_age_s: float, probed_age_s: float) -> bool:
+    """Return whether an error has outlasted the latest start of a component, or the doctor's successful requests."""
+    if entry.count < 3 or entry.first_age_s - entry.last_age_s < _SPAN_S_MIN:
+        return False
+    return entry.last_age_s < max(probed_age_s, started_age_s - _SETTLING_S)
+
+
+def most_telling(entries: Sequence[Entry], count_max: int) -> list[Entry]:
+    """Choose from entries that are sorted by age. No program gets a second entry before the others have had one."""
+    ranks = {}
+    for index, entry in enumerate(entries):
+        is_echo = not entry.is_exit and bool(_ECHO.search(entry.text))
+        earlier = [
+            other for other in entries[:index] if (other.sources, other.is_exit) == (entry.sources, entry.is_exit)
+        ]
+        ranks[entry] = (is_echo, entry.is_workload, not entry.is_exit, len(earlier))
+    chosen = sorted(entries, key=ranks.__getitem__)[:count_max]
+    return [entry for entry in entries if entry in chosen]
+
+
+def message(text: str) -> str:
+    """Return a line without its header. One in JSON gets the form of klog's."""
+    try:
+        fields = json.loads(text) if text.startswith("{") else {}
+    except (ValueError, RecursionError):
+        fields = {}
+    if "msg" not in fields:
+        return _HEADER.sub("", text).removeprefix("msg=")
+    shown = [name for name in fields if name not in ("level", "ts", "logger", "caller", "msg", "stacktrace")]
+    return " ".join([json.dumps(fields["msg"]), *(f"{name}={json.dumps(fields[name])}" for name in shown)])
+
+
+def _by_text(lines: Iterable[Line]) -> Iterable[list[Line]]:
+    """Group the lines, each group with the newest first."""
+    groups: dict[str, list[Line]] = {}
+    for line in sorted(lines, key=lambda line: line.age_s):
+        groups.setdefault(_gist(message(line.text).replace(line.machine, "")), []).append(line)
+    return groups.values()
+
+
+def _gist(text: str) -> str:
+    """Reduce a text to its message and the end of its error, without names and numbers."""
+    if (dial := _DIAL.search(text)) and not text.startswith("exited"):
+        return dial[0]  # Every request to a server that is down fails for the same reason.
+    if structured := re.match(_QUOTED, text):
+        cause = _CAUSE.search(text)
+        text = structured[0][1:-1] + (" " + cause[1][1:-1].rpartition(": ")[2] if cause else "")
+    return _VARYING.sub("", text)
+
+
+def _entry(alike: Sequence[Line], is_exit: bool = False, is_workload: bool = False) -> Entry:
+    text = b"".join(redaction.redacted([message(alike[0].text).encode(errors="replace")])).decode()
+    return Entry(
+        tuple(sorted({line.source for line in alike})),
+        tuple(sorted({line.machine for line in alike if line.machine})),
+        log_causes.shortened(text.replace('\\"', '"')),
+        len(alike),
+        round(alike[-1].age_s, 1),
+        round(alike[0].age_s, 1),
+        is_exit,
+        is_workload,
+    )

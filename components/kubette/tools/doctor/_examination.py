@@ -1,0 +1,104 @@
+"""Examines a cluster from beginning to end, for every command that shows the doctor's report."""
+
+import dataclasses
+from collections.abc import Mapping
+
+from kubette.machines import layout, spec
+from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.tools import host_view
+from kubette.tools.doctor import (
+    _changes,
+    _last_healthy,
+    _logs,
+    _plumbing,
+    conditions,
+    finding,
+    gather,
+    report,
+    user_kubeconfig,
+)
+from kubette.tools.doctor.conditions import host
+from kubette.tools.doctor.facts import Facts
+from kubette.tools.doctor.finding import Finding
+
+
+@dataclasses.dataclass(frozen=True, slots=True)
+class Examination:
+    cluster: str
+    facts: Facts
+    findings: list[Finding]
+    observed: report._Observed
+
+    @property
+    def has_failure(self) -> bool:
+        return bool(finding.faults(self.findings))
+
+    def text(self) -> str:
+        return report.text(self.cluster, self.findings, len(conditions.TABLE), self.facts.probes, self.observed)
+
+    def document(self) -> dict[str, object]:
+        return report.document(self.cluster, self.findings, self.facts.probes, self.observed)
+
+
+def run(
+    cluster_dir: layout.Layout,
+    cluster: spec.Cluster,
+    user_env: Mapping[str, str] | None = None,
+    remembers: bool = False,
+) -> Examination:
+    """Examine a cluster. `user_env` names a kubeconfig to try too. With `remembers`, a healthy cluster is recorded."""
+    began = SYSTEM_CLOCK.monotonic()
+    facts, stalled = _gather(cluster_dir, cluster)
+    if user_env is not None and facts.knows("namespaces") and not cluster.by_hand:
+        complaint = user_kubeconfig.complaint(dict(user_env), cluster.api_port, facts)
+        facts = dataclasses.replace(facts, kubectl_complaint=complaint)
+    findings = [*stalled, *finding.examine(facts, conditions.TABLE)] if facts.machines else stalled
+    if any(each.where == _plumbing.GATEWAY for each in stalled):  # All of the doctor's requests go through it.
+        findings = [each for each in findings if each in stalled or not each.id.startswith(conditions._BEHIND_GATEWAY)]
+    has_failure = bool(finding.faults(findings))
+    entries = _logs.read(cluster_dir, facts, has_failure, SYSTEM_CLOCK.monotonic() - began)
+    present = _last_healthy.look(cluster_dir, cluster)
+    observed = _with_changes(report._Observed(entries), cluster_dir, facts, present, has_failure)
+    if facts.is_running and facts.objects is None:
+        observed = dataclasses.replace(observed, api_error=facts.api_error if facts.machines else "")
+    is_doubtful = entries or facts.injected_faults or facts.operations or any(f.id == host.BUSY for f in findings)
+    if remembers and not has_failure and not is_doubtful:
+        _last_healthy.remember(cluster_dir, cluster, present)
+    return Examination(cluster_dir.root.name, facts, findings, observed)
+
+
+def _gather(cluster_dir: layout.Layout, cluster: spec.Cluster) -> tuple[Facts, list[Finding]]:
+    """Return the facts and the processes that are stalled. Without the supervisor, the facts have no machines."""
+    if not cluster_dir.is_running():
+        return gather.gather(cluster_dir, cluster), []
+    stalled = _plumbing.on_host(cluster_dir)
+    if any(each.where == _plumbing.SUPERVISOR for each in stalled):
+        return Facts(SYSTEM_CLOCK.host_wall(), api_error="the supervisor does not respond"), stalled
+    init_pids = host_view.running_machines(cluster_dir)
+    stalled += _plumbing.on_machines(cluster_dir, init_pids)
+    known = {each.where for each in stalled}
+    began = SYSTEM_CLOCK.monotonic()
+    facts = gather.gather(cluster_dir, cluster, [name for name in init_pids if _plumbing.init_of(name) in known])
+    if facts.objects is None and _plumbing.GATEWAY not in known and _plumbing.has_waiting_connections(cluster.api_port):
+        stalled.append(_plumbing.silent(_plumbing.GATEWAY, f"it accepts no connections on port {cluster.api_port}"))
+    if (
+        SYSTEM_CLOCK.monotonic() - began >= gather.SCRIPT_TIMEOUT_S
+        and facts.threads_per_cpu < host.BUSY_THREADS_PER_CPU
+    ):
+        silent = {_plumbing.init_of(machine.name) for machine in facts.powered if not machine.units} - known
+        stalled += [_plumbing.silent(where, "systemctl show did not return") for where in sorted(silent)]
+    return facts, stalled
+
+
+def _with_changes(
+    observed: report._Observed, cluster_dir: layout.Layout, facts: Facts, present: _changes.Files, has_failure: bool
+) -> report._Observed:
+    records = _last_healthy.read(cluster_dir)
+    if not records:
+        return observed
+    age_s = round(SYSTEM_CLOCK.host_wall() - records[0].time, 1)
+    changes = _changes.between(records[0].files, present)
+    earlier = _changes.between(records[-1].files, present) if has_failure and not changes else []
+    if rebooted := tuple(machine.name for machine in facts.powered if machine.uptime_s < age_s):
+        changes.append(_changes.Change(rebooted, "", "rebooted"))
+    return dataclasses.replace(observed, healthy_age_s=age_s, changes=changes, earlier_changes=earlier)

@@ -1,0 +1,149 @@
+"""Reads the recent errors and exits of all components from the machines' disks, so the API server may be down."""
+
+import contextlib
+import json
+import os
+import re
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+
+from kubette.client import resources
+from kubette.cluster import diagnosis
+from kubette.machines import layout
+from kubette.machines.disk import clocks
+from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.stdx.mappings import get_in
+from kubette.tools.doctor import _errors, log_causes, reading
+from kubette.tools.doctor._errors import Entry, Line
+from kubette.tools.doctor.facts import CONTROL_PLANE, Container, Facts, LogLine, Machine
+
+_RECENT_S = 600.0  # A container in a crash loop waits up to five minutes for its next start.
+_TAIL_BYTES = 256 << 10
+_LAST_WORDS_S = 2.0
+_PRIORITY_WARNING = 4
+_UNIT_EXIT = re.compile(r"Main process exited, (code=\w+, status=[1-9].*)")
+
+
+def read(cluster_dir: layout.Layout, facts: Facts, has_failure: bool, probed_age_s: float) -> list[Entry]:
+    """Return the entries, the oldest first. Users' pods count only if something fails."""
+    lines: list[Line] = []
+    exits: list[Line] = []
+    workload_exits: list[Line] = []
+    started_age_s = _RECENT_S
+    for machine in facts.powered:
+        root = cluster_dir.machine_root(machine.name)
+        now = clocks.now(cluster_dir, machine.name)
+        journal = _journal(root, machine)
+        lines += [line for line in journal if not line.text.startswith(f"{line.source}.service: Failed with result")]
+        exits += _unit_exits(journal)
+        started_age_s = min(started_age_s, machine.uptime_s)
+        for container in machine.containers:
+            if container.namespace == "kube-system":
+                runs = _runs(root, machine, container)
+                lines += [*runs[0], *runs[1]]
+                exits += _container_exits(facts, machine, container, runs, now)
+                started_age_s = min(started_age_s, now - container.created)
+            elif has_failure and container.attempt:
+                workload_exits += _container_exits(facts, machine, container, _runs(root, machine, container), now)
+    errors = _errors.repeating(line for line in lines if line.age_s < _RECENT_S)
+    if has_failure:
+        errors += _errors.of_events(facts)
+    else:
+        errors = [entry for entry in errors if _errors.persists(entry, started_age_s, probed_age_s)]
+    entries = [*errors, *_errors.exits(exits), *_errors.exits(workload_exits, is_workload=True)]
+    return sorted(entries, key=lambda entry: -entry.first_age_s)
+
+
+def _tail(path: Path, machine: Machine) -> tuple[list[str], float]:
+    """Return a log's last lines and the age of the newest. A log of an earlier boot says nothing about this one."""
+    try:
+        # A link on a machine must not lead to a file of the host.
+        with open(os.open(path, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK), "rb") as file:
+            status = os.fstat(file.fileno())
+            is_cut = file.seek(max(0, status.st_size - _TAIL_BYTES)) > 0
+            texts = file.read(_TAIL_BYTES).decode(errors="replace").split("\n")[is_cut:-1]
+    except OSError:
+        return [], 0.0
+    silent_s = max(0.0, SYSTEM_CLOCK.host_wall() - status.st_mtime)
+    return texts if silent_s < machine.uptime_s else [], silent_s
+
+
+def _aged(lines: Sequence[Line], silent_s: float) -> list[Line]:
+    """Turn the times in `age_s` into ages. The machine's clock may differ from ours, so they count from the last."""
+    aged: list[Line] = []
+    for line in lines:
+        if line.text.startswith("\t") and aged:  # klog indents the lines of a long value.
+            aged[-1] = aged[-1]._replace(text=aged[-1].text + line.text)
+        elif line.age_s < lines[-1].age_s + 1:  # Otherwise the clock has been set back since.
+            aged.append(line._replace(age_s=silent_s + lines[-1].age_s - line.age_s))
+    return aged
+
+
+def _journal(root: Path, machine: Machine) -> list[Line]:
+    texts, silent_s = _tail(root / "var/log/journal/system.jsonl", machine)
+    boots: dict[str, list[Line]] = {"": []}
+    for text in texts:
+        with contextlib.suppress(ValueError, TypeError, AttributeError):  # A power cut has torn the line.
+            time_us, boot, _, unit, identifier, _, priority, message, *_ = json.loads(text)
+            is_error = priority <= _PRIORITY_WARNING and not unit.endswith(".scope")  # A scope is a container.
+            line = Line(unit.removesuffix(".service") or identifier, machine.name, time_us / 1e6, message, is_error)
+            boots.setdefault(boot, []).append(line)
+    return _aged([*boots.values()][-1], silent_s)
+
+
+def _unit_exits(journal: Sequence[Line]) -> Iterator[Line]:
+    runs: dict[str, list[Line]] = {}
+    exits: dict[str, list[Line]] = {}
+    for line in journal:
+        unit = f"{line.source}.service"
+        if line.text.startswith((f"Stopped {unit}", f"Stopping {unit}")) and not _is_automatic(runs.get(unit, [])):
+            exits.pop(unit, None)  # Someone has dealt with it, as kubeadm does with a kubelet that has no settings yet.
+        elif line.text.startswith(f"{unit}: ") and (ended := _UNIT_EXIT.search(line.text)):
+            own = [each for each in runs.pop(unit, []) if each.is_error or unit not in each.text]
+            exits.setdefault(unit, []).append(line._replace(text=_ending(ended[1], own)))
+        else:
+            runs.setdefault(unit, []).append(line)
+    for lines in exits.values():
+        yield from (line for line in lines if line.age_s < _RECENT_S)
+
+
+def _is_automatic(run: Sequence[Line]) -> bool:
+    return bool(run) and "Scheduled restart job" in run[-1].text
+
+
+def _runs(root: Path, machine: Machine, container: Container) -> list[list[Line]]:
+    """Return the logs of a container's previous run and of its present one."""
+    pattern = f"var/log/pods/{container.namespace}_{container.pod}_*/{container.name}/{container.attempt}.log"
+    try:
+        present = max(root.glob(pattern), key=os.path.getmtime)  # An edited static pod has several directories.
+    except (OSError, ValueError):
+        return [[], []]
+    source = container.name if container.namespace == "kube-system" else f"pod {container.namespace}/{container.pod}"
+    runs = []
+    for path in (present.with_stem(str(container.attempt - 1)), present):
+        texts, silent_s = _tail(path, machine)
+        lines = [Line(source, machine.name, reading.moment(t.partition(" ")[0]), diagnosis.content(t)) for t in texts]
+        runs.append(_aged(lines, silent_s))
+    return runs
+
+
+def _container_exits(
+    facts: Facts, machine: Machine, container: Container, runs: Sequence[Sequence[Line]], now: float
+) -> Iterator[Line]:
+    pod = facts.find(resources.PODS, f"{container.namespace}/{container.pod}")
+    statuses = [each for each in reading.container_statuses(pod or {}) if each["name"] == container.name]
+    ended = get_in(statuses[0], "lastState", "terminated", default={}) if statuses else {}
+    has_exited = container.state == "CONTAINER_EXITED" and (container.attempt or container.name in CONTROL_PLANE)
+    run = runs[1] if has_exited and runs[1] else runs[0]
+    age_s = now - container.created
+    if run and age_s < _RECENT_S:
+        how = f"exit code {ended['exitCode']}, {ended.get('reason')}" if ended else ""
+        yield run[-1]._replace(age_s=age_s, text=_ending(how, run))
+
+
+def _ending(how: str, run: Sequence[Line]) -> str:
+    """Describe an exit with the program's last words. Its very last line is often only a part of its shutdown."""
+    last = [line for line in run if line.age_s <= run[-1].age_s + _LAST_WORDS_S]
+    telling = [line for line in last if _errors.is_error(line)] or last
+    words = log_causes.telling_line([LogLine(_errors.message(line.text)) for line in telling])
+    return "exited" + (f" ({how})" if how else "") + (f" after: {words}" if words else "")
