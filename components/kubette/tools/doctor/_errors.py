@@ -19,6 +19,7 @@ from kubette.tools.log_export import redaction
 
 _PAUSE_S_MAX = 150.0  # After a longer pause, the same text begins a new series.
 _OVERDUE_S = 3.0
+_EVENT_BURST = 25
 # Programs complain about each other while they start, so a cluster that works is held to these limits too.
 _SPAN_S_MIN = 10.0
 _SETTLING_S = 20.0
@@ -27,6 +28,8 @@ _ERROR = re.compile(
     r"^[WEF]\d{4} |^I\d{4} .*( err=|handshake error)|\blevel=(warning|error|fatal)\b"
     r'|^\{.*"(level":"(warn|error|fatal|panic)"|err":)|(?i:\[(warning|error|fatal|crit|alert|emerg)\]|^(error|fatal|panic)\b)'
 )
+# A server logs this for every check of its port, such as the doctor's own or a load balancer's.
+_PORT_CHECK = re.compile(r"(TLS handshake error|rejected connection).*(EOF|connection reset)")
 _QUOTED = r'"(?:[^"\\]|\\.)*"'
 _CAUSE = re.compile(rf"\b(?:err|error)=({_QUOTED})")
 _DIAL = re.compile(r"dial tcp \S+ [a-z/: ]+")
@@ -60,7 +63,7 @@ class Entry:
 
 
 def is_error(line: Line) -> bool:
-    return line.is_error or bool(_ERROR.search(line.text))
+    return (line.is_error or bool(_ERROR.search(line.text))) and not _PORT_CHECK.search(line.text)
 
 
 def repeating(lines: Iterable[Line]) -> list[Entry]:
@@ -74,7 +77,7 @@ def repeating(lines: Iterable[Line]) -> list[Entry]:
             series.append(earlier)
         moments = sorted({round(line.age_s) for line in series})  # Many lines at once are one attempt.
         pauses = [later - sooner for sooner, later in itertools.pairwise(moments[:4])]
-        if pauses and series[0].age_s <= 2 * max(pauses) + _OVERDUE_S:  # A back-off doubles.
+        if pauses and not _is_overdue(series[0].age_s, max(pauses)):
             entries.append(_entry(series))
     return entries
 
@@ -85,24 +88,29 @@ def exits(lines: Iterable[Line], is_workload: bool = False) -> list[Entry]:
 
 
 def of_events(facts: Facts) -> list[Entry]:
-    """Return the Warning events that repeat. Their writers count them, but send only some of the repetitions."""
-    lines = []
-    counts = {}
+    """Return the Warning events that repeat. Their writers count them, but after a burst they send only a few."""
+    pods = {meta.uid(pod) for pod in facts.all(resources.PODS)}
+    series = {}
     for event in facts.all(resources.EVENTS):
         about = event.get("involvedObject") or {}
         count = get_in(event, "series", "count") or event.get("count") or 1
-        age_s = facts.now - reading.moment(get_in(event, "series", "lastObservedTime") or event.get("lastTimestamp"))
-        is_gone = about.get("kind") == "Pod" and about.get("uid") not in map(meta.uid, facts.all(resources.PODS))
-        if event.get("type") == "Warning" and count > 1 and age_s < _PAUSE_S_MAX and not is_gone:
+        if event.get("type") != "Warning" or count < 2 or (about.get("kind") == "Pod" and about.get("uid") not in pods):
+            continue
+        first_s = facts.now - reading.moment(event.get("firstTimestamp") or event.get("eventTime"))
+        last_s = facts.now - reading.moment(get_in(event, "series", "lastObservedTime") or event.get("lastTimestamp"))
+        pause_s = _PAUSE_S_MAX if count >= _EVENT_BURST else min(_PAUSE_S_MAX, (first_s - last_s) / (count - 1))
+        if not _is_overdue(last_s, pause_s):
             source = f"{about.get('kind', '').lower()} {about.get('name')}"
-            line = Line(source, "", age_s, f"{event.get('reason')}: {event.get('message')}")
-            lines.append(line)
-            counts[line] = (count, facts.now - reading.moment(event.get("firstTimestamp") or event.get("eventTime")))
+            series[Line(source, "", last_s, f"{event.get('reason')}: {event.get('message')}")] = (count, first_s)
     entries = []
-    for alike in _by_text(lines):
-        count, first_age_s = max(counts[line] for line in alike)
-        entries.append(replace(_entry(alike, is_workload=True), count=count, first_age_s=round(first_age_s, 1)))
+    for alike in _by_text(series):
+        count, first_s = max(series[line] for line in alike)
+        entries.append(replace(_entry(alike, is_workload=True), count=count, first_age_s=round(first_s, 1)))
     return entries
+
+
+def _is_overdue(silent_s: float, pause_s: float) -> bool:
+    return silent_s > 2 * pause_s + _OVERDUE_S  # A back-off doubles.
 
 
 def persists(entry: Entry, started_age_s: float, probed_age_s: float) -> bool:

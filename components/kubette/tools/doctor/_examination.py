@@ -58,10 +58,10 @@ def run(
     has_failure = bool(finding.faults(findings))
     entries = _logs.read(cluster_dir, facts, has_failure, SYSTEM_CLOCK.monotonic() - began)
     present = _last_healthy.look(cluster_dir, cluster)
-    observed = _with_changes(report._Observed(entries), cluster_dir, facts, present, has_failure)
+    observed = _with_changes(report._Observed(entries), cluster_dir, facts, present)
     if facts.is_running and facts.objects is None:
         observed = dataclasses.replace(observed, api_error=facts.api_error if facts.machines else "")
-    is_doubtful = entries or facts.injected_faults or facts.operations or any(f.id == host.BUSY for f in findings)
+    is_doubtful = facts.injected_faults or facts.operations or any(each.id == host.BUSY for each in findings)
     if remembers and not has_failure and not is_doubtful:
         _last_healthy.remember(cluster_dir, cluster, present)
     return Examination(cluster_dir.root.name, facts, findings, observed)
@@ -81,24 +81,23 @@ def _gather(cluster_dir: layout.Layout, cluster: spec.Cluster) -> tuple[Facts, l
     facts = gather.gather(cluster_dir, cluster, [name for name in init_pids if _plumbing.init_of(name) in known])
     if facts.objects is None and _plumbing.GATEWAY not in known and _plumbing.has_waiting_connections(cluster.api_port):
         stalled.append(_plumbing.silent(_plumbing.GATEWAY, f"it accepts no connections on port {cluster.api_port}"))
-    if (
-        SYSTEM_CLOCK.monotonic() - began >= gather.SCRIPT_TIMEOUT_S
-        and facts.threads_per_cpu < host.BUSY_THREADS_PER_CPU
-    ):
+    # A busy host would slow down all machines alike.
+    is_host_excused = facts.threads_per_cpu < host.BUSY_THREADS_PER_CPU or any(each.units for each in facts.powered)
+    if is_host_excused and SYSTEM_CLOCK.monotonic() - began >= gather.SCRIPT_TIMEOUT_S:
         silent = {_plumbing.init_of(machine.name) for machine in facts.powered if not machine.units} - known
         stalled += [_plumbing.silent(where, "systemctl show did not return") for where in sorted(silent)]
     return facts, stalled
 
 
 def _with_changes(
-    observed: report._Observed, cluster_dir: layout.Layout, facts: Facts, present: _changes.Files, has_failure: bool
+    observed: report._Observed, cluster_dir: layout.Layout, facts: Facts, present: _changes.Files
 ) -> report._Observed:
     records = _last_healthy.read(cluster_dir)
     if not records:
         return observed
     age_s = round(SYSTEM_CLOCK.host_wall() - records[0].time, 1)
     changes = _changes.between(records[0].files, present)
-    earlier = _changes.between(records[-1].files, present) if has_failure and not changes else []
+    earlier = _changes.between(records[-1].files, present) if not changes else []
     if rebooted := tuple(machine.name for machine in facts.powered if machine.uptime_s < age_s):
         changes.append(_changes.Change(rebooted, "", "rebooted"))
     return dataclasses.replace(observed, healthy_age_s=age_s, changes=changes, earlier_changes=earlier)

@@ -26,6 +26,7 @@ _PATTERNS = (
     "var/lib/kubelet/*.yaml var/lib/kubelet/*.env var/lib/kubelet/kubeconfig var/lib/kubelet/pki/* opt/cni/bin/* "
     "var/lib/kubernetes/* var/lib/kube-proxy/* usr/local/bin/* usr/bin/kube* usr/bin/containerd* usr/bin/etcd*"
 )
+_NO_SETTING = re.compile(r"^/etc/kubernetes/tmp/|\.log$")
 _PACKAGE = re.compile(r"\nPackage: (.+)\n(?:Essential.*\n)?Status: .* installed\n(?:.+\n)*?Version: (.+)")
 
 
@@ -68,7 +69,7 @@ def _of_machine(root: Path, cluster: spec.Cluster) -> dict[str, Recorded]:
     for pattern in _PATTERNS.split():
         with contextlib.suppress(OSError):  # A file may vanish while it is listed.
             for path in (f"/{each.relative_to(root)}" for each in root.glob(pattern)):
-                if not path.startswith("/etc/kubernetes/tmp/") and (file := _of_file(disk, path)):
+                if not _NO_SETTING.search(path) and (file := _of_file(disk, path)):
                     found[path] = file
     packages = [" ".join(package) for package in _PACKAGE.findall("\n" + disk.text("/var/lib/dpkg/status"))]
     packages += [f"{component} {program}" for component, program in cluster.foreign_programs.items()]

@@ -7,6 +7,7 @@ import re
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
+from kubette.apimachinery import k8s
 from kubette.client import resources
 from kubette.cluster import diagnosis
 from kubette.machines import layout
@@ -50,7 +51,8 @@ def read(cluster_dir: layout.Layout, facts: Facts, has_failure: bool, probed_age
         errors += _errors.of_events(facts)
     else:
         errors = [entry for entry in errors if _errors.persists(entry, started_age_s, probed_age_s)]
-    entries = [*errors, *_errors.exits(exits), *_errors.exits(workload_exits, is_workload=True)]
+    entries = [*_errors.exits(exits), *_errors.exits(workload_exits, is_workload=True)]
+    entries += [error for error in errors if not any(error.text in entry.text for entry in entries)]
     return sorted(entries, key=lambda entry: -entry.first_age_s)
 
 
@@ -130,14 +132,22 @@ def _runs(root: Path, machine: Machine, container: Container) -> list[list[Line]
 def _container_exits(
     facts: Facts, machine: Machine, container: Container, runs: Sequence[Sequence[Line]], now: float
 ) -> Iterator[Line]:
-    pod = facts.find(resources.PODS, f"{container.namespace}/{container.pod}")
-    statuses = [each for each in reading.container_statuses(pod or {}) if each["name"] == container.name]
-    ended = get_in(statuses[0], "lastState", "terminated", default={}) if statuses else {}
-    has_exited = container.state == "CONTAINER_EXITED" and (container.attempt or container.name in CONTROL_PLANE)
-    run = runs[1] if has_exited and runs[1] else runs[0]
-    age_s = now - container.created
-    if run and age_s < _RECENT_S:
-        how = f"exit code {ended['exitCode']}, {ended.get('reason')}" if ended else ""
+    ends: list[k8s.ContainerStateTerminated] = []
+    for status in reading.container_statuses(
+        facts.find(resources.PODS, f"{container.namespace}/{container.pod}") or {}
+    ):
+        if status["name"] == container.name:
+            ends += filter(None, (get_in(status, state, "terminated") for state in ("state", "lastState")))
+    # Other containers may exit because their work is done, so only their restarts count.
+    is_down = container.state == "CONTAINER_EXITED" and container.name in CONTROL_PLANE and runs[1]
+    run = runs[1] if is_down else runs[0]
+    if not run:
+        return
+    # The pod's status may still describe an earlier exit.
+    fitting = [end for end in ends if now - reading.moment(end.get("finishedAt")) < run[-1].age_s + _LAST_WORDS_S]
+    how = f"exit code {fitting[-1]['exitCode']}, {fitting[-1].get('reason')}" if fitting else ""
+    age_s = run[-1].age_s if is_down else now - container.created
+    if age_s < _RECENT_S:
         yield run[-1]._replace(age_s=age_s, text=_ending(how, run))
 
 
@@ -146,4 +156,4 @@ def _ending(how: str, run: Sequence[Line]) -> str:
     last = [line for line in run if line.age_s <= run[-1].age_s + _LAST_WORDS_S]
     telling = [line for line in last if _errors.is_error(line)] or last
     words = log_causes.telling_line([LogLine(_errors.message(line.text)) for line in telling])
-    return "exited" + (f" ({how})" if how else "") + (f" after: {words}" if words else "")
+    return "exited" + (f" ({how})" if how else "") + (f", with the last words: {words}" if words else "")

@@ -94,7 +94,7 @@ def _evidence(findings: Sequence[Finding], probes: Sequence[Probe], observed: _O
     observed = observed or _Observed()
     has_failure = bool(faults(findings))
     room = _EVIDENCE_LINES if _has_cause(findings) else _EVIDENCE_LINES_WITHOUT_CAUSE
-    if _has_cause(findings):
+    if _has_cause(findings) or not (has_failure or observed.entries):
         observed = replace(observed, earlier_changes=())
     changes = _changed(observed, has_failure, room - min(len(observed.entries), room // 2 + 1))
     entries = _errors.most_telling(observed.entries, room - len(changes[1:]))
@@ -146,7 +146,7 @@ def _changed(observed: _Observed, has_failure: bool, room: int) -> list[str]:
     share = max(2, room // len(changes) - 1)  # One rewritten file must not push the others out.
     lines = []
     for change in changes:
-        when = " before that time, when it did no visible harm" if change in observed.earlier_changes else ""
+        when = " before that time" if change in observed.earlier_changes else ""
         lines.append(f"{' on '.join(filter(None, (change.path, _listed(change.machines))))}: {change.what}{when}")
         lines += [f"  {shortened(line)}" for line in change.lines[:share]]
     left_out = sum(1 + len(change.lines) for change in changes) - len(lines[:room])
