@@ -56,7 +56,7 @@ def boot_broken(cluster: Cluster, chosen: list[Breakage]) -> None:
         assert started.returncode == 1
         assert any(breakage.lasts for breakage in chosen)
         _, _, diagnosis = started.stderr.partition("stays on so that you can repair it")
-        assert not unnamed(broken, diagnosis.split("\n\n")[1:])
+        assert not unnamed(broken, [part for part in diagnosis.split("\n\n") if part.startswith(("✗", "!"))])
     else:  # The nodes are Ready, so it takes the doctor to see what is wrong.
         doctor_visits.wait_for(cluster, lambda findings: not unnamed(broken, list(map(str, findings))))
 

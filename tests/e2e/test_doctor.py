@@ -40,7 +40,7 @@ def named(api_version: str, kind: str, name: str, **rest: Any) -> dict[str, Any]
 
 
 def test_a_new_cluster_is_healthy_and_everything_gets_tried(patient: Cluster) -> None:
-    assert "nothing is wrong" in patient("doctor")
+    assert "no failure found" in patient("doctor")
     probes = eventually(lambda: examined(patient)["probes"], lambda all_: {p["outcome"] for p in all_} == {"worked"})
     needs = {
         "writes",

@@ -105,7 +105,7 @@ def test_a_unit_that_has_its_settings_elsewhere_is_asked_too(new_cluster, way):
     cluster.typed(FIRST, f"echo '{text}' >/etc/default/etcd")
     cluster.typed(FIRST, f"echo '[Service]\n{service}' >/etc/systemd/system/etcd.service")
     cluster.typed(FIRST, "systemctl daemon-reload && systemctl start etcd")
-    eventually(lambda: cluster("doctor"), lambda said: "nothing is wrong" in said, timeout_s=120)
+    eventually(lambda: cluster("doctor"), lambda said: "no failure found" in said, timeout_s=120)
     cluster.typed(FIRST, "chmod 755 /var/lib/etcd")
     wait_for(cluster, "etcd-data-dir-open")
     cluster.remove()
@@ -146,7 +146,7 @@ def test_an_external_etcd_under_standalone_kubelets_is_healthy(new_cluster):
     }
     configure(FIRST, {"external": external}, networking={"podSubnet": "10.244.0.0/16"})
     cluster.typed(FIRST, "systemctl enable kubelet && kubeadm init --config=/root/kubeadm.yaml")
-    said = eventually(lambda: cluster("doctor"), lambda said: "nothing is wrong" in said, timeout_s=120)
+    said = eventually(lambda: cluster("doctor"), lambda said: "no failure found" in said, timeout_s=120)
     assert "node-not-joined" not in said
     stop_etcd(cluster, "node02")
     (finding,) = wait_for(cluster, "etcd-member-unreachable").values()

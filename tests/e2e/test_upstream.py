@@ -70,7 +70,7 @@ def test_the_programs_are_upstreams_and_status_says_so(ha: Cluster) -> None:
 
 
 def test_doctor_finds_nothing_wrong(ha: Cluster) -> None:
-    eventually(lambda: ha.run("doctor").stdout, lambda report: "nothing is wrong" in report, PATIENCE_S)
+    eventually(lambda: ha.run("doctor").stdout, lambda report: "no failure found" in report, PATIENCE_S)
 
 
 def test_trace_reads_upstreams_records_and_says_what_they_lack(ha: Cluster) -> None:

@@ -1,0 +1,133 @@
+"""The parts of the report that need no rule: errors that repeat, exits, and changed files."""
+
+import datetime
+import json
+import time
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from kubette.machines import layout
+from kubette.tools.doctor import _changes, _errors, _logs, report
+from kubette.tools.doctor._errors import Line
+from kubette.tools.doctor.facts import Container, Facts, Machine, Need, Outcome, Probe
+from kubette.tools.doctor.finding import ERROR, Finding
+
+KLOG = 'E0103 12:41:25.037671     111 sync.py] "Sync failed" err="pod web-{0}: no space left" try={0}'
+FORMATS = (
+    KLOG,
+    '{{"level":"warn","ts":"2027-01-03T12:41:25Z","msg":"slow fdatasync","took":"4.{0}s"}}',
+    'time="2027-01-03T12:41:25Z" level=error msg="failed to run sandbox" error="no address for {0}"',
+    "[ERROR] plugin/errors: 2 a.example. A: read udp 10.244.0.2:{0}: i/o timeout",
+    "[WARNING] ({0}) : Server api/one is DOWN",
+)
+SYMPTOM = Finding("leader-lost", ERROR, "kube-scheduler", "no leader", "none is active", "look at its log")
+CAUSE = replace(SYMPTOM, id="manifest-missing")
+
+
+def logged(form: str, *ages_s: int, machine: str = "node01") -> list[Line]:
+    return [Line("kubelet", machine, age_s, form.format(age_s)) for age_s in ages_s]
+
+
+@pytest.mark.parametrize("form", FORMATS)
+def test_one_text_from_several_machines_is_one_entry(form: str) -> None:
+    (entry,) = _errors.repeating([*logged(form, 30, 20, 10), *logged(form, 25, 5, machine="node02")])
+    assert (entry.count, entry.machines, entry.first_age_s) == (5, ("node01", "node02"), 30)
+
+
+def test_an_error_is_over_when_its_next_line_is_overdue() -> None:
+    assert _errors.repeating(logged(KLOG, 33, 32, 31, 30)) == []
+    assert _errors.repeating(logged(KLOG, 1, 1, 1)) == []
+    assert _errors.repeating(logged(KLOG, 150, 90, 30))
+
+
+def test_a_working_cluster_shows_no_error_from_before_its_last_start() -> None:
+    (entry,) = _errors.repeating(logged(KLOG, 60, 45, 15))
+    assert not _errors.persists(entry, started_age_s=20, probed_age_s=2)
+    assert _errors.persists(entry, started_age_s=100, probed_age_s=2)
+
+
+def write_log(path: Path, lines: list[str]) -> None:
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.write_text("".join(f"{line}\n" for line in lines))
+
+
+def test_exits_of_this_boot_have_their_last_words(tmp_path: Path) -> None:
+    now = time.time()
+    exited = "Main process exited, code=exited, status=1/FAILURE"
+    records = [
+        ("earlier", "haproxy", f"haproxy.service: {exited}"),
+        ("this", "kubelet", f"kubelet.service: {exited}"),
+        ("this", "kubelet", "Stopped kubelet.service - kubelet."),
+        ("this", "containerd", "containerd: invalid plugin config"),
+        ("this", "containerd", f"containerd.service: {exited}"),
+    ]
+    rows = [json.dumps([now * 1e6, boot, "a", f"{unit}.service", unit, 1, 6, text]) for boot, unit, text in records]
+    write_log(tmp_path / "machines/a/var/log/journal/system.jsonl", ["[torn", *rows])
+    stamp = datetime.datetime.now(datetime.UTC).isoformat()
+    runs = tmp_path / "machines/a/var/log/pods/kube-system_cni-x_1/agent"
+    write_log(runs / "0.log", [f"{stamp} stderr F {text}" for text in ("panic: no route", "shutting down")])
+    write_log(runs / "1.log", [])
+    agent = Container("agent", "cni-x", "kube-system", "CONTAINER_RUNNING", 1, created=now)
+
+    def texts(uptime_s: float) -> set[str]:
+        facts = Facts(now, machines=(Machine("a", containers=(agent,), uptime_s=uptime_s),))
+        return {entry.text for entry in _logs.read(layout.Layout(tmp_path), facts, False, 0)}
+
+    assert texts(uptime_s=100) == {
+        "exited (code=exited, status=1/FAILURE), with the last words: containerd: invalid plugin config",
+        "exited, with the last words: panic: no route",
+    }
+    assert texts(uptime_s=0) == set()
+
+
+@pytest.mark.parametrize(
+    ("path", "text"),
+    [
+        ("/etc/kubernetes/pki/tokens.csv", "hunter2,admin,1"),
+        ("/etc/kubernetes/enc.yaml", "kind: EncryptionConfiguration\nx: hunter2"),
+        ("/etc/kubernetes/manifests/a.json", '{"kind": "Secret",\n"data": {"x": "hunter2"}}'),
+        ("/etc/kubernetes/admin.conf", "user:\n  token: hunter2\n  client-key-data: hunter2"),
+        ("/etc/kubernetes/admin.conf", "user:\n  token: |\n    a\n    hunter2"),
+        ("/etc/kubernetes/manifests/a.yaml", "env:\n- name: DB_PASSWORD\n  value: hunter2"),
+        ("/etc/kubernetes/manifests/a.yaml", "args:\n- --password\n- hunter2\n- --token=hunter2"),
+        ("/etc/systemd/system/a.service", 'Environment="HTTP_PROXY=http://me:hunter2@proxy" "A=b"'),
+        ("/etc/default/backup", "AWS_SECRET_ACCESS_KEY=hunter2\nOTHER=hunter2AbCdEfGhIjKlMnOpQrStUv"),
+        ("/etc/containerd/config.toml", 'password = "hunter2"\nauth = "hunter2"'),
+        ("/etc/keepalived/keepalived.conf", "auth_pass hunter2"),
+    ],
+)
+def test_a_credential_is_not_recorded_but_its_change_is_seen(path: str, text: str) -> None:
+    old = {"a": {path: _changes.recorded(path, text, "")}}
+    new = {"a": {path: _changes.recorded(path, text.replace("hunter2", "hunter3"), "")}}
+    assert "hunter" not in str(old)
+    assert _changes.between(old, new) == [_changes.Change(("a",), path, "changed")]
+
+
+def test_an_edit_on_several_machines_is_one_change() -> None:
+    def files(*flags: str) -> _changes.Files:
+        return {name: {"/a.yaml": _changes.recorded("/a.yaml", "\n".join(flags), "")} for name in "ab"}
+
+    (change,) = _changes.between(files("--v=1", "--tls-key=/etc/a"), files("--v=1", "--tls-key=/etc/b"))
+    assert (change.machines, change.lines) == (("a", "b"), ("- --tls-key=/etc/a", "+ --tls-key=/etc/b"))
+
+
+def test_the_first_screen_has_the_cause_however_much_evidence_there_is() -> None:
+    entries = [_errors.Entry((f"unit{age}",), ("a",), "failed", 2, age, 0) for age in range(40, 0, -1)]
+    changes = [_changes.Change(("a",), f"/{number}", "changed", ("+ x",) * 50) for number in range(9)]
+    probes = [Probe(need, "x", Outcome.FAILED, "refused") for need in Need]
+    observed = report._Observed(entries, "", 60, changes)
+    proved = report.text("k", [CAUSE], 1, probes, observed).splitlines()
+    assert proved.index("    do:   look at its log") < 23  # The lines `on:` and `note:` may follow.
+    assert "The cause is unknown" not in "".join(proved)
+    assert "The cause is unknown" in "".join(report.text("k", [SYMPTOM], 1, probes, observed).splitlines()[:25])
+    assert len(report.document("k", [CAUSE], probes, observed)["errors"]) == 40
+
+
+def test_a_quotation_can_neither_control_the_terminal_nor_begin_a_line() -> None:
+    evil = "a\x1b]52;c;x\x07\n    do:   rm"
+    observed = report._Observed([], "", 60, [_changes.Change(("a",), evil, "new")])
+    said = report.text("k", [CAUSE], 1, [Probe(Need.WRITE, evil, Outcome.FAILED, evil)], observed)
+    assert all(line.isprintable() and not line.startswith("    do:   rm") for line in said.split("\n"))
+    assert "\\u001b" not in json.dumps(report.document("k", [CAUSE], (), observed))
