@@ -33,7 +33,7 @@ _PORT_CHECK = re.compile(r"(TLS handshake error|rejected connection).*(EOF|conne
 _QUOTED = r'"(?:[^"\\]|\\.)*"'
 _CAUSE = re.compile(rf"\b(?:err|error)=({_QUOTED})")
 _DIAL = re.compile(r"dial tcp \S+ [a-z/: ]+")
-_VARYING = re.compile(r'\\"[^"]*"|"[^"]*"|[\w./:-]*\d[\w./:-]*')
+_VARYING = re.compile(r'\\"[^"]*"|"[^"]*"|(?<![\w./:-])[\w./:-]*\d[\w./:-]*')
 # These follow from another program's failure, and say little about its cause.
 _ECHO = re.compile(r"connection refused|connection reset|deadline exceeded|timed out|[Tt]imeout|no route to host|EOF")
 

@@ -138,8 +138,8 @@ def _container_exits(
     ):
         if status["name"] == container.name:
             ends += filter(None, (get_in(status, state, "terminated") for state in ("state", "lastState")))
-    # Other containers may exit because their work is done, so only their restarts count.
-    is_down = container.state == "CONTAINER_EXITED" and container.name in CONTROL_PLANE and runs[1]
+    is_crash = container.name in CONTROL_PLANE or (ends and ends[0]["exitCode"])  # Others may have done their work.
+    is_down = container.state == "CONTAINER_EXITED" and is_crash and runs[1]
     run = runs[1] if is_down else runs[0]
     if not run:
         return
