@@ -55,7 +55,7 @@ def recorded(path: str, text: str, permissions: str) -> Recorded:
 
 def _without_credentials(text: str) -> list[str]:
     lines: list[str] = []
-    hidden_depth = None  # A value may follow its name in the next lines, as in a pod's `env` or a block of YAML.
+    hidden_depth: int | None = None  # A value may follow its name, as in a pod's `env` or a block of YAML.
     for line in text.splitlines():
         depth = len(line) - len(line.lstrip())
         if hidden_depth is not None and (depth > hidden_depth or lines[-1] != _HIDDEN):

@@ -138,14 +138,14 @@ def _container_exits(
     ):
         if status["name"] == container.name:
             ends += filter(None, (get_in(status, state, "terminated") for state in ("state", "lastState")))
-    is_crash = container.name in CONTROL_PLANE or (ends and ends[0]["exitCode"])  # Others may have done their work.
+    is_crash = container.name in CONTROL_PLANE or (ends and ends[0].get("exitCode"))  # Others may just be done.
     is_down = container.state == "CONTAINER_EXITED" and is_crash and runs[1]
     run = runs[1] if is_down else runs[0]
     if not run:
         return
     # The pod's status may still describe an earlier exit.
     fitting = [end for end in ends if now - reading.moment(end.get("finishedAt")) < run[-1].age_s + _LAST_WORDS_S]
-    how = f"exit code {fitting[-1]['exitCode']}, {fitting[-1].get('reason')}" if fitting else ""
+    how = f"exit code {fitting[-1].get('exitCode')}, {fitting[-1].get('reason')}" if fitting else ""
     age_s = run[-1].age_s if is_down else now - container.created
     if age_s < _RECENT_S:
         yield run[-1]._replace(age_s=age_s, text=_ending(how, run))

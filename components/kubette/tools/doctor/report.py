@@ -129,7 +129,7 @@ def _failed(probes: Sequence[Probe], api_error: str) -> list[str]:
 
 
 def _entry(entry: _errors.Entry) -> str:
-    when = f"{_ago(entry.last_age_s)}"
+    when = _ago(entry.last_age_s)
     if entry.count > 1:
         when = f"{entry.count} times, from {_ago(entry.first_age_s).removesuffix(' ago')} to {when}"
     where = " on ".join(filter(None, (_listed(entry.sources), _listed(entry.machines))))
@@ -158,8 +158,11 @@ def _listed(names: Sequence[str]) -> str:
 
 
 def _ago(age_s: float) -> str:
-    unit, unit_s = next(each for each in (("h", 3600), ("min", 60), ("s", 1)) if age_s >= 2 * each[1] or each[1] == 1)
-    return f"{max(0.0, age_s) / unit_s:.0f} {unit} ago"
+    if age_s >= 7200:
+        return f"{age_s / 3600:.0f} h ago"
+    if age_s >= 120:
+        return f"{age_s / 60:.0f} min ago"
+    return f"{max(0.0, age_s):.0f} s ago"
 
 
 def _advice(finding: Finding) -> list[str]:
