@@ -83,7 +83,7 @@ def test_a_healthy_cluster_yields_nothing() -> None:
     assert found(healthy.facts()) == []
     assert (
         report.text("kubette", [], len(conditions.TABLE))
-        == f'Cluster "kubette": nothing is wrong ({len(conditions.TABLE)} conditions looked for).'
+        == f'Cluster "kubette": no failure found ({len(conditions.TABLE)} conditions looked for).'
     )
 
 
@@ -196,7 +196,7 @@ def test_what_is_over_or_meant_so_is_no_fault(harmless: Break) -> None:
 def test_a_stand_in_is_a_note_and_no_fault() -> None:
     findings = found(STAND_IN(healthy.facts()))
     verdict, note, _ = report.text("kubette", findings, 1).splitlines()
-    assert "nothing is wrong" in verdict
+    assert "no failure found" in verdict
     assert note.startswith("note: pod default/web: container nginx runs a stand-in")
     assert report.document("kubette", findings)["healthy"]
 
@@ -374,7 +374,7 @@ def test_a_webhook_that_refuses_leases_is_named_in_place_of_the_leader() -> None
 def test_only_what_has_worked_is_said_to_work() -> None:
     probes = (Probe(Need.WRITE, "a", Outcome.WORKED), Probe(Need.LOOKUP, "b", Outcome.UNTRIED, "DNS is starting"))
     _, worked, note, _ = report.text("a", found(replace(healthy.facts(), probes=probes)), 1, probes).splitlines()
-    assert worked == "These were tried and work: writes."
+    assert worked == "These were tried and work: dry runs of writes."
     assert note.startswith("note: not tried: name lookups (b), because DNS is starting")
 
 
