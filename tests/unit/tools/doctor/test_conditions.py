@@ -163,7 +163,7 @@ def test_rewording_the_messages_changes_no_diagnosis() -> None:
     # Failed probes give the links of each story something to hide.
     failed = [probed(need, KUBELET_CONF, "i/o timeout", "node01") for need in (Need.CLIENT, Need.LOGS, Need.LOOKUP)]
     for condition, broken, _ in STORIES:
-        facts = replace(both(broken, *failed)(healthy.facts()), threads_per_cpu=0)
+        facts = both(broken, *failed)(healthy.facts())
         diagnosis = [(one.id, one.severity, one.where) for one in found(facts)]
         assert [(one.id, one.severity, one.where) for one in finding.examine(facts, table)] == diagnosis, condition
 

@@ -2,16 +2,17 @@
 
 from collections.abc import Iterator
 
-from kubette.tools.doctor.facts import NO_RESPONSE, Facts, Outcome
-from kubette.tools.doctor.finding import ERROR, NOTE, Condition, Match, Seen
+from kubette.tools.doctor._failures import Failure, classify
+from kubette.tools.doctor._links import link
+from kubette.tools.doctor.facts import Facts, Outcome
+from kubette.tools.doctor.finding import ERROR, NOTE, Condition, Seen
 
 BUSY = "host-busy"
 # With this many runnable threads per CPU, healthy components miss the doctor's short timeouts.
 BUSY_THREADS_PER_CPU = 4
-_TIMEOUTS = (NO_RESPONSE, "i/o timeout", "context deadline exceeded")
 _OF_PROBES = (
-    "apiserver-unreachable|etcd-(unavailable|member-unreachable)|client-refused|(list|write|lookup)-failed|"
-    "logs-unavailable|service-unreachable|pod-network-broken"
+    *("apiserver-unreachable", "etcd-unavailable", "etcd-member-unreachable", "client-refused", "list-failed"),
+    *("write-failed", "lookup-failed", "logs-unavailable", "service-unreachable", "pod-network-broken"),
 )
 
 
@@ -29,16 +30,12 @@ def busy(facts: Facts) -> Iterator[Seen]:
     """Say that the doctor cannot tell, in place of the findings that rest on its own timeouts."""
     if facts.threads_per_cpu < BUSY_THREADS_PER_CPU:
         return
-    late = [subject for subject, error in _errors(facts) if _is_timeout(error)]
+    late = [subject for subject, error in _errors(facts) if classify(error) is Failure.TIMEOUT]
     if late:
         why = f"this computer is busy, with {facts.threads_per_cpu:.0f} threads for each processor"
         what = f"{why}, so these timeouts may be no fault: {', '.join(dict.fromkeys(late))}"
-        effects = tuple(Match(_OF_PROBES, words=words) for words in _TIMEOUTS)
+        effects = (link(*_OF_PROBES, about=Failure.TIMEOUT),)
         yield Seen("host", what, why, "run kubette doctor again when the computer has less to do", effects=effects)
-
-
-def _is_timeout(error: str) -> bool:
-    return any(words in error for words in _TIMEOUTS)
 
 
 def _errors(facts: Facts) -> Iterator[tuple[str, str]]:
@@ -55,7 +52,8 @@ def _errors(facts: Facts) -> Iterator[tuple[str, str]]:
 def _kubectl_astray(facts: Facts) -> Iterator[Seen]:
     if facts.kubectl_complaint:
         remedy = "check $KUBECONFIG and the context, or take the cluster's own file; see kubette kubeconfig --help"
-        yield Seen("kubectl", facts.kubectl_complaint, "your kubeconfig is not this cluster's own", remedy)
+        why = "your kubectl cannot use this cluster"
+        yield Seen("kubectl", facts.kubectl_complaint, why, remedy, about=(classify(facts.kubectl_complaint),))
 
 
 def _fault_injected(facts: Facts) -> Iterator[Seen]:
