@@ -52,7 +52,8 @@ def read(cluster_dir: layout.Layout, facts: Facts, has_failure: bool, probed_age
     else:
         errors = [entry for entry in errors if _errors.persists(entry, started_age_s, probed_age_s)]
     entries = [*_errors.exits(exits), *_errors.exits(workload_exits, is_workload=True)]
-    entries += [error for error in errors if not any(error.text in entry.text for entry in entries)]
+    last_words = "\n".join(entry.text for entry in entries)
+    entries += [error for error in errors if error.text not in last_words]
     return sorted(entries, key=lambda entry: -entry.first_age_s)
 
 

@@ -52,7 +52,7 @@ def _errors(facts: Facts) -> Iterator[tuple[str, str]]:
 def _kubectl_astray(facts: Facts) -> Iterator[Seen]:
     if facts.kubectl_complaint:
         remedy = "check $KUBECONFIG and the context, or take the cluster's own file; see kubette kubeconfig --help"
-        why = "your kubectl cannot use this cluster"
+        why = "the kubeconfig that you use does not work for this cluster"
         yield Seen("kubectl", facts.kubectl_complaint, why, remedy, about=(classify(facts.kubectl_complaint),))
 
 
