@@ -49,7 +49,7 @@ def test_the_errors_of_a_boot_are_not_shown(patient: Cluster) -> None:
     doctor_visits.wait_healthy(patient)
     said = patient("doctor")
     assert "no failure found" in said
-    assert not any(words in said for words in ("connection refused", "exited", "has changed"))
+    assert not any(words in said for words in ("connection refused", "exited", "has changed")), said
 
 
 def test_an_unknown_unit_that_crashes_has_one_entry_with_its_last_words(patient: Cluster, tmp_path: Path) -> None:
