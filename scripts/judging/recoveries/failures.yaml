@@ -3,7 +3,7 @@
 reasons:
 - &sooner Our programs start sooner, and our clients retry within seconds while client-go waits for up to a minute.
 - &shorter Our etcd and API server stop and start sooner, so the outage is too short to restart other components.
-- &queue A kubelet drops events while the API fails, and ours comes to the end of its queue sooner.
+- &dropped A kubelet drops some events while its API server fails, and ours does not drop the same ones.
 - &sandbox Our kubelet removes a static pod's sandbox with its manifest. Upstream's may find it again a minute later.
 - &shim >-
   When the servers' containerd 1.7 restarts, it takes kube-proxy's shim for a leaked one, and that pod starts again.
@@ -97,7 +97,7 @@ failures:
     ends_s: 260
     known:
     - {reason: *sooner, during: [135, 240]}
-    - {reason: *queue, about: kube-apiserver-cp1 Killing}
+    - {reason: *dropped, about: kube-apiserver-cp1 Killing}
 
   worker-rebooted:
     steps: {0: {w1: reboot_soon}}
@@ -122,10 +122,15 @@ failures:
     control_planes: 3
     steps: {0: {cut_power: cp1}, 10: {cp2: grow}, 90: {power_on: cp1}}
     ends_s: 160
+    known:
+    - {reason: *dropped, about: cp1 NodeReady}
   quorum-lost:
     control_planes: 3
     steps: {0: {cut_power: cp2 cp3}, 70: {power_on: cp2 cp3}, 160: {cp1: grow}}
     ends_s: 200
+    known:
+    - {reason: *sooner, during: [70, 140]}
+    - {reason: *shorter, about: kube-apiserver-cp1 (restarts|Killing)}
 
   restored:
     steps:
@@ -150,6 +155,9 @@ failures:
       190: {cp1: outcome_of_upgrade}
       290: {cp1: grow}
     ends_s: 320
+    known:
+    - {reason: *shorter, during: [10, 260]}
+    - {reason: *shorter, about: ^leader of}
   upgrade-with-dead-member:
     control_planes: 3
     steps:
@@ -158,3 +166,7 @@ failures:
       90: {power_on: cp3}
       130: {cp1: outcome_of_upgrade}
     ends_s: 320
+    known:
+    - {reason: *sooner, during: [90, 130]}
+    - {reason: *shorter, about: '^kube-[a-z-]+-cp1', during: [130, 315]}
+    - {reason: *dropped, about: cp3 NodeReady|kube-controller-manager-cp1 Killing}
