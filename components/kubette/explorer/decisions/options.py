@@ -1,8 +1,6 @@
-"""Pure: the explorer's flags. Every start of pytest imports this module, so it imports none of ours."""
+"""Pure: the explorer's flags. Every start of pytest imports this module, so it imports ours only late."""
 
 from collections.abc import Callable, Mapping
-
-from kubette.stdx import _shell
 
 HELP = {
     "budget": "Begin no trial after this time. The default is 15m.",
@@ -35,6 +33,8 @@ def given(value_of: Callable[[str], object]) -> dict[str, object]:
 
 def replaying(prefix: str, values: Mapping[str, object], trial: str) -> str:
     """Return the flags that replay a trial, together with those that have affected its verdict."""
+    from kubette.stdx import _shell
+
     flags = []
     for name in _OF_VERDICT:
         value = values.get(name, [])
