@@ -5,6 +5,7 @@ The files are those of `database_file` and `snapshotter`.
 
 import asyncio
 import errno
+import functools
 from collections.abc import Callable
 from pathlib import Path
 from typing import NamedTuple
@@ -33,6 +34,8 @@ RETRY_PAUSES = 10  # The pause after a failed commit is this many times as long.
 REWRITTEN_PER_S = 20_000
 # A member that was sent a snapshot has this long to fetch the entries after it (upstream's releaseDelayAfterSnapshot).
 _CATCH_UP_S = 30.0
+
+_Write = Callable[[snapshotter.Image], None]
 
 
 class _Position(NamedTuple):
@@ -138,13 +141,16 @@ class Snapshots:
             return False  # It is not known how far the file has come.
         return self.database.can_append and self._written.compacted == self._state.store.compacted
 
-    def _commit(self) -> None:
-        conf_state = self.raft.node.conf_state
+    def _next_write(self) -> tuple[_Write, int]:
+        """Return the cheapest write that brings the database up to date, and the revision that its image follows."""
         if self._can_append:
-            image = snapshotter.capture_database(self._state, conf_state, after=self._written.revision)
-            self._write(self.database.append, image, self._committed)
-        else:
-            self._write(self.database.rewrite, snapshotter.capture_database(self._state, conf_state), self._committed)
+            return self.database.append, self._written.revision
+        return self.database.rewrite, 0
+
+    def _commit(self) -> None:
+        write, after = self._next_write()
+        image = snapshotter.capture_database(self._state, self.raft.node.conf_state, after)
+        self._write(write, image, self._committed)
 
     def _committed(self, error: BaseException | None) -> None:
         if isinstance(error, OSError) and error.errno in _SURVIVABLE:
@@ -154,12 +160,7 @@ class Snapshots:
             self._fail(error)
         self._start_if_due()  # It had to wait for this commit.
 
-    def _write(
-        self,
-        write: Callable[[snapshotter.Image], None],
-        image: snapshotter.Image,
-        ended: Callable[[BaseException | None], None],
-    ) -> None:
+    def _write(self, write: _Write, image: snapshotter.Image, ended: Callable[[BaseException | None], None]) -> None:
         """Write an image of the current state in a thread, and then call `ended` with the error, if there is one."""
         position = self._position()
 
@@ -225,13 +226,15 @@ class Snapshots:
         if self._departure.removed.is_set():
             return  # Keep the removal's entry in the log, so that Raft still knows how to vote after a restart.
         self._snapshot_index = self._state.applied_index
-        image = snapshotter.capture(self._state, self.raft.node.conf_state)
+        write, after = self._next_write()
+        image = snapshotter.capture(self._state, self.raft.node.conf_state, after)
+        save = functools.partial(self._save, write)
         began = self._clock.monotonic()
-        self._write(self._save, image, lambda error: self._saved(image.snapshot, forgets_log, began, error))
+        self._write(save, image, lambda error: self._saved(image.snapshot, forgets_log, began, error))
 
-    def _save(self, image: snapshotter.Image) -> None:
+    def _save(self, write: _Write, image: snapshotter.Image) -> None:
         # The database comes first, because it must never be older than the newest snapshot.
-        self.database.rewrite(image)
+        write(image)
         snapshotter.save_snap(self._directory, image.snapshot, self._disk)
 
     def _saved(self, snapshot: Snapshot, forgets_log: bool, began: float, error: BaseException | None) -> None:

@@ -55,12 +55,12 @@ class Image:
             yield revision.to_key(at, at in self.tombstones), self.records[at]
 
 
-def capture(state: State, conf_state: ConfState) -> Image:
-    """Capture an image of the current state."""
+def capture(state: State, conf_state: ConfState, after: int = 0) -> Image:
+    """Capture an image of the current state, with only the revisions above `after`."""
     # Up to etcd 3.5, the .snap file carries the v2 store with the members. Including it lets a real etcd start from our
     # directory.
     snapshot = Snapshot(state.applied_index, state.applied_term, conf_state, state.v2.save())
-    return replace(capture_database(state, conf_state), snapshot=snapshot)
+    return replace(capture_database(state, conf_state, after), snapshot=snapshot)
 
 
 def capture_database(state: State, conf_state: ConfState, after: int = 0) -> Image:
