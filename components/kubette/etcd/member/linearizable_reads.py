@@ -1,8 +1,10 @@
 """Makes reads linearizable. One round of heartbeats serves all reads that came before it (diss. §6.4, ReadIndex)."""
 
 import asyncio
+import contextvars
 import heapq
 from collections.abc import Callable, Sequence
+from typing import Any, TypeVar
 
 from kubette.component_base import logs
 from kubette.component_base.cli.flags import format_duration
@@ -16,7 +18,9 @@ from kubette.stdx.clock import Clock
 log = logs.logger(__name__)
 RETRY_S = 0.5
 
-_Read = tuple[float, "asyncio.Future[None]"]  # the arrival time, and the reader's future
+_Result = TypeVar("_Result")
+# The arrival time, the reader's future, the function that reads, and the context that holds the reader's credentials.
+_Read = tuple[float, "asyncio.Future[Any]", Callable[[], object], contextvars.Context]
 
 
 class LinearizableReads:
@@ -47,8 +51,15 @@ class LinearizableReads:
 
     def wait(self) -> "asyncio.Future[None]":
         """Return a future that completes once a read would see everything acknowledged before this call."""
-        future: asyncio.Future[None] = asyncio.get_running_loop().create_future()
-        self._queue.append((self._clock.monotonic(), future))
+        return self.run(lambda: None)
+
+    def run(self, read: Callable[[], _Result]) -> "asyncio.Future[_Result]":
+        """Call `read` at the moment for which `wait` waits, unless the future is cancelled by then.
+
+        The future gets the result or the error. A task that waits and then reads would cost more than a small read.
+        """
+        future: asyncio.Future[_Result] = asyncio.get_running_loop().create_future()
+        self._queue.append((self._clock.monotonic(), future, read, contextvars.copy_context()))
         if self._flight is None:
             self._begin_soon()
         return future
@@ -76,7 +87,8 @@ class LinearizableReads:
         if not context or now - asked <= RETRY_S:
             return
         self._measures.counts["slow_read_indexes"] += 1
-        overdue = [future for came, future in reads + self._queue if now - came > self._timeout_s and not future.done()]
+        waiting = reads + self._queue
+        overdue = [future for came, future, *_ in waiting if now - came > self._timeout_s and not future.done()]
         for future in overdue:
             futures.fail(future, errors.error(errors.TIMEOUT if has_leader else errors.NO_LEADER))
         if overdue:
@@ -85,7 +97,7 @@ class LinearizableReads:
             log.warning(
                 "timed out waiting for read index response (local node might have slow network)", timeout=timeout
             )
-        if all(future.done() for _, future in reads):
+        if all(future.done() for _, future, *_ in reads):
             self._begin()
             return
         log.warning(
@@ -119,6 +131,10 @@ class LinearizableReads:
 
 
 def _resolve(reads: Sequence[_Read]) -> None:
-    for _, future in reads:
-        if not future.done():
-            future.set_result(None)
+    for _, future, read, context in reads:
+        if future.done():
+            continue
+        try:
+            future.set_result(context.run(read))
+        except Exception as error:
+            futures.fail(future, error)

@@ -144,7 +144,8 @@ class Proposals:
             if proposed_in == self.raft.handover.term:
                 continue  # A leader that hands over passes them on, so they come after this entry.
             for request_id in request_ids:
-                if request_id in self._waiting and self.answer(request_id, errors.error(errors.LEADER_CHANGED)):
+                if request_id in self._waiting:
+                    self.answer(request_id, errors.error(errors.LEADER_CHANGED))
                     self.failed += 1
 
     async def propose_conf_change(self, data: bytes, change_id: int) -> None:
@@ -166,7 +167,7 @@ class Proposals:
         now = self._clock.monotonic()
         while self._deadlines and self._deadlines[0][0] <= now:
             _, request_id = self._deadlines.popleft()
-            if request_id in self._waiting and self.answer(
-                request_id, errors.error(errors.TIMEOUT if self._has_leader() else errors.TIMEOUT_LEADER_FAIL)
-            ):
+            if request_id in self._waiting:
+                cause = errors.TIMEOUT if self._has_leader() else errors.TIMEOUT_LEADER_FAIL
+                self.answer(request_id, errors.error(cause))
                 self.failed += 1

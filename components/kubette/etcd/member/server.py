@@ -173,8 +173,6 @@ class Server:
             if entry.index >= state.applied_index:  # A database of etcd 3.4 has no term.
                 state.applied_index = entry.index
                 state.applied_term = entry.term
-        # Linearizable reads wait for an index, which may have been reached now.
-        self.reads.applied()
         if state.hub.has_unsynced():
             self.sync_watchers.set()
         took = self.clock.monotonic() - now
@@ -187,6 +185,8 @@ class Server:
                 requests=len(entries),
             )
         self.snapshots.passed(entries[-1].index)
+        # Linearizable reads wait for an index, which may have been reached now.
+        self.reads.applied()
 
     def _apply_normal(self, data: bytes, now: float) -> None:
         request = request_of(data)

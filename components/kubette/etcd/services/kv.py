@@ -1,6 +1,7 @@
 """The KV service: reads from the state, writes through the log."""
 
 import asyncio
+import functools
 from collections.abc import Coroutine, Iterable, Sequence
 
 from kubette.component_base import logs
@@ -36,25 +37,21 @@ class KV:
             b"/etcdserverpb.KV/Compact": Method(self.compact),
         }
 
-    def range(self, body: bytes) -> "bytes | Coroutine[object, object, bytes]":
+    def range(self, body: bytes) -> "bytes | asyncio.Future[bytes]":
         request = pb.RangeRequest.FromString(body)
-        if not request.serializable:
-            self._refuse_learner()
-        _check_range(request)
-        if request.serializable:
-            self._server.callers.check_readable(request.key, request.range_end)
-            return self._read(request, self._server.clock.monotonic())
-        return self._linearizable_range(request)
-
-    async def _linearizable_range(self, request: pb.RangeRequest) -> bytes:
         asked = self._server.clock.monotonic()
-        await self._server.linearizable()
-        self._server.callers.check_readable(request.key, request.range_end)
-        return self._read(request, asked)
+        if request.serializable:
+            _check_range(request)
+            return self._read(request, asked)
+        self._refuse_learner()
+        _check_range(request)
+        return self._server.reads.run(functools.partial(self._read, request, asked))
 
     def _read(self, request: pb.RangeRequest, asked: float) -> bytes:
         """Run a read, and log it if it is slow. Its time counts from `asked`, to include the read index wait."""
         server = self._server
+        if server.state.auth.enabled:
+            server.callers.check_readable(request.key, request.range_end)
         began = server.clock.monotonic()
         answer: bytes | None = None
         try:

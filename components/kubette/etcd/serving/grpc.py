@@ -196,8 +196,8 @@ class Call:
         self._stop_method()
 
     def _stop_method(self) -> None:
-        """Cancel the method's task, unless the method itself is ending the call."""
-        if isinstance(self.task, asyncio.Task) and self.task is not asyncio.current_task():
+        """Cancel the method's task or future, unless the method itself is ending the call."""
+        if self.task is not None and self.task is not asyncio.current_task():
             self.task.cancel()
 
     def finish(self) -> None:
