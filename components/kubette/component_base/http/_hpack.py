@@ -115,7 +115,7 @@ class Decoder:
 
     def __init__(self, list_bytes_max: int = MAX_HEADER_LIST_BYTES) -> None:
         self._list_bytes_max = list_bytes_max
-        # A cache of the blocks that contain only references. They decode the same until the table changes.
+        # A cache of the blocks that leave the table alone. They decode the same until it changes.
         self._known: dict[bytes, list[Header]] = {}
         self._dynamic: deque[Header] = deque()
         self._size = 0
@@ -133,7 +133,7 @@ class Decoder:
         at = 0
         end = len(block)
         total = 0
-        refers_only = True
+        keeps_table = True
         while at < end:
             byte = block[at]
             if byte & 0x80:  # indexed
@@ -151,10 +151,9 @@ class Decoder:
                     raise HpackError(f"table size {size} is above the limit")
                 self._max_size = size
                 self._table_changed()
-                refers_only = False
+                keeps_table = False
                 continue
             else:
-                refers_only = False
                 indexed = byte & 0x40
                 index, at = _decode_int(block, at, 6 if indexed else 4)
                 if index:
@@ -167,11 +166,14 @@ class Decoder:
                     self._dynamic.appendleft(header)
                     self._size += len(name) + len(value) + _ENTRY_OVERHEAD
                     self._table_changed()
+                    keeps_table = False
             total += len(header[0]) + len(header[1]) + _ENTRY_OVERHEAD
             if total > self._list_bytes_max:
                 raise HpackError("header list is too large")
             headers.append(header)
-        if refers_only and total <= TABLE_BYTES and len(self._known) < _MAX_KNOWN:
+        if keeps_table and max(total, end) <= TABLE_BYTES:
+            if len(self._known) == _MAX_KNOWN:
+                self._known.clear()  # Blocks that never recur, as with a deadline, must not keep the others out.
             self._known[block] = headers
         return headers
 
