@@ -7,9 +7,11 @@ from kubette.component_base.http import _hpack
 from kubette.component_base.http import _http2_frames as frames
 from kubette.component_base.http._http2_frames import (
     DATA,
+    END_HEADERS,
     END_STREAM,
     FLOW_CONTROL_ERROR,
     HEAD,
+    HEADERS,
     MAX_31_BITS,
     MAX_FRAME,
     StreamFault,
@@ -72,15 +74,44 @@ class Stream:
         if end:
             connection.finish(self)
 
+    def respond(self, headers: bytes, data: bytes, trailers: bytes) -> None:
+        """Send a whole response, whose header blocks must each fit into one frame, and end the stream."""
+        connection = self._connection
+        length = len(data)
+        if connection.owes_table_size or not self._maybe_take_window(length):
+            self.send_headers(headers)
+            self.send_data(data)
+            self.end(trailers)
+            return
+        self.answered = True
+        connection.ping_strikes = -1
+        parts = (
+            HEAD.pack(0, len(headers), HEADERS, END_HEADERS, self.id),
+            headers,
+            HEAD.pack(0, length, DATA, 0, self.id),
+            data,
+            HEAD.pack(0, len(trailers), HEADERS, END_HEADERS | END_STREAM, self.id),
+            trailers,
+        )
+        connection.write(b"".join(parts))
+        connection.finish(self)
+
+    def _maybe_take_window(self, length: int) -> bool:
+        """Count data against the peer's windows, if it can leave at once and in one frame."""
+        connection = self._connection
+        fits = length <= MAX_FRAME and length <= self._window and length <= connection.window
+        if not fits or self._pending is not None or connection.paused:
+            return False
+        self._window -= length
+        connection.window -= length
+        return True
+
     def send_data(self, data: bytes) -> None:
         """Queue data; it leaves as the peer's windows allow."""
         connection = self._connection
         connection.ping_strikes = -1
         length = len(data)
-        fits = length <= MAX_FRAME and length <= self._window and length <= connection.window
-        if fits and self._pending is None and not connection.paused:
-            self._window -= length
-            connection.window -= length
+        if self._maybe_take_window(length):
             connection.write(HEAD.pack(length >> 16, length & 0xFFFF, DATA, 0, self.id) + data)
             return
         if self._pending is None:

@@ -5,6 +5,8 @@ is a coroutine that gets a `MessageStream`. RpcError becomes the status; anythin
 """
 
 import asyncio
+import functools
+import struct
 import time
 from collections import deque
 from collections.abc import Awaitable, Callable, Coroutine, Mapping
@@ -54,7 +56,8 @@ _OK_TRAILERS = hpack.encode([(b"grpc-status", b"0"), (b"grpc-message", b"")])
 _NOT_GRPC = hpack.encode([(b":status", b"415")])
 # The versions that are counted separately are limited, because the client controls the header.
 MAX_CLIENT_VERSIONS = 100
-FRAME_BYTES = 5  # the prefix of each message
+_PREFIX = struct.Struct(">BI")  # Each message begins with a flag for compression, and its length.
+FRAME_BYTES = _PREFIX.size
 
 
 @dataclass(frozen=True, slots=True)
@@ -147,7 +150,7 @@ class Call:
             self.stream.send_headers(_RESPONSE)
         if self.sent is not None:
             self.sent[self.path] = self.sent.get(self.path, 0) + 1
-        self.stream.send_data(b"\0" + len(message).to_bytes(4, "big") + message)
+        self.stream.send_data(_PREFIX.pack(0, len(message)) + message)
 
     @property
     def pending(self) -> int:
@@ -179,10 +182,7 @@ class Call:
         if self.over:
             return
         self._end(0)
-        stream = self.stream
-        stream.send_headers(_RESPONSE)
-        stream.send_data(b"\0" + len(message).to_bytes(4, "big") + message)
-        stream.end(_OK_TRAILERS)
+        self.stream.respond(_RESPONSE, _PREFIX.pack(0, len(message)) + message, _OK_TRAILERS)
 
     def fail(self, error: RpcError) -> None:
         if self.over:
@@ -220,18 +220,20 @@ class Call:
         buffer = self._buffer + data if self._buffer else data
         messages = []
         at = 0
-        while len(buffer) - at >= 5:
-            length = int.from_bytes(buffer[at + 1 : at + 5], "big")
+        size = len(buffer)
+        while size - at >= FRAME_BYTES:
+            is_compressed, length = _PREFIX.unpack_from(buffer, at)
             if length > max_message:
                 raise RpcError(
                     Code.RESOURCE_EXHAUSTED, f"grpc: received message larger than max ({length} vs. {max_message})"
                 )
-            if buffer[at]:
+            if is_compressed:
                 raise RpcError(Code.UNIMPLEMENTED, "grpc: compressed messages are not supported")
-            if len(buffer) - at - 5 < length:
+            start = at + FRAME_BYTES
+            if start + length > size:
                 break
-            messages.append(buffer[at + 5 : at + 5 + length])
-            at += 5 + length
+            at = start + length
+            messages.append(buffer[start:at])
         self._buffer = buffer[at:]
         return messages
 
@@ -370,7 +372,7 @@ class GrpcHandler:
             call.answer(result)
         elif isinstance(result, asyncio.Future):
             call.task = result
-            result.add_done_callback(lambda future: self._answer_from(call, future))
+            result.add_done_callback(functools.partial(self._answer_from, call))
         else:
             call.task = self._scope.start(self._run_unary(call, result), name="grpc call")
             # A task that is cancelled before it starts would leave the coroutine unclosed.
