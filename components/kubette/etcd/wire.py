@@ -3,11 +3,15 @@
 Responses are assembled from records that are already encoded: a key-value pair is encoded once, when it is written.
 """
 
+from functools import lru_cache
+
 from kubette.stdx import varints
 
 varint = varints.encode
 
 
+# Most numbers recur from one response to the next: the term, a count, and the revision between two writes.
+@lru_cache(64)
 def int_field(number: int, value: int) -> bytes:
     """Encode an integer or bool field. A zero value is omitted, as in proto3."""
     return varint(number << 3) + varint(value) if value else b""
@@ -15,4 +19,10 @@ def int_field(number: int, value: int) -> bytes:
 
 def bytes_field(number: int, value: bytes) -> bytes:
     """Encode a length-delimited field, even if it is empty, as a message or an item of a repeated field requires."""
-    return varint(number << 3 | 2) + varint(len(value)) + value
+    return _field_head(number, len(value)) + value
+
+
+@lru_cache(4096)
+def _field_head(number: int, size: int) -> bytes:
+    """Return the tag and the length that precede a value. Keys and records have few different sizes."""
+    return varint(number << 3 | 2) + varint(size)

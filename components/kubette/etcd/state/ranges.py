@@ -1,14 +1,12 @@
 """Pure: builds the response to a RangeRequest, with its filters, order, limit and choice of fields."""
 
 from collections.abc import Callable
-from functools import lru_cache
 
 from kubette.etcd.mvcc.store import RangeResult
-from kubette.etcd.wire import int_field, varint
+from kubette.etcd.wire import _field_head, int_field
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcd_api.kv_pb2 import KeyValue
 
-_KVS_TAG = b"\x12"  # field 2, length-delimited
 _SORT_KEYS: dict[int, Callable[[KeyValue], int | bytes]] = {
     pb.RangeRequest.KEY: lambda pair: pair.key,
     pb.RangeRequest.VERSION: lambda pair: pair.version,
@@ -51,15 +49,9 @@ def encode_range(read: Callable[..., RangeResult], request: pb.RangeRequest) -> 
         records = records[: request.limit]
     parts: list[bytes] = []
     for record in records:
-        parts += (_kvs_prefix(len(record)), record)
+        parts += (_field_head(2, len(record)), record)
     parts.append(int_field(3, more) + int_field(4, result.count))
     return b"".join(parts)
-
-
-@lru_cache(4096)
-def _kvs_prefix(size: int) -> bytes:
-    """Return the tag and length that precede a record in `kvs`. The records of a range have few different sizes."""
-    return _KVS_TAG + varint(size)
 
 
 def _passes(pair: KeyValue, request: pb.RangeRequest) -> bool:
