@@ -126,35 +126,42 @@ class Applier:
 
     def apply(self, request: InternalRaftRequest, now: float) -> bytes | RpcError:
         """Apply a request, and return its encoded response or its error. `now` is monotonic seconds, for leases."""
-        for descriptor, value in request.ListFields():
-            name = descriptor.name
-            handler = self._handlers.get(name)
-            if handler is None and not name.startswith("auth"):
-                continue
-            self.operation = _OPERATIONS[name] if name != "v2" else ("v2", value.Method)
-            if handler is None:
-                return self._auth(name, value, _caller(request), now)
-            try:
-                if self._state.auth.enabled:
-                    auth_rules.check_request(
-                        self._state.auth,
-                        _caller(request),
-                        name,
-                        value,
-                        self.keys_of_lease,
-                        self._state.membership.version,
-                    )
-                if self._state.alarms:
-                    self._check_alarms(name, value)
-                return handler(value, now)
-            except RpcError as error:
-                return error
-            except CompactedError:
-                return errors.error(errors.COMPACTED)
-            except FutureRevisionError:
-                return errors.error(errors.FUTURE_REV)
-        self.operation = _UNKNOWN
-        return errors.RpcError(errors.Code.UNIMPLEMENTED, "etcdserver: unknown request")
+        name = self._kind_of(request)
+        if not name:
+            self.operation = _UNKNOWN
+            return errors.RpcError(errors.Code.UNIMPLEMENTED, "etcdserver: unknown request")
+        value = getattr(request, name)
+        self.operation = _OPERATIONS[name] if name != "v2" else ("v2", value.Method)
+        handler = self._handlers.get(name)
+        if handler is None:
+            return self._auth(name, value, _caller(request), now)
+        state = self._state
+        try:
+            if state.auth.enabled:
+                version = state.membership.version
+                auth_rules.check_request(state.auth, _caller(request), name, value, self.keys_of_lease, version)
+            if state.alarms:
+                self._check_alarms(name, value)
+            return handler(value, now)
+        except RpcError as error:
+            return error
+        except CompactedError:
+            return errors.error(errors.COMPACTED)
+        except FutureRevisionError:
+            return errors.error(errors.FUTURE_REV)
+
+    def _kind_of(self, request: InternalRaftRequest) -> str:
+        """Return the name of the field that holds the request, or an empty string if we know none of its fields."""
+        # Listing the fields takes ten times as long as asking for one.
+        if request.HasField("put"):
+            return "put"
+        if request.HasField("txn"):
+            return "txn"
+        for descriptor, _ in request.ListFields():
+            name: str = descriptor.name
+            if name in self._handlers or name.startswith("auth"):
+                return name
+        return ""
 
     def keys_of_lease(self, lease: int) -> list[bytes]:
         known = self._state.lessor.leases.get(lease)
