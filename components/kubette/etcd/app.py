@@ -270,19 +270,18 @@ class _Services:
     def admit(self, call: Call) -> "asyncio.Future[None] | None":
         """Admit a gRPC call. This costs almost nothing if there are no users. Raises RpcError."""
         server = self._server
-        token = b""
-        name = ""
         if not server.lead and call.header(b"hasleader") == b"true":
             raise errors.error(errors.NO_LEADER)
-        if server.state.auth.enabled:
-            token = call.header(b"token") or call.header(b"authorization")
-            name = call.common_name if self._cert_auth else ""
+        if not server.state.auth.enabled:
+            return self._admit(call.path, "")
+        token = call.header(b"token") or call.header(b"authorization")
+        name = call.common_name if self._cert_auth else ""
         return self._admit(call.path, token.decode("latin-1"), name)
 
     def _admit(self, path: bytes, token: str, common_name: str = "") -> "asyncio.Future[None] | None":
         """Admit a call and identify its caller. The call must await any future returned (see Callers.identify)."""
         server = self._server
-        if server.is_learner and not path.startswith(_BY_LEARNERS):
+        if not path.startswith(_BY_LEARNERS) and server.is_learner:
             raise errors.error(errors.NOT_SUPPORTED_FOR_LEARNER)
         return server.callers.identify(Credentials(token, common_name)) if server.state.auth.enabled else None
 

@@ -17,7 +17,7 @@ from kubette.raft.messages import (
     Entry,
     Message,
     MessageType,
-    entry_size,
+    _total_size,
 )
 from kubette.raft.quorum import VoteResult
 
@@ -134,6 +134,6 @@ class Raft(Member):
 
     def applied_to(self, index: int, applied: Sequence[Entry]) -> None:
         self.log.applied_to(index)
-        self.uncommitted_size = max(0, self.uncommitted_size - sum(map(entry_size, applied)))
+        self.uncommitted_size = max(0, self.uncommitted_size - _total_size(applied))
         if self.role is Role.LEADER:
             leader.maybe_leave_joint(self)

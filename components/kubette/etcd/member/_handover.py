@@ -5,7 +5,7 @@ A kept proposal is in no log, so passing it on cannot make it twice.
 """
 
 from kubette.raft.member import CAMPAIGN_TRANSFER
-from kubette.raft.messages import Message, MessageType, entry_size
+from kubette.raft.messages import Message, MessageType, _total_size
 
 KEPT_BYTES_MAX = 16 << 20  # Further proposals are dropped.
 
@@ -27,7 +27,7 @@ class Handover:
             self.term = message.term - 1
 
     def maybe_keep(self, proposal: Message) -> bool:
-        size = sum(map(entry_size, proposal.entries))
+        size = _total_size(proposal.entries)
         if self._kept_bytes + size > KEPT_BYTES_MAX:
             return False
         self.kept.append(proposal)

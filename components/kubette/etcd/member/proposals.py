@@ -14,7 +14,7 @@ from kubette.etcd.member.limits import Limits
 from kubette.etcd.member.raft_loop import RaftLoop
 from kubette.etcd.state.apply import NOSPACE, State
 from kubette.etcd.state.auth import NEVER_OLD, ROOT, Caller
-from kubette.etcd.wire import bytes_field, int_field, varint
+from kubette.etcd.wire import _field_head, bytes_field, int_field, varint
 from kubette.etcd_api import errors
 from kubette.etcd_api.errors import RpcError
 from kubette.etcd_api.rpc_pb2 import AlarmRequest
@@ -28,7 +28,8 @@ log = logs.logger(__name__)
 MAX_GAP = 5000
 # The limit on requests that wait to be proposed, because there is no leader or the disk is slow.
 MAX_QUEUED_BYTES = 64 << 20
-_HEADER_TAG = varint(100 << 3 | 2)
+_HEADER = 100  # the field of InternalRaftRequest
+_ID_TAG = varint(1 << 3)
 
 
 class Proposals:
@@ -79,12 +80,12 @@ class Proposals:
         ):
             raise errors.error(errors.TOO_MANY_REQUESTS)
         request_id = self.next_id()
-        header = int_field(1, request_id)
+        header = _ID_TAG + varint(request_id)
         if self._state.auth.enabled:
             caller = Caller(ROOT, NEVER_OLD) if as_root else self._callers.current()
             if caller is not None:
                 header += bytes_field(2, caller.name.encode()) + int_field(3, caller.revision)
-        data = bytes_field(number, body) + _HEADER_TAG + varint(len(header)) + header
+        data = b"".join((_field_head(number, len(body)), body, _field_head(_HEADER, len(header)), header))
         future = self._expect(request_id)
         self.raft.propose(request_id, data, as_leader_of)
         return future

@@ -1,7 +1,9 @@
 """Pure: the Raft library's values as etcd's raftpb messages, and back."""
 
 from collections.abc import Iterable
+from functools import lru_cache
 
+from kubette.etcd.wire import _field_head, varint
 from kubette.etcd_api import raft_pb2 as pb
 from kubette.raft.messages import (
     ConfChange,
@@ -23,7 +25,14 @@ _READS = (MessageType.READ_INDEX, MessageType.READ_INDEX_RESP)  # on the wire th
 
 def entry_bytes(entry: Entry) -> bytes:
     """Encode an entry. As in etcd, even zero fields are written."""
-    return pb.Entry(Type=entry.type, Term=entry.term, Index=entry.index, Data=entry.data).SerializeToString()  # type: ignore[no-any-return,arg-type]
+    term, index, data, kind = entry
+    return b"".join((_entry_head(kind, term), varint(index), _field_head(4, len(data)), data))
+
+
+@lru_cache(8)
+def _entry_head(kind: EntryType, term: int) -> bytes:
+    """Encode what a term's entries have in common: the fields Type and Term, and the tag of Index."""
+    return b"\x08" + varint(kind) + b"\x10" + varint(term) + b"\x18"
 
 
 def entry_from(message: pb.Entry) -> Entry:
