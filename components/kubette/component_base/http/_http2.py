@@ -71,6 +71,7 @@ _FRAGMENT_BYTES_MIN = 1024  # The largest header block must come in fragments of
 _RESETS_REMEMBERED = 1024
 _NOTICE_PING = b"draining"
 _LAST_PING = b"farewell"
+_BLOCK_FLAGS = END_HEADERS | PADDED | frames.HAS_PRIORITY  # With only the first, a frame's payload is a header block.
 
 
 @dataclass(frozen=True, slots=True)
@@ -210,8 +211,8 @@ class Connection(asyncio.Protocol):
 
     def forget(self, stream: Stream) -> None:
         """Drop a stream that has ended in any way."""
-        self.blocked.pop(stream.id, None)
-        stream.cancel_pending()
+        if self.blocked.pop(stream.id, None) is not None:
+            stream.cancel_pending()
         stream.context = None
         if self._streams.pop(stream.id, None) is not None and not self._streams:
             self._idle_since = self._loop.time()
@@ -332,6 +333,8 @@ class Connection(asyncio.Protocol):
             try:
                 if kind == DATA:
                     self._on_data(stream_id, flags, payload)
+                elif kind == HEADERS and flags & _BLOCK_FLAGS == END_HEADERS:
+                    self._block_complete(stream_id, flags, payload)
                 elif kind == HEADERS:
                     self._on_headers(stream_id, flags, payload)
                 else:
@@ -373,7 +376,7 @@ class Connection(asyncio.Protocol):
         if self._receive_window < CONNECTION_WINDOW // 2:
             self.write(frames.window_frame(0, CONNECTION_WINDOW - self._receive_window))
             self._receive_window = CONNECTION_WINDOW
-        stream = self._known_stream(stream_id)
+        stream = self._streams.get(stream_id) or self._known_stream(stream_id)
         if stream is None and self._is_ignored(stream_id):
             return
         if stream is None or stream.ended_by_peer:
@@ -410,8 +413,22 @@ class Connection(asyncio.Protocol):
 
     def _block_complete(self, stream_id: int, flags: int, block: bytes) -> None:
         headers = self._decoder.decode(block)  # Decode every block, to keep the HPACK table in sync.
+        ended = flags & END_STREAM != 0
+        if stream_id <= self._last_stream or not stream_id & 1 or not self.takes_streams:
+            self._on_late_headers(stream_id, headers, ended)
+            return
+        self._last_stream = stream_id
+        if len(self._streams) >= self._max_streams or (self.blocked_bytes and self.is_clogged(MAX_BLOCKED)):
+            self.send_reset(stream_id, REFUSED_STREAM)
+            return
+        stream = Stream(self, stream_id, self._initial_window)
+        stream.ended_by_peer = ended
+        self._streams[stream_id] = stream
+        self.handler.opened(stream, headers, ended)
+
+    def _on_late_headers(self, stream_id: int, headers: list[Header], ended: bool) -> None:
+        """Handle headers that cannot open a stream. Only the trailers of an open one are in order."""
         stream = self._streams.get(stream_id)
-        ended = bool(flags & END_STREAM)
         if stream is not None:
             if stream.ended_by_peer:
                 raise StreamFault(STREAM_CLOSED, "headers after the end")
@@ -419,21 +436,10 @@ class Connection(asyncio.Protocol):
                 raise StreamFault(PROTOCOL_ERROR, "invalid trailers")
             stream.ended_by_peer = True
             self.handler.received(stream, b"", True)
-            return
-        if not stream_id & 1:
+        elif not stream_id & 1:
             raise ConnectionFault(PROTOCOL_ERROR, f"client opened stream {stream_id}")
-        if self._is_ignored(stream_id):
-            return
-        if stream_id <= self._last_stream:
+        elif not self._is_ignored(stream_id):
             raise ConnectionFault(PROTOCOL_ERROR, f"stream {stream_id} has ended")
-        self._last_stream = stream_id
-        if len(self._streams) >= self._max_streams or self.is_clogged(MAX_BLOCKED):
-            self.send_reset(stream_id, REFUSED_STREAM)
-            return
-        stream = Stream(self, stream_id, self._initial_window)
-        stream.ended_by_peer = ended
-        self._streams[stream_id] = stream
-        self.handler.opened(stream, headers, ended)
 
     def abort_if_clogged(self) -> None:
         if self.is_clogged(MAX_BLOCKED_AT_ALL):

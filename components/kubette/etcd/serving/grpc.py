@@ -73,6 +73,16 @@ class Method:
         return self.streaming is not None and not self.is_download
 
 
+@dataclass(slots=True)
+class _Route:
+    """What the headers of a request mean."""
+
+    headers: list[Header]
+    path: bytes
+    method: Method
+    client: tuple[bytes, bool] | None  # the key under which the call is counted in `clients`, if there is room for it
+
+
 def _trailers(error: RpcError) -> bytes:
     message = quote(error.message, safe=" !\"#$&'()*+,-./:;<=>?@[\\]^_`{|}~", errors="replace").encode()
     return hpack.encode([(b"grpc-status", str(int(error.code)).encode()), (b"grpc-message", message)])
@@ -215,6 +225,12 @@ class Call:
             self._end(int(Code.CANCELLED))
         self._stop_method()
 
+    def is_only_message(self, data: bytes, max_message: int) -> bool:
+        """Return whether the first data of a unary call is exactly one valid message, as it nearly always is."""
+        length = len(data) - FRAME_BYTES
+        is_first = self.method.streaming is None and not self._buffer and not self.messages
+        return is_first and 0 <= length <= max_message and _PREFIX.unpack_from(data) == (0, length)
+
     def feed(self, data: bytes, max_message: int) -> list[bytes]:
         """Extract the complete messages from DATA frames. Raises RpcError before buffering an oversized message."""
         buffer = self._buffer + data if self._buffer else data
@@ -271,14 +287,39 @@ class GrpcHandler:
         self.received_bytes = 0
         self.sent_bytes = 0
         self.observe: Callable[[Call, int, float], None] | None = None  # called when each call ends
+        self._last_route: _Route | None = None
 
     def opened(self, stream: Stream, headers: list[Header], ended: bool) -> None:
+        route = self._last_route
+        # The decoder returns the same list for the same block, and most calls repeat the one before them.
+        if route is None or route.headers is not headers:
+            route = self._last_route = self._route(stream, headers)
+            if route is None:
+                return
+        method = route.method
+        call = Call(stream, method, headers)
+        call.path = route.path
+        call.handled = self.handled
+        if self.observe is not None:
+            call.observe = self.observe
+            call.began = time.monotonic()
+        self.started[route.path] += 1
+        if route.client is not None:
+            self.clients[route.client] += 1
+        stream.context = call
+        if method.streaming is not None:
+            call.sent = self.sent_messages
+            self._start_streaming(call, method.streaming)
+        if ended:
+            self.received(stream, b"", True)
+
+    def _route(self, stream: Stream, headers: list[Header]) -> _Route | None:
+        """Find the method that the headers ask for, or end the stream if there is none."""
         named = dict(headers)
         path = named.get(b":path", b"")
-        client = named.get(b"client-api-version", b"")
         if not named.get(b"content-type", b"").startswith(b"application/grpc"):
             stream.send_headers(_NOT_GRPC, end=True)
-            return
+            return None
         method = self._methods.get(path)
         if method is None:
             service, _, name = path.strip(b"/").rpartition(b"/")
@@ -286,23 +327,11 @@ class GrpcHandler:
             if any(known.startswith(b"/" + service + b"/") for known in self._methods):
                 text = f"unknown method {name.decode(errors='replace')} for service {service.decode(errors='replace')}"
             Call(stream, Method(), headers).fail(RpcError(Code.UNIMPLEMENTED, text))
-            return
-        call = Call(stream, method, headers)
-        call.path = path
-        call.handled = self.handled
-        if self.observe is not None:
-            call.observe = self.observe
-            call.began = time.monotonic()
-        self.started[path] = self.started.get(path, 0) + 1
-        key = (client, method.streaming is not None)
-        if key in self.clients or len(self.clients) < MAX_CLIENT_VERSIONS:
-            self.clients[key] = self.clients.get(key, 0) + 1
-        stream.context = call
-        if method.streaming is not None:
-            call.sent = self.sent_messages
-            self._start_streaming(call, method.streaming)
-        if ended:
-            self.received(stream, b"", True)
+            return None
+        client = (named.get(b"client-api-version", b""), method.streaming is not None)
+        if len(self.clients) < MAX_CLIENT_VERSIONS:
+            self.clients.setdefault(client, 0)
+        return _Route(headers, path, method, client if client in self.clients else None)
 
     def _start_streaming(self, call: Call, method: Streaming) -> None:
         if call.over:
@@ -330,6 +359,10 @@ class GrpcHandler:
     def received(self, stream: Stream, data: bytes, ended: bool) -> None:
         call = stream.context
         if not isinstance(call, Call) or call.over:
+            return
+        if ended and call.is_only_message(data, self._max_message):
+            call.messages.append(data[FRAME_BYTES:])
+            self._start_unary(call, call.messages[0])
             return
         try:
             messages = call.feed(data, self._max_message) if data else []
