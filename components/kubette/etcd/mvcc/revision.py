@@ -6,36 +6,37 @@
 import struct
 
 SUB_BITS = 32
-_SUB_MASK = (1 << SUB_BITS) - 1
+# A dict places an integer by its lowest bits. With a power of two, all revisions without a `sub` would collide.
+_STRIDE = (1 << SUB_BITS) + 1
 _STRUCT = struct.Struct(">QcQ")
 TOMBSTONE_MARK = b"t"
 
 
 def pack(main: int, sub: int = 0) -> int:
-    return main << SUB_BITS | sub
+    return main * _STRIDE + sub
 
 
 def main_of(revision: int) -> int:
-    return revision >> SUB_BITS
+    return revision // _STRIDE
 
 
 def end_of(main: int) -> int:
     """Return the packed revision after every change of transaction `main`."""
-    return (main + 1) << SUB_BITS
+    return (main + 1) * _STRIDE
 
 
 def to_key(revision: int, tombstone: bool) -> bytes:
     """Return the key of a revision in etcd's `key` bucket."""
-    key = _STRUCT.pack(revision >> SUB_BITS, b"_", revision & _SUB_MASK)
+    main, sub = divmod(revision, _STRIDE)
+    key = _STRUCT.pack(main, b"_", sub)
     return key + TOMBSTONE_MARK if tombstone else key
 
 
 def from_key(key: bytes) -> tuple[int, bool]:
     """Parse a bucket key into its revision and whether it marks a tombstone. Raises ValueError."""
-    tombstone = len(key) == 18 and key[17:] == TOMBSTONE_MARK
-    if len(key) != 17 and not tombstone:
-        raise ValueError(f"invalid revision key {key.hex()}")
-    main, mark, sub = _STRUCT.unpack_from(key)
-    if mark != b"_":
-        raise ValueError(f"invalid revision key {key.hex()}")
-    return main << SUB_BITS | sub, tombstone
+    tombstone = len(key) != _STRUCT.size
+    if not tombstone or key[_STRUCT.size :] == TOMBSTONE_MARK:
+        main, mark, sub = _STRUCT.unpack_from(key)
+        if mark == b"_":
+            return main * _STRIDE + sub, tombstone
+    raise ValueError(f"invalid revision key {key.hex()}")

@@ -128,12 +128,13 @@ class Store:
         """Begin a transaction. Its changes are visible at once, but the revision advances only at `end`."""
         return Transaction(self)
 
-    def _put(self, at: int, key: bytes, value: bytes, lease: int) -> Change:
+    def _put(self, sub: int, key: bytes, value: bytes, lease: int) -> Change:
+        main = self.current + 1
+        at = revision.pack(main, sub)
         known = self._index.get(key)
         previous = None
-        created = at
+        created = main
         version = 1
-        main = revision.main_of(at)
         if known is None:
             # Most keys are written once, and their revision is all that the index needs to hold.
             self._index[key] = at
@@ -145,27 +146,24 @@ class Store:
                 # A compaction visits only the keys that are noted here, and not the whole index.
                 self._garbage.append((main, key))
             generation = entry.put(at)
-            created = generation.created
+            created = revision.main_of(generation.created)
             version = generation.version
         record = KeyValue(
-            key=key,
-            create_revision=revision.main_of(created),
-            mod_revision=main,
-            version=version,
-            value=value,
-            lease=lease,
+            key=key, create_revision=created, mod_revision=main, version=version, value=value, lease=lease
         ).SerializeToString()
         self._add_record(at, record)
         return Change(at, key, record, False, previous)
 
-    def _delete(self, at: int, key: bytes) -> Change:
+    def _delete(self, sub: int, key: bytes) -> Change:
+        main = self.current + 1
+        at = revision.pack(main, sub)
         entry = self._widen(key, self._index[key])
         previous = self._records[entry.live]
         entry.tombstone(at)
         record = KeyValue(key=key).SerializeToString()
         self._add_record(at, record)
         self._tombstones.add(at)
-        self._garbage.append((revision.main_of(at), key))
+        self._garbage.append((main, key))
         return Change(at, key, record, True, previous)
 
     def _widen(self, key: bytes, known: Known) -> KeyIndex:
@@ -359,8 +357,7 @@ class Transaction:
         return self._store.range(key, range_end, at, limit, count_only, latest=self.revision)
 
     def put(self, key: bytes, value: bytes, lease: int = 0) -> Change:
-        store = self._store
-        change = store._put(revision.pack(store.current + 1, len(self.changes)), key, value, lease)
+        change = self._store._put(len(self.changes), key, value, lease)
         self.changes.append(change)
         return change
 
@@ -370,7 +367,7 @@ class Transaction:
         names = [name for name in store.keys_in(key, range_end) if key_index.live(store._index[name])]
         deleted = []
         for name in names:
-            change = store._delete(revision.pack(store.current + 1, len(self.changes)), name)
+            change = store._delete(len(self.changes), name)
             self.changes.append(change)
             deleted.append(change)
         return deleted
