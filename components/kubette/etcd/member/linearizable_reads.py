@@ -2,6 +2,7 @@
 
 import asyncio
 import contextvars
+import functools
 import heapq
 from collections.abc import Callable, Sequence
 from typing import Any, TypeVar
@@ -49,6 +50,10 @@ class LinearizableReads:
         self._flight: tuple[bytes, float, list[_Read]] | None = None  # (context, time of the request, waiting reads)
         self._indexed: list[tuple[int, int, list[_Read]]] = []  # a heap, by index
 
+    @functools.cached_property
+    def _loop(self) -> asyncio.AbstractEventLoop:
+        return asyncio.get_running_loop()  # On Python 3.11, each call makes a system call.
+
     def wait(self) -> "asyncio.Future[None]":
         """Return a future that completes once a read would see everything acknowledged before this call."""
         return self.run(lambda: None)
@@ -58,14 +63,14 @@ class LinearizableReads:
 
         The future gets the result or the error. A task that waits and then reads would cost more than a small read.
         """
-        future: asyncio.Future[_Result] = asyncio.get_running_loop().create_future()
+        future: asyncio.Future[_Result] = self._loop.create_future()
         self._queue.append((self._clock.monotonic(), future, read, contextvars.copy_context()))
         if self._flight is None:
             self._begin_soon()
         return future
 
     def _begin_soon(self) -> None:
-        asyncio.get_running_loop().call_soon(self._begin)
+        self._loop.call_soon(self._begin)
         self._flight = (b"", self._clock.monotonic(), [])
 
     def _begin(self) -> None:

@@ -1,6 +1,7 @@
 """Tracks the requests that are passing through the Raft log, with their waiters, timeouts and limits."""
 
 import asyncio
+import functools
 import random
 from collections import deque
 from collections.abc import Callable, Sequence
@@ -59,6 +60,10 @@ class Proposals:
         self._request_id = (member_id & 0xFFFF) << 48 | (rng or random.SystemRandom()).getrandbits(40) << 8
         self.failed = 0
 
+    @functools.cached_property
+    def _loop(self) -> asyncio.AbstractEventLoop:
+        return asyncio.get_running_loop()  # On Python 3.11, each call makes a system call.
+
     @property
     def pending(self) -> int:
         """Requests that wait for their response from the log."""
@@ -112,7 +117,7 @@ class Proposals:
         return self._request_id
 
     def _expect(self, request_id: int) -> "asyncio.Future[bytes]":
-        future = self._waiting[request_id] = asyncio.get_running_loop().create_future()
+        future = self._waiting[request_id] = self._loop.create_future()
         self._deadlines.append((self._clock.monotonic() + self._limits.request_timeout_s, request_id))
         return future
 
@@ -132,7 +137,7 @@ class Proposals:
 
     def proposed(self, request_ids: Sequence[int], term: int) -> None:
         self._proposed.append((term, request_ids))
-        while self._proposed and not any(each in self._waiting for each in self._proposed[0][1]):
+        while self._proposed and self._waiting.keys().isdisjoint(self._proposed[0][1]):
             self._proposed.popleft()
 
     def fail_lost(self, term: int) -> None:
