@@ -35,6 +35,7 @@ log = logs.logger(__name__)
 Result = TypeVar("Result")
 SLOW_SYNC_S = 1.0  # upstream's warnSyncDuration
 MAX_BATCH_BYTES = 4 << 20  # This limit on one batch of proposals bounds the size of a single write.
+_TURNS_TO_RESPOND = 3  # turns of the event loop: a future's callback, its connection's flush, and the socket's write
 
 
 class StateMachine(Protocol):
@@ -267,7 +268,10 @@ class RaftLoop:
 
     async def _write_commit_index(self) -> None:
         """Write the commit index without syncing it, because a lost commit index can be learnt again."""
-        await asyncio.sleep(0)  # The events of what was just applied leave first.
+        for _ in range(_TURNS_TO_RESPOND):  # The responses and the events of what was just applied leave first.
+            await asyncio.sleep(0)
+            if self._wake.is_set():
+                return  # The next write may take the commit index along.
         self._wal.save(self._deferred_state, ())
         self._wal.flush()
         self._deferred_state = None
