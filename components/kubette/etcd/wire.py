@@ -5,6 +5,7 @@ Responses are assembled from records that are already encoded: a key-value pair 
 
 from functools import lru_cache
 
+from kubette.etcd._field_heads import field_head
 from kubette.stdx import varints
 
 varint = varints.encode
@@ -19,10 +20,4 @@ def int_field(number: int, value: int) -> bytes:
 
 def bytes_field(number: int, value: bytes) -> bytes:
     """Encode a length-delimited field, even if it is empty, as a message or an item of a repeated field requires."""
-    return _field_head(number, len(value)) + value
-
-
-@lru_cache(4096)
-def _field_head(number: int, size: int) -> bytes:
-    """Return the tag and the length that precede a value. Keys and records have few different sizes."""
-    return varint(number << 3 | 2) + varint(size)
+    return field_head(number, len(value)) + value

@@ -9,6 +9,7 @@ configurations (diss. §4).
 from collections.abc import Sequence
 
 from kubette.raft import candidate, confchange, follower, leader
+from kubette.raft._sizes import total_size
 from kubette.raft.member import CAMPAIGN_TRANSFER, Campaign, Member, Role
 from kubette.raft.messages import (
     NO_NODE,
@@ -17,7 +18,6 @@ from kubette.raft.messages import (
     Entry,
     Message,
     MessageType,
-    _total_size,
 )
 from kubette.raft.quorum import VoteResult
 
@@ -134,6 +134,6 @@ class Raft(Member):
 
     def applied_to(self, index: int, applied: Sequence[Entry]) -> None:
         self.log.applied_to(index)
-        self.uncommitted_size = max(0, self.uncommitted_size - _total_size(applied))
+        self.uncommitted_size = max(0, self.uncommitted_size - total_size(applied))
         if self.role is Role.LEADER:
             leader.maybe_leave_joint(self)

@@ -2,6 +2,7 @@
 
 from collections.abc import Sequence
 
+from kubette.raft._sizes import total_size
 from kubette.raft.member import Member
 from kubette.raft.messages import (
     NO_NODE,
@@ -11,7 +12,6 @@ from kubette.raft.messages import (
     MessageType,
     ProposalDropped,
     ReadState,
-    _total_size,
 )
 from kubette.raft.progress import Progress, State
 from kubette.raft.quorum import VoteResult, joint_vote_result
@@ -101,7 +101,7 @@ def step(raft: Member, message: Message) -> None:
 
 def append_entries(raft: Member, entries: Sequence[Entry]) -> bool:
     """Append entries to the leader's log. Return False if too much is waiting to be committed."""
-    size = _total_size(entries)
+    size = total_size(entries)
     if raft.uncommitted_size and raft.uncommitted_size + size > raft.options.max_uncommitted_size:
         return False
     raft.uncommitted_size += size
@@ -186,7 +186,7 @@ def _maybe_send_append(raft: Member, node: int, progress: Progress, send_if_empt
             MessageType.APP, to=node, index=previous, log_term=previous_term, entries=entries, commit=raft.log.committed
         )
     )
-    progress.sent_entries(len(entries), _total_size(entries))
+    progress.sent_entries(len(entries), total_size(entries))
     return True
 
 

@@ -9,7 +9,8 @@ Entries up to `committed` never change. Counterpart of etcd's raftLog with its u
 
 from collections.abc import Sequence
 
-from kubette.raft.messages import NO_LIMIT, Entry, Snapshot, _total_size, entry_size
+from kubette.raft._sizes import total_size
+from kubette.raft.messages import NO_LIMIT, Entry, Snapshot, entry_size
 
 
 class LogLost(AssertionError):
@@ -66,7 +67,7 @@ class RaftLog:
         """Return the entries with low <= index < high, up to `max_size` bytes, but at least one if there is any."""
         assert low >= self.first_index, f"slice from compacted index {low}, first is {self.first_index}"
         entries = self._entries[low - self.offset - 1 : high - self.offset - 1]
-        if max_size < NO_LIMIT and _total_size(entries) > max_size:
+        if max_size < NO_LIMIT and total_size(entries) > max_size:
             size = 0
             for count, entry in enumerate(entries):
                 size += entry_size(entry)

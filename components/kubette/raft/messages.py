@@ -3,8 +3,6 @@
 Entries and messages are named tuples: immutable, and cheap to make on the hot path.
 """
 
-import operator
-from collections.abc import Sequence
 from dataclasses import dataclass
 from enum import IntEnum
 from typing import NamedTuple
@@ -146,17 +144,11 @@ AFTER_PERSIST = frozenset(
 )
 
 ENTRY_OVERHEAD = 16  # term, index and type count too, so that empty entries cannot grow without limit
-_DATA = operator.attrgetter("data")
 
 
 def entry_size(entry: Entry) -> int:
     """Return the number of bytes that an entry counts towards the size limits."""
     return len(entry.data) + ENTRY_OVERHEAD
-
-
-def _total_size(entries: Sequence[Entry]) -> int:
-    """Return the sum of the entries' sizes, without a call for each of them."""
-    return sum(map(len, map(_DATA, entries))) + ENTRY_OVERHEAD * len(entries)
 
 
 class ProposalDropped(Exception):

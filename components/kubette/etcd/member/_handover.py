@@ -4,8 +4,9 @@ Raft drops them, and upstream's clients then time out. A transfer takes longer h
 A kept proposal is in no log, so passing it on cannot make it twice.
 """
 
+from kubette.raft._sizes import total_size
 from kubette.raft.member import CAMPAIGN_TRANSFER
-from kubette.raft.messages import Message, MessageType, _total_size
+from kubette.raft.messages import Message, MessageType
 
 KEPT_BYTES_MAX = 16 << 20  # Further proposals are dropped.
 
@@ -27,7 +28,7 @@ class Handover:
             self.term = message.term - 1
 
     def maybe_keep(self, proposal: Message) -> bool:
-        size = _total_size(proposal.entries)
+        size = total_size(proposal.entries)
         if self._kept_bytes + size > KEPT_BYTES_MAX:
             return False
         self.kept.append(proposal)

@@ -9,13 +9,14 @@ from collections.abc import Callable, Sequence
 from google.protobuf.message import Message
 
 from kubette.component_base import logs
+from kubette.etcd._field_heads import field_head
 from kubette.etcd.member import futures
 from kubette.etcd.member.callers import Callers
 from kubette.etcd.member.limits import Limits
 from kubette.etcd.member.raft_loop import RaftLoop
 from kubette.etcd.state.apply import NOSPACE, State
 from kubette.etcd.state.auth import NEVER_OLD, ROOT, Caller
-from kubette.etcd.wire import _field_head, bytes_field, int_field, varint
+from kubette.etcd.wire import bytes_field, int_field, varint
 from kubette.etcd_api import errors
 from kubette.etcd_api.errors import RpcError
 from kubette.etcd_api.rpc_pb2 import AlarmRequest
@@ -90,7 +91,7 @@ class Proposals:
             caller = Caller(ROOT, NEVER_OLD) if as_root else self._callers.current()
             if caller is not None:
                 header += bytes_field(2, caller.name.encode()) + int_field(3, caller.revision)
-        data = b"".join((_field_head(number, len(body)), body, _field_head(_HEADER, len(header)), header))
+        data = b"".join((field_head(number, len(body)), body, field_head(_HEADER, len(header)), header))
         future = self._expect(request_id)
         self.raft.propose(request_id, data, as_leader_of)
         return future

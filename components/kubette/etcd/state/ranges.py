@@ -2,8 +2,9 @@
 
 from collections.abc import Callable
 
+from kubette.etcd._field_heads import field_head
 from kubette.etcd.mvcc.store import RangeResult
-from kubette.etcd.wire import _field_head, int_field
+from kubette.etcd.wire import int_field
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcd_api.kv_pb2 import KeyValue
 
@@ -49,7 +50,7 @@ def encode_range(read: Callable[..., RangeResult], request: pb.RangeRequest) -> 
         records = records[: request.limit]
     parts: list[bytes] = []
     for record in records:
-        parts += (_field_head(2, len(record)), record)
+        parts += (field_head(2, len(record)), record)
     parts.append(int_field(3, more) + int_field(4, result.count))
     return b"".join(parts)
 

@@ -3,7 +3,8 @@
 from collections.abc import Iterable
 from functools import lru_cache
 
-from kubette.etcd.wire import _field_head, varint
+from kubette.etcd._field_heads import field_head
+from kubette.etcd.wire import varint
 from kubette.etcd_api import raft_pb2 as pb
 from kubette.raft.messages import (
     ConfChange,
@@ -26,7 +27,7 @@ _READS = (MessageType.READ_INDEX, MessageType.READ_INDEX_RESP)  # on the wire th
 def entry_bytes(entry: Entry) -> bytes:
     """Encode an entry. As in etcd, even zero fields are written."""
     term, index, data, kind = entry
-    return b"".join((_entry_head(kind, term), varint(index), _field_head(4, len(data)), data))
+    return b"".join((_entry_head(kind, term), varint(index), field_head(4, len(data)), data))
 
 
 @lru_cache(8)
