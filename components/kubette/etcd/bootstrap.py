@@ -343,10 +343,8 @@ def _open_held(
     log_file: wal.Wal,
     database: DatabaseFile,
 ) -> Booted:
-    wal_dir = Path(config.wal_dir)
     snap_directory = Path(config.data_dir) / "member" / "snap"
-    snapshot = snapshotter.load_newest(snap_directory, wal.snapshot_positions(wal_dir, disk), disk) or Snapshot()
-    contents = log_file.recover(snapshot.index)
+    snapshot, contents = _recover_log(log_file, Path(config.wal_dir), snap_directory, disk)
     _put_in_place(database, snapshot, disk)
     state = load_state(snap_directory, snapshot, contents, config.min_lease_ttl_s, disk, config.max_learners)
     metadata = Metadata.FromString(contents.metadata)
@@ -378,6 +376,16 @@ def _open_held(
         raft_log = RaftLog(snapshot, [])
     node = Node(options, raft_log, hard_state, snapshot.conf_state if snapshot.index else ConfState(), rng)
     return Booted(metadata.NodeID, metadata.ClusterID, state, node, log_file, snap_directory, fresh, seeds)
+
+
+def _recover_log(log_file: wal.Wal, wal_dir: Path, snap_directory: Path, disk: Disk) -> tuple[Snapshot, wal.Contents]:
+    """Return the newest snapshot that the log knows of, and what follows it. Raises WalError."""
+    snapshot = snapshotter.load_newest(snap_directory, None, disk) or Snapshot()
+    if (contents := log_file.maybe_recover(snapshot.index, snapshot.term)) is not None:
+        return snapshot, contents
+    # The member has crashed before it recorded that snapshot, or the log is damaged and this reading says where.
+    snapshot = snapshotter.load_newest(snap_directory, wal.snapshot_positions(wal_dir, disk), disk) or Snapshot()
+    return snapshot, log_file.recover(snapshot.index)
 
 
 def _is_alone(member_id: int, state: State) -> bool:

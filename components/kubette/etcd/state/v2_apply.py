@@ -68,7 +68,7 @@ def attributes_set(request: Request) -> tuple[int, str, tuple[str, ...]] | None:
 def attributes_said(request: InternalRaftRequest) -> tuple[int, str, tuple[str, ...]] | None:
     """Return the member attributes that a log request sets, in the v2 form or in that of etcd 3.6."""
     if not request.HasField("cluster_member_attr_set"):
-        return attributes_set(request.v2)
+        return attributes_set(request.v2) if request.HasField("v2") else None
     said = request.cluster_member_attr_set
     return said.member_ID, said.member_attributes.name, tuple(said.member_attributes.client_urls)
 

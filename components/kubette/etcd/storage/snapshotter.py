@@ -195,8 +195,11 @@ def load_snap(path: Path, disk: Disk = SYSTEM_DISK) -> Snapshot:
         raise SnapshotError(f"snap: cannot read {path}: {error}") from error
 
 
-def load_newest(directory: Path, known: list[tuple[int, int]], disk: Disk = SYSTEM_DISK) -> Snapshot | None:
-    """Load the newest snapshot that the log knows of. A corrupt file is renamed to .broken, and an older one used."""
+def load_newest(directory: Path, known: list[tuple[int, int]] | None, disk: Disk = SYSTEM_DISK) -> Snapshot | None:
+    """Load the newest snapshot that the log knows of, or the newest of all if `known` is None.
+
+    A corrupt file is renamed to .broken, and an older one is used.
+    """
     for path in _snaps(directory, disk)[::-1]:
         try:
             snapshot = load_snap(path, disk)
@@ -204,7 +207,7 @@ def load_newest(directory: Path, known: list[tuple[int, int]], disk: Disk = SYST
             log.warning("set a broken snapshot aside", err=error, renamed_to=path.name + ".broken")
             disk.rename(path, path.with_name(path.name + ".broken"))
             continue
-        if (snapshot.index, snapshot.term) in known:
+        if known is None or (snapshot.index, snapshot.term) in known:
             return snapshot
     return None
 

@@ -201,10 +201,7 @@ def read(directory: Path, after_index: int, position: _Position | None = None, d
     position = position or _Position()
     contents = Contents()
     paths = segments(directory, disk)
-    # Start with the last segment that begins at or before the snapshot.
-    start = max((slot for slot, path in enumerate(paths) if _parse_name(path)[1] <= after_index), default=None)
-    if start is None:
-        raise WalError(f"wal: no segment in {directory} holds index {after_index}")
+    start = _first_needed(directory, paths, after_index)
     try:
         for slot in range(start, len(paths)):
             for record in _records(disk, paths[slot], position, last=slot == len(paths) - 1):
@@ -218,6 +215,14 @@ def read(directory: Path, after_index: int, position: _Position | None = None, d
     if not contents.metadata:
         raise WalError(f"wal: no metadata in {paths[start]}, offset 0")
     return contents
+
+
+def _first_needed(directory: Path, paths: Sequence[Path], after_index: int) -> int:
+    """Return the slot of the last segment that begins at or before a snapshot. Raises WalError."""
+    start = max((slot for slot, path in enumerate(paths) if _parse_name(path)[1] <= after_index), default=None)
+    if start is None:
+        raise WalError(f"wal: no segment in {directory} holds index {after_index}")
+    return start
 
 
 def _take(contents: Contents, record: Record, after_index: int, path: Path, offset: int) -> None:
@@ -368,10 +373,34 @@ class Wal:
 
         A torn tail is cut off: it was never acknowledged. Raises WalError.
         """
+        position = _Position()
+        contents = read(self._directory, after_index, position, self._disk)
+        self._resume(after_index, contents, position)
+        return contents
+
+    def maybe_recover(self, index: int, term: int) -> Contents | None:
+        """Check every segment and `recover` from a snapshot, in one pass over the log.
+
+        Return None if the log is damaged, or if the snapshot is not among its `snapshot_positions`.
+        """
+        position = _Position()
+        try:
+            paths = segments(self._directory, self._disk)
+            for path in paths[: _first_needed(self._directory, paths, index)]:
+                for _ in _records(self._disk, path, position, last=False):
+                    pass
+            contents = read(self._directory, index, position, self._disk)
+        except WalError:
+            return None
+        if (index, term) not in contents.snapshots or index > contents.hard_state.commit:
+            return None
+        self._resume(index, contents, position)
+        return contents
+
+    def _resume(self, after_index: int, contents: Contents, position: _Position) -> None:
+        """Prepare to append at `position`, where the reading of `contents` has ended."""
         disk = self._disk
         fd = self._fd
-        position = _Position()
-        contents = read(self._directory, after_index, position, disk)
         if contents.is_torn:
             copy = self._path.with_name(self._path.name + ".broken")
             disk.copy(self._path, copy)
@@ -390,7 +419,6 @@ class Wal:
         self._is_synced = True
         self._state = contents.hard_state
         self.last_index = contents.entries[-1].index if contents.entries else after_index
-        return contents
 
     @property
     def metadata(self) -> bytes:
