@@ -13,7 +13,7 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -41,8 +41,9 @@ TXN_PUTS = 100
 class Sizes:
     """The benchmark's sizes. `--quick` only shows that the benchmark works."""
 
+    rounds: int = 5
     sequential: int = 1000
-    parallel: int = 20_000
+    parallel: int = 10_000
     ranged: int = 10_000
     watched: int = 100  # in each round
     watch_rounds: int = 15
@@ -50,7 +51,9 @@ class Sizes:
     idle_s: float = 20.0
 
 
-QUICK = Sizes(sequential=50, parallel=1000, ranged=1000, watched=20, watch_rounds=1, kilobytes=1000, idle_s=0.3)
+QUICK = Sizes(
+    rounds=1, sequential=50, parallel=1000, ranged=1000, watched=20, watch_rounds=1, kilobytes=1000, idle_s=0.3
+)
 MANY = 1_000_000
 
 
@@ -222,21 +225,25 @@ class Measurement:
             channel.close()
         return statistics.median(seconds) * 1000
 
-    def alone(self, member: Member) -> None:
-        """Measure the speed of a single member."""
-        sizes = self.sizes
-        figures = self.figures
+    def of_one_member(self, member: Member) -> dict[str, Callable[[int], float]]:
+        """Return the measurement of each row for a single member. It takes the number of the round."""
         urls = [member.url]
-        self._put_p50_ms([member])  # This warm-up is not counted.
-        figures["put"] = self._put_p50_ms([member])
-        figures["puts"] = self._rate(urls, PUT, put_messages(b"/puts/", VALUE), 2)
-        figures["puts_apart"] = self._rate(urls, PUT, put_messages(b"/more/", VALUE), 100)
-        figures["gets"] = self._rate(urls, RANGE, get_messages(b"/puts/", sizes.parallel), 2)
-        figures["gets_apart"] = self._rate(urls, RANGE, get_messages(b"/puts/", sizes.parallel), 100)
-        ranged = grpc_load.field(1, b"/puts/") + grpc_load.field(2, b"/puts/%08d" % sizes.ranged)
-        channel = Channel(member.url, RANGE)
-        figures["range"] = statistics.median(channel.call(ranged) for _ in range(7)) * 1000
-        channel.close()
+        gets = get_messages(b"/puts0/", self.sizes.parallel)
+        return {
+            "put": lambda _: self._put_p50_ms([member]),
+            "puts": lambda turn: self._rate(urls, PUT, put_messages(b"/puts%d/" % turn, VALUE), 2),
+            "puts_apart": lambda turn: self._rate(urls, PUT, put_messages(b"/more%d/" % turn, VALUE), 100),
+            "gets": lambda _: self._rate(urls, RANGE, gets, 2),
+            "gets_apart": lambda _: self._rate(urls, RANGE, gets, 100),
+            "range": lambda _: self._range_p50_ms(member.url),
+            "watch": lambda _: self.watch_p50_ms(member.url, 1),
+            "watch_apart": lambda _: self.watch_p50_ms(member.url, WATCHERS),
+        }
+
+    def _range_p50_ms(self, url: str) -> float:
+        ranged = grpc_load.field(1, b"/puts0/") + grpc_load.field(2, b"/puts0/%08d" % self.sizes.ranged)
+        with contextlib.closing(Channel(url, RANGE)) as channel:
+            return statistics.median(channel.call(ranged) for _ in range(7)) * 1000
 
     def watch_p50_ms(self, url: str, connections: int) -> float:
         """Measure the time from sending a put until the watchers of each connection have the event."""
@@ -288,15 +295,6 @@ class Measurement:
         pss = max(member.ps.memory_full_info().pss for member in members) / 2**20
         return max(member.resident_mb for member in members), pss, max(used, 0.0) / self.sizes.idle_s * 100
 
-    def full(self) -> None:
-        """Measure the restart time and the memory with many keys of one kilobyte."""
-        with cluster(self.program, 1) as members:
-            grpc_load.load(
-                [members[0].url], PUT, put_messages(b"/kilobyte/", b"x" * 1024), self.sizes.kilobytes, 2, 100
-            )
-            self.figures["restart"] = members[0].restart()
-            self.figures["resident"] = members[0].resident_mb
-
     def many(self) -> None:
         """Measure the load time, the restart time and the memory with a million small keys."""
         with cluster(self.program, 1) as members:
@@ -313,21 +311,40 @@ def _await_data(channel: Channel, wanted: bytes, times: int) -> None:
         channel.receive(got.extend)
 
 
-def _measure_single_members(measured: dict[str, Measurement], sizes: Sizes) -> None:
-    """The watch delay is measured in turns, because the time of an fsync drifts by more than the two servers differ."""
+def _in_turns(row: str, rounds: int, sides: Sequence[tuple[Measurement, Callable[[int], float]]]) -> None:
+    """Record a median for each side. They take turns, because the computer's speed drifts by more than they differ."""
+    seen: list[list[float]] = [[] for _ in sides]
+    for turn in range(rounds):
+        for (_, measure_once), values in zip(sides, seen, strict=True):
+            values.append(measure_once(turn))
+    for (each, _), values in zip(sides, seen, strict=True):
+        each.figures[row] = statistics.median(values)
+
+
+def _measure_single_members(measured: Collection[Measurement], sizes: Sizes) -> None:
     with contextlib.ExitStack() as stack:
-        urls = {}
-        for name, each in measured.items():
+        sides = []
+        for each in measured:
             (member,) = stack.enter_context(cluster(each.program, 1))
-            each.alone(member)
-            urls[name] = member.url
-        for row, connections in (("watch", 1), ("watch_apart", WATCHERS)):
-            delays_ms: dict[str, list[float]] = {name: [] for name in measured}
-            for _ in range(sizes.watch_rounds):
-                for name, each in measured.items():
-                    delays_ms[name].append(each.watch_p50_ms(urls[name], connections))
-            for name, each in measured.items():
-                each.figures[row] = statistics.median(delays_ms[name])
+            rows = each.of_one_member(member)
+            rows["put"](0)  # This warm-up is not counted.
+            sides.append((each, rows))
+        for row in sides[0][1]:
+            rounds = sizes.watch_rounds if row.startswith("watch") else sizes.rounds
+            _in_turns(row, rounds, [(each, rows[row]) for each, rows in sides])
+
+
+def _measure_full_members(measured: Collection[Measurement], sizes: Sizes) -> None:
+    """Measure the restart time and the memory with many keys of one kilobyte."""
+    with contextlib.ExitStack() as stack:
+        sides = []
+        for each in measured:
+            (member,) = stack.enter_context(cluster(each.program, 1))
+            grpc_load.load([member.url], PUT, put_messages(b"/kilobyte/", b"x" * 1024), sizes.kilobytes, 2, 100)
+            sides.append((each, member))
+        _in_turns("restart", sizes.rounds, [(each, lambda _, one=member: one.restart()) for each, member in sides])
+        for each, member in sides:
+            each.figures["resident"] = member.resident_mb
 
 
 def measure(quick: bool, big: bool) -> None:
@@ -336,13 +353,9 @@ def measure(quick: bool, big: bool) -> None:
     if not (missing := judges.missing(judges.CURRENT_ETCD)):
         programs["real"] = current_etcd.command()
     measured = {name: Measurement(program, sizes) for name, program in programs.items()}
-    _measure_single_members(measured, sizes)
-    steps = [
-        Measurement.together,
-        Measurement.full,
-        *([Measurement.many] if big else []),
-        Measurement.idle,
-    ]
+    _measure_single_members(measured.values(), sizes)
+    _measure_full_members(measured.values(), sizes)
+    steps = [Measurement.together, *([Measurement.many] if big else []), Measurement.idle]
     for step in steps:
         for each in measured.values():  # Measure them close together, so that both see the same load on the host.
             step(each)
