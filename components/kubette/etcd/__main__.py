@@ -73,6 +73,7 @@ async def _serve(options: Options) -> None:
     for line in flag_table.deprecations(options.changed):
         log.warning(line)
     run.log_notices(_notices(options))
+    run.collect_seldom()
     try:
         await app.serve(checked, version.server_version(dict(os.environ)))
     except (app.MemberFailure, bootstrap.InvalidDowngrade):

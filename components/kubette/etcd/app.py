@@ -15,7 +15,7 @@ from kubette.component_base.crypto import tls
 from kubette.component_base.http._http2 import Settings
 from kubette.component_base.monitoring.metrics import Registry
 from kubette.component_base.node import notify
-from kubette.component_base.run import StartupError, collect_seldom
+from kubette.component_base.run import StartupError
 from kubette.etcd import _shutdown, announcements, bootstrap, compactor, housekeeping, memory_lock, tls_contexts
 from kubette.etcd.member import jwt_tokens
 from kubette.etcd.member.callers import Credentials
@@ -79,7 +79,6 @@ async def serve(config: Config, version: str) -> None:
 
 async def _serve(config: Config, version: str, disk: PinnedDisk, database: DatabaseFile) -> None:
     sys.setswitchinterval(THREAD_SWITCH_S)
-    collect_seldom()
     if config.memory_lock:
         memory_lock.lock_all()
     config = replace(
