@@ -112,6 +112,35 @@ def used(path: Path) -> int:
     return len(path.read_bytes().rstrip(b"\0"))
 
 
+async def test_a_start_reads_each_segment_once(whole: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    opened = []
+    mapped = SYSTEM_DISK.mapped
+    monkeypatch.setattr(SYSTEM_DISK, "mapped", lambda path: opened.append(path) or mapped(path))
+    assert (await boot(whole)).node.snapshot_index == 20
+    assert opened == wal.segments(whole / "member/wal")
+
+
+async def test_a_damaged_segment_is_refused_although_a_snapshot_covers_it(whole: Path) -> None:
+    oldest = wal.segments(whole / "member/wal")[0]
+    oldest.write_bytes(oldest.read_bytes().replace(b"value 3", b"value 4", 1))
+    with pytest.raises(StartupError, match=f"crc mismatch in {oldest}, offset"):
+        await boot(whole)
+
+
+@pytest.mark.parametrize("is_recorded", [False, True], ids=["not in the log", "not committed"])
+async def test_a_snapshot_that_the_log_does_not_confirm_is_passed_over(whole: Path, is_recorded: bool) -> None:
+    expected = content(await boot(whole))
+    index = PUTS if is_recorded else 25
+    snapshotter.save_snap(whole / "member/snap", Snapshot(index, 2, ConfState((1,))))
+    if is_recorded:
+        log, _ = wal.Wal.open(whole / "member/wal", 20)
+        log.save_snapshot(index, 2)
+        log.close()
+    booted = await boot(whole)
+    assert booted.node.snapshot_index == 20
+    assert content(booted) == expected
+
+
 @pytest.mark.slow
 @pytest.mark.more
 async def test_no_flipped_bit_is_served(whole: Path, tmp_path: Path) -> None:

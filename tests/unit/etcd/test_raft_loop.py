@@ -6,10 +6,12 @@ import random
 import threading
 from collections.abc import AsyncIterator, Sequence
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
 from kubette.etcd.member import linearizable_reads
+from kubette.etcd.member.callers import Credentials
 from kubette.etcd.member.limits import Limits
 from kubette.etcd.member.proposals import MAX_GAP, MAX_QUEUED_BYTES
 from kubette.etcd.member.raft_loop import RaftLoop
@@ -346,3 +348,26 @@ async def test_the_answer_to_where_a_read_may_begin_may_take_longer_than_the_nex
     loop.step([Message(MessageType.READ_INDEX_RESP, to=1, from_=LEADER, term=2, context=sent[-1].context)])
     assert second.done()
     loop.close()
+
+
+async def test_reads_that_share_an_index_keep_their_own_callers_and_errors(tmp_path: Path) -> None:
+    server = Server(1, 1, empty_state(min_ttl=1), tmp_path, Limits(), SYSTEM_CLOCK, election_s=1.0)
+    server.state.auth.enabled = True
+    asked: list[bytes] = []
+    server.attach(SimpleNamespace(node=None, read_index=asked.append))
+    served = []
+
+    def read() -> str:
+        served.append(server.callers.current().name)
+        return served[-1]
+
+    reads = []
+    for credentials in (Credentials("", "a"), Credentials("forged"), Credentials("", "left"), Credentials("", "b")):
+        server.callers._credentials.set(credentials)
+        reads.append(server.reads.run(read))
+    await asyncio.sleep(0)
+    reads[2].cancel()
+    server.read_states([ReadState(0, *asked)])
+    assert (reads[0].result(), reads[3].result()) == ("a", "b")
+    assert "invalid auth token" in reads[1].exception().message
+    assert served == ["a", "b"]

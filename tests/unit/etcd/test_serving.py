@@ -43,6 +43,18 @@ def test_what_another_library_encodes_is_decoded(blocks: list[list[tuple[bytes, 
         assert decoder.decode(encoder.encode(headers)) == headers
 
 
+def test_a_repeated_block_is_decoded_once_until_the_table_changes() -> None:
+    decoder = hpack.Decoder()
+    named_by_table = b"\x0f\x2f\x01v"  # This literal takes its name from the newest entry, and adds none.
+    decoder.decode(b"\x40\x01a\x011")
+    for number in range(100):
+        decoder.decode(hpack.encode([(b"grpc-timeout", b"%dm" % number)]))
+    assert decoder.decode(named_by_table) == [(b"a", b"v")]
+    assert decoder.decode(named_by_table) is decoder.decode(named_by_table)
+    decoder.decode(b"\x40\x01b\x012")
+    assert decoder.decode(named_by_table) == [(b"b", b"v")]
+
+
 @given(st.binary(max_size=200))
 def test_random_header_blocks_are_refused_or_decoded(block: bytes) -> None:
     try:
@@ -118,6 +130,37 @@ async def test_a_call_is_refused_when_what_it_has_to_wait_for_fails(method: Meth
     assert len(asked) == 1
     block = next(frame[3] for frame in wire.frames() if frame[0] == http2.HEADERS)
     assert (b"grpc-status", b"14") in hpack.Decoder().decode(block)
+
+
+@pytest.mark.parametrize("piece_bytes", [7, 1000])
+async def test_each_call_of_a_series_reaches_its_own_method_and_is_counted(piece_bytes: int) -> None:
+    paths = [b"/s/Echo", b"/s/Echo", b"/s/Fail", b"/s/None", b"/s/None", b"/s/Echo"]
+    sent = SETTINGS + b"".join(request(2 * place + 1, path, b"%d" % place) for place, path in enumerate(paths))
+    wire = Wire()
+    async with Scope() as scope:
+        handler = GrpcHandler(METHODS, 1000, scope)
+        connection = http2.Connection(handler, wire)
+        for at in range(0, len(sent), piece_bytes):
+            connection.data_received(sent[at : at + piece_bytes])
+        connection.flush()
+    assert [frame[3][5:] for frame in wire.frames() if frame[0] == http2.DATA] == [b"0", b"1", b"5"]
+    assert handler.started == {b"/s/Echo": 3, b"/s/Fail": 1, b"/s/Big": 0}
+    assert handler.clients == {(b"", False): 4}
+
+
+async def test_small_responses_stop_at_the_window_that_the_client_gave() -> None:
+    wire = await connected(SETTINGS + b"".join(request(2 * each + 1, b"/s/Echo", bytes(995)) for each in range(70)))
+    assert sum(len(frame[3]) for frame in wire.frames() if frame[0] == http2.DATA) == http2.DEFAULT_WINDOW
+    assert sum(frame[1] & http2.END_STREAM for frame in wire.frames() if frame[0] == http2.HEADERS) == 65
+
+
+async def test_a_client_that_resets_its_call_cancels_what_it_waited_for() -> None:
+    waiting = asyncio.get_running_loop().create_future()
+    reset = http2.frame(http2.RST_STREAM, 0, 1, _http2_frames.CANCEL.to_bytes(4))
+    async with Scope() as scope:
+        handler = GrpcHandler({b"/s/Slow": Method(lambda body: waiting)}, 1000, scope)
+        http2.Connection(handler, Wire()).data_received(SETTINGS + request(1, b"/s/Slow", b"") + reset)
+    assert waiting.cancelled()
 
 
 async def test_a_call_that_ends_before_its_method_began_leaves_nothing_to_warn_of() -> None:

@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import json
+import os
 import re
 import shutil
 import socket
@@ -246,6 +247,26 @@ async def test_a_signed_token_outlives_a_restart_but_not_a_change_of_the_users(s
     assert await solo.say('KV/Put key: "k"') == "@2"
     await solo.say('Auth/RoleAdd name: "r"')
     assert "revision of auth store is old" in await solo.say('KV/Put key: "k"')
+
+
+async def test_snapshots_add_to_the_database_and_a_restart_finds_every_key(solo):
+    async def put_until_snapshots(count):
+        while len(list(solo.data_dir.glob("member/snap/*.snap"))) < count:
+            keys.append(f"key{len(keys)}")
+            await solo.say(f'KV/Put key: "{keys[-1]}"')
+
+    keys = []
+    database = solo.data_dir / "member/snap/db"
+    await solo.start("--snapshot-count=5")
+    await put_until_snapshots(1)
+    with database.open("rb") as before:
+        await put_until_snapshots(3)
+        assert os.path.samestat(os.fstat(before.fileno()), database.stat())
+    everything = await solo.say('KV/Range key: "key" range_end: "kez"')
+    assert all(f'"{key}"' in everything for key in keys)
+    await solo.stop()
+    await solo.start()
+    assert await solo.say('KV/Range key: "key" range_end: "kez"') == everything
 
 
 def test_a_signed_token_is_valid_for_its_ttl_and_its_key(tmp_path):

@@ -5,9 +5,10 @@ from pathlib import Path
 
 import pytest
 
-from kubette.etcd.storage import wal
+from kubette.etcd.storage import raft_codec, wal
 from kubette.etcd.storage.disk import SystemDisk
-from kubette.raft.messages import Entry, HardState
+from kubette.etcd_api import raft_pb2
+from kubette.raft.messages import Entry, EntryType, HardState
 
 METADATA = b"\x08\x01\x10\x02"
 
@@ -27,6 +28,14 @@ def written(directory: Path, count: int = 12) -> tuple[Path, list[int]]:
         offsets.append(log._offset)
     log.close()
     return wal.segments(directory)[-1], offsets
+
+
+@pytest.mark.parametrize("kind", EntryType)
+@pytest.mark.parametrize("number", [0, 127, 128, 20_000, (1 << 64) - 1])
+def test_an_entry_is_encoded_as_protobuf_would(kind: EntryType, number: int) -> None:
+    data = bytes(number % 30_000)
+    message = raft_pb2.Entry(Type=kind, Term=number, Index=number, Data=data)
+    assert raft_codec.entry_bytes(Entry(number, number, data, kind)) == message.SerializeToString()
 
 
 def test_what_was_synced_is_read_back(tmp_path: Path) -> None:
