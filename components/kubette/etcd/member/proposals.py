@@ -55,8 +55,7 @@ class Proposals:
         self._clock = clock
         self._callers = callers
         self._has_leader = has_leader
-        self._waiting: dict[int, asyncio.Future[bytes]] = {}
-        self._deadlines: deque[tuple[float, int]] = deque()
+        self._waiting: dict[int, tuple[asyncio.Future[bytes], float]] = {}  # with their deadlines
         self._proposed: deque[tuple[int, Sequence[int]]] = deque()  # (term of the leader they went to, request ids)
         self._request_id = (member_id & 0xFFFF) << 48 | (rng or random.SystemRandom()).getrandbits(40) << 8
         self.failed = 0
@@ -118,13 +117,13 @@ class Proposals:
         return self._request_id
 
     def _expect(self, request_id: int) -> "asyncio.Future[bytes]":
-        future = self._waiting[request_id] = self._loop.create_future()
-        self._deadlines.append((self._clock.monotonic() + self._limits.request_timeout_s, request_id))
+        future: asyncio.Future[bytes] = self._loop.create_future()
+        self._waiting[request_id] = (future, self._clock.monotonic() + self._limits.request_timeout_s)
         return future
 
     def answer(self, request_id: int, result: bytes | RpcError) -> bool:
         """Deliver a proposal's result, and return whether anybody was still waiting for it."""
-        future = self._waiting.pop(request_id, None)
+        future, _ = self._waiting.pop(request_id, (None, 0.0))
         if future is None or future.done():
             return False
         if isinstance(result, RpcError):
@@ -172,9 +171,8 @@ class Proposals:
     def expire(self) -> None:
         """Fail the proposals that have timed out. This is called about once per tick."""
         now = self._clock.monotonic()
-        while self._deadlines and self._deadlines[0][0] <= now:
-            _, request_id = self._deadlines.popleft()
-            if request_id in self._waiting:
-                cause = errors.TIMEOUT if self._has_leader() else errors.TIMEOUT_LEADER_FAIL
-                self.answer(request_id, errors.error(cause))
-                self.failed += 1
+        overdue = [request_id for request_id, (_, deadline) in self._waiting.items() if deadline <= now]
+        cause = errors.TIMEOUT if self._has_leader() else errors.TIMEOUT_LEADER_FAIL
+        for request_id in overdue:
+            self.answer(request_id, errors.error(cause))
+        self.failed += len(overdue)
