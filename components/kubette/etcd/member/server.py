@@ -28,7 +28,7 @@ from kubette.etcd.storage.database_file import DatabaseFile
 from kubette.etcd.storage.disk import SYSTEM_DISK, Disk
 from kubette.etcd.storage.log_requests import request_of
 from kubette.etcd.version import cluster_version
-from kubette.etcd.wire import int_field
+from kubette.etcd.wire import int_field, varint
 from kubette.etcd_api import errors
 from kubette.etcd_api.errors import RpcError
 from kubette.etcd_api.membership_pb2 import (
@@ -78,8 +78,8 @@ class Server:
         self.limits = limits
         self.clock = clock
         self._election_s = election_s
-        # Every response begins with these two fields, so they are encoded once.
-        self._header_prefix = int_field(1, cluster_id) + int_field(2, member_id)
+        # Every response begins with these two fields and the revision's tag, so they are encoded once.
+        self._header_prefix = int_field(1, cluster_id) + int_field(2, member_id) + varint(3 << 3)
         self._prepare_auth()
         self.applier = Applier(state, self.header, clock.wall)
         # The loop needs this server before it can exist, so `attach` sets these two.
@@ -135,7 +135,7 @@ class Server:
 
     def header(self, revision: int) -> bytes:
         """Return a serialized ResponseHeader for this revision."""
-        return self._header_prefix + int_field(3, revision) + int_field(4, self.node.term)
+        return self._header_prefix + varint(revision) + int_field(4, self.node.term)
 
     def header_now(self) -> bytes:
         return self.header(self.state.store.current)

@@ -55,14 +55,14 @@ class State:
     @property
     def size_in_use(self) -> int:
         """Return the number of bytes that the database has in use."""
-        return max(
-            MIN_DB_BYTES, self.store.size + _RECORD_OVERHEAD * (self.store.record_count + len(self.lessor.leases))
-        )
+        size = self.store.size + _RECORD_OVERHEAD * (self.store.record_count + len(self.lessor.leases))
+        return size if size > MIN_DB_BYTES else MIN_DB_BYTES
 
     @property
     def size(self) -> int:
         """Return the database's peak size since the last defragmentation. Deleting keys does not shrink it."""
-        self.high_water = max(self.high_water, self.size_in_use)
+        if (in_use := self.size_in_use) > self.high_water:
+            self.high_water = in_use
         return self.high_water
 
     def members_before(self, index: int) -> Membership:
