@@ -23,13 +23,18 @@ def test_the_lock_has_an_allowed_release_of_every_dependency(python):
     run = locked.releases(ROOT / "requirements/run.txt", python)
     dev = locked.releases(ROOT / "requirements/dev.txt", python)
     assert run.items() <= dev.items(), "users would get releases that no test has seen"
-    for releases, wanted in ((run, [*OF_USERS, *PYPROJECT["build-system"]["requires"]]), (dev, OF_DEVELOPERS)):
+    installer = locked.releases(ROOT / "requirements/installer.txt", python)
+    for releases, wanted in (
+        (run, [*OF_USERS, *PYPROJECT["build-system"]["requires"]]),
+        (dev, OF_DEVELOPERS),
+        (installer, PYPROJECT["dependency-groups"]["installer"]),
+    ):
         for requirement in map(Requirement, wanted):
             release = releases.get(canonicalize_name(requirement.name), "0")
             assert release in requirement.specifier, f"run scripts/lock for {requirement}"
 
 
-@pytest.mark.parametrize("lock", ["run.txt", "dev.txt"])
+@pytest.mark.parametrize("lock", ["run.txt", "dev.txt", "installer.txt"])
 def test_the_lock_has_hashes_and_names_no_index(lock):
     text = (ROOT / "requirements" / lock).read_text().replace("\\\n", "")
     assert "://" not in text

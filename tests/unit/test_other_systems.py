@@ -148,10 +148,10 @@ def test_the_image_of_the_container_gets_all_that_the_build_needs() -> None:
 def test_after_a_failure_with_a_new_python_another_can_be_used(tmp_path: Path) -> None:
     for name, verdict in {"3.99": "new", "3.14": "proven"}.items():
         body = f"""case "$1 $2" in
+            "-P -c") [ {verdict} = proven ] ;;
             -c*) echo {verdict} ;;
             --version*) echo Python {name} ;;
-            "-m venv") mkdir -p "$3/bin" && cp "$0" "$3/bin/python" ;;
-            "-m pip") [ {verdict} = proven ] ;;
+            "-m venv") mkdir -p "$4/bin" && cp "$0" "$4/bin/python" ;;
         esac"""
         script(tmp_path / f"bin/python{name}", body)
     failed = install(tmp_path, PYTHON="python3.99")

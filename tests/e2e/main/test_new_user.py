@@ -25,6 +25,21 @@ pytestmark = [
 
 USER = "kubette-new"
 CURL_TIMEOUT = 28
+# It also imports what kubette's functions import only when they are called.
+LIST_UNCOMPILED = r"""
+import importlib, os, pathlib, re, sys, kubette
+statement = re.compile(r"^ *(?:from (\w[\w.]*) import |import (\w[\w.]*)( as \w+)?$)", re.MULTILINE)
+source = pathlib.Path(kubette.__file__).parent
+for path in source.rglob("*.py"):
+    # These are pytest's, which runs on the host.
+    if not path.is_relative_to(source / "testing") and not path.is_relative_to(source / "former"):
+        for found in statement.finditer(path.read_text()):
+            importlib.import_module(found[1] or found[2])
+for module in list(sys.modules.values()):
+    cached = getattr(getattr(module, "__spec__", None), "cached", None)
+    if cached and not cached.startswith(sys.base_prefix + "/lib") and not os.path.exists(cached):
+        print(module.__name__)
+"""
 
 
 @pytest.fixture(scope="module")
@@ -41,12 +56,20 @@ def checkout(home):
 
 
 @pytest.fixture(scope="module")
-def mine(home, checkout, new_cluster):
-    """The default cluster, after the user has typed the README."""
-    as_user = (*users.as_user(USER), f"PATH={path_before_installation()}")
+def as_user(home):
+    return (*users.as_user(USER), f"PATH={path_before_installation()}")
+
+
+@pytest.fixture(scope="module")
+def programs(as_user, checkout):
     # scripts/up would install too, but the README's fixed ports need a network of their own, which has no packages.
     install = [*isolation.outside(), *as_user, checkout / "scripts/install"]
-    programs = Path(subprocess.check_output(install, text=True).strip(), "bin")
+    return Path(subprocess.check_output(install, text=True).strip(), "bin")
+
+
+@pytest.fixture(scope="module")
+def mine(home, as_user, checkout, programs, new_cluster):
+    """The default cluster, after the user has typed the README."""
     cluster = new_cluster(
         "kubette", home, as_user=as_user, program=f"{programs}/kubette", kubectl_program=f"{programs}/kubectl"
     )
@@ -69,6 +92,12 @@ def web(mine):
     mine.kubectl("run", "web", "--image=nginx", '--overrides={"spec":{"nodeName":"node02"}}')
     mine.kubectl.wait("condition=Ready", "pod/web", timeout_s=120)
     return mine.kubectl.jsonpath("{.status.podIP}", "pod", "web")
+
+
+# This test comes first, because a command on the host would compile what the installation has left out.
+def test_all_that_kubette_imports_is_compiled_after_the_installation(as_user, programs):
+    command = [*as_user, programs / "python", "-B", "-c", LIST_UNCOMPILED]
+    assert subprocess.check_output(command, text=True).splitlines() == []
 
 
 def test_the_readme_works_without_root_and_without_writing_to_the_checkout(mine, checkout):

@@ -39,8 +39,7 @@ def as_user(name: str) -> tuple[str, ...]:
     """Return what to put before a command, so that it runs in that user's home. More variables may follow."""
     home = os.path.expanduser(f"~{name}")
     unset = ("--unset=VIRTUAL_ENV", "--unset=XDG_CACHE_HOME")
-    # Compiling every module of every library would take longer than the rest of an installation.
-    variables = (f"HOME={home}", f"USER={name}", "KUBETTE_PIP_ARGS=--no-compile")
+    variables = (f"HOME={home}", f"USER={name}")
     return ("runuser", "-u", name, "--", "env", "-C", home, *unset, *variables)
 
 

@@ -97,6 +97,7 @@ AREAS = {
     """,
     "scripts": """
         unit/harness/* unit/tools/test_log_check component/test_bench component/test_github component/test_judge_*
+        component/test_install_script
         e2e/test_conformance_script e2e/test_installation e2e/test_judge_breakages e2e/test_planted_faults
         e2e/test_reference_servers e2e/test_user_network e2e/main/test_new_user e2e/main/test_wheel
     """,
