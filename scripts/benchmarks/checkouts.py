@@ -10,14 +10,19 @@ from benchmarks import table
 from benchmarks.table import Row
 
 
+def checked(other: Path) -> Path:
+    """Return the full path of the other checkout, or end the benchmark if there is none."""
+    if not (other / "scripts/install").exists():
+        raise SystemExit(f"cannot measure beside {other}: it is no checkout of kubette")
+    return other.resolve()
+
+
 def programs(other: Path | None, *install_flags: str) -> list[Path]:
     """Return the directories of this checkout's programs and of the other's, which is installed if necessary."""
     ours = Path(sys.executable).parent
     if other is None:
         return [ours]
-    install = other.resolve() / "scripts/install"
-    if not install.exists():
-        raise SystemExit(f"cannot measure beside {other}: it is no checkout of kubette")
+    install = checked(other) / "scripts/install"
     installed = subprocess.run([install, *install_flags], stdout=subprocess.PIPE, text=True, check=False)
     if installed.returncode:
         raise SystemExit(f"cannot measure beside {other}: its scripts/install failed")

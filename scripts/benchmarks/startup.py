@@ -59,7 +59,7 @@ def _new_home(programs: Path) -> Iterator[Kubette]:
                 kubette("down", "--purge")
 
 
-def _busy_s() -> float:
+def busy_time_s() -> float:
     """Return the CPU time of the whole computer, because many processes of a start are too brief to be asked."""
     times = psutil.cpu_times()
     return times.user + times.nice + times.system + times.irq + times.softirq
@@ -67,10 +67,10 @@ def _busy_s() -> float:
 
 def _start_and_stop(programs: Path, control_planes: int) -> dict[Row, float]:
     with _new_home(programs) as kubette:
-        busy_s = _busy_s()
+        busy_s = busy_time_s()
         began = time.monotonic()
         kubette("up", f"--control-planes={control_planes}")
-        figures = {UP[control_planes]: time.monotonic() - began, UP_CPU[control_planes]: _busy_s() - busy_s}
+        figures = {UP[control_planes]: time.monotonic() - began, UP_CPU[control_planes]: busy_time_s() - busy_s}
         time.sleep(PODS_START_S)
         began = time.monotonic()
         kubette("down")

@@ -11,6 +11,8 @@ from pathlib import Path
 
 import pytest
 
+from harness.session import isolation
+
 ROOT = Path(__file__).parents[2]
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("current-etcd")]
@@ -152,6 +154,17 @@ def test_bench_startup_prints_this_checkout_beside_another() -> None:
     done = subprocess.run(command, capture_output=True, text=True, timeout=500)
     for title in ("kubette up", "kubette down", "idle 1 . 2, memory"):
         assert re.search(rf"^\| {title}[^|]*(\| \d[^|]*){{3}}\|$", done.stdout, re.MULTILINE), done.stdout + done.stderr
+
+
+@pytest.mark.long
+@pytest.mark.root
+@pytest.mark.online
+def test_bench_install_prints_the_first_start_of_this_checkout_beside_another() -> None:
+    command = [*isolation.outside(), sys.executable, ROOT / "scripts" / "bench", "install", "--quick", "--beside", ROOT]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=500)
+    assert re.search(r"^\| the first scripts/up +(\| \d[^|]*){3}\|$", done.stdout, re.MULTILINE), (
+        done.stdout + done.stderr
+    )
 
 
 @pytest.mark.long
