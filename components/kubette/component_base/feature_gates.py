@@ -88,8 +88,13 @@ def reached(release: str) -> dict[str, Stage]:
     Features advance late in a minor's development, so its alpha releases have the stages of the previous minor. A new
     feature is therefore off in the alpha releases, and on from the first beta.
     """
-    found = {name: gate.at(_minor(release)) for name, gate in table().items()}
-    return _GROUPS | {name: stage for name, stage in found.items() if stage is not None}
+    return _GROUPS | _stages_at(_minor(release))
+
+
+@functools.cache  # A program asks several times while it reads its flags.
+def _stages_at(minor: int) -> dict[str, Stage]:
+    found = {name: gate.at(minor) for name, gate in table().items()}
+    return {name: stage for name, stage in found.items() if stage is not None}
 
 
 def _minor(release: str) -> int:
