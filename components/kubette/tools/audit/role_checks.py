@@ -86,7 +86,11 @@ def _widened(facts: Facts, has: Callable[[Object], bool], what: str) -> Iterator
     """Report default roles that have gained a permission. Aggregated roles are skipped, as they are meant to grow."""
     defaults = _roles(facts.defaults)
     for name, role in _roles(facts.objects or ()).items():
-        if name in defaults and "aggregationRule" not in defaults[name] and has(role) and not has(defaults[name]):
+        default = defaults.get(name)
+        # Most roles are unchanged, and comparing them is much cheaper than asking what they allow.
+        if default is None or "aggregationRule" in default or role.get("rules") == default.get("rules"):
+            continue
+        if has(role) and not has(default):
             yield Shortfall(str(name), f"this default role was changed, and {what}", f"remove the rule: {_edit(name)}")
 
 
