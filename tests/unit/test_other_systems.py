@@ -107,9 +107,9 @@ def test_programs_name_the_architecture_that_they_run_on() -> None:
         "linux/arm64"
         in subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True).stdout
     )
-    assert [
-        path for path in (ROOT / "components").rglob("*.py") if re.search(r"(?<!`)linux/amd64", path.read_text())
-    ] == []
+    # A search is much faster if its pattern begins with plain text.
+    unquoted = re.compile(r"linux/amd64(?<!`linux/amd64)")
+    assert [path for path in (ROOT / "components").rglob("*.py") if unquoted.search(path.read_text())] == []
 
 
 def test_a_python_that_cannot_work_is_named(tmp_path: Path) -> None:

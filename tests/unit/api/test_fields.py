@@ -130,11 +130,11 @@ def test_the_places_know_the_fields() -> None:
         return "\n".join(file.read_text() for file in files if file.is_file())
 
     # The first letter may be a capital: of a union the field is the type's name (`ContainerResource`,
-    # `containerResource`).
+    # `containerResource`). It is checked last, because a pattern that begins with plain text is found much faster.
     strangers = [
         f"{place}: {kind}.{field}"
         for kind, field, place in claims(READ)
-        if not re.search(rf"(?<!\w)[{field[0]}{field[0].upper()}]{field[1:]}\b", text(place))
+        if not re.search(rf"{field[1:]}\b(?<=(?<!\w)[{field[0]}{field[0].upper()}]{field[1:]})", text(place))
     ]
     assert strangers == []
 
