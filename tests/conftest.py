@@ -15,24 +15,35 @@ from collections.abc import Generator, Sequence
 from typing import Any
 
 import execnet
-import hypothesis
 import pytest
-from hypothesis.internal.conjecture import providers
 
 from harness.clusters import prepared_states
 from harness.session import isolation, judges, selection
 from harness.session.course_table import Table
+from harness.session.overheads import Overheads
 from kubette.component_base import run
 
-# The same examples in every run (scripts/simulate and --hypothesis-seed explore), and no judgement of speed: the
-# machine may be busy.
-hypothesis.settings.register_profile(
-    "kubette", deadline=None, derandomize=True, suppress_health_check=[hypothesis.HealthCheck.too_slow]
-)
-hypothesis.settings.load_profile("kubette")
-# Hypothesis would also draw the constants of all imported modules, so its examples would depend on the other tests of a
-# run. Parsing those modules takes each worker many seconds in a fresh clone. There is no setting for this.
-providers.is_local_module_file = lambda _: False
+
+def set_up_hypothesis() -> None:
+    # It is imported only now that pytest no longer rewrites it.
+    import hypothesis
+    from hypothesis.internal import charmap
+    from hypothesis.internal.conjecture import providers
+    from hypothesis.internal.intervalsets import IntervalSet
+
+    # The same examples in every run (scripts/simulate and --hypothesis-seed explore), and no judgement of speed: the
+    # machine may be busy.
+    hypothesis.settings.register_profile(
+        "kubette", deadline=None, derandomize=True, suppress_health_check=[hypothesis.HealthCheck.too_slow]
+    )
+    hypothesis.settings.load_profile("kubette")
+    # Hypothesis would also draw the constants of all imported modules, so its examples would depend on the other tests
+    # of a run. Parsing those modules takes each worker many seconds in a fresh clone. There is no setting for this.
+    providers.is_local_module_file = lambda _: False
+    # In a fresh clone, it would also try a million characters to learn that UTF-8 has all but the surrogates.
+    try_all = charmap.intervals_from_codec
+    of_utf_8 = (IntervalSet([(0, 0xD7FF), (0xE000, sys.maxunicode)]), IntervalSet([]))
+    charmap.intervals_from_codec = lambda codec: of_utf_8 if codec == "utf-8" else try_all(codec)
 
 
 def parse_undisturbed(*args: Any, parse: Any = ast.parse, **kwargs: Any) -> Any:
@@ -49,16 +60,19 @@ def parse_undisturbed(*args: Any, parse: Any = ast.parse, **kwargs: Any) -> Any:
         gc.enable()
 
 
-def pytest_addoption(parser: pytest.Parser) -> None:
+def pytest_addoption(parser: pytest.Parser, pluginmanager: pytest.PytestPluginManager) -> None:
+    # pytest would rewrite all assertions of these packages, because they have plugins. That is slow. This is the only
+    # hook that runs before the other conftest files import them.
+    getattr(pluginmanager.rewrite_hook, "_must_rewrite", set()).difference_update({"hypothesis", "kubette"})
     selection.add_options(parser)
     parser.addoption("--rewrite", action="store_true", help="put what stories with golden text answer into their files")
 
 
 def pytest_configure(config: pytest.Config) -> None:
     config.pluginmanager.register(Table())
+    config.pluginmanager.register(Overheads())
     config.pluginmanager.register(selection.Selection(config))
-    # pytest would parse all of kubette again, because it has a plugin. That is slow.
-    getattr(config.pluginmanager.rewrite_hook, "_must_rewrite", set()).discard("kubette")
+    set_up_hypothesis()
     if sys.version_info < (3, 11, 5):
         ast.parse = parse_undisturbed
     # However a test starts a cluster, it has no egress unless it asks for one (inside `isolation.sealed`).
