@@ -9,7 +9,8 @@ from harness.session.batches import Needs
 from harness.session.costs import Span
 from harness.session.sizes import Size, file_of
 
-_COST_S_MIN = 0.1
+# Most files take less than a tenth of a second, so coarser costs would add up to more than the run.
+_COST_S_MIN = 0.01
 # Such options run only some tests of a batch, or run them differently.
 _DISTORTING_OPTIONS = ("keyword", "markexpr", "deselect", "maxfail", "lf", "long")
 
@@ -44,7 +45,7 @@ class Recorder:
         # A test that fails or is skipped takes another time than it usually does.
         measured = {keys[nodeid] for nodeid in self._passed} - {keys[nodeid] for nodeid in self._failed}
         for size, batch in measured:
-            recorded[size][batch] = max(round(shares[size, batch], 1), _COST_S_MIN)
+            recorded[size][batch] = max(round(shares[size, batch], 2), _COST_S_MIN)
         for size, seconds in recorded.items():
             gone = [batch for batch in seconds if not (session.config.rootpath / file_of(batch)).exists()]
             for batch in gone:
