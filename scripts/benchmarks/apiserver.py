@@ -3,12 +3,15 @@
 The servers take turns within one run, and the figures are medians. All are started with the same flags and as the same
 release. One client process sends the requests over TLS and HTTP/1.1. As in a default cluster, the audit log is on, and
 the client is subject to RBAC and to priority and fairness.
+
+At the end, client-go repeats the requests for pods over HTTP/2 and with Protobuf, if Go can build its program.
 """
 
 import asyncio
 import contextlib
 import itertools
 import statistics
+import subprocess
 import tempfile
 import time
 from collections import defaultdict
@@ -21,11 +24,12 @@ import orjson
 import psutil
 import uvloop
 
-from benchmarks import table
+from benchmarks import go_clients, table
 from benchmarks.table import Row
 from harness.kube_api import apiserver, current_etcd
 from harness.session import judges
 from kubette.apimachinery.objects import Object
+from kubette.cluster.errors import CommandError
 from kubette.cluster.provision import kubeadm_config
 from kubette.component_base.installation import shipped_files
 
@@ -158,6 +162,7 @@ class Measurement:
 
     def __init__(self, server: apiserver.Server, session: aiohttp.ClientSession, sizes: Sizes) -> None:
         self._process, self._session, self._sizes = psutil.Process(server.process.pid), session, sizes
+        self._url = server.url
         self.figures: dict[Row, list[float]] = defaultdict(list)
         self.has_custom_kinds = False
 
@@ -196,16 +201,20 @@ class Measurement:
                 await one(name)
 
         began = time.monotonic()
-        used = sum(self._process.cpu_times()[:2])
+        used = self._server_cpu_s()
         used_by_client = time.process_time()
         await asyncio.gather(*(client() for _ in range(CLIENTS)))
-        self.figures[Row(f"{title}, {CLIENTS} clients", "/s")].append(len(names) / (time.monotonic() - began))
-        self.figures[Row(f"{title}, server's CPU for one", "ms")].append(
-            (sum(self._process.cpu_times()[:2]) - used) / len(names) * 1000
-        )
-        self.figures[Row(f"{title}, client's CPU for one", "ms")].append(
-            (time.process_time() - used_by_client) / len(names) * 1000
-        )
+        took_s = time.monotonic() - began
+        self._record_rate(title, took_s, self._server_cpu_s() - used, time.process_time() - used_by_client)
+
+    def _server_cpu_s(self) -> float:
+        return sum(self._process.cpu_times()[:2])
+
+    def _record_rate(self, title: str, took_s: float, server_cpu_s: float, client_cpu_s: float) -> None:
+        count = self._sizes.requests
+        self.figures[Row(f"{title}, {CLIENTS} clients", "/s")].append(count / took_s)
+        self.figures[Row(f"{title}, server's CPU for one", "ms")].append(server_cpu_s / count * 1000)
+        self.figures[Row(f"{title}, client's CPU for one", "ms")].append(client_cpu_s / count * 1000)
 
     async def requests(self, kind: Kind, turn: int) -> None:
         names = [f"o-{turn}-{number}" for number in range(self._sizes.requests)]
@@ -217,6 +226,25 @@ class Measurement:
         )
         await self._rate(f"{kind.title}: get", names, lambda name: self._ask("GET", f"{kind.path}/{name}"))
         await self._rate(f"{kind.title}: patch", names, lambda name: self._ask("PATCH", f"{kind.path}/{name}", label))
+
+    async def requests_by_client_go(self, program: Path, turn: int) -> None:
+        flags = [
+            f"-server={self._url}",
+            f"-token={USER_TOKEN}",
+            "-namespace=bench",
+            f"-prefix=go-{turn}-",
+            f"-count={self._sizes.requests}",
+            f"-clients={CLIENTS}",
+        ]
+        for verb in ("create", "get", "patch"):
+            used = self._server_cpu_s()
+            client = await asyncio.create_subprocess_exec(program, f"-verb={verb}", *flags, stdout=subprocess.PIPE)
+            output, _ = await client.communicate()
+            if client.returncode:
+                raise RuntimeError(f"client-go cannot {verb} pods at {self._url}")
+            report = orjson.loads(output)
+            title = f"pods by client-go: {verb}"
+            self._record_rate(title, report["took_s"], self._server_cpu_s() - used, report["cpu_s"])
 
     async def lists(self, kind: Kind, turn: int) -> None:
         title = f"{kind.title}: list of {self._sizes.rounds * self._sizes.requests:,}"
@@ -290,7 +318,9 @@ async def _started(
     return measurement
 
 
-async def _measured(programs: dict[str, tuple[list[str], list[str]]], sizes: Sizes) -> dict[str, dict[Row, float]]:
+async def _measured(
+    programs: dict[str, tuple[list[str], list[str]]], sizes: Sizes, go_client: Path | None
+) -> dict[str, dict[Row, float]]:
     async with contextlib.AsyncExitStack() as stack:
         servers = {name: await _started(stack, *both, sizes) for name, both in programs.items()}
         # Measure them close together, so that all see the same load on the host.
@@ -305,9 +335,24 @@ async def _measured(programs: dict[str, tuple[list[str], list[str]]], sizes: Siz
                 await each.large_definition(turn)
         for each in servers.values():
             each.memory()
+        # These rows come last, so that the others are the same with and without Go.
+        if go_client is not None:
+            for turn, each in turns:
+                await each.requests_by_client_go(go_client, turn)
     return {
         name: {row: statistics.median(values) for row, values in each.figures.items()} for name, each in servers.items()
     }
+
+
+def _build_go_client(directory: Path) -> Path | None:
+    """Return the client-go program, or say why its rows are skipped."""
+    print("Building the client-go program. With empty Go caches, that takes a few minutes.", flush=True)
+    try:
+        return go_clients.build(directory, go_clients.POD_REQUESTS)
+    except CommandError as error:
+        # Go's last line has the cause. Those before it name each missing module.
+        print(f"Skipped the rows with client-go: {str(error).splitlines()[-1]}", flush=True)
+        return None
 
 
 def measure(quick: bool, other: Path | None) -> None:
@@ -322,8 +367,8 @@ def measure(quick: bool, other: Path | None) -> None:
         programs["real"] = (apiserver.real(), current_etcd.command())
     sizes = QUICK if quick else Sizes()
     real = missing or f"{apiserver.REAL_RELEASE}, {current_etcd.title()}"
-    print(
-        f"kube-apiserver, ours beside the real one ({real}); {psutil.cpu_count()} cores, median of {sizes.rounds}\n",
-        flush=True,
-    )
-    table.show_sides(uvloop.run(_measured(programs, sizes)))
+    title = f"kube-apiserver, ours beside the real one ({real}); {psutil.cpu_count()} cores, median of {sizes.rounds}"
+    with tempfile.TemporaryDirectory(prefix="kubette-bench-") as directory:
+        go_client = _build_go_client(Path(directory))
+        print(f"{title}\n", flush=True)
+        table.show_sides(uvloop.run(_measured(programs, sizes, go_client)))

@@ -1,4 +1,7 @@
-"""Builds and runs the client-go program in go_client/, which has 20 informers and four writers that do not retry."""
+"""Builds and runs the client-go programs in go_client/.
+
+The main one has 20 informers and four writers that do not retry. The one in pod_requests/ measures rates.
+"""
 
 import contextlib
 import json
@@ -13,6 +16,7 @@ from kubette.cluster.errors import CommandError
 from kubette.machines import layout
 
 SOURCE = Path(__file__).with_name("go_client")
+POD_REQUESTS = SOURCE / "pod_requests"
 REPORT_TIMEOUT_S = 200.0  # The program gives up on each of its two waits after 90 s, but never on a write.
 
 
@@ -29,16 +33,17 @@ class Report:
     wrong: str
 
 
-def build(directory: Path) -> Path:
+def build(directory: Path, source: Path = SOURCE) -> Path:
+    """Build a program into `directory`. Raises CommandError."""
     go = judges.find("go")
     if go is None:
-        raise CommandError(f"cannot build {SOURCE}: Go is not installed")
+        raise CommandError(f"cannot build {source}: Go is not installed")
     program = directory / "go-client"
     environment = {**os.environ, "CGO_ENABLED": "0"}
     command = [go, "build", "-o", str(program)]
-    done = subprocess.run(command, cwd=SOURCE, env=environment, capture_output=True, text=True, check=False)
+    done = subprocess.run(command, cwd=source, env=environment, capture_output=True, text=True, check=False)
     if done.returncode:
-        raise CommandError(f"cannot build {SOURCE}: {done.stderr.strip()}")
+        raise CommandError(f"cannot build {source}: {done.stderr.strip()}")
     return program
 
 

@@ -11,7 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from harness.session import isolation
+from benchmarks import go_clients
+from harness.session import go_tools, isolation
 
 ROOT = Path(__file__).parents[2]
 
@@ -89,9 +90,10 @@ def test_bench_processes_prints_one_beside_several() -> None:
 
 @pytest.mark.long
 @pytest.mark.needs("kube-apiserver")
-def test_bench_apiserver_prints_ours_beside_the_real_one() -> None:
+def test_bench_apiserver_prints_ours_beside_the_real_one(tmp_path: Path) -> None:
     done = subprocess.run(
         [sys.executable, ROOT / "scripts" / "bench", "apiserver", "--quick"],
+        env={**os.environ, "GOMODCACHE": str(tmp_path), "GOPROXY": "off"},  # Without its modules, Go builds nothing.
         capture_output=True,
         text=True,
         timeout=500,
@@ -106,6 +108,18 @@ def test_bench_apiserver_prints_ours_beside_the_real_one() -> None:
         "CRD of",
     ):
         assert re.search(rf"^\| {title}[^|]*\| \d[^|]*\| \d", done.stdout, re.MULTILINE), done.stdout + done.stderr
+    assert "Skipped the rows with client-go: " in done.stdout
+
+
+@pytest.mark.long
+@pytest.mark.online
+@pytest.mark.needs("kube-apiserver", "go")
+def test_bench_apiserver_measures_both_servers_with_client_go() -> None:
+    go_tools.download_modules(go_clients.SOURCE)
+    go_tools.run(go_clients.POD_REQUESTS, "go", "vet")
+    output = go_tools.run(ROOT, sys.executable, ROOT / "scripts" / "bench", "apiserver", "--quick")
+    for title in ("create, 32 clients", "create, server's CPU", "get, 32 clients", "patch, 32 clients"):
+        assert re.search(rf"^\| pods by client-go: {title}[^|]*\| \d[^|]*\| \d", output, re.MULTILINE), output
 
 
 @pytest.mark.long
