@@ -16,6 +16,7 @@ from kubette.apimachinery.request_info import RequestInfo
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.component_base.monitoring.metrics import Registry
 from kubette.component_base.monitoring.queue_metrics import QueueMetrics
+from kubette.kube_apiserver._batch import ALONE, Batch
 from kubette.kube_apiserver.admission.interfaces import Chain
 from kubette.kube_apiserver.allocators.services import Reservation, ServiceAllocators
 from kubette.kube_apiserver.audit.auditor import Auditor, NoAuditor
@@ -115,6 +116,7 @@ class Call:
     reservation: Reservation | None = None  # the allocations of a Service's write (`verbs/allocating.py`)
     webhooks_s: float = 0.0  # the time spent waiting for admission webhooks
     has_empty_overhead: bool = False  # A pod came with `overhead: {}`, which admission tells apart from none.
+    batch: Batch = ALONE
 
     def context(self) -> Context:
         """Return the facts about the request that strategies may use."""

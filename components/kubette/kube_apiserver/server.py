@@ -23,6 +23,7 @@ from kubette.component_base.cli import flags
 from kubette.component_base.http import _http2_requests
 from kubette.component_base.monitoring.metrics import Table
 from kubette.etcd_client import EtcdError
+from kubette.kube_apiserver._batch import ALONE, Batch
 from kubette.kube_apiserver.audit import auditor as audit
 from kubette.kube_apiserver.audit.trail import UNRECORDED, Trail
 from kubette.kube_apiserver.auth import request_selectors
@@ -81,6 +82,7 @@ class _Progress:
     warnings: list[str] = field(default_factory=list)
     classified: Mapping[str, str] | None = None  # the headers that name its FlowSchema and priority level
     queued_s: float = 0.0
+    batch: Batch = ALONE
     is_refused: bool = False
     recorded: Entry | None = None
     is_long_running: bool = False
@@ -270,7 +272,8 @@ class Server:
         """Take a seat from priority and fairness, or else from the in-flight limit. Raises TooManyRequests."""
         if self._gate is not None and kind is not None:
             came = self._core.clock.monotonic()
-            await self._gate.enter(kind, attrs, min((deadline_s or math.inf) * QUEUE_SHARE, QUEUE_S_MAX))
+            patience_s = min((deadline_s or math.inf) * QUEUE_SHARE, QUEUE_S_MAX)
+            progress.batch = await self._gate.enter(kind, attrs, patience_s)
             progress.queued_s = self._core.clock.monotonic() - came
         self._in_flight.enter(mutating, kind is not None or PRIVILEGED_GROUP in attrs.user.groups)
 
@@ -338,6 +341,7 @@ class Server:
             progress.warnings,
             trail,
             progress.recorded,
+            batch=progress.batch,
         )
         return await (self._stream(handler, call, attrs) if progress.is_long_running else handler(call))
 

@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+import math
 import random
 
 import pytest
@@ -13,6 +14,7 @@ from kubette.component_base.monitoring.metrics import Registry
 from kubette.kube_apiserver.auth.interfaces import AuthzAttributes, UserInfo
 from kubette.kube_apiserver.bootstrap import flow_control as defaults
 from kubette.kube_apiserver.flow_control import controller
+from kubette.kube_apiserver.flow_control import gate as gate_module
 from kubette.kube_apiserver.flow_control.gate import Gate
 from kubette.kube_apiserver.flow_control.retry_after import RetryAfter
 from kubette.kube_apiserver.flow_control.seats import (
@@ -23,6 +25,7 @@ from kubette.kube_apiserver.flow_control.seats import (
     Rejected,
     Seats,
 )
+from kubette.kube_apiserver.kinds.core.config_map import ConfigMapStrategy
 
 API = "/apis/flowcontrol.apiserver.k8s.io/v1"
 LEASE = {"verb": "update", "group": "coordination.k8s.io", "resource": "leases"}
@@ -159,8 +162,9 @@ async def test_no_seat_is_lost_whenever_requests_give_up(seed):
     kind = gate.classify(asked)
 
     async def request():
-        await gate.enter(kind, asked, rng.choice((0, 600)))
+        batch = await gate.enter(kind, asked, rng.choice((0, 600)))
         try:
+            await batch.pause()
             await asyncio.sleep(0)
         finally:
             gate.leave(kind)
@@ -172,6 +176,48 @@ async def test_no_seat_is_lost_whenever_requests_give_up(seed):
     ends = await asyncio.gather(*running, return_exceptions=True)
     assert {type(end) for end in ends} == {type(None), ApiError, asyncio.CancelledError}
     assert (kind.level.executing, kind.level.queues) == (0, {})
+
+
+async def test_writes_that_begin_together_pass_their_stages_side_by_side(tmp_path, monkeypatch):
+    monkeypatch.setattr(gate_module, "_BATCH_S_MAX", math.inf)
+    stages = []
+    monkeypatch.setattr(ConfigMapStrategy, "default", lambda *_: stages.append("d"))
+    monkeypatch.setattr(ConfigMapStrategy, "validate_spec", lambda *_: stages.append("v") or [])
+    path = "/api/v1/namespaces/default/configmaps"
+    async with api_in_process.serving(tmp_path, ["--authorization-mode=AlwaysAllow"]) as api:
+
+        async def stages_of(count, method, **headers):
+            stages.clear()
+            body = {"metadata": {"generateName": "a", "labels": {"by": method}}}
+            if method == "POST":
+                requests = [api(method, path, body, **headers) for _ in range(count)]
+            else:
+                names = [item["metadata"]["name"] for item in (await api("GET", path)).body["items"][:count]]
+                merge = "application/merge-patch+json"
+                requests = [api(method, f"{path}/{name}", body, content_type=merge, **headers) for name in names]
+            responses = await asyncio.gather(*requests)
+            assert len({response.body["metadata"]["resourceVersion"] for response in responses}) == count
+            return "".join(stages)
+
+        # A create is defaulted twice. The administrator is exempt, and its first write fills the caches.
+        await stages_of(1, "POST")
+        assert await stages_of(8, "POST") == "ddv" * 8
+        # Four requests are let in at once, and the next four when those have passed all their stages.
+        user = {"Impersonate-User": "noisy"}
+        assert await stages_of(8, "POST", **user) == "ddv" * 4 + "dd" * 4 + "v" * 4
+        assert await stages_of(8, "PATCH", **user) == "dv" * 4 + "d" * 4 + "v" * 4
+
+
+async def test_a_batch_that_does_not_end_holds_up_the_queues_only_for_a_while():
+    gate, asked = Gate(600, Registry()), asks("user")
+    kind = gate.classify(asked)
+    for _ in range(BEGUN_A_TURN_ALONE):
+        batch = await gate.enter(kind, asked, 600)
+    queued = asyncio.create_task(gate.enter(kind, asked, 600))
+    async with asyncio.timeout(10):
+        while not batch._has_ended:
+            await batch.pause()
+        await queued
 
 
 async def test_an_own_schema_dangles_until_its_level_exists_and_then_limits(tmp_path):

@@ -1,4 +1,8 @@
-"""The filter of priority and fairness: a request waits here for a seat, or gets a 429."""
+"""The filter of priority and fairness: a request waits here for a seat, or gets a 429.
+
+The requests that a busy level begins in one turn form a batch. The turn lasts until the batch has passed its stages,
+which takes several iterations of the event loop. So the length of a turn still shows what its requests cost.
+"""
 
 import asyncio
 from collections.abc import Sequence
@@ -7,18 +11,22 @@ from typing import NamedTuple
 from kubette.apimachinery import k8s, meta
 from kubette.apimachinery.objects import Kind
 from kubette.component_base.monitoring.metrics import Registry
+from kubette.kube_apiserver._batch import ALONE, Batch
 from kubette.kube_apiserver.auth.interfaces import AuthzAttributes
 from kubette.kube_apiserver.bootstrap import flow_control as defaults
 from kubette.kube_apiserver.filters import in_flight
 from kubette.kube_apiserver.flow_control import matching
 from kubette.kube_apiserver.flow_control.retry_after import RetryAfter
-from kubette.kube_apiserver.flow_control.seats import Level, Rejected, Seats
+from kubette.kube_apiserver.flow_control.seats import TURN_S, Level, Rejected, Seats
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 CATCH_ALL = "catch-all"
 MANDATORY = ("exempt", CATCH_ALL)
 USERS_MAX = 10_000  # the most users whose rules are cached
 _WAIT_BUCKETS = (0, 0.005, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10, 15, 30)
+# A level's first requests in a turn run alone, unless more are let in with them. So pauses do not delay a heartbeat.
+_BATCH_SIZE_MIN = 4
+_BATCH_S_MAX = 2 * TURN_S  # The queues wait no longer than this for a batch.
 
 
 class Class(NamedTuple):
@@ -36,6 +44,7 @@ class Gate:
     def __init__(self, seats: int, registry: Registry) -> None:
         self._seats = Seats(seats)
         self._has_turn_coming = False
+        self._batch = Batch()
         self._retry_after: dict[str, RetryAfter] = {}  # by level
         prefix = "apiserver_flowcontrol_"
         by = ("flow_schema", "priority_level")
@@ -112,8 +121,8 @@ class Gate:
         retry_after = self._retry_after.get(kind.level.name) or RetryAfter()
         return retry_after.refused(SYSTEM_CLOCK.monotonic())
 
-    async def enter(self, kind: Class, asked: AuthzAttributes, patience_s: float) -> None:
-        """Take a seat, which `leave` gives back. Raises TooManyRequests."""
+    async def enter(self, kind: Class, asked: AuthzAttributes, patience_s: float) -> Batch:
+        """Take a seat, which `leave` gives back, and return the request's batch. Raises TooManyRequests."""
         self._plan_turn()
         if not self._seats.maybe_take(kind.level):
             try:
@@ -124,6 +133,10 @@ class Gate:
             self._waited.observe(0, "true", *kind.labels)
         self._dispatched.inc(*kind.labels)
         self._executing.inc(*kind.labels)
+        # A level without queues has no limit for a turn, so its batch could keep the other levels waiting.
+        if kind.level.queuing is None or kind.level.begun < _BATCH_SIZE_MIN:
+            return ALONE
+        return self._batch
 
     def leave(self, kind: Class) -> None:
         self._executing.inc(*kind.labels, by=-1)
@@ -159,10 +172,18 @@ class Gate:
             asyncio.get_running_loop().call_soon(self._turn, SYSTEM_CLOCK.monotonic())
 
     def _turn(self, planned_at: float) -> None:
+        last_turn_s = SYSTEM_CLOCK.monotonic() - planned_at
+        if self._batch.is_at_work and last_turn_s < _BATCH_S_MAX:
+            asyncio.get_running_loop().call_soon(self._turn, planned_at)
+            return
+        self._batch.end()
+        self._batch = Batch()
         self._has_turn_coming = False
-        for seated in self._seats.next_turn(SYSTEM_CLOCK.monotonic() - planned_at):
+        tickets = list(self._seats.next_turn(last_turn_s))
+        for seated in tickets:
             seated.set()
-            self._plan_turn()
+        if tickets:
+            self._plan_turn()  # This comes last, so that the requests have begun before their turn can end.
 
 
 def _with_mandatory(stored: Sequence[Kind], suggested: Sequence[Kind]) -> dict[str, Kind]:

@@ -13,6 +13,7 @@ GENERATE_ATTEMPTS = 8  # upstream's maxNameGenerationCreateAttempts
 
 async def handle(call: Call) -> Answer:
     kind = call.resource.kind
+    await call.batch.pause()
     opts = options.write_options(call.query, call.request.headers.get("User-Agent", ""))
     obj = await body.read_object(call, kind.api_version, kind.kind, call.resource.schema, opts.validation)
     if call.recorded is not None and isinstance(metadata := obj.get("metadata"), dict):
@@ -26,7 +27,9 @@ async def create(call: Call, obj: dict[str, Any], opts: options.WriteOptions) ->
     obj = call.resource.to_stored(obj)
     write.wipe_system_fields(obj)
     write.track_create(call, obj, opts)
+    await call.batch.pause()
     obj = await write.admit_create(call, obj, opts)
+    await call.batch.pause()
     prefix = meta.metadata(obj).get("generateName") if not meta.name(obj) else ""
     attempts = GENERATE_ATTEMPTS if prefix else 1
     for attempt in range(attempts):

@@ -190,6 +190,7 @@ def media_type(call: Call) -> str:
 async def handle(call: Call, subresource: str = "") -> Answer:
     """Handle a PATCH of an object, or of a subresource whose body is the object itself."""
     kind = call.resource.kind
+    await call.batch.pause()
     patch_type = media_type(call)
     opts = options.write_options(call.query, call.request.headers.get("User-Agent", ""), "PatchOptions")
     check_options(call, patch_type)

@@ -41,6 +41,7 @@ async def _measured(call: Call, work: Awaitable[Record]) -> Record:
 
 async def create(call: Call, obj: Object, dry_run: bool) -> Record:
     """Store a new object. Raises AlreadyExists."""
+    await call.batch.pause()
     store = call.resource.store
     assert store is not None
     namespace = meta.namespace(obj)

@@ -13,6 +13,7 @@ async def handle(call: Call, subresource: str = "") -> Answer:
     """Handle a PUT of an object, or of a subresource such as `status` whose body is the object itself."""
     kind = call.resource.kind
     info = call.info
+    await call.batch.pause()
     opts = options.write_options(call.query, call.request.headers.get("User-Agent", ""), "UpdateOptions")
     obj = await body.read_object(call, kind.api_version, kind.kind, call.resource.schema, opts.validation)
     write.settle_metadata(call, obj)

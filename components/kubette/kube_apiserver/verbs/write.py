@@ -3,6 +3,8 @@
 The order is upstream's: defaults, managed fields, mutating admission, allocation, preparation, validation, validating
 admission, storage. A function given to `Store.update` runs again after a conflict, so everything here starts from the
 object it is given and keeps nothing.
+
+Between its larger stages, a write pauses for the others of its batch (`_batch.py`).
 """
 
 from collections.abc import Awaitable
@@ -238,6 +240,7 @@ async def _prepare_create(call: Call, obj: Object, options: WriteOptions) -> Obj
         )
     for text in strategy.warnings(obj):
         call.warn(text)
+    await call.batch.pause()
     await core.chain.validate(attributes(call, Operation.create, obj, None, options.dry_run))
     # Upstream finds this in its storage layer, so validation and admission refuse first, and a dry run passes.
     # It overlooks what is not a number, and the Python clients' own tests rely on that.
@@ -328,9 +331,11 @@ async def _prepare_update(
         # This comes before admission and the strategy, so the manager owns what it sent and none of their changes.
         _track_as_served(call, old, obj, options.manager, call.core.now(), subresource)
         await other_versions.track_update(call, old, obj)
+    await call.batch.pause()
     attrs = attributes(call, Operation.update, obj, old, options.dry_run)
     is_admitted = subresource == "scale"  # It was already admitted as a Scale.
     mutated = obj if is_admitted else await _mutated(call, attrs)
+    await call.batch.pause()
     # Admission has judged the metadata as it was sent, and its refusal comes before a conflict.
     check_update(call, obj, old)
     if mutated is not obj:
@@ -342,8 +347,10 @@ async def _prepare_update(
     _check_uid(call, mutated, old)  # Not every subresource validates the metadata.
     if mutated != old and _unchanged.is_unchanged(mutated, old, layout):
         mutated = attrs.object = old  # The store does not write what it already has.
+    await call.batch.pause()
     if not is_admitted:
         await call.core.chain.validate(attrs)
+    await call.batch.pause()
     return Remove(mutated) if is_finished(call, mutated, old) else mutated
 
 
