@@ -1,9 +1,11 @@
 """Requests are sorted into priority levels, and none can take the seats of another."""
 
 import asyncio
+import collections
 import json
 import math
 import random
+import types
 
 import pytest
 
@@ -208,7 +210,33 @@ async def test_writes_that_begin_together_pass_their_stages_side_by_side(tmp_pat
         assert await stages_of(8, "PATCH", **user) == "dv" * 4 + "d" * 4 + "v" * 4
 
 
-async def test_a_batch_that_does_not_end_holds_up_the_queues_only_for_a_while():
+@pytest.mark.parametrize(
+    ("clients", "stage_s", "size"), [(50, TURN_S / 20, 20), (50, TURN_S / 2, BEGUN_A_TURN_ALONE), (16, 0, 8)]
+)
+async def test_a_batch_grows_while_its_longest_stage_is_short_and_as_many_wait(monkeypatch, clients, stage_s, size):
+    clock = types.SimpleNamespace(now=0.0, monotonic=lambda: clock.now)
+    monkeypatch.setattr(gate_module, "SYSTEM_CLOCK", clock)
+    monkeypatch.setattr(gate_module, "_BATCH_S_MAX", math.inf)
+    gate, asked = Gate(600, Registry()), asks("user")
+    kind = gate.classify(asked)
+    sizes = collections.Counter()
+
+    async def client():
+        for _ in range(10):
+            batch = await gate.enter(kind, asked, 600)
+            sizes[batch] += 1
+            for _ in range(5):
+                await batch.pause()
+                clock.now += stage_s * 0.99
+            await asyncio.sleep(0)  # for etcd
+            gate.leave(kind)
+
+    await asyncio.gather(*(client() for _ in range(clients)))
+    assert max(sizes.values()) in (size, size + 1)
+
+
+async def test_a_batch_that_does_not_end_holds_up_the_queues_only_for_a_while(monkeypatch):
+    monkeypatch.setattr(gate_module, "_BATCH_S_MAX", 0.01)
     gate, asked = Gate(600, Registry()), asks("user")
     kind = gate.classify(asked)
     for _ in range(BEGUN_A_TURN_ALONE):

@@ -1,7 +1,8 @@
 """The filter of priority and fairness: a request waits here for a seat, or gets a 429.
 
 The requests that a busy level begins in one turn form a batch. The turn lasts until the batch has passed its stages,
-which takes several iterations of the event loop. So the length of a turn still shows what its requests cost.
+which takes several iterations of the event loop. The requests of other levels begin and go on in each of them, so it is
+the longest iteration that must stay short, and not the whole turn.
 """
 
 import asyncio
@@ -26,7 +27,7 @@ USERS_MAX = 10_000  # the most users whose rules are cached
 _WAIT_BUCKETS = (0, 0.005, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10, 15, 30)
 # A level's first requests in a turn run alone, unless more are let in with them. So pauses do not delay a heartbeat.
 _BATCH_SIZE_MIN = 4
-_BATCH_S_MAX = 2 * TURN_S  # The queues wait no longer than this for a batch.
+_BATCH_S_MAX = 4 * TURN_S  # The queues wait no longer than this for a batch.
 
 
 class Class(NamedTuple):
@@ -169,17 +170,23 @@ class Gate:
     def _plan_turn(self) -> None:
         if not self._has_turn_coming:
             self._has_turn_coming = True
-            asyncio.get_running_loop().call_soon(self._turn, SYSTEM_CLOCK.monotonic())
+            now = SYSTEM_CLOCK.monotonic()
+            asyncio.get_running_loop().call_soon(self._follow_batch, now + _BATCH_S_MAX, now, 0.0)
 
-    def _turn(self, planned_at: float) -> None:
-        last_turn_s = SYSTEM_CLOCK.monotonic() - planned_at
-        if self._batch.is_at_work and last_turn_s < _BATCH_S_MAX:
-            asyncio.get_running_loop().call_soon(self._turn, planned_at)
-            return
+    def _follow_batch(self, deadline: float, planned_at: float, longest_s: float) -> None:
+        """Run in each iteration of the event loop, and begin the next turn once the batch is through."""
+        now = SYSTEM_CLOCK.monotonic()
+        longest_s = max(longest_s, now - planned_at)
+        if self._batch.is_at_work and now < deadline:
+            asyncio.get_running_loop().call_soon(self._follow_batch, deadline, now, longest_s)
+        else:
+            self._turn(longest_s)
+
+    def _turn(self, longest_iteration_s: float) -> None:
         self._batch.end()
         self._batch = Batch()
         self._has_turn_coming = False
-        tickets = list(self._seats.next_turn(last_turn_s))
+        tickets = list(self._seats.next_turn(longest_iteration_s))
         for seated in tickets:
             seated.set()
         if tickets:

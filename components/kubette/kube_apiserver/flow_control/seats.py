@@ -11,6 +11,8 @@ theirs in between. A request needs five turns or more, so the length of a turn d
 Longer turns do more in the same time, because their requests share writes to etcd and to watchers. So the number of
 requests that a level may begin follows the measured length of the turns. It grows while requests are cheap, and falls
 to a minimum when they are costly. That minimum is lower while another level has work too.
+
+A turn with a batch of writes spans several iterations of the loop, and the longest counts as its length (`gate.py`).
 """
 
 import functools
@@ -130,7 +132,7 @@ class Seats:
             self._affordable = 0.0  # The next burst may be of costlier requests.
         elif last_turn_s > TURN_S:
             self._affordable *= max(TURN_S / last_turn_s, 0.5)
-        elif any(level.queues and level.begun >= self._begun_max for level in self.levels.values()):
+        elif any(map(self._wants_longer_turns, self.levels.values())):
             self._affordable = min(self._affordable + 1, BEGUN_A_TURN_MAX)
         begun_min = BEGUN_A_TURN_SHARED if at_work > 1 else BEGUN_A_TURN_ALONE
         self._begun_max = max(int(self._affordable), begun_min)
@@ -138,6 +140,16 @@ class Seats:
             level.begun = 0
             while level.queues and self._maybe_seat(level):
                 yield level.dequeue()
+
+    def _wants_longer_turns(self, level: Level) -> bool:
+        """Return whether the limit holds the level back, and it has more requests than two turns would take.
+
+        If one turn took most of them, the server would be idle while etcd and the clients work on that turn.
+        """
+        if not level.queues or level.begun < self._begun_max:
+            return False
+        waiting = sum(map(len, level.queues.values()))
+        return waiting + level.executing > 2 * self._begun_max
 
     def _maybe_seat(self, level: Level) -> bool:
         if level.queuing is not None and level.begun >= self._begun_max:
