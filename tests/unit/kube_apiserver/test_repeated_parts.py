@@ -2,10 +2,13 @@
 
 from pathlib import Path
 
+import pytest
+
 from harness.kube_api import api_in_process
 from kubette.apimachinery import protobuf_encoding, repeated_parts
 from kubette.apimachinery.objects import Object
 from kubette.apimachinery.protobuf import Decoder
+from kubette.kube_apiserver.kinds.pod_spec import pod_validation
 
 PODS = "/api/v1/namespaces/default/pods"
 
@@ -42,3 +45,48 @@ def test_large_parts_are_not_kept_and_old_ones_are_forgotten() -> None:
     for number in range(1000):
         shown(number)
     assert shown("small") is not first
+
+
+async def test_the_spec_of_replicas_is_validated_once(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    validated = []
+    validate = pod_validation.pod_spec
+    monkeypatch.setattr(pod_validation, "pod_spec", lambda *given: validated.append(given) or validate(*given))
+    async with api_in_process.serving(tmp_path) as api:
+        for name in "abc":
+            assert (await api("POST", PODS, pod(name, 80))).status == 201
+    assert len(validated) == 1
+
+
+async def test_a_pod_that_only_resembles_a_valid_one_is_checked_itself(tmp_path: Path) -> None:
+    def with_volume(name: str, volume: Object, mounted: str) -> Object:
+        made = pod(name, 80)
+        made["spec"] |= {"automountServiceAccountToken": False, "volumes": [volume]}
+        made["spec"]["containers"][0]["volumeMounts"] = [{"name": mounted, "mountPath": "/a"}]
+        return made
+
+    def with_claim(volume_name: str) -> Object:
+        made = with_volume("e", {"name": "old", "persistentVolumeClaim": {"claimName": f"e-{token}"}}, "old")
+        made["spec"]["volumes"].append({**ephemeral, "name": volume_name})
+        return made
+
+    def annotated(name: str, key: str) -> Object:
+        return pod(name, 80) | {"metadata": {"name": name, "annotations": {key: "many"}}}
+
+    token = "kube-api-access-bbbbb"
+    claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
+    ephemeral = {"name": "data", "ephemeral": {"volumeClaimTemplate": {"spec": claim}}}
+    async with api_in_process.serving(tmp_path) as api:
+        for valid in (with_volume("a", {"name": token}, token), with_volume("b", ephemeral, "data"), pod("c", 80)):
+            assert (await api("POST", PODS, valid)).status == 201
+        assert (await api("POST", PODS, with_claim("kube-api-access-ccccc"))).status == 201
+        for invalid, error in (
+            (with_claim(token), "must not reference a PVC that gets created for an ephemeral volume"),
+            (with_volume("d", {"name": "kube-api-access-ccccc"}, token), "volumeMounts[0].name: Not found"),
+            (with_volume("d", {"name": "kube-api-access-BBBBB"}, "kube-api-access-BBBBB"), "RFC 1123 label"),
+            (with_volume("d" * 250, ephemeral, "data"), "PVC name"),
+            (annotated("d", "controller.kubernetes.io/pod-deletion-cost"), "must be a 32bit integer"),
+        ):
+            assert error in (await api("POST", PODS, invalid)).body["message"]
+        for name in "fg":
+            made = await api("POST", PODS, annotated(name, "scheduler.alpha.kubernetes.io/critical-pod"))
+            assert "non-functional in v1.16+" in made.warnings[0]

@@ -1,12 +1,16 @@
 """Pure: pods (upstream's `pkg/registry/core/pod`). What they share with templates is in `pod_spec`."""
 
 from kubette.api import mirror_pod, qos
+from kubette.api.kinds import Kind
+from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import go_structs, k8s, meta, names
 from kubette.apimachinery.field_errors import FieldError
 from kubette.apimachinery.validation import copy
+from kubette.component_base.feature_gates import FeatureGates
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.core import gated_pod, pod_resize, pod_status, pod_status_text
 from kubette.kube_apiserver.kinds.pod_spec import (
+    _replicas,
     app_armor,
     container_validation,
     feature_fields,
@@ -59,6 +63,12 @@ class PodStrategy(Strategy[k8s.Pod]):
     printer_columns = cells.columns(
         "Name", "Ready", "Status", "Restarts", "Age", "IP*", "Node*", "Nominated Node*", "Readiness Gates*"
     )
+
+    def __init__(self, kind: Kind, minor: int = NEWEST_MINOR, features: FeatureGates | None = None) -> None:
+        super().__init__(kind, minor, features)
+        self._spec_errors = _replicas.SharedCheck(_spec_errors)
+        self._release_errors = _replicas.SharedCheck(lambda pod: release_rules.validate(pod, Field(pod)["spec"], minor))
+        self._spec_warnings = _replicas.SharedCheck(lambda pod: pod_warnings.of_template(Field(pod), minor))
 
     def default(self, obj: k8s.Pod) -> None:
         pod_defaults.default_pod(obj)
@@ -139,19 +149,10 @@ class PodStrategy(Strategy[k8s.Pod]):
         return errors + pod_annotations.contradictions(pod["metadata"]["annotations"], spec)
 
     def validate_spec(self, obj: k8s.Pod) -> list[FieldError]:
-        pod = Field(obj)
-        spec = pod["spec"].otherwise({})
-        annotations = pod["metadata"]["annotations"]
-        errors = pod_annotations.validate(annotations, spec) + spec.check(pod_validation.pod_spec, meta.name(obj))
-        if spec["resourceClaims"] and _is_mirror(obj):
-            errors += _NOWHERE.forbidden("static pods do not support resource claims")
-        if not spec.value.get("serviceAccountName"):
-            errors += _tokens_without_account(spec["volumes"])
-        errors += release_rules.images_without_reference(spec["volumes"])
-        return errors + spec.check(container_validation.untrimmed_images)
+        return self._spec_errors(obj)
 
     def validate_ratcheted(self, obj: k8s.Pod) -> list[FieldError]:
-        return release_rules.validate(obj, Field(obj)["spec"], self.minor)
+        return self._release_errors(obj)
 
     def validate_update(self, obj: k8s.Pod, old: k8s.Pod, subresource: str = "") -> list[FieldError]:
         if subresource not in ("ephemeralcontainers", "resize", "binding"):
@@ -219,10 +220,9 @@ class PodStrategy(Strategy[k8s.Pod]):
     def warnings(self, obj: k8s.Pod, old: k8s.Pod | None = None) -> list[str]:
         if old is not None:
             return []  # The user could not fix any of it now.
-        pod = Field(obj)
-        annotations = pod["metadata"]["annotations"]
+        annotations = Field(obj)["metadata"]["annotations"]
         texts = app_armor.warnings(annotations) + pod_warnings.of_name(obj, used_in="the Pod's hostname")
-        return texts + pod_warnings.of_template(pod, self.minor)
+        return texts + self._spec_warnings(obj)
 
     def selectable_fields(self, obj: k8s.Pod) -> dict[str, str]:
         fields = super().selectable_fields(obj)
@@ -259,6 +259,19 @@ class PodStrategy(Strategy[k8s.Pod]):
             message = "The pod failed." if phase == "Failed" else "The pod has completed successfully."
             row["conditions"] = [{"type": "Completed", "status": "True", "reason": phase, "message": message}]
         return row
+
+
+def _spec_errors(obj: k8s.Pod) -> list[FieldError]:
+    pod = Field(obj)
+    spec = pod["spec"]
+    annotations = pod["metadata"]["annotations"]
+    errors = pod_annotations.validate(annotations, spec) + spec.check(pod_validation.pod_spec, meta.name(obj))
+    if spec["resourceClaims"] and _is_mirror(obj):
+        errors += _NOWHERE.forbidden("static pods do not support resource claims")
+    if not spec.value.get("serviceAccountName"):
+        errors += _tokens_without_account(spec["volumes"])
+    errors += release_rules.images_without_reference(spec["volumes"])
+    return errors + spec.check(container_validation.untrimmed_images)
 
 
 def _is_mirror(pod: k8s.Pod) -> bool:
