@@ -7,6 +7,7 @@ other direction is `protobuf_encoding`. Unknown fields are skipped, as Protobuf 
 """
 
 import base64
+import contextlib
 import functools
 import struct
 from collections.abc import Iterator
@@ -27,6 +28,10 @@ JSON_SCHEMA = "apiextensions/v1.JSONSchemaProps"
 _META_KINDS = frozenset(
     {"APIGroup", "APIGroupList", "APIResourceList", "APIVersions", "DeleteOptions", "PartialObjectMetadata", "Status"}
 )
+_POD_SPEC = "core/v1.PodSpec"
+# A decoder's cache has these limits. A full cache starts again, and a larger spec is not cached.
+_POD_SPECS_MAX = 32
+_POD_SPEC_BYTES_MAX = 16384
 
 Fields = dict[int, tuple[str, str, str, str]]
 
@@ -118,6 +123,7 @@ class Decoder:
 
     def __init__(self, table: dict[str, Fields]) -> None:
         self._messages = table
+        self._pod_specs: dict[bytes, str] = {}  # as JSON, by their Protobuf
 
     @classmethod
     def load(cls) -> "Decoder":
@@ -212,8 +218,23 @@ class Decoder:
         special = _SPECIAL.get(reference)
         if special is not None:
             return special(raw)
+        if reference == _POD_SPEC and len(raw) <= _POD_SPEC_BYTES_MAX:
+            return self._pod_spec(raw, depth + 1)
         value = self._message(reference, raw, depth + 1)
         return value.get("", []) if wraps_list(reference) else value
+
+    def _pod_spec(self, raw: bytes, depth: int) -> Any:
+        """Decode a pod's spec. A controller sends the same bytes for each replica, and orjson is far faster."""
+        known = self._pod_specs.get(raw)
+        if known is not None:
+            return orjson.loads(known)
+        spec = self._message(_POD_SPEC, raw, depth)
+        if len(self._pod_specs) >= _POD_SPECS_MAX:
+            self._pod_specs.clear()
+        # A number that is too large, or embedded JSON that is too deep, is the caller's to refuse.
+        with contextlib.suppress(orjson.JSONEncodeError):
+            self._pod_specs[raw] = orjson.dumps(spec).decode()
+        return spec
 
     def _schema_or(self, other: str, raw: bytes, depth: int) -> Any:
         """Decode a JSON schema field that holds either a schema or else a boolean, a list of schemas or names."""

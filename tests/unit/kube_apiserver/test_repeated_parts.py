@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from harness.kube_api import api_in_process
-from kubette.apimachinery import protobuf_encoding, repeated_parts
+from kubette.apimachinery import protobuf, protobuf_encoding, repeated_parts
 from kubette.apimachinery.objects import Object
 from kubette.apimachinery.protobuf import Decoder
 from kubette.kube_apiserver.kinds.pod_spec import pod_validation
@@ -90,3 +90,20 @@ async def test_a_pod_that_only_resembles_a_valid_one_is_checked_itself(tmp_path:
         for name in "fg":
             made = await api("POST", PODS, annotated(name, "scheduler.alpha.kubernetes.io/critical-pod"))
             assert "non-functional in v1.16+" in made.warnings[0]
+
+
+async def test_replicas_in_protobuf_are_decoded_once_and_share_nothing(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    decoded = []
+    decode = Decoder._message
+    monkeypatch.setattr(Decoder, "_message", lambda *given: decoded.append(given[1]) or decode(*given))
+    async with api_in_process.serving(tmp_path) as api:
+        volumes = set()
+        for name, port in (("a", 80), ("b", 80), ("c", 80), ("d", 81)):
+            body = protobuf_encoding.encode(pod(name, port))
+            spec = (await api("POST", PODS, body, content_type=protobuf.MEDIA_TYPE)).body["spec"]
+            assert spec["containers"][0]["ports"] == [{"containerPort": port, "protocol": "TCP"}]
+            volumes.add(spec["volumes"][0]["name"])
+    assert len(volumes) == 4  # Admission has changed each spec in place.
+    assert decoded.count("core/v1.PodSpec") == 2
