@@ -98,6 +98,27 @@ async def test_a_server_that_does_not_answer_a_ping_is_left(member: Member, monk
 
 
 @pytest.mark.parametrize("member", ["real http"], indirect=True)
+async def test_calls_time_out_whether_they_are_sent_or_wait_for_a_stream(member: Member) -> None:
+    client, process = member
+    used = client._channels._channels[client._channels.current]._connection
+    process.send_signal(signal.SIGSTOP)
+    os.waitpid(process.pid, os.WUNTRACED)  # noqa: ASYNC222
+
+    async def failure(timeout_s: float) -> str:
+        with pytest.raises(EtcdError) as failed:
+            await client._channels.unary(client._channels.current, "/etcdserverpb.KV/Range", b"", timeout_s)
+        return failed.value.message
+
+    async with asyncio.timeout(10):
+        # The member allows twenty streams, so the last call is never sent.
+        sent = asyncio.gather(*(failure(0.2) for _ in range(20)))
+        assert await asyncio.create_task(failure(0.01)) == "context deadline exceeded"
+        assert len(used._calls) == 20
+        assert set(await sent) == {"context deadline exceeded"}
+    assert (used._calls, used._timers) == ({}, {})
+
+
+@pytest.mark.parametrize("member", ["real http"], indirect=True)
 async def test_a_silent_member_holds_up_only_the_calls_that_were_sent_to_it(member: Member, monkeypatch) -> None:
     url = (await member[0].member_list()).members[0].clientURLs[0]
     monkeypatch.setattr(channels, "DIAL_TIMEOUT_S", 3600)

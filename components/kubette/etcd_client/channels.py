@@ -92,18 +92,13 @@ class Channels:
     async def unary(self, at: int, method: str, request: bytes, timeout_s: float) -> bytes:
         """Make one call at one endpoint. Raises EtcdError."""
         connection = await self._channels[at].connected(min(timeout_s, DIAL_TIMEOUT_S))
+        metadata = ("grpc-timeout", f"{math.ceil(timeout_s * 1000)}m")
+        call = await connection.begin(method, request, metadata, is_unary=True, timeout_s=timeout_s)
         try:
-            async with asyncio.timeout(timeout_s):
-                call = await connection.begin(
-                    method, request, ("grpc-timeout", f"{math.ceil(timeout_s * 1000)}m"), is_unary=True
-                )
-                try:
-                    answer = await call.read()
-                    more = await call.read()
-                finally:
-                    call.close()
-        except TimeoutError:
-            raise EtcdError(Code.DEADLINE_EXCEEDED, "context deadline exceeded", definite=False) from None
+            answer = await call.read()
+            more = await call.read()
+        finally:
+            call.close()
         if answer is None or more is not None:
             raise EtcdError(Code.INTERNAL, "cardinality violation: expected one response", definite=False)
         return answer

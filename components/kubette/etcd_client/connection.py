@@ -46,6 +46,10 @@ _SETTING = struct.Struct(">HI")
 _MESSAGE = struct.Struct(">BI")
 
 
+def _deadline_exceeded() -> EtcdError:
+    return EtcdError(Code.DEADLINE_EXCEEDED, "context deadline exceeded", definite=False)
+
+
 class Call:
     """One request and its response messages. The caller that began it must close it."""
 
@@ -106,6 +110,7 @@ class Connection(asyncio.Protocol):
         self._target = [(":method", "POST"), (":scheme", scheme), (":authority", authority)]
         self._calls: dict[int, Call] = {}
         self._sending: dict[int, Call] = {}
+        self._timers: dict[int, asyncio.TimerHandle] = {}
         self._has_room = asyncio.Event()
         self._next_stream = 1
         self._first_unwritten_stream = 1
@@ -176,11 +181,16 @@ class Connection(asyncio.Protocol):
             KEEPALIVE_TIMEOUT_S if is_silent else KEEPALIVE_S / 2, self._check_silence, is_silent
         )
 
-    async def begin(self, method: str, request: bytes, metadata: tuple[str, str], *, is_unary: bool) -> Call:
-        """Open a stream and send a request, once there is room for it. Raises a definite EtcdError."""
-        while len(self._calls) >= self._calls_max and not self.refusal:
-            self._has_room.clear()
-            await self._has_room.wait()
+    async def begin(
+        self, method: str, request: bytes, metadata: tuple[str, str], *, is_unary: bool, timeout_s: float | None = None
+    ) -> Call:
+        """Open a stream and send a request, once there is room for it. Raises EtcdError.
+
+        `timeout_s` limits the wait for room and the call together.
+        """
+        deadline = None if timeout_s is None else self._loop.time() + timeout_s
+        if len(self._calls) >= self._calls_max:
+            await self._wait_for_room(deadline)
         if self._next_stream > _STREAM_ID_MAX:
             self._refuse("the connection has used up its streams")
         if self.refusal:
@@ -193,7 +203,22 @@ class Connection(asyncio.Protocol):
         )
         self._send(HEADERS, END_HEADERS, call.stream, header_blocks.NO_TABLE + block if call.stream == 1 else block)
         self.send_rest(call)
+        if deadline is not None:
+            # Every request to the API server makes a call, and `asyncio.timeout` costs several times as much as this.
+            self._timers[call.stream] = self._loop.call_at(deadline, self._expire, call)
         return call
+
+    async def _wait_for_room(self, deadline: float | None) -> None:
+        try:
+            async with asyncio.timeout_at(deadline):
+                while len(self._calls) >= self._calls_max and not self.refusal:
+                    self._has_room.clear()
+                    await self._has_room.wait()
+        except TimeoutError:
+            raise _deadline_exceeded() from None
+
+    def _expire(self, call: Call) -> None:
+        self.end(call, _deadline_exceeded(), is_cut_off=True)
 
     def send_rest(self, call: Call) -> None:
         self._sending[call.stream] = call
@@ -202,6 +227,8 @@ class Connection(asyncio.Protocol):
     def end(self, call: Call, failure: EtcdError | None, *, is_cut_off: bool = False) -> None:
         del self._calls[call.stream]
         self._sending.pop(call.stream, None)
+        if timer := self._timers.pop(call.stream, None):
+            timer.cancel()
         call.has_ended = True
         call.failure = failure
         call.news.set()

@@ -180,6 +180,16 @@ async def test_no_seat_is_lost_whenever_requests_give_up(seed):
     assert (kind.level.executing, kind.level.queues) == (0, {})
 
 
+async def test_a_request_that_gets_no_seat_in_time_is_refused():
+    gate, asked = Gate(1, Registry()), asks("user")
+    kind = gate.classify(asked)
+    kind.level.seats_max = 1
+    await gate.enter(kind, asked, 600)
+    with pytest.raises(ApiError, match="Too many requests"):
+        await asyncio.wait_for(gate.enter(kind, asked, 0.001), 10)
+    assert (kind.level.executing, kind.level.queues) == (1, {})
+
+
 async def test_writes_that_begin_together_pass_their_stages_side_by_side(tmp_path, monkeypatch):
     monkeypatch.setattr(gate_module, "_BATCH_S_MAX", math.inf)
     stages = []

@@ -39,6 +39,12 @@ class Class(NamedTuple):
     headers: dict[str, str]
 
 
+class _Ticket(asyncio.Event):
+    """A request's place in a queue. It is set when the request has a seat, or has waited too long."""
+
+    is_seated = False
+
+
 class Gate:
     """Gives seats to requests. It uses upstream's suggested configuration until it gets the stored one."""
 
@@ -149,21 +155,24 @@ class Gate:
 
     async def _wait(self, kind: Class, flow: str, patience_s: float) -> None:
         loop = asyncio.get_running_loop()
-        seated = asyncio.Event()
+        ticket = _Ticket()
         is_let_in = False
-        number = kind.level.enqueue(flow, seated)
+        number = kind.level.enqueue(flow, ticket)
+        # A busy server queues most requests for one turn, and `asyncio.timeout` costs several times as much as this.
+        timer = loop.call_later(patience_s, ticket.set)
         began = loop.time()
         self._waiting.inc(*kind.labels)
         try:
-            async with asyncio.timeout(patience_s):
-                is_let_in = await seated.wait()
-        except TimeoutError:
-            raise Rejected("time-out") from None
+            await ticket.wait()
+            is_let_in = ticket.is_seated
+            if not is_let_in:
+                raise Rejected("time-out")
         finally:
+            timer.cancel()
             self._waiting.inc(*kind.labels, by=-1)
             self._waited.observe(loop.time() - began, str(is_let_in).lower(), *kind.labels)
-            if not seated.is_set():
-                kind.level.withdraw(number, seated)
+            if not ticket.is_seated:
+                kind.level.withdraw(number, ticket)
             elif not is_let_in:  # The request got its seat just as it gave up.
                 self._release(kind.level)
 
@@ -187,8 +196,9 @@ class Gate:
         self._batch = Batch()
         self._has_turn_coming = False
         tickets = list(self._seats.next_turn(longest_iteration_s))
-        for seated in tickets:
-            seated.set()
+        for ticket in tickets:
+            ticket.is_seated = True
+            ticket.set()
         if tickets:
             self._plan_turn()  # This comes last, so that the requests have begun before their turn can end.
 
