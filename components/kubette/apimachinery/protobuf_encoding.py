@@ -194,7 +194,6 @@ def _content(code: str, reference: str) -> Writer | None:
     return _OWN_FORMS.get(reference)
 
 
-@functools.lru_cache(maxsize=512)  # Objects that change together share a few timestamps.
 @functools.lru_cache(maxsize=512)  # The objects of a list share most of their times.
 def _time(text: str | None) -> bytes:
     return _integer(1, go_time.parse(text)[0]) if text else b""
