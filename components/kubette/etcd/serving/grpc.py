@@ -412,6 +412,7 @@ class GrpcHandler:
             call.task.add_done_callback(lambda _: result.close())
 
     def _answer_from(self, call: Call, future: "asyncio.Future[bytes]") -> None:
+        call.task = None  # The future would keep a second copy of a response that waits for a slow client.
         if future.cancelled():
             call.fail(RpcError(Code.CANCELLED, "context canceled"))
             return
