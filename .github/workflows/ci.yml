@@ -33,8 +33,10 @@ jobs:
           commands=(.ci/run "scripts/test --judges && PYTHON=~/.cache/kubette/python3.14/bin/python3.14 scripts/test")
           for part in $parts; do commands+=("scripts/test --part=$part"); done
           if [ "$GITHUB_EVENT_NAME" = schedule ]; then
-            # The second command finds a new release of a dependency that breaks kubette, before the lock takes it.
-            commands+=("scripts/test --long" "scripts/lock --upgrade && .ci/run")
+            long_parts=$(cd tests && python3 -m harness.session.rotation --long)
+            for part in $long_parts; do commands+=("scripts/test --long --part=$part"); done
+            # This finds a new release of a dependency that breaks kubette, before the lock takes it.
+            commands+=("scripts/lock --upgrade && .ci/run")
           fi
           as_json='import json, sys; print(json.dumps(sys.argv[1:]))'
           echo "commands=$(python3 -c "$as_json" "${commands[@]}")" >>"$GITHUB_OUTPUT"
@@ -46,7 +48,7 @@ jobs:
       fail-fast: false
       matrix:
         command: ${{ fromJSON(needs.plan.outputs.commands) }}
-    timeout-minutes: ${{ matrix.command == 'scripts/test --long' && 360 || 40 }}
+    timeout-minutes: ${{ contains(matrix.command, '--long') && 90 || 40 }}
     # The tests need root and the judges of Debian 12. This image is Debian 12 with git and npm.
     container:
       image: node:22-bookworm
@@ -64,7 +66,7 @@ jobs:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
       - name: Install the Go that the example operator needs, which is newer than Debian's
-        if: matrix.command == 'scripts/test --long'
+        if: contains(matrix.command, '--long')
         uses: actions/setup-go@v6
         with:
           go-version-file: manifests/examples/shop-operator/go.mod

@@ -14,8 +14,10 @@ import yaml
 from harness.documents import github_action
 from harness.documents.github_action import ROOT, write_program
 from harness.session import costs, judges, rotation
+from harness.session.sizes import Size
 
 WORKER_PID = 4242
+JOBS_MAX = 256  # GitHub refuses a larger matrix.
 
 
 def actionlint(*paths: Path) -> None:
@@ -45,9 +47,12 @@ def test_the_workflow_runs_every_part_beside_ci(event: str, tmp_path: Path) -> N
     variables = {"PATH": path, "GITHUB_EVENT_NAME": event, "GITHUB_OUTPUT": str(tmp_path / "output")}
     subprocess.run(["bash", "-ec", script], cwd=ROOT, env=variables, check=True)
     commands = json.loads((tmp_path / "output").read_text().removeprefix("commands="))
-    count = rotation.Parts(costs.load()["more"]).count
+    count = rotation.parts_of(costs.load(), Size.MORE).count
     assert {".ci/run", *(f"scripts/test --part={number + 1}" for number in range(count))} <= set(commands)
-    assert ("scripts/test --long" in commands) == (event == "schedule")
+    long_count = rotation.parts_of(costs.load(), Size.LONG).count if event == "schedule" else 0
+    long_commands = [command for command in commands if "--long" in command]
+    assert long_commands == [f"scripts/test --long --part={number + 1}" for number in range(long_count)]
+    assert len(commands) <= JOBS_MAX
 
 
 def test_the_bug_report_asks_for_commands_that_exist() -> None:

@@ -27,6 +27,8 @@ class Needs(NamedTuple):
 
 def needs_of(test: pytest.Item) -> Needs:
     markers = {marker.name for marker in test.iter_markers()}
+    if test.config.getoption("long") and "is_long" in getattr(test, "fixturenames", ()):
+        markers.add("long")  # The test then waits for upstream's real grace periods.
     judges = [name for marker in test.iter_markers("needs") for name in marker.args]
     return Needs(
         batch=_batch_of(test),

@@ -20,6 +20,9 @@ MAIN_S_MAX = 300.0
 PART_S_MAX = 90.0
 # A batch cannot be divided, so one that is too costly for a part gets a part to itself.
 BATCH_S_MAX = 140.0
+# A part of the long tests is what somebody repeats after a repair. A batch that is alone in it runs on one worker, and
+# takes up to three times its cost.
+LONG_PART_S_MAX = 600.0
 # A new file of unit tests counts as this much. It is far above the average, so that recording makes room.
 UNRECORDED_S = 1.0
 
@@ -33,18 +36,20 @@ class Span(NamedTuple):
 
 
 def load() -> Costs:
-    return {Size(size): seconds for size, seconds in json.loads(FILE.read_text()).items()}
+    recorded = json.loads(FILE.read_text())
+    return {size: recorded.get(size, {}) for size in Size}
 
 
 def save(costs: Costs) -> None:
     FILE.write_text(json.dumps(costs, indent=1, sort_keys=True) + "\n")
 
 
-def by_batch(costs: Costs) -> Counter[str]:
-    """Return what each batch costs in all sizes together."""
+def by_batch(costs: Costs, is_long: bool) -> Counter[str]:
+    """Return what each batch costs in all sizes together. The long tests count only in a run that has them."""
     total: Counter[str] = Counter()
-    for seconds in costs.values():
-        total.update(seconds)
+    for size, seconds in costs.items():
+        if is_long or size is not Size.LONG:
+            total.update(seconds)
     return total
 
 

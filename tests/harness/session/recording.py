@@ -12,7 +12,7 @@ from harness.session.sizes import Size, file_of
 # Most files take less than a tenth of a second, so coarser costs would add up to more than the run.
 _COST_S_MIN = 0.01
 # Such options run only some tests of a batch, or run them differently.
-_DISTORTING_OPTIONS = ("keyword", "markexpr", "deselect", "maxfail", "lf", "long")
+_DISTORTING_OPTIONS = ("keyword", "markexpr", "deselect", "maxfail", "lf")
 
 
 class Recorder:
@@ -21,7 +21,7 @@ class Recorder:
     def __init__(self, config: pytest.Config, read_plan: Callable[[], Mapping[str, Needs]]) -> None:
         is_distorted = any(config.getoption(name, None) for name in _DISTORTING_OPTIONS)
         if is_distorted or config.getoption("choice") == "quick" or any("::" in word for word in config.args):
-            raise pytest.UsageError("--record needs a run of whole files, without --quick or --long")
+            raise pytest.UsageError("--record needs a run of whole files, without --quick")
         self._read_plan = read_plan
         self._spans: list[tuple[str, Span]] = []
         self._passed: set[str] = set()

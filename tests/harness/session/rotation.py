@@ -1,11 +1,15 @@
 """Divides the larger tests that are not main jobs into parts, and lets the last commit choose one.
 
+The long tests are divided in the same way, into parts of their own.
+
 The commit also seeds the sampled tests. Only its files count, so CI runs the same tests on any day and any computer.
-As a program, this module prints the numbers of the parts for the GitHub workflow, and needs no installed package.
+As a program, this module prints the numbers of the parts for the GitHub workflow, or with `--long` those of the long
+parts. It needs no installed package.
 """
 
 import os
 import subprocess
+import sys
 import zlib
 from collections.abc import Mapping
 from pathlib import Path
@@ -19,14 +23,12 @@ SEED_VARIABLE = "KUBETTE_TEST_SEED"
 class Parts:
     """As many parts as it takes for each to stay within its budget. Their numbers begin with 1."""
 
-    def __init__(self, batch_costs: Mapping[str, float], part_s_max: float = costs.PART_S_MAX) -> None:
+    def __init__(self, batch_costs: Mapping[str, float], part_s_max: float) -> None:
         self._numbers: dict[str, int] = {}
         self._numbers_of_files: dict[str, list[int]] = {}
         used_s = {1: 0.0}
         # This order mixes the tests that wait with those that compute.
         for batch in sorted(batch_costs, key=_checksum):
-            if file_of(batch) in main_jobs.FILES:
-                continue
             cost_s = batch_costs[batch]
             with_room = (number for number, used in used_s.items() if not used or used + cost_s <= part_s_max)
             number = next(with_room, len(used_s) + 1)
@@ -41,6 +43,14 @@ class Parts:
 
     def numbers_of_file(self, path: str) -> list[int]:
         return self._numbers_of_files.get(path) or [_checksum(path) % self.count + 1]
+
+
+def parts_of(recorded: costs.Costs, size: Size) -> Parts:
+    """Return the parts of the long tests, or else those of the larger tests."""
+    if size is Size.LONG:
+        return Parts(recorded[Size.LONG], costs.LONG_PART_S_MAX)
+    others = {batch: cost_s for batch, cost_s in recorded[Size.MORE].items() if file_of(batch) not in main_jobs.FILES}
+    return Parts(others, costs.PART_S_MAX)
 
 
 def _checksum(name: str) -> int:
@@ -62,5 +72,5 @@ def seed() -> int:
 
 
 if __name__ == "__main__":
-    count = Parts(costs.load()[Size.MORE]).count
+    count = parts_of(costs.load(), Size.LONG if "--long" in sys.argv else Size.MORE).count
     print(*range(1, count + 1))

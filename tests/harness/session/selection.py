@@ -47,7 +47,7 @@ def add_options(parser: pytest.Parser) -> None:
         nargs="?",
         type=_part_number,
         const=_OF_LAST_COMMIT,
-        help="run one part of the larger tests that are not main jobs (default: the last commit chooses it)",
+        help="run one part of the larger tests, or with --long of the long ones (default: the last commit chooses it)",
     )
     group.addoption(
         "--changed",
@@ -72,8 +72,10 @@ class Selection:
         self._choice: str | None = config.getoption("choice")
         self._areas: list[str] = config.getoption("area") or []
         self._has_main_jobs: bool = config.getoption("main")
+        self._is_long: bool = config.getoption("long")
         self._costs = costs.load()
-        self._parts = rotation.Parts(self._costs[Size.MORE])
+        self._size_of_parts = Size.LONG if self._is_long else Size.MORE
+        self._parts = rotation.parts_of(self._costs, self._size_of_parts)
         self._summary: list[str] = []
         self._is_worker = hasattr(config, "workerinput")
         if self._is_worker:
@@ -128,7 +130,8 @@ class Selection:
     def pytest_report_header(self) -> list[str]:
         lines = [f"{rotation.SEED_VARIABLE}={rotation.seed()}"]
         if self._part:
-            lines.append(f"part {self._part} of {self._parts.count}: scripts/test --part={self._part}")
+            command = "scripts/test --long" if self._is_long else "scripts/test"
+            lines.append(f"part {self._part} of {self._parts.count}: {command} --part={self._part}")
         return lines + self._summary
 
     @pytest.hookimpl(optionalhook=True)
@@ -137,7 +140,7 @@ class Selection:
 
     @pytest.hookimpl(optionalhook=True)
     def pytest_xdist_make_scheduler(self, config: pytest.Config, log: Any) -> scheduling.Scheduler:
-        return scheduling.Scheduler(config, log, self._read_plan, costs.by_batch(self._costs))
+        return scheduling.Scheduler(config, log, self._read_plan, costs.by_batch(self._costs, self._is_long))
 
     @pytest.hookimpl(tryfirst=True)
     def pytest_collection(self) -> None:
@@ -167,16 +170,17 @@ class Selection:
     def _may_be_chosen(self, path: str) -> bool:
         if any(sizes.file_of(batch) == path for batch in self._batches or ()):
             return True
-        if path in main_jobs.FILES:
-            return self._has_main_jobs
+        if self._has_main_jobs and path in main_jobs.FILES:
+            return True
         return self._part in self._parts.numbers_of_file(path)
 
-    def _is_chosen(self, batch: str) -> bool:
-        if batch in (self._batches or ()):
-            return True
-        if sizes.file_of(batch) in main_jobs.FILES:
-            return self._has_main_jobs
-        return self._parts.number_of(batch) == self._part
+    def _is_chosen(self, needs: Needs) -> bool:
+        if needs.size is Size.MORE:
+            if needs.batch in (self._batches or ()):
+                return True
+            if sizes.file_of(needs.batch) in main_jobs.FILES:
+                return self._has_main_jobs
+        return needs.size is self._size_of_parts and self._parts.number_of(needs.batch) == self._part
 
     def pytest_collection_modifyitems(self, config: pytest.Config, items: list[pytest.Item]) -> None:
         wanted = []
@@ -192,8 +196,10 @@ class Selection:
     def _wants(self, test: pytest.Item, needs: Needs) -> bool:
         if not self._may_want(sizes.file_of(test.nodeid)):
             return False
-        if self._chooses_batches() and (needs.size is not Size.MORE or not self._is_chosen(needs.batch)):
+        if self._chooses_batches() and not self._is_chosen(needs):
             return False
+        if self._is_long and self._config.getoption("record") and needs.size is not Size.LONG:
+            return False  # Another test of the file would pay for a cluster that the long ones need too.
         is_short = needs.size is Size.SHORT
         match self._choice:
             case "short":

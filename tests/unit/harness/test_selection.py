@@ -24,6 +24,14 @@ def pytest_addoption(parser):
 def pytest_configure(config):
     config.pluginmanager.register(selection.Selection(config))
 
+@pytest.fixture
+def is_long():
+    pass
+
+def pytest_runtest_setup(item):
+    if item.get_closest_marker("long") and not item.config.getoption("long"):
+        pytest.skip()
+
 def pytest_runtest_call(item):
     with open("ran", "a") as ran:
         print(item.name, os.environ.get("PYTEST_XDIST_WORKER", "main"), file=ran)
@@ -31,18 +39,20 @@ def pytest_runtest_call(item):
 # The markers of each test, by file.
 TESTS = {
     "unit/kubelet/test_a": {"fast": "", "slow": "slow", "costly": "more", "judged": "needs('etcd')"},
-    "simulation/test_b": {"few": "", "many": "more"},
-    "component/test_kubelet": {"process": ""},
+    "simulation/test_b": {"few": "", "many": "more", "most": "long"},
+    "component/test_kubelet": {"process": "", "patient": "usefixtures('is_long')"},
     "e2e/test_mission": {"mission": "e2e"},
-    "e2e/test_formats": {"job": "e2e"},
-    "e2e/test_new": {"new": "e2e"},
+    "e2e/test_formats": {"job": "e2e", "old": "long"},
+    "e2e/test_new": {"new": "e2e", "newer": "long"},
     "e2e/test_up": {"up": "e2e"},
 }
 SHORT = {"fast", "slow", "few", "mission"}
-MORE = {"costly", "judged", "many", "process", "job", "new", "up"}
+MORE = {"costly", "judged", "many", "process", "patient", "job", "new", "up"}
+LONG = {"most", "patient", "old", "newer"}
 COSTS = {
     "short": {"tests/unit/test_gone.py": 1},
     "more": {"tests/e2e/test_up.py": 200, "tests/simulation/test_b.py": 160},
+    "long": {"tests/e2e/test_formats.py": 500, "tests/simulation/test_b.py": 500},
 }
 
 
@@ -94,13 +104,13 @@ def project(tmp_path):
     [
         ("--quick", {"fast", "few"}),
         ("--unit", {"fast", "slow", "costly", "judged", "few"}),
-        ("--component", {"process"}),
+        ("--component", {"process", "patient"}),
         ("--e2e", {"mission", "job", "new", "up"}),
         ("--main", {"job"}),
         ("--more", MORE),
         ("-m more", MORE),
         ("--all", SHORT | MORE),
-        ("--area=kubelet", {"fast", "slow", "costly", "judged", "process"}),
+        ("--area=kubelet", {"fast", "slow", "costly", "judged", "process", "patient"}),
         ("--long tests/e2e/test_up.py", {"up"}),
     ],
 )
@@ -140,6 +150,24 @@ def test_the_workflows_parts_and_the_main_jobs_run_every_larger_test_once(projec
     assert sorted(ran) == sorted(MORE)
     project.run("--part=3", exit_code=pytest.ExitCode.USAGE_ERROR)
     assert "there is no part 3: the parts are 1 to 2" in project.printed
+
+
+def test_the_workflows_long_parts_run_every_long_test_once(project):
+    command = [sys.executable, "-Sm", "harness.session.rotation", "--long"]
+    numbers = subprocess.check_output(command, cwd=project.root / "tests", text=True).split()
+    assert numbers == ["1", "2"]
+    ran = []
+    for number in numbers:
+        ran += project.run("--long", f"--part={number}")
+    assert sorted(ran) == sorted(LONG)
+    assert "part 2 of 2: scripts/test --long --part=2" in project.printed
+
+
+def test_the_long_tests_are_recorded_without_the_others(project):
+    assert project.run("--long", "--record") == LONG
+    recorded = json.loads((project.root / "tests/harness/session/costs.json").read_text())
+    assert {Path(batch).stem for batch in recorded["long"]} == {"test_b", "test_kubelet", "test_formats", "test_new"}
+    assert recorded["more"] == COSTS["more"]
 
 
 def test_a_parallel_run_keeps_clusters_off_one_worker_and_records_every_batch(project):
