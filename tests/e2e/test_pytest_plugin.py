@@ -146,7 +146,7 @@ def home() -> Iterator[Path]:
 
 @pytest.fixture(autouse=True)
 def no_faults(home: Path) -> Iterator[None]:
-    with log_check.no_faults_in(home, expected=["planted"]):
+    with log_check.no_faults_in(home, expected=["logged a warning of Python: .*planted"]):
         yield
 
 

@@ -22,7 +22,7 @@ from kubette.cluster import fault_journal
 from kubette.machines import layout, spec
 from kubette.machines.disk import clocks
 from kubette.tools.log_check import incidents, reader
-from kubette.tools.log_check.incidents import Incident, Line
+from kubette.tools.log_check.incidents import Incident, Kind, Line
 
 HEADING = "The cluster's logs show what they should not:"
 SHOWN_MAX = 20
@@ -31,11 +31,21 @@ FOLLOW_PERIOD_S = 0.5
 
 def describe(surprises: Iterable[Incident], expected: Sequence[str] = ()) -> list[str]:
     """`expected` are regular expressions. Lines with the same message are shown once."""
+    for pattern in expected:
+        if any(re.search(pattern, str(Incident(kind, "", "", 0.0, ""))) for kind in Kind):
+            raise ValueError(f"the pattern {pattern!r} must name the line or the program that the test expects")
     found: dict[tuple[str, str], Incident] = {}
     for incident in surprises:
-        if not any(re.search(pattern, str(incident)) for pattern in expected):
+        if not any(_expects(pattern, incident) for pattern in expected):
             found.setdefault((incident.program, re.sub(r"\d+", "", incident.text[:120])), incident)
     return ["\n    ".join([str(incident), *incident.details]) for incident in found.values()][:SHOWN_MAX]
+
+
+def _expects(pattern: str, incident: Incident) -> bool:
+    """Return whether the pattern fits. A traceback may contain the words of an expected error, and must still fail."""
+    if incident.is_fault and incident.kind not in pattern:
+        return False
+    return bool(re.search(pattern, str(incident)))
 
 
 def of_files(paths: Iterable[Path]) -> list[str]:
@@ -56,6 +66,7 @@ class _Source:
     def __init__(self, cluster_dir: layout.Layout) -> None:
         self._cluster_dir = cluster_dir
         self._lines: list[Line] = []
+        self._seen: set[Incident] = set()  # A rollback brings old lines back.
         self._reader = reader.Reader(cluster_dir, on_line=self._lines.append)
 
     def read(self) -> log_history.Reading | None:
@@ -67,7 +78,8 @@ class _Source:
         except (spec.SpecError, OSError):
             return None
         self._lines.clear()
-        found = self._reader.read()
+        found = [incident for incident in self._reader.read() if incident not in self._seen]
+        self._seen.update(found)
         return log_history.Reading(
             now=time.time(),
             lines=list(self._lines),

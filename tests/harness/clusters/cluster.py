@@ -73,6 +73,8 @@ class Cluster:
     ) -> subprocess.CompletedProcess[str]:
         """Any command of kubette, whatever its outcome."""
         command = self.command(verb, *args)
+        if verb in ("lab", "rollback"):
+            self._logs.collect(self.home)  # These may put the logs of a checkpoint in place of the machines' own.
         if command[0] == KUBETTE:
             code, out, err = warm_programs.run(
                 warm_programs.KUBETTE,

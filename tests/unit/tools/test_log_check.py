@@ -145,6 +145,37 @@ def test_each_line_is_read_once_across_a_rotation(cluster_dir):
     assert logs_of_cluster.read() == []
 
 
+def test_a_log_that_a_rollback_has_replaced_reports_each_line_once(cluster_dir):
+    path = cluster_dir.machine_root("node01") / "var/log/journal/system.jsonl"
+    journal = journal_of(cluster_dir, "node01")
+    found = log_check.Logs()
+
+    def programs_after(*programs):
+        for program in programs:
+            journal.write(f"{program}.service", program, 4, 6, PANIC)
+        found.collect(cluster_dir.root.parent)
+        return [surprise.split()[0] for surprise in found.take_surprises()]
+
+    assert programs_after("etcd") == ["etcd"]
+    checkpoint = path.read_bytes()
+    assert programs_after("kube-scheduler") == ["kube-scheduler"]
+    path.write_bytes(checkpoint)
+    journal = journal_of(cluster_dir, "node01")
+    assert programs_after("kubelet", "containerd") == ["kubelet", "containerd"]
+
+
+@pytest.mark.parametrize("pattern", [".", "", "logged an error", "failed its probe", "mine|ran out of memory"])
+def test_a_pattern_that_fits_any_line_is_refused(pattern):
+    with pytest.raises(ValueError, match="must name"):
+        log_check.describe([], [pattern])
+
+
+def test_a_fault_passes_only_with_a_pattern_that_expects_a_fault():
+    fault = incidents.Incident(Kind.TRACEBACK, "kube-apiserver", "node01", 0.0, "KeyError: 'webhook'")
+    assert log_check.describe([fault], ["webhook"]) == [str(fault)]
+    assert log_check.describe([fault], ["logged a traceback: .*webhook"]) == []
+
+
 def test_only_the_recent_faults_of_our_own_programs_count(cluster_dir):
     journal = journal_of(cluster_dir, "node02")
     journal.write("mine.service", "python", 9, 6, "Traceback (most recent call last):")

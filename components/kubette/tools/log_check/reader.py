@@ -7,6 +7,7 @@ import os
 import re
 from collections.abc import Callable, Collection, Iterable, Iterator
 from pathlib import Path
+from typing import NamedTuple
 
 from kubette.machines import layout, spec
 from kubette.machines.disk import clocks
@@ -20,6 +21,7 @@ COMPONENTS = frozenset({*names.COMPONENTS, "hollow-nodes"})
 _CRI_LINE = re.compile(r"(\S+) (?:stdout|stderr) [FP] (.*)")
 _KLOG_STAMP = re.compile(r"[IWEF](\d{4} [\d:.]+) ")
 _HEAD_BYTES = 256
+_TAIL_BYTES = 1024
 _MTIME_LAG_S_MAX = 86400.0  # A file may grow while it is read, and its clock may be stepped meanwhile.
 
 
@@ -36,14 +38,24 @@ def _age_s(cluster_dir: layout.Layout, incident: Incident) -> float:
         return 0.0
 
 
+class _Position(NamedTuple):
+    """How far a file has been read. `tail` is the bytes before `offset`, which show whether it is still that file."""
+
+    offset: int = 0
+    tail: bytes = b""
+
+
 class Reader:
-    """Each call of `read` goes on where the last one ended. `on_line` is called with every line that it reads."""
+    """Each call of `read` goes on where the last one ended. `on_line` is called with every line that it reads.
+
+    A file that a rollback has replaced is read again from its beginning.
+    """
 
     def __init__(self, cluster_dir: layout.Layout, on_line: Callable[[Line], None] = lambda line: None) -> None:
         self._cluster_dir = cluster_dir
         self._on_line = on_line
         # A file is known by its place and its first line, because rotation renames it and a rollback may replace it.
-        self._offsets: dict[tuple[Path, bytes], int] = {}
+        self._positions: dict[tuple[Path, bytes], _Position] = {}
 
     def read(self) -> list[Incident]:
         try:
@@ -115,13 +127,16 @@ class Reader:
         try:
             with open(os.open(path, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK), "rb") as file:
                 key = (place, file.readline(_HEAD_BYTES))
-                offset = min(self._offsets.get(key, 0), os.fstat(file.fileno()).st_size)
-                file.seek(offset)
+                offset, tail = self._positions.get(key, _Position())
+                file.seek(offset - len(tail))
+                if file.read(len(tail)) != tail:
+                    offset, tail = _Position()
+                    file.seek(0)
                 data = file.read()
         except OSError:
             return []
         whole = data[: data.rfind(b"\n") + 1]
-        self._offsets[key] = offset + len(whole)
+        self._positions[key] = _Position(offset + len(whole), (tail + whole)[-_TAIL_BYTES:])
         return whole.decode(errors="replace").split("\n")[:-1]
 
 
