@@ -2,7 +2,6 @@
 
 import contextlib
 import json
-import re
 import shutil
 import tempfile
 from collections.abc import Callable, Iterator
@@ -185,7 +184,8 @@ def test_a_candidate_returns_to_a_task_in_the_same_login(mine: Cluster) -> None:
     switch(mine, "start", "2")
     mine.typed("node01", "systemctl stop kubelet")
     said = mine.run("lab", "start", "1", timeout_s=TIMEOUT_S).stderr
-    assert re.findall(r"have to be booted, because (\w+ \w+)", said) == ["process kubelet"], said
+    assert "have to be booted, because process kubelet" in said
+    assert said.count("have to be booted") == 1, said
     with login(mine) as terminal:
         enter(terminal, "kubette lab start 2 && ! kubectl get service web && ! ls /opt/answer")
         enter(terminal, "kubette lab start 1 && kubectl rollout status deployment/web")

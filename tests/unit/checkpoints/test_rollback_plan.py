@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from kubette.tools.checkpoints import facts, faults
+from kubette.tools.checkpoints import facts, faults, new_pods
 from kubette.tools.checkpoints.keys import Entry, KeySpace, Plan, Write, differs_only_in_status
 
 SPACE = KeySpace("/registry")
@@ -30,6 +30,20 @@ def plan(wanted, present):
 
 def shown(writes):
     return [f"{'delete' if write.value is None else 'put'} {SPACE.shown(write.key)}" for write in writes]
+
+
+def test_the_controller_may_rename_the_slices_of_a_service_whose_pods_are_replaced():
+    def slice_of(uid):
+        return entry("EndpointSlice", metadata={"ownerReferences": [{"uid": uid, "controller": True}]})
+
+    def key(name):
+        return f"/registry/endpointslices/default/{name}".encode()
+
+    service = {b"/registry/services/specs/default/it": entry("Service")}
+    wanted = service | {key("deleted-again"): slice_of("1"), key("not-restored-yet"): slice_of("1")}
+    present = {key("new"): slice_of("1"), key("of-a-new-service"): slice_of("2"), key("own"): entry("EndpointSlice")}
+    accepted = new_pods._controllers_slices(SPACE, wanted, service | present, undone={key("deleted-again")})
+    assert accepted == {key("deleted-again"): None, key("new"): slice_of("1")}
 
 
 def test_owners_go_before_their_pods_and_namespaces_after_their_contents():

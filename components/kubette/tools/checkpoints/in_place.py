@@ -10,7 +10,7 @@ import dataclasses
 import math
 import os
 import uuid
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Mapping
 from pathlib import Path
 
 from kubette.cluster import fault_journal
@@ -35,7 +35,7 @@ from kubette.tools.checkpoints import (
     survey,
 )
 from kubette.tools.checkpoints.desk import Desk
-from kubette.tools.checkpoints.keys import KeySpace, Plan, differs_only_in_status
+from kubette.tools.checkpoints.keys import Entry, KeySpace, Plan, differs_only_in_status
 
 TIMEOUT_S = 60.0
 # A difference will not go away if it has lasted this long and nobody is working. Components retry after a second.
@@ -350,18 +350,27 @@ class _DeskRollback(_Rollback):
     def _plan(self) -> Plan:
         successors = self._replace_lost_pods()
         present = self._etcd.entries
-        for key in self._rounds.keys() & self._entries.keys() & present.keys() if self._has_other_pods else ():
+        if self._has_other_pods:
+            self._accept_what_follows_pods()
+        return self._space.plan(self._entries, present, SYSTEM_CLOCK.host_wall(), successors)
+
+    def _accept_what_follows_pods(self) -> None:
+        present = self._etcd.entries
+        self._want(new_pods._controllers_slices(self._space, self._entries, present, self._rounds))
+        for key in self._rounds.keys() & self._entries.keys() & present.keys():
             if new_pods.follows_pods(self._space, key, self._entries[key], present[key]):
                 self._entries[key] = present[key]
-        return self._space.plan(self._entries, present, SYSTEM_CLOCK.host_wall(), successors)
+
+    def _want(self, entries: Mapping[bytes, Entry | None]) -> None:
+        for key, entry in entries.items():
+            if entry:
+                self._entries[key] = entry
+            else:
+                del self._entries[key]
 
     def _replace_lost_pods(self) -> Collection[bytes]:
         successors = new_pods.replacements(self._space, self._entries, self._etcd.entries, lambda: str(uuid.uuid4()))
-        for key, successor in successors.items():
-            if successor:
-                self._entries[key] = successor
-            else:
-                del self._entries[key]
+        self._want(successors)
         if successors:
             self._note_other_pods()
         return successors

@@ -56,6 +56,28 @@ def follows_pods(space: KeySpace, key: bytes, wanted: Entry, present: Entry) -> 
     return keys.differs_only_in_status(wanted, present)
 
 
+def _controllers_slices(
+    space: KeySpace, wanted: Mapping[bytes, Entry], present: Mapping[bytes, Entry], undone: Collection[bytes]
+) -> dict[bytes, Entry | None]:
+    """Return the EndpointSlices that the controller has created or deleted for the wanted Services.
+
+    It may answer a slice of lost pods with a slice of another name, and would do so after every undoing.
+    """
+    services = [entry for key, entry in wanted.items() if space.is_under(key, b"services/specs/")]
+    service_uids = {get_in(keys.decoded(entry.value), "metadata", "uid") for entry in services}
+    created = present.keys() - wanted.keys()
+    deleted = (wanted.keys() - present.keys()).intersection(undone)
+    found: dict[bytes, Entry | None] = {}
+    for key in created | deleted:
+        if not space.is_under(key, b"endpointslices/"):
+            continue
+        entry = present.get(key) or wanted[key]
+        owners = get_in(keys.decoded(entry.value), "metadata", "ownerReferences") or ()
+        if any(owner.get("controller") and owner.get("uid") in service_uids for owner in owners):
+            found[key] = present.get(key)
+    return found
+
+
 def may_differ(thing: str, before: facts.Facts, after: facts.Facts, lasting_uids: Collection[str]) -> bool:
     """Return whether a fact comes and goes with pods. Only a boot brings back the data in an emptyDir."""
     if pod := _OF_POD.match(thing):
