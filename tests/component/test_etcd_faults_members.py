@@ -226,8 +226,10 @@ class _Twins:
     without the other.
     """
 
-    def __init__(self, written: str, read: str) -> None:
-        self._written, self._read = written, read
+    def __init__(self, written: str, read: str, may_write: asyncio.Event) -> None:
+        self._written = written
+        self._read = read
+        self._may_write = may_write
 
     async def __aenter__(self) -> None:
         self._tasks = [asyncio.create_task(self._write()), asyncio.create_task(self._look())]
@@ -241,6 +243,7 @@ class _Twins:
     async def _write(self) -> None:
         async with Calls(self._written) as calls:
             for number in itertools.count():
+                await self._may_write.wait()
                 puts = [
                     pb.RequestOp(request_put=pb.PutRequest(key=key, value=b"%d" % number))
                     for key in (b"twin a", b"twin z")
@@ -288,7 +291,10 @@ async def test_a_snapshot_arrives_though_sender_and_receiver_die(tmp_path: Path,
                 await _wrote(calls, b"big%d" % number, rng.randbytes(values))
         leader = await cluster.wait_leader()
         follower, other = (index for index in range(3) if index != leader)
-        async with Clients(cluster.urls, 4) as clients, _Twins(cluster.url(other), cluster.url(follower)):
+        async with (
+            Clients(cluster.urls, 4) as clients,
+            _Twins(cluster.url(other), cluster.url(follower), clients.may_work),
+        ):
 
             async def fall_behind() -> None:
                 cluster.kill(follower)
@@ -296,6 +302,11 @@ async def test_a_snapshot_arrives_though_sender_and_receiver_die(tmp_path: Path,
                     for number in range(60):
                         await _wrote(calls, b"behind", b"%d" % number)
                 await clients.wait_acked(60)
+
+            async def catch_up() -> None:
+                # With its short log, the leader would drop the next entries while a slow computer sends a snapshot.
+                with clients.resting():
+                    await cluster.wait_serving()
 
             await fall_behind()
             # The sender dies when it begins; whoever leads then sends again, and is cut and killed in the middle of it.
@@ -314,7 +325,7 @@ async def test_a_snapshot_arrives_though_sender_and_receiver_die(tmp_path: Path,
                 cluster.kill(sender)
                 cluster.network.heal()
                 cluster.start(sender)
-            await cluster.wait_serving()
+            await catch_up()
             received = cluster.members[follower].log.count("Received snapshot")
             assert received, cluster.members[follower].log[-3000:]
             for where in RECEIVING * (20 if is_long else 1):
@@ -323,7 +334,7 @@ async def test_a_snapshot_arrives_though_sender_and_receiver_die(tmp_path: Path,
                 cluster.arm(follower)
                 assert await cluster.wait_exit(follower) == -9, where
                 cluster.start(follower)
-                await cluster.wait_serving([follower])
+                await catch_up()
             # The receiver dies in the middle.
             await fall_behind()
             link = cluster.network.link(await cluster.wait_leader(), follower)
@@ -333,7 +344,7 @@ async def test_a_snapshot_arrives_though_sender_and_receiver_die(tmp_path: Path,
             cluster.kill(follower)
             cluster.network.heal()
             cluster.start(follower)
-            await cluster.wait_serving()
+            await catch_up()
         assert cluster.members[follower].log.count("Received snapshot") > received
         await check(cluster, clients)
 

@@ -65,6 +65,8 @@ class Clients:
         self._changed = asyncio.Condition()
         self._pace = _Pace()
         self._operations = 0
+        self.may_work = asyncio.Event()
+        self.may_work.set()
 
     async def __aenter__(self) -> "Clients":
         self._tasks = [asyncio.create_task(self._work(client)) for client in range(self._count)]
@@ -92,6 +94,15 @@ class Clients:
             async with asyncio.timeout(WAIT_S), self._changed:
                 await self._changed.wait_for(lambda: sum(self.failed[url] for url in urls) >= before + count)
 
+    @contextlib.contextmanager
+    def resting(self) -> Iterator[None]:
+        """Let no client begin an operation during the block."""
+        self.may_work.clear()
+        try:
+            yield
+        finally:
+            self.may_work.set()
+
     def _sum(self, urls: Sequence[str]) -> int:
         return sum(self.acked[url] for url in urls)
 
@@ -117,6 +128,7 @@ class Clients:
                     argument = (seen.get(key), argument)
                 await self._operate(calls, url, client, key, kind, argument, seen)
                 await self._pace.pause()
+                await self.may_work.wait()
 
     async def _operate(
         self, calls: Calls, url: str, client: int, key: bytes, kind: str, argument: Any, seen: dict[bytes, bytes | None]
