@@ -77,6 +77,7 @@ BANS = {
     r"^\s*(from|import) pyroute2": ("stdx.netlink", r"former/.*"),
     r"\bAF_NETLINK\b": ("stdx.netlink_messages", r"stdx/netlink_messages\.py"),
     r"/mountinfo\"|\(\"/proc/(self/)?mounts": ("kernel._mount_table", r"kernel/_mount_table\.py|former/.*"),
+    r"\bSEEK_(DATA|HOLE)\b": ("stdx._holes", r"stdx/_holes\.py"),
     r"\bFIXME\b|\bXXX\b": ("an issue, and its number", r"^$"),
     r"^\s*except Exception:\s*(pass|\.\.\.)": ("handle it, or say why not", r"^$"),
 }

@@ -13,6 +13,7 @@ import zstandard
 from harness.images.oci_images import MTIME, Entry, digest, directory, entry, file, hardlink, layer, symlink
 from kubette.oci import index, layers, manifests, store, streams, unpack
 from kubette.oci.errors import ImageError
+from kubette.runtime.launch import image_tree
 
 pytestmark = pytest.mark.root  # files get their owners
 
@@ -50,6 +51,19 @@ pipe; touch "$(printf '\\377')"
     compared = subprocess.run(["tar", "--compare", "-f", "../a.tar"], cwd=root, capture_output=True, check=False)
     assert (compared.returncode, compared.stdout) == (0, b"")
     assert (root / "holes").stat().st_blocks * 512 < 1 << 20
+
+
+def test_the_copy_of_an_images_volume_keeps_its_holes(tmp_path: Path) -> None:
+    (tmp_path / "root/data").mkdir(parents=True)
+    original = tmp_path / "root/data/holes"
+    with original.open("wb") as sparse:
+        for at in (1 << 20, 3 << 20):
+            os.pwrite(sparse.fileno(), b"data", at)
+        sparse.truncate(5 << 20)
+    image_tree.volumes(["/data"], str(tmp_path), str(tmp_path / "root"))
+    copy = tmp_path / "volumes/0/holes"
+    assert copy.read_bytes() == original.read_bytes()
+    assert copy.stat().st_blocks * 512 < 1 << 20
 
 
 @pytest.mark.parametrize("compress", [bytes, gzip.compress, zstandard.compress])

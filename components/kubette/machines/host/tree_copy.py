@@ -13,6 +13,8 @@ import stat
 from collections.abc import Callable, Collection, Iterator
 from pathlib import Path
 
+from kubette.stdx import _holes
+
 _CHUNK_BYTES = 256 << 10
 _ZEROS = bytes(_CHUNK_BYTES)
 TIME_GRAIN_NS = 1_000_000_000  # Two writes within this time may have the same ctime.
@@ -126,20 +128,11 @@ def _copy_file(source: int, target: int, name: str, on_copied: Callable[[int], N
     ):
         size = os.fstat(original).st_size
         at = 0
-        while (at := next_data(original, at, size)) < size and (chunk := os.pread(original, _CHUNK_BYTES, at)):
+        while (at := _holes.next_data(original, at, size)) < size and (chunk := os.pread(original, _CHUNK_BYTES, at)):
             at += len(chunk) if _ZEROS.startswith(chunk) else os.pwrite(copy, chunk, at)
             on_copied(len(chunk))
         os.ftruncate(copy, size)
         _take_attributes(original, copy)
-
-
-def next_data(fd: int, at: int, size: int) -> int:
-    try:
-        return os.lseek(fd, at, os.SEEK_DATA) if at < size else size
-    except OSError as error:
-        if error.errno != errno.ENXIO:
-            raise
-        return size
 
 
 def _copy_special(source: int, target: int, name: str, found: os.stat_result) -> None:

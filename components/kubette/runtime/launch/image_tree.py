@@ -1,7 +1,6 @@
 """Mounts an image's layers as an overlay. If the kernel refuses, it copies them, as containerd's `native` does."""
 
 import contextlib
-import errno
 import os
 import shutil
 import stat
@@ -12,7 +11,7 @@ from kubette.kernel import syscalls
 from kubette.oci import layers
 from kubette.runtime.user_namespaces import idmapped
 from kubette.runtime.user_namespaces.membership import UserNamespace
-from kubette.stdx import id_maps, system_errors
+from kubette.stdx import _holes, id_maps, system_errors
 
 if TYPE_CHECKING:
     from kubette.runtime.launch import specs
@@ -157,14 +156,8 @@ def _copy_content(source: str, target: str, size: int) -> None:
     """Copy a file's content, and keep the holes of a sparse file."""
     with open(source, "rb", buffering=0) as reading, open(target, "xb", buffering=0) as writing:
         writing.truncate(size)
-        position = 0
-        while position < size:
-            try:
-                position = writing.seek(reading.seek(position, os.SEEK_DATA))
-            except OSError as error:
-                if error.errno == errno.ENXIO:  # only a hole is left
-                    return
-                raise
-            position += os.sendfile(
-                writing.fileno(), reading.fileno(), position, reading.seek(position, os.SEEK_HOLE) - position
-            )
+        for extent in _holes.extents(reading.fileno(), 0, size):
+            at = writing.seek(extent.start)
+            # One call copies 2 GB at most.
+            while at < extent.stop and (sent := os.sendfile(writing.fileno(), reading.fileno(), at, extent.stop - at)):
+                at += sent

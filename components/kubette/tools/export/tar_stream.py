@@ -9,6 +9,8 @@ import stat
 import tarfile
 from collections.abc import Iterator
 
+from kubette.stdx import _holes
+
 PIECE_BYTES = 1 << 20
 END = bytes(2 * tarfile.BLOCKSIZE)
 _TYPES = {
@@ -65,7 +67,7 @@ class Packer:
             yield from self._regular(source.fileno(), member, found.st_size)
 
     def _regular(self, fd: int, member: tarfile.TarInfo, size: int) -> Iterator[bytes]:
-        extents = list(_extents(fd, size)) if self._keeps_holes else [range(size)]
+        extents = list(_holes.extents(fd, 0, size)) if self._keeps_holes else [range(size)]
         data_bytes = sum(map(len, extents))
         table = _make_sparse(member, extents, size) if data_bytes < size else b""
         member.size = len(table) + data_bytes
@@ -106,20 +108,6 @@ def _attributes(file: str) -> Iterator[tuple[str, str]]:
     for name in names:
         if not name.startswith(_ATTRIBUTES_OF_THE_HOST):
             yield f"SCHILY.xattr.{name}", os.getxattr(file, name).decode(errors="surrogateescape")
-
-
-def _extents(fd: int, size: int) -> Iterator[range]:
-    """Yield the parts of a file that are not holes."""
-    end = 0
-    while end < size:
-        try:
-            start = os.lseek(fd, end, os.SEEK_DATA)
-        except OSError as error:
-            if error.errno != errno.ENXIO:
-                raise
-            return
-        end = os.lseek(fd, start, os.SEEK_HOLE)
-        yield range(start, end)
 
 
 def _make_sparse(member: tarfile.TarInfo, extents: list[range], size: int) -> bytes:

@@ -1,10 +1,10 @@
 """Remembers the synced content of a file that is being changed, and puts it back."""
 
-import contextlib
 import os
 import stat
 
 from kubette.kernel import _inode_flags
+from kubette.stdx import _holes
 
 PAGE_BYTES = 4096
 _EMPTY_PAGE = bytes(PAGE_BYTES)
@@ -132,11 +132,10 @@ class SyncedContent:
     def _count_data(self, start: int, end: int) -> int:
         """Count the bytes that are not zero."""
         count = 0
-        with contextlib.suppress(OSError):  # Only holes are left.
-            while (start := os.lseek(self._fd, start, os.SEEK_DATA)) < end:
-                chunk = os.pread(self._fd, min(_CHUNK_BYTES, end - start), start)
+        for extent in _holes.extents(self._fd, start, end):
+            for at in extent[::_CHUNK_BYTES]:
+                chunk = os.pread(self._fd, min(_CHUNK_BYTES, extent.stop - at), at)
                 count += len(chunk) - chunk.count(0)
-                start += _CHUNK_BYTES
         return count
 
     def close(self) -> None:
