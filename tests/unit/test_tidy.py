@@ -78,6 +78,7 @@ BANS = {
     r"\bAF_NETLINK\b": ("stdx.netlink_messages", r"stdx/netlink_messages\.py"),
     r"/mountinfo\"|\(\"/proc/(self/)?mounts": ("kernel._mount_table", r"kernel/_mount_table\.py|former/.*"),
     r"\bSEEK_(DATA|HOLE)\b": ("stdx._holes", r"stdx/_holes\.py"),
+    r"\bTarInfo\(": ("stdx._tar", r"stdx/_tar\.py"),
     r"\bFIXME\b|\bXXX\b": ("an issue, and its number", r"^$"),
     r"^\s*except Exception:\s*(pass|\.\.\.)": ("handle it, or say why not", r"^$"),
 }

@@ -11,7 +11,7 @@ from pathlib import Path
 
 from kubette.oci import archive, manifests, store
 from kubette.oci.errors import ImageError
-from kubette.stdx import system_trust
+from kubette.stdx import _tar, system_trust
 
 NONROOT = 65532
 HOW_TO_BUILD = "build a Go program with CGO_ENABLED=0 GOOS=linux"
@@ -79,27 +79,8 @@ def _layer(name: str, program: bytes) -> bytes:
     authorities = Path(system_trust.source())
     if authorities.is_file():
         files["etc/ssl/certs/ca-certificates.crt"] = authorities.read_bytes()
-    layer = io.BytesIO()
-    with tarfile.open(fileobj=layer, mode="w") as tar:
-        for directory, mode in _DIRECTORIES.items():
-            _add_directory(tar, directory, mode, owner=0)
-        _add_directory(tar, "home/nonroot", 0o700, owner=NONROOT)
-        for path, content in files.items():
-            _add_file(tar, path, 0o644, content)
-        _add_file(tar, name, 0o755, program)
-    return layer.getvalue()
-
-
-def _add_directory(tar: tarfile.TarFile, path: str, mode: int, owner: int) -> None:
-    member = tarfile.TarInfo(path)
-    member.type = tarfile.DIRTYPE
-    member.mode = mode
-    member.uid = member.gid = owner
-    tar.addfile(member)
-
-
-def _add_file(tar: tarfile.TarFile, path: str, mode: int, content: bytes) -> None:
-    member = tarfile.TarInfo(path)
-    member.mode = mode
-    member.size = len(content)
-    tar.addfile(member, io.BytesIO(content))
+    entries = [_tar.header(path, kind=tarfile.DIRTYPE, mode=mode) for path, mode in _DIRECTORIES.items()]
+    entries.append(_tar.header("home/nonroot", kind=tarfile.DIRTYPE, mode=0o700, owner=(NONROOT, NONROOT)))
+    entries += [_tar.file(path, content) for path, content in files.items()]
+    entries.append(_tar.file(name, program, 0o755))
+    return _tar.archive(entries)

@@ -55,3 +55,9 @@ def test_an_entry_is_divided_between_its_layer_and_parts_that_are_written_once(t
         (tarfile.DIRTYPE, 0o1777, ""),
         (tarfile.SYMTYPE, 0o755, "a_b"),
     ]
+
+
+def test_a_layer_has_the_digest_that_earlier_releases_gave_it():
+    files = {"/dir": {}, "/file": {"content": "text"}, "/link": {"link": "x" * 200}}
+    _, _, layer = packing.blobs(image_catalogue.Image("a/b"), "1", files, "amd64")
+    assert packing.digest(layer) == "sha256:de39654807332413e5f9ca325dbe24e382310ef9c377ca4b47af4cb7bb16085d"

@@ -5,7 +5,6 @@ The image is repacked first, because ctr reads fewer formats than we do and cann
 
 import json
 import os
-import tarfile
 import tempfile
 from collections.abc import Collection, Iterable
 from pathlib import Path
@@ -15,16 +14,15 @@ from kubette.cluster.access import on_machines
 from kubette.machines import client, layout
 from kubette.machines.disk import real_node, root_tree
 from kubette.oci import archive, errors, reference
+from kubette.stdx import _tar
 
 IMPORT_TIMEOUT_S = 3600.0
 
 
 def _add(file: IO[bytes], name: str, size: int, pieces: Iterable[bytes]) -> None:
-    member = tarfile.TarInfo(name)
-    member.size = size
-    file.write(member.tobuf())
+    file.write(_tar.header(name, size))
     file.writelines(pieces)
-    file.write(bytes(-size % tarfile.BLOCKSIZE))
+    file.write(_tar.padding(size))
 
 
 def _save(file: IO[bytes], packed: archive.Packed, names: list[reference.Reference]) -> None:
@@ -37,7 +35,7 @@ def _save(file: IO[bytes], packed: archive.Packed, names: list[reference.Referen
         _add(file, name, len(document), [document])
     for name, source in layers.items():
         _add(file, name, source.blob.size, source.open(Path(os.devnull)))
-    file.write(bytes(2 * tarfile.BLOCKSIZE))
+    file.write(_tar.END)
     file.flush()
 
 

@@ -13,6 +13,7 @@ from kubette.component_base.installation import programs
 from kubette.machines.packages import control_file, repository
 from kubette.machines.packages.control_file import Stanza
 from kubette.machines.packages.sources import Source
+from kubette.stdx import _tar
 from kubette.stdx.mappings import without_keys
 
 # An installed program reaches kubette through these two, which stay right when kubette is upgraded or moved.
@@ -57,12 +58,11 @@ def _archive(package: Stanza) -> bytes:
     control = control_file.render([without_keys(package, ["Filename"])])
     content = repository.content(package)
     entries = [_file(path, content[path]) if path in content else _program(path) for path in repository.paths(package)]
-    end = bytes(2 * tarfile.BLOCKSIZE)
     return _ar(
         {
             "debian-binary": b"2.0\n",
-            "control.tar": _file("/control", control) + end,
-            "data.tar": b"".join(entries) + end,
+            "control.tar": _file("/control", control) + _tar.END,
+            "data.tar": b"".join(entries) + _tar.END,
         }
     )
 
@@ -76,18 +76,15 @@ def _program(path: str) -> bytes:
 
 def _file(path: str, text: str, mode: int = 0o644) -> bytes:
     data = text.encode()
-    return _header(path, len(data), mode) + data + bytes(-len(data) % tarfile.BLOCKSIZE)
+    return _header(path, len(data), mode) + data + _tar.padding(len(data))
 
 
 @functools.cache  # A machine's first boot builds dozens of archives, which have nearly the same headers.
 def _header(path: str, size: int, mode: int, link: str = "") -> bytes:
-    entry = tarfile.TarInfo(f".{path}")
-    entry.type = tarfile.SYMTYPE if link else tarfile.REGTYPE
-    entry.linkname = link
-    entry.size = size
-    entry.mode = mode
-    entry.mtime = _DATE_S
-    return entry.tobuf(tarfile.USTAR_FORMAT)
+    kind = tarfile.SYMTYPE if link else tarfile.REGTYPE
+    return _tar.header(
+        f".{path}", size, kind=kind, mode=mode, link=link, mtime_s=_DATE_S, tar_format=tarfile.USTAR_FORMAT
+    )
 
 
 def _ar(members: Mapping[str, bytes]) -> bytes:

@@ -4,13 +4,13 @@ The same entry gives the same bytes, on every machine.
 """
 
 import hashlib
-import io
 import json
 import tarfile
 
 from kubette.cri import services
 from kubette.runtime.image import image_catalogue
 from kubette.runtime.launch import specs
+from kubette.stdx import _tar
 
 MANIFEST = "application/vnd.oci.image.manifest.v1+json"
 
@@ -20,19 +20,15 @@ def digest(blob: bytes) -> str:
 
 
 def _layer(files: dict[str, specs.File]) -> bytes:
-    packed = io.BytesIO()
-    with tarfile.TarFile(fileobj=packed, mode="w") as archive:
-        for path, file in sorted(files.items()):
-            member = tarfile.TarInfo(path.lstrip("/"))
-            content = file.get("content", "").encode()
-            member.type = (
-                tarfile.SYMTYPE if "link" in file else tarfile.REGTYPE if "content" in file else tarfile.DIRTYPE
-            )
-            member.linkname = file.get("link", "")
-            member.size = len(content)
-            member.mode = file.get("mode", 0o644 if member.isreg() else 0o755)
-            archive.addfile(member, io.BytesIO(content))
-    return packed.getvalue()
+    return _tar.archive(_entry(path.lstrip("/"), file) for path, file in sorted(files.items()))
+
+
+def _entry(name: str, file: specs.File) -> bytes:
+    if "link" in file:
+        return _tar.header(name, kind=tarfile.SYMTYPE, mode=file.get("mode", 0o755), link=file["link"])
+    if "content" in file:
+        return _tar.file(name, file["content"].encode(), file.get("mode", 0o644))
+    return _tar.header(name, kind=tarfile.DIRTYPE, mode=file.get("mode", 0o755))
 
 
 def _descriptor(kind: str, blob: bytes) -> dict[str, object]:

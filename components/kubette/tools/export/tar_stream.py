@@ -1,7 +1,4 @@
-"""Writes trees into tar archives, piece by piece.
-
-`tarfile` makes the headers. Its own writer would keep every header in memory, fill holes and drop attributes.
-"""
+"""Writes trees into tar archives, piece by piece, with their holes, hard links and extended attributes."""
 
 import errno
 import os
@@ -9,10 +6,9 @@ import stat
 import tarfile
 from collections.abc import Iterator
 
-from kubette.stdx import _holes
+from kubette.stdx import _holes, _tar
 
 PIECE_BYTES = 1 << 20
-END = bytes(2 * tarfile.BLOCKSIZE)
 _TYPES = {
     stat.S_IFREG: tarfile.REGTYPE,
     stat.S_IFDIR: tarfile.DIRTYPE,
@@ -22,6 +18,8 @@ _TYPES = {
     stat.S_IFBLK: tarfile.BLKTYPE,
 }
 _ATTRIBUTES_OF_THE_HOST = ("trusted.overlay.", "user.overlay.", "security.selinux")
+# A tar that does not know the sparse format must not take the table for the file's contents.
+_SPARSE_NAME = "GNUSparseFile.0/data"
 
 
 def walk(root: str, path: str = "") -> Iterator[str]:
@@ -35,13 +33,7 @@ def walk(root: str, path: str = "") -> Iterator[str]:
 
 def plain_header(name: str, size: int) -> bytes:
     """Return the header of an ordinary file. Its length does not depend on `size`, so it can be corrected later."""
-    member = tarfile.TarInfo(name)
-    member.size = size
-    return member.tobuf(tarfile.GNU_FORMAT)
-
-
-def padding(size: int) -> bytes:
-    return bytes(-size % tarfile.BLOCKSIZE)
+    return _tar.header(name, size, tar_format=tarfile.GNU_FORMAT)
 
 
 class Packer:
@@ -54,48 +46,49 @@ class Packer:
     def entry(self, file: str, name: str) -> Iterator[bytes]:
         """Yield the header and the contents of `file`, which is called `name` in the archive."""
         found = os.lstat(file)
-        member = _member(file, name, found)
+        kind = _TYPES[stat.S_IFMT(found.st_mode)]
+        link = os.readlink(file) if kind == tarfile.SYMTYPE else ""
+        records = {} if kind == tarfile.SYMTYPE else dict(_attributes(file))
         if found.st_ino in self._first_names:
-            member.type = tarfile.LNKTYPE
-            member.linkname = self._first_names[found.st_ino]
-        elif found.st_nlink > 1 and not member.isdir():
+            kind = tarfile.LNKTYPE
+            link = self._first_names[found.st_ino]
+        elif found.st_nlink > 1 and kind != tarfile.DIRTYPE:
             self._first_names[found.st_ino] = name
-        if not member.isreg():
-            yield _header(member)
+        if kind != tarfile.REGTYPE:
+            yield _header(name, 0, found, records, kind, link)
             return
         with open(file, "rb", buffering=0) as source:
-            yield from self._regular(source.fileno(), member, found.st_size)
+            yield from self._regular(source.fileno(), name, found, records)
 
-    def _regular(self, fd: int, member: tarfile.TarInfo, size: int) -> Iterator[bytes]:
+    def _regular(self, fd: int, name: str, found: os.stat_result, records: dict[str, str]) -> Iterator[bytes]:
+        size = found.st_size
         extents = list(_holes.extents(fd, 0, size)) if self._keeps_holes else [range(size)]
         data_bytes = sum(map(len, extents))
-        table = _make_sparse(member, extents, size) if data_bytes < size else b""
-        member.size = len(table) + data_bytes
-        yield _header(member) + table
+        if data_bytes < size:
+            table = _sparse_table(extents, size)
+            yield _header(_SPARSE_NAME, len(table) + data_bytes, found, records | _sparse_records(name, size)) + table
+        else:
+            yield _header(name, size, found, records)
         for extent in extents:
             for at in extent[::PIECE_BYTES]:
                 yield os.pread(fd, min(PIECE_BYTES, extent.stop - at), at)
-        yield padding(data_bytes)
+        yield _tar.padding(data_bytes)
 
 
-def _member(file: str, name: str, found: os.stat_result) -> tarfile.TarInfo:
-    member = tarfile.TarInfo(name)
-    member.type = _TYPES[stat.S_IFMT(found.st_mode)]
-    member.mode = stat.S_IMODE(found.st_mode)
-    member.uid = found.st_uid
-    member.gid = found.st_gid
-    member.mtime = found.st_mtime_ns // 10**9
-    member.devmajor = os.major(found.st_rdev)
-    member.devminor = os.minor(found.st_rdev)
-    if member.issym():
-        member.linkname = os.readlink(file)
-    else:
-        member.pax_headers = dict(_attributes(file))
-    return member
-
-
-def _header(member: tarfile.TarInfo) -> bytes:
-    return member.tobuf(tarfile.PAX_FORMAT, "utf-8", "surrogateescape")
+def _header(
+    name: str, size: int, found: os.stat_result, records: dict[str, str], kind: bytes = tarfile.REGTYPE, link: str = ""
+) -> bytes:
+    return _tar.header(
+        name,
+        size,
+        kind=kind,
+        mode=stat.S_IMODE(found.st_mode),
+        link=link,
+        owner=(found.st_uid, found.st_gid),
+        mtime_s=found.st_mtime_ns // 10**9,
+        device=(os.major(found.st_rdev), os.minor(found.st_rdev)),
+        pax_records=records,
+    )
 
 
 def _attributes(file: str) -> Iterator[tuple[str, str]]:
@@ -110,17 +103,13 @@ def _attributes(file: str) -> Iterator[tuple[str, str]]:
             yield f"SCHILY.xattr.{name}", os.getxattr(file, name).decode(errors="surrogateescape")
 
 
-def _make_sparse(member: tarfile.TarInfo, extents: list[range], size: int) -> bytes:
-    """Give a header GNU tar's sparse format 1.0, and return the table that precedes the data."""
-    member.pax_headers = {
-        **member.pax_headers,
-        "GNU.sparse.major": "1",
-        "GNU.sparse.minor": "0",
-        "GNU.sparse.name": member.name,
-        "GNU.sparse.realsize": str(size),
-    }
-    # A tar that does not know the format must not take the table for the file's contents.
-    member.name = "GNUSparseFile.0/data"
+def _sparse_records(name: str, size: int) -> dict[str, str]:
+    """Return the records that announce GNU tar's sparse format 1.0."""
+    return {"GNU.sparse.major": "1", "GNU.sparse.minor": "0", "GNU.sparse.name": name, "GNU.sparse.realsize": str(size)}
+
+
+def _sparse_table(extents: list[range], size: int) -> bytes:
+    """Return the table that precedes the data of a sparse file."""
     listed = [*extents, range(size, size)]
     table = f"{len(listed)}\n" + "".join(f"{extent.start}\n{len(extent)}\n" for extent in listed)
-    return table.encode() + padding(len(table))
+    return table.encode() + _tar.padding(len(table))
