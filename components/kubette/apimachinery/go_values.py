@@ -5,6 +5,9 @@ import json
 from collections.abc import Iterable
 from typing import Any
 
+# `%q` belongs to this module's formats. It is written in stdx, because the errors of flags need it too.
+from kubette.stdx._go_quoting import quoted as quoted
+
 # The Go type of each value after decoding into an `interface {}`.
 TYPES: dict[type, str] = {
     str: "string",
@@ -16,29 +19,10 @@ TYPES: dict[type, str] = {
     type(None): "<nil>",
 }
 
-ESCAPES = {ord(char): f"\\{name}" for char, name in zip('\a\b\f\n\r\t\v"\\', 'abfnrtv"\\', strict=True)}
-
-
-def quoted(value: str) -> str:
-    """Quote a text as Go's `%q` does."""
-    escaped = value.translate(ESCAPES)
-    if not escaped.isprintable():
-        escaped = "".join(map(_printable, escaped))
-    return f'"{escaped}"'
-
 
 def quoted_list(values: Iterable[str]) -> str:
     """Format strings like Go's `%q`, as in `["get" "list"]`."""
     return f"[{' '.join(map(quoted, values))}]"
-
-
-def _printable(char: str) -> str:
-    if char.isprintable():
-        return char
-    code = ord(char)
-    if code < 0x80 or 0xDC80 <= code <= 0xDCFF:  # These surrogates stand for bytes that are not UTF-8.
-        return f"\\x{code & 0xFF:02x}"
-    return f"\\u{code:04x}" if code < 0x10000 else f"\\U{code:08x}"
 
 
 def kind(value: Any) -> str:
