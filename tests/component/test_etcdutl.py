@@ -94,6 +94,18 @@ def test_a_directory_is_made_ready_for_another_release(data: Path) -> None:
     assert utl("migrate", "--data-dir", str(data)).stderr.endswith('Error: required flag(s) "target-version" not set')
 
 
+@pytest.mark.parametrize(
+    ("words", "complaint"),
+    [
+        ("snapshot restore file --bump-revision=x", 'strconv.ParseUint: parsing "x": invalid syntax'),
+        (f"migrate --data-dir=none --target-version=3.{2**63}", f'parsing "{2**63}": value out of range'),
+        ("migrate --data-dir=none --target-version=3.-5", "3. is not in dotted-tri format"),
+    ],
+)
+def test_a_wrong_number_is_refused_in_upstreams_words(words: str, complaint: str) -> None:
+    assert complaint in utl(*words.split()).stderr
+
+
 def test_a_directory_that_is_none_is_told_so(tmp_path: Path) -> None:
     """3.4 made one and panicked."""
     missing = f"stat {tmp_path}/member/snap/db: no such file or directory"

@@ -79,6 +79,7 @@ BANS = {
     r"/mountinfo\"|\(\"/proc/(self/)?mounts": ("kernel._mount_table", r"kernel/_mount_table\.py|former/.*"),
     r"\bSEEK_(DATA|HOLE)\b": ("stdx._holes", r"stdx/_holes\.py"),
     r"\bTarInfo\(": ("stdx._tar", r"stdx/_tar\.py"),
+    r"strconv\.(Atoi|ParseInt|ParseUint):": ("stdx._go_integers", r"^$"),
     r"\bFIXME\b|\bXXX\b": ("an issue, and its number", r"^$"),
     r"^\s*except Exception:\s*(pass|\.\.\.)": ("handle it, or say why not", r"^$"),
 }

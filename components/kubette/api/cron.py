@@ -11,8 +11,7 @@ import datetime
 import re
 from dataclasses import dataclass
 
-from kubette.apimachinery import go_values
-from kubette.stdx import go_durations
+from kubette.stdx import _go_integers, go_durations
 
 _MONTHS = ("jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec")
 _WEEKDAYS = ("sun", "mon", "tue", "wed", "thu", "fri", "sat")
@@ -212,12 +211,10 @@ def _range(part: str, low: int, high: int, names: dict[str, int]) -> list[int]:
 def _number(text: str, names: dict[str, int]) -> int:
     if text.lower() in names:
         return names[text.lower()]
-    failure = f"failed to parse int from {text}: strconv.Atoi: parsing {go_values.quoted(text)}"
-    if not re.fullmatch(r"[-+]?[0-9]+", text):
-        raise ValueError(f"{failure}: invalid syntax")
-    number = int(text.lstrip("+-0")[:20] or 0)  # Twenty digits are too many already.
-    if number >= 2**63:
-        raise ValueError(f"{failure}: value out of range")
-    if number and text.startswith("-"):
-        raise ValueError(f"negative number (-{number}) not allowed: {text}")
+    try:
+        number = _go_integers.atoi(text)
+    except ValueError as error:
+        raise ValueError(f"failed to parse int from {text}: {error}") from None
+    if number < 0:
+        raise ValueError(f"negative number ({number}) not allowed: {text}")
     return number

@@ -4,7 +4,6 @@ patch marks).
 Arguments are not changed; results share unchanged parts with them, so treat both as read-only.
 """
 
-import re
 from dataclasses import dataclass
 from typing import Any
 
@@ -13,6 +12,7 @@ import orjson
 from kubette.apimachinery import go_values, zero_values
 from kubette.apimachinery.schema import Schema
 from kubette.apimachinery.validation import copy
+from kubette.stdx import _go_integers
 
 # Upstream's limit on operations of one JSON patch (--max-json-patch-operations).
 JSON_PATCH_OPERATIONS_MAX = 10_000
@@ -128,9 +128,10 @@ class _Place:
         return self.holder.pop(self.key)
 
     def _index(self, length: int) -> int:
-        if not re.fullmatch(r"[-+]?[0-9]{1,100}", self.key):
-            raise PatchError(f'{self.context}: strconv.Atoi: parsing "{self.key}": invalid syntax')
-        index = int(self.key)
+        try:
+            index = _go_integers.atoi(self.key)
+        except ValueError as error:
+            raise PatchError(f"{self.context}: {error}") from None
         if not -length <= index < length:
             raise PatchError(f"{self.context}: Unable to access invalid index: {index}: invalid index referenced")
         return index % length

@@ -4,11 +4,10 @@ import re
 from collections.abc import Sequence
 
 from kubette.apimachinery import go_values
+from kubette.stdx import _go_integers
 
 _UNESCAPES = {"a": 7, "b": 8, "t": 9, "n": 10, "v": 11, "f": 12, "r": 13, '"': 34, "\\": 92, "'": 39}
 _ARGUMENT = re.compile(r""""(?:[^"\\]|\\.)*"|'[^']*'|[^'"\s]\S*[^'"\s]?""")
-_DIGITS = re.compile(r"[+-]?[0-9]+")
-_HEX_DIGITS = re.compile(r"[+-]?[0-9a-fA-F]+")
 
 
 def quote(value: str | bytes) -> str:
@@ -71,16 +70,8 @@ def argify(line: str) -> list[str]:
 
 
 def parse_int(text: str, base: int = 10, *, unsigned: bool = False) -> int:
-    """strconv.ParseInt or ParseUint, 64 bits. Raises ValueError with Go's words."""
-    call = "strconv.ParseUint" if unsigned else "strconv.ParseInt"
-    pattern = _DIGITS if base == 10 else _HEX_DIGITS
-    if pattern.fullmatch(text) is None or (unsigned and text[0] in "+-"):
-        raise ValueError(f"{call}: parsing {quote(text)}: invalid syntax")
-    value = int(text, base)
-    low, high = (0, (1 << 64) - 1) if unsigned else (-(1 << 63), (1 << 63) - 1)
-    if not low <= value <= high:
-        raise ValueError(f"{call}: parsing {quote(text)}: value out of range")
-    return value
+    """Read a number of 64 bits. Raises ValueError with Go's words."""
+    return _go_integers.parse_uint(text, base) if unsigned else _go_integers.parse_int(text, base)
 
 
 def humanize_bytes(count: int) -> str:

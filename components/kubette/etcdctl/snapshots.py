@@ -13,7 +13,7 @@ from kubette.etcdctl.connection import Connection
 from kubette.etcdctl.context import Context
 from kubette.etcdctl.errors import CommandError, Exit, bad_args
 from kubette.etcdctl.log_lines import log_line, log_offline
-from kubette.stdx import system_errors
+from kubette.stdx import _go_integers, system_errors
 from kubette.stdx.files import fsync_directory
 
 _HASH_BYTES = 32
@@ -107,10 +107,6 @@ def restore(context: Context) -> None:
 
     options = context.options
     bump = options.bump_revision
-    if bump < 0:
-        raise bad_args(
-            f'invalid argument "{bump}" for "--bump-revision" flag: strconv.ParseUint: parsing "{bump}": invalid syntax'
-        )
     if bool(bump) != options.mark_compacted:
         raise bad_args("--mark-compacted required if --revision-bump > 0")
     data_dir = Path(options.data_dir or f"{options.name}.etcd")
@@ -184,10 +180,12 @@ def restore_flags(flags: FlagSet) -> None:
     flags.string("initial-advertise-peer-urls", "http://localhost:2380", peers)
     flags.string("name", "default", "Which member of --initial-cluster this directory is for.")
     flags.bool("skip-hash-check", False, "Accept a file without a valid checksum. A copy of member/snap/db has none.")
-    flags.int(
+    flags.custom(
         "bump-revision",
         0,
+        lambda text: _go_integers.parse_uint(text, 0, bits=63),  # A revision has 64 bits with its sign.
         "Add this to the revision, so that clients such as Kubernetes' controllers never see it go backwards.",
+        "uint",
     )
     mark = (
         "Treat all earlier revisions as compacted, so that watchers must list again. It goes together with "

@@ -10,6 +10,7 @@ from kubette.etcdctl.cobra import Command
 from kubette.etcdctl.context import Context
 from kubette.etcdctl.errors import CommandError, bad_args
 from kubette.etcdctl.log_lines import log_offline
+from kubette.stdx import _go_integers
 
 
 def _migrate(context: Context) -> None:
@@ -31,11 +32,13 @@ def _migrate(context: Context) -> None:
 def _version(text: str) -> tuple[int, int]:
     if text.count(".") != 1:
         raise bad_args(f'wrong target version format, expected "X.Y", got "{text}"')
+    if sign := re.search("[-+]", text):  # In a semantic version, a sign ends the numbers.
+        raise bad_args(f"failed to parse target version: {text[: sign.start()]} is not in dotted-tri format")
     major, _, minor = text.partition(".")
-    for part in (major, minor, "0"):
-        if not re.fullmatch(r"[0-9]+", part):
-            raise bad_args(f'failed to parse target version: strconv.ParseInt: parsing "{part}": invalid syntax')
-    return int(major), int(minor)
+    try:
+        return _go_integers.parse_int(major), _go_integers.parse_int(minor)
+    except ValueError as error:
+        raise bad_args(f"failed to parse target version: {error}") from None
 
 
 def _change(data_dir: Path, target: tuple[int, int], force: bool) -> None:

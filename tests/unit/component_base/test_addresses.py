@@ -25,6 +25,7 @@ def test_the_api_server_takes_every_form(flag, given, meaning):
     [
         (addresses.parse_port_range, "2-1", "end port cannot be less"),
         (addresses.parse_port_range, "65535+1", "cannot be greater than 65535"),
+        (addresses.parse_port_range, f"1-{2**63}", "strconv.Atoi: .*: value out of range"),
         (addresses.parse_port_range, "1:2", "invalid syntax"),
         (addresses.parse_ip_port, "[::1]", "missing port in address"),
         (addresses.parse_ip_port, "localhost:1", "not a valid IP address"),

@@ -26,6 +26,7 @@ from kubette.kube_apiserver.verbs import delete, options
         ),
         ({"sendInitialEvents": "true", "resourceVersionMatch": "Exact"}, True, "Unsupported value"),
         ({"resourceVersion": "abc"}, False, "invalid syntax"),
+        ({"resourceVersion": str(2**64)}, False, f'strconv.ParseUint: parsing "{2**64}": value out of range'),
         ({"labelSelector": "a=="}, False, ""),
         ({"limit": "x"}, False, "invalid syntax"),
     ],

@@ -205,6 +205,7 @@ def test_policies_and_their_options_are_checked(start):
         f"{OPTIONS}full-pcpus-only=true,distribute-cpus-across-cores=true {ALPHA}": "can not be used at the same time",
         f"{OPTIONS}align-by-socket=true {ALPHA} {topology}8": "is incompatible with",
         f"{topology}7": "should not be less than 8",
+        f"{topology}0x10": "strconv.Atoi: parsing",
         f"{topology}x": "unable to convert policy option to integer",
     }.items():
         with pytest.raises(StartupError, match=words):

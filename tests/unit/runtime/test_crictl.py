@@ -78,6 +78,7 @@ async def test_mistakes_are_named(typed: Crictl) -> None:
         ("ps --name (", 1, "invalid regular expression"),
         ("pods --state gone", 1, "--state should be ready or notready"),
         ("runp /nowhere.json", 1, "config at /nowhere.json not found"),
+        ("config --set timeout=0x10", 1, "parse timeout value '0x10': strconv.Atoi: parsing"),
         ("config --set colour=red", 1, "no configuration option named colour"),
         ("nosuch", 3, "No help topic for 'nosuch'"),
     ):

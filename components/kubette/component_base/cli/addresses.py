@@ -7,6 +7,8 @@ import ipaddress
 import re
 from urllib.parse import SplitResult, urlsplit
 
+from kubette.stdx import _go_integers
+
 PORT_MAX = 65535
 
 
@@ -88,7 +90,7 @@ def parse_port_range(text: str) -> range:
     """Parse `PORT`, `FIRST-LAST` or `FIRST+MORE`. Raises ValueError."""
     if "-" in text and "+" in text:
         raise ValueError(f"unable to parse port range: {text}")
-    numbers = [_number(part) for part in re.split("[-+]", text, maxsplit=1)]
+    numbers = [_go_integers.atoi(part) for part in re.split("[-+]", text, maxsplit=1)]
     first = numbers[0]
     last = sum(numbers) if "+" in text else numbers[-1]
     if max(first, last) > PORT_MAX:
@@ -96,9 +98,3 @@ def parse_port_range(text: str) -> range:
     if last < first:
         raise ValueError(f"end port cannot be less than start port: {text}")
     return range(first, last + 1)
-
-
-def _number(text: str) -> int:
-    if not re.fullmatch(r"[-+]?[0-9]+", text):
-        raise ValueError(f'strconv.Atoi: parsing "{text}": invalid syntax')
-    return int(text)

@@ -7,13 +7,12 @@ Values are checked once, here: what `parse` returns needs no further validation 
 
 import copy
 import csv
-import re
 from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Any, TypeVar
 
-from kubette.stdx import go_booleans, go_durations
+from kubette.stdx import _go_integers, go_booleans, go_durations
 
 
 class FlagError(Exception):
@@ -49,36 +48,14 @@ def parse_bool(text: str) -> bool:
     raise ValueError(f'strconv.ParseBool: parsing "{text}": invalid syntax')
 
 
-_INTEGER = re.compile(r"[+-]?(0[xX][0-9a-fA-F_]+|0[bB][01_]+|0[oO]?[0-7_]*|[1-9][0-9_]*)")
-
-
-def _integer(text: str, function: str) -> int:
-    """Go reads a flag's number like a literal: `0x10` is hexadecimal, and `010` is octal."""
-    try:
-        if _INTEGER.fullmatch(text):
-            is_octal = re.match(r"[+-]?0[0-7_]", text)
-            return int(text, 8 if is_octal else 0)
-    except ValueError:
-        pass
-    raise ValueError(f'strconv.{function}: parsing "{text}": invalid syntax')
-
-
 def parse_int(text: str, bits: int = 64) -> int:
-    """Go's strconv.ParseInt with base 0."""
-    number = _integer(text, "ParseInt")
-    if not -(1 << bits - 1) <= number < 1 << bits - 1:
-        raise ValueError(f'strconv.ParseInt: parsing "{text}": value out of range')
-    return number
+    """Read a flag's number, which is written like a Go literal: `0x10` is hexadecimal, and `010` is octal."""
+    return _go_integers.parse_int(text, 0, bits)
 
 
 def parse_uint(text: str) -> int:
-    """Go's strconv.ParseUint with base 0."""
-    if text.startswith(("+", "-")):
-        raise ValueError(f'strconv.ParseUint: parsing "{text}": invalid syntax')
-    number = _integer(text, "ParseUint")
-    if number >= 1 << 64:
-        raise ValueError(f'strconv.ParseUint: parsing "{text}": value out of range')
-    return number
+    """Read a flag's number that has no sign."""
+    return _go_integers.parse_uint(text, 0)
 
 
 def parse_float(text: str) -> float:
@@ -444,5 +421,7 @@ def _in_gos_words(flag: Flag, value: str, error: ValueError) -> str:
     is_malformed = str(error).startswith(("strconv.", "time: "))
     if flag.kind == "bool" and is_malformed:
         return f'invalid boolean value "{value}" for -{flag.name}: parse error'
-    cause = "parse error" if is_malformed and flag.kind in ("int", "uint", "float", "duration") else str(error)
+    cause = str(error)
+    if is_malformed and flag.kind in ("int", "uint", "float", "duration"):
+        cause = _go_integers.cause_in_flag_package(error)
     return f'invalid value "{value}" for flag -{flag.name}: {cause}'

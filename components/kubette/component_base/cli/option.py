@@ -18,6 +18,7 @@ from dataclasses import dataclass
 from typing import Any, TypeVar, cast
 
 from kubette.component_base.cli.flags import FlagSet, Options, parse_ip
+from kubette.stdx import _go_integers
 
 T = TypeVar("T")
 
@@ -124,7 +125,9 @@ def verbosity() -> int:
     """Declare klog's `-v`."""
 
     def add(flags: FlagSet, name: str) -> None:
-        flags.uint(name, 0, "How much to log. 0 logs the essentials, and 4 or more helps with debugging.")
+        text = "How much to log. 0 logs the essentials, and 4 or more helps with debugging."
+        # Unlike the numbers of other flags, a level is always decimal.
+        flags.custom(name, 0, lambda level: _go_integers.parse_uint(level, bits=31), text, "uint")
         flags.flags[name].shorthand = "v"
 
     return cast(int, added_by(add))

@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from kubette.component_base.cli.flags import format_duration, parse_bool, parse_duration
+from kubette.stdx import _go_integers
 
 
 class UsageError(Exception):
@@ -34,11 +35,13 @@ class Flag:
         """Convert a text to this flag's type. Raises UsageError."""
         try:
             if self.kind == "int":
-                return int(text, 0)
+                return _go_integers.parse_int(text, 0)
             return {"bool": parse_bool, "duration": parse_duration}.get(self.kind, str)(text)  # type: ignore[operator]
-        except ValueError:
+        except ValueError as error:
             what = f'boolean value "{text}" for ' if self.kind == "bool" else f'value "{text}" for flag '
-            raise UsageError(f"invalid {what}-%s: parse error") from None
+            # The caller knows how the flag was spelled, and fills that in with the operator %.
+            cause = _go_integers.cause_in_flag_package(error)
+            raise UsageError(f"invalid {what.replace('%', '%%')}-%s: {cause}") from None
 
     def explained(self) -> tuple[str, str]:
         """Return the two columns that the help shows for this flag."""

@@ -19,6 +19,7 @@ from kubette.kube_apiserver.proxying import kubelet_location, node_proxy, websoc
 from kubette.kube_apiserver.proxying.kubelet_location import Location
 from kubette.kube_apiserver.subresources import log_options
 from kubette.kube_apiserver.verbs import write
+from kubette.stdx import _go_integers
 from kubette.stdx.mappings import get_in
 
 Streamed = Answer | web.StreamResponse
@@ -66,13 +67,10 @@ async def _admit(call: Call) -> Object:
 
 
 def _forwarded_port(text: str) -> int:
-    if not (text.isascii() and text.isdecimal()):
-        why = "invalid syntax"
-    elif len(text) > 5 or int(text) > 65535:
-        why = "value out of range"
-    else:
-        return int(text)
-    raise status.bad_request(f"cannot convert to []int32: strconv.ParseUint: parsing {quoted(text)}: {why}")
+    try:
+        return _go_integers.parse_uint(text, bits=16)
+    except ValueError as error:
+        raise status.bad_request(f"cannot convert to []int32: {error}") from None
 
 
 def _as_query(admitted: Object) -> MultiDict[str]:

@@ -9,15 +9,14 @@ import orjson
 
 from kubette.apimachinery import codec, field_errors, object_meta, selectors, status
 from kubette.apimachinery.field_errors import FieldError
-from kubette.apimachinery.go_values import quoted
 from kubette.apimachinery.request_info import is_true
+from kubette.stdx import _go_integers
 
 FIELD_VALIDATION = ("Ignore", "Warn", "Strict")
 MANAGER_LENGTH_MAX = object_meta.MANAGER_BYTES_MAX
 EXACT = "Exact"
 NOT_OLDER_THAN = "NotOlderThan"
 CONTINUE_VERSION = "meta.k8s.io/v1"
-_DIGITS_MAX = 100  # Python refuses to parse thousands of digits.
 
 
 def resource_version(text: str, watching: bool = True) -> int:
@@ -27,25 +26,24 @@ def resource_version(text: str, watching: bool = True) -> int:
     """
     if not text:
         return 0
-    is_number = text.isascii() and text.isdigit()
-    if not is_number or len(text) > _DIGITS_MAX or int(text) >= 1 << 63:
+    try:
+        return _go_integers.parse_uint(text, bits=63)  # Upstream allows 64 bits, but etcd's revisions have a sign.
+    except ValueError as error:
         # Wordy, but this is what clients see.
-        detail = f'strconv.ParseUint: parsing "{text}": invalid syntax' if not is_number else "value out of range"
         prefix = "" if watching else "invalid resource version: "
-        raise status.bad_request(f"{prefix}resourceVersion: Invalid value: {field_errors.show(text)}: {detail}")
-    return int(text)
+        raise status.bad_request(
+            f"{prefix}resourceVersion: Invalid value: {field_errors.show(text)}: {error}"
+        ) from None
 
 
 def integer(query: Mapping[str, str], name: str) -> int:
     """Parse an integer query parameter, which is 0 when absent."""
-    text = query.get(name, "")
     if name not in query:
         return 0
-    if not re.fullmatch(r"[-+]?[0-9]+", text):
-        raise status.bad_request(f"strconv.ParseInt: parsing {quoted(text)}: invalid syntax")
-    if len(text) > _DIGITS_MAX or not -(1 << 63) <= int(text) < 1 << 63:
-        raise status.bad_request(f'strconv.ParseInt: parsing "{text}": value out of range')
-    return int(text)
+    try:
+        return _go_integers.parse_int(query[name])
+    except ValueError as error:
+        raise status.bad_request(str(error)) from None
 
 
 @dataclass(frozen=True, slots=True)

@@ -13,7 +13,7 @@ from kubette.component_base import version
 from kubette.component_base.crypto import tls
 from kubette.component_base.http import http1
 from kubette.component_base.http.health_line import HealthLine
-from kubette.stdx import ip_family, system_errors
+from kubette.stdx import _go_integers, ip_family, system_errors
 
 REDIRECTS_MAX = 10
 
@@ -63,16 +63,16 @@ def described(error: OSError, address: str) -> str:
 
 def resolve_port(port: int | str, container: k8s.Container) -> int:
     """Resolve a port number, or the name of one of the container's ports, to a number. Raises ProbeError."""
-    if isinstance(port, int) or str(port).isdigit():
-        number = int(port)
-        if 0 < number < 65536:
-            return number
-        raise ProbeError(f"invalid port number: {number}")
     for entry in container.get("ports") or []:
         if entry.get("name") == port:
             return int(entry["containerPort"])
-    # Upstream tries an unknown name as a number, and reports that error.
-    raise ProbeError(f'strconv.Atoi: parsing "{port}": invalid syntax')
+    try:
+        number = _go_integers.atoi(str(port))  # Upstream tries an unknown name as a number, and reports that error.
+    except ValueError as error:
+        raise ProbeError(str(error)) from None
+    if not 0 < number < 65536:
+        raise ProbeError(f"invalid port number: {number}")
+    return number
 
 
 def request_of(action: k8s.HTTPGetAction, container: k8s.Container, pod_ip: str, purpose: str = "probe") -> Request:

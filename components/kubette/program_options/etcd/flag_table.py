@@ -12,6 +12,7 @@ from kubette.component_base.cli.flags import Flag, FlagSet
 from kubette.component_base.cli.flags import Options as BaseOptions
 from kubette.component_base.upstream import known_flags
 from kubette.program_options.etcd import url_rules
+from kubette.stdx import _go_integers
 
 MAX_UINT32 = (1 << 32) - 1
 DEFAULT_SNAPSHOT_COUNT = 10000
@@ -120,11 +121,7 @@ def _cluster_state(text: str) -> str:
 
 
 def _uint32(text: str) -> int:
-    if not text.isdigit():
-        raise ValueError(f'strconv.ParseUint: parsing "{text}": invalid syntax')
-    if int(text) > MAX_UINT32:
-        raise ValueError(f'strconv.ParseUint: parsing "{text}": value out of range')
-    return int(text)
+    return _go_integers.parse_uint(text, 0, bits=32)
 
 
 class _Member(BaseOptions):

@@ -10,6 +10,7 @@ from kubette.cri import services
 from kubette.runtime.crictl import output
 from kubette.runtime.crictl.client import Failure, log
 from kubette.runtime.crictl_options import Options
+from kubette.stdx import _go_integers
 
 DEFAULT_FILE = "/etc/crictl.yaml"
 _DEFAULTS: dict[str, Any] = {
@@ -106,7 +107,7 @@ def _parsed(key: str, text: str) -> bool | int | str:
     try:
         if isinstance(_DEFAULTS[key], bool):
             return flags.parse_bool(text)
-        return flags.parse_int(text) if key == "timeout" else text
+        return _go_integers.atoi(text) if key == "timeout" else text
     except ValueError as error:
         raise Failure(f"parse {key} value '{text}': {error}") from None
 

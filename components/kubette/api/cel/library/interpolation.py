@@ -12,8 +12,11 @@ from kubette.api.cel.types import Type
 from kubette.api.cel.values import Duration, EvaluationError, double_text, type_of
 from kubette.apimachinery import go_values
 from kubette.apimachinery.go_values import quoted
+from kubette.stdx import _go_integers
 
 _CLAUSE = re.compile(r"%%|%(\.[0-9]*)?(.?)", re.DOTALL)
+_BAD_PRECISION = "could not parse formatting clause: error while parsing precision"
+_PRECISION_MAX = 999_999
 _HEX = ("int uint string bytes", "only integers, byte buffers, and strings can be formatted as hex")
 _VERBS = {
     "s": (
@@ -42,16 +45,15 @@ def clauses(template: str, argument_count: int) -> Iterator[tuple[str, int]]:
             raise EvaluationError(f"index {position} out of range")
         if clause[0] == "%":
             raise EvaluationError("unexpected end of string")
-        if not verb or precision == ".":
-            cause = (
-                'error while converting precision to integer: strconv.Atoi: parsing "": invalid syntax'
-                if verb
-                else "could not find end of precision specifier"
-            )
-            raise EvaluationError(f"could not parse formatting clause: error while parsing precision: {cause}")
+        if not verb:
+            raise EvaluationError(f"{_BAD_PRECISION}: could not find end of precision specifier")
+        try:
+            digits = _go_integers.atoi(precision[1:]) if precision else 6
+        except ValueError as error:
+            raise EvaluationError(f"{_BAD_PRECISION}: error while converting precision to integer: {error}") from None
         if verb not in _VERBS:
             raise EvaluationError(f'could not parse formatting clause: unrecognized formatting clause "{verb}"')
-        yield verb, int(precision[1:7]) if precision else 6
+        yield verb, min(digits, _PRECISION_MAX)
 
 
 def fits(verb: str, given: Type) -> bool:

@@ -5,8 +5,9 @@ from dataclasses import dataclass
 from typing import ClassVar
 
 from kubette.api.cel.library.overload import SCAN, comparisons, overload, succeeds
-from kubette.api.cel.values import UINT_MAX, EvaluationError
+from kubette.api.cel.values import EvaluationError
 from kubette.apimachinery.go_values import quoted
+from kubette.stdx import _go_integers
 
 
 @dataclass(frozen=True, slots=True, order=True)
@@ -24,11 +25,10 @@ def _number(text: str, what: str) -> int:
         raise EvaluationError(f"Invalid character(s) found in {what.lower()} {quoted(text)}")
     if len(text) > 1 and text[0] == "0":
         raise EvaluationError(f"{what} must not contain leading zeroes {quoted(text)}")
-    if not text or int(text[:21]) > UINT_MAX:
-        raise EvaluationError(
-            f"strconv.ParseUint: parsing {quoted(text)}: {'value out of range' if text else 'invalid syntax'}"
-        )
-    return int(text)
+    try:
+        return _go_integers.parse_uint(text)
+    except ValueError as error:
+        raise EvaluationError(str(error)) from None
 
 
 def _identifiers(text: str, what: str) -> list[str]:
