@@ -55,6 +55,8 @@ def _checked(function: str, text: str, number: int | str) -> int:
 
 def _signed(text: str, base: int, bits: int) -> int | str:
     """Return the number, or what is wrong with it."""
+    if base == 10 and text.isascii() and text.isdigit() and len(text) * 4 < bits:  # So few digits cannot overflow.
+        return int(text)
     sign = text[:1]
     number = _unsigned(text[1:] if sign in "+-" else text, base, bits)
     if isinstance(number, str):

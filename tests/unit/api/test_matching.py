@@ -67,3 +67,9 @@ def test_a_selector_sees_a_devices_properties_by_domain(expression, is_selected)
 def test_a_selector_that_gives_no_boolean_is_an_error(expression, stage):
     with pytest.raises(devices.SelectorError, match=f"CEL {stage} error"):
         devices.matches(expression, "a", DEVICE)
+
+
+@pytest.mark.parametrize("size", ["1_0", str(2**63)])
+def test_a_label_that_go_cannot_read_as_a_number_is_not_greater(size):
+    term = {"matchExpressions": [{"key": "size", "operator": "Gt", "values": ["1"]}]}
+    assert not node_selectors.term_matches(term, {"size": size}, "a")

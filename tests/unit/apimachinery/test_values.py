@@ -102,6 +102,7 @@ def test_names() -> None:
         ("a notin (b)", {"a": "b"}, False),
         ("!a", {"a": "x"}, False),
         ("a>5", {"a": "7"}, True),
+        ("a>5", {"a": "1_0"}, False),
         ("in in (in)", {"in": "in"}, True),
         ("", {"a": "b"}, True),
     ],
@@ -114,6 +115,11 @@ def test_label_selectors(selector: str, labels: dict[str, str], expected: bool) 
 def test_broken_label_selectors_are_refused(selector: str) -> None:
     with pytest.raises(selectors.SelectorError, match="found"):
         selectors.parse_label_selector(selector)
+
+
+def test_a_label_selector_compares_only_with_numbers_of_64_bits() -> None:
+    with pytest.raises(selectors.SelectorError, match="must be an integer"):
+        selectors.parse_label_selector(f"a<{2**63}")
 
 
 def test_an_absent_label_selector_matches_nothing_and_an_empty_one_everything() -> None:

@@ -213,6 +213,13 @@ def worker(uid: str, phase: str, held: bool = True, index: int | None = None) ->
     return {"metadata": metadata, "spec": {"nodeName": "n"}, "status": {"phase": phase}}
 
 
+@pytest.mark.parametrize("text", ["²", "٠", "9" * 5000], ids=["superscript", "arabic", "long"])
+def test_a_pod_whose_index_is_no_number_in_go_is_deleted(text: str) -> None:
+    pod = worker("a", "Running")
+    pod["metadata"]["annotations"] = {indexes.ANNOTATION: text}
+    assert job_plan.plan_job(job(completionMode="Indexed", completions=1), [pod], True, NOW).discard == [pod]
+
+
 def test_a_finished_pod_is_noted_then_released_then_counted_once() -> None:
     obj, pods = job(), [worker("a", "Succeeded"), worker("b", "Running")]
     first = job_plan.plan_job(obj, pods, True, NOW)

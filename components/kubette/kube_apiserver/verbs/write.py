@@ -29,6 +29,7 @@ from kubette.kube_apiserver.verbs import (
     verbatim,
 )
 from kubette.kube_apiserver.verbs.options import WriteOptions
+from kubette.stdx import _go_integers
 from kubette.stdx.mappings import get_in
 
 T = TypeVar("T")
@@ -244,14 +245,10 @@ async def _prepare_create(call: Call, obj: Object, options: WriteOptions) -> Obj
     await core.chain.validate(attributes(call, Operation.create, obj, None, options.dry_run))
     # Upstream finds this in its storage layer, so validation and admission refuse first, and a dry run passes.
     # It overlooks what is not a number, and the Python clients' own tests rely on that.
-    if _is_uint64(expected_version(obj)) and not options.dry_run:
+    if (version := expected_version(obj)) and _go_integers.uint_or_none(version) and not options.dry_run:
         raise status.untyped("resourceVersion should not be set on objects to be created")
     metadata.pop("resourceVersion", None)  # kubeadm sends a zero.
     return obj
-
-
-def _is_uint64(text: str) -> bool:
-    return text.isascii() and text.isdecimal() and len(text) <= 20 and int(text) < 2**64
 
 
 def expected_version(obj: Object) -> str:

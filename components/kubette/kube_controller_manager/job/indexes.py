@@ -4,6 +4,7 @@ import re
 from collections.abc import Iterable
 
 from kubette.apimachinery import k8s, meta
+from kubette.stdx import _go_integers
 
 ANNOTATION = "batch.kubernetes.io/job-completion-index"
 
@@ -32,8 +33,8 @@ def show(indexes: Iterable[int]) -> str:
 
 
 def of(pod: k8s.Pod) -> int | None:
-    value = meta.annotations(pod).get(ANNOTATION, "")
-    return int(value) if value.isdigit() else None
+    index = _go_integers.int_or_none(meta.annotations(pod).get(ANNOTATION, ""))
+    return None if index is None or index < 0 else index
 
 
 def missing(completions: int, succeeded: set[int], active: Iterable[int | None], count: int) -> list[int]:

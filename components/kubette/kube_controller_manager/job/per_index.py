@@ -10,6 +10,7 @@ from kubette.apimachinery import k8s, meta
 from kubette.kube_controller_manager import pods
 from kubette.kube_controller_manager.job import failure_policy, indexes
 from kubette.kube_controller_manager.objects import spec, status
+from kubette.stdx import _go_integers
 
 FAILURES = "batch.kubernetes.io/job-index-failure-count"
 IGNORED_FAILURES = "batch.kubernetes.io/job-index-ignored-failure-count"
@@ -32,8 +33,8 @@ def is_failed(job: k8s.Job, pod: k8s.Pod) -> bool:
 
 
 def _number(pod: k8s.Pod, annotation: str) -> int:
-    text = meta.annotations(pod).get(annotation, "")
-    return int(text) if text.isdigit() else 0
+    number = _go_integers.int_or_none(meta.annotations(pod).get(annotation, "0"), bits=32)
+    return max(number or 0, 0)
 
 
 def failures(pod: k8s.Pod) -> int:
