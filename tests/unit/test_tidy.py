@@ -80,6 +80,7 @@ BANS = {
     r"\bSEEK_(DATA|HOLE)\b": ("stdx._holes", r"stdx/_holes\.py"),
     r"\bTarInfo\(": ("stdx._tar", r"stdx/_tar\.py"),
     r"strconv\.(Atoi|ParseInt|ParseUint):": ("stdx._go_integers", r"^$"),
+    r"illegal base64 data": ("stdx._go_base64", r"stdx/_go_base64\.py"),
     r"\bFIXME\b|\bXXX\b": ("an issue, and its number", r"^$"),
     r"^\s*except Exception:\s*(pass|\.\.\.)": ("handle it, or say why not", r"^$"),
 }

@@ -14,6 +14,7 @@ from typing import Any
 
 from kubette.apimachinery import empty_fields, go_structs, go_values, quantity, timestamps
 from kubette.apimachinery.schema import Schema
+from kubette.stdx import _go_base64
 
 STRICT = "Strict"
 WARN = "Warn"
@@ -333,32 +334,10 @@ def _time(value: object, schema: Schema, struct: Schema, path: str) -> str:
 
 
 _BYTE = Schema("integer", format="uint8")
-_BASE64 = re.compile(r"([A-Za-z0-9+/]*)(=*)")
 
 
 def _base64(value: str) -> str:
-    """Return base64 as Go writes it again: on one line, and without stray bits in its last digit."""
-    text = value.replace("\n", "").replace("\r", "")
-    found = _BASE64.match(text)
-    assert found is not None, "the pattern matches the empty string"
-    digits = found.end(1)
-    missing = -digits % 4
-    padding = min(len(found[2]), missing) if missing < 3 else 0
-    if padding == missing and digits + padding == len(text):
-        return text[:-4] + base64.b64encode(base64.b64decode(text[-4:])).decode() if padding else text
-    if digits == len(text):
-        position = len(value) - digits % 4
-    elif digits + padding == len(text):
-        position = len(value)
-    else:
-        position = _with_line_breaks(value, digits + padding if padding == missing else digits)
-    raise DecodeError(f"illegal base64 data at input byte {position}")
-
-
-def _with_line_breaks(text: str, position: int) -> int:
-    """Correct a position that was counted without the text's line breaks."""
-    for found in re.finditer(r"[\r\n]+", text):
-        if found.start() > position:
-            break
-        position += len(found[0])
-    return position
+    try:
+        return _go_base64.canonical(value)
+    except ValueError as error:
+        raise DecodeError(str(error)) from None

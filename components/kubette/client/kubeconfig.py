@@ -5,10 +5,7 @@ Relative paths inside a file are relative to the file. What we cannot honour (ex
 refused, not ignored.
 """
 
-import base64
-import binascii
 import os
-import re
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
@@ -17,7 +14,7 @@ from typing import Any
 from kubette.apimachinery import field_errors, go_values
 from kubette.component_base.configuration import config_file
 from kubette.component_base.configuration.config_file import ConfigFileError
-from kubette.stdx import ip_family
+from kubette.stdx import _go_base64, ip_family
 from kubette.stdx.errors import KubetteError
 
 SERVICE_ACCOUNT_DIRECTORY = "/var/run/secrets/kubernetes.io/serviceaccount"
@@ -109,10 +106,11 @@ def _value_problems(entry: dict[str, Any], go_path: str) -> Iterator[str]:
             continue
         if not isinstance(value, str):
             yield go_values.mismatch(value, f"{go_path}.{key}", "string")
-        elif key.endswith("-data") and (wrong := re.search(r"[^A-Za-z0-9+/=\r\n]", value)):
-            yield f"illegal base64 data at input byte {wrong.start()}"
-        elif key.endswith("-data") and (surplus := len("".join(value.split())) % 4):
-            yield f"illegal base64 data at input byte {len(value) - surplus}"
+        elif key.endswith("-data"):
+            try:
+                _go_base64.canonical(value)
+            except ValueError as error:
+                yield str(error)
 
 
 def _file_problems(name: str, entry: dict[str, Any], base: Path) -> Iterator[str]:
@@ -217,8 +215,8 @@ def _decode(entry: dict[str, Any], field: str) -> str:
     if not value:
         return ""
     try:
-        return base64.b64decode("".join(value.split()), validate=True).decode("ascii", errors="ignore")
-    except binascii.Error as error:
+        return _go_base64.decode(value).decode("ascii", errors="ignore")
+    except ValueError as error:
         raise KubeconfigError(f"invalid configuration: {field}: {error}") from error
 
 

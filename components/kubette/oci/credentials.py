@@ -1,12 +1,11 @@
 """Pure: parses the registry credentials of Docker's config.json and of pull secrets, and matches them to images."""
 
-import base64
 import fnmatch
 from dataclasses import dataclass, field
 
 from kubette.oci import manifests, reference
 from kubette.oci.errors import ImageError
-from kubette.stdx import ip_family
+from kubette.stdx import _go_base64, ip_family
 
 _DOCKER_HUB = ("index.docker.io", "registry-1.docker.io")
 
@@ -31,11 +30,21 @@ def of_entry(entry: object) -> Credentials:
     identity = str(entry.get("identitytoken") or "")
     registry = str(entry.get("registrytoken") or "")
     if joined:
-        try:
-            username, password = base64.b64decode(joined + "==").decode().split(":", 1)
-        except ValueError:
-            raise ImageError("unable to parse auth field, must be formatted as base64(username:password)") from None
+        username, password = _login(joined)
     return Credentials(username, password, identity, registry)
+
+
+def _login(auth: str) -> tuple[str, str]:
+    """Decode a user's name and password. As for the kubelet, the padding is optional. Raises ImageError."""
+    try:
+        decoded = _go_base64.decode(auth, _go_base64.STD if auth.rstrip().endswith("=") else _go_base64.RAW_STD)
+    except ValueError as error:
+        raise ImageError(f"unable to parse auth field: {error}") from None
+    try:
+        username, password = decoded.decode().split(":", 1)
+    except ValueError:
+        raise ImageError("unable to parse auth field, must be formatted as base64(username:password)") from None
+    return username, password
 
 
 def _parts(address: str) -> tuple[list[str], str, str]:

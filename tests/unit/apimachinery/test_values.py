@@ -7,7 +7,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kubette.apimachinery import go_structs, names, quantity, selectors, timestamps
+from kubette.apimachinery import go_structs, names, quantity, selectors, timestamps, validation
 
 
 @pytest.mark.parametrize(
@@ -171,3 +171,9 @@ def test_structs_are_the_same_if_only_the_spelling_of_a_quantity_differs():
     assert go_structs.same(spec("1Gi"), spec("1073741824"), "core.PodSpec")
     assert not go_structs.same(spec("1Gi"), spec("1G"), "core.PodSpec")
     assert not go_structs.same(spec("1Gi"), spec("1Gi", label="1024Mi"), "core.PodSpec")
+
+
+def test_an_error_in_base64_counts_the_line_breaks_inside_its_padding() -> None:
+    schema = validation.Schema("object", properties={"data": validation.Schema("string", format="byte")})
+    with pytest.raises(validation.DecodeError, match=r"illegal base64 data at input byte 3$"):
+        validation.conform({"data": "YQ=\nx"}, schema)

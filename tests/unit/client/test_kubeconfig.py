@@ -1,6 +1,7 @@
 """Kubeconfig files as clientcmd reads them."""
 
 import base64
+import json
 from pathlib import Path
 
 import pytest
@@ -67,6 +68,17 @@ def test_missing_file_is_named(tmp_path: Path) -> None:
     broken.write_text("a: [")
     with pytest.raises(KubeconfigError, match="error loading config file"):
         kubeconfig.load(str(broken))
+
+
+# Go's encoding/base64 has given each of these offsets.
+@pytest.mark.parametrize(
+    ("data", "offset"), [("YQ", 0), ("YQ=", 3), ("YQ==YQ==", 4), ("=AAA", 0), ("YWJj=", 4), ("YQ=\nx", 3), ("YQ\n", 1)]
+)
+def test_wrong_base64_is_refused_when_the_file_is_loaded(tmp_path: Path, data: str, offset: int) -> None:
+    path = tmp_path / "config"
+    path.write_text(json.dumps({"clusters": [{"name": "c", "cluster": {"certificate-authority-data": data}}]}))
+    with pytest.raises(KubeconfigError, match=f"illegal base64 data at input byte {offset}$"):
+        kubeconfig.load(str(path))
 
 
 def test_in_cluster_uses_the_service_account(tmp_path: Path) -> None:

@@ -65,3 +65,8 @@ def test_delete_options_are_checked() -> None:
 def test_initial_events_can_be_had_without_bookmarks() -> None:
     asked = options.list_options({"sendInitialEvents": "true", "resourceVersionMatch": "NotOlderThan"}, watching=True)
     assert (asked.send_initial_events, asked.bookmarks) == (True, False)
+
+
+def test_a_continue_token_may_contain_line_breaks() -> None:
+    token = options.encode_continue(7, "a")
+    assert options.decode_continue(f"{token[:5]}\r\n{token[5:]}\n") == (7, "a")

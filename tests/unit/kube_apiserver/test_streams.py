@@ -8,6 +8,7 @@ import contextlib
 import json
 import ssl
 from collections.abc import AsyncIterator
+from types import SimpleNamespace
 from typing import Any
 
 import aiohttp
@@ -19,6 +20,8 @@ from harness.kube_api.api_in_process import TOKEN, Api
 from harness.kube_api.custom_resources import MERGE
 from harness.kube_api.extension_server import Raw
 from harness.tls import pki
+from kubette.kube_apiserver.auth import authenticators
+from kubette.kube_apiserver.auth.interfaces import Unauthorized
 from kubette.kube_apiserver.proxying import node_proxy
 from kubette.kube_apiserver.verbs import watch as watch_verb
 
@@ -198,6 +201,13 @@ async def test_a_browser_watches_with_its_token_as_a_subprotocol(server: Api) ->
             assert watch.protocol == "binary.k8s.io"
             event = json.loads((await watch.receive(timeout=20)).data)
             assert (event["type"], event["object"]["kind"]) == ("ADDED", "Namespace")
+
+
+@pytest.mark.parametrize("encoded", ["YQ==", "Pz8/"])
+async def test_a_token_as_a_subprotocol_has_the_url_alphabet_and_no_padding(encoded: str) -> None:
+    request = SimpleNamespace(headers={"Sec-WebSocket-Protocol": authenticators.TOKEN_PROTOCOL + encoded})
+    with pytest.raises(Unauthorized, match="token encoding"):
+        authenticators.bearer_token(request)
 
 
 async def test_a_watch_over_a_websocket_responds_to_a_ping_and_to_a_close(server: Api) -> None:

@@ -25,6 +25,7 @@ MISTAKES = {
     "profiles: [{pluginConfig: [{name: A}, {name: A}]}]": 'pluginConfig[1]: Duplicate value: "A"',
     "profiles: [{plugins: {queueSort: {disabled: [{name: '*'}]}}}]": "only one queue sort plugin required",
     "extenders: [{urlPrefix: a, bindVerb: b}, {urlPrefix: b, bindVerb: b}]": "only one extender can implement bind",
+    "extenders: [{urlPrefix: a, tlsConfig: {caData: YQ==!}}]": "illegal base64 data at input byte 4",
     "paralelism: 2": 'strict decoding error: unknown field "paralelism"',
     "profiles: [{plugins: {scores: {}}}]": 'unknown field "profiles[0].plugins.scores"',
     "percentageOfNodesToScore: 101": "percentageOfNodesToScore: Invalid value: 101: not in valid range",

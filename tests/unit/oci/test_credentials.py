@@ -3,6 +3,7 @@
 import pytest
 
 from kubette.oci import credentials
+from kubette.oci.errors import ImageError
 
 
 @pytest.mark.parametrize(
@@ -29,3 +30,9 @@ def test_the_most_specific_entry_comes_first_and_an_empty_one_not_at_all() -> No
         credentials.Credentials("team", "p:w"),
         credentials.Credentials("all"),
     ]
+
+
+def test_a_login_may_end_in_a_line_break_but_has_no_other_stray_character() -> None:
+    assert credentials.of_entry({"auth": "dGVhbTpwOnc=\n"}) == credentials.Credentials("team", "p:w")
+    with pytest.raises(ImageError, match="illegal base64 data at input byte 4"):
+        credentials.of_entry({"auth": "dGVh bTpwOnc="})

@@ -26,6 +26,7 @@ from kubette.kube_apiserver.auth.interfaces import (
     UserInfo,
 )
 from kubette.kube_apiserver.lister import Lister
+from kubette.stdx import _go_base64
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 _CERTIFICATE_CACHE = 1024  # the same few clients come again and again; parsing costs more than the request
@@ -166,7 +167,7 @@ def bearer_token(request: Credentials) -> str:
         if protocol.startswith(TOKEN_PROTOCOL):
             body = protocol.removeprefix(TOKEN_PROTOCOL)
             try:
-                return base64.b64decode(body + "=" * (-len(body) % 4), b"-_", validate=True).decode()
+                return _go_base64.decode(body, _go_base64.RAW_URL).decode()
             except ValueError:
                 raise Unauthorized("invalid base64.bearer.authorization token encoding") from None
     return ""

@@ -4,8 +4,6 @@ which keys.
 Counterpart upstream: apis/apiserver/validation/validation_encryption.go. Error messages never contain keys.
 """
 
-import base64
-import binascii
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass, field
@@ -17,6 +15,7 @@ from kubette.apimachinery.field_errors import FieldError, child
 from kubette.component_base.cli import flags
 from kubette.component_base.configuration import versioned_config
 from kubette.component_base.configuration.config_shape import ShapeError, Struct
+from kubette.stdx import _go_base64
 
 # EncryptionConfig in v1 is accepted too. Many files have copied that old mistake in upstream's documentation.
 KINDS = (("apiserver.config.k8s.io/v1", "EncryptionConfiguration"), ("v1", "EncryptionConfig"))
@@ -132,7 +131,7 @@ def _provider(provider: dict[str, Any]) -> Provider:
         timeout_s = flags.parse_duration(given.get("timeout") or KMS_TIMEOUT)
         cache_size = given.get("cachesize", KMS_CACHE_SIZE)
         return Provider(kind, kms=Kms(api_version, given["name"], given["endpoint"], timeout_s, cache_size))
-    return Provider(kind, tuple(Key(key["name"], base64.b64decode(key["secret"])) for key in given.get("keys", ())))
+    return Provider(kind, tuple(Key(key["name"], _go_base64.decode(key["secret"])) for key in given.get("keys", ())))
 
 
 def _check_type(document: object) -> None:
@@ -243,9 +242,8 @@ def _validate_keys(keys: Sequence[dict[str, str]], path: str, sizes: tuple[int, 
             errors.append(field_errors.required(child(where, "secret"), "secret is a mandatory field for a key"))
             continue
         try:
-            # Go skips line breaks, such as the one that ends a block of YAML.
-            size = len(base64.b64decode(key["secret"].replace("\r", "").replace("\n", ""), validate=True))
-        except (binascii.Error, ValueError):
+            size = len(_go_base64.decode(key["secret"]))
+        except ValueError:
             errors.append(field_errors.invalid(child(where, "secret"), "REDACTED", "secrets must be base64 encoded"))
             continue
         if size not in sizes:

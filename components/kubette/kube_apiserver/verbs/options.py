@@ -1,7 +1,6 @@
 """Pure: the query parameters of every verb, checked as upstream's validation of ListOptions, PatchOptions … does."""
 
 import base64
-import re
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 
@@ -10,7 +9,7 @@ import orjson
 from kubette.apimachinery import codec, field_errors, object_meta, selectors, status
 from kubette.apimachinery.field_errors import FieldError
 from kubette.apimachinery.request_info import is_true
-from kubette.stdx import _go_integers
+from kubette.stdx import _go_base64, _go_integers
 
 FIELD_VALIDATION = ("Ignore", "Warn", "Strict")
 MANAGER_LENGTH_MAX = object_meta.MANAGER_BYTES_MAX
@@ -152,12 +151,10 @@ def encode_continue(revision: int, start: str) -> str:
 def decode_continue(token: str) -> tuple[int, str]:
     """Return a continue token's revision and start key. A revision of -1 asks for the rest at the current revision."""
     prefix = "invalid continue token: continue key is not valid: "
-    if odd := re.search("[^A-Za-z0-9_-]", token):
-        raise status.bad_request(f"{prefix}illegal base64 data at input byte {odd.start()}")
     try:
-        text = base64.urlsafe_b64decode(token + "=" * (-len(token) % 4))
-    except ValueError:
-        raise status.bad_request(f"{prefix}illegal base64 data at input byte {len(token) // 4 * 4}") from None
+        text = _go_base64.decode(token, _go_base64.RAW_URL)
+    except ValueError as error:
+        raise status.bad_request(f"{prefix}{error}") from None
     try:
         body = codec.decode_json(text)
         version = body.get("v", "")

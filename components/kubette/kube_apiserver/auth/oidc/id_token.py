@@ -1,6 +1,5 @@
 """Pure: reads an ID token and checks its registered claims (OpenID Connect Core §3.1.3.7)."""
 
-import base64
 import datetime
 import json
 import math
@@ -12,9 +11,9 @@ from typing import Any
 from kubette.apimachinery.go_values import quoted
 from kubette.kube_apiserver.auth.interfaces import Unauthorized
 from kubette.kube_apiserver.auth.oidc import claims as claim_values
+from kubette.stdx import _go_base64
 
 _NOT_BEFORE_LEEWAY_S = 60
-_BASE64URL = re.compile(r"[A-Za-z0-9_-]*")
 _GO_ZERO_TIME = -62135596800
 _YEAR_9999 = 253402300799
 _MALFORMED = "oidc: failed to unmarshal claims"
@@ -51,10 +50,8 @@ def parse(text: str) -> IdToken | None:
 
 
 def _json_object(segment: str) -> dict[str, Any] | None:
-    if not _BASE64URL.fullmatch(segment):
-        return None
     try:
-        content = base64.urlsafe_b64decode(segment + "=" * (-len(segment) % 4))
+        content = _go_base64.decode(segment, _go_base64.RAW_URL)
         # Every number is a double, as in upstream's CEL expressions.
         value = json.loads(content.decode(), parse_int=float, parse_constant=_refuse_constant)
         json.dumps(value, ensure_ascii=False).encode()  # refuses half a surrogate pair, which no response could hold
