@@ -32,6 +32,8 @@ def atoi(text: str) -> int:
 
 def int_or_none(text: str, bits: int = 64) -> int | None:
     """Read a decimal number, or return None where `parse_int` would fail."""
+    if text.isdigit() and text.isascii() and len(text) * 4 < bits:  # Loops over all pods and nodes come this way.
+        return int(text)
     number = _signed(text, 10, bits)
     return None if isinstance(number, str) else number
 
@@ -55,8 +57,6 @@ def _checked(function: str, text: str, number: int | str) -> int:
 
 def _signed(text: str, base: int, bits: int) -> int | str:
     """Return the number, or what is wrong with it."""
-    if base == 10 and text.isascii() and text.isdigit() and len(text) * 4 < bits:  # So few digits cannot overflow.
-        return int(text)
     sign = text[:1]
     number = _unsigned(text[1:] if sign in "+-" else text, base, bits)
     if isinstance(number, str):
@@ -68,7 +68,8 @@ def _signed(text: str, base: int, bits: int) -> int | str:
 
 def _unsigned(text: str, base: int, bits: int) -> int | str:
     """Return the number, or what is wrong with it."""
-    if base == 10 and text.isascii() and text.isdigit() and len(text) < _DIGITS_MAX:  # This is the usual case.
+    is_decimal = base == 10 or (base == 0 and text[:1] != "0")
+    if is_decimal and text.isdigit() and text.isascii() and len(text) < _DIGITS_MAX:  # This is the usual case.
         number = int(text)
         return _OUT_OF_RANGE if number >> bits else number
     separator = ""
