@@ -6,6 +6,7 @@ The digests of images and the checksums of packages depend on these bytes, so no
 
 import tarfile
 from collections.abc import Iterable, Mapping
+from typing import Literal
 
 END = bytes(2 * tarfile.BLOCKSIZE)
 
@@ -21,7 +22,7 @@ def header(
     mtime_s: int = 0,
     device: tuple[int, int] = (0, 0),
     pax_records: Mapping[str, str] | None = None,
-    tar_format: int = tarfile.PAX_FORMAT,
+    tar_format: Literal[0, 1, 2] = tarfile.PAX_FORMAT,
 ) -> bytes:
     """Return the blocks that precede an entry's content. The owner is a UID and a GID, without names."""
     member = tarfile.TarInfo(name)
