@@ -1,4 +1,18 @@
-"""Start a cluster, and run Kubernetes' end-to-end suite against it."""
+"""Start a cluster, and run Kubernetes' end-to-end suite against it.
+
+The other suites in docs/conformance.md have no script. They run as root in a network that has only a loopback, and need
+this setup:
+
+- kubectl's test/cmd needs links to kubette's programs in _output/bin, a `make` that does nothing, ALLOW_SKEW and
+  ETCD_VERSION=3.6.5. Its kubectl-convert is that of v1.34.3.
+- kubeadm's tests take kubette's program from KUBEADM_PATH. They need a default route for the advertise address.
+- critest runs on a worker whose kubelet is stopped. Build its images from Debian's busybox, because busybox-static
+  fails the test of masked paths, and change the one expected digest to match.
+- etcd's tests get kubette's programs with -bin-dir. They are its package `common` with the tag e2e, and the files
+  ctl_*, utl_* and force_* of its package `e2e`.
+- The client libraries run against an offline cluster with one worker. Replace the fixture of kr8s that creates a kind
+  cluster, and patch kopf's oscrypto to recognise the host's OpenSSL.
+"""
 
 import contextlib
 import json

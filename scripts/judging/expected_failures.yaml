@@ -33,7 +33,7 @@
   tests:
     - "[sig-network] DNS configMap nameserver Forward PTR lookup should forward PTR records lookup to upstream nameserver [Slow] [Serial]"
 
-- reason: This test needs the image nfs-provisioner, which docs/conformance.md does not ask you to load.
+- reason: This test needs the image nfs-provisioner, which scripts/conformance does not ask you to load.
   tests:
     - "[sig-storage] Dynamic Provisioning DynamicProvisioner External should let an external dynamic provisioner create and delete persistent volumes [Slow]"
 

@@ -1,4 +1,10 @@
-"""Users with limited rights send the same generated requests to our API server and to upstream's."""
+"""Users with limited rights send the same generated requests to our API server and to upstream's.
+
+The user, the rules, the verb and the state of the object all vary. To keep the test meaningful, at least a quarter of
+the requests must be allowed, and a quarter forbidden. The comparison ignores times, UIDs, resource versions, managed
+fields and the diffs in messages. Authorizers and admission plugins read from caches, so a difference counts only if it
+remains when the request is repeated after a pause.
+"""
 
 import itertools
 from collections import Counter

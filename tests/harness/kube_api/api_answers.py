@@ -3,7 +3,7 @@ run.
 
 `answers.txt` has, below the name of a kind, questions (a way, and what is changed of that object) and below each,
 indented, what upstream's server said. Only its 500 for a patch that does not fit its type stands there as 400
-(docs/conformance.md).
+(docs/api.md).
 """
 
 import json
