@@ -1,4 +1,8 @@
-"""The kernel judges what a power cut must leave: ext4 is shut down by force after the same operations as ours."""
+"""The kernel judges what a power cut must leave: ext4 is shut down by force after the same operations as ours.
+
+ext4 is mounted with `dioread_lock`, because a renamed file is otherwise sometimes left full of zeros. To count the
+verdicts, run `python -m harness.faults.power_cuts 0 2000` as root in tests/.
+"""
 
 import functools
 import multiprocessing
