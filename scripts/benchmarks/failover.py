@@ -6,6 +6,11 @@ a client's timeout. A round has one kill of each kind, so that a run which is en
 comes when all that was killed serves again.
 
 restarts.py adds what Go clients notice of planned restarts and of a silent death.
+
+Through the load balancer, the write gap is the longest time between acknowledged writes. The error window is the span
+of failed writes if that is longer. The benchmark compacts etcd itself, and fails if a pod on the worker restarts.
+Upstream's programs are measured too if they are installed, or if --upstream names them. The kubelets and the load
+balancer are kubette's on both sides.
 """
 
 import asyncio
