@@ -2,6 +2,9 @@
 
 A bad edit may do its harm only at the next restart, and until then the cluster looks healthy. So the file also keeps
 the record before the newest change. It is only an aid: the doctor works without it, and it may fail to be written.
+
+A cluster is seen healthy at the end of `kubette up` or `kubette fork`, and when the doctor finds no failure. That does
+not apply during an exercise or an injected fault.
 """
 
 import asyncio
