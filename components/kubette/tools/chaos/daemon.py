@@ -4,6 +4,9 @@ the cluster.
 It is inside the cluster's user namespace, where an ordinary user is root of the machines, and outside of every machine:
 no component knows of faults, and none has a switch for them. On its socket a client sends one JSON object
 `{"method", "params"}` and reads `{"result"}` or `{"error"}`.
+
+If the daemon is killed, its guard (`kubette: chaos-guard NAME`) starts another, which undoes the faults at once. If
+both are killed, the next chaos command undoes them.
 """
 
 import contextlib
