@@ -2,11 +2,14 @@
 
 `Layout.load` passes every record through `cluster`, so all commands see the same facts. The facts come from the
 machines' disks, which can be read while the cluster is stopped or broken. They are never written back.
-docs/configuration.md describes them.
+docs/configuration.md says what that means for a user.
 
 A broken cluster must not look like a changed one. So the record holds wherever a disk has no usable value, and a
 single missing file changes nothing. The CA and the administrator's certificate are not recorded at all: see
 `cluster/access/admin_kubeconfig.py`. All other fields describe the host's side, or serve only to set up new machines.
+
+The release is that of the newest image in the API servers' manifests. A machine is a control plane if it has an API
+server's manifest, unit or key.
 """
 
 import collections
