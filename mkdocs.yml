@@ -11,69 +11,70 @@ exclude_docs: |
 nav:
 - Overview: README.md
 - docs/README.md
-- Guides:
-  - docs/learn.md
-  - docs/high-availability.md
-  - docs/go-operator.md
-  - docs/application.md
-- Getting started:
+- Start here:
   - docs/install.md
   - docs/tour.md
-  - docs/exercises.md
-  - docs/outages.md
-  - docs/teaching.md
-  - docs/coming-from-kind.md
-  - manifests/examples/README.md
-- Run your software:
-  - docs/configuration.md
-  - docs/images.md
-  - docs/addons.md
-  - docs/network.md
-  - docs/storage.md
-- Test your software:
-  - docs/operators.md
-  - docs/go-tests.md
-  - docs/explore.md
-  - docs/explore-sample.md
-  - docs/ci.md
-  - docs/chaos.md
-  - docs/power-cuts.md
-  - docs/check.md
-  - docs/clock.md
-  - docs/fork.md
-  - docs/scale.md
-- Operate a cluster:
-  - docs/backup.md
-  - docs/ansible.md
-  - docs/monitoring.md
-  - docs/move.md
-  - systemd/README.md
-  - docs/authentication.md
-  - docs/real-components.md
+  - docs/learn.md
+  - docs/high-availability.md
+  - docs/application.md
+  - docs/go-operator.md
+  - docs/production.md
   - docs/troubleshooting.md
 - Reference:
-  - docs/commands.md
-  - docs/python-reference.md
-  - docs/figures.md
-  - SECURITY.md
-  - docs/upgrading.md
-  - CHANGELOG.md
-- Differences from Kubernetes:
-  - docs/production.md
-  - docs/what-works.md
-  - docs/flags.md
-  - components/kubette/api/FIELDS.md
-  - docs/api.md
-  - docs/extensions.md
-  - docs/scheduler.md
-  - docs/runtimes.md
-  - docs/task-pages.md
-  - docs/conformance.md
+  - Learn and teach:
+    - docs/exercises.md
+    - docs/outages.md
+    - docs/teaching.md
+    - manifests/examples/README.md
+  - Run your software:
+    - docs/coming-from-kind.md
+    - docs/configuration.md
+    - docs/images.md
+    - docs/addons.md
+    - docs/network.md
+    - docs/storage.md
+  - Test your software:
+    - docs/operators.md
+    - docs/go-tests.md
+    - docs/explore.md
+    - docs/explore-sample.md
+    - docs/ci.md
+    - docs/chaos.md
+    - docs/power-cuts.md
+    - docs/check.md
+    - docs/clock.md
+    - docs/fork.md
+    - docs/scale.md
+  - Operate a cluster:
+    - docs/backup.md
+    - docs/ansible.md
+    - docs/monitoring.md
+    - docs/move.md
+    - systemd/README.md
+    - docs/authentication.md
+    - docs/real-components.md
+  - Commands, figures and releases:
+    - docs/commands.md
+    - docs/python-reference.md
+    - docs/figures.md
+    - SECURITY.md
+    - docs/upgrading.md
+    - CHANGELOG.md
+  - Differences from Kubernetes:
+    - docs/what-works.md
+    - docs/flags.md
+    - components/kubette/api/FIELDS.md
+    - docs/api.md
+    - docs/extensions.md
+    - docs/scheduler.md
+    - docs/runtimes.md
+    - docs/task-pages.md
+    - docs/conformance.md
 - Change kubette:
   - CONTRIBUTING.md
   - HACKING.md
   - ARCHITECTURE.md
-  - STYLE.md
   - components/README.md
+  - STYLE.md
   - scripts/README.md
   - manifests/README.md
