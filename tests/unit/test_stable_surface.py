@@ -143,6 +143,8 @@ def files() -> Iterator[str]:
 def variables() -> Iterator[str]:
     source = "".join(path.read_text() for path in Path(package.DIRECTORY).rglob("*.py"))
     yield from (f"variable KUBETTE_{name}" for name in VARIABLES if f'"KUBETTE_{name}"' in source)
+    if '"KUBETTE"' in (Path(__file__).parents[2] / "go/command.go").read_text():
+        yield "variable KUBETTE"
 
 
 def test_nothing_stable_is_removed_and_everything_new_is_listed(pytestconfig: pytest.Config) -> None:
