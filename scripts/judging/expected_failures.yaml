@@ -16,7 +16,7 @@
     - "[sig-apps] DaemonRestart [Disruptive] Controller Manager should not create/delete replicas across restart"
     - "[sig-apps] DaemonRestart [Disruptive] Scheduler should continue assigning pods to nodes across restart"
 
-- reason: These tests need a default StorageClass of cloud disks. Ours makes hostPath volumes, which are not attached or measured, and are no block devices. They run only with --provider=aws.
+- reason: These tests need a default StorageClass of cloud disks. Ours makes local volumes, which are not attached or measured, and are no block devices. They run only with --provider=aws.
   tests:
     - "[sig-storage] [Serial] Volume metrics Ephemeral should create metrics for total number of volumes in A/D Controller"
     - "[sig-storage] [Serial] Volume metrics Ephemeral should create prometheus metrics for volume provisioning and attach/detach"
