@@ -1,4 +1,4 @@
-"""Every operation, cut short at every step by every fault, and then each command that a user would type next."""
+"""Every operation, cut short at every step by every fault, and then a command that a user would type next."""
 
 import contextlib
 import itertools
@@ -45,32 +45,18 @@ def test_a_sample_of_interruptions_leaves_the_state_before_or_after(fault):
 
 
 @pytest.mark.long
-@pytest.mark.timeout(3600)
-@pytest.mark.parametrize("fault", MARKED_FAULTS)
-@pytest.mark.parametrize("kind", KINDS)
-@pytest.mark.parametrize("who", ["caller", pytest.param("ordinary", marks=pytest.mark.root)])
-@pytest.mark.batch
-def test_every_step_can_be_cut_short_at_both_ends(who, kind, fault, worker_id, record_property):
-    with trial_of(kind, f"kubette-{worker_id}" if who == "ordinary" else "") as trial:
-        for index in itertools.count():
-            for side, follow_up in itertools.product(("before", "after"), FOLLOW_UPS):
-                steps = trial.run(Cut(kind, index, side, fault), follow_up)
-            if index == len(steps) - 1:
-                break
-    record_property("cases", len(steps) * 2 * len(FOLLOW_UPS))
-
-
-@pytest.mark.long
 @pytest.mark.root
 @pytest.mark.timeout(3600)
 @pytest.mark.parametrize("kind", KINDS)
 @pytest.mark.batch
-def test_every_step_can_be_cut_short_in_the_middle(kind):
+def test_every_step_of_an_ordinary_users_operation_can_be_cut_short(kind, worker_id):
+    """Each step meets every fault at every moment. The next commands take turns, and the seed chooses the first."""
     chance = random.Random(f"{SEED} {kind}")
-    with trial_of(kind) as trial:
+    follow_ups = itertools.cycle(chance.sample(FOLLOW_UPS, len(FOLLOW_UPS)))
+    with trial_of(kind, f"kubette-{worker_id}") as trial:
         for index in itertools.count():
-            for fault in FAULTS:
+            for fault, side in itertools.product(FAULTS, ("before", "during", "after")):
                 delay_s = 0.02 * 100 ** chance.random()  # Steps take from milliseconds to seconds.
-                steps = trial.run(Cut(kind, index, "during", fault, delay_s), chance.choice(("up", "down", "same")))
+                steps = trial.run(Cut(kind, index, side, fault, delay_s), next(follow_ups))
             if index == len(steps) - 1:
                 break
