@@ -29,6 +29,7 @@ ONE_TRY_ONLY = (
     "drain-bare-pod",
     "drain-node",
     "encryption-at-rest",
+    "etcd-lost",
     "etcd-restore",
     "kubeadm-init",
     "kubeadm-upgrade",
