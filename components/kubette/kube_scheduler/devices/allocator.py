@@ -218,4 +218,5 @@ def _wants_all(option: Option) -> bool:
 
 
 def _described(option: Option) -> str:
-    return f"claim {meta.key(option.claim)}, request {option.name}"
+    """Name an option as upstream's errors do. They leave out the request to which an entry belongs."""
+    return f"claim {meta.key(option.claim)}, request {option.name.rpartition('/')[2]}"
