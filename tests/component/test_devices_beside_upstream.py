@@ -51,9 +51,9 @@ def random_slice(dice: Random, node: str) -> Object:
     return {"metadata": {"name": node}, "spec": {"driver": DRIVER, "nodeName": node, "pool": pool, "devices": devices}}
 
 
-def random_option(dice: Random) -> Object:
+def random_option(dice: Random, may_want_all: bool = True) -> Object:
     selectors = [{"cel": {"expression": one}} for one in dice.sample(EXPRESSIONS, dice.randrange(2))]
-    amount = {"allocationMode": "All"} if dice.random() < 0.15 else {"count": dice.randint(1, 2)}
+    amount = {"allocationMode": "All"} if may_want_all and dice.random() < 0.15 else {"count": dice.randint(1, 2)}
     return {"deviceClassName": "gpu", "selectors": selectors, **amount}
 
 
@@ -61,7 +61,9 @@ def random_claim(dice: Random, name: str) -> Object:
     requests = []
     for number in range(dice.randint(1, 2)):
         if dice.random() < 0.4:
-            request: Object = {"firstAvailable": [{"name": one, **random_option(dice)} for one in ("x", "y")]}
+            # If a later entry wants all devices, 1.34 goes on with the first entry after one device. 1.36 does not.
+            entries = [{"name": "x", **random_option(dice)}, {"name": "y", **random_option(dice, may_want_all=False)}]
+            request: Object = {"firstAvailable": entries}
         else:
             request = {"exactly": random_option(dice) | ({"adminAccess": True} if dice.random() < 0.15 else {})}
         requests.append({"name": f"r{number}", **request})
