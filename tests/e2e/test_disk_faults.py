@@ -191,7 +191,6 @@ def state_of(cluster):
     return round((int(now) - time.time()) / 60), *contents
 
 
-@pytest.mark.logs(".")  # A power cut and a wrong clock provoke errors of many kinds.
 def test_no_fault_reaches_a_fork_or_outlasts_a_power_cut(own, tmp_path):
     own.typed("node01", "echo whole > /root/flipped; echo whole > /root/cut")
     own("chaos", "clock", "w1", "+10m")

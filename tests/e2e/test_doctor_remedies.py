@@ -23,7 +23,16 @@ pytestmark = [
     pytest.mark.root,
     pytest.mark.needs("openssl", "curl"),
     pytest.mark.timeout(900),
-    pytest.mark.logs("logged an error", "failed its probe"),
+    pytest.mark.logs(
+        # A kubelet has lost its kubeconfig, or its certificate has expired.
+        "bootstrap-kubelet.conf: no such file",
+        "client certificate in /etc/kubernetes/kubelet.conf is expired",
+        # A client or a server has a certificate that is expired or from another CA, or a token has another key.
+        "Unauthorized|unknown authority|certificate has expired",
+        "running with swap on",
+        "etcd on .*cannot access data directory",
+        "database space exceeded",
+    ),
 ]
 
 CURED = sorted(breakages.with_cures(), key=lambda each: each.style)

@@ -14,9 +14,6 @@ from harness.clusters.learner import TIMEOUT_S, lab
 from harness.processes import users
 from harness.processes.terminal import Terminal
 
-# Rollbacks take objects away from under the controllers.
-pytestmark = pytest.mark.logs("logged an error")
-
 OF_OBJECTS = (
     "image-typo",
     "missing-config",

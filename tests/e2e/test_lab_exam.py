@@ -11,7 +11,7 @@ from harness.clusters.cluster import Cluster
 from harness.clusters.learner import lab
 from harness.processes.terminal import Terminal
 
-pytestmark = [pytest.mark.long, pytest.mark.logs("logged an error")]
+pytestmark = pytest.mark.long
 
 RENAME = {
     "title": "Rename",

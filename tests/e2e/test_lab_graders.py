@@ -15,7 +15,7 @@ from harness.clusters.lab_mistakes import MISTAKES
 from harness.session import judges
 from kubette.tools.lab import library
 
-pytestmark = [pytest.mark.long, pytest.mark.logs("logged an error")]
+pytestmark = pytest.mark.long
 
 EXERCISES = library.load()
 WITH_HELM = ("helm-install", "helm-rollback")

@@ -8,13 +8,13 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Page, expect
 
-from harness.clusters import lab_variants
+from harness.clusters import lab_errors, lab_variants
 from harness.clusters.cluster import Cluster
 from harness.clusters.learner import TIMEOUT_S, lab
 from harness.documents import page as pages
 from harness.documents.page import button, judge_looks, region
 
-pytestmark = [pytest.mark.long, pytest.mark.needs("chromium"), pytest.mark.logs("logged an error", "failed its probe")]
+pytestmark = [pytest.mark.long, pytest.mark.needs("chromium")]
 
 
 @pytest.fixture(scope="module")
@@ -103,6 +103,7 @@ def test_a_short_exam_is_sat_in_any_order(page: Page, mine: Cluster, tmp_path: P
     expect(button(page, "Start an exam")).to_be_enabled(timeout=1000 * TIMEOUT_S)
 
 
+@lab_errors.marker(*lab_errors.PROVOKED)  # The exam draws its tasks at random.
 def test_the_page_starts_a_whole_exam(page: Page) -> None:
     button(page, "Start an exam").click()
     expect(page.get_by_role("group", name="Tasks").get_by_role("button")).to_have_count(16, timeout=1000 * TIMEOUT_S)

@@ -12,7 +12,7 @@ from typing import Any
 
 import pytest
 
-from harness.clusters import doctor_visits, lab_variants, learner
+from harness.clusters import doctor_visits, lab_errors, lab_variants, learner
 from harness.clusters.cluster import Cluster
 from harness.clusters.learner import lab
 from harness.processes.eventually import eventually
@@ -49,6 +49,12 @@ def _shape(one: Exercise) -> str:
     return JUDGES.get(one.name) or ("three" if "node02" in one.needs else "plain")
 
 
+def _batch(one: Exercise, seed: int) -> str:
+    if one.name in _outages.names():
+        return "outages"
+    return f"{'plain' if _shape(one) == 'plain' else 'larger'}-seed{min(seed, 2)}"
+
+
 def _cases() -> Iterator[Any]:
     variants: list[tuple[int, Exercise]] = []
     for name in (*library.names(), *_outages.names()):
@@ -57,7 +63,9 @@ def _cases() -> Iterator[Any]:
     for style in STYLES:
         for seed, one in variants:
             case = f"{one.name}-{style}-seed{seed}"
-            marks = [] if case in SAMPLE else [pytest.mark.long]
+            marks = [lab_errors.marker(one.name)]
+            if case not in SAMPLE:
+                marks += [pytest.mark.long, pytest.mark.batch(_batch(one, seed))]
             if one.name in JUDGES:
                 marks.append(pytest.mark.needs(JUDGES[one.name]))
             if _runs_in(one, style):
@@ -107,8 +115,6 @@ def type_the_courses_answer(cluster: Cluster, name: str, style: str) -> None:
 
 
 @pytest.mark.parametrize(("style", "one", "seed"), list(_cases()))
-# Exercises break components on purpose, and rollbacks take objects away from under the controllers.
-@pytest.mark.logs("logged an error", "failed its probe", "ran out of memory")
 def test_an_exercise_is_solved_and_reset_without_harm(mine: Cluster, style: str, one: Exercise, seed: int) -> None:
     name = one.name
     worker = max(one.needs, default="node01")

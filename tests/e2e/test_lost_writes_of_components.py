@@ -65,7 +65,6 @@ def test_etcd_loses_no_acknowledged_write_when_all_members_are_cut(new_cluster, 
 
 @pytest.mark.long
 @pytest.mark.timeout(900)
-@pytest.mark.logs(".")
 def test_the_checker_sees_that_an_etcd_without_syncs_loses_writes(new_cluster, tmp_path):
     own = new_cluster("unsynced")
     config = tmp_path / "cluster.yaml"

@@ -11,14 +11,14 @@ from typing import Any
 import pytest
 import yaml
 
-from harness.clusters import learner
+from harness.clusters import lab_errors, learner
 from harness.clusters.cluster import Cluster
 from harness.clusters.learner import lab
 from harness.kube_api import current_etcd
 from harness.session import judges
 from kubette.tools.lab import _outages, library
 
-pytestmark = [pytest.mark.long, pytest.mark.logs("logged an error", "failed its probe", "ran out of memory")]
+pytestmark = [pytest.mark.long, lab_errors.marker(*_outages.names())]
 
 CURES = Path(__file__).with_name("outage_cures")
 

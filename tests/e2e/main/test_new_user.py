@@ -19,8 +19,6 @@ pytestmark = [
     pytest.mark.root,
     pytest.mark.needs("useradd", "curl"),
     pytest.mark.timeout(900),
-    # Exercises break components on purpose, and rollbacks take objects away from under the controllers.
-    pytest.mark.logs("logged an error", "failed its probe"),
 ]
 
 USER = "kubette-new"
