@@ -184,6 +184,7 @@ def test_bench_install_prints_the_first_start_of_this_checkout_beside_another() 
 @pytest.mark.long
 @pytest.mark.needs("go", "kube-apiserver")
 def test_bench_envtest_prints_the_suite_beside_upstream() -> None:
+    go_tools.download_modules(go_tools.EXAMPLE)
     command = [sys.executable, ROOT / "scripts" / "bench", "envtest", "--quick"]
     done = subprocess.run(command, capture_output=True, text=True, timeout=1200)
     assert re.search(r"of its servers +(\| [\d,.]+ s +){2}\| [\d.]+", done.stdout), done.stdout + done.stderr
