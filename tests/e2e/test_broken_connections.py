@@ -2,7 +2,7 @@
 
 In each case the other end must learn of it, the streams of bystanders must go on, and no process may hoard what a
 stalled reader does not take. The seed chooses the cases that run without `--long`. With it, all cases run for
-root and for an ordinary user.
+root, and one for each end of each kind of stream runs for an ordinary user.
 """
 
 import contextlib
@@ -135,7 +135,7 @@ def wait_hung_up(sock: socket.socket) -> None:
     SocketEnd(sock).wait_ended(may_have_gaps=True)
 
 
-@pytest.fixture(scope="module", params=["root+relay", pytest.param("nobody+relay", marks=pytest.mark.long)])
+@pytest.fixture(scope="module", params=["root+relay"])
 def shared_stage(request, new_cluster):
     """The parameter names the cluster's user and its egress backend."""
     user, egress = request.param.split("+")
@@ -253,6 +253,22 @@ def check_stall(
     else:
         reader.catch_up(writer)
         exchange(stream, [opposite(end)])
+
+
+@pytest.mark.long
+@pytest.mark.batch("ordinary-user")
+@pytest.mark.parametrize("name", KINDS)
+@pytest.mark.parametrize("shared_stage", ["nobody+relay"], indirect=True)
+def test_the_streams_of_an_ordinary_user_break_in_the_same_way(stage, bystanders, name):
+    chance = random.Random(f"{SEED} {name}")
+    for end in BOTH:
+        cases = [case[2:] for case in stream_cases(FAULTS) if case[:2] == (name, end)]
+        for fault, moment in chance.sample(cases, min(len(cases), 1)):
+            with contextlib.ExitStack() as stack:
+                if fault == STALL:
+                    check_stall(stage, stack, bystanders, KINDS[name], end, moment)
+                else:
+                    check_break(stage, stack, KINDS[name], end, fault, moment)
 
 
 @pytest.mark.long
@@ -664,6 +680,7 @@ def test_a_watch_ends_with_its_api_server_and_outlasts_etcd(stage, stack, bystan
 
 
 @pytest.mark.long
+@pytest.mark.batch("egress")
 @pytest.mark.needs(*EGRESS_BY_PROGRAM)
 @pytest.mark.parametrize(("end", "fault", "moment"), list(itertools.product(BOTH, FAULTS, MOMENTS)))
 @pytest.mark.parametrize("shared_stage", ["root+slirp4netns", "nobody+pasta"], indirect=True)

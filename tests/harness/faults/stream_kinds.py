@@ -240,10 +240,11 @@ def ssh(stage: Stage, stack: contextlib.ExitStack) -> Stream:
     return Stream(client, _closing(stack, server), server.has_exited)
 
 
-def _lending_pod(stage: Stage, stack: contextlib.ExitStack) -> tuple[str, End]:
+def _lending_pod(stage: Stage, stack: contextlib.ExitStack, is_attached: bool = False) -> tuple[str, End]:
     command, listener = _lender(stage, stack)
     name = command[-1]
-    stage.create_pod(name, {"command": command, "stdin": True, "stdinOnce": True}, hostNetwork=True)
+    # With stdinOnce, the output waits ten seconds for a client that attaches.
+    stage.create_pod(name, {"command": command, "stdin": True, "stdinOnce": is_attached}, hostNetwork=True)
     stack.callback(stage.api, "DELETE", f"{PODS}/{name}")
     server = _closing(stack, LentEnd(listener))
     eventually(lambda: stage.api("GET", f"{PODS}/{name}")["status"]["phase"] == "Running", timeout_s=PATIENCE_S)
@@ -251,7 +252,7 @@ def _lending_pod(stage: Stage, stack: contextlib.ExitStack) -> tuple[str, End]:
 
 
 def attach(stage: Stage, stack: contextlib.ExitStack) -> Stream:
-    name, server = _lending_pod(stage, stack)
+    name, server = _lending_pod(stage, stack, is_attached=True)
     client = _kubectl(stage, stack, "attach", "--quiet", "-i", name)
     # Output is lost until the client is attached. Its input shows when that is.
     client.send(LINE_BYTES)
