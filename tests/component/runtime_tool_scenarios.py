@@ -20,7 +20,7 @@ import component.runtime_isolation_scenarios  # noqa: F401 (It adds its scenario
 from component.runtime_scenarios import DEADLINE_S, SCENARIOS, main, own_users, refusal, scenario, typed
 from harness.images import oci_images
 from harness.images.oci_images import directory, file, hardlink, layer, symlink
-from harness.processes import transcripts
+from harness.processes import shell_transcripts
 from harness.processes.eventually import eventually
 from kubette.cri import api_pb2 as cri
 from kubette.kernel import syscalls
@@ -47,7 +47,7 @@ echo '{"ips": [{"address": "10.244.9.9/24"}]}'
 
 
 def check(transcript):
-    transcripts.check(typed, transcript)
+    shell_transcripts.check(typed, transcript)
 
 
 def _write_configs(name, script, **more):

@@ -8,7 +8,7 @@ import sys
 from pathlib import Path
 from typing import Any
 
-from harness.processes import init_box_inside, transcripts, warm_programs
+from harness.processes import init_box_inside, shell_transcripts, warm_programs
 from harness.processes.eventually import eventually
 from kubette.component_base.node import init_client
 from kubette.init.commands import bus
@@ -77,7 +77,7 @@ class Box:
 
     def check(self, transcript: str) -> None:
         """Run the shell commands of a transcript in the box's /run."""
-        transcripts.check(self._shell, transcript)
+        shell_transcripts.check(self._shell, transcript)
 
     def _shell(self, command: str) -> tuple[int, str]:
         done = self.run("sh", "-c", f"exec 2>&1; cd /run; {command}")

@@ -6,7 +6,7 @@ import shlex
 
 import pytest
 
-from harness.processes import transcripts
+from harness.processes import shell_transcripts
 from kubette.init.commands import journalctl
 from kubette.init.output.journal_text import Filter, Record
 
@@ -106,7 +106,7 @@ def test_each_output_mode_has_its_layout(typed):
         $ --version
         systemd 252 (kubette-init)
     """
-    transcripts.check(typed, transcript)
+    shell_transcripts.check(typed, transcript)
     fields = {"__CURSOR": RECORDS[3].cursor, "__REALTIME_TIMESTAMP": "400000005", "_BOOT_ID": NEW, "_PID": "9"}
     for mode, start in {"json": "", "json-pretty": "", "json-seq": "\x1e", "json-sse": "data: "}.items():
         _, text = typed(f"-n1 -o {mode} --output-fields=_PID")
@@ -135,7 +135,7 @@ def test_a_mistake_is_named(typed, tmp_path):
         f"--cursor-file={tmp_path}": "Failed to read cursor file …: Is a directory",
         f"--cursor-file={tmp_path}/a/b": "Failed to write new cursor to …: No such file or directory",
     }
-    transcripts.check(typed, "".join(f"$ {line}\n{message}\n[exit 1]\n" for line, message in mistakes.items()))
+    shell_transcripts.check(typed, "".join(f"$ {line}\n{message}\n[exit 1]\n" for line, message in mistakes.items()))
 
 
 @pytest.mark.timeout(60)

@@ -2,7 +2,7 @@
 
 import math
 
-from harness.kube_api.control_plane import START, at
+from harness.kube_api.control_plane_in_process import START, at
 from kubette.kube_controller_manager import endpoint_slices
 from kubette.kube_controller_manager.attach_detach import plan as attachments
 from kubette.kube_controller_manager.device_taint_eviction import plan as device_taints

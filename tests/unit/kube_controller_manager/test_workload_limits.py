@@ -5,7 +5,7 @@ import json
 
 import pytest
 
-from harness.kube_api.control_plane import START, at, pod_spec, template
+from harness.kube_api.control_plane_in_process import START, at, pod_spec, template
 from kubette.apimachinery import meta
 from kubette.kube_controller_manager import objects, pods, revisions
 from kubette.kube_controller_manager.cronjob import plan as cron

@@ -8,7 +8,7 @@ import dnslib
 import dnslib.server
 import pytest
 
-from harness.processes import transcripts
+from harness.processes import shell_transcripts
 from kubette.runtime.stand_ins import dig, nslookup
 
 POD = (
@@ -136,4 +136,4 @@ def test_nslookup_and_dig_ask_what_their_command_lines_say(resolver, monkeypatch
         Usage: …
         [exit 1]
     """
-    transcripts.check(run, transcript)
+    shell_transcripts.check(run, transcript)

@@ -2,10 +2,10 @@
 
 import pytest
 
-from harness.kube_api import control_plane
+from harness.kube_api import control_plane_in_process
 
 
 @pytest.fixture
 def plane(tmp_path):
-    with control_plane.running(tmp_path) as made:
+    with control_plane_in_process.running(tmp_path) as made:
         yield made

@@ -2,7 +2,7 @@
 
 import pytest
 
-from harness.kube_api.control_plane import HOLD, owned_by
+from harness.kube_api.control_plane_in_process import HOLD, owned_by
 from kubette.apimachinery import meta
 from kubette.client.resources import Resource
 

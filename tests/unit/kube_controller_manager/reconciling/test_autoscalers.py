@@ -2,7 +2,7 @@
 
 import pytest
 
-from harness.kube_api.control_plane import at, workload
+from harness.kube_api.control_plane_in_process import at, workload
 
 METRIC = {"name": "load", "selector": {"matchLabels": {"q": "a"}}}
 AVERAGE = {"type": "AverageValue", "averageValue": "1"}

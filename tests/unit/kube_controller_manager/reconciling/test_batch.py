@@ -2,7 +2,7 @@
 
 import pytest
 
-from harness.kube_api.control_plane import START, at, owned_by, template
+from harness.kube_api.control_plane_in_process import START, at, owned_by, template
 from kubette.apimachinery import meta
 
 BATCH_S = 0.5

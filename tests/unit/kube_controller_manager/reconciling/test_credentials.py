@@ -10,7 +10,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
-from harness.kube_api.control_plane import LABELS, START, at
+from harness.kube_api.control_plane_in_process import LABELS, START, at
 from kubette.apimachinery import meta
 from kubette.component_base.run import StartupError
 from kubette.kube_controller_manager import config, startup

@@ -2,7 +2,7 @@
 
 import pytest
 
-from harness.kube_api.control_plane import LABELS, claim_spec, owned_by, template, workload
+from harness.kube_api.control_plane_in_process import LABELS, claim_spec, owned_by, template, workload
 from kubette.apimachinery import meta
 from kubette.kube_controller_manager.daemonset.nodes import node_of
 

@@ -8,8 +8,8 @@ import re
 
 import pytest
 
-from harness.kube_api import control_plane
-from harness.kube_api.control_plane import claim_spec, mounts, pod_spec, volume_spec
+from harness.kube_api import control_plane_in_process
+from harness.kube_api.control_plane_in_process import claim_spec, mounts, pod_spec, volume_spec
 from harness.tls import pki
 from kubette.apimachinery import meta
 
@@ -134,7 +134,7 @@ def flags(directory):
 
 def outcome(directory, lagging):
     """Return how many objects of each resource were created and deleted, and how many of each kind are left."""
-    with control_plane.running(directory) as plane:
+    with control_plane_in_process.running(directory) as plane:
         attached = {"annotations": {"volumes.kubernetes.io/controller-managed-attach-detach": "true"}}
         for name in "ab":
             plane.add_node(name)

@@ -2,7 +2,7 @@
 
 import pytest
 
-from harness.kube_api.control_plane import at
+from harness.kube_api.control_plane_in_process import at
 from kubette.apimachinery import meta
 from kubette.kube_controller_manager.startup import FatalError
 

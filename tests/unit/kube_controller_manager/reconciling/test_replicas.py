@@ -2,7 +2,7 @@
 
 import pytest
 
-from harness.kube_api.control_plane import HOLD, LABELS, owned_by, template, workload
+from harness.kube_api.control_plane_in_process import HOLD, LABELS, owned_by, template, workload
 from kubette.apimachinery import meta
 
 

@@ -1,6 +1,6 @@
 """The endpoints of Services, their ranges, and disruption budgets."""
 
-from harness.kube_api.control_plane import LABELS, at, owned_by, workload
+from harness.kube_api.control_plane_in_process import LABELS, at, owned_by, workload
 from kubette.apimachinery import meta
 from kubette.kube_controller_manager.endpoints import plan
 

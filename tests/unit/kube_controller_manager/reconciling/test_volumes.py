@@ -1,6 +1,6 @@
 """Binding, reclaiming, protecting and attaching persistent volumes."""
 
-from harness.kube_api.control_plane import claim_spec, mounts, volume_spec
+from harness.kube_api.control_plane_in_process import claim_spec, mounts, volume_spec
 from kubette.apimachinery import meta
 
 BINDER = "persistentvolume-binder"

@@ -4,7 +4,16 @@ import asyncio
 
 import pytest
 
-from harness.kube_api.control_plane import LABELS, SERVER, at, claim_spec, mounts, owned_by, volume_spec, workload
+from harness.kube_api.control_plane_in_process import (
+    LABELS,
+    SERVER,
+    at,
+    claim_spec,
+    mounts,
+    owned_by,
+    volume_spec,
+    workload,
+)
 from kubette.api.device_claims import EXTENDED_RESOURCE_CLAIM
 from kubette.apimachinery import meta
 from kubette.client.informer import InformerFactory
