@@ -75,10 +75,8 @@ class EndpointSliceStrategy(Strategy[k8s.EndpointSlice]):
         return Field(obj)["addressType"].same_as(Field(old)["addressType"])
 
     def cells(self, obj: k8s.EndpointSlice, now: float) -> list[object]:
-        ports = [
-            "*" if port.get("port") is None and not port.get("name") else str(port.get("port") or port.get("name"))
-            for port in obj.get("ports") or []
-        ]
+        # Upstream would print `*` for a port without a name, but every port has at least the empty name by default.
+        ports = [str(port.get("port", port.get("name", ""))) for port in obj.get("ports") or []]
         listed = [address for endpoint in obj.get("endpoints") or [] for address in endpoint.get("addresses") or []]
         return [
             cells.name(obj),
