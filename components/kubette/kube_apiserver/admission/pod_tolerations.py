@@ -7,6 +7,7 @@ from typing import cast
 from kubette.api import qos
 from kubette.apimachinery import codec, k8s
 from kubette.apimachinery.objects import Object
+from kubette.apimachinery.status import ApiError
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Operation, Plugin, forbidden
 from kubette.kube_apiserver.lister import Lister
 from kubette.stdx.mappings import get_in
@@ -87,8 +88,10 @@ class PodTolerationRestriction(Plugin):
             allowed = self._config.get("whitelist") or []
             scope = "cluster"
         if allowed and not all(_is_allowed(each, allowed) for each in attrs.object["spec"].get("tolerations") or ()):
-            raise forbidden(
-                attrs,
+            # Upstream returns a plain error here, which its server sends as 500.
+            raise ApiError(
+                500,
+                "",
                 (
                     "pod tolerations (possibly merged with namespace default tolerations) conflict with its "
                     f"{scope} whitelist"

@@ -286,7 +286,7 @@ def _limited_resources(document: object) -> list[Object]:
 def _check_limited(
     attrs: AdmissionAttributes, limited: list[Object], covering: list[k8s.ResourceQuota], kind: str, used: Amounts
 ) -> None:
-    """Raise Forbidden for a resource that is limited by default, and that no quota covers."""
+    """Refuse a resource or a scope that is limited by default, and that no quota covers."""
     assert attrs.object is not None
     allowed = {name for one in covering for name in _hard(one)}
     parts = [part for one in limited for part in one.get("matchContains") or ()]
@@ -306,4 +306,5 @@ def _check_limited(
         shown = " ".join(
             f"{{{one['scopeName']} {one.get('operator', '')} [{' '.join(one.get('values') or ())}]}}" for one in missing
         )
-        raise forbidden(attrs, f"insufficient quota to match these scopes: [{shown}]")
+        # Upstream returns a plain error here, which its server sends as 500.
+        raise ApiError(500, "", f"insufficient quota to match these scopes: [{shown}]")
