@@ -201,7 +201,7 @@ def test_a_watch_is_recorded_when_it_starts_and_when_it_ends(audited: Audited) -
     audited.event(verb="watch", stage="ResponseComplete", auditID=started["auditID"])
 
 
-def test_whoever_is_not_known_is_recorded_with_what_was_tried(audited: Audited) -> None:
+def test_whoever_is_not_known_is_recorded_as_unauthorized(audited: Audited) -> None:
     request = urllib.request.Request(
         audited.server.url + "/api/v1/pods", headers={"Authorization": "Bearer wrong", "Audit-ID": "my-own-id"}
     )
@@ -213,7 +213,9 @@ def test_whoever_is_not_known_is_recorded_with_what_was_tried(audited: Audited) 
     assert (event["stage"], event["user"]) == ("ResponseStarted", {})
     assert event["responseStatus"] == {
         "metadata": {},
-        "message": "Authentication failed, attempted: bearer",
+        "status": "Failure",
+        "message": "Unauthorized",
+        "reason": "Unauthorized",
         "code": 401,
     }
 

@@ -372,11 +372,7 @@ class RecordedTrail(Trail):
 
     def unauthenticated(self, request: web.BaseRequest, error: ApiError) -> None:
         """Record a failed authentication as a single event."""
-        self._record["responseStatus"] = {
-            "metadata": {},
-            "message": attempted(request.headers, request.query, _has_certificate(request)),
-            "code": error.code,
-        }
+        self._record["responseStatus"] = event.response_status(error.code, orjson.dumps(error.to_status()))
         self._is_over = True
         self.emit(audit_policy.RESPONSE_STARTED)
 
@@ -391,11 +387,6 @@ def of(request: web.BaseRequest) -> Trail:
 def started(request: web.BaseRequest, code: int) -> None:
     """Record that a streaming response has started."""
     of(request).started(code)
-
-
-def _has_certificate(request: web.BaseRequest) -> bool:
-    tls = request.transport.get_extra_info("ssl_object") if request.transport is not None else None
-    return tls is not None and tls.getpeercert(True) is not None
 
 
 def attempted(headers: Mapping[str, str], query: Mapping[str, str], has_certificate: bool) -> str:
