@@ -217,7 +217,7 @@ async def test_a_server_that_cannot_write_vital_defaults_exits(
 
 async def test_a_server_is_healthy_without_its_config_maps_and_writes_them_later(tmp_path: Path, monkeypatch) -> None:
     monkeypatch.setattr(hooks, "HOLD_S_MAX", 600.0)
-    path = "/api/v1/namespaces/kube-system/configmaps/extension-apiserver-authentication"
+    path = "/api/v1/namespaces/kube-system/configmaps/kube-apiserver-legacy-service-account-token-tracking"
     async with api_in_process.serving(tmp_path) as api:
         await add_unreachable_webhook(api, "configmaps")
         async with started(api) as post_start:

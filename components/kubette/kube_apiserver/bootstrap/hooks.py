@@ -320,6 +320,8 @@ class PostStart:
             _read(options.requestheader_client_ca_file),
             {name: getattr(options, name) for name in objects.REQUEST_HEADER},
         )
+        if not wanted["data"]:  # As upstream, a server without a CA publishes nothing.
+            return
         current = await self._loopback.get("", "configmaps", "kube-system", wanted["metadata"]["name"])
         if current is None:
             await self._loopback.ensure("", "configmaps", wanted)
