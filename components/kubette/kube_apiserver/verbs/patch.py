@@ -97,7 +97,7 @@ class Change:
                 body.check_names(patched)
             except codec.CodecError as error:
                 raise refusal(body.unreadable(error), None) from None
-            raise refusal(body.not_registered(patched["apiVersion"], patched["kind"]), None)
+            raise refusal(_why_not_own_kind(call, patched, api_version, kind), None)
         body.conform(call, patched, schema, field_validation, self.duplicates, refusal, self._untouched(call))
         return patched
 
@@ -353,3 +353,18 @@ async def _merge_configuration(
 
 def _text(value: object) -> str:
     return value if isinstance(value, str) else ""
+
+
+def _why_not_own_kind(call: Call, patched: Object, api_version: str, kind: str) -> str:
+    """Return why a patch cannot change the type. Upstream decodes the result as its new kind, and then converts it."""
+    group, _, version = api_version.rpartition("/")
+    is_same_version = patched["apiVersion"] == api_version
+    schema = call.core.resources.schemas.for_gvk(group, version, patched["kind"]) if is_same_version else None
+    if schema is None:
+        return body.not_registered(patched["apiVersion"], patched["kind"])
+    try:
+        validation.conform(patched, schema)
+    except validation.DecodeError as error:
+        return str(error)
+    internal = group.partition(".")[0] or "core"
+    return f"converting ({version}.{patched['kind']}) to ({internal}.{kind}): unknown conversion"
