@@ -28,7 +28,7 @@ V3_SCHEMAS = "#/components/schemas/"
 V2_SCHEMAS = "#/definitions/"
 
 # Part of the hash in the index: to be raised when the way documents are made changes.
-_FORMAT = "3"
+_FORMAT = "4"
 
 _CUSTOM_INFO = {"title": "Kubernetes CRD Swagger", "version": "v0.1.0"}
 
@@ -52,11 +52,14 @@ _PARAMETERS: dict[str, tuple[str, str]] = {
         "boolean",
         "Lets a watch receive BOOKMARK events, which carry only a newer resourceVersion to resume from.",
     ),
+    "command": ("string", "One word of the command to run. Repeat it for each argument, because no shell splits it."),
+    "container": ("string", "The name of the container. A pod with only one container needs none."),
     "continue": ("string", "The continue token of the previous page of a list."),
     "dryRun": ("string", "With All, the request passes admission and validation, but nothing is stored."),
     "fieldManager": ("string", "The name under which managedFields records the fields that this request sets."),
     "fieldSelector": ("string", "Selects only the objects whose fields match, as in metadata.name=web."),
     "fieldValidation": ("string", "What the server does with unknown or duplicate fields: Ignore, Warn or Strict."),
+    "follow": ("boolean", "Keeps the response open, and sends each new line of the log."),
     "force": (
         "boolean",
         "Lets a server-side apply take over the fields of other managers, where it would fail with a conflict.",
@@ -69,10 +72,15 @@ _PARAMETERS: dict[str, tuple[str, str]] = {
             "This may break the cluster."
         ),
     ),
+    "insecureSkipTLSVerifyBackend": ("boolean", "Reads the log even if the kubelet's certificate cannot be verified."),
     "labelSelector": ("string", "Selects only the objects whose labels match, as in app=web."),
     "limit": ("integer", "The size of one page of a list. If more objects remain, the response has a continue token."),
+    "limitBytes": ("integer", "Ends the log after this many bytes, even in the middle of a line."),
     "orphanDependents": ("boolean", "An older way to say propagationPolicy=Orphan."),
+    "path": ("string", "The path of the request that is passed on."),
+    "ports": ("integer", "The pod's ports to forward, separated by commas."),
     "pretty": ("string", "Asks for indented JSON, for people to read."),
+    "previous": ("boolean", "Reads the log of the container's run before its last restart."),
     "propagationPolicy": (
         "string",
         (
@@ -89,7 +97,15 @@ _PARAMETERS: dict[str, tuple[str, str]] = {
         "boolean",
         "Begin the watch with synthetic events of the current state, ended by a bookmark.",
     ),
+    "sinceSeconds": ("integer", "Shows only the lines that are at most this many seconds old."),
+    "stderr": ("boolean", "Connects the standard error of the process."),
+    "stdin": ("boolean", "Connects the standard input of the process."),
+    "stdout": ("boolean", "Connects the standard output of the process."),
+    "stream": ("string", "Chooses one of the container's outputs. It belongs to an alpha feature, and is refused."),
+    "tailLines": ("integer", "Shows only this many of the last lines."),
     "timeoutSeconds": ("integer", "Ends a watch after this many seconds."),
+    "timestamps": ("boolean", "Puts its time before each line."),
+    "tty": ("boolean", "Uses a terminal, which joins the standard error to the standard output."),
     "watch": ("boolean", "Keeps the response open, and sends an event for each change."),
 }
 _LIST_PARAMETERS = (
@@ -112,6 +128,24 @@ _DELETE_PARAMETERS = (
     "orphanDependents",
     "propagationPolicy",
 )
+# The options of the subresources that stream.
+_STREAM_PARAMETERS = {
+    "attach": ("container", "stderr", "stdin", "stdout", "tty"),
+    "exec": ("command", "container", "stderr", "stdin", "stdout", "tty"),
+    "log": (
+        "container",
+        "follow",
+        "insecureSkipTLSVerifyBackend",
+        "limitBytes",
+        "previous",
+        "sinceSeconds",
+        "stream",
+        "tailLines",
+        "timestamps",
+    ),
+    "portforward": ("ports",),
+    "proxy": ("path",),
+}
 
 
 @dataclass(frozen=True, slots=True)
@@ -267,11 +301,8 @@ class OpenAPI:
         for operation in self._operations(kinds):
             entry = paths.setdefault(operation.path, {"parameters": _path_parameters(operation, v3=v3)})
             entry[operation.method] = (_v3_operation if v3 else _v2_operation)(operation, names, used)
-            # Parameters that all methods share are listed once, on the path.
-            if operation.kind.namespaced and not operation.namespaced:
-                entry["parameters"] = sorted(
-                    entry["parameters"] + entry["get"].pop("parameters"), key=lambda one: one["name"]
-                )
+        for entry in paths.values():
+            _move_shared_parameters(entry)
         return paths, custom | {
             name: _rewrite(definitions[name], prefix, name) for name in sorted(_closure(used, definitions))
         }
@@ -400,7 +431,25 @@ def _head(operation: Operation) -> Object:
     }
 
 
+def _move_shared_parameters(entry: Object) -> None:
+    """List the query parameters that all methods of a path share once, on the path."""
+    methods = [described for name, described in entry.items() if name != "parameters"]
+    shared = []
+    for parameter in methods[0].get("parameters", ()):
+        if parameter["in"] == "query" and all(parameter in other.get("parameters", ()) for other in methods[1:]):
+            shared.append(parameter)
+    if not shared:
+        return
+    entry["parameters"] = sorted(entry["parameters"] + shared, key=lambda one: one["name"])
+    for described in methods:
+        described["parameters"] = [one for one in described["parameters"] if one not in shared]
+        if not described["parameters"]:
+            del described["parameters"]
+
+
 def _query_parameters(operation: Operation) -> tuple[str, ...]:
+    if operation.subresource is not None and operation.subresource.name in _STREAM_PARAMETERS:
+        return _STREAM_PARAMETERS[operation.subresource.name]
     match operation.action:
         case "get" if operation.kind.is_custom:
             return ("resourceVersion",)
@@ -434,7 +483,8 @@ def _path_parameters(operation: Operation, *, v3: bool) -> list[Object]:
                 "required": True,
             }
         )
-    out.append({"name": "pretty", "in": "query", "description": _PARAMETERS["pretty"][1]})
+    if operation.action != "connect":
+        out.append({"name": "pretty", "in": "query", "description": _PARAMETERS["pretty"][1]})
     for parameter in out:
         parameter.update(
             {"schema": {"type": "string", "uniqueItems": True}} if v3 else {"type": "string", "uniqueItems": True}
