@@ -121,7 +121,8 @@ def _init_container(spec: Field, container: Field, before: k8s.Container, minor:
     is_changed = container.value != before
     if minor < _INIT_CONTAINERS_SINCE_MINOR:
         if is_sidecar:
-            return _container(container, before, minor, spec.forbidden(_ONLY_CPU_AND_MEMORY))
+            refusal = spec.forbidden("only cpu and memory resources for sidecar containers are mutable")
+            return _container(container, before, minor, refusal)
         return spec.forbidden("resources for non-sidecar init containers are immutable") if is_changed else []
     errors = _container(
         container,
