@@ -12,9 +12,9 @@ from typing import Any
 import aiohttp
 from multidict import CIMultiDict
 
-from harness.kube_api import api_answers, apiserver
-from harness.kube_api.api_answers import Server, Specimen, steady
+from harness.kube_api import apiserver
 from harness.kube_api.api_in_process import Answer
+from harness.kube_api.specimens import WAYS, Server, Specimen, steady
 from harness.samples import odd_objects
 from judging.differences import Difference
 from kubette.apimachinery.schema import Schemas
@@ -161,7 +161,7 @@ async def compare_kind(
     """Compare one kind. The same seed gives the same changes, whichever other kinds are compared."""
     kind = specimen.kind
     rng, schema = random.Random(f"{seed} {kind.gvk}"), schemas.for_gvk(*kind.gvk)
-    for way in api_answers.WAYS:
+    for way in WAYS:
         for _ in range(changes):
             changed, path = odd_objects.odd(rng, specimen.obj, schema)
             [change] = odd_objects.json_patch(rng, changed, path)

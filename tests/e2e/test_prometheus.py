@@ -14,7 +14,7 @@ from kubette.component_base.installation.shipped_files import MANIFESTS
 pytestmark = pytest.mark.needs("prometheus")
 
 # Each of these queries must have a result. Together they read every family that upstream marks as stable, except for
-# that of webhooks, which the transcripts compare with upstream's.
+# that of webhooks, which the text cases compare with upstream's.
 CLAIMS = """
 count(up == 1) == 19
 apiserver_admission_controller_admission_duration_seconds_count{name="ServiceAccount", operation="CREATE"} > 0

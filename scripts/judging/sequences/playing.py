@@ -13,9 +13,9 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from harness.kube_api import custom_resources, extension_server
-from harness.kube_api.api_answers import Server, Specimen, steady
 from harness.kube_api.api_in_process import Answer
 from harness.kube_api.custom_resources import APPLY, MERGE
+from harness.kube_api.specimens import Server, Specimen, steady
 from judging.comparison import SHOWN_MAX
 from judging.differences import Difference
 from judging.sequences import steps, subjects

@@ -9,7 +9,7 @@ from typing import Any
 import yaml
 
 from harness.kube_api import custom_resources
-from harness.kube_api.api_answers import Server, Specimen
+from harness.kube_api.specimens import Server, Specimen
 from harness.processes.eventually import eventually_async
 from harness.samples import odd_objects
 from kubette.apimachinery.objects import Object

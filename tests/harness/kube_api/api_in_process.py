@@ -63,11 +63,19 @@ class _Request(dict[str, Any]):
 
     transport = remote = None
 
-    def __init__(self, method: str, url: URL, headers: dict[str, str], data: bytes) -> None:
+    def __init__(self, method: str, url: URL, headers: list[tuple[str, str]], data: bytes) -> None:
         super().__init__()
         self.method, self.rel_url, self.path_qs, self.query = method, url, url.raw_path_qs, url.query
         self.headers = CIMultiDictProxy(CIMultiDict(headers))
         self.content, self.content_length, self.can_read_body = _Payload(data), len(data), bool(data)
+
+
+def header_pairs(headers: dict[str, str | list[str]]) -> list[tuple[str, str]]:
+    """A list repeats its header, and an empty list leaves it out."""
+    pairs = []
+    for name, values in headers.items():
+        pairs += [(name, value) for value in ([values] if isinstance(values, str) else values)]
+    return pairs
 
 
 class Api:
@@ -85,12 +93,11 @@ class Api:
         *,
         content_type: str = "application/json",
         query: dict[str, str] | None = None,
-        **headers: str,
+        **headers: str | list[str],
     ) -> Answer:
         raw = body if isinstance(body, bytes) else json.dumps(body).encode() if body is not None else b""
         sent = {"Authorization": f"Bearer {TOKEN}", **({"Content-Type": content_type} if raw else {})}
-        sent |= headers
-        request: Any = _Request(method, URL(path).update_query(query or {}), sent, raw)
+        request: Any = _Request(method, URL(path).update_query(query or {}), header_pairs(sent | headers), raw)
         response = await self.app.server.handle(request)
         assert isinstance(response, web.Response)
         data = response.body if isinstance(response.body, bytes) else b""

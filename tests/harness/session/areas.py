@@ -14,7 +14,7 @@ AREAS = {
     """,
     "apiserver": """
         unit/api/* unit/apimachinery/* unit/kube_apiserver/* component/auth/* component/guards/*
-        component/test_api* component/test_audit component/test_cel_upstream component/test_custom_*
+        component/test_api* component/test_audit component/test_custom_*
         component/test_encryption_at_rest component/test_extensions_beside_upstream component/test_feature_gates
         component/test_judge_api component/test_output_templates component/test_service_cidrs
         component/test_service_repair e2e/test_admission e2e/test_broken_connections e2e/test_clients

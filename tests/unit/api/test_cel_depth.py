@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from harness.kube_api import api_in_process, cel_questions
+from harness.kube_api import admission_policies, api_in_process, custom_resources
 from harness.processes.eventually import eventually_async
 from kubette.api.cel import parser, types
 from kubette.api.cel.checker import Environment
@@ -58,7 +58,9 @@ async def test_a_definition_with_a_deep_rule_is_estimated_and_enforced(tmp_path:
     version = {"name": "v1", "served": True, "storage": True, "schema": {"openAPIV3Schema": schema}}
     spec = {"group": "a.example", "scope": "Cluster", "names": {"plural": "as", "kind": "A"}, "versions": [version]}
     async with api_in_process.serving(tmp_path) as api:
-        await cel_questions.create(api, cel_questions.DEFINITIONS, {"metadata": {"name": "as.a.example"}, "spec": spec})
+        await admission_policies.create(
+            api, custom_resources.CRDS, {"metadata": {"name": "as.a.example"}, "spec": spec}
+        )
         small = {"apiVersion": "a.example/v1", "kind": "A", "metadata": {"name": "a"}, "size": 9}
         await eventually_async(lambda: api("POST", "/apis/a.example/v1/as", small), lambda answer: answer.status == 201)
         assert (await api("POST", "/apis/a.example/v1/as", small | {"size": 10})).body["message"].endswith("too large")

@@ -15,7 +15,7 @@ import pytest
 import pytest_asyncio
 from aiohttp import web
 
-from harness.kube_api import api_in_process, cel_questions
+from harness.kube_api import admission_policies, api_in_process
 from harness.processes.eventually import eventually_async
 from harness.tls.pki import Authority
 from kubette.component_base.http import http_server
@@ -87,10 +87,10 @@ async def stage(tmp_path_factory: pytest.TempPathFactory) -> AsyncIterator[tuple
         listening(api.app.server.handle, None) as port,
     ):
         service = {"metadata": {"name": "zoo"}, "spec": {"type": "ExternalName", "externalName": "localhost"}}
-        await cel_questions.create(api, "/api/v1/namespaces/default/services", service)
+        await admission_policies.create(api, "/api/v1/namespaces/default/services", service)
         way = {"service": {"namespace": "default", "name": "zoo", "port": zoo_port}, "insecureSkipTLSVerify": True}
         spec = {"group": "zoo.example", "version": "v1", "groupPriorityMinimum": 1, "versionPriority": 1, **way}
-        await cel_questions.create(
+        await admission_policies.create(
             api, API_SERVICE.rpartition("/")[0], {"metadata": {"name": "v1.zoo.example"}, "spec": spec}
         )
         following = asyncio.create_task(api.app.aggregator.run())

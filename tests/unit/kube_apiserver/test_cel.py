@@ -1,4 +1,4 @@
-"""CEL in rules, policies and device selectors: our server gives the answers of the real one (`cel_cases/`)."""
+"""What the cases in `cases/cel/` cannot show: changed policies, audits, newer releases, budgets and imports."""
 
 import json
 import re
@@ -6,40 +6,15 @@ import subprocess
 import sys
 from functools import partial
 from pathlib import Path
-from typing import Any
 
 import pytest
 
-from harness.kube_api import api_in_process, apiserver, cel_questions
-from harness.kube_api.cel_questions import CONFIG_MAPS, DRY, Policies, config_map
+from harness.kube_api import api_in_process
+from harness.kube_api.admission_policies import CONFIG_MAPS, DRY, Policies, config_map
 from harness.processes.eventually import eventually_async
 from kubette.kube_apiserver.expressions.schema_rules import Rules
 
 pytestmark = pytest.mark.slow
-
-# unit/api/test_cel_recorded.py checks these cases without a server.
-COSTLY = (cel_questions.expressions, cel_questions.costs)
-
-
-@pytest.mark.parametrize(
-    "ask",
-    [pytest.param(ask, marks=[pytest.mark.more] if ask in COSTLY else []) for ask in cel_questions.OF_THE_SERVER_ALONE],
-)
-async def test_the_answers_are_upstreams(ask: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    if ask is not cel_questions.mutating:  # a beta in that release
-        monkeypatch.setenv("KUBETTE_KUBERNETES_VERSION", apiserver.REAL_RELEASE)
-    cases = cel_questions.load(ask.__name__)
-    async with api_in_process.serving(tmp_path) as api:
-        answers = await ask(api, cases)
-    if found := cel_questions.differences(cases, answers):
-        pytest.fail(found, pytrace=False)
-
-
-async def test_an_expression_sees_the_request_as_upstream(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("KUBETTE_KUBERNETES_VERSION", apiserver.REAL_RELEASE)
-    cases = list(filter(cel_questions.needs_a_server, cel_questions.load("expressions")))
-    async with api_in_process.serving(tmp_path) as api:
-        assert cel_questions.differences(cases, await cel_questions.expressions(api, cases)) == ""
 
 
 async def test_a_policy_follows_its_changes_and_ends_with_its_binding(tmp_path: Path) -> None:

@@ -1,6 +1,6 @@
 """A request that leaves an object as it is does not write it, however much later it comes.
 
-`request_tables/managers.txt` has the cases of the field manager that need only one endpoint and no clock.
+`cases/objects/managers.txt` has the cases of the field manager that need only one endpoint and no clock.
 """
 
 import itertools
@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from harness.kube_api import api_answers, api_in_process
+from harness.kube_api import api_in_process, specimens
 from harness.kube_api.api_in_process import Api
 from harness.kube_api.custom_resources import APPLY, MERGE, read
 from harness.kube_api.memory_etcd import MemoryEtcd
@@ -103,7 +103,7 @@ async def test_a_manager_has_the_time_at_which_it_last_changed_a_value(api: Api)
 
 
 async def test_an_event_keeps_what_its_manager_applied_in_the_other_group(api: Api) -> None:
-    specimens = api_answers.specimens(34)
-    newer = specimens["events.k8s.io/v1 Event"]
+    smallest = specimens.load(34)
+    newer = smallest["events.k8s.io/v1 Event"]
     await write(api, f"{newer.collection}/a", newer.obj | {"metadata": {"name": "a"}})
-    assert (await write(api, f"{CORE}/events/a", specimens["v1 Event"].obj))["action"] == "Run"
+    assert (await write(api, f"{CORE}/events/a", smallest["v1 Event"].obj))["action"] == "Run"

@@ -13,7 +13,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives.asymmetric import ed25519
 from cryptography.hazmat.primitives.serialization import Encoding
 
-from harness.kube_api import api_answers, api_in_process
+from harness.kube_api import api_in_process, specimens
 from harness.kube_api.api_in_process import Answer, Api
 from kubette.api.kinds import KINDS
 from kubette.api.releases import NEWEST_MINOR
@@ -23,7 +23,7 @@ from kubette.kube_apiserver.kinds.strategy import Strategy
 
 pytestmark = pytest.mark.asyncio(loop_scope="module")
 
-OF = {one.kind.kind: one for one in api_answers.specimens(NEWEST_MINOR).values()}
+OF = {one.kind.kind: one for one in specimens.load(NEWEST_MINOR).values()}
 ANCHOR = OF["ClusterTrustBundle"].obj["spec"]["trustBundle"]
 MERGE = "application/merge-patch+json"
 BEGIN, NOON, END = "2026-01-01T00:00:00Z", "2026-01-01T12:00:00Z", "2026-01-02T00:00:00Z"

@@ -6,9 +6,9 @@ The expected responses are those of upstream's 1.36, and of the source of 1.37.
 import pytest
 import pytest_asyncio
 
-from harness.kube_api import api_answers, api_in_process
+from harness.kube_api import api_in_process, specimens
+from harness.kube_api.cases.notation import expanded
 from harness.kube_api.custom_resources import definition, read, version
-from harness.kube_api.request_tables import expanded
 from kubette.api.cel import regex
 from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery.patch import merge_patch
@@ -18,7 +18,7 @@ from kubette.kube_apiserver.kinds.lookup import strategy_for
 
 pytestmark = pytest.mark.asyncio(loop_scope="module")
 
-OF = {one.kind.kind: one for one in api_answers.specimens(NEWEST_MINOR).values()}
+OF = {one.kind.kind: one for one in specimens.load(NEWEST_MINOR).values()}
 GATES = "--feature-gates=CoordinatedLeaderElection=true,DRAListTypeAttributes=true"
 # Each row has a kind, a change of its smallest object, and a part of the refusal or of a warning.
 ROWS = """
