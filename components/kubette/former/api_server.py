@@ -67,3 +67,18 @@ def validate_mirror_pod(pod: k8s.Pod) -> Errors:
     if get_in(pod, "spec", "resourceClaims"):
         errors += Field(pod).entry("").forbidden("static pods do not support resource claims")
     return errors
+
+
+def attempted(headers: Mapping[str, str], query: Mapping[str, str], has_certificate: bool) -> str:
+    """Return a message that lists the kinds of credentials with which a request failed to authenticate."""
+    scheme, _, rest = headers.get("Authorization", "").strip().partition(" ")
+    methods: list[str] = [name for name in ("basic", "bearer") if scheme.lower() == name and rest]
+    if query.get("access_token", "").strip():
+        methods.append("access_token")
+    if has_certificate:
+        methods.append("x509")
+    return (
+        f"Authentication failed, attempted: {', '.join(methods)}"
+        if methods
+        else "Authentication failed, no credentials provided"
+    )

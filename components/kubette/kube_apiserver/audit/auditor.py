@@ -387,18 +387,3 @@ def of(request: web.BaseRequest) -> Trail:
 def started(request: web.BaseRequest, code: int) -> None:
     """Record that a streaming response has started."""
     of(request).started(code)
-
-
-def attempted(headers: Mapping[str, str], query: Mapping[str, str], has_certificate: bool) -> str:
-    """Return a message that lists the kinds of credentials with which a request failed to authenticate."""
-    scheme, _, rest = headers.get("Authorization", "").strip().partition(" ")
-    methods: list[str] = [name for name in ("basic", "bearer") if scheme.lower() == name and rest]
-    if query.get("access_token", "").strip():
-        methods.append("access_token")
-    if has_certificate:
-        methods.append("x509")
-    return (
-        f"Authentication failed, attempted: {', '.join(methods)}"
-        if methods
-        else "Authentication failed, no credentials provided"
-    )

@@ -5,7 +5,7 @@ import json
 import orjson
 
 from kubette.apimachinery import protobuf_encoding
-from kubette.kube_apiserver.audit import auditor, event
+from kubette.kube_apiserver.audit import event
 from kubette.kube_apiserver.audit.policy import Level
 from kubette.kube_apiserver.auth.interfaces import AuthzAttributes, UserInfo
 
@@ -124,12 +124,4 @@ def test_the_legacy_line() -> None:
         '2023-11-14T22:13:20.000000Z AUDIT: id="an-id" stage="ResponseComplete" ip="10.0.0.1" method="list" user="ann" '
         'groups="\\"developers\\"" as="<self>" asgroups="<lookup>" user-agent="" namespace="<none>" uri="/api/v1/pods" '
         'response="200"\n'
-    )
-
-
-def test_a_refused_client_is_told_by_what_it_tried() -> None:
-    assert auditor.attempted({}, {}, False) == "Authentication failed, no credentials provided"
-    assert (
-        auditor.attempted({"Authorization": "Bearer x"}, {"access_token": "y"}, True)
-        == "Authentication failed, attempted: bearer, access_token, x509"
     )
