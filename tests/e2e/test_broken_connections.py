@@ -506,10 +506,13 @@ def test_a_dns_upstream_that_breaks_off_fails_only_its_query(stage, stack, zone,
         client = stack.enter_context(socket.create_connection((stage.dns_address, 53), PATIENCE_S))
 
     def resolve(fault: str, moment: str) -> str:
-        dns.query.send_tcp(client, dns.message.make_query(f"{stage.new_name()}.{zone}", "A"))
-        server = stack.enter_context(listener.accept()[0])
-        server.settimeout(PATIENCE_S)
-        query, _ = dns.query.receive_tcp(server)
+        asked = dns.message.make_query(f"{stage.new_name()}.{zone}", "A")
+        dns.query.send_tcp(client, asked)
+        query = None
+        while query is None or query.question != asked.question:  # A stalled query has been retried.
+            server = stack.enter_context(listener.accept()[0])
+            server.settimeout(PATIENCE_S)
+            query, _ = dns.query.receive_tcp(server)
         send_part(server, dns.message.make_response(query).to_wire(prepend_length=True), moment)
         if fault != STALL:
             break_socket(server, fault)
