@@ -41,6 +41,7 @@ def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Member]:
 def _lines(text: str) -> list[str]:
     """Without numbers, and without the verdict: whether a machine that is busy passes is not for a test to say."""
     text = re.sub(r"\d+(\.\d+)?", "N", text)
+    text = re.sub(r"(?m)^( N / N .*)?\n", "", text)  # Only the real etcdctl has a progress bar.
     return (
         re.sub(r"(?m)^(?:(?:PASS|FAIL): )?(Throughput|Slowest request|Stddev).*$", r"\1", text)
         .replace("\nFAIL\n", "\nPASS\n")
