@@ -1,4 +1,4 @@
-"""What server-side apply removes when a manager stops applying a field. With --long, upstream's server must agree."""
+"""What server-side apply removes when a manager stops applying a field. Upstream's server must agree."""
 
 import itertools
 

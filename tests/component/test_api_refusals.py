@@ -1,4 +1,4 @@
-"""What the API server refuses after a definition or a key has changed. With --long, upstream's server must agree."""
+"""What the API server refuses after a definition or a key has changed. Upstream's server must agree."""
 
 import base64
 import itertools

@@ -1,4 +1,4 @@
-"""Requests that come over HTTP/2, and go on to a pod over HTTP/1.1. With --long, upstream's server must agree.
+"""Requests that come over HTTP/2, and go on to a pod over HTTP/1.1. Upstream's server must agree.
 
 The test itself plays the pod, so it sees the bytes that a real one would get.
 """

@@ -1,4 +1,4 @@
-"""What clients see when an API server gets SIGTERM. With --long, upstream's server must agree."""
+"""What clients see when an API server gets SIGTERM. Upstream's server must agree."""
 
 import contextlib
 import http.client

@@ -223,7 +223,6 @@ def test_autoscalers_and_budgets_go_by_the_scale_of_a_custom_kind(api: Api) -> N
     api.wait(f"{budgets}/one", "status.expectedPods", 3)
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("library", ["official", "asynchronous", "kr8s"])
 def test_python_libraries_follow_a_custom_object(api: Api, library: str) -> None:
     api.define(f"{library}.example")
@@ -231,7 +230,6 @@ def test_python_libraries_follow_a_custom_object(api: Api, library: str) -> None
     assert json.loads(subprocess.check_output(command, env=api.environment, timeout=120)) == LIFE
 
 
-@pytest.mark.long
 @pytest.mark.skipif(
     not (judges.NODE_PACKAGES / "node_modules").exists(),
     reason="not on this machine: @kubernetes/client-node (that takes npm)",

@@ -83,7 +83,7 @@ def _warnings(member: etcd.Member) -> dict[str, dict[str, str]]:
     return {line["msg"]: line for line in lines}
 
 
-@pytest.mark.parametrize("kind", [OURS, pytest.param(REAL, marks=[pytest.mark.needs("etcd"), pytest.mark.long])])
+@pytest.mark.parametrize("kind", [OURS, pytest.param(REAL, marks=pytest.mark.needs("etcd"))])
 def test_a_member_warns_of_a_peer_that_it_cannot_reach(kind: str, tmp_path: Path) -> None:
     ports = free_ports(4)
     flags = (f"--initial-cluster=m0=http://127.0.0.1:{ports[1]},m1=http://127.0.0.1:{ports[3]}", "--logger=zap")

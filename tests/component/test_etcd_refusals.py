@@ -1,4 +1,4 @@
-"""With which flags and data directories etcd does not start. With --long, Debian's etcd 3.4 must agree."""
+"""With which flags and data directories etcd does not start. Debian's etcd 3.4 must agree."""
 
 import contextlib
 import json
@@ -16,7 +16,7 @@ from harness.session import isolation
 
 pytestmark = pytest.mark.slow
 
-KINDS = [OURS, pytest.param(REAL, marks=[pytest.mark.long, pytest.mark.needs("etcd")])]
+KINDS = [OURS, pytest.param(REAL, marks=pytest.mark.needs("etcd"))]
 PORTS = (2379, 2380)
 OWN = "m0=http://127.0.0.1:2380"
 BOTH_NAMES = "--max-learners=2 --experimental-max-learners=2"

@@ -601,7 +601,7 @@ def unavailable(s: Stage) -> None:
 
 
 STORIES = [every_verb, subresources, matching, conditions, answers, ways, reinvocation, mutations, no_lock_out]
-STORIES += [image_policy, provisioned_namespaces, pytest.param(aggregated, marks=pytest.mark.long), unavailable]
+STORIES += [image_policy, provisioned_namespaces, aggregated, unavailable]
 
 
 @pytest.mark.parametrize("story", STORIES)
@@ -619,7 +619,6 @@ def test_both_servers_tell_the_same_story(stages: list[Stage], story: Callable[[
         pytest.fail("\n".join(differences), pytrace=False)
 
 
-@pytest.mark.long
 def test_a_server_becomes_ready_though_a_webhook_for_everything_is_down(stages: list[Stage], tmp_path: Path) -> None:
     """It cannot write its own endpoint then."""
     ours = stages[-1]

@@ -1,4 +1,4 @@
-"""What `kubeadm upgrade` and `kubeadm join` refuse or skip. With --long, upstream's kubeadm must agree.
+"""What `kubeadm upgrade` and `kubeadm join` refuse or skip. Upstream's kubeadm must agree.
 
 The machine is a directory and the cluster is an API server with a few objects. No kubelet runs, so each command is
 stopped before it would need one.
@@ -18,7 +18,7 @@ from harness.tls import pki
 
 pytestmark = [pytest.mark.slow, pytest.mark.root]
 
-KUBEADMS = ["ours", pytest.param("real", marks=[pytest.mark.long, pytest.mark.needs("kubeadm")])]
+KUBEADMS = ["ours", pytest.param("real", marks=pytest.mark.needs("kubeadm"))]
 
 
 @pytest.fixture(scope="module")

@@ -1,4 +1,4 @@
-"""The ServiceCIDR objects decide which addresses Services get. With --long, upstream's server must pass too."""
+"""The ServiceCIDR objects decide which addresses Services get. Upstream's server must pass too."""
 
 import subprocess
 from collections.abc import Callable
@@ -35,7 +35,7 @@ def try_service(server: apiserver.Server, address: str = "") -> str:
     "program",
     [
         apiserver.ours_of_its_release,
-        pytest.param(apiserver.real, marks=[pytest.mark.needs("kube-apiserver"), pytest.mark.long]),
+        pytest.param(apiserver.real, marks=pytest.mark.needs("kube-apiserver")),
     ],
 )
 def test_a_new_flag_counts_only_after_the_default_range_is_deleted(

@@ -1,6 +1,6 @@
 """A mistake stops the API server with upstream's message, to which ours adds the file and the line.
 
-With --long upstream's API server gets the same mistakes, and must print the same messages.
+Upstream's API server gets the same mistakes, and must print the same messages.
 """
 
 import contextlib
@@ -231,7 +231,6 @@ def etcd(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
         yield url
 
 
-@pytest.mark.long
 @pytest.mark.needs("kube-apiserver", "etcd")
 @each_mistake
 def test_upstream_says_the_same(tmp_path: Path, etcd: str, mistake: Mistake) -> None:

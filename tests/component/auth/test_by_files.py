@@ -1,6 +1,6 @@
 """--authentication-config and --authorization-config with their reloads, and an audit webhook that blocks.
 
-With --long the same tests run on upstream's API server, so what they expect is what that one responds.
+The same tests run on upstream's API server, so what they expect is what that one responds.
 """
 
 import copy

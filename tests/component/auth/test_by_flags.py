@@ -1,6 +1,6 @@
 """OIDC, the token webhook, the modes Node, ABAC and Webhook, and the audit webhook, all configured by flags.
 
-With --long the same tests run on upstream's API server, so what they expect is what that one responds.
+The same tests run on upstream's API server, so what they expect is what that one responds.
 """
 
 import hashlib

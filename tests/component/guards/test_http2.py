@@ -1,4 +1,4 @@
-"""The API server's HTTP/2, judged by the library h2 and by curl. With --long, upstream's server must agree."""
+"""The API server's HTTP/2, judged by the library h2 and by curl. Upstream's server must agree."""
 
 import json
 import subprocess

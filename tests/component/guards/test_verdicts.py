@@ -1,4 +1,4 @@
-"""One request for each verdict in which kubette once differed. With `--long`, upstream's server must pass them too."""
+"""One request for each verdict in which kubette once differed. Upstream's server must pass them too."""
 
 from collections.abc import Callable, Iterator
 from dataclasses import replace

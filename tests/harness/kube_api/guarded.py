@@ -1,7 +1,7 @@
 """An API server with the guards of a kubeadm cluster, on loopback, and a client that says what a library would refuse
 to say.
 
-The same tests run on ours and, with --long, on upstream's: what they expect is what that one answers.
+The same tests run on ours and on upstream's: what they expect is what that one answers.
 """
 
 import contextlib
@@ -22,7 +22,7 @@ from harness.processes.eventually import eventually
 from harness.tls import pki
 from kubette.apimachinery.objects import Object
 
-SERVERS = ["ours", pytest.param("real", marks=[pytest.mark.long, pytest.mark.needs("kube-apiserver")])]
+SERVERS = ["ours", pytest.param("real", marks=pytest.mark.needs("kube-apiserver"))]
 ISSUER = "https://kubernetes.default.svc.cluster.local"
 RBAC = "/apis/rbac.authorization.k8s.io/v1"
 CORE = "/api/v1/namespaces/default"
