@@ -252,6 +252,7 @@ def test_a_sample_of_faults_holds_while_a_machine_is_paused_and_ends_with_its_da
 
 
 @pytest.mark.long
+@pytest.mark.batch("stories")
 @pytest.mark.parametrize("ending", STORIES, ids=lambda ending: ending.__name__)
 @pytest.mark.parametrize("number", range(len(ROUNDS)))
 def test_faults_hold_whatever_happens_meanwhile_and_leave_no_trace(stage, number, ending):

@@ -47,9 +47,14 @@ def test_every_other_batch_fits_into_a_part():
     assert too_costly == {}, "divide the file with the marker `batch`, or mark a test `long`"
 
 
+def test_every_long_batch_fits_into_a_long_part():
+    too_costly = {batch: cost_s for batch, cost_s in RECORDED[Size.LONG].items() if cost_s > costs.LONG_PART_S_MAX}
+    assert too_costly == {}, "divide the file with the marker `batch`"
+
+
 def test_every_file_with_processes_has_a_recorded_cost():
     unrecorded = {path for path in UNRECORDED if not path.startswith(sizes.IN_PROCESS)}
-    # A file may have only long tests, and those have no budget.
+    # A file may have only long tests.
     unrecorded = {path for path in unrecorded if "mark.long" not in (ROOT / path).read_text()}
     unrecorded |= {sizes.file_of(entry) for entry in sizes.LISTED} - files_of(Size.SHORT)
     assert unrecorded == set(), "run scripts/test --record with these files"
