@@ -22,6 +22,8 @@ def three_workers(style: str, new_cluster: Callable[..., Cluster]) -> Iterator[C
         lambda: cluster.kubectl.jsonpath("{.items[*].spec.taints[*].key}", "nodes"),
         lambda keys: "not-ready" not in keys,
     )
+    cluster.kubectl.apply(deployment("blue", 6))
+    cluster.kubectl("rollout", "status", "deployment/blue", "--timeout=60s")
     yield cluster
     cluster.remove()
 
@@ -33,8 +35,6 @@ def test_o01_one_master_and_three_nodes_with_two_pods_each(three_workers: Cluste
         ("controlplane", "Ready", "control-plane"),
         *((f"node0{number}", "Ready", "<none>") for number in (1, 2, 3)),
     }
-    kubectl.apply(deployment("blue", 6))
-    kubectl("rollout", "status", "deployment/blue", "--timeout=60s")
     nodes = [pod["spec"]["nodeName"] for pod in pods(kubectl).values()]
     assert sorted(nodes) == ["node01", "node01", "node02", "node02", "node03", "node03"]
 
