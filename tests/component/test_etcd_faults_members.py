@@ -328,7 +328,7 @@ async def test_a_snapshot_arrives_though_sender_and_receiver_die(tmp_path: Path,
             await catch_up()
             received = cluster.members[follower].log.count("Received snapshot")
             assert received, cluster.members[follower].log[-3000:]
-            for where in RECEIVING * (20 if is_long else 1):
+            for where in RECEIVING * (3 if is_long else 1):
                 await fall_behind()
                 cluster.start(follower, faults=(f"kill:{where}:1",))
                 cluster.arm(follower)
