@@ -374,6 +374,8 @@ PARSERS: dict[str, Parser] = {
 @pytest.mark.slow
 @pytest.mark.parametrize("name", PARSERS)
 @pytest.mark.more
+# The parser of CEL raises the limit when it first meets a deep expression.
+@pytest.mark.filterwarnings("ignore:The recursion limit will not be reset")
 def test_a_parser_has_a_value_or_its_own_error_and_reads_what_is_written_for_it(name: str, is_long: bool) -> None:
     parser = PARSERS[name]
 
