@@ -84,6 +84,8 @@ def upgrade(cluster: Cluster, minor: int) -> None:
     new_packages(cluster, "controlplane", minor, "kubeadm")
     said = cluster.typed("controlplane", f"kubeadm upgrade apply -y v1.{minor}.0")
     assert f'"v1.{minor}.0"' in said[said.index("SUCCESS!") :]
+    # The new controller manager first waits for its Lease. A pod that is evicted meanwhile stays in its Service.
+    cluster.kubectl("rollout", "status", "daemonset/kube-proxy", "--namespace=kube-system", timeout_s=120)
     for machine in ("controlplane", *WORKERS):
         cluster.typed("controlplane", f"kubectl drain {machine} --ignore-daemonsets")
         if machine in WORKERS:
