@@ -376,8 +376,11 @@ PARSERS: dict[str, Parser] = {
 @pytest.mark.more
 # The parser of CEL raises the limit when it first meets a deep expression.
 @pytest.mark.filterwarnings("ignore:The recursion limit will not be reset")
-def test_a_parser_has_a_value_or_its_own_error_and_reads_what_is_written_for_it(name: str, is_long: bool) -> None:
+def test_a_parser_has_a_value_or_its_own_error_and_reads_what_is_written_for_it(
+    name: str, is_long: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
     parser = PARSERS[name]
+    monkeypatch.setattr("sys.stdin", io.TextIOWrapper(io.BytesIO()))  # etcdctl's put reads a missing value there.
 
     def holds(value: Any) -> None:
         if parser.show is not None:
