@@ -148,6 +148,7 @@ def test_the_example_operator_passes_every_trial(tmp_path, home):
 @pytest.mark.parametrize(
     "whose", ["ours", pytest.param("upstream", marks=pytest.mark.needs("kube-controller-manager"))]
 )
+@pytest.mark.batch
 def test_the_workload_controllers_pass_every_trial(tmp_path, home, whose):
     shutil.copytree(PLANTED, tmp_path, dirs_exist_ok=True)
     ours = f"{sys.executable} -m kubette.kube_controller_manager"
