@@ -58,7 +58,7 @@ def remember(cluster_dir: layout.Layout, cluster: spec.Cluster, present: Files |
         present = present or look(cluster_dir, cluster, asyncio.run(_list(cluster_dir)))
         now = Record(SYSTEM_CLOCK.host_wall(), present)
         earlier = [record for record in read(cluster_dir) if record.files != now.files]
-        files.write_atomic(_path(cluster_dir), json.dumps([now, *earlier[:1]]), 0o600)
+        files.write_atomic(_path(cluster_dir), json.dumps([now, *earlier[:1]]), 0o600, durable=True)
 
 
 def read(cluster_dir: layout.Layout) -> list[Record]:
