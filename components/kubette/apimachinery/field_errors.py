@@ -9,8 +9,8 @@ from dataclasses import dataclass
 from typing import Any, TypeVar
 
 from kubette.apimachinery import go_values
-from kubette.apimachinery.go_values import quoted
 from kubette.stdx import go_escapes
+from kubette.stdx._go_quoting import quoted
 
 _Value = TypeVar("_Value")
 

@@ -3,7 +3,7 @@
 import re
 from datetime import date
 
-from kubette.apimachinery.go_values import quoted
+from kubette.stdx._go_quoting import quoted
 
 # The calendar repeats after this many years and days. That lets us reach the year 0, which Python lacks.
 CYCLE_YEARS = 400

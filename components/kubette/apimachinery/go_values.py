@@ -5,8 +5,7 @@ import json
 from collections.abc import Iterable
 from typing import Any
 
-# `%q` belongs to this module's formats. It is written in stdx, because the errors of flags need it too.
-from kubette.stdx._go_quoting import quoted as quoted
+from kubette.stdx._go_quoting import quoted
 
 # The Go type of each value after decoding into an `interface {}`.
 TYPES: dict[type, str] = {

@@ -3,8 +3,7 @@
 import re
 from collections.abc import Sequence
 
-from kubette.apimachinery import go_values
-from kubette.stdx import _go_integers
+from kubette.stdx import _go_integers, _go_quoting
 
 _UNESCAPES = {"a": 7, "b": 8, "t": 9, "n": 10, "v": 11, "f": 12, "r": 13, '"': 34, "\\": 92, "'": 39}
 _ARGUMENT = re.compile(r""""(?:[^"\\]|\\.)*"|'[^']*'|[^'"\s]\S*[^'"\s]?""")
@@ -13,7 +12,7 @@ _ARGUMENT = re.compile(r""""(?:[^"\\]|\\.)*"|'[^']*'|[^'"\s]\S*[^'"\s]?""")
 def quote(value: str | bytes) -> str:
     """Quote a text, or bytes that need not be UTF-8, as Go's `%q` does."""
     data = value.encode("utf-8", "surrogateescape") if isinstance(value, str) else value
-    return go_values.quoted(data.decode("utf-8", "surrogateescape"))
+    return _go_quoting.quoted(data.decode("utf-8", "surrogateescape"))
 
 
 def unquote(text: str) -> bytes:

@@ -16,7 +16,6 @@ from typing import cast
 from aiohttp import web
 
 from kubette.apimachinery import names, request_info, status
-from kubette.apimachinery.go_values import quoted
 from kubette.apimachinery.request_info import RequestInfo
 from kubette.apimachinery.status import ApiError
 from kubette.component_base import logs
@@ -52,6 +51,7 @@ from kubette.kube_apiserver.storage import store
 from kubette.kube_apiserver.storage.record import Unreadable
 from kubette.kube_apiserver.verbs import create, delete, deletecollection, get, patch, update, watch
 from kubette.kube_apiserver.verbs import list as list_verb
+from kubette.stdx._go_quoting import quoted
 
 log = logs.logger(__name__)
 

@@ -1,7 +1,7 @@
 """Texts are quoted as by Go's `%q`."""
 
-from kubette.apimachinery import go_values
+from kubette.stdx import _go_quoting
 
 
 def test_only_what_cannot_be_printed_is_escaped() -> None:
-    assert go_values.quoted('é "\\\n\0\x7f\xa0\udcff\U000e0001') == r'"é \"\\\n\x00\x7f\u00a0\xff\U000e0001"'
+    assert _go_quoting.quoted('é "\\\n\0\x7f\xa0\udcff\U000e0001') == r'"é \"\\\n\x00\x7f\u00a0\xff\U000e0001"'

@@ -10,12 +10,13 @@ from kubette.api import policy_rules
 from kubette.api.kinds import Kind
 from kubette.api.signing_requests import subject_of
 from kubette.apimachinery import field_errors, k8s, names, status
-from kubette.apimachinery.go_values import quoted, quoted_list
+from kubette.apimachinery.go_values import quoted_list
 from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.admission.changes import changed_fields, is_garbage_collection
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Operation, Phase, Plugin, forbidden
 from kubette.kube_apiserver.auth.interfaces import PRIVILEGED_GROUP, Authorizer, AuthzAttributes
 from kubette.kube_apiserver.auth.rbac import ROLE_RESOURCES, Rbac
+from kubette.stdx._go_quoting import quoted
 from kubette.stdx.mappings import get_in
 
 _RBAC = "rbac.authorization.k8s.io"

@@ -15,9 +15,10 @@ from kubette.api.cel.program import BUDGET, OUT_OF_BUDGET, Program, Unusable, as
 from kubette.api.cel.schemas import Schema
 from kubette.api.cel.values import NONE, CostExceeded, Optional
 from kubette.api.releases import NEWEST_MINOR
-from kubette.apimachinery import field_errors, go_values
+from kubette.apimachinery import field_errors
 from kubette.apimachinery.field_errors import FieldError, invalid
 from kubette.kube_apiserver.expressions.rule import KEYWORD, Rule, field_path, subject_of
+from kubette.stdx import _go_quoting
 
 _VALUE_SHOWN_SINCE = 35  # before, a failed rule showed the name of the value's type
 _NO_FURTHER = "no further validation rules will be run"
@@ -204,7 +205,7 @@ class _Walk:
                 )
             )
         if isinstance(error, CostExceeded):
-            source = go_values.quoted(rule["messageExpression"])
+            source = _go_quoting.quoted(rule["messageExpression"])
             raise _Stop(
                 _trouble(node, path, f"{_NO_FURTHER} due to call cost exceeds limit for messageExpression: {source}")
             )

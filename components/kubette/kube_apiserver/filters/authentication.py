@@ -5,7 +5,7 @@ import json
 
 from aiohttp import web
 
-from kubette.apimachinery import go_values, names, status
+from kubette.apimachinery import names, status
 from kubette.component_base import logs
 from kubette.component_base.crypto import tls_clients
 from kubette.kube_apiserver.auth import extra_keys
@@ -21,6 +21,7 @@ from kubette.kube_apiserver.auth.interfaces import (
     UserInfo,
 )
 from kubette.kube_apiserver.filters import answer
+from kubette.stdx import _go_quoting
 
 USER = "Impersonate-User"
 GROUP = "Impersonate-Group"
@@ -131,7 +132,7 @@ def forbidden(attrs: AuthzAttributes, reason: str) -> status.ApiError:
     """Return a 403 with upstream's message."""
 
     def quote(text: str) -> str:
-        return html.escape(go_values.quoted(text), quote=False)
+        return html.escape(_go_quoting.quoted(text), quote=False)
 
     user = quote(attrs.user.name)
     suffix = f": {reason}" if reason else ""

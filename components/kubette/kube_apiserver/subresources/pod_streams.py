@@ -8,7 +8,6 @@ from aiohttp import web
 from multidict import MultiDict
 
 from kubette.apimachinery import k8s, status
-from kubette.apimachinery.go_values import quoted
 from kubette.apimachinery.objects import Object
 from kubette.apimachinery.request_info import is_true
 from kubette.kube_apiserver.admission.interfaces import Operation
@@ -20,6 +19,7 @@ from kubette.kube_apiserver.proxying.kubelet_location import Location
 from kubette.kube_apiserver.subresources import log_options
 from kubette.kube_apiserver.verbs import write
 from kubette.stdx import _go_integers
+from kubette.stdx._go_quoting import quoted
 from kubette.stdx.mappings import get_in
 
 Streamed = Answer | web.StreamResponse

@@ -31,6 +31,7 @@ from kubette.kube_apiserver.filters import bodies
 from kubette.kube_apiserver.filters.answer import Answer
 from kubette.kube_apiserver.storage.store import Remove
 from kubette.kube_apiserver.verbs import body, options, other_versions, persist, render, update, verbatim, write
+from kubette.stdx import _go_quoting
 
 JSON_PATCH = "application/json-patch+json"
 MERGE_PATCH = "application/merge-patch+json"
@@ -151,7 +152,7 @@ def _unknown_fields(operations: list[Object]) -> Iterator[str]:
     for index, operation in enumerate(operations):
         for name in operation:
             if name not in ("op", "path", "from", "value"):
-                yield f"json patch unknown field {go_values.quoted(f'[{index}].{name}')}"
+                yield f"json patch unknown field {_go_quoting.quoted(f'[{index}].{name}')}"
 
 
 def _check_tested_strings(operations: list[Object], raw: bytes) -> None:

@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import cast
 
-from kubette.apimachinery import go_values, k8s
+from kubette.apimachinery import k8s
 from kubette.component_base import logs
 from kubette.component_base.monitoring.metrics import Registry
 from kubette.cri import api_pb2
@@ -37,7 +37,7 @@ from kubette.kubelet.measures import Measures
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.recorder import NORMAL, WARNING, EventRecorder
 from kubette.kubelet.pods.start_error import StartError
-from kubette.stdx import cluster_time, derived, tasks
+from kubette.stdx import _go_quoting, cluster_time, derived, tasks
 from kubette.stdx.clock import Clock
 from kubette.stdx.mappings import get_in
 
@@ -60,7 +60,7 @@ class _Sandbox:
 
 def _log_failure(pod: k8s.Pod, action: str, target: str, error: StartError) -> None:
     """Log a failed sync. While the API is down, only this line says why a static pod does not start."""
-    cause = f'failed to "{action}" for "{target}" with {error.reason}: {go_values.quoted(error.message)}'
+    cause = f'failed to "{action}" for "{target}" with {error.reason}: {_go_quoting.quoted(error.message)}'
     log.error("Error syncing pod, skipping", err=cause, pod=pod_spec.key(pod), podUID=pod_spec.uid(pod))
 
 

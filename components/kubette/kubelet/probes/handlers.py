@@ -7,13 +7,14 @@ import asyncio
 import ssl
 from dataclasses import dataclass
 
-from kubette.apimachinery import go_values, k8s
+from kubette.apimachinery import k8s
 from kubette.component_base.cli.flags import format_duration
 from kubette.component_base.http.health_line import HealthLine
 from kubette.kubelet.cri.cri_client import CriClient, CriError
 from kubette.kubelet.decisions import environment
 from kubette.kubelet.decisions.probe_state import Result
 from kubette.kubelet.probes import http_probe
+from kubette.stdx import _go_quoting
 
 OUTPUT_BYTES_MAX = 10 * 1024
 _SERVING_STATES = {0: "UNKNOWN", 1: "SERVING", 2: "NOT_SERVING", 3: "SERVICE_UNKNOWN"}
@@ -43,7 +44,7 @@ async def execute(
             raise
         return Outcome(
             Result.FAILURE,
-            f"command timed out: {go_values.quoted(' '.join(words))} timed out after {format_duration(timeout_s)}",
+            f"command timed out: {_go_quoting.quoted(' '.join(words))} timed out after {format_duration(timeout_s)}",
         )
     return SUCCESS if code == 0 else Outcome(Result.FAILURE, output[:OUTPUT_BYTES_MAX].decode(errors="replace"))
 

@@ -11,8 +11,8 @@ from kubette.api.cel.library.times import Timestamp, duration_text
 from kubette.api.cel.types import Type
 from kubette.api.cel.values import Duration, EvaluationError, double_text, type_of
 from kubette.apimachinery import go_values
-from kubette.apimachinery.go_values import quoted
 from kubette.stdx import _go_integers
+from kubette.stdx._go_quoting import quoted
 
 _CLAUSE = re.compile(r"%%|%(\.[0-9]*)?(.?)", re.DOTALL)
 _BAD_PRECISION = "could not parse formatting clause: error while parsing precision"

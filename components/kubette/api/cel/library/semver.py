@@ -6,8 +6,8 @@ from typing import ClassVar
 
 from kubette.api.cel.library.overload import SCAN, comparisons, overload, succeeds
 from kubette.api.cel.values import EvaluationError
-from kubette.apimachinery.go_values import quoted
 from kubette.stdx import _go_integers
+from kubette.stdx._go_quoting import quoted
 
 
 @dataclass(frozen=True, slots=True, order=True)

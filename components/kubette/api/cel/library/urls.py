@@ -8,7 +8,7 @@ from urllib.parse import parse_qs, quote, unquote, unquote_to_bytes
 from kubette.api.cel.library.addresses import parse_address
 from kubette.api.cel.library.overload import COPY, overload
 from kubette.api.cel.values import EvaluationError
-from kubette.apimachinery.go_values import quoted
+from kubette.stdx._go_quoting import quoted
 
 _BAD_ESCAPE = re.compile(r"%(?![0-9A-Fa-f]{2}).{0,2}")
 

@@ -5,7 +5,6 @@ import hashlib
 from collections.abc import Sequence
 from typing import Any
 
-from kubette.apimachinery.go_values import quoted
 from kubette.component_base import logs
 from kubette.component_base.configuration.versioned_config import ConfigError, Source, aggregate
 from kubette.component_base.feature_gates import FeatureGates
@@ -21,6 +20,7 @@ from kubette.kube_apiserver.connections import Connections
 from kubette.kube_apiserver.server_id import hashed
 from kubette.program_options.kube_apiserver.options import Options
 from kubette.stdx import polling
+from kubette.stdx._go_quoting import quoted
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.expiring_cache import ExpiringCache
 from kubette.stdx.tasks import Scope

@@ -8,10 +8,10 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from kubette.apimachinery.go_values import quoted
 from kubette.kube_apiserver.auth.interfaces import Unauthorized
 from kubette.kube_apiserver.auth.oidc import claims as claim_values
 from kubette.stdx import _go_base64
+from kubette.stdx._go_quoting import quoted
 
 _NOT_BEFORE_LEEWAY_S = 60
 _GO_ZERO_TIME = -62135596800

@@ -12,7 +12,6 @@ from typing import Any
 
 import jwt
 
-from kubette.apimachinery.go_values import quoted
 from kubette.client.kubeconfig import ClientConfig
 from kubette.component_base.monitoring.metrics import Registry, Table
 from kubette.kube_apiserver.auth.interfaces import Unauthorized
@@ -20,6 +19,7 @@ from kubette.kube_apiserver.auth.oidc import id_token
 from kubette.kube_apiserver.auth.oidc.id_token import IdToken
 from kubette.kube_apiserver.connections import BadCredentials, Connections, Reply, Unreachable
 from kubette.kube_apiserver.server_id import api_server_id, hashed
+from kubette.stdx._go_quoting import quoted
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 ALGORITHMS = ("ES256", "ES384", "ES512", "PS256", "PS384", "PS512", "RS256", "RS384", "RS512")

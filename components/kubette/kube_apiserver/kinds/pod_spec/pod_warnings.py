@@ -4,10 +4,10 @@ from collections.abc import Mapping
 
 from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import k8s, meta, names
-from kubette.apimachinery.go_values import quoted
 from kubette.kube_apiserver.kinds.pod_spec import label_keys, pod_annotations, release_rules
 from kubette.kube_apiserver.kinds.shared import addresses, field_checks, node_labels
 from kubette.kube_apiserver.kinds.shared.walk import Field
+from kubette.stdx._go_quoting import quoted
 
 _LABEL_VALUES_SINCE_MINOR = 33
 _PORT_NAMES_SINCE_MINOR = 33
