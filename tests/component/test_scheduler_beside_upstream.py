@@ -28,6 +28,9 @@ pytestmark = [pytest.mark.slow, pytest.mark.needs("etcd", "kube-scheduler")]
 
 SCORE = re.compile(r'"Plugin scored node for pod".* pod="(\S+)" plugin="(\w+)" node="(\w+)" score=([1-9]\d*)')
 
+# Random pods seldom name their nodes, and never contradict themselves. So the last pods have these terms.
+NAMED_NODES = {76: [["n1"]], 77: [["n1"], ["n2", "n2"]], 78: [["n1", "n2"]], 79: [["n1", "n2"], ["missing"]]}
+
 
 async def decided(client: Client, pod: dict[str, Any]) -> dict[str, Any]:
     async with (
@@ -85,6 +88,8 @@ async def test_scores_and_refusals_are_upstreams(
                 for number in range(80):
                     pod, policy = random_clusters.pod(dice, f"p{number}"), dice.choice(list(policies.values()))
                     pod["spec"]["schedulerName"] = policy.name
+                    if number in NAMED_NODES:
+                        pod["spec"]["affinity"] = random_clusters.affinity_to_names(NAMED_NODES[number])
                     pod = await decided(client, await client.create(resources.PODS, meta.namespace(pod), pod))
                     ours = await why.explain(decider, policy, pod)
                     assert ours.get("message") == meta.condition(pod, "PodScheduled").get("message"), pod["spec"]

@@ -67,6 +67,12 @@ def _node_term(dice: Random) -> Object:
     return {"matchExpressions": [dice.choice(expressions)], **some(dice, 0.25, {"matchFields": [field]})}
 
 
+def affinity_to_names(terms: list[list[str]]) -> Object:
+    """Return the affinity to each node that has all the names of some term."""
+    fields = [[{"key": "metadata.name", "operator": "In", "values": [name]} for name in names] for names in terms]
+    return {"nodeAffinity": {REQUIRED: {"nodeSelectorTerms": [{"matchFields": one} for one in fields]}}}
+
+
 def _node_affinity(dice: Random) -> Object:
     preferred = [{"weight": dice.randint(1, 100), "preference": _node_term(dice)} for _ in range(2)]
     return some(

@@ -6,8 +6,8 @@ import pytest
 
 from kubette.api.releases import Release
 from kubette.component_base.feature_gates import FeatureGates
-from kubette.kube_scheduler import _named_nodes, preemption, profiles
-from kubette.kube_scheduler.framework import FitError, Snapshot, remaining
+from kubette.kube_scheduler import preemption, profiles
+from kubette.kube_scheduler.framework import FitError, Snapshot
 from kubette.kube_scheduler.node_info import NodeInfo, requests
 
 PROFILE = profiles.build({}, Release(1, 37, 0), FeatureGates("v1.37.0")).profile
@@ -65,27 +65,6 @@ def test_reasons_are_counted_and_sorted() -> None:
         "0/3 nodes are available: 1 Insufficient cpu, 1 node(s) had untolerated taint(s), 1 node(s) were unschedulable."
     )
     assert refusal(pod("web")) == "no nodes available to schedule pods"
-
-
-@pytest.mark.parametrize(
-    ("terms", "reasons"),
-    [
-        ([["a"]], "1 Insufficient cpu, 2 node(s) didn't satisfy plugin(s) [NodeAffinity]"),
-        ([["a"], ["b", "b"]], "1 node(s) didn't satisfy plugin(s) [NodeAffinity], 2 Insufficient cpu"),
-        ([["a", "b"]], "pod affinity terms conflict"),
-        ([["a"], []], "1 Insufficient cpu, 1 node(s) didn't match Pod's node affinity/selector, 1 node(s) were"),
-    ],
-)
-def test_only_the_nodes_that_a_pod_names_are_filtered(terms, reasons):
-    def term(names):
-        return {"matchFields": [{"key": "metadata.name", "operator": "In", "values": [name]} for name in names]}
-
-    required = {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": list(map(term, terms))}}
-    subject = pod("daemon", "10", affinity={"nodeAffinity": required})
-    snapshot = Snapshot([node("a"), node("b"), node("c", unschedulable=True)])
-    with pytest.raises(FitError) as failure:
-        remaining(snapshot, _named_nodes.rejections(PROFILE, subject, snapshot))
-    assert str(failure.value).startswith(f"0/3 nodes are available: {reasons}")
 
 
 def test_selector_affinity_and_ports() -> None:

@@ -14,6 +14,7 @@ from harness.kube_api.control_plane_in_process import (
     volume_spec,
     workload,
 )
+from harness.samples import random_clusters
 from kubette.api.device_claims import EXTENDED_RESOURCE_CLAIM
 from kubette.apimachinery import meta
 from kubette.client.informer import InformerFactory
@@ -264,6 +265,23 @@ def test_a_pod_gets_one_claim_from_its_template_and_waits_for_the_device_to_atta
         "scheduler_dra_bindingconditions_wait_duration_seconds_sum{driver=gpu.test,profile=default-scheduler,"
     )
     assert waits == pytest.approx({"status=timeout}": 20, "status=success}": 7}, abs=0.5)
+
+
+@pytest.mark.parametrize(
+    ("terms", "reasons"),
+    [
+        ([["a"]], "1 Insufficient cpu, 2 node(s) didn't satisfy plugin(s) [NodeAffinity]"),
+        ([["a"], ["b", "b"]], "1 node(s) didn't satisfy plugin(s) [NodeAffinity], 2 Insufficient cpu"),
+        ([["a", "b"]], "pod affinity terms conflict"),
+        ([["a"], []], "1 Insufficient cpu, 1 node(s) didn't match Pod's node affinity/selector, 1 node(s) were"),
+    ],
+)
+def test_only_the_nodes_that_a_pod_names_are_filtered(plane, terms, reasons):
+    plane.start_scheduler()
+    for name in "abc":
+        plane.add_node(name, unschedulable=name == "c")
+    plane.add_pod(cpu="100", affinity=random_clusters.affinity_to_names(terms))
+    assert outcome(plane).startswith(f"False 0/3 nodes are available: {reasons}")
 
 
 def test_an_explanation_ranks_the_nodes_or_names_the_victims(plane):
