@@ -9,6 +9,7 @@ from typing import Any
 
 import pytest
 
+from harness.checks.ordinary_errors import UNDER_FAULTS
 from harness.checks.writer import Writer
 from harness.clusters import control_plane, real_etcdctl
 from harness.clusters.cluster import CONTROL_PLANE, Cluster
@@ -254,6 +255,7 @@ def test_the_leader_is_killed_one_is_cut_off_and_its_disk_is_full_and_writes_go_
 
 @pytest.mark.long
 @pytest.mark.timeout(1800)
+@pytest.mark.logs(*UNDER_FAULTS)
 def test_no_acknowledged_write_is_lost_in_a_storm(ha: Cluster) -> None:
     with Writer(ha.kubeconfig, "storm") as writer:
         assert "faults hit and are healed" in ha("chaos", "storm", "--seed", "7", "--for", "10m", timeout_s=1500)
