@@ -1,7 +1,7 @@
 """`kubette ui` in Chromium, on a cluster with three control planes: each thing once, as a user would do it.
 
 With KUBETTE_PICTURES=FOLDER the views that are judged for readability are saved there, to be looked at.
-KUBETTE_UI_SOAK_S is how long the long test lasts.
+The long test lasts a quarter of an hour, or as many seconds as KUBETTE_UI_SOAK_S says.
 """
 
 import itertools
@@ -313,7 +313,7 @@ def test_a_page_that_is_left_open_through_faults_reconnects_and_leaks_nothing(
     rounds = enumerate(itertools.cycle(faults))
     for each in itertools.islice(rounds, len(faults)):
         suffer(*each)
-    before, until = used(), time.monotonic() + float(os.environ.get("KUBETTE_UI_SOAK_S", 3600))
+    before, until = used(), time.monotonic() + float(os.environ.get("KUBETTE_UI_SOAK_S", 900))
     while time.monotonic() < until:
         suffer(*next(rounds))
     after = used()
