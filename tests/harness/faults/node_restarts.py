@@ -86,7 +86,9 @@ class Node:
                 self._delete(_at(cases, "vanished"), grace_s=0)
             self._check_survivors(_at(cases, *_SURVIVING_MOMENTS), before, target)
             self._delete(_at(cases, *_SURVIVING_MOMENTS), grace_s=1)
-            self._let_go(_at(cases, "terminating"), target)
+            self._let_go(_at(cases, "terminating"))
+            if target == "containerd":
+                self._free_sidecars(_at(cases, "terminating", "deleted"))
             self._wait_for(cases, lambda pod: not pod, "the pods are gone")
             eventually(self._leftovers, lambda found: not found, TIMEOUT_S, "nothing is left on the node")
         finally:
@@ -157,15 +159,15 @@ class Node:
             self._cluster.on(NODE, "systemctl", "start", "kubelet")
             self._register_devices()
 
-    def _let_go(self, cases: list[Case], target: str) -> None:
+    def _let_go(self, cases: list[Case]) -> None:
         """Kill the containers that hold up their pods' deletion. A shorter grace period would not end the wait."""
         for case in cases:
             running = f"crictl ps -q --name=main --label={_NAME_LABEL}={case.name}"
             self._cluster.typed(NODE, f"for id in $({running}); do crictl stop --timeout=0 $id || true; done")
-        if target == "containerd":
-            # The outage has failed the call that stops the main container. As upstream, its sidecar then waits for the
-            # rest of the grace period.
-            self._delete([case for case in cases if case.kind_name == "sidecar"], grace_s=0)
+
+    def _free_sidecars(self, cases: list[Case]) -> None:
+        """As upstream, a sidecar waits out the grace period if the call that stops the main container has failed."""
+        self._delete([case for case in cases if case.kind_name == "sidecar"], grace_s=0)
 
     def _check_survivors(self, cases: list[Case], before: dict[str, Object], target: str) -> None:
         if _at(cases, "initializing"):
