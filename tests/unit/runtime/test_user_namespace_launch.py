@@ -78,3 +78,12 @@ def test_the_pause_process_runs_as_a_user_of_the_pod(place: Path, users: UserNam
         assert os.stat(f"/proc/{pid}").st_uid == 65535 + (FIRST_ID if has_own_users else 0)
     finally:
         os.kill(pid, signal.SIGKILL)
+
+
+def test_the_holder_of_a_namespace_ends_quietly_if_the_runtime_was_killed():
+    reading, writing = os.pipe()
+    os.close(reading)
+    with open(writing, "wb") as nobody:
+        command = [sys.executable, "-m", "kubette.runtime.user_namespaces.holder"]
+        done = subprocess.run(command, input=b"", stdout=nobody, stderr=subprocess.PIPE, timeout=60, check=False)
+    assert (done.returncode, done.stderr) == (0, b"")

@@ -4,6 +4,7 @@ The runtime cannot do this itself, because a process with threads may not change
 The output is one line: empty on success, and otherwise the error.
 """
 
+import contextlib
 import os
 import sys
 
@@ -14,10 +15,15 @@ def main() -> None:
     try:
         syscalls.unshare(syscalls.CLONE_NEWUSER | syscalls.CLONE_NEWNET)
     except OSError as error:
-        os.write(1, f"{error.strerror}\n".encode())
+        _report(f"{error.strerror}\n")
         return
-    os.write(1, b"\n")
+    _report("\n")
     sys.stdin.read()
+
+
+def _report(line: str) -> None:
+    with contextlib.suppress(BrokenPipeError):  # The runtime was killed meanwhile.
+        os.write(1, line.encode())
 
 
 if __name__ == "__main__":
