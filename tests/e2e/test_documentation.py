@@ -90,6 +90,7 @@ LOOKS = re.compile(r"(kubectl (get|describe|auth can-i|logs|top)|kubette (trace|
 # These documents break a part of a cluster on purpose, and delete the cluster without repairing it.
 LEFT_BROKEN = {
     ("docs/fork.md", "trial"),
+    ("docs/go-operator.md", "dev"),
     ("docs/scale.md", "large"),
     ("docs/monitoring.md", "monitored"),
 }
