@@ -207,7 +207,8 @@ def _content(cluster_dir):
         return [name for name in (*CONTROL_PLANE, "kubelet", "containerd") if name[:15] not in running]
 
     eventually(stopped, lambda names: not names, TIMEOUT_S)
-    assert [on_disks(f"*/{pattern}") for pattern in LEFTOVERS] == [[]] * len(LEFTOVERS)
+    leftovers = [path for pattern in LEFTOVERS for path in on_disks(f"*/{pattern}")]
+    assert not leftovers, f"the operation has left {leftovers}"
     return {
         "machines": {machine["name"]: machine["state"] for machine in shown["machines"]},
         "disks": on_disks("*") + on_disks("*/root/keepsake"),

@@ -1,4 +1,4 @@
-"""A fork that goes on in Python survives a closed connection, and a program that it executes has default signals."""
+"""A fork survives a closed connection, executes programs with default signals, and ends with its caller."""
 
 import signal
 import subprocess
@@ -52,3 +52,21 @@ def test_the_hosts_date_is_executed_with_default_signals(tmp_path: Path) -> None
     real.chmod(0o755)
     done = subprocess.run([sys.executable, "-m", "kubette.machines.commands.date", real], timeout=60)
     assert done.returncode == -signal.SIGPIPE
+
+
+def test_a_command_is_not_started_on_a_machine_if_its_caller_dies_right_after_the_fork():
+    program = """
+import os, time
+from kubette.machines.isolation import enter
+
+def outlive_the_caller():
+    while os.getppid() == caller:
+        time.sleep(0.01)
+
+caller = os.getpid()
+os.setsid = outlive_the_caller
+enter.run = lambda *_: os.write(1, b"started")
+enter.spawn(caller, ["true"], 0, 1, 2)
+"""
+    done = subprocess.run([sys.executable, "-c", program], input=b"", capture_output=True, timeout=60, check=True)
+    assert done.stdout + done.stderr == b""

@@ -234,8 +234,15 @@ from kubette.cluster.access.calls import Programs
 from kubette.tools.snapshots import script
 from kubette.tools.snapshots.lines import *
 sys.exit(script.carry_out({lines!r}, Programs({{"count": "builtins:len"}})))"""
-    done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, timeout=60, check=False)
+    done = subprocess.run(
+        [sys.executable, "-c", code], capture_output=True, text=True, timeout=60, check=False, start_new_session=True
+    )
     return done.returncode, done.stdout + done.stderr
+
+
+def test_a_script_that_is_told_to_stop_ends_what_its_shell_has_started() -> None:
+    # The output ends only when every process has closed it.
+    assert carried_out(["(kill $PPID; sleep 10; echo too late) & wait"]) == (1, "")
 
 
 def test_a_script_ends_at_the_line_that_fails_and_what_runs_beside_ends_with_it(tmp_path: Path) -> None:

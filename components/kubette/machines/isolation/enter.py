@@ -43,6 +43,7 @@ _ORDER = (
     ("time", syscalls.CLONE_NEWTIME),
     ("mnt", namespaces.CLONE_NEWNS),
 )
+_PASSED_ON = (signal.SIGTERM, signal.SIGINT, signal.SIGHUP)
 
 Command = Sequence[str] | Callable[[], int]  # a program to execute, or a function to call inside the machine
 
@@ -184,12 +185,20 @@ def run(pid: int, command: Command, extra_environment: Mapping[str, str] | None 
     extra = extra_environment or {}
     if terminal and os.isatty(0) and os.isatty(1):
         return _run_on_terminal(command, extra)
-    child = forking.fork()
-    if child == 0:
-        namespaces.die_with_parent(signal.SIGHUP)
-        _exec(command, extra)
-    for which in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
-        signal.signal(which, lambda number, _: _pass_signal(child, number))
+    # A signal must wait until it can be passed on. If it ended this process sooner, the child might never notice.
+    mask = signal.pthread_sigmask(signal.SIG_BLOCK, _PASSED_ON)
+    try:
+        child = forking.fork()
+        if child == 0:
+            namespaces.die_with_parent(signal.SIGHUP)
+            for which in _PASSED_ON:
+                signal.signal(which, signal.SIG_DFL)
+            signal.pthread_sigmask(signal.SIG_SETMASK, mask)
+            _exec(command, extra)
+        for which in _PASSED_ON:
+            signal.signal(which, lambda number, _: _pass_signal(child, number))
+    finally:
+        signal.pthread_sigmask(signal.SIG_SETMASK, mask)
     return forking.wait(child)
 
 
@@ -201,15 +210,18 @@ def _pass_signal(child: int, number: int) -> None:
 
 def spawn(pid: int, command: Command, stdin: int, stdout: int, stderr: int) -> int:
     """Start `command` in the machine and return the pid of a child of ours whose exit status will be the command's."""
-    return forking.start(lambda: _run_detached(pid, command, (stdin, stdout, stderr)), NOT_ENTERED)
+    caller = os.getpid()
+    return forking.start(lambda: _run_detached(caller, pid, command, (stdin, stdout, stderr)), NOT_ENTERED)
 
 
-def _run_detached(pid: int, command: Command, streams: Sequence[int]) -> int:
+def _run_detached(caller: int, pid: int, command: Command, streams: Sequence[int]) -> int:
     try:
         forking.set_streams(*streams)
         forking.close_all_but({0, 1, 2})
         os.setsid()  # Only the caller should receive the terminal's Ctrl-C.
         namespaces.die_with_parent(signal.SIGTERM)
+        if os.getppid() != caller:  # It was killed meanwhile, so that signal will never come.
+            return NOT_ENTERED
         return run(pid, command)
     except EnterError as error:
         os.write(2, f"error: {error}\n".encode())

@@ -19,7 +19,7 @@ TAIL_LINES = 20
 
 
 def carry_out(lines: Sequence[Line], programs: Programs) -> int:
-    """Return the exit code of the first line that fails, or 0."""
+    """Return the exit code of the first line that fails, or 0. The caller provides a process group for this alone."""
     for which in (signal.SIGTERM, signal.SIGHUP):  # The caller is gone, or has stopped waiting.
         signal.signal(which, _stop)
     os.umask(0o077)
@@ -44,6 +44,9 @@ def carry_out(lines: Sequence[Line], programs: Programs) -> int:
 
 
 def _stop(*_: object) -> NoReturn:
+    # Only the process group reaches a shell's children, and a server whose start this signal has interrupted.
+    signal.signal(signal.SIGTERM, signal.SIG_IGN)
+    os.killpg(0, signal.SIGTERM)
     sys.exit(1)
 
 
