@@ -5,6 +5,7 @@ import os
 import re
 import subprocess
 import sys
+import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -37,10 +38,12 @@ def servers(*words: str | Path, stdin: bytes = b"", exit_code: int = 0) -> str:
     return (done.stderr if exit_code else done.stdout).decode()
 
 
-def host_settings() -> set[str]:
+def host_settings(directory: Path) -> set[str]:
+    """Other tests mount file systems meanwhile, in their own temporary directories."""
     commands = "sysctl --all; cut -f1,2 /proc/cgroups; cat /proc/mounts; ls /sys/class/net"
     lines = subprocess.check_output(["sh", "-c", commands], text=True).splitlines()
-    return {line for line in lines if not COUNTERS.match(line)}
+    of_others = [line for line in lines if f" {tempfile.gettempdir()}/" in line and str(directory.parent) not in line]
+    return {line for line in lines if not COUNTERS.match(line)}.difference(of_others)
 
 
 @pytest.fixture
@@ -104,7 +107,7 @@ def kill_another_start(directory: Path) -> None:
 
 
 def test_the_cluster_survives_a_reboot_and_leaves_the_host_as_it_was(directory: Path) -> None:
-    before = host_settings()
+    before = host_settings(directory)
     servers("up", directory)
     assert "it has servers" in servers("up", directory, exit_code=1)
     assert "cannot find the server" in servers("ssh", directory, "server3", exit_code=1)
@@ -120,9 +123,9 @@ def test_the_cluster_survives_a_reboot_and_leaves_the_host_as_it_was(directory: 
         old_id = servers("ssh", directory, name, f"{BOOT_ID}; systemctl reboot --when=+2s")
         eventually(lambda: servers("ssh", directory, name, BOOT_ID) != old_id, timeout_s=PATIENCE_S)
     assert_pods_reach_each_other(directory)
-    assert host_settings() == before
+    assert host_settings(directory) == before
     assert_down_leaves_nothing(directory)
-    assert host_settings() == before
+    assert host_settings(directory) == before
 
 
 def test_a_directory_with_other_files_is_left_alone(tmp_path: Path) -> None:
