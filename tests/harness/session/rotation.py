@@ -7,6 +7,7 @@ As a program, this module prints the numbers of the parts for the GitHub workflo
 parts. It needs no installed package.
 """
 
+import math
 import os
 import subprocess
 import sys
@@ -18,6 +19,8 @@ from harness.session import costs, main_jobs
 from harness.session.sizes import Size, file_of
 
 SEED_VARIABLE = "KUBETTE_TEST_SEED"
+# This batch compares two clusters second by second, so it needs a part in which nothing else takes the CPU.
+ALONE = ("tests/e2e/test_judge_breakages.py",)
 
 
 class Parts:
@@ -29,7 +32,7 @@ class Parts:
         used_s = {1: 0.0}
         # This order mixes the tests that wait with those that compute.
         for batch in sorted(batch_costs, key=_checksum):
-            cost_s = batch_costs[batch]
+            cost_s = math.inf if batch in ALONE else batch_costs[batch]
             with_room = (number for number, used in used_s.items() if not used or used + cost_s <= part_s_max)
             number = next(with_room, len(used_s) + 1)
             used_s[number] = used_s.get(number, 0.0) + cost_s

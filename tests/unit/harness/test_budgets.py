@@ -1,11 +1,12 @@
 """The recorded costs of the tests stay within the budgets of scripts/test and CI. No test is timed here."""
 
 import fnmatch
+import re
 from pathlib import Path
 
 import pytest
 
-from harness.session import areas, costs, main_jobs, sizes
+from harness.session import areas, costs, main_jobs, rotation, sizes
 from harness.session.costs import Span
 from harness.session.rotation import Parts
 from harness.session.sizes import Size
@@ -52,10 +53,21 @@ def test_every_long_batch_fits_into_a_long_part():
     assert too_costly == {}, "divide the file with the marker `batch`"
 
 
+@pytest.mark.parametrize("alone", rotation.ALONE)
+def test_a_batch_that_needs_an_idle_computer_has_a_long_part_to_itself(alone):
+    parts = rotation.parts_of(RECORDED, Size.LONG)
+    assert [batch for batch in RECORDED[Size.LONG] if parts.number_of(batch) == parts.number_of(alone)] == [alone]
+
+
+def test_every_file_with_long_tests_has_their_recorded_cost():
+    marker_or_fixture = re.compile(r"mark\.long\b|[( ]is_long[:,)]")
+    with_long_tests = {path for path in FILES if marker_or_fixture.search((ROOT / path).read_text())}
+    assert with_long_tests - files_of(Size.LONG) == set(), "run scripts/test --record --long with these files"
+
+
 def test_every_file_with_processes_has_a_recorded_cost():
     unrecorded = {path for path in UNRECORDED if not path.startswith(sizes.IN_PROCESS)}
-    # A file may have only long tests.
-    unrecorded = {path for path in unrecorded if "mark.long" not in (ROOT / path).read_text()}
+    unrecorded -= files_of(Size.LONG)  # A file may have only long tests.
     unrecorded |= {sizes.file_of(entry) for entry in sizes.LISTED} - files_of(Size.SHORT)
     assert unrecorded == set(), "run scripts/test --record with these files"
 
