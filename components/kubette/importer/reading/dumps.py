@@ -1,0 +1,143 @@
+"""Finds the objects, encryption configurations and kubeconfigs in one text file."""
+
+import functools
+import re
+from dataclasses import dataclass, field
+
+import orjson
+
+from kubette.api.kinds import KINDS
+from kubette.importer.reading import cluster_info, documents, json_text, limits, yaml_text
+from kubette.importer.reading.documents import Count, Document, TextError
+from kubette.importer.reading.errors import unreadable
+from kubette.importer.reading.raw import Dumped
+from kubette.importer.reading.unpacking import File
+from kubette.stdx import saved_text
+
+_BUILT_IN = frozenset((kind.api_version, kind.kind) for kind in KINDS)
+_ENCRYPTION_KINDS = ("EncryptionConfiguration", "EncryptionConfig")
+_API_VERSION = re.compile(r"([a-z0-9.-]+/)?v\d+((alpha|beta)\d+)?")
+_JSON_START = re.compile(rb'\s*(\{\s*("|\}|\Z)|\[\s*(\{\s*"|\]))')
+_OBJECT_IN_JSON = re.compile(rb'[\s\[]*\{\s*"(apiVersion|kind|metadata|items)"')
+_YAML_START = re.compile(rb"(?:[ \t]*(?:#.*)?\n)*+(---|%YAML|(- )?[A-Za-z-]+:\s)")
+_OBJECT_IN_YAML = re.compile(rb"^(- )?(apiVersion|kind):", re.MULTILINE)
+_DATA_SUFFIX = re.compile(r"\.(json|ya?ml)(\.(gz|bz2|xz|zst))?\Z", re.IGNORECASE)
+
+
+@dataclass(slots=True)
+class Dump:
+    """What a text file holds."""
+
+    objects: list[Dumped] = field(default_factory=list, repr=False)
+    encryption_configurations: list[object] = field(default_factory=list, repr=False)
+    has_kubeconfig: bool = False
+    is_cluster_info: bool = False
+    has_list: bool = False  # An empty list shows that the file is a dump, although it has no objects.
+    other_documents: int = 0
+
+
+def has_data_suffix(name: str) -> bool:
+    """Return whether a name promises YAML or JSON. That only decides whether an unreadable file is an error."""
+    return bool(_DATA_SUFFIX.search(name))
+
+
+def read(file: File, budget: limits.Budget) -> Dump:
+    """Read a text file. An unrelated file in a directory or an archive holds nothing. Raises InputError."""
+    must_parse = not file.is_member or has_data_suffix(file.name)
+    try:
+        text = _utf8(file.content)
+        text, last_logged_pod = cluster_info.without_logs(text)
+    except TextError as error:
+        if must_parse:
+            raise unreadable(file.name, str(error)) from None
+        return Dump()
+    looks_like_objects = _looks_like_objects(text)
+    if not (must_parse or looks_like_objects or _JSON_START.match(text)):
+        return Dump()
+    try:
+        found = _documents(text, functools.partial(budget.add_object, file.name))
+        return _sorted_out(found, last_logged_pod)
+    except TextError as error:
+        if must_parse or looks_like_objects:
+            raise unreadable(file.name, str(error)) from None
+        return Dump()
+
+
+def _utf8(content: bytes) -> bytes:
+    """Convert to UTF-8 with line feeds. Invalid bytes stay as they are, because they may belong to a log."""
+    if content.startswith((b"\xff\xfe", b"\xfe\xff")) or b"\0" in content[:2]:
+        try:
+            return saved_text.decode(content).encode()
+        except saved_text.TextError as error:
+            raise TextError(f"the text is cut off or damaged: {error}") from None
+    if b"\r" in content or b"\xef\xbb\xbf" in content:
+        return saved_text.decode_leniently(content, "surrogateescape").encode(errors="surrogateescape")
+    return content
+
+
+def _looks_like_objects(text: bytes) -> bool:
+    if _OBJECT_IN_JSON.match(text):
+        return True
+    return bool(_YAML_START.match(text) and _OBJECT_IN_YAML.search(text))
+
+
+def _documents(text: bytes, count: Count) -> list[Document]:
+    # YAML may begin like JSON, and then go on with `---` or a comment.
+    if _JSON_START.match(text) and b"\n---" not in text and b"\n#" not in text:
+        return list(json_text.read(text, count))
+    return list(yaml_text.read(text, count))
+
+
+def _sorted_out(found: list[Document], last_logged_pod: str) -> Dump:
+    dump = Dump(is_cluster_info=cluster_info.is_dump(found))
+    for document in found:
+        if document.items is None:
+            _add(dump, document.head)
+        else:
+            _add_list(dump, document.head, document.items)
+    if dump.is_cluster_info:
+        cluster_info.check_whole(found, last_logged_pod)
+    return dump
+
+
+def _add_list(dump: Dump, head: Dumped, items: list[Dumped]) -> None:
+    if not head.kind.endswith("List"):
+        if head.api_version:  # kubectl sorts the keys of YAML, so the kind follows the items.
+            raise TextError("the list is cut off: its `kind`, which follows the items, is missing")
+        for item in items:  # This is a bare list, as `jq .items` prints it.
+            _add(dump, item)
+        return
+    dump.has_list = True
+    kind = head.kind.removesuffix("List")
+    for item in items:
+        if item.kind.endswith("List") and not item.name:
+            inner = documents.document_of(orjson.loads(item.value))
+            _add_list(dump, inner.head, inner.items or [])
+        elif item.kind in (*_ENCRYPTION_KINDS, "Config") and not item.name:
+            _add(dump, item)
+        else:
+            dump.objects.append(item._replace(api_version=item.api_version or head.api_version, kind=item.kind or kind))
+
+
+def _add(dump: Dump, one: Dumped) -> None:
+    if one.kind in _ENCRYPTION_KINDS and one.api_version in ("v1", "apiserver.config.k8s.io/v1", ""):
+        dump.encryption_configurations.append(orjson.loads(one.value))
+        return
+    if (one.kind and one.name) or (one.api_version, one.kind) in _BUILT_IN:
+        dump.objects.append(one)
+        return
+    fields = orjson.loads(one.value)
+    if not isinstance(fields, dict):
+        dump.other_documents += 1
+    elif (one.api_version, one.kind) == ("v1", "Config") or {"clusters", "users"} <= fields.keys():
+        dump.has_kubeconfig = True
+    elif one.kind.endswith("List") and one.api_version:
+        dump.has_list = True  # Some encoders leave out empty items.
+    elif (
+        not one.kind and _API_VERSION.fullmatch(one.api_version) and "name" not in fields
+    ):  # Chart.yaml has a name.
+        raise TextError("an object is cut off or damaged: it has an `apiVersion`, but no `kind`")
+    elif one.kind and isinstance(fields.get("metadata"), dict) and "generateName" in fields["metadata"]:
+        dump.objects.append(one)
+    else:
+        dump.other_documents += 1

@@ -1,0 +1,12 @@
+"""Pure: the error of an input that cannot be used."""
+
+from kubette.stdx._printable import one_line
+
+
+class InputError(Exception):
+    """An input is damaged, too large or of no known form. The text is for the user, and shows no key or secret."""
+
+
+def unreadable(name: str, cause: str) -> InputError:
+    """Return the error about a file. An archive chooses the names of its files, so they are made safe to print."""
+    return InputError(one_line(f"cannot read {name}: {cause}"))
