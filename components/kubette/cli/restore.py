@@ -5,7 +5,7 @@ from kubette.cluster import lifecycle
 from kubette.cluster.progress import Progress
 from kubette.component_base.cli import option
 from kubette.component_base.cli.flags import FlagSet
-from kubette.tools.snapshots import restore
+from kubette.tools.snapshots import origin, restore
 
 USAGE = "kubette restore [FILE]"
 
@@ -23,9 +23,14 @@ def flags() -> FlagSet:
 def run(options: Options) -> int:
     lifecycle.interrupt_on_signals()
     words = common_flags.arguments(options, USAGE, 0, 1)
+
+    def confirm(whose: origin.Origin = origin.Origin.OWN) -> bool:
+        return options.yes or questions.agreed(origin.question(whose, options.name))
+
     request = restore.Request(
         file=words[0] if words else None,
         dry_run=options.dry_run,
-        confirm=lambda: options.yes or questions.agreed(f'Restore cluster "{options.name}"?'),
+        confirm=confirm,
+        confirm_other=confirm,
     )
     return 0 if restore.run(lifecycle.locate(options.name), request, Progress()) else 1

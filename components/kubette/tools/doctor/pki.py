@@ -56,6 +56,15 @@ def key_bundles(texts: Mapping[str, str]) -> dict[str, tuple[str, ...]]:
     return found
 
 
+def certificate_keys(text: str) -> tuple[str, ...]:
+    """Return the fingerprints of the public keys of all certificates in a PEM text."""
+    found = []
+    for certificate in _load_all(text):
+        with contextlib.suppress(*_UNREADABLE):
+            found.append(_fingerprint(certificate.public_key()))
+    return tuple(found)
+
+
 def _load_all(text: str) -> list[x509.Certificate]:
     found = []
     for block in _PEM.finditer(text):

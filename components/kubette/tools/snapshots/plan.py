@@ -79,10 +79,12 @@ def sum_calls(member: Member, work: str, into: str, revision: int, url: str = ""
     ]
 
 
-def scratch_script(member: Member, work: str, revision: int, keys_into: str = "") -> list[Line]:
+def scratch_script(
+    member: Member, work: str, revision: int, keys_into: str = "", values_of: Sequence[str] = ()
+) -> list[Line]:
     """Return a script that restores the snapshot into a scratch member outside any cluster, and queries it.
 
-    With `keys_into`, its keys are listed in that file.
+    With `keys_into`, its keys are listed in that file. The keys in `values_of` are read as `value_calls` reads them.
     """
     client = f"{member.client_url.partition('://')[0]}://127.0.0.1:{SCRATCH_CLIENT}"
     peer = f"http://127.0.0.1:{SCRATCH_PEER}"
@@ -108,7 +110,20 @@ def scratch_script(member: Member, work: str, revision: int, keys_into: str = ""
         Until(member.etcdctl(*ANSWERS, url=client)),
         *sum_calls(member, work, SCRATCH, revision, client),
         *([member.etcdctl(*KEYS, url=client, into=f"{work}/{keys_into}")] if keys_into else []),
+        *value_calls(member, work, THEN, values_of, client),
     ]
+
+
+def value_calls(member: Member, work: str, of: str, keys: Sequence[str], url: str = "") -> list[Line]:
+    """Return the commands that read each key into its `value_file`. `of` is NOW or THEN."""
+    return [
+        member.etcdctl("get", key, "-w", "json", url=url, into=f"{work}/{value_file(of, index)}")
+        for index, key in enumerate(keys)
+    ]
+
+
+def value_file(of: str, index: int) -> str:
+    return f"value-{index}-{of}"
 
 
 def now_script(member: Member, work: str) -> list[Line]:

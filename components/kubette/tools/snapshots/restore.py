@@ -1,8 +1,8 @@
 """Takes etcd of a running cluster back to a snapshot, on all its members.
 
-It first prints what would be lost. The restore is committed when the data directories have been exchanged. Until then
-the old data is in use, and afterwards the new data is, so neither a rollback nor a completion loses a write. The old
-data stays on the machines.
+It first warns if the snapshot may be another cluster's, and prints what would be lost. The restore is committed when
+the data directories have been exchanged. Until then the old data is in use, and afterwards the new data is, so neither
+a rollback nor a completion loses a write. The old data stays on the machines.
 """
 
 import contextlib
@@ -17,8 +17,10 @@ from kubette.cluster.operations.operation import TRANSIENT, Needs, Operation, St
 from kubette.cluster.progress import Progress
 from kubette.machines import layout, spec
 from kubette.stdx import _shell
-from kubette.tools.snapshots import backup, loss, plan, shell
+from kubette.tools.snapshots import backup, history, loss, marks, origin, plan, shell
+from kubette.tools.snapshots.loss import Revisions
 from kubette.tools.snapshots.member import Member
+from kubette.tools.snapshots.origin import Marks, Origin
 
 RETURN_TIMEOUT_S = 60.0  # for the API after a rollback
 
@@ -27,12 +29,19 @@ RETURN_TIMEOUT_S = 60.0  # for the API after a rollback
 class Request:
     """What the user has asked to restore.
 
-    `file` is None for the newest backup. `confirm` is called after the losses have been printed.
+    `file` is None for the newest backup. `confirm` is called after the losses have been printed. If the snapshot is
+    not known to be this cluster's, `confirm_other` is called in its place, provided that there is one.
     """
 
     file: str | None
     dry_run: bool
     confirm: Callable[[], bool]
+    confirm_other: Callable[[Origin], bool] | None = None
+
+    def is_confirmed(self, whose: Origin) -> bool:
+        if whose is not Origin.OWN and self.confirm_other is not None:
+            return self.confirm_other(whose)
+        return self.confirm()
 
 
 class _NotWanted(Exception):
@@ -45,7 +54,7 @@ class Restore(Operation):
 
     `keys` is the number of keys in the snapshot, and `was_serving` says whether etcd responded beforehand. A snapshot
     does not repair a broken manifest. If etcd or an API server does not come back, the restore is complete all the
-    same, and `failure` says so.
+    same, and `failure` says so. `whose` is the snapshot's `Origin`, and `uid` is from its `Marks`.
     """
 
     snapshot: str
@@ -53,6 +62,8 @@ class Restore(Operation):
     identity: str = field(default_factory=shell.new_identity)
     keys: int = 0
     was_serving: bool = True
+    whose: str = Origin.OWN
+    uid: str = ""
     failure: PhaseError | None = field(default=None, kw_only=True, metadata=TRANSIENT)
 
     def command(self) -> str:
@@ -134,40 +145,67 @@ class Restore(Operation):
 
     def _prepare(self) -> None:
         assert self.request is not None, self.done
-        self._read_snapshot()
-        print(self._lost(), flush=True)
+        marked_keys = marks.keys(self.cluster_dir, self._machines.cluster)
+        summary = self._read_snapshot(marked_keys)
+        serving = self._serving()
+        self.was_serving = bool(serving)
+        then = loss.revisions(self._machines.read(self._members[0].machine, self._work, plan.THEN))
+        found = marks.of_etcd(self._machines.values(self._members[0].machine, self._work, plan.THEN, marked_keys), then)
+        whose = self._decide(found, serving, marked_keys[0])
+        self.whose = whose
+        self.uid = found.uid
+        warning = "" if whose is Origin.OWN else origin.warning(whose, self.snapshot, found)
+        if warning:
+            print(warning, end="\n\n")
+        print(summary, self._lost(serving, then), sep="\n", flush=True)
         if self.request.dry_run:
             steps = [f"  {step.title} ({', '.join(step.scripts)})" for step in self._plan()]
             print("What would be done:", *steps, sep="\n", flush=True)
+        if warning:
+            # The list has pushed the first warning off the screen, and a script may have discarded the output.
+            self.progress.say(f"\n{warning}")
+        if self.request.dry_run:
             raise _NotWanted
-        if not self.request.confirm():
+        if not self.request.is_confirmed(whose):
             print("aborted: nothing was changed", flush=True)
             raise _NotWanted
         self._carry_out("restore")
 
-    def _read_snapshot(self) -> None:
+    @property
+    def _work(self) -> str:
+        return plan.folder(self.identity)
+
+    def _read_snapshot(self, marked_keys: Sequence[str]) -> str:
+        """Leave the snapshot's keys and the marked values on the first member, and return a line about the snapshot."""
         machines = self._machines
-        work = plan.folder(self.identity)
+        work = self._work
         first = self._members[0]
         with self.progress.phase("Reading the snapshot in a temporary member"):
             for member in self._members:
                 machines.bring(Path(self.snapshot), member.machine, work)
             machines.carry_out({first.machine: [plan.status_call(work)]})
             status = machines.status(first.machine, work)
-            machines.carry_out({first.machine: plan.scratch_script(first, work, status.revision, keys_into=plan.THEN)})
+            script = plan.scratch_script(first, work, status.revision, keys_into=plan.THEN, values_of=marked_keys)
+            machines.carry_out({first.machine: script})
         self.keys = machines.sum(first.machine, work, plan.SCRATCH).keys
-        print(f"{self.snapshot}: revision {status.revision}, {self.keys} keys, hash {status.hash:x}", flush=True)
+        return f"{self.snapshot}: revision {status.revision}, {self.keys} keys, hash {status.hash:x}"
 
-    def _lost(self) -> str:
+    def _decide(self, snapshot: Marks, serving: Sequence[Member], namespace_key: str) -> Origin:
+        machines = self._machines
+        uid = ""
+        if serving:
+            member = serving[0]
+            machines.carry_out({member.machine: plan.value_calls(member, self._work, plan.NOW, [namespace_key])})
+            uid = marks.of_etcd(machines.values(member.machine, self._work, plan.NOW, [namespace_key])).uid
+        own = marks.of_machines(self.cluster_dir, machines.cluster, uid)
+        return origin.decide(snapshot, own, history.read(self.cluster_dir, machines.cluster))
+
+    def _lost(self, serving: Sequence[Member], then: Revisions) -> str:
         """Describe what the cluster has and the snapshot has not, and the reverse."""
-        serving = self._serving()
-        self.was_serving = bool(serving)
         if not serving:
             return "etcd does not respond, so kubette cannot list what would be lost."
-        work = plan.folder(self.identity)
-        self._machines.carry_out({serving[0].machine: plan.now_script(serving[0], work)})
-        now = loss.revisions(self._machines.read(serving[0].machine, work, plan.NOW))
-        then = loss.revisions(self._machines.read(self._members[0].machine, work, plan.THEN))
+        self._machines.carry_out({serving[0].machine: plan.now_script(serving[0], self._work)})
+        now = loss.revisions(self._machines.read(serving[0].machine, self._work, plan.NOW))
         return loss.text(loss.compare(now, then))
 
     def _stop(self) -> None:
@@ -180,6 +218,10 @@ class Restore(Operation):
         self._carry_out("switch")
 
     def _start(self) -> None:
+        kept = ", ".join(f"{member.machine}:{plan.old(member, self.identity)}" for member in self._members)
+        # The record comes first, because the control plane writes its own marks into the data as soon as it starts.
+        restored = origin.Restored(self.uid, Origin(self.whose), self.snapshot, kept)
+        history.add(self.cluster_dir, self._machines.cluster, restored)
         etcd = self._step("start-etcd")
         with self._tolerated(), self.progress.phase(etcd.title):
             self._machines.wait_for("etcd", etcd.scripts)
@@ -192,7 +234,6 @@ class Restore(Operation):
             if self.failure is None:
                 self._machines.wait_for("kube-apiserver", self._until_ready())
         shell.remove_work(self.cluster_dir, self.identity)
-        kept = ", ".join(f"{member.machine}:{plan.old(member, self.identity)}" for member in self._members)
         say = self.progress.say if self.is_resumed else print
         say(f"Restored {self.keys} keys of {self.snapshot}. The previous data is in {kept}.")
         if self.failure is not None and self.is_resumed:

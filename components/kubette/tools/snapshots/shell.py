@@ -117,6 +117,10 @@ class Machines:
     def sum(self, machine: str, work: str, of: str) -> plan.Sum:
         return plan.sum_of(self.read(machine, work, f"hash-{of}"), self.read(machine, work, f"count-{of}"))
 
+    def values(self, machine: str, work: str, of: str, keys: Sequence[str]) -> list[str]:
+        """Return the responses to `plan.value_calls`."""
+        return [self.read(machine, work, plan.value_file(of, index)) for index in range(len(keys))]
+
     def bring(self, snapshot: Path, machine: str, work: str) -> None:
         """Copy the snapshot onto a machine."""
         target = self.path(machine, work)
