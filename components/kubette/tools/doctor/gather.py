@@ -12,7 +12,7 @@ import os
 import re
 from collections.abc import Collection
 
-from kubette.client import kubeconfig, rest
+from kubette.client import kubeconfig, resources, rest
 from kubette.cluster import fault_journal
 from kubette.cluster.access import admin_kubeconfig
 from kubette.cluster.errors import CommandError
@@ -28,6 +28,7 @@ from kubette.tools.doctor import machine_files, machine_report, manifests, pki, 
 from kubette.tools.doctor.facts import MANIFESTS, Facts, Machine, Need, Outcome, Probe
 from kubette.tools.doctor.probes import from_host, from_machines, lists, targets
 from kubette.tools.log_check import reader
+from kubette.tools.snapshots import history
 
 SCRIPT_TIMEOUT_S = 30.0
 # The second round gets what the first has left of the whole time, but enough for a slow computer.
@@ -88,13 +89,19 @@ def gather(cluster_dir: layout.Layout, cluster: spec.Cluster, silent: Collection
         moved_installation=next((path for path in installation if not os.path.exists(path)), ""),
         checks_etcd_version=etcd_support.is_checked(cluster),
         name="" if cluster_dir.root.name == spec.DEFAULT_NAME else cluster_dir.root.name,
+        restored=tuple(history.read(cluster_dir, cluster)),
     )
     named = tuple(dataclasses.replace(each, node=settings.node_name(facts, each)) for each in machines)
     facts = dataclasses.replace(facts, machines=named, endpoint=settings.endpoint(facts))
-    facts = dataclasses.replace(facts, logs=pod_logs.read(cluster_dir, facts))
+    facts = dataclasses.replace(facts, logs=pod_logs.read(cluster_dir, facts), client_authorities=_client_cas(facts))
     left_s = max(SECOND_ROUND_S_MIN, began + WHOLE_S - SYSTEM_CLOCK.monotonic())
     probes = tuple(_probes(facts, listing, pids, left_s))
     return dataclasses.replace(facts, probes=probes, threads_per_cpu=(load_before + _threads_per_cpu()) / 2)
+
+
+def _client_cas(facts: Facts) -> tuple[str, ...]:
+    published = facts.find(resources.CONFIGMAPS, "kube-system/extension-apiserver-authentication")
+    return pki.certificate_keys(settings.field(published, "data", "client-ca-file") or "")
 
 
 def _threads_per_cpu() -> float:

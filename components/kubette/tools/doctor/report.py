@@ -13,7 +13,7 @@ from kubette.stdx._printable import printable
 from kubette.tools.doctor import _errors, conditions
 from kubette.tools.doctor._changes import Change
 from kubette.tools.doctor._commands import listed
-from kubette.tools.doctor.conditions import host
+from kubette.tools.doctor.conditions import foreign_data, host
 from kubette.tools.doctor.facts import Need, Outcome, Probe
 from kubette.tools.doctor.finding import ERROR, NOTE, Condition, Finding, faults
 from kubette.tools.doctor.log_causes import shortened
@@ -95,6 +95,9 @@ def _has_cause(findings: Sequence[Finding]) -> bool:
 
 
 def _evidence(findings: Sequence[Finding], probes: Sequence[Probe], observed: _Observed | None) -> list[str]:
+    # The user must read this finding first, and the errors of the other cluster's objects would only invite repairs.
+    if any(finding.id == foreign_data.ID for finding in findings):
+        return []
     observed = observed or _Observed()
     has_failure = bool(faults(findings))
     room = _EVIDENCE_LINES if _has_cause(findings) else _EVIDENCE_LINES_WITHOUT_CAUSE

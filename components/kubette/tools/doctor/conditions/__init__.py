@@ -13,6 +13,7 @@ from kubette.tools.doctor.conditions import (
     etcd,
     etcd_members,
     failures,
+    foreign_data,
     host,
     kubeadm,
     kubelets,
@@ -42,6 +43,7 @@ from kubette.tools.doctor.conditions import (
 from kubette.tools.doctor.finding import _rules_of
 
 TABLE = _rules_of(
+    foreign_data,
     host,
     operations,
     own_faults,

@@ -1,0 +1,61 @@
+"""Pure: etcd holds another cluster's data.
+
+Such a cluster fails in many ways, and the usual cure of each brings it closer to running the other cluster's pods. So
+this finding takes the place of the others.
+"""
+
+from collections.abc import Iterator
+
+from kubette.apimachinery import meta
+from kubette.client import resources
+from kubette.tools.doctor._links import link
+from kubette.tools.doctor.conditions import host, nodes, operations, own_faults
+from kubette.tools.doctor.facts import Facts
+from kubette.tools.doctor.finding import ERROR, Seen, _rule, _rules_of
+from kubette.tools.snapshots.origin import HISTORY, Origin
+
+ID = "etcd-foreign-data"
+_WHY = (
+    "the API server calls that cluster's webhooks, and each node that is registered runs its pods with its Secrets; "
+    "restarting a kubelet or the cluster, adding the encryption key or removing a webhook lets more of them run"
+)
+_WAY_BACK = "do not repair this cluster, but restore one of its own backups (see kubette restore --help)"
+_COPY = "to look at the snapshot safely, make a copy with --from (see kubette up --help)"
+_OTHERS = link(sparing=tuple(each.id for each in _rules_of(host, operations, own_faults)))
+
+
+@_rule(ID, ERROR, "etcd holds another cluster's data")
+def foreign_data(facts: Facts) -> Iterator[Seen]:
+    namespace = facts.find(resources.NAMESPACES, "kube-system")
+    for restored in facts.restored:
+        if restored.origin is not Origin.FOREIGN:
+            continue
+        remedy = (
+            f"{_WAY_BACK}, or point etcd at its previous data in {restored.previous}; {_COPY}; "
+            f"if you do want those pods to run here, delete {HISTORY} on etcd's machines"
+        )
+        if namespace and meta.uid(namespace) == restored.uid:
+            yield Seen(
+                "etcd", f"it holds another cluster's data, from {restored.file}", _WHY, remedy, effects=(_OTHERS,)
+            )
+            return
+        # The user may have gone back by hand, so the other findings stay.
+        if not namespace and restored.is_latest:
+            yield Seen("etcd", f"the last restore gave it another cluster's data, from {restored.file}", _WHY, remedy)
+            return
+    if _is_restored_by_hand(facts):
+        what = "it holds another cluster's data, with a CA and Nodes that belong to none of the machines"
+        remedy = f"{_WAY_BACK}, or point etcd at its previous data directory; {_COPY}"
+        yield Seen("etcd", what, _WHY, remedy, effects=(_OTHERS,))
+
+
+def _is_restored_by_hand(facts: Facts) -> bool:
+    """Go by a client CA that no machine has. A rotation leaves one too, so all the Nodes must be unknown as well."""
+    names = [meta.name(node) for node in facts.all(resources.NODES)]
+    if not names or any(map(facts.machine_of, names)) or not any(nodes.missing(facts)):
+        return False
+    unknown = set(facts.client_authorities)
+    for machine in facts.machines:
+        for certificate in machine.certificates:
+            unknown -= certificate.all_keys
+    return bool(unknown)
