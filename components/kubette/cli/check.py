@@ -41,11 +41,11 @@ class Options(common_flags.ClusterOptions):
         ),
     )
     output: str = common_flags.output()
+    for_: float = option.duration(3.0, "How long the clients read, write and watch. Ctrl-C stops them early.")
 
     @property
     def duration_s(self) -> float:
-        """The value of `--for`, whose name is a keyword of Python."""
-        return float(getattr(self, "for"))
+        return self.for_
 
 
 def flags() -> FlagSet:
@@ -53,9 +53,7 @@ def flags() -> FlagSet:
         f"Check a running cluster or a saved history: {USAGE}. Exit code 1 means a violation, and 2 means an "
         "incomplete check."
     )
-    flag_set = common_flags.flag_set("check", description, positional=True, options=Options)
-    flag_set.duration("for", 3.0, "How long the clients read, write and watch. Ctrl-C stops them early.")
-    return flag_set
+    return common_flags.flag_set("check", description, positional=True, options=Options)
 
 
 def run(options: Options) -> int:

@@ -19,6 +19,7 @@ from kubette.stdx._printable import printable
 class Options(common_flags.ClusterOptions):
     tag: str = option.string("", "Give the image this name instead of the names in the archive.", shorthand="t")
     output: str = common_flags.output()
+    from_: str = option.string("", "Take the images with these names from docker or podman.")
 
 
 def flags() -> FlagSet:
@@ -27,15 +28,12 @@ def flags() -> FlagSet:
         "(- is standard input)\nOr take them from a container engine: kubette load --from docker|podman "
         "IMAGE...\nOr make an image of a static program: kubette load --tag NAME:TAG PROGRAM"
     )
-    flag_set = common_flags.flag_set("load", description, positional=True, options=Options)
-    # This name is a keyword of Python, so it cannot be an attribute of the class.
-    flag_set.string("from", "", "Take the images with these names from docker or podman.")
-    return flag_set
+    return common_flags.flag_set("load", description, positional=True, options=Options)
 
 
 def run(options: Options) -> int:
     common_flags.check_output(options.output)
-    engine = getattr(options, "from")
+    engine = options.from_
     if "from" in options.changed and engine not in engine_images.ENGINES:
         raise FlagError(f'invalid argument "{engine}" for "--from" flag: must be docker or podman')
     usage = f"kubette load --from {engine} IMAGE" if engine else "kubette load FILE"

@@ -119,10 +119,11 @@ class Flag:
     is_hidden: bool = False
     means: str = ""  # for an alias, the flag whose value it sets
     notices: Callable[[Any], Iterable[Notice]] | None = None  # what the log should say about a value
+    attribute: str = ""  # where the value goes, if the flag's name cannot be an attribute's
 
     @property
     def dest(self) -> str:
-        return (self.means or self.name).replace("-", "_").replace(".", "_")
+        return self.attribute or (self.means or self.name).replace("-", "_").replace(".", "_")
 
 
 class Options:

@@ -46,7 +46,10 @@ def add_all(flags: FlagSet, options_type: type[Options]) -> None:
     """Add the flags that a class and its bases declare to an existing flag set."""
     declarations = dict(_declarations(options_type))  # a subclass may declare a flag again, with another default
     for attribute, declaration in declarations.items():
-        declaration.add(flags, attribute.replace("_", "-"))
+        name = attribute.removesuffix("_").replace("_", "-")
+        declaration.add(flags, name)
+        if attribute.endswith("_"):  # The flag's name is a keyword of Python.
+            flags.flags[name].attribute = attribute
 
 
 def _declarations(options_type: type) -> Iterator[tuple[str, _Declaration]]:
