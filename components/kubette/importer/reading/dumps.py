@@ -133,9 +133,7 @@ def _add(dump: Dump, one: Dumped) -> None:
         dump.has_kubeconfig = True
     elif one.kind.endswith("List") and one.api_version:
         dump.has_list = True  # Some encoders leave out empty items.
-    elif (
-        not one.kind and _API_VERSION.fullmatch(one.api_version) and "name" not in fields
-    ):  # Chart.yaml has a name.
+    elif not one.kind and _API_VERSION.fullmatch(one.api_version) and "name" not in fields:  # Chart.yaml has a name.
         raise TextError("an object is cut off or damaged: it has an `apiVersion`, but no `kind`")
     elif one.kind and isinstance(fields.get("metadata"), dict) and "generateName" in fields["metadata"]:
         dump.objects.append(one)

@@ -1,0 +1,121 @@
+"""Pure: words what was read, left out and guessed, for `kubette up` to print."""
+
+from collections import Counter, defaultdict
+from collections.abc import Iterator, Sequence
+
+from kubette.api import caveats, hollow_nodes, releases
+from kubette.api.copies.record import Original
+from kubette.apimachinery import timestamps
+from kubette.apimachinery.objects import Object
+from kubette.importer import guesses
+from kubette.importer.reading.contents import Cause, Contents, LeftOut
+from kubette.importer.survey import Survey
+
+_COUNTED = {
+    "nodes": "node",
+    "namespaces": "namespace",
+    "pods": "pod",
+    "poddisruptionbudgets.policy": "budget",
+    "secrets": "Secret",
+    "persistentvolumes": "volume",
+}
+_WHY_LEFT_OUT = {
+    Cause.UNDECRYPTED: "cannot be decrypted",
+    Cause.UNKNOWN_KIND: "cannot be served",
+    Cause.INVALID: "cannot be read",
+}
+
+
+def lines(
+    survey: Survey, original: Original, made_up: Sequence[Object], is_release_given: bool, now: float
+) -> list[str]:
+    """Return the account, apart from the warnings."""
+    contents = survey.contents
+    said = []
+    for source in contents.sources:
+        amount = f", with {_count(source.objects, 'object')}" if source.objects else ""
+        said.append(f"Read {source.path}: {source.description}{amount}.")
+    said += contents.notes
+    said.append(_inventory(survey, now))
+    said += _release(contents, is_release_given)
+    if made_up:
+        kinds = Counter(obj["kind"] for obj in made_up)
+        said.append(f"Made up what the input lacks: {_listed([f'{count} {kind}' for kind, count in kinds.items()])}.")
+    return [*said, *_troubles(original), *_guessed(survey, original), guesses.NOT_COPIED]
+
+
+def _inventory(survey: Survey, now: float) -> str:
+    counts = [_count(len(survey.entries(resource)), noun) for resource, noun in _COUNTED.items()]
+    if not survey.taken_at:
+        return f"It has {_listed(counts)}."
+    age = timestamps.human_duration(max(0.0, now - survey.taken_at))
+    return f"It has {_listed(counts)}, as of {timestamps.format_time(survey.taken_at)} ({age} ago)."
+
+
+def _release(contents: Contents, is_given: bool) -> Iterator[str]:
+    found = contents.found_release
+    if not found:
+        if not is_given:
+            yield f"Nothing tells its release, so the copy runs {contents.release}."
+    elif releases.parse(found)[:3] == contents.release[:3]:
+        yield f"Its release is {found}, going by {contents.release_evidence}."
+    else:
+        why = "as you have asked" if is_given else "the nearest that kubette has"
+        yield f"Its release is {found}, going by {contents.release_evidence}. The copy runs {contents.release}, {why}."
+
+
+def _troubles(original: Original) -> Iterator[str]:
+    lost = [
+        name for name, one in original["nodes"].items() if one.get("state", hollow_nodes.READY) != hollow_nodes.READY
+    ]
+    if lost:
+        yield f"These nodes are not ready, and stay so: {caveats.abridged(lost)}."
+    if count := len(original["troubled"]):
+        yield f"Pods that are unready, crash or cannot start stay so ({count})."
+
+
+def _guessed(survey: Survey, original: Original) -> Iterator[str]:
+    injected = []
+    gated = []
+    for key, model in original["models"].items():
+        namespace, _, name, *pod = key.split("/")
+        if pod or name.endswith("*"):
+            continue
+        if model.get("additions", {}).get("spec", {}).keys() & {"containers", "initContainers"}:
+            injected.append(f"{namespace}/{name}")
+        if model.get("conduct", {}).get("openGates"):
+            gated.append(f"{namespace}/{name}")
+    owners = [one["owner"] for one in original["operated"].values() if one["owner"]["kind"] != "Node"]
+    if injected:
+        yield f"Guess: new pods get the injected containers of their siblings ({caveats.abridged(injected)})."
+    if gated:
+        yield f"Guess: readiness gates open as for the siblings ({caveats.abridged(gated)})."
+    if owners:
+        names = caveats.abridged(f"{one['kind']} {one['namespace']}/{one['name']}" for one in owners)
+        yield f"Guess: pods come back although their controller does not run here ({names})."
+    if others := guesses.other_schedulers(survey):
+        yield f"Guess: the default scheduler does the work of {caveats.abridged(others)}."
+
+
+def of_left_out(left_out: Sequence[LeftOut]) -> Iterator[str]:
+    """Yield a warning for each resource and cause."""
+    groups: dict[tuple[Cause, str], list[LeftOut]] = defaultdict(list)
+    for one in left_out:
+        groups[one.cause, one.resource].append(one)
+    for (cause, resource), group in groups.items():
+        names = caveats.abridged(one.name for one in group)
+        details = caveats.abridged(one.detail for one in group)
+        what = (
+            _count(len(group), "Secret") if resource == "secrets" else f"{_count(len(group), 'object')} of {resource}"
+        )
+        verb = "is" if len(group) == 1 else "are"
+        advice = " Add the original's encryption configuration with --from." if cause is Cause.UNDECRYPTED else ""
+        yield f"{what} {_WHY_LEFT_OUT[cause]} ({details}), and {verb} missing: {names}.{advice}"
+
+
+def _count(number: int, noun: str) -> str:
+    return f"{number:,} {noun}{'' if number == 1 else 's'}"
+
+
+def _listed(items: Sequence[str]) -> str:
+    return f"{', '.join(items[:-1])} and {items[-1]}" if len(items) > 1 else items[0]

@@ -1,0 +1,118 @@
+"""Pure: the caveats that hold for a copy from its first moment. The hollow nodes record the others when they arise."""
+
+import hashlib
+from collections.abc import Iterator
+from dataclasses import dataclass
+
+from kubette.api import caveats
+from kubette.api.caveats import Reason
+from kubette.api.copies import record
+from kubette.apimachinery import k8s, meta, timestamps
+from kubette.apimachinery.objects import Object
+from kubette.importer import settings
+from kubette.importer.gaps import Gaps
+from kubette.importer.survey import Survey
+from kubette.stdx.mappings import get_in
+
+WEBHOOKS = tuple(f"{step}webhookconfigurations.admissionregistration.k8s.io" for step in ("mutating", "validating"))
+NOT_COPIED = "Autoscalers, admission webhooks and scheduler settings are not copied."
+_CLUSTER: k8s.ObjectReference = {"apiVersion": "v1", "kind": "Namespace", "name": "kube-system"}
+_DEFAULT_SCHEDULER = "default-scheduler"
+
+
+@dataclass(frozen=True, slots=True)
+class Guess:
+    reason: Reason
+    about: k8s.ObjectReference
+    message: str
+
+
+def of_gaps(gaps: Gaps) -> Iterator[str]:
+    """Yield a warning for each gap that can make a rehearsal end differently."""
+    if record.BUDGETS in gaps.resources:
+        yield "The input has no PodDisruptionBudgets. If the original has any, a drain can end here and hang there."
+    if gaps.owners:
+        counted = ", ".join(f"{count} {kind}" for kind, count in sorted(gaps.owners.items()))
+        yield (
+            f"The input lacks the owners of some objects ({counted}). So the garbage collector is off, and the "
+            "pods of those owners are replaced by a guess."
+        )
+    if gaps.nodes:
+        yield f"The input lacks nodes that have pods ({caveats.abridged(gaps.nodes)}). Those pods stay as they are."
+    if gaps.claims or gaps.volumes:
+        names = caveats.abridged([*gaps.claims, *gaps.volumes])
+        yield f"The input lacks claims or volumes that pods use ({names}). A replacement of such a pod stays Pending."
+
+
+def found(survey: Survey, gaps: Gaps) -> Iterator[Guess]:
+    for warning in of_gaps(gaps):
+        yield Guess(Reason.INPUT_INCOMPLETE, _CLUSTER, warning)
+    if unchecked := [resource for resource in gaps.resources if resource in ("configmaps", "secrets")]:
+        message = (
+            f"The copy does not have all {' and '.join(unchecked)}, so a pod starts even if it needs a missing one."
+        )
+        yield Guess(Reason.INPUT_INCOMPLETE, _CLUSTER, message)
+    yield Guess(Reason.NOT_COPIED, _CLUSTER, NOT_COPIED)
+    yield from _schedulers(survey)
+    for resource in WEBHOOKS:
+        for configuration in survey.objects(resource):
+            names = caveats.abridged(hook["name"] for hook in configuration.get("webhooks") or ())
+            message = f"The copy allows what {names} might refuse or change."
+            yield Guess(Reason.WEBHOOK_NOT_CALLED, _reference(configuration), message)
+    for autoscaler in survey.objects("horizontalpodautoscalers.autoscaling"):
+        yield Guess(Reason.NOT_COPIED, _reference(autoscaler), "It scales nothing here, because pods use nothing.")
+    for service in survey.objects("apiservices.apiregistration.k8s.io"):
+        if service["spec"].get("service"):
+            yield Guess(
+                Reason.NOT_COPIED, _reference(service), "Its API is not served, because its server does not run."
+            )
+    for definition in survey.objects("customresourcedefinitions.apiextensions.k8s.io"):
+        if get_in(definition, "spec", "conversion", "strategy") == "Webhook":
+            message = (
+                "Each of its objects is served in the version in which it is stored, because no webhook is called."
+            )
+            yield Guess(Reason.OBJECT_NOT_CONVERTED, _reference(definition), message)
+
+
+def other_schedulers(survey: Survey) -> list[str]:
+    """Return the names of the schedulers that have placed pods, apart from the default one."""
+    return sorted(survey.schedulers - {"", _DEFAULT_SCHEDULER})
+
+
+def _schedulers(survey: Survey) -> Iterator[Guess]:
+    if others := other_schedulers(survey):
+        message = f"The default scheduler places the pods of {caveats.abridged(others)}, by its own rules."
+        yield Guess(Reason.NOT_COPIED, _CLUSTER, message)
+    if any(word.startswith("--config") for word in settings.command_of(survey, "kube-scheduler")):
+        message = "The original's scheduler has a configuration file, so it may choose other nodes than the copy's."
+        yield Guess(Reason.NOT_COPIED, _CLUSTER, message)
+
+
+def _reference(obj: Object) -> k8s.ObjectReference:
+    reference: k8s.ObjectReference = {"apiVersion": obj["apiVersion"], "kind": obj["kind"], "name": meta.name(obj)}
+    if meta.namespace(obj):
+        reference["namespace"] = meta.namespace(obj)
+    return reference | {"uid": meta.uid(obj)}
+
+
+def event(guess: Guess, now: float) -> Object:
+    """Return the event of a caveat. It is stored without a lease, so it lasts as long as the copy."""
+    digest = hashlib.sha256(f"{guess.about} {guess.message}".encode()).hexdigest()
+    stamp = timestamps.format_time(now)
+    return {
+        "apiVersion": "v1",
+        "kind": "Event",
+        "metadata": {
+            "name": f"copy.{digest[:16]}",
+            "namespace": guess.about.get("namespace", "default"),
+            "labels": {caveats.LABEL: "true"},
+        },
+        "involvedObject": guess.about,
+        "type": "Warning",
+        "reason": guess.reason.value,
+        "message": guess.message,
+        "source": {"component": "kubette"},
+        "count": 1,
+        "firstTimestamp": stamp,
+        "lastTimestamp": stamp,
+    }

@@ -1,0 +1,88 @@
+"""Pure: describes the pods that no controller of the copy would replace, so that the hollow nodes can do it.
+
+Their owner is a custom resource, an object that the input lacks, or a Node whose kubelet mirrors a static pod.
+"""
+
+from collections.abc import Sequence
+from typing import cast
+
+from kubette.api.copies import additions
+from kubette.api.copies.record import Operated
+from kubette.apimachinery import k8s, meta
+from kubette.apimachinery.objects import Object
+from kubette.importer import conduct
+from kubette.stdx.mappings import get_in, without_keys
+
+_CONTROLLERS = {
+    ("apps/v1", "DaemonSet"),
+    ("apps/v1", "ReplicaSet"),
+    ("apps/v1", "StatefulSet"),
+    ("batch/v1", "Job"),
+    ("v1", "ReplicationController"),
+}
+_GENERATED_PREFIX_MAX = 58
+_GENERATED_SUFFIX = 5
+# Admission sets these, and refuses a pod that brings other values.
+_SET_LATER = ("ephemeralContainers", "overhead", "preemptionPolicy", "priority")
+
+
+def has_controller(owner: k8s.OwnerReference) -> bool:
+    """Return whether Kubernetes itself makes the pods of such an owner."""
+    return (owner["apiVersion"], owner["kind"]) in _CONTROLLERS
+
+
+def of_owner(pods: Sequence[k8s.Pod], path: str) -> Operated | None:
+    """Return the record of one owner's pods, or None if none of them would come back."""
+    lasting = [pod for pod in pods if not conduct.is_finished(pod) and not _is_leaving(pod)]
+    owner = meta.controller_of(pods[0])
+    if not lasting or owner is None:
+        return None
+    reference: k8s.ObjectReference = {
+        "apiVersion": owner["apiVersion"],
+        "kind": owner["kind"],
+        "namespace": meta.namespace(pods[0]),
+        "name": owner["name"],
+        "uid": owner["uid"],
+    }
+    return {"owner": reference, "path": path, "pods": [_as_created(pod, owner) for pod in lasting]}
+
+
+def _is_leaving(pod: k8s.Pod) -> bool:
+    """Return whether a pod has probably been replaced already. One with a fixed name cannot have been."""
+    return meta.is_being_deleted(pod) and _has_generated_name(pod)
+
+
+def _has_generated_name(pod: k8s.Pod) -> bool:
+    prefix = pod["metadata"].get("generateName", "")[:_GENERATED_PREFIX_MAX]
+    return bool(prefix) and len(meta.name(pod)) == len(prefix) + _GENERATED_SUFFIX
+
+
+def _as_created(pod: k8s.Pod, owner: k8s.OwnerReference) -> k8s.Pod:
+    naming = "generateName" if _has_generated_name(pod) else "name"
+    kept = (naming, "namespace", "labels", "annotations", "ownerReferences", "finalizers")
+    metadata = {field: value for field, value in pod["metadata"].items() if field in kept}
+    spec = without_keys(cast(Object, additions.without_token(pod["spec"])), _SET_LATER)
+    if owner["kind"] != "Node" and not _was_created_bound(pod):
+        spec.pop("nodeName", None)
+    _drop_merged_keys(spec)
+    return cast(k8s.Pod, {"metadata": metadata, "spec": spec})
+
+
+def _was_created_bound(pod: k8s.Pod) -> bool:
+    """Return whether the pod's creator chose its node. A scheduler's binding leaves no managed field."""
+    entries = pod["metadata"].get("managedFields") or ()
+    return any("f:nodeName" in get_in(entry, "fieldsV1", "f:spec", default={}) for entry in entries)
+
+
+def _drop_merged_keys(spec: Object) -> None:
+    """Drop the label keys that the API server has merged into their selectors, because it refuses them twice."""
+    terms = list(spec.get("topologySpreadConstraints") or ())
+    for kind in ("podAffinity", "podAntiAffinity"):
+        affinity = get_in(spec, "affinity", kind) or {}
+        terms += affinity.get("requiredDuringSchedulingIgnoredDuringExecution") or ()
+        preferred = affinity.get("preferredDuringSchedulingIgnoredDuringExecution") or ()
+        terms += [one.get("podAffinityTerm") or {} for one in preferred]
+    for term in terms:
+        merged = {one.get("key") for one in get_in(term, "labelSelector", "matchExpressions") or ()}
+        for field in term.keys() & {"matchLabelKeys", "mismatchLabelKeys"}:
+            term[field] = [key for key in term[field] if key not in merged]
