@@ -100,8 +100,9 @@ def build(
     webhooks: WebhookClient,
     catalogue: Catalogue,
     ensure: Ensure,
+    first: Sequence[Plugin] = (),
 ) -> Chain:
-    """Return the chain that the flags ask for. Raises StartupError for an unknown name or a bad configuration."""
+    """Return `first` and the plugins that the flags ask for. Raises StartupError for a bad name or configuration."""
     documents = configuration.read(options.admission_control_config_file)
     means = Means(lister, authorizer, webhooks, Metrics(registry), SYSTEM_CLOCK)
     # In upstream's recommended order.
@@ -160,7 +161,7 @@ def build(
     off = _disabled(known, options, features, release_minor)
     # These come before the quota, which is charged for whatever it allows.
     mandatory = _mandatory(lister, authorizer, rbac, features, catalogue)
-    return Chain([*mandatory, *(make() for name, make in known.items() if name not in off)], registry)
+    return Chain([*first, *mandatory, *(make() for name, make in known.items() if name not in off)], registry)
 
 
 def _mandatory(

@@ -15,11 +15,13 @@ from typing import TYPE_CHECKING
 from aiohttp import web
 
 from kubette.api import kinds
+from kubette.api.copies import record
 from kubette.apimachinery.schema import Schemas
 from kubette.component_base import logs, version
 from kubette.component_base.crypto import tls, tls_clients
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.component_base.http import _graceful_server, _http2_requests, http_server
+from kubette.component_base.installation import copy_marker
 from kubette.component_base.monitoring import metrics, process_metrics, slis
 from kubette.component_base.monitoring.request_metrics import RequestMetrics
 from kubette.component_base.run import AbortError, StartupError
@@ -52,6 +54,8 @@ from kubette.kube_apiserver.core import Core
 from kubette.kube_apiserver.extensions.aggregation.backends import Backends
 from kubette.kube_apiserver.extensions.aggregation.controller import Aggregator
 from kubette.kube_apiserver.extensions.aggregation.proxy import Proxy
+from kubette.kube_apiserver.extensions.copies import undialled
+from kubette.kube_apiserver.extensions.copies.admission import LikeOriginal
 from kubette.kube_apiserver.extensions.custom_resources import controller, serving
 from kubette.kube_apiserver.extensions.services import Resolver
 from kubette.kube_apiserver.extensions.webhooks.client import WebhookClient
@@ -101,7 +105,8 @@ async def serve(options: Options) -> None:
             version.report_as(options.reported_version)
         except ValueError as error:
             raise StartupError(f'invalid argument "{options.reported_version}" for "--version" flag: {error}') from None
-    await App(config.load(options)).run()
+    original = copy_marker.read(record.PATH) if copy_marker.is_set() else None
+    await App(config.load(options), original).run()
 
 
 def _etcd_client(options: Options) -> Client:
@@ -120,10 +125,11 @@ def _etcd_client(options: Options) -> Client:
 
 
 class App:
-    """Every object of the process."""
+    """Every object of the process. `original` is given in a copy of another cluster."""
 
-    def __init__(self, cfg: Config) -> None:
+    def __init__(self, cfg: Config, original: record.Original | None = None) -> None:
         self.config = cfg
+        self._original = original
         options = cfg.options
         self.client = _etcd_client(options)
         self.clock = SYSTEM_CLOCK
@@ -141,10 +147,13 @@ class App:
         lister = CacheLister(catalogue)
         self.identity = identity.build(options, lister, request_metrics.certificate_lifetimes(registry), registry)
         resolver = Resolver(lister, random.Random(), routes_to_endpoints=options.enable_aggregator_routing)
-        self.webhooks = WebhookClient(resolver, RequestMetrics(registry))
+        if original is None:
+            self.webhooks = WebhookClient(resolver, RequestMetrics(registry))
+        else:
+            self.webhooks = undialled.WebhookClient(resolver, original["lacks"])
         self.core = self._core(catalogue, lister, features, registry)
         self.allocators = self.core.allocators = self._service_allocators()
-        self.repair = Repair(self.core, self.allocators)
+        self.repair = Repair(self.core, self.allocators, expects_gaps=original is not None)
         custom = self._custom_serving(catalogue)
         self.custom_resources = controller.Controller(self.core, custom) if custom else None
         self.post_start = PostStart(self.core, self.client, cfg)
@@ -160,7 +169,7 @@ class App:
         backends = Backends(
             resolver, options.proxy_client_cert_file, options.proxy_client_key_file, options.enable_aggregator_routing
         )
-        self.aggregator = Aggregator(self.core, backends)
+        self.aggregator = Aggregator(self.core, backends, follows_remotes=original is None)
         proxy = Proxy(
             self.aggregator, backends, self.core.rng, rejects_redirects=options.aggregator_reject_forwarding_redirect
         )
@@ -214,6 +223,7 @@ class App:
             webhooks=self.webhooks,
             catalogue=catalogue,
             ensure=lambda *what: Loopback(self.core).ensure(*what),
+            first=[LikeOriginal(self._original)] if self._original else [],
         )
         core = Core(
             self.config,
@@ -226,7 +236,7 @@ class App:
             registry,
             lister,
             self.identity,
-            Dialer(options),
+            undialled.Dialer(options) if self._original else Dialer(options),
             features,
         )
         core.auditor = auditor.build(options, self.clock, registry)

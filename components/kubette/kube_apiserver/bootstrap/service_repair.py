@@ -27,8 +27,11 @@ SUSPICIOUS_PERIOD_S = 5.0
 
 
 class Repair:
-    def __init__(self, core: Core, allocators: ServiceAllocators) -> None:
+    """With `expects_gaps`, a missing allocation is no news. A copy gets its Services without them."""
+
+    def __init__(self, core: Core, allocators: ServiceAllocators, expects_gaps: bool = False) -> None:
         self._core = core
+        self._expects_gaps = expects_gaps
         self._addresses = allocators.addresses
         self._ports = allocators.ports
         self._clock = ClusterClock(core.clock)
@@ -79,7 +82,8 @@ class Repair:
                 self._due[finding] = math.inf  # Report it only once.
             elif not (are_ports_mended if finding in of_ports else await self._mend_address(finding)):
                 continue
-            await self._tell(finding)
+            if not (self._expects_gaps and finding.remedy is Remedy.TAKE):
+                await self._tell(finding)
 
     async def _mend_address(self, finding: Finding) -> bool:
         if finding.remedy is Remedy.RELEASE:

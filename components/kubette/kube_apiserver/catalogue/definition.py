@@ -26,6 +26,7 @@ class Codec(Protocol):
     """
 
     versions: ManagedVersions
+    keeps_versions: bool  # In a copy, each object stays in the version in which it was written.
 
     def conform_applied(self, obj: Object) -> None:
         """Bring an applied object into the shape of its schema. Raises DecodeError."""

@@ -190,9 +190,11 @@ def media_type(call: Call) -> str:
 
 async def handle(call: Call, subresource: str = "") -> Answer:
     """Handle a PATCH of an object, or of a subresource whose body is the object itself."""
-    kind = call.resource.kind
     await call.batch.pause()
     patch_type = media_type(call)
+    if call.resource.codec is not None and call.resource.codec.keeps_versions:
+        await _use_stored_version(call, patch_type)
+    kind = call.resource.kind
     opts = options.write_options(call.query, call.request.headers.get("User-Agent", ""), "PatchOptions")
     check_options(call, patch_type)
     if patch_type == APPLY:
@@ -210,6 +212,23 @@ async def handle(call: Call, subresource: str = "") -> Answer:
         return await _finish(call, patched, old, opts, subresource, tracked=False)
 
     return render.one(call, await persist.update(call, apply_patch, opts.dry_run))
+
+
+async def _use_stored_version(call: Call, patch_type: str) -> None:
+    """Patch an object that cannot be converted in its own version, in which the client has also read it."""
+    kind = call.resource.kind
+    assert call.resource.store is not None
+    found = await call.resource.store.find(call.info.namespace, call.info.name)
+    stored = found.shared()["apiVersion"] if found else kind.api_version
+    if stored == kind.api_version:
+        return
+    own = call.core.resources.find(kind.group, stored.rpartition("/")[2], kind.resource)
+    if own is None or patch_type == APPLY:
+        raise status.bad_request(
+            f'{kind.group_resource} "{call.info.name}" is stored as {stored}, and a copy cannot convert it to '
+            f"{kind.api_version}; replace the whole object instead"
+        )
+    call.resource = own
 
 
 def check_options(call: Call, patch_type: str) -> None:

@@ -47,8 +47,11 @@ class Remote:
 
 
 class Aggregator:
-    def __init__(self, core: Core, backends: Backends) -> None:
+    """Without `follows_remotes`, an APIService that names a Service is only an object, and nothing is dialled."""
+
+    def __init__(self, core: Core, backends: Backends, follows_remotes: bool = True) -> None:
         self._core = core
+        self._follows_remotes = follows_remotes
         self._backends = backends
         self._remotes: dict[str, Remote] = {}
         self._probes: dict[str, asyncio.Task[None]] = {}
@@ -98,6 +101,8 @@ class Aggregator:
             scope.start(guard(watch, _report), f"aggregator {resource}")
 
     async def _reroute(self, scope: Scope) -> None:
+        if not self._follows_remotes:
+            return
         stored = [one for one in await self._core.lister.list(*API_SERVICES) if one["spec"].get("service")]
         wanted = {meta.name(one): (meta.uid(one), await self._backends.route(one["spec"])) for one in stored}
         for name, remote in self._remotes.items():

@@ -36,6 +36,8 @@ class Converter:
         self.decoders = decoders
         self._client = webhooks
         self.webhook: k8s.WebhookConversion | None = crd["spec"].get("conversion", {}).get("webhook")
+        # Without the webhook, another apiVersion would be a lie, and its schema would prune the object's fields.
+        self.keeps_versions = self.webhook is not None and not webhooks.can_convert
         derived.register(self._forget_derived)
 
     def _forget_derived(self) -> None:
@@ -57,7 +59,7 @@ class Converter:
     async def converted(self, objects: list[Object], api_version: str) -> list[Object]:
         """Convert objects to `api_version`, without modifying the arguments. Raises ApiError."""
         others = [obj for obj in objects if obj["apiVersion"] != api_version]
-        if not others:
+        if not others or self.keeps_versions:
             return objects
         if api_version not in self.decoders:
             raise ApiError(500, "", f"request to convert CR to an invalid group/version: {api_version}")
@@ -91,6 +93,7 @@ class VersionCodec:
         self._api_version = api_version
         self._storage_version = storage_version
         self._under_way: dict[Record, asyncio.Event] = {}
+        self.keeps_versions = converter.keeps_versions
         self.versions = ManagedVersions(api_version, schemas, has_webhook=converter.webhook is not None)
 
     def conform_applied(self, obj: Object) -> None:

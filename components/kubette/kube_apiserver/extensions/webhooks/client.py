@@ -35,6 +35,8 @@ class UnusableClientConfig(WebhookError):
 
 
 class WebhookClient:
+    can_convert = True  # The client of a copy calls no webhook.
+
     def __init__(self, resolver: Resolver, metrics: RequestMetrics | None = None) -> None:
         self._resolver = resolver
         self.connections = Connections("kube-apiserver-admission", metrics)
@@ -48,7 +50,7 @@ class WebhookClient:
     ) -> Object:
         """Post a review and return the decoded response, which the caller must check. Raises WebhookError."""
         service = client_config.get("service")
-        name, origin, path = _destination(client_config)
+        name, origin, path = destination(client_config)
         target = f"{path}?timeout={math.ceil(timeout_s)}s"
         identity = credentials.towards(name) if credentials is not None else ANONYMOUS
         trusted = connections.authorities(client_config.get("caBundle"))
@@ -75,7 +77,7 @@ class WebhookClient:
         return decode(reply)
 
 
-def _destination(client_config: k8s.AdmissionregistrationWebhookClientConfig) -> tuple[Address, str, str]:
+def destination(client_config: k8s.AdmissionregistrationWebhookClientConfig) -> tuple[Address, str, str]:
     """Return the server's address, its host as written in the URL, and the path."""
     if service := client_config.get("service"):
         name = services.name_of(service)
