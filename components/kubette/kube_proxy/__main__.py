@@ -4,11 +4,12 @@ import sys
 from collections.abc import Sequence
 
 from kubette.component_base import run
-from kubette.component_base.installation import replacement
+from kubette.component_base.installation import copy_marker, replacement
 from kubette.kube_proxy import app, config
 
 
 def main(argv: Sequence[str] | None = None) -> int:
+    copy_marker.exit_if_set("kube-proxy")
     replacement.exec_if_replaced("kube-proxy", argv)
     return run.run(config.flag_set(), argv, app.serve)
 

@@ -8,6 +8,7 @@ from pathlib import Path
 from kubette.component_base import logs, run
 from kubette.component_base.cli import flags, option
 from kubette.component_base.configuration.containerd import document, known
+from kubette.component_base.installation import copy_marker
 from kubette.component_base.node import init_client
 from kubette.runtime import config, config_toml
 
@@ -117,6 +118,7 @@ async def serve(options: Options) -> None:
 
 
 def main(argv: Sequence[str] | None = None) -> int:
+    copy_marker.exit_if_set("containerd")
     return run.run(FLAGS, argv, serve, VERSION_LINE)
 
 

@@ -5,6 +5,7 @@ import socket
 from typing import Any
 
 from kubette.api import hollow_nodes
+from kubette.api.copies import record
 from kubette.client import kubeconfig, resources
 from kubette.client.controller import Controller
 from kubette.client.informer import Informer
@@ -14,9 +15,11 @@ from kubette.component_base.cli import flags, option
 from kubette.component_base.configuration import config_file
 from kubette.component_base.configuration.config_shape import ShapeError
 from kubette.component_base.feature_gates import FeatureGates
+from kubette.component_base.installation import copy_marker
 from kubette.component_base.run import StartupError
 from kubette.kubelet.configuration.config import Config
 from kubette.kubelet.hollow import server
+from kubette.kubelet.hollow.adopted import app as adopted
 from kubette.kubelet.hollow.nodes import Nodes
 from kubette.kubelet.hollow.pods import Pods
 from kubette.kubelet.hollow.slices import Slices
@@ -68,6 +71,9 @@ async def serve(options: Options) -> None:
         features=FeatureGates(version.git_version()),
     )
     async with Client(connection, f"hollow-nodes/{version.git_version()}", "kubelet") as client, Scope() as scope:
+        if copy_marker.is_set():
+            await adopted.run(client, copy_marker.read(record.PATH), common, SYSTEM_CLOCK)
+            return
         node_informer = Informer(client, resources.NODES, label_selector=hollow_nodes.LABEL)
         pod_informer = Informer(client, resources.PODS, field_selector="spec.nodeName!=")
         nodes = Nodes(client, node_informer, plan, common, SYSTEM_CLOCK)

@@ -29,7 +29,12 @@ class Event(NamedTuple):
 
 
 class Book:
-    """Simulates one pod. After `sync`, `events` lists what happened, and `due` is the time of the next change."""
+    """Simulates one pod. After `sync`, `events` lists what happened, and `due` is the time of the next change.
+
+    The pods of a copy have more settings than users can give: `stop-code` is the exit code of a stopped container, and
+    `containers` has the settings of single containers. Among those are `exit-reason`, and `waiting` with a reason
+    and a message.
+    """
 
     def __init__(self, pod: k8s.Pod, now: float) -> None:
         """Resume from the pod's status, so that a restart of this process restarts no container."""
@@ -59,7 +64,8 @@ class Book:
         container = self._add({**spec, "image": shown["image"]}, shown["restartCount"], started_at)
         if not running:
             finished_at = ended.get("finishedAt")
-            self._end(container, ended["exitCode"], timestamps.parse_time(finished_at) if finished_at else 0.0)
+            ended_at = timestamps.parse_time(finished_at) if finished_at else 0.0
+            self._end(container, ended["exitCode"], ended_at, ended.get("reason", ""))
         for kind, field in ((Kind.STARTUP, "started"), (Kind.READINESS, "ready")):
             if shown.get(field) and (probe := self._probes.get((container.id, kind))):
                 probe[0].result = Result.SUCCESS
@@ -71,7 +77,7 @@ class Book:
         self.events = []
         is_late = self._has_come(self._since + pod["spec"].get("activeDeadlineSeconds", math.inf))
         if is_late or pod_spec.is_deleted(pod):
-            is_over = self._stop(pod, settings.get("stop-delay", 0))
+            is_over = self._stop(pod, settings.get("stop-delay", 0), settings.get("stop-code", 0))
         else:
             is_started = self._runtime.sandboxes or self._has_come(self._since + settings.get("start-delay", 0))
             is_over = bool(is_started) and self._run(pod, settings, inputs.release)
@@ -122,12 +128,14 @@ class Book:
             exit_code = settings.get("exit-code", 0)
         elif spec in pod_spec.init_containers(pod) and not pod_spec.is_sidecar(spec):
             lasts_s = settings.get("init-for", 0)
-        if self._has_come(container.started_at + lasts_s):
-            self._end(container, exit_code, self._now)
+        own = _own_settings(settings, container.name)
+        if self._has_come(container.started_at + own.get("run-for", lasts_s)):
+            self._end(container, own.get("exit-code", exit_code), self._now, own.get("exit-reason", ""))
             return
+        failing = own.get("fail-probes") or settings.get("fail-probes", ())
         for kind in (one for one in Kind if (container.id, one) in self._probes):
             state, next_at = self._probes[container.id, kind]
-            outcome = Result.FAILURE if kind.lower() in settings.get("fail-probes", ()) else Result.SUCCESS
+            outcome = Result.FAILURE if kind.lower() in failing else Result.SUCCESS
             # A probe that can change nothing needs no timer: ten thousand healthy pods cost nothing.
             if outcome is state.result:
                 state.observe(outcome)
@@ -136,9 +144,8 @@ class Book:
                 next_at = self._now + ((kind.probe_of(spec) or {}).get("periodSeconds") or 10)
                 self._probes[container.id, kind] = state, next_at
                 if outcome is Result.FAILURE:
-                    self.events.append(
-                        Event("Warning", "Unhealthy", f"{kind} probe failed: as fail-probes says", container.name)
-                    )
+                    why = "as in the original cluster" if "fail-probes" in own else "as fail-probes says"
+                    self.events.append(Event("Warning", "Unhealthy", f"{kind} probe failed: {why}", container.name))
             if kind is Kind.STARTUP and state.result is not Result.SUCCESS:
                 break
 
@@ -155,6 +162,9 @@ class Book:
                 "Failed",
                 event_texts.failed_to_pull(spec["image"], error),
             )
+        elif waiting := _own_settings(settings, name).get("waiting"):
+            reason, message = waiting
+            self._wait(name, reason, message, "Failed", f"Error: {message or reason}")
         elif not self._backs_off(pod, name):
             self._waiting.pop(name, None)
             latest = self._runtime.latest(name)
@@ -186,7 +196,7 @@ class Book:
             self._waiting[name] = reason, message
             self.events.append(Event("Warning", event_reason, event_message, name))
 
-    def _stop(self, pod: k8s.Pod, delay_s: float) -> bool:
+    def _stop(self, pod: k8s.Pod, delay_s: float, exit_code: int = 0) -> bool:
         """Stop the pod's containers, and return whether all of them have ended."""
         running = self._runtime.running()
         grace_s = pod_spec.grace_period_s(pod)
@@ -196,7 +206,7 @@ class Book:
         if running and not self._has_come(self._stopping_since + min(delay_s, grace_s)):
             return False
         for container in running:
-            self._end(container, _KILLED if delay_s > grace_s else 0, self._now)
+            self._end(container, _KILLED if delay_s > grace_s else exit_code, self._now)
         self._set_sandbox(pod, is_ready=False)
         return True
 
@@ -231,8 +241,10 @@ class Book:
                 )
         return container
 
-    def _end(self, container: Container, exit_code: int, at: float) -> None:
-        ended = dataclasses.replace(container, state=ContainerState.EXITED, exit_code=exit_code, finished_at=at)
+    def _end(self, container: Container, exit_code: int, at: float, reason: str = "") -> None:
+        ended = dataclasses.replace(
+            container, state=ContainerState.EXITED, exit_code=exit_code, finished_at=at, reason=reason
+        )
         self._runtime = dataclasses.replace(
             self._runtime, containers=tuple(ended if one is container else one for one in self._runtime.containers)
         )
@@ -241,6 +253,10 @@ class Book:
 
     def container(self, container_id: str) -> Container | None:
         return next((one for one in self._runtime.containers if one.id == container_id), None)
+
+
+def _own_settings(settings: Object, container: str) -> Object:
+    return get_in(settings, "containers", container) or {}
 
 
 def _digest(text: str) -> str:

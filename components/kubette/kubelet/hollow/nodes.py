@@ -112,14 +112,15 @@ class Nodes:
             not_ready = ("container runtime is down",) if state == hollow_nodes.NOT_READY else ()
             await node.reporter.report(dataclasses.replace(node.facts, pressure=pressure, not_ready=not_ready), shown)
             self.send_events(name)
-        return Result(min(behaviour.until - now, self._until_turn(name, _STATUS_CHECK_S)))
+        return Result(min(behaviour.until - now, until_turn(self._clock, name, _STATUS_CHECK_S)))
 
     async def _renew(self, name: str) -> Result:
         node = self.by_name[name]
         if not node.is_unreachable and self.informer.get(name) is not None:
             await node.reporter.renew_lease()
-        return Result(self._until_turn(name, node.reporter.lease_period_s))
+        return Result(until_turn(self._clock, name, node.reporter.lease_period_s))
 
-    def _until_turn(self, name: str, period_s: float) -> float:
-        """Return the time until the node's own slot in the period, so that the nodes do not all act at once."""
-        return period_s - (self._clock.monotonic() + period_s * hollow_nodes.lot(name)) % period_s
+
+def until_turn(clock: Clock, name: str, period_s: float) -> float:
+    """Return the time until the node's own slot in the period, so that the nodes do not all act at once."""
+    return period_s - (clock.monotonic() + period_s * hollow_nodes.lot(name)) % period_s

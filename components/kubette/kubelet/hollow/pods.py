@@ -7,20 +7,18 @@ from dataclasses import dataclass
 from kubette.api import hollow_nodes
 from kubette.apimachinery import k8s, meta
 from kubette.apimachinery.objects import Object
-from kubette.apimachinery.status import ApiError, is_not_found
-from kubette.client import resources
 from kubette.client.controller import Controller, Result
 from kubette.client.informer import Handler, Informer
-from kubette.client.rest import Client, PatchType
+from kubette.client.rest import Client
 from kubette.client.store import by_node
-from kubette.kubelet.agent import meaningful_change
 from kubette.kubelet.configuration.config import Config
 from kubette.kubelet.decisions import admission
+from kubette.kubelet.hollow import pod_writes
 from kubette.kubelet.hollow.book import Book
 from kubette.kubelet.hollow.nodes import RETRIES, HollowNode, Nodes
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.recorder import WARNING
-from kubette.kubelet.status import pod_status, status_patch
+from kubette.kubelet.status import pod_status
 from kubette.kubelet.status.container_statuses import Inputs
 from kubette.stdx.clock import Clock
 
@@ -96,26 +94,8 @@ class Pods:
             entry.due = math.inf
             status = pod["status"] if pod_spec.is_finished(pod["status"]) else self._status(pod, entry, node)
             self._nodes.send_events(node.facts.node_name)
-            try:
-                await self._write(pod, entry, status)
-            except ApiError as error:
-                if not is_not_found(error):
-                    raise
+            entry.written = await pod_writes.write(self._client, pod, status)
         return Result(max(0.0, entry.due - self._clock.wall())) if entry.due < math.inf else None
-
-    async def _write(self, pod: k8s.Pod, entry: _Entry, status: k8s.PodStatus) -> None:
-        namespace = meta.namespace(pod)
-        name = meta.name(pod)
-        uid = meta.uid(pod)
-        if patch := status_patch.status_patch(pod["status"], status):
-            body = {"metadata": {"uid": uid}, "status": patch}
-            stored = await self._client.patch(resources.PODS, namespace, name, body, PatchType.STRATEGIC, "status")
-            if not meaningful_change(pod, stored):
-                entry.written = meta.resource_version(stored)
-        # A period of 0 without finalizers is what a deletion leaves when it is interrupted between its two writes.
-        needs_deletion = pod["metadata"].get("deletionGracePeriodSeconds") or not meta.finalizers(pod)
-        if pod_spec.is_deleted(pod) and pod_spec.is_finished(status) and needs_deletion:
-            await self._client.delete(resources.PODS, namespace, name, grace_period_s=0, uid=uid)
 
     def _status(self, pod: k8s.Pod, entry: _Entry, node: HollowNode) -> k8s.PodStatus:
         now = self._clock.wall()
