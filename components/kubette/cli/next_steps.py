@@ -83,3 +83,16 @@ def of_cluster(cluster: spec.Cluster, typed: Typed) -> list[str]:
         f"  {kubette} status{name}",
         f"  {kubette} down{name}",
     ]
+
+
+def of_copy(cluster: spec.Cluster, typed: Typed) -> list[str]:
+    """Return first commands for a copy. They name its context, so that they can never reach the original."""
+    name = _flag(cluster)
+    kubectl = f"{typed('kubectl')} --context {cluster.context}"
+    kubette = typed("kubette")
+    return [
+        f"  {kubectl} get nodes",
+        f"  {kubectl} get poddisruptionbudgets --all-namespaces",
+        f"  {kubette} doctor{name}",
+        f"  {kubette} down{name} --purge",
+    ]

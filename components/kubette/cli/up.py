@@ -32,6 +32,7 @@ def _choice(setting: str) -> str:
 
 
 _DEFAULT = ClusterConfig()
+_ATTRIBUTE_OF_FLAG = {"way-out": "egress", "from": "from_"}
 _SETTING_OF_FLAG = {"mount": "mounts", "port": "ports"}
 
 
@@ -59,12 +60,13 @@ class ShapeOptions(BaseOptions):
     port: list[str] = option.array(_help("ports") + " May be repeated.")
     listen_address: str = option.string(_DEFAULT.listen_address, _help("listen_address"))
     disable_default_cni: bool = option.boolean(False, _help("disable_default_cni"))
+    from_: list[str] = option.array(_help("from_") + " May be repeated.")
 
     def given_settings(self) -> dict[str, Any]:
         """Return the settings whose flags were given."""
         settings = {}
         for flag in self.changed - {"config", "retain", "output"}:
-            attribute = "egress" if flag == "way-out" else flag.replace("-", "_")
+            attribute = _ATTRIBUTE_OF_FLAG.get(flag, flag.replace("-", "_"))
             settings[_SETTING_OF_FLAG.get(flag, attribute)] = getattr(self, attribute)
         return settings
 

@@ -1,4 +1,4 @@
-"""The operations that boot a cluster: `Start` for one that exists, and `Create` and `Fork` for a new one."""
+"""The operations that boot a cluster: `Start` for one that exists, and `Create`, `Import` and `Fork` for a new one."""
 
 import contextlib
 import dataclasses
@@ -16,7 +16,7 @@ from kubette.cluster.clock import start as clock_start
 from kubette.cluster.errors import NotReadyError, PhaseError
 from kubette.cluster.operations import journal, session
 from kubette.cluster.operations.operation import TRANSIENT, Needs, Operation, Steps
-from kubette.cluster.provision import hollow_nodes, spare_keys, styles
+from kubette.cluster.provision import component_checks, copy_bring_up, hollow_nodes, importing, spare_keys, styles
 from kubette.cluster.provision.bring_up import BringUp
 from kubette.machines import layout, spec
 from kubette.machines.disk import replacements
@@ -191,6 +191,37 @@ class Create(Start):
             return
         shutdown.power_off(self.cluster_dir, timeout_s=0.0)
         shutdown.Purge(self.cluster_dir, self.progress, [self.kubeconfig] if self.kubeconfig else []).run_steps()
+
+
+@dataclasses.dataclass
+class Import(Create):
+    """The creation of a cluster from the files of another one. `release` is empty unless the user has chosen one."""
+
+    release: str = ""
+
+    def steps(self) -> Steps:
+        return {"import": self._import, **super().steps()}
+
+    def explain(self, error: Exception) -> Exception:
+        return super().explain(error) if self.cluster_dir.exists() else error
+
+    def undo(self) -> None:
+        if "import" not in self.done:
+            self.retain = False  # There is no machine to inspect yet.
+        super().undo()
+
+    def _import(self) -> None:
+        assert self.launch is not None, self.done
+        with self.progress.phase("Reading the inputs"):
+            report = importing.run(self.cluster_dir, self.launch.cluster, self.release)
+        for line in report["account"]:
+            self.progress.say(f"   {line}")
+        for warning in report["warnings"]:
+            self.progress.warn(warning)
+        cluster = dataclasses.replace(self.launch.cluster, kubernetes_version=report["release"])
+        component_checks.check(cluster)
+        copy_bring_up.write_machine(self.cluster_dir, cluster, report)
+        self.launch = dataclasses.replace(self.launch, cluster=dataclasses.replace(cluster, initialized=True))
 
 
 @dataclasses.dataclass

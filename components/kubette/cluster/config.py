@@ -15,7 +15,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Literal, Self, TypedDict
 
-from kubette.cluster import address_plan, machine_config, release_setting, setting_types
+from kubette.cluster import address_plan, copy_settings, machine_config, release_setting, setting_types
 from kubette.cluster.errors import ConfigError
 from kubette.cluster.machine_config import MachineConfig, Role
 from kubette.cluster.setting_types import Text, parsed, setting
@@ -132,10 +132,17 @@ class ClusterConfig:
     disable_default_cni: bool = setting(
         False, "Leave the pod network to you: nodes are NotReady until you install a CNI plugin.", is_fixed=True
     )
+    from_: Sequence[str] = setting(
+        (),
+        "Make the cluster a harmless copy of another one, from its etcd snapshot, its encryption configuration, or a "
+        "file, directory or archive of its objects.",
+        is_fixed=True,
+    )
 
     def __post_init__(self) -> None:
         given = {name: getattr(self, name) for name in FIELDS}
         given["kubernetes_version"] = release_setting.as_text(self.kubernetes_version)
+        given["from_"] = copy_settings.as_list(self.from_)
         if isinstance(given["hollow_config"], os.PathLike):
             given["hollow_config"] = os.fspath(given["hollow_config"])
         if isinstance(given["upstream"], os.PathLike):
@@ -161,6 +168,9 @@ class ClusterConfig:
         for name in settings:
             if name not in FIELDS:
                 raise ConfigError(setting_types.unknown_key(name, list(FIELDS)))
+        if settings.get("from_"):
+            # Only here can a default be told from the same value given.
+            copy_settings.check({name: settings[name] for name in copy_settings.FIXED if name in settings})
         if settings.get("machines"):
             shape = {name: settings[name] for name in SHAPE if name in settings}
             settings = {**settings, **_settled_shape(setting_types.checked_fields(ClusterConfig, shape))}
@@ -223,11 +233,15 @@ class Settings(TypedDict, total=False):
     kubeadm_patches: Sequence[Mapping[str, Any]]
     containerd_patches: Sequence[str]
     disable_default_cni: bool
+    from_: Sequence[str]
 
 
 def _normalized(given: dict[str, Any]) -> dict[str, Any]:
     """Return all fields in their canonical form, so that equal configurations compare equal."""
     values = dict(given)
+    if given["from_"]:
+        copy_settings.check({name: value for name, value in given.items() if value != FIELDS[name].metadata["default"]})
+        values |= {**copy_settings.FIXED, "from_": copy_settings.normalized(given["from_"])}
     try:
         values["host_ports"] = spec.parse_host_ports(",".join(map(str, given["host_ports"])))
     except spec.SpecError as error:
@@ -311,6 +325,8 @@ def plan(config: ClusterConfig, taken: Sequence[ip_family.Network] = ()) -> spec
         components=components,
         containerd_patches=tuple(config.containerd_patches),
         has_default_cni=not config.disable_default_cni,
+        copied_from=tuple(config.from_),
+        inputs_fingerprint=copy_settings.fingerprint(config.from_) if config.from_ else "",
     )
     cluster = _with_changeable(cluster, {name: getattr(config, name) for name in FIELDS})
     for network in ip_family.listed(config.pod_network):
@@ -401,6 +417,7 @@ def stored_settings(cluster: spec.Cluster) -> dict[str, Any]:
         "dns_domain": cluster.dns_domain,
         "dns_search": cluster.dns_search,
         "disable_default_cni": not cluster.has_default_cni,
+        "from_": cluster.copied_from,
         **dataclasses.asdict(cluster.components),
         "kubeadm_patches": tuple(cluster.components.kubeadm_patches),
     }
@@ -414,6 +431,8 @@ def changed(cluster: spec.Cluster, changes: Mapping[str, object]) -> spec.Cluste
     lacks are left to `missing_machines`.
     """
     wanted = _wanted(cluster, changes)
+    if changes.get("from_"):
+        _check_inputs(cluster, wanted.from_)
     record = cluster.as_recorded()
     settings = stored_settings(record)
     for name in [name for name in settings if name in changes]:
@@ -438,6 +457,17 @@ def changed(cluster: spec.Cluster, changes: Mapping[str, object]) -> spec.Cluste
         raise ConfigError(str(error)) from None
     address_plan.check(record)
     return record
+
+
+def _check_inputs(cluster: spec.Cluster, paths: Sequence[str]) -> None:
+    """Refuse to start a cluster in the place of a new copy. A script would take that for a check of its new backup."""
+    if cluster.inputs_fingerprint == copy_settings.fingerprint(paths):
+        return
+    what = "is a copy of other files, or of their earlier content" if cluster.is_copy else "is not a copy"
+    raise ConfigError(
+        f'cluster "{cluster.name}" exists, and {what}; start it without --from, remove it with '
+        f'"kubette down --name {cluster.name} --purge", or choose another --name'
+    )
 
 
 def outdated(cluster: spec.Cluster, changes: Mapping[str, object]) -> list[str]:
@@ -494,8 +524,10 @@ def missing_machines(cluster: spec.Cluster, changes: Mapping[str, Any]) -> list[
 
 
 def _wanted(cluster: spec.Cluster, changes: Mapping[str, object]) -> ClusterConfig:
-    """Check changed settings. Networks can be judged only together with the cluster's family."""
-    return ClusterConfig.from_dict({"ip_family": address_plan.family_name(cluster), **changes})
+    """Check changed settings. They can be judged only together with the cluster's family and its inputs."""
+    return ClusterConfig.from_dict(
+        {"ip_family": address_plan.family_name(cluster), "from_": cluster.copied_from, **changes}
+    )
 
 
 def _listed_machines(config: ClusterConfig) -> dict[str, MachineConfig]:

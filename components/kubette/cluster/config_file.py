@@ -8,7 +8,7 @@ import re
 import warnings
 from typing import Any
 
-from kubette.cluster import kind_config, machine_config, release_setting, setting_types
+from kubette.cluster import copy_settings, kind_config, machine_config, release_setting, setting_types
 from kubette.cluster.config import ClusterConfig
 from kubette.cluster.errors import ConfigError
 from kubette.cluster.upstream import source as upstream_source
@@ -80,6 +80,8 @@ def _settings(document: dict[Any, Any], name: str | None, directory: str, warn: 
     given = _without_nulls({key: value for key, value in document.items() if key not in ("apiVersion", "kind")})
     if "kubernetesVersion" in given:
         given["kubernetesVersion"] = release_setting.as_text(given["kubernetesVersion"])
+    if "from" in given:
+        given["from"] = copy_settings.as_list(given["from"])
     settings = setting_types.checked_fields(ClusterConfig, given, spell=setting_types.camel_case)
     _anchor_paths(settings, directory)
     return settings if name is None else {**settings, "name": name}
@@ -100,6 +102,8 @@ def _anchor_paths(settings: dict[str, Any], directory: str) -> None:
             owner["mounts"] = machine_config.normalized_mounts(owner["mounts"], directory)
     if settings.get("upstream"):
         settings["upstream"] = upstream_source.normalized(settings["upstream"], directory)
+    if settings.get("from_"):
+        settings["from_"] = copy_settings.normalized(settings["from_"], directory)
     if settings.get("hollow_config"):
         path = os.path.expanduser(settings["hollow_config"])
         settings["hollow_config"] = os.path.abspath(os.path.join(directory, path))

@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import Any, NoReturn
 
 from kubette.cluster import config as cluster_config
-from kubette.cluster import host_checks, shutdown
+from kubette.cluster import host_checks, release_setting, shutdown
 from kubette.cluster.config import ANY_PORT, OFFLINE_VARIABLE, ClusterConfig
 from kubette.cluster.errors import CommandError, ConfigError
 from kubette.cluster.machine_config import MachineConfig
@@ -65,6 +65,8 @@ def create(config: ClusterConfig, progress: Progress, *, retain: bool = False, k
     with _claimed(cluster_dir, progress) as current:
         _check_stopped(cluster_dir)
         _check_unused(current)
+        if cluster.is_copy:
+            return _import(current, cluster, config, progress, retain, kubeconfig)
         cluster = with_upstream_programs(cluster, config, progress)
         component_checks.check(cluster)
         hollow = hollow_nodes.read(cluster_dir, cluster, config.hollow_config)
@@ -77,6 +79,27 @@ def create(config: ClusterConfig, progress: Progress, *, retain: bool = False, k
             with contextlib.closing(boot):
                 current.run(boot)
         return cluster_dir.load()
+
+
+def _import(
+    current: session.Session,
+    cluster: spec.Cluster,
+    config: ClusterConfig,
+    progress: Progress,
+    retain: bool,
+    kubeconfig: str,
+) -> spec.Cluster:
+    from kubette.cluster import boots
+
+    cluster_dir = current.cluster_dir
+    release = cluster.kubernetes_version if release_setting.is_given(config.kubernetes_version) else ""
+    with _prepared(cluster_dir, cluster, config.api_port, kubeconfig) as api_socket:
+        progress.say(f'Creating cluster "{cluster.name}" as a copy ...')
+        launch = boots.Launch(cluster, api_socket)
+        boot = boots.Import(cluster_dir, progress, launch, kubeconfig, retain=retain, release=release)
+        with contextlib.closing(boot):
+            current.run(boot)
+    return cluster_dir.load()
 
 
 def with_upstream_programs(cluster: spec.Cluster, config: ClusterConfig, progress: Progress) -> spec.Cluster:
@@ -209,7 +232,9 @@ def remove_machine(cluster_dir: layout.Layout, name: str, progress: Progress, ti
 @contextlib.contextmanager
 def _changing_machines(cluster_dir: layout.Layout, progress: Progress) -> Iterator[None]:
     with session.locked(cluster_dir, progress):
-        name = report.load(cluster_dir).name
+        cluster = report.load(cluster_dir)
+        cluster.refuse_if_copy("change its machines", "to try another node, create a Node object")
+        name = cluster.name
         if not cluster_dir.is_running():
             raise CommandError(f'cluster "{name}" is not running; start it with: kubette up --name {name}')
         own_python.enter(cluster_dir.python)
@@ -336,7 +361,7 @@ def abandon(cluster_dir: layout.Layout, progress: Progress, confirm: Callable[[s
 def resolve(cluster: spec.Cluster, changes: Mapping[str, object]) -> spec.Cluster:
     """Return the state with which a cluster starts on this host, given changed settings and the environment."""
     text = os.environ.get(OFFLINE_VARIABLE)
-    if text and changes.get("offline") is None:
+    if text and changes.get("offline") is None and not cluster.is_copy:
         try:
             changes = {**changes, "offline": parse_bool(text)}
         except ValueError:

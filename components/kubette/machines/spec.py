@@ -211,6 +211,8 @@ class Cluster:
     containerd_patches: tuple[str, ...] = ()
     # The stored values of those fields in which the machines have turned out to differ.
     recorded: Mapping[str, Any] = field(default_factory=dict, compare=False)
+    copied_from: tuple[str, ...] = ()  # the inputs of a copy, which it does not need again
+    inputs_fingerprint: str = ""
 
     def __post_init__(self) -> None:
         if any(machine.network != self.machine_network for machine in self.machines):
@@ -317,6 +319,17 @@ class Cluster:
         return tuple(m for m in self.nodes if m.name not in self.leaving)
 
     @property
+    def is_copy(self) -> bool:
+        """Return whether the cluster was made from the files of another one, so that it must run and dial nothing."""
+        return bool(self.copied_from)
+
+    def refuse_if_copy(self, action: str, advice: str = "") -> None:
+        """Raise SpecError in a copy. `action` is what could run the original's pods, or needs a node that does."""
+        if self.is_copy:
+            refusal = f'cannot {action}: cluster "{self.name}" is a copy, which runs no pods and reaches nothing'
+            raise SpecError(f"{refusal}; {advice}" if advice else refusal)
+
+    @property
     def is_bare(self) -> bool:
         """Return whether the machines start no runtime and no kubelet, because the user installs every unit."""
         return self.by_hand and self.style == "systemd"
@@ -380,6 +393,8 @@ class Cluster:
         """Return the cluster's name in a kubeconfig."""
         if self.context_name:
             return self.context_name
+        if self.is_copy:
+            return f"kubette-copy-{self.name}"
         return self.name if self.name == "kubette" else f"kubette-{self.name}"
 
     def full_name(self, word: str) -> str:
@@ -403,6 +418,12 @@ class Cluster:
         for machine in self.machines:
             if machine.name == name:
                 return machine
+        if self.is_copy:
+            raise SpecError(
+                f'machine "{name}" not found in cluster "{self.name}": the nodes of a copy have no machines; '
+                "to lose one, run: kubectl annotate node NAME "
+                f"{hollow_nodes.ANNOTATION_PREFIX}state={hollow_nodes.UNREACHABLE}"
+            )
         raise SpecError(
             f'machine "{name}" not found in cluster "{self.name}" (it has {", ".join(m.name for m in self.machines)})'
         )
@@ -444,6 +465,8 @@ class Cluster:
             "upstream": self.upstream,
             "upstreamPrograms": {name: asdict(program) for name, program in self.upstream_programs.items()},
             "swapped": {name: asdict(program) for name, program in self.swapped.items()},
+            "copiedFrom": list(self.copied_from),
+            "inputsFingerprint": self.inputs_fingerprint,
             "machines": [machine.to_json() for machine in self.machines],
         }
 
@@ -484,6 +507,8 @@ def from_json(data: dict[str, Any]) -> Cluster:
             upstream=data.get("upstream", ""),
             upstream_programs=_programs_from_json(data.get("upstreamPrograms", {})),
             swapped=_programs_from_json(data.get("swapped", {})),
+            copied_from=tuple(data.get("copiedFrom", ())),
+            inputs_fingerprint=data.get("inputsFingerprint", ""),
         )
     except (KeyError, TypeError, ValueError) as error:
         raise SpecError(f"cluster.json is not readable: missing or wrong {error}") from error

@@ -15,6 +15,7 @@ from kubette.machines import layout
 # Any command may have to finish any operation, also one of a higher layer. So the classes are named, not imported.
 KINDS = {
     "create": "kubette.cluster.boots:Create",
+    "import": "kubette.cluster.boots:Import",
     "start": "kubette.cluster.boots:Start",
     "fork": "kubette.cluster.boots:Fork",
     "copy": "kubette.cluster.cluster_copy:Copy",

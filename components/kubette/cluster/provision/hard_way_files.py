@@ -8,7 +8,7 @@ The unit files (`systemd/hard-way/`) are the same on every machine. Each machine
 import base64
 import json
 import re
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
 import yaml
@@ -29,6 +29,7 @@ NODE_UNITS = ("kubelet.service", "kube-proxy.service")
 UNITS_DIRECTORY = "etc/systemd/system"
 KUBERNETES = "var/lib/kubernetes"
 ENCRYPTION = f"{KUBERNETES}/encryption-config.yaml"
+SCHEDULER_CONFIG = "etc/kubernetes/config/kube-scheduler.yaml"
 TAINT = {"effect": "NoSchedule", "key": "node-role.kubernetes.io/control-plane"}
 LOCAL_API = f"127.0.0.1:{spec.API_PORT}"
 
@@ -80,16 +81,27 @@ def tree(
     encryption_key: bytes,
 ) -> Tree:
     """Return all files of a machine. `units` has the units' texts by name, and `pairs` the issued certificates."""
-    made = Tree()
-    for unit in units_of(machine):
+    is_control_plane = machine.role == "control-plane"
+    made = control_plane_tree(cluster, machine, pairs, units, audit_policy) if is_control_plane else Tree()
+    for unit in NODE_UNITS:
         made.add_enabled_unit(unit, _unit(cluster, machine, unit, units[unit]))
     # The kubeadm packages' drop-in would give this kubelet the flags of a kubeadm machine.
     made.links[f"{UNITS_DIRECTORY}/kubelet.service.d/10-kubeadm.conf"] = "/dev/null"
-    if machine.role == "control-plane":
-        _control_plane(made, cluster, machine, pairs)
-        made.add("etc/kubernetes/audit-policy.yaml", audit_policy)
+    if is_control_plane:
         made.add_yaml(ENCRYPTION, encryption_configuration(encryption_key), 0o600)
     _node(made, cluster, machine, pairs)
+    return made
+
+
+def control_plane_tree(
+    cluster: spec.Cluster, machine: spec.Machine, pairs: Pairs, units: Mapping[str, str], audit_policy: str
+) -> Tree:
+    """Return the files of a control plane's own components, without the key for its Secrets."""
+    made = Tree()
+    for unit in CONTROL_PLANE_UNITS:
+        made.add_enabled_unit(unit, _unit(cluster, machine, unit, units[unit]))
+    _control_plane(made, cluster, machine, pairs)
+    made.add("etc/kubernetes/audit-policy.yaml", audit_policy)
     return made
 
 
@@ -155,7 +167,7 @@ def _control_plane(made: Tree, cluster: spec.Cluster, machine: spec.Machine, pai
         )
     made.add_yaml(cluster.admin_kubeconfig, _kubeconfig(cluster.endpoint, "admin", pairs, "admin"), 0o600)
     made.links["root/.kube/config"] = f"/{cluster.admin_kubeconfig}"
-    made.add_yaml("etc/kubernetes/config/kube-scheduler.yaml", scheduler_configuration())
+    made.add_yaml(SCHEDULER_CONFIG, scheduler_configuration())
 
 
 def _node(made: Tree, cluster: spec.Cluster, machine: spec.Machine, pairs: Pairs) -> None:

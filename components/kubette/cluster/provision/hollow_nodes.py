@@ -67,7 +67,8 @@ def bring_up(cluster_dir: layout.Layout, cluster: spec.Cluster, wanted: Wanted, 
     machine = cluster.control_planes[0]
     root = cluster_dir.machine_root(machine.name)
     count = cluster.hollow_nodes
-    if not count and not (root / _UNIT).exists():
+    # The unit of a copy has the same name, and is no leftover.
+    if cluster.is_copy or (not count and not (root / _UNIT).exists()):
         return
     with progress.phase(f"Starting {count} hollow nodes" if count else "Removing the hollow nodes"):
         try:

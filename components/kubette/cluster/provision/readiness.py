@@ -7,6 +7,7 @@ Without processes, a limit is exact. A wait ends with CommandError when the clus
 import asyncio
 import contextlib
 import datetime
+import functools
 import math
 from collections.abc import Awaitable, Callable
 from pathlib import Path
@@ -23,6 +24,7 @@ from kubette.stdx.mappings import get_in
 LEASE_NAMESPACE = "kube-node-lease"
 API_PAUSE_S = 0.1
 T = TypeVar("T")
+_IsDone = Callable[[k8s.Node | None, k8s.Lease | None, float], bool]
 
 
 class _Mirror(Generic[Kind]):
@@ -51,6 +53,10 @@ def is_ready(node: k8s.Node | None, lease: k8s.Lease | None, since: float, needs
     lacks_network = "NetworkPluginNotReady" in ready.get("message", "")
     if ready.get("status") != "True" and (needs_network or not lacks_network):
         return False
+    return _is_renewed(lease, since)
+
+
+def _is_renewed(lease: k8s.Lease | None, since: float) -> bool:
     renewed = get_in(lease, "spec", "renewTime")
     return bool(renewed) and datetime.datetime.fromisoformat(str(renewed)).timestamp() >= since
 
@@ -69,7 +75,7 @@ async def while_writable(directory: Path, waiting: Awaitable[T]) -> T:
 
 
 async def _wait_nodes(
-    kubeconfig: Path, since: dict[str, float], timeout_s: float, processes: patience.Processes, needs_network: bool
+    kubeconfig: Path, since: dict[str, float], timeout_s: float, processes: patience.Processes, is_done: _IsDone
 ) -> list[str]:
     changed = asyncio.Event()
     nodes = _Mirror[k8s.Node](changed.set)
@@ -79,7 +85,7 @@ async def _wait_nodes(
         return [
             name
             for name, start in since.items()
-            if not is_ready(nodes.objects.get(name), leases.objects.get(name), start, needs_network)
+            if not is_done(nodes.objects.get(name), leases.objects.get(name), start)
         ]
 
     async with rest.Client(from_file(str(kubeconfig)), user_agent="kubette") as api, tasks.Scope() as scope:
@@ -110,7 +116,17 @@ def wait_nodes(
 
     The limit begins again whenever another node has become Ready.
     """
-    waiting = _wait_nodes(kubeconfig, since, timeout_s, processes, needs_network)
+    waiting = _wait_nodes(
+        kubeconfig, since, timeout_s, processes, functools.partial(is_ready, needs_network=needs_network)
+    )
+    return asyncio.run(while_writable(kubeconfig.parent, waiting))
+
+
+def wait_heartbeats(
+    kubeconfig: Path, since: dict[str, float], timeout_s: float, processes: patience.Processes
+) -> list[str]:
+    """Like `wait_nodes`, for nodes that need not be Ready."""
+    waiting = _wait_nodes(kubeconfig, since, timeout_s, processes, lambda _, lease, start: _is_renewed(lease, start))
     return asyncio.run(while_writable(kubeconfig.parent, waiting))
 
 

@@ -113,7 +113,8 @@ def _prepare(cluster_dir: layout.Layout, config: ClusterConfig, state: layout.La
         cluster = lifecycle.create(
             dataclasses.replace(config, name=cluster_dir.root.name, api_port=ANY_PORT), _silent()
         )
-        serving.wait_rolled_out(Api(cluster_dir.kubeconfig))
+        if not cluster.is_copy:  # The original's workloads need not be healthy.
+            serving.wait_rolled_out(Api(cluster_dir.kubeconfig))
         _wait_serving(cluster_dir)
         _stop_leaders(cluster_dir)
         leader_leases.release(cluster_dir.kubeconfig, {machine.name: math.inf for machine in cluster.machines})

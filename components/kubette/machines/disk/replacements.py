@@ -13,7 +13,7 @@ import os
 import shutil
 from pathlib import Path
 
-from kubette.component_base.installation import foreign_program, replacement
+from kubette.component_base.installation import copy_marker, foreign_program, replacement
 from kubette.component_base.installation.foreign_program import ForeignProgram
 from kubette.machines import layout, spec
 from kubette.stdx import files, system_errors
@@ -65,6 +65,9 @@ def install(cluster_dir: layout.Layout, cluster: spec.Cluster, machine: str) -> 
     """Make a machine run the programs that `cluster` names. Raises SpecError."""
     for component in foreign_program.COMPONENTS:
         select(cluster_dir, machine, component, cluster.foreign_programs.get(component))
+    if cluster.is_copy:
+        cluster_dir.replacements(machine).mkdir(parents=True, exist_ok=True)
+        (cluster_dir.replacements(machine) / copy_marker.NAME).touch()
 
 
 def select(cluster_dir: layout.Layout, machine: str, component: str, program: ForeignProgram | None) -> None:

@@ -210,7 +210,7 @@ def _links(machine: spec.Machine, cluster: spec.Cluster) -> dict[str, str]:
     if cluster.is_bare:
         return links | server_files.BARE_LINKS
     # Debian's packages enable their service when they are installed.
-    for unit in ENABLED_UNITS if machine.role != "etcd" else ():
+    for unit in ENABLED_UNITS if machine.role != "etcd" and not cluster.is_copy else ():
         links[f"etc/systemd/system/multi-user.target.wants/{unit}"] = f"/usr/lib/systemd/system/{unit}"
     return links
 

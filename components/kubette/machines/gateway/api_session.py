@@ -20,6 +20,13 @@ from kubette.stdx import tasks
 log = logs.logger(__name__)
 
 
+def caveat_follower(client: Client, cluster_dir: layout.Layout) -> Informer[k8s.Event]:
+    """Return an informer that writes the cluster's caveats into their file on the host."""
+    informer = Informer(client, resources.EVENTS, label_selector=caveats.LABEL)
+    informer.on_change(caveat_log.Writer(cluster_dir.caveat_log).add)
+    return informer
+
+
 class ApiSession:
     """One session with the API. It starts its tasks in `scope`, and calls `changed` whenever a cache changes."""
 
@@ -40,8 +47,7 @@ class ApiSession:
         self.provisioner = Provisioner(client, cluster_dir, cluster)
         block = load_balancer_network.block_of(cluster.api_port)
         self.service_controller = ServiceController(client, self.services, block)
-        self._caveats = Informer(client, resources.EVENTS, label_selector=caveats.LABEL)
-        self._caveats.on_change(caveat_log.Writer(cluster_dir.caveat_log).add)
+        self._caveats = caveat_follower(client, cluster_dir)
         has_our_proxy = cluster.components.proxy_mode != "none" and "kube-proxy" not in cluster.upstream_programs
         self._foreign_network = Watcher(client, enforces_policies=has_our_proxy, changed=changed)
         self._watches_slices = False

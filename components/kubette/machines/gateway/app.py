@@ -207,7 +207,7 @@ class Gateway:
         """Keep a session with the API once the admin's kubeconfig exists, and start a new one at each reload."""
         from kubette.client import rest
         from kubette.client.kubeconfig import KubeconfigError, from_file
-        from kubette.machines.gateway.api_session import ApiSession
+        from kubette.machines.gateway.api_session import ApiSession, caveat_follower
 
         while True:
             self._reload.clear()
@@ -219,9 +219,12 @@ class Gateway:
                 await self._reload.wait()
                 continue
             async with rest.Client(config, user_agent="kubette-gateway") as client, tasks.Scope() as watches:
-                session = ApiSession(watches, client, self._layout, self._cluster, self._wake.set)
-                session.start()
-                watches.start(self._adopt(session), "first lists")
+                if self._cluster.is_copy:  # The original's objects must get no routes, host ports or directories.
+                    watches.start(caveat_follower(client, self._layout).run(), "caveats")
+                else:
+                    session = ApiSession(watches, client, self._layout, self._cluster, self._wake.set)
+                    session.start()
+                    watches.start(self._adopt(session), "first lists")
                 await self._reload.wait()
 
     async def _adopt(self, session: "ApiSession") -> None:

@@ -98,6 +98,7 @@ def export(cluster_dir: layout.Layout, target: Path, progress: Progress, has_dat
     """Export into `target`, which must be new or empty. Return the instructions, which the export holds too."""
     target = target.resolve()
     with session.recovered(cluster_dir, progress) as current:
+        cluster_dir.load().refuse_if_copy("export it", "real servers would run the original's pods with its Secrets")
         finished = [(done.target, done.has_data) for done in current.finished if isinstance(done, Export)]
         if (str(target), has_data) not in finished:
             _check_target(cluster_dir, target)

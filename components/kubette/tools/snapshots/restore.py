@@ -152,6 +152,10 @@ class Restore(Operation):
         then = loss.revisions(self._machines.read(self._members[0].machine, self._work, plan.THEN))
         found = marks.of_etcd(self._machines.values(self._members[0].machine, self._work, plan.THEN, marked_keys), then)
         whose = self._decide(found, serving, marked_keys[0])
+        if whose is Origin.FOREIGN:
+            # Its Secrets would be unreadable, and its pods would take after those of the first original.
+            advice = "make a new copy with: kubette up --name NAME --from FILE"
+            self._machines.cluster.refuse_if_copy("restore a snapshot that is not its own backup", advice)
         self.whose = whose
         self.uid = found.uid
         warning = "" if whose is Origin.OWN else origin.warning(whose, self.snapshot, found)

@@ -126,6 +126,7 @@ def swap(
     """
     component = names.component(component)
     cluster = cluster_dir.load()
+    cluster.refuse_if_copy(f"swap {component}")
     _refuse(component, refusals.of_component(cluster, component))
     if not timeout_s > 0:
         _refuse(component, "the timeout must be positive")

@@ -1,0 +1,52 @@
+"""Runs the importer, which fills the disk of a copy's machine from the user's files.
+
+It is a process of its own. So the memory that it needs is given back, and no machine inherits the original's keys.
+"""
+
+import json
+import os
+import subprocess
+import sys
+
+from kubette.api.copies import protocol
+from kubette.cluster.errors import CommandError
+from kubette.machines import layout, spec
+from kubette.machines.supervision import warm
+from kubette.stdx import ip_family
+
+_DATA_DIR = "/var/lib/etcd"
+
+
+def run(cluster_dir: layout.Layout, cluster: spec.Cluster, release: str) -> protocol.Report:
+    """Import the cluster's inputs, as objects of `release` if that is given. Raises CommandError."""
+    machine = cluster.control_planes[0]
+    request: protocol.Request = {
+        "caller": os.getpid(),
+        "inputs": list(cluster.copied_from),
+        "release": release,
+        "root": str(cluster_dir.machine_root(machine.name)),
+        "dataDir": _DATA_DIR,
+        "member": machine.name,
+        "peerUrl": f"https://{ip_family.host_port(machine.address, 2380)}",
+    }
+    command = [sys.executable, "-P", "-m", "kubette.importer", json.dumps(request)]
+    # An input may be a pipe that the shell has given us, such as /dev/fd/63.
+    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, close_fds=False) as process:
+        try:
+            warm.load()  # The boot needs this next, and it can use another core meanwhile.
+            output, errors = process.communicate()
+        except BaseException:
+            process.kill()
+            raise
+    if process.returncode:
+        raise CommandError(_failure(process.returncode, errors.decode(errors="replace")))
+    report: protocol.Report = json.loads(output)
+    return report
+
+
+def _failure(code: int, errors: str) -> str:
+    if code < 0:
+        return "cannot read the inputs: the process that read them was killed, perhaps for lack of memory"
+    if errors.startswith("Traceback") and not os.environ.get("KUBETTE_TRACEBACK"):
+        return f"cannot read the inputs: internal error: {errors.splitlines()[-1]}; KUBETTE_TRACEBACK=1 shows more"
+    return errors.strip()
