@@ -18,6 +18,7 @@ SCRIPTS = Path(__file__).parents[2] / "scripts"
         ("judge-api --changes 0", "must be at least 1"),
         ("judge-controllers --stories 0", "must be at least 1"),
         ("judge-breakages nothing-*", "no breakage matches"),
+        ("judge-copies replay /nonexistent", "has no recorded trial"),
     ],
 )
 def test_an_empty_selection_is_refused(line: str, message: str, capsys: pytest.CaptureFixture[str]) -> None:
