@@ -17,7 +17,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any
 
-from kubette.stdx import saved_text
+from kubette.stdx import nesting, saved_text
 
 _TAG = "tag:yaml.org,2002:"
 _PLAIN = "plain"  # This marks scalars without quotes or a tag. Their type is resolved below.
@@ -27,8 +27,10 @@ _WORDS: dict[str, Any] = {
     **dict.fromkeys(("", "~", "null", "Null", "NULL"), None),
 }
 _INFINITE = {".nan": "NaN", ".inf": "+Inf", "+.inf": "+Inf", "-.inf": "-Inf"}
+_NUMBER_STARTS = "+-.0123456789"
 _INTEGER = re.compile(r"([-+]?)(?:0[xX]([0-9a-fA-F]+)|0[bB]([01]+)|0[oO]?([0-7]+)|(0|[1-9][0-9]*))")
 _FLOAT = re.compile(r"[-+]?(\.[0-9]+|[0-9]+(\.[0-9]*)?)([eE][-+]?[0-9]+)?")
+_ONLY_STRINGS = frozenset({str})
 _DIGITS_MAX = 255  # beyond that not even a float holds it, and it is text
 _EXPANSION_MAX = 400_000  # how many values the aliases of a file may add
 # A value can be two bytes of text, but takes hundreds while it is parsed. So a limit on the text is not enough.
@@ -70,6 +72,55 @@ def load(content: str | bytes, strict: bool = False) -> Any:
 def load_all(content: str | bytes, strict: bool = False) -> list[Any]:
     """Parse all documents that are not empty. Raises YamlError."""
     return [_value(each, strict) for each in documents(content)]
+
+
+def load_generated(content: bytes) -> list[Any]:
+    """Parse like `load_all`, but several times as fast if the text is as plain as programs write it."""
+    import yaml
+
+    if len(content) <= saved_text.BYTES_MAX:
+        with contextlib.suppress(yaml.YAMLError, YamlError, _NotPlain):  # `load_all` words the error.
+            return _plain_documents(content)
+    return load_all(content)
+
+
+class _NotPlain(Exception):
+    """The text has an alias, a tag, a merge, a key that is not a string, or very deep nesting."""
+
+
+def _plain_documents(content: bytes) -> list[Any]:
+    """Build values straight from the parser's events. The loop runs for each value, so it avoids calls."""
+    import yaml
+
+    next_event = getattr(yaml, "CSafeLoader", yaml.SafeLoader)(content).get_event
+    scalar_event = yaml.ScalarEvent
+    found: list[Any] = []
+    members = found  # of the innermost collection. Those of a mapping are its keys and values in turn.
+    parents: list[list[Any]] = []
+    for event in iter(next_event, None):
+        kind = type(event)
+        if kind is scalar_event and event.tag is None:
+            text = event.value
+            is_string = event.style or (text not in _WORDS and text[0] not in _NUMBER_STARTS)
+            members.append(text if is_string else _scalar(text))
+        elif kind is yaml.MappingEndEvent:
+            keys = members[::2]
+            if "<<" in keys or not _ONLY_STRINGS.issuperset(map(type, keys)):
+                raise _NotPlain
+            mapping = dict(zip(keys, members[1::2], strict=True))
+            members = parents.pop()
+            members.append(mapping)
+        elif kind is yaml.MappingStartEvent or kind is yaml.SequenceStartEvent:
+            parents.append(members)
+            members = []
+            if len(parents) > nesting.DEPTH_MAX:
+                raise _NotPlain
+        elif kind is yaml.SequenceEndEvent:
+            parents[-1].append(members)
+            members = parents.pop()
+        elif isinstance(event, yaml.NodeEvent):
+            raise _NotPlain
+    return [value for value in found if value is not None]
 
 
 def _value(document: Document, strict: bool) -> object:
@@ -320,7 +371,7 @@ def _scalar(text: str) -> object:
     """Resolve an unquoted scalar (go-yaml v2, resolve.go). Raises YamlError for a number that JSON cannot express."""
     if text in _WORDS:
         return _WORDS[text]
-    if text[0] not in "+-.0123456789" or text.startswith("._"):
+    if text[0] not in _NUMBER_STARTS or text.startswith("._"):
         return text
     if text.lower() in _INFINITE and text.lstrip("+-")[1:] in ("nan", "NaN", "NAN", "inf", "Inf", "INF"):
         raise YamlError(f"json: unsupported value: {_INFINITE[text.lower()]}")
