@@ -49,6 +49,9 @@ from kubette.etcd.storage import bbolt, wal
 from kubette.etcdctl import golang, txn
 from kubette.etcdctl.errors import CommandError
 from kubette.explorer.generated import scenario
+from kubette.importer.reading import dumps, unpacking
+from kubette.importer.reading.errors import InputError
+from kubette.importer.reading.limits import Budget
 from kubette.init.output import journal_text
 from kubette.init.unit_files import calendar_events, unit_file
 from kubette.kube_apiserver.auth import authorization_config
@@ -113,6 +116,16 @@ def answer_of(sent: bytes) -> bytes:
         return await backend.read_beginning(100)
 
     return asyncio.run(read())
+
+
+def generated_yaml(text: bytes) -> Any:
+    """The fast reader takes nothing that the full one refuses, and finds the same values."""
+    values = go_yaml.load_generated(text)
+    try:
+        assert values == go_yaml.load_all(text)
+    except go_yaml.YamlError as error:
+        raise AssertionError(text) from error
+    return values
 
 
 def database() -> bytes:
@@ -228,6 +241,15 @@ PARSERS: dict[str, Parser] = {
             "<<: {a: 1}\n1: 2\n",
         ],
         go_yaml.dump,
+    ),
+    "generated YAML": Parser(generated_yaml, go_yaml.YamlError, [b"a:\n- 1\n- {b: 'y', c: n, d: }\n---\n- |\n  e\n"]),
+    "a dump of objects": Parser(
+        lambda text: dumps.read(unpacking.File("dump", unpacking.Form.TEXT, False, text), Budget()),
+        InputError,
+        [
+            b'{\n "kind": "PodList",\n "items": [\n  {\n   "metadata": {"name": "a"}\n  }\n ]\n}[{"kind": "List"}]',
+            b"apiVersion: v1\nitems:\n- kind: Pod\n  metadata: {name: a}\nkind: List\n---\nkind: Config\n",
+        ],
     ),
     "saved text": Parser(
         saved_text.decode, saved_text.TextError, [b"a\r\nb", "a\nb".encode("utf-16"), "é".encode("utf-8-sig")]

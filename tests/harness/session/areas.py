@@ -64,7 +64,7 @@ AREAS = {
         e2e/test_formats e2e/test_ha e2e/test_interruptions e2e/test_kind_shim e2e/test_mission e2e/test_rootless
         e2e/test_unfinished_operations e2e/test_up e2e/test_upstream* e2e/course/test_backup* e2e/course/test_ha
         e2e/test_broken_boots e2e/test_broken_copies e2e/test_maintenance unit/tools/test_snapshot_origin
-        e2e/test_foreign_snapshot
+        e2e/test_foreign_snapshot unit/importer/* component/test_importer_database
     """,
     "library": """
         unit/checkpoints/* unit/library/* unit/testing/* component/test_envtest e2e/test_fork e2e/test_library

@@ -37,13 +37,16 @@ def without_logs(text: bytes) -> tuple[bytes, str]:
     return b"".join([*parts, text[done:]]), pod.decode(errors="replace")
 
 
-def is_dump(found: Sequence[Document]) -> bool:
-    return [document.head.kind for document in found[:2]] == ["NodeList", "EventList"]
+def is_dump(list_kinds: set[str]) -> bool:
+    """Return whether an input has a dump's lists, in one file or in a directory. `kubectl get` prints only `List`."""
+    return {"NodeList", "EventList", "ReplicationControllerList", "PodList"} <= list_kinds
 
 
 def check_whole(found: Sequence[Document], last_logged_pod: str) -> None:
-    """Raise TextError if a dump ends early. A cut between two namespaces leaves no trace."""
+    """Raise TextError if a file begins like a dump, and ends early. A cut between two namespaces leaves no trace."""
     kinds = [document.head.kind for document in found]
+    if kinds[:2] != ["NodeList", "EventList"]:
+        return
     if kinds.count("EventList") > kinds.count("PodList"):
         raise TextError("the dump is cut off: its last namespace has no list of pods")
     pods = found[-1].items if kinds[-1] == "PodList" else None

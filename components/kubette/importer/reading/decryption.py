@@ -5,7 +5,7 @@ readable after its resource has been removed from such a list.
 """
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
 from kubette.apimachinery import protobuf
 from kubette.component_base.configuration.config_shape import ShapeError
@@ -13,7 +13,11 @@ from kubette.importer.reading.errors import unreadable
 from kubette.importer.reading.raw import Stored
 from kubette.kube_apiserver.encryption import configuration, transformers
 
-_CIPHERS = {"aescbc": transformers.AesCbc, "aesgcm": transformers.AesGcm, "secretbox": transformers.Secretbox}
+_CIPHERS: dict[str, Callable[[bytes], transformers.Transformer]] = {
+    "aescbc": transformers.AesCbc,
+    "aesgcm": transformers.AesGcm,
+    "secretbox": transformers.Secretbox,
+}
 
 Key = tuple[bytes, transformers.Transformer]  # with the prefix of the values that it has encrypted
 

@@ -22,6 +22,10 @@ class Document:
     head: Dumped
     items: list[Dumped] | None = field(default=None, repr=False)
 
+    @property
+    def size(self) -> int:
+        return len(self.head.value) + sum(len(item.value) for item in self.items or ())
+
 
 def is_list(value: object) -> bool:
     """Return whether a value is a list of objects, or was one before it was cut. A custom resource may have `items`."""

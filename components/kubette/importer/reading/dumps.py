@@ -31,8 +31,7 @@ class Dump:
     objects: list[Dumped] = field(default_factory=list, repr=False)
     encryption_configurations: list[object] = field(default_factory=list, repr=False)
     has_kubeconfig: bool = False
-    is_cluster_info: bool = False
-    has_list: bool = False  # An empty list shows that the file is a dump, although it has no objects.
+    list_kinds: set[str] = field(default_factory=set)  # Even an empty list shows that the file is a dump.
     other_documents: int = 0
 
 
@@ -44,32 +43,36 @@ def has_data_suffix(name: str) -> bool:
 def read(file: File, budget: limits.Budget) -> Dump:
     """Read a text file. An unrelated file in a directory or an archive holds nothing. Raises InputError."""
     must_parse = not file.is_member or has_data_suffix(file.name)
+    if must_parse and not file.content:
+        raise unreadable(file.name, "it is empty")
+    text = _utf8(file.content)
+    must_parse = must_parse or _looks_like_objects(text)
+    if not must_parse and not _JSON_START.match(text):
+        return Dump()
     try:
-        text = _utf8(file.content)
+        if _is_utf16(file.content) and len(file.content) % 2:
+            raise TextError("the UTF-16 text is cut off")
         text, last_logged_pod = cluster_info.without_logs(text)
+        found = _documents(text, functools.partial(budget.add_object, file.name))
+        return _sorted_out(found, last_logged_pod)
     except TextError as error:
         if must_parse:
             raise unreadable(file.name, str(error)) from None
         return Dump()
-    looks_like_objects = _looks_like_objects(text)
-    if not (must_parse or looks_like_objects or _JSON_START.match(text)):
-        return Dump()
-    try:
-        found = _documents(text, functools.partial(budget.add_object, file.name))
-        return _sorted_out(found, last_logged_pod)
-    except TextError as error:
-        if must_parse or looks_like_objects:
-            raise unreadable(file.name, str(error)) from None
-        return Dump()
+
+
+def _is_utf16(content: bytes) -> bool:
+    return content.startswith((b"\xff\xfe", b"\xfe\xff")) or b"\0" in content[:2]
 
 
 def _utf8(content: bytes) -> bytes:
-    """Convert to UTF-8 with line feeds. Invalid bytes stay as they are, because they may belong to a log."""
-    if content.startswith((b"\xff\xfe", b"\xfe\xff")) or b"\0" in content[:2]:
+    """Convert to UTF-8 with line feeds. Invalid UTF-8 stays as it is, because it may belong to a log."""
+    if _is_utf16(content):
+        whole_units = content[: len(content) - len(content) % 2]
         try:
-            return saved_text.decode(content).encode()
-        except saved_text.TextError as error:
-            raise TextError(f"the text is cut off or damaged: {error}") from None
+            return saved_text.decode(whole_units).encode()
+        except saved_text.TextError:
+            return content  # Neither parser takes it.
     if b"\r" in content or b"\xef\xbb\xbf" in content:
         return saved_text.decode_leniently(content, "surrogateescape").encode(errors="surrogateescape")
     return content
@@ -89,14 +92,13 @@ def _documents(text: bytes, count: Count) -> list[Document]:
 
 
 def _sorted_out(found: list[Document], last_logged_pod: str) -> Dump:
-    dump = Dump(is_cluster_info=cluster_info.is_dump(found))
+    dump = Dump()
     for document in found:
         if document.items is None:
             _add(dump, document.head)
         else:
             _add_list(dump, document.head, document.items)
-    if dump.is_cluster_info:
-        cluster_info.check_whole(found, last_logged_pod)
+    cluster_info.check_whole(found, last_logged_pod)
     return dump
 
 
@@ -107,10 +109,10 @@ def _add_list(dump: Dump, head: Dumped, items: list[Dumped]) -> None:
         for item in items:  # This is a bare list, as `jq .items` prints it.
             _add(dump, item)
         return
-    dump.has_list = True
+    dump.list_kinds.add(head.kind)
     kind = head.kind.removesuffix("List")
     for item in items:
-        if item.kind.endswith("List") and not item.name:
+        if item.kind.endswith("List") and not item.name:  # orjson's limit on nesting ends this recursion.
             inner = documents.document_of(orjson.loads(item.value))
             _add_list(dump, inner.head, inner.items or [])
         elif item.kind in (*_ENCRYPTION_KINDS, "Config") and not item.name:
@@ -132,7 +134,7 @@ def _add(dump: Dump, one: Dumped) -> None:
     elif (one.api_version, one.kind) == ("v1", "Config") or {"clusters", "users"} <= fields.keys():
         dump.has_kubeconfig = True
     elif one.kind.endswith("List") and one.api_version:
-        dump.has_list = True  # Some encoders leave out empty items.
+        dump.list_kinds.add(one.kind)  # Some encoders leave out empty items.
     elif not one.kind and _API_VERSION.fullmatch(one.api_version) and "name" not in fields:  # Chart.yaml has a name.
         raise TextError("an object is cut off or damaged: it has an `apiVersion`, but no `kind`")
     elif one.kind and isinstance(fields.get("metadata"), dict) and "generateName" in fields["metadata"]:

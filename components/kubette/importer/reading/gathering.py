@@ -4,7 +4,7 @@ import re
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
-from kubette.importer.reading import dumps, limits, unpacking
+from kubette.importer.reading import cluster_info, dumps, limits, unpacking
 from kubette.importer.reading.errors import unreadable
 from kubette.importer.reading.raw import Dumped
 from kubette.importer.reading.unpacking import File, Form
@@ -34,8 +34,7 @@ class Gathered:
     objects: list[Dumped] = field(default_factory=list, repr=False)
     notes: list[str] = field(default_factory=list)
     is_velero: bool = False
-    is_cluster_info: bool = False
-    has_list: bool = False
+    list_kinds: set[str] = field(default_factory=set)
 
     @property
     def description(self) -> str:
@@ -44,9 +43,9 @@ class Gathered:
             parts.append("an etcd snapshot" if snapshot.has_hash else "an etcd database")
         if self.is_velero:
             parts.append("a Velero backup")
-        elif self.is_cluster_info:
+        elif cluster_info.is_dump(self.list_kinds):
             parts.append("a cluster-info dump")
-        elif self.objects or self.has_list:
+        elif self.objects or self.list_kinds:
             parts.append("a dump of objects")
         if self.encryption_configurations:
             parts.append("an encryption configuration")
@@ -79,6 +78,8 @@ class _Gatherer:
         for objects in self._velero.values():
             gathered.objects += objects
         gathered.is_velero = bool(self._velero)
+        if gathered.is_velero:  # This file has the version of Velero's format.
+            self._unrelated = [name for name in self._unrelated if not name.endswith("/metadata/version")]
         if not gathered.description:
             raise unreadable(self._name, "it holds no etcd snapshot, encryption configuration or Kubernetes objects")
         self._note_skipped(self._unrelated, "file without Kubernetes objects", "files without Kubernetes objects")
@@ -124,15 +125,13 @@ class _Gatherer:
             notes.append(f"Skipped {snapshot.foreign_keys:,} {what} outside {snapshot.prefix} in {file.name}.")
 
     def _add_text(self, file: File) -> None:
-        if not file.is_member and not file.content:
-            raise unreadable(file.name, "it is empty")
         dump = dumps.read(file, self._budget)
         velero_path = _VELERO_PATH.fullmatch(file.name)
         if dump.has_kubeconfig:
             if not file.is_member:
                 raise unreadable(file.name, _NO_CREDENTIALS)
             self._kubeconfigs.append(file.name)
-        elif not (dump.objects or dump.has_list or dump.encryption_configurations):
+        elif not (dump.objects or dump.list_kinds or dump.encryption_configurations):
             if not file.is_member:
                 raise unreadable(file.name, _UNKNOWN)
             if velero_path:
@@ -141,8 +140,7 @@ class _Gatherer:
             return
         gathered = self._gathered
         gathered.encryption_configurations += [(file.name, one) for one in dump.encryption_configurations]
-        gathered.has_list |= dump.has_list
-        gathered.is_cluster_info |= dump.is_cluster_info
+        gathered.list_kinds |= dump.list_kinds
         self._other_documents += dump.other_documents
         if velero_path is None:
             gathered.objects += dump.objects

@@ -1,4 +1,4 @@
-"""Pure: the limits of the inputs. `stdx/go_yaml.py` limits what the aliases of one YAML document may expand to."""
+"""Pure: the limits of the inputs."""
 
 from kubette.importer.reading.errors import unreadable
 
@@ -6,6 +6,9 @@ INPUT_BYTES_MAX = 2 << 30  # of one file as it is given. This is etcd's default 
 UNPACKED_BYTES_MAX = 2 << 30  # of all inputs together, once they are unpacked
 OBJECT_BYTES_MAX = 16 << 20  # of the text of one object. etcd takes 1.5 MiB, but indentation multiplies that.
 NESTING_MAX = 6  # archives and compressions within each other. A .tar.gz counts twice.
+# YAML's aliases may make a document this many times as large, or any document as large as the second limit.
+EXPANSION_FACTOR_MAX = 50
+EXPANSION_BYTES_FREE = 1 << 16
 FILES_MAX = 1_000_000
 OBJECTS_MAX = 1_000_000
 

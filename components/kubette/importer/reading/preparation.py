@@ -12,41 +12,20 @@ from kubette.apimachinery import names, protobuf, timestamps, validation
 from kubette.apimachinery.objects import Object
 from kubette.apimachinery.schema import Schema, Schemas
 from kubette.component_base.feature_gates import FeatureGates
-from kubette.importer.reading import essentials, raw
+from kubette.importer.reading import essentials, former_versions, raw
 from kubette.importer.reading.contents import Cause, Entry, LeftOut, Prepared
 from kubette.importer.reading.raw import Dumped, Raw, Stored
 from kubette.kube_apiserver.kinds import lookup
-from kubette.kube_apiserver.kinds.apiextensions import v1beta1
 from kubette.kube_apiserver.kinds.strategy import Context, Strategy
 from kubette.kube_apiserver.storage import record
 from kubette.stdx._printable import one_line
 from kubette.stdx.clock import SYSTEM_CLOCK
-from kubette.stdx.mappings import get_in
 
 DEFINITIONS = "customresourcedefinitions.apiextensions.k8s.io"
 _DEFINITION_KEYS = b"/registry/apiextensions.k8s.io/customresourcedefinitions/"
 _DETAIL_CHARACTERS_MAX = 200
 # These groups compute their objects for each request.
 _VIRTUAL_GROUPS = ("metrics.k8s.io", "custom.metrics.k8s.io", "external.metrics.k8s.io")
-# The fields of these former versions are those of the version that is served now, or fewer.
-_SUCCESSORS = {
-    "admissionregistration.k8s.io/v1beta1": "admissionregistration.k8s.io/v1",
-    "autoscaling/v2beta2": "autoscaling/v2",
-    "batch/v1beta1": "batch/v1",
-    "certificates.k8s.io/v1beta1": "certificates.k8s.io/v1",
-    "coordination.k8s.io/v1beta1": "coordination.k8s.io/v1",
-    "events.k8s.io/v1beta1": "events.k8s.io/v1",
-    "flowcontrol.apiserver.k8s.io/v1beta1": "flowcontrol.apiserver.k8s.io/v1",
-    "flowcontrol.apiserver.k8s.io/v1beta2": "flowcontrol.apiserver.k8s.io/v1",
-    "flowcontrol.apiserver.k8s.io/v1beta3": "flowcontrol.apiserver.k8s.io/v1",
-    "node.k8s.io/v1beta1": "node.k8s.io/v1",
-    "policy/v1beta1": "policy/v1",
-    "rbac.authorization.k8s.io/v1beta1": "rbac.authorization.k8s.io/v1",
-    "resource.k8s.io/v1beta2": "resource.k8s.io/v1",
-    "scheduling.k8s.io/v1beta1": "scheduling.k8s.io/v1",
-    "storage.k8s.io/v1beta1": "storage.k8s.io/v1",
-}
-_BETA_ADDRESS_KINDS = ("IPAddress", "ServiceCIDR")  # The other kinds of networking.k8s.io/v1beta1 had other fields.
 
 
 class _Refused(Exception):
@@ -73,7 +52,7 @@ class Preparer:
         self._context = Context(
             FeatureGates(str(release)), timestamps.format_time(SYSTEM_CLOCK.wall()), minor=release.minor
         )
-        self._decoder = protobuf.Decoder.load()
+        self._decoder = protobuf.Decoder(former_versions.messages())
         self._strategies: dict[str, Strategy] = {}
         # These two also know the kinds of other releases, to name their resources.
         self._by_kind = {(kind.group, kind.kind): kind for kind in KINDS}
@@ -183,12 +162,15 @@ class Preparer:
             holder = {"metadata": obj["metadata"]}
             _conform(holder, self._schemas.for_gvk("", "v1", "ConfigMap"))
             return {**obj, "kind": kind.kind}
-        obj = _modernized(obj, api_version)
+        try:
+            obj = former_versions.modernized(obj, api_version)
+        except (KeyError, TypeError, AttributeError):  # We have no schemas of former versions to check them first.
+            raise _Refused(Cause.INVALID, "its spec is malformed") from None
         group, _, version = obj["apiVersion"].rpartition("/")
         served = self._table.by_kind(group, version, kind.kind)
         if served is None:
             raise _Refused(Cause.UNKNOWN_KIND, f"{self._release.line} does not serve it as {api_version}")
-        if not is_typed:
+        if not is_typed or obj["apiVersion"] != api_version:
             _conform(obj, self._schemas.for_gvk(*served.gvk))
         return conversions.convert(obj, kind.gv)
 
@@ -248,22 +230,6 @@ def _conform(obj: Object, schema: Schema | None) -> None:
         raise _Refused(Cause.INVALID, str(error).removeprefix("json: ")) from None
     except RecursionError:
         raise _Refused(Cause.INVALID, "it is nested too deeply") from None
-
-
-def _modernized(obj: Object, api_version: str) -> Object:
-    """Convert an object from a version that is no longer served. A cluster keeps it until it is next written."""
-    if api_version == v1beta1.API_VERSION:
-        try:
-            return v1beta1.to_v1(obj)
-        except (KeyError, TypeError, AttributeError):  # No schema has checked this version.
-            raise _Refused(Cause.INVALID, "its spec is malformed") from None
-    if api_version == "networking.k8s.io/v1beta1" and obj["kind"] in _BETA_ADDRESS_KINDS:
-        return {**obj, "apiVersion": "networking.k8s.io/v1"}
-    limited = get_in(obj, "spec", "limited") if obj["kind"] == "PriorityLevelConfiguration" else None
-    if isinstance(limited, dict) and "assuredConcurrencyShares" in limited:  # v1beta3 renamed it.
-        limited["nominalConcurrencyShares"] = limited.pop("assuredConcurrencyShares")
-    obj["apiVersion"] = _SUCCESSORS.get(api_version, api_version)
-    return obj
 
 
 def _key_of(value: bytes) -> str:

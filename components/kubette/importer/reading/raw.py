@@ -14,6 +14,7 @@ class Dumped(NamedTuple):
     kind: str
     namespace: str
     name: str
+    uid: str
     value: bytes  # JSON. The item of a typed list has no kind and no apiVersion here.
 
 
@@ -39,6 +40,7 @@ def dumped(obj: object) -> Dumped:
         text_of(fields, "kind"),
         text_of(metadata, "namespace"),
         text_of(metadata, "name"),
+        text_of(metadata, "uid"),
         trimmed(orjson.dumps(obj)),
     )
 

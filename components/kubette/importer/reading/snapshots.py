@@ -1,6 +1,7 @@
 """Pure: finds the live Kubernetes objects in an etcd snapshot, or in a member's database file."""
 
 import hashlib
+import os
 import struct
 from collections.abc import Collection
 from dataclasses import dataclass
@@ -73,8 +74,13 @@ def _verify(name: str, content: bytes) -> bool:
         raise unreadable(name, "the etcd snapshot is damaged: its SHA-256 does not match its content")
     if len(content) % _SECTOR_BYTES:
         raise unreadable(name, "the etcd snapshot is cut off or damaged: it does not end with a whole SHA-256")
-    if len(content) == size and _was_streamed(content, page_bytes):
-        raise unreadable(name, "the etcd snapshot is cut off: the SHA-256 at its end is missing")
+    # The file of a member that was restored and soon stopped looks the same, and only its name tells it apart.
+    if len(content) == size and _was_streamed(content, page_bytes) and os.path.basename(name) != "db":
+        raise unreadable(
+            name,
+            "the etcd snapshot is cut off: the SHA-256 at its end is missing; "
+            "if it is a copy of member/snap/db, name it `db`",
+        )
     return False
 
 
@@ -82,7 +88,7 @@ def _was_streamed(content: bytes, page_bytes: int) -> bool:
     """Return whether `snapshot save` wrote the meta pages (bbolt's Tx.WriteTo).
 
     It writes the same page twice, the second time with the transaction before. In a member's file the two pages
-    describe different trees, and unused space follows the last page.
+    usually describe different trees, and unused space follows the last page.
     """
     if page_bytes + _META.size > len(content):
         return False

@@ -9,7 +9,6 @@ import itertools
 import os
 import re
 import stat
-import sys
 import zlib
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field
@@ -76,13 +75,13 @@ def files(path: str, budget: limits.Budget) -> Iterator[File]:
     """Yield the files of an input in a fixed order. Raises InputError."""
     name = shown_name(path)
     with _system_errors(name):
-        if path == STANDARD_INPUT:
-            yield from _unpacked(name, _input_chunks(name, sys.stdin.buffer), budget, 0, is_member=False)
-        elif os.path.isdir(path):
+        if path != STANDARD_INPUT and os.path.isdir(path):
             yield from _directory(path, budget)
-        else:
-            with open(path, "rb") as file:
-                yield from _unpacked(name, _input_chunks(name, file), budget, 0, is_member=False)
+            return
+        with open(os.dup(0) if path == STANDARD_INPUT else path, "rb") as file:
+            if file.isatty():
+                raise unreadable(name, "it is a terminal")
+            yield from _unpacked(name, _input_chunks(name, file), budget, 0, is_member=False)
 
 
 def form_of(head: bytes) -> Form:

@@ -1,0 +1,291 @@
+"""Inputs are told apart by their content, in every form in which people save them."""
+
+import bz2
+import gzip
+import io
+import json
+import lzma
+import os
+import tarfile
+from pathlib import Path
+
+import pytest
+import zstandard
+
+from harness.samples import cluster_files as files
+from harness.samples.cluster_files import as_json, listed, names, node, pod, read, refusal, typed_list
+from kubette.importer.reading import inputs, json_text, limits, workers, yaml_text
+from kubette.importer.reading.contents import Source
+from kubette.stdx import go_yaml
+
+A = pod("a")
+A["metadata"]["annotations"] = {"note": "größer 🙂", "script": "a\n---\n- b\nkind: c\n}\n", "on": "yes"}
+B = pod("b")
+JSON = as_json(listed(A, B))
+YAML = go_yaml.dump(listed(A, B)).encode()
+KUBECONFIG = b"apiVersion: v1\nkind: Config\nclusters: []\nusers:\n- name: me\n  user: {token: hush}\n"
+NAMESPACED_LISTS = ("Event", "ReplicationController", "Service")
+
+
+def as_yaml(value: object) -> bytes:
+    return go_yaml.dump(value).encode()
+
+
+def log(name: str, text: bytes) -> bytes:
+    title = f"logs for container main of pod shop/{name} ====\n".encode()
+    return b"==== START " + title + text + b"==== END " + title
+
+
+def cluster_info(encode=as_json) -> list[bytes]:
+    """Return the parts of a dump, with logs that look like objects, are not text, or lack their last line feed."""
+    lists = [typed_list("Node", node("n")), *map(typed_list, NAMESPACED_LISTS), typed_list("Pod", A, B)]
+    return [*map(encode, lists), log("a", as_json(pod("fake")) + b"---\n\xff\0{"), log("b", log("a", b"x\n"))]
+
+
+FORMS = {
+    "JSON": JSON,
+    "compact JSON": json.dumps(listed(A, B)).encode(),
+    "JSON with odd indentation": JSON.replace(b"\n        }", b"\n}"),
+    "a typed list": as_json(typed_list("Pod", A, B)),
+    "a typed list in YAML": as_yaml(typed_list("Pod", A, B)),
+    "a list of lists": as_json(listed(listed(A), typed_list("Pod", B))),
+    "a bare list": as_json([A, B]),
+    "concatenated JSON": as_json(A) + as_json(B),
+    "concatenated JSON in one line": (json.dumps(A) + json.dumps(B)).encode(),
+    "JSON lines": f"{json.dumps(A)}\n{json.dumps(B)}\n".encode(),
+    "JSON between separators": as_json(A) + b"---\n" + as_json(B),
+    "YAML": YAML,
+    "indented items": b"apiVersion: v1\nkind: List\nitems:\n  # two\n  " + as_yaml([A, B]).replace(b"\n", b"\n  "),
+    "a YAML stream": b"# pods\n---\n" + as_yaml(A) + b"--- # next\n" + as_yaml(B) + b"---\n",
+    "a directive": b"%YAML 1.2\n---\n" + YAML,
+    "YAML joined by cat": as_yaml(listed(A)) + as_yaml(listed(B)),
+    "a byte order mark": b"\xef\xbb\xbf" + JSON,
+    "PowerShell's YAML": YAML.decode().replace("\n", "\r\n").encode("utf-16"),
+    "UTF-16 without a mark": JSON.decode().encode("utf-16-be"),
+    "gzip": gzip.compress(YAML),
+    "bzip2": bz2.compress(JSON),
+    "xz": lzma.compress(JSON),
+    "zstd in two frames": zstandard.compress(JSON[:99]) + zstandard.compress(JSON[99:]),
+    "tar.gz": gzip.compress(files.tar({"x/a": as_json(A), "x/b": gzip.compress(as_yaml(B))})),
+    "a zip in a tar": files.tar({"inner": files.zipped({"a": as_yaml(A), "dir\\b": as_json(B)})}),
+}
+
+
+@pytest.fixture(params=["whole", "item by item"])
+def either_way(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
+    if request.param != "whole":
+        monkeypatch.setattr(json_text, "WHOLE_BYTES_MAX", 700)
+        monkeypatch.setattr(yaml_text, "WHOLE_BYTES_MAX", 0)
+
+
+@pytest.mark.usefixtures("either_way")
+@pytest.mark.parametrize("content", FORMS.values(), ids=FORMS)
+def test_each_form_gives_the_same_objects(tmp_path: Path, content: bytes) -> None:
+    contents = read(tmp_path, content)
+    assert list(contents.entries) == [b"/registry/pods/shop/a", b"/registry/pods/shop/b"]
+    assert contents.of("pods")[0].object()["metadata"]["annotations"] == A["metadata"]["annotations"]
+    assert contents.sources == [Source(str(tmp_path / "input0"), "a dump of objects", 2)]
+    assert (contents.notes, contents.left_out, contents.is_whole) == ([], [], False)
+
+
+@pytest.mark.usefixtures("either_way")
+def test_the_items_of_a_list_may_share_an_anchor(tmp_path: Path) -> None:
+    text = b"apiVersion: v1\nkind: ConfigMapList\nitems:\n- metadata: {name: a}\n  data: &d {k: v}\n"
+    contents = read(tmp_path, text + b"- metadata: {name: b}\n  data: *d\n")
+    assert [entry.object()["data"] for entry in contents.of("configmaps")] == [{"k": "v"}] * 2
+
+
+@pytest.mark.usefixtures("either_way")
+@pytest.mark.parametrize("encode", [as_json, as_yaml])
+def test_a_custom_resource_may_have_items_of_its_own(tmp_path: Path, encode) -> None:
+    cache = files.real("example.com/v1", "Cache", "c", "shop", items=[{"a": "b" * 800}, 2])
+    (entry,) = read(tmp_path, encode(cache), as_json(files.definition())).of("caches.example.com")
+    assert entry.object()["items"] == cache["items"]
+
+
+@pytest.mark.parametrize("encode", [as_json, lambda value: b"---\n" + as_yaml(value)], ids=["JSON", "YAML"])
+def test_the_logs_of_a_cluster_info_dump_are_ignored(tmp_path: Path, encode) -> None:
+    contents = read(tmp_path, b"".join(cluster_info(encode)))
+    assert names(contents) == ["a", "b", "n"]
+    assert contents.sources[0].description == "a cluster-info dump"
+
+
+def test_a_directory_is_read_without_its_logs_links_pipes_and_kubeconfigs(tmp_path: Path) -> None:
+    top = tmp_path / "dump"
+    (top / "shop").mkdir(parents=True)
+    for number, part in enumerate(cluster_info()):
+        (top / "shop" / str(number)).write_bytes(part)
+    (top / "README.md").write_bytes(b"# Notes\n\nApply this:\n\n" + as_yaml(pod("example")))
+    (top / "Chart.yaml").write_bytes(b"apiVersion: v2\nname: chart\n")
+    (top / "admin.conf").write_bytes(KUBECONFIG)
+    (tmp_path / "outside").write_bytes(as_json(pod("outside")))
+    (top / "link").symlink_to(tmp_path / "outside")
+    os.mkfifo(top / "pipe")
+    contents = inputs.read([str(top)])
+    assert names(contents) == ["a", "b", "n"]
+    assert contents.sources[0].description == "a cluster-info dump"
+    assert contents.notes == [
+        f"Skipped 4 files without Kubernetes objects in {top}: Chart.yaml, README.md, shop/5 and others.",
+        f"Skipped 2 links or devices in {top}: link, pipe.",
+        f"Skipped 1 kubeconfig in {top}: admin.conf.",
+    ]
+
+
+def test_a_link_in_an_archive_is_not_followed(tmp_path: Path) -> None:
+    (tmp_path / "outside").write_bytes(as_json(pod("outside")))
+    file = io.BytesIO()
+    with tarfile.open(fileobj=file, mode="w") as archive:
+        link = tarfile.TarInfo("\x1b[2Jlink")
+        link.type = tarfile.SYMTYPE
+        link.linkname = str(tmp_path / "outside")
+        archive.addfile(link)
+    contents = read(tmp_path, files.tar({"../a": JSON, "links": file.getvalue()}))
+    assert names(contents) == ["a", "b"]
+    assert contents.notes == [f"Skipped 1 link or device in {tmp_path}/input0: links/?[2Jlink."]
+
+
+def test_a_pipe_is_read() -> None:
+    reading, writing = os.pipe()
+    with open(reading, "rb"):
+        with open(writing, "wb") as pipe:
+            pipe.write(files.zipped({"a": JSON}))
+        assert names(inputs.read([f"/dev/fd/{reading}"])) == ["a", "b"]
+
+
+def test_a_velero_backup_gives_each_object_once_in_its_preferred_version(tmp_path: Path) -> None:
+    preferred = as_json(files.real("example.com/v1", "Cache", "c", "shop"))
+    caches = "resources/caches.example.com"
+    archive = {
+        "metadata/version": b"1.1.0\n",
+        f"{caches}/namespaces/shop/c.json": preferred,
+        f"{caches}/v1-preferredversion/namespaces/shop/c.json": preferred,
+        f"{caches}/v1alpha1/namespaces/shop/c.json": preferred.replace(b"/v1", b"/v1alpha1"),
+        "resources/customresourcedefinitions.apiextensions.k8s.io/cluster/x.json": as_json(files.definition()),
+    }
+    backup = files.real("velero.io/v1", "Backup", "nightly", "velero")
+    backup["metadata"]["annotations"] = {"velero.io/source-cluster-k8s-gitversion": "v1.34.2"}
+    folder = {"nightly.tar.gz": gzip.compress(files.tar(archive)), "velero-backup.json": as_json(backup)}
+    contents = read(tmp_path, files.tar(folder))
+    assert [entry.object()["apiVersion"] for entry in contents.of("caches.example.com")] == ["example.com/v1"]
+    assert (contents.sources[0].description, contents.sources[0].objects) == ("a Velero backup", 2)
+    assert (contents.found_release, contents.release_evidence) == ("v1.34.2", "Velero's backup metadata")
+    assert (contents.left_out, contents.notes) == ([], [])
+
+
+def flipped(content: bytes, at: int) -> bytes:
+    return content[:at] + bytes([content[at] ^ 0x55]) + content[at + 1 :]
+
+
+def line_of(content: bytes, part: bytes) -> int:
+    return content[: content.index(part)].count(b"\n") + 1
+
+
+NAME_IN_JSON = b'"name": "b"'
+NAME_IN_YAML = b"name: b\n"
+TAR = files.tar({"a": as_json(A).ljust(1024), "b": as_json(B)})
+DUMP = cluster_info()
+BROKEN = {
+    "nothing": (b"", "input0: it is empty"),
+    "prose": (b"error: You must be logged in to the server\n", "it is not an etcd snapshot"),
+    "a picture": (b"\x89PNG\r\n\x1a\n\0\0", "it is not an etcd snapshot"),
+    "an empty list": (as_json(listed()), "there are no Kubernetes objects"),
+    "a kubeconfig": (KUBECONFIG, "kubette takes no credentials; docs/copy.md"),
+    "cut gzip": (gzip.compress(JSON)[:-4], "its gzip data is cut off"),
+    "flipped gzip": (flipped(gzip.compress(JSON), -6), "its gzip data is damaged"),
+    "cut bzip2": (bz2.compress(JSON)[:-4], "its bzip2 data is cut off"),
+    "cut xz": (lzma.compress(JSON)[:-4], "its xz data is cut off"),
+    "cut zstd": (zstandard.compress(JSON)[:-4], "its zstd data is cut off"),
+    "cut zip": (files.zipped({"a": JSON})[:-30], "the zip archive is cut off"),
+    "a tar cut in a file": (TAR[:900], "the tar archive is cut off"),
+    "a tar cut between files": (TAR[:1536], "the tar archive is cut off"),
+    "a tar with a damaged header": (flipped(TAR, 1536), "the tar archive is cut off or damaged"),
+    "cut JSON": (JSON[:-200], "the JSON is cut off"),
+    "JSON cut after an item": (JSON[: JSON.index(b"\n    ]")], "the JSON is cut off"),
+    "damaged JSON": (
+        JSON.replace(NAME_IN_JSON, b'"name"; "b"'),
+        f"line {line_of(JSON, NAME_IN_JSON)}: the JSON is damaged",
+    ),
+    "cut UTF-16": (YAML.decode().encode("utf-16")[:-1], "the UTF-16 text is cut off"),
+    "YAML cut at a line": (YAML[: YAML.index(b"kind: List")], "the list is cut off"),
+    "YAML cut in its kind": (YAML[: YAML.index(b"kind: List") + 8], "the list is cut off"),
+    "a cut stream": (as_yaml(A) + b"---\napiVersion: v1\ndata: {}\n", "an object is cut off"),
+    "damaged YAML": (
+        YAML.replace(NAME_IN_YAML, b"name: b: c\n"),
+        f"line {line_of(YAML, NAME_IN_YAML)}: the YAML is cut off or damaged: mapping",
+    ),
+    "objects without a separator": (as_yaml(A) + b"kind: Pod\n", "two objects need a line `---`"),
+    "a dump cut between lists": (b"".join(DUMP[:3]), "its last namespace has no list of pods"),
+    "a dump cut between logs": (b"".join(DUMP[:-1]), "the logs of its last pods are missing"),
+    "a dump cut in a log": (b"".join(DUMP)[:-70], "cut off in the log"),
+    "a cut dump in an archive": (files.tar({"d": b"".join(DUMP)[:-70], "a": JSON}), "input0/d: the dump is cut off"),
+    "a cut file in an archive": (files.tar({"a": JSON, "b": JSON[:-9]}), "input0/b: the JSON is cut off"),
+    "an empty file in an archive": (files.tar({"a": JSON, "b.yaml": b""}), "input0/b.yaml: it is empty"),
+    "a zeroed file in an archive": (files.tar({"a": JSON, "b.json": bytes(99)}), "input0/b.json: it is damaged"),
+    "PowerShell's binary": (gzip.compress(JSON).decode("cp437").encode("utf-16"), "PowerShell's `>`"),
+    "deep JSON": (b'{"kind": ' + b"[" * 5000 + b"]" * 5000 + b"}", "the JSON is damaged"),
+    "deep YAML": (b"kind: " + b"[" * 5000 + b"]" * 5000, "beyond a limit: exceeded max"),
+}
+
+
+@pytest.mark.usefixtures("either_way")
+@pytest.mark.parametrize(("content", "cause"), BROKEN.values(), ids=BROKEN)
+def test_a_broken_input_is_refused_with_its_cause(tmp_path: Path, content: bytes, cause: str) -> None:
+    assert cause in refusal(tmp_path, content)
+
+
+def test_a_missing_file_is_named(tmp_path: Path) -> None:
+    with pytest.raises(inputs.InputError, match=f"^cannot read {tmp_path}/x: no such file or directory$"):
+        inputs.read([f"{tmp_path}/x"])
+
+
+@pytest.mark.parametrize("value", ["*hush", "!!int hush", "{[hush]: 1}", '"hush'])
+def test_an_error_does_not_quote_the_text(tmp_path: Path, value: str) -> None:
+    text = f"apiVersion: v1\nkind: Secret\nmetadata: {{name: a}}\nstringData:\n  word: {value}\n"
+    assert "hush" not in refusal(tmp_path, text.encode())
+
+
+@pytest.mark.parametrize(
+    ("limit", "value", "content", "cause"),
+    [
+        ("INPUT_BYTES_MAX", 1024, JSON, "it is larger than the limit of 1 KiB"),
+        ("UNPACKED_BYTES_MAX", 1 << 20, gzip.compress(b" " * (2 << 20)), "unpack to more than the limit of 1 MiB"),
+        ("UNPACKED_BYTES_MAX", 2048, files.zipped({"a": JSON, "b": JSON}), "unpack to more than the limit of 2 KiB"),
+        ("NESTING_MAX", 1, gzip.compress(TAR), "packed more than the limit of 1 times"),
+        ("FILES_MAX", 1, TAR, "more than the limit of 1 files"),
+        ("OBJECTS_MAX", 1, JSON, "more than the limit of 1 objects"),
+        ("OBJECT_BYTES_MAX", 256, YAML, "an object is larger than the limit of 256 bytes"),
+    ],
+    ids=["input", "gzip", "sum", "nesting", "files", "objects", "object"],
+)
+def test_each_limit_is_named(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, limit: str, value: int, content: bytes, cause: str
+) -> None:
+    monkeypatch.setattr(limits, limit, value)
+    assert cause in refusal(tmp_path, content)
+
+
+def test_aliases_cannot_blow_up_a_small_file(tmp_path: Path) -> None:
+    text = f"a: &a {'x' * 500}\nb: &b [{'*a,' * 20}]\nc: [{'*b,' * 20}]\n"
+    assert "excessive aliasing" in refusal(tmp_path, text.encode())
+
+
+@pytest.fixture
+def with_workers(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(os, "sched_getaffinity", lambda _: {0, 1, 2})
+    monkeypatch.setattr(workers, "ITEMS_PER_WORKER_MIN", 1)
+    monkeypatch.setattr(workers, "BATCH_ITEMS", 2)
+    monkeypatch.setattr(yaml_text, "WHOLE_BYTES_MAX", 0)
+
+
+@pytest.mark.usefixtures("with_workers")
+def test_workers_keep_the_order_and_report_errors(tmp_path: Path) -> None:
+    assert len(set(workers.mapped(lambda _: os.getpid(), range(9))) - {os.getpid()}) == 3
+    text = as_yaml(listed(*[pod(f"p{number}") for number in range(9)]))
+    assert [entry.name for entry in read(tmp_path, text).of("pods")] == [f"p{number}" for number in range(9)]
+    assert "the YAML is cut off or damaged" in refusal(tmp_path, text.replace(b"name: p7", b"name: [p7"))
+
+
+@pytest.mark.usefixtures("with_workers")
+def test_a_worker_that_dies_is_an_error() -> None:
+    with pytest.raises(inputs.InputError, match="a worker process was killed"):
+        list(workers.mapped(os._exit, [1, 1, 1]))

@@ -1,0 +1,213 @@
+"""Objects are stored as the API server would store them, and those that could crash a controller are left out."""
+
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from harness.samples import cluster_files as files
+from harness.samples.cluster_files import Object, as_json, listed, names, node, pod, read, real
+from kubette.api import releases
+from kubette.importer.reading import inputs
+from kubette.importer.reading.contents import Cause, Contents
+
+TEMPLATE = {"metadata": {"labels": {"app": "web"}}, "spec": {"containers": [{"name": "main", "image": "web:1"}]}}
+SELECTOR = {"matchLabels": {"app": "web"}}
+
+
+def read_objects(directory: Path, *objects: Any) -> Contents:
+    return read(directory, as_json(listed(*objects)))
+
+
+def manifest(api_version: str, kind: str, name: str, **fields: Any) -> Object:
+    return {"apiVersion": api_version, "kind": kind, "metadata": {"name": name}, **fields}
+
+
+def only(contents: Contents, resource: str) -> Object:
+    (entry,) = contents.of(resource)
+    return entry.object()
+
+
+def test_a_dumped_object_keeps_its_identity_and_status(tmp_path: Path) -> None:
+    given = pod("a")
+    given["metadata"]["ownerReferences"] = [{"apiVersion": "v1", "kind": "Node", "name": "n", "uid": "u"}]
+    (entry,) = read_objects(tmp_path, given).entries.values()
+    assert entry.value.startswith(b'{"kind":"Pod","apiVersion":"v1","metadata":{')
+    del given["metadata"]["resourceVersion"]
+    assert (entry.object()["metadata"], entry.object()["status"]) == (given["metadata"], given["status"])
+    assert entry.object()["spec"]["restartPolicy"] == "Always"
+
+
+def test_a_manifest_gets_what_the_api_server_would_give_it(tmp_path: Path) -> None:
+    job = manifest("batch/v1", "Job", "j", spec={"template": TEMPLATE})
+    secret = manifest("v1", "Secret", "s", stringData={"a": "b"})
+    given_pod = {"apiVersion": "v1", "kind": "Pod", "metadata": {"generateName": "p-"}, "spec": TEMPLATE["spec"]}
+    given_node = manifest("v1", "Node", "n", status={"capacity": {"cpu": 2}})
+    given_node["metadata"]["namespace"] = "shop"
+    contents = read_objects(tmp_path, job, secret, given_pod, given_node)
+    job = only(contents, "jobs.batch")
+    assert (job["metadata"]["namespace"], job["metadata"]["generation"]) == ("default", 1)
+    assert list(job["spec"]["selector"]["matchLabels"].values()) == [job["metadata"]["uid"]]
+    assert job["metadata"]["creationTimestamp"] > files.CREATED
+    assert only(contents, "secrets")["data"] == {"a": "Yg=="}
+    assert only(contents, "pods")["status"] == {"phase": "Pending", "qosClass": "BestEffort"}
+    assert len(only(contents, "pods")["metadata"]["name"]) == len("p-") + 5
+    assert only(contents, "nodes")["status"]["capacity"] == {"cpu": "2"}
+    assert "namespace" not in only(contents, "nodes")["metadata"]
+
+
+def test_the_service_of_a_manifest_gets_a_free_address_and_port(tmp_path: Path) -> None:
+    ports = [{"port": 80, "nodePort": 30000}]
+    spec = {"type": "NodePort", "clusterIP": "172.20.0.16", "ipFamilies": ["IPv4"], "ports": ports}
+    new = manifest("v1", "Service", "new", spec={"type": "NodePort", "ports": [{"port": 80}]})
+    headless = manifest("v1", "Service", "headless", spec={"clusterIP": "None", "selector": {"a": "b"}})
+    contents = read_objects(tmp_path, new, headless, real("v1", "Service", "old", "shop", spec=spec))
+    new, headless, _ = (entry.object()["spec"] for entry in contents.of("services"))
+    assert (new["clusterIPs"], new["ipFamilies"], new["ports"][0]["nodePort"]) == (["172.20.0.17"], ["IPv4"], 30001)
+    assert (headless["clusterIPs"], headless["ipFamilies"]) == (["None"], ["IPv4"])
+
+
+def test_the_later_of_two_objects_wins_and_another_uid_is_noted(tmp_path: Path) -> None:
+    later = pod("a", image="web:2")
+    assert read_objects(tmp_path, pod("a"), later).notes == []
+    later["metadata"]["uid"] = "other"
+    contents = read_objects(tmp_path, pod("a"), later)
+    assert only(contents, "pods")["spec"]["containers"][0]["image"] == "web:2"
+    assert contents.notes == ["The inputs have pods shop/a with different uids. The later one was taken."]
+
+
+def test_a_manifest_keeps_the_uid_of_the_object_that_it_replaces(tmp_path: Path) -> None:
+    spec = {"selector": SELECTOR, "template": TEMPLATE}
+    changed = manifest("apps/v1", "Deployment", "web", spec={**spec, "replicas": 5})
+    contents = read_objects(tmp_path, real("apps/v1", "Deployment", "web", "default", spec=spec), changed)
+    found = only(contents, "deployments.apps")
+    assert (found["spec"]["replicas"], found["metadata"]["uid"], contents.notes) == (5, "uid-web", [])
+
+
+def test_other_versions_become_the_storage_version(tmp_path: Path) -> None:
+    scaling = {"scaleTargetRef": {"kind": "Job", "name": "j"}, "maxReplicas": 3, "targetCPUUtilizationPercentage": 60}
+    level = {"type": "Limited", "limited": {"assuredConcurrencyShares": 7, "limitResponse": {"type": "Reject"}}}
+    contents = read_objects(
+        tmp_path,
+        real("autoscaling/v1", "HorizontalPodAutoscaler", "h", "shop", spec=scaling),
+        real("events.k8s.io/v1", "Event", "e", "shop", note="pulled"),
+        real("flowcontrol.apiserver.k8s.io/v1beta2", "PriorityLevelConfiguration", "l", spec=level),
+    )
+    autoscaler, event, level = (entry.object() for entry in contents.entries.values())
+    assert autoscaler["spec"]["metrics"][0]["resource"]["target"]["averageUtilization"] == 60
+    assert (event["apiVersion"], event["message"], len(contents.of("events"))) == ("v1", "pulled", 1)
+    assert level["spec"]["limited"]["nominalConcurrencyShares"] == 7
+
+
+def test_virtual_kinds_are_dropped_and_unknown_ones_are_named(tmp_path: Path) -> None:
+    contents = read_objects(
+        tmp_path,
+        node("n", "v1.30.1"),
+        real("v1", "ComponentStatus", "etcd-0"),
+        real("metrics.k8s.io/v1beta1", "PodMetrics", "a", "shop"),
+        real("example.com/v1", "Policy", "p", "shop"),
+        real("networking.k8s.io/v1", "ServiceCIDR", "kubernetes"),
+        real("apps/v1beta1", "Deployment", "d", "shop"),
+    )
+    assert names(contents) == ["n"]
+    assert {one.cause for one in contents.left_out} == {Cause.UNKNOWN_KIND}
+    assert [(one.resource, one.name, one.detail) for one in contents.left_out] == [
+        ("policies.example.com", "shop/p", "its CustomResourceDefinition is missing"),
+        ("servicecidrs.networking.k8s.io", "kubernetes", "v1.30 does not serve this kind"),
+        ("deployments.apps", "shop/d", "v1.30 does not serve it as apps/v1beta1"),
+    ]
+
+
+def deployment(**spec: Any) -> Object:
+    return real("apps/v1", "Deployment", "d", "shop", spec={"template": TEMPLATE, **spec})
+
+
+def pod_with(**spec: Any) -> Object:
+    return real("v1", "Pod", "p", "shop", spec={**TEMPLATE["spec"], **spec})
+
+
+def requiring(**selector: Any) -> Object:
+    return pod_with(affinity={"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": selector}})
+
+
+INVALID = {
+    "no containers": (pod_with(containers=[]), "spec.containers is missing"),
+    "a nameless container": (pod_with(containers=[{"image": "x"}]), "spec.containers[].name is missing"),
+    "a wrong type": (pod_with(containers="main"), "cannot unmarshal string"),
+    "a wrong quantity": (pod_with(overhead={"cpu": "much"}), "quantities must match"),
+    "no terms": (requiring(), "nodeSelectorTerms is missing"),
+    "an operator": (requiring(nodeSelectorTerms=[{"matchFields": [{"operator": "Is"}]}]), "unknown operator"),
+    "no selector": (deployment(), "spec.selector is missing"),
+    "a foreign selector": (deployment(selector={"matchLabels": {"a": "b"}}), "does not match"),
+    "a slash": (pod("a/b"), "metadata.name may not contain '/'"),
+    "a slash in the namespace": (pod("a", "b/c"), "metadata.namespace may not contain '/'"),
+    "no name": ({"apiVersion": "v1", "kind": "Secret"}, "metadata.name is missing"),
+    "wrong metadata": ({"apiVersion": "v1", "kind": "Secret", "metadata": 5}, "cannot unmarshal number"),
+    "no address": (real("v1", "Service", "s", "shop", spec={"clusterIP": "here"}), "not an IP address"),
+    "a custom resource's labels": (
+        {"apiVersion": "example.com/v1", "kind": "Cache", "metadata": {"name": "c", "labels": {"a": 1}}},
+        "cannot unmarshal number",
+    ),
+    "no object": (5, "it has no kind"),
+}
+
+
+@pytest.mark.parametrize(("obj", "detail"), INVALID.values(), ids=INVALID)
+def test_an_object_that_no_api_server_would_store_is_left_out(tmp_path: Path, obj: Any, detail: str) -> None:
+    contents = read_objects(tmp_path, files.definition(), obj)
+    (left_out,) = contents.left_out
+    assert (names(contents), left_out.cause) == (["caches.example.com"], Cause.INVALID)
+    assert detail in left_out.detail
+
+
+def test_real_objects_with_empty_parts_or_outdated_values_are_kept(tmp_path: Path) -> None:
+    contents = read_objects(
+        tmp_path,
+        real("v1", "Node", "bare", spec={}),
+        real("storage.k8s.io/v1", "CSINode", "bare", spec={"drivers": None}),
+        real("rbac.authorization.k8s.io/v1", "ClusterRole", "system:empty", rules=None),
+        real("policy/v1", "PodDisruptionBudget", "all", "shop", spec={"selector": {"matchLabels": {"a": "not valid"}}}),
+        pod_with(affinity={"nodeAffinity": {}}, hostAliases=[{"ip": "010.0.0.1"}], fieldOfTheFuture=True),
+    )
+    assert (len(contents.entries), contents.left_out) == (5, [])
+
+
+def test_an_added_object_is_prepared_like_a_dumped_one(tmp_path: Path) -> None:
+    contents = read_objects(tmp_path, pod("a"))
+    namespace = manifest("v1", "Namespace", "shop")
+    contents.add(namespace)
+    contents.add(pod("a/b"))
+    assert contents.entries[b"/registry/namespaces/shop"].object()["status"] == {"phase": "Active"}
+    assert namespace == manifest("v1", "Namespace", "shop")
+    assert [one.name for one in contents.left_out] == ["shop/a/b"]
+
+
+API_SERVER = pod("kube-apiserver-n", "kube-system", "host:5000/kube-apiserver:v1.31.2@sha256:0", "kube-apiserver")
+KUBEADM = real(
+    "v1", "ConfigMap", "kubeadm-config", "kube-system", data={"ClusterConfiguration": "kubernetesVersion: v1.32.3\n"}
+)
+NODES = [node("a", "v1.33.10+k3s1"), node("b", "v1.33.9"), node("c", "")]
+
+
+@pytest.mark.parametrize(
+    ("objects", "found", "evidence", "release"),
+    [
+        ([*NODES, KUBEADM, API_SERVER], "v1.31.2", "the API server's image", "v1.31.2"),
+        ([*NODES, KUBEADM], "v1.32.3", "kubeadm's configuration", "v1.32.3"),
+        (NODES, "v1.33.10+k3s1", "the newest kubelet", "v1.33.10"),
+        ([node("a", "v1.29.4-eks-036c24b")], "v1.29.4-eks-036c24b", "the newest kubelet", releases.latest("v1.30")),
+        ([node("a", "v1.99.0")], "v1.99.0", "the newest kubelet", releases.latest()),
+        ([pod("a")], "", "", releases.latest()),
+    ],
+)
+def test_the_release_comes_from_the_best_evidence(
+    tmp_path: Path, objects: list[Object], found: str, evidence: str, release: object
+) -> None:
+    contents = read_objects(tmp_path, *objects)
+    assert (contents.found_release, contents.release_evidence, str(contents.release)) == (found, evidence, str(release))
+
+
+def test_a_given_release_overrides_the_found_one(tmp_path: Path) -> None:
+    (tmp_path / "nodes").write_bytes(as_json(node("a", "v1.33.1")))
+    contents = inputs.read([str(tmp_path / "nodes")], releases.parse("v1.35.0"))
+    assert (contents.found_release, str(contents.release)) == ("v1.33.1", "v1.35.0")

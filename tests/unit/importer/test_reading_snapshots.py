@@ -1,0 +1,191 @@
+"""An etcd snapshot gives its live objects, decrypted where a key fits, and a damaged one is refused."""
+
+import asyncio
+import base64
+import gzip
+import hashlib
+import struct
+from pathlib import Path
+
+import pytest
+
+from harness.samples import cluster_files as files
+from harness.samples.cluster_files import as_json, names, pod, read, real, refusal, secret, snapshot
+from kubette.apimachinery import protobuf_encoding
+from kubette.etcd.storage import bbolt
+from kubette.importer.reading import database, inputs
+from kubette.importer.reading.contents import Cause, LeftOut
+from kubette.kube_apiserver.encryption import transformers
+
+POD = ("/registry/pods/shop/a", pod("a"))
+SNAPSHOT = snapshot([POD])
+KEY = b"k" * 32
+CIPHERS = {"aescbc": transformers.AesCbc, "aesgcm": transformers.AesGcm, "secretbox": transformers.Secretbox}
+
+
+def configuration(provider: str, key: bytes = KEY) -> bytes:
+    keys = [{"name": "one", "secret": base64.b64encode(key).decode()}]
+    kms = {"apiVersion": "v2", "name": "vault", "endpoint": "unix:///nonexistent"}
+    rule = {"resources": ["secrets"], "providers": [{"kms": kms}, {provider: {"keys": keys}}]}
+    return as_json({"apiVersion": "apiserver.config.k8s.io/v1", "kind": "EncryptionConfiguration", "resources": [rule]})
+
+
+def encrypted(provider: str, key: str, plain: bytes) -> tuple[str, bytes]:
+    sealed = asyncio.run(CIPHERS[provider](KEY).to_storage(plain, transformers.Place(key.encode(), "")))
+    return key, f"k8s:enc:{provider}:v1:one:".encode() + sealed
+
+
+def test_only_the_live_objects_are_read(tmp_path: Path) -> None:
+    newer = pod("a", image="web:2")
+    newer["metadata"]["managedFields"] = [{"manager": "m", "fieldsV1": {"f:spec": {}}}]
+    writes = [
+        POD,
+        ("/registry/pods/shop/gone", pod("gone")),
+        ("/registry/pods/shop/gone", None),
+        ("/registry/pods/shop/a", newer),
+        ("/registry/minions/n", as_json(files.node("n"))),
+        ("/registry/masterleases/10.0.0.1", b"x"),
+        ("/registry/ranges/serviceips", b"x"),
+        ("/registry/health", b"x"),
+        ("compact_rev_key", b"5"),
+    ]
+    contents = read(tmp_path, snapshot(writes))
+    assert names(contents) == ["a", "n"]
+    found = contents.entries[b"/registry/pods/shop/a"].object()
+    assert found["spec"]["containers"][0]["image"] == "web:2"
+    assert found["metadata"]["managedFields"] == newer["metadata"]["managedFields"]
+    assert (contents.is_whole, contents.notes, contents.left_out) == (True, [], [])
+    assert contents.sources[0].description == "an etcd snapshot"
+
+
+@pytest.mark.parametrize("prefix", ["/kubernetes.io", "/clusters/one"])
+def test_another_prefix_becomes_the_usual_one(tmp_path: Path, prefix: str) -> None:
+    writes = [
+        (f"{prefix}/namespaces/default", real("v1", "Namespace", "default")),
+        encrypted("aesgcm", f"{prefix}/secrets/shop/s", protobuf_encoding.encode(secret("s"))),
+        ("/openshift.io/routes/shop/r", b"x"),
+    ]
+    contents = read(tmp_path, snapshot(writes), configuration("aesgcm"))
+    assert list(contents.entries) == [b"/registry/namespaces/default", b"/registry/secrets/shop/s"]
+    assert contents.notes == [f"Skipped 1 key outside {prefix} in {tmp_path}/input0."]
+
+
+def test_a_custom_resource_stays_as_it_is_stored(tmp_path: Path) -> None:
+    cache = real("example.com/v1alpha1", "Cache", "c", "shop", spec={"count": 3, "none": None, "zero": 0})
+    del cache["metadata"]["resourceVersion"]
+    writes = [
+        ("/registry/example.com/caches/shop/c", as_json(cache)),
+        ("/registry/example.com/queues/shop/q", b"{}"),
+        ("/registry/apiextensions.k8s.io/customresourcedefinitions/caches.example.com", as_json(files.definition())),
+    ]
+    contents = read(tmp_path, snapshot(writes))
+    assert contents.entries[b"/registry/example.com/caches/shop/c"].object() == cache
+    missing = "its CustomResourceDefinition is missing"
+    assert contents.left_out == [LeftOut(Cause.UNKNOWN_KIND, "queues.example.com", "shop/q", missing)]
+
+
+def test_a_value_in_a_former_version_is_converted(tmp_path: Path) -> None:
+    budget = real("policy/v1", "PodDisruptionBudget", "b", "shop", spec={"minAvailable": 1, "selector": {}})
+    value = protobuf_encoding.envelope("policy/v1beta1", "PodDisruptionBudget", protobuf_encoding.message(budget))
+    (entry,) = read(tmp_path, snapshot([("/registry/poddisruptionbudgets/shop/b", value)])).entries.values()
+    assert (entry.object()["apiVersion"], entry.object()["spec"]) == ("policy/v1", {"minAvailable": 1})
+
+
+@pytest.mark.parametrize("value", [b"k8s\0\x0a\x7f", b"[]", pod("other"), secret("b")], ids=range(4))
+def test_a_value_that_does_not_fit_its_key_is_left_out(tmp_path: Path, value: bytes) -> None:
+    contents = read(tmp_path, snapshot([POD, ("/registry/pods/shop/b", value)]))
+    assert [(one.cause, one.resource, one.name) for one in contents.left_out] == [(Cause.INVALID, "pods", "shop/b")]
+
+
+@pytest.mark.parametrize("provider", CIPHERS)
+def test_a_value_is_decrypted_by_its_key_and_no_other(tmp_path: Path, provider: str) -> None:
+    content = snapshot([POD, encrypted(provider, "/registry/secrets/shop/s", protobuf_encoding.encode(secret("s")))])
+    wrong = configuration(provider, b"w" * 32)
+    (entry,) = read(tmp_path, wrong, files.tar({"key": configuration(provider)}), content).of("secrets")
+    assert entry.object()["data"] == secret("s")["data"]
+    lacking = [LeftOut(Cause.UNDECRYPTED, "secrets", "shop/s", f"the {provider} key one")]
+    assert read(tmp_path, content, wrong).left_out == lacking
+    assert read(tmp_path, content).left_out == lacking
+
+
+def test_garbage_with_valid_padding_counts_as_undecrypted(tmp_path: Path) -> None:
+    content = snapshot([POD, encrypted("aescbc", "/registry/secrets/shop/s", b"\x93garbage")])
+    assert [one.cause for one in read(tmp_path, content, configuration("aescbc")).left_out] == [Cause.UNDECRYPTED]
+
+
+def test_the_values_of_a_kms_plugin_are_left_out_unless_a_dump_has_them(tmp_path: Path) -> None:
+    writes = [(f"/registry/secrets/shop/{name}", b"k8s:enc:kms:v2:vault:\x01") for name in "st"]
+    contents = read(tmp_path, snapshot(writes), configuration("aescbc"), as_json(secret("s")))
+    assert contents.left_out == [LeftOut(Cause.UNDECRYPTED, "secrets", "shop/t", "the KMS plugin vault")]
+
+
+def test_an_object_beside_a_snapshot_replaces_its_namesake_in_any_order(tmp_path: Path) -> None:
+    content = snapshot([POD, ("/registry/pods/shop/b", pod("b"))])
+    contents = read(tmp_path, as_json(pod("a", image="web:2")), content)
+    assert [entry.object()["spec"]["containers"][0]["image"] for entry in contents.of("pods")] == ["web:2", "web:1"]
+    assert [source.objects for source in contents.sources] == [1, 1]
+    assert contents.is_whole
+
+
+def test_a_data_directory_is_read_with_a_note(tmp_path: Path) -> None:
+    member = {"member/snap/db": files.database([POD]) + bytes(8192), "member/wal/0.wal": b"\x04\0\0\0" + bytes(99)}
+    contents = read(tmp_path, files.zipped(member))
+    assert (names(contents), contents.is_whole) == (["a"], True)
+    assert contents.sources[0].description == "an etcd database"
+    assert "member/snap/db is a member's database file. It has no checksum" in contents.notes[0]
+
+
+def streamed() -> bytes:
+    """Return a database with the meta pages that etcd's `snapshot save` writes, and without the hash."""
+    content = bytearray(files.database([POD]))
+    for start, transaction in ((16, 9), (4096 + 16, 8)):
+        struct.pack_into("<Q", content, start + 48, transaction)
+        struct.pack_into("<Q", content, start + 56, bbolt.fnv64a(content[start : start + 56]))
+    return bytes(content)
+
+
+BROKEN = {
+    "cut": ([SNAPSHOT[:9000]], "is cut off: it has 9,000 of"),
+    "cut at a page": ([SNAPSHOT[:8192]], "is cut off: it has 8,192 of"),
+    "cut in the first page": ([SNAPSHOT[:32]], "is cut off after 32 bytes"),
+    "cut before the hash": ([streamed()], "the SHA-256 at its end is missing"),
+    "cut in the hash": ([SNAPSHOT[:-1]], "does not end with a whole SHA-256"),
+    "cut and then compressed": ([gzip.compress(SNAPSHOT[:8192])], "is cut off"),
+    "a wrong hash": ([SNAPSHOT[:-32] + bytes(32)], "SHA-256 does not match"),
+    "a changed byte": ([SNAPSHOT.replace(b"web:1", b"web:2")], "SHA-256 does not match"),
+    "a changed first page": ([SNAPSHOT[:16] + b"x" + SNAPSHOT[17:]], "SHA-256 does not match"),
+    "a damaged database": ([streamed()[:8192].ljust(len(SNAPSHOT) + 4064, b"\0")], "database is damaged"),
+    "saved by PowerShell": ([SNAPSHOT.decode("cp437").encode("utf-16")], "PowerShell"),
+    "not of Kubernetes": ([snapshot([("/service/leader", b"x")])], "holds no Kubernetes objects"),
+    "two": ([SNAPSHOT, SNAPSHOT], "input1: a copy is made from one etcd snapshot, and input0 is one too"),
+    "only a key": ([configuration("aescbc")], "an encryption configuration holds no objects"),
+    "a short key": ([SNAPSHOT, configuration("aescbc", b"short")], "input1: the encryption configuration is invalid"),
+}
+
+
+@pytest.mark.parametrize(("contents", "cause"), BROKEN.values(), ids=BROKEN)
+def test_a_broken_snapshot_is_refused_with_its_cause(tmp_path: Path, contents: list[bytes], cause: str) -> None:
+    assert cause in refusal(tmp_path, *contents)
+
+
+def test_a_snapshot_as_etcd_streams_it_is_read(tmp_path: Path) -> None:
+    assert names(read(tmp_path, streamed() + hashlib.sha256(streamed()).digest())) == ["a"]
+
+
+@pytest.mark.parametrize(
+    "key", ["{name: a, secret:hush}", "{name: a, secret: hush}", "{name: a, secret: hush!}", "hush"]
+)
+def test_an_error_never_shows_a_key(tmp_path: Path, key: str) -> None:
+    head = "apiVersion: apiserver.config.k8s.io/v1\nkind: EncryptionConfiguration\n"
+    text = head + f"resources:\n- resources: [secrets]\n  providers:\n  - aescbc: {{keys: [{key}]}}\n"
+    assert "hush" not in refusal(tmp_path, SNAPSHOT, text.encode())
+
+
+def test_what_is_written_is_private_and_reads_back_the_same(tmp_path: Path) -> None:
+    contents = read(tmp_path, SNAPSHOT, as_json(secret("s")))
+    path = tmp_path / "copy.db"
+    path.touch(0o644)
+    database.write(path, contents)
+    assert path.stat().st_mode & 0o777 == 0o600
+    again = inputs.read([str(path)])
+    assert (again.entries, again.notes) == (contents.entries, [])
