@@ -183,6 +183,7 @@ def line_of(content: bytes, part: bytes) -> int:
 NAME_IN_JSON = b'"name": "b"'
 NAME_IN_YAML = b"name: b\n"
 TAR = files.tar({"a": as_json(A).ljust(1024), "b": as_json(B)})
+ZIP = files.zipped({"a": as_json(A), "b": as_json(B)})
 DUMP = cluster_info()
 BROKEN = {
     "nothing": (b"", "input0: it is empty"),
@@ -196,6 +197,7 @@ BROKEN = {
     "cut xz": (lzma.compress(JSON)[:-4], "its xz data is cut off"),
     "cut zstd": (zstandard.compress(JSON)[:-4], "its zstd data is cut off"),
     "cut zip": (files.zipped({"a": JSON})[:-30], "the zip archive is cut off"),
+    "a zip whose directory hides a file": (flipped(ZIP, ZIP.index(b"PK\1\2") + 33), "the zip archive is cut off"),
     "a tar cut in a file": (TAR[:900], "the tar archive is cut off"),
     "a tar cut between files": (TAR[:1536], "the tar archive is cut off"),
     "a tar with a damaged header": (flipped(TAR, 1536), "the tar archive is cut off or damaged"),

@@ -7,6 +7,7 @@ its old version until it is next written.
 from kubette.apimachinery import protobuf
 from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.kinds.apiextensions import v1beta1
+from kubette.stdx.mappings import get_in
 
 # These versions have the fields of their successors, except for what `modernized` changes.
 _SUCCESSORS = {
@@ -52,7 +53,7 @@ def modernized(obj: Object, api_version: str) -> Object:
         if not any((spec.get("selector") or {}).values()):
             spec.pop("selector", None)  # An empty selector matched no pod. In v1 it would match all.
     elif api_version.startswith("flowcontrol.apiserver.k8s.io/v1beta"):
-        limited = (obj.get("spec") or {}).get("limited") or {}
+        limited = get_in(obj, "spec", "limited") or {}
         if "assuredConcurrencyShares" in limited:  # v1beta3 renamed it.
             limited["nominalConcurrencyShares"] = limited.pop("assuredConcurrencyShares")
     return obj

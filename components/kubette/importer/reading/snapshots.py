@@ -1,7 +1,6 @@
-"""Pure: finds the live Kubernetes objects in an etcd snapshot, or in a member's database file."""
+"""Finds the live Kubernetes objects in an etcd snapshot, or in a member's database file."""
 
 import hashlib
-import os
 import struct
 from collections.abc import Collection
 from dataclasses import dataclass
@@ -75,7 +74,7 @@ def _verify(name: str, content: bytes) -> bool:
     if len(content) % _SECTOR_BYTES:
         raise unreadable(name, "the etcd snapshot is cut off or damaged: it does not end with a whole SHA-256")
     # The file of a member that was restored and soon stopped looks the same, and only its name tells it apart.
-    if len(content) == size and _was_streamed(content, page_bytes) and os.path.basename(name) != "db":
+    if len(content) == size and _was_streamed(content, page_bytes) and name.rpartition("/")[2] != "db":
         raise unreadable(
             name,
             "the etcd snapshot is cut off: the SHA-256 at its end is missing; "

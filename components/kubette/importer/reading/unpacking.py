@@ -251,11 +251,19 @@ def _tar(name: str, content: bytes, budget: limits.Budget, depth: int) -> Iterat
         raise damaged
 
 
+def _lacks_members(content: bytes, found: int) -> bool:
+    """Compare with the number in a zip archive's end record, which zipfile ignores (APPNOTE.TXT 4.3.16)."""
+    at = content.rfind(b"PK\x05\x06") + 10
+    return found < int.from_bytes(content[at : at + 2], "little") < 0xFFFF  # The highest number stands for Zip64.
+
+
 def _zip(name: str, content: bytes, budget: limits.Budget, depth: int) -> Iterator[File]:
     import zipfile
 
     try:
         with zipfile.ZipFile(io.BytesIO(content)) as archive:
+            if _lacks_members(content, len(archive.infolist())):
+                raise zipfile.BadZipFile
             for member in archive.infolist():
                 inner = name + "/" + member.filename.replace("\\", "/")  # Windows PowerShell writes backslashes.
                 if member.flag_bits & 1:
