@@ -14,6 +14,7 @@ from typing import Any, Generic
 
 from kubette.apimachinery.meta import key as key_of
 from kubette.apimachinery.objects import Kind
+from kubette.client import sharing
 from kubette.client.reflector import Reflector
 from kubette.client.resources import Resource
 from kubette.client.rest import Client
@@ -41,6 +42,10 @@ def drop_managed_fields(obj: Kind) -> Kind:
     return obj
 
 
+def _shrink(objects: list[Kind]) -> None:
+    sharing.share_equal_parts([drop_managed_fields(obj) for obj in objects])
+
+
 class Informer(Generic[Kind]):
     """A cache of one resource (or a selection of it) and its handlers."""
 
@@ -60,8 +65,17 @@ class Informer(Generic[Kind]):
         self._transform = transform
         self._handlers: list[Handler[Kind]] = []
         self._synced = asyncio.Event()
+        # Another transform may change the parts that objects would share, and a custom resource's fields have any type.
+        shrink = _shrink if transform is drop_managed_fields and "." not in resource.group else None
         self._reflector = Reflector(
-            client, resource, self, namespace, label_selector, field_selector, metadata_only=metadata_only
+            client,
+            resource,
+            self,
+            namespace,
+            label_selector,
+            field_selector,
+            metadata_only=metadata_only,
+            shrink=shrink,
         )
 
     @property

@@ -12,6 +12,7 @@ component after a restore.
 import asyncio
 import contextlib
 import random
+from collections.abc import Callable
 from typing import Generic, Protocol
 
 from kubette.apimachinery.objects import Kind
@@ -53,7 +54,9 @@ class Reflector(Generic[Kind]):
         field_selector: str = "",
         rng: random.Random | None = None,
         metadata_only: bool = False,
+        shrink: Callable[[list[Kind]], None] | None = None,
     ) -> None:
+        self._shrink = shrink
         self._client = client
         self._resource = resource
         self._sink = sink
@@ -106,6 +109,7 @@ class Reflector(Generic[Kind]):
             label_selector=self._label_selector,
             field_selector=self._field_selector,
             metadata_only=self._metadata_only,
+            shrink=self._shrink,
         )
         self._sink.replace(objects)
         self.resource_version = version

@@ -12,7 +12,7 @@ client-side rate limit: the server's priority and fairness decides, and a 429 is
 import asyncio
 import builtins
 import errno
-from collections.abc import AsyncIterator, Mapping
+from collections.abc import AsyncIterator, Callable, Mapping
 from enum import StrEnum
 from types import TracebackType
 from typing import Any, Generic, Protocol, Self, cast
@@ -144,10 +144,12 @@ class Client:
         label_selector: str = "",
         field_selector: str = "",
         metadata_only: bool = False,
+        shrink: Callable[[builtins.list[Kind]], None] | None = None,
     ) -> tuple[builtins.list[Kind], str]:
         """Return all pages of a consistent list, and the resourceVersion they show.
 
-        A continue token that expired (410) starts again, unpaged.
+        A continue token that expired (410) starts again, unpaged. `shrink` may change each page's objects before the
+        next page is read, because Python seldom gives memory back once a whole list has taken it.
         """
         items: builtins.list[Kind] = []
         token = ""
@@ -170,6 +172,8 @@ class Client:
                     limit = 0
                     continue
                 raise
+            if shrink is not None:
+                shrink(page.get("items") or [])
             items.extend(page.get("items") or [])
             token = page["metadata"].get("continue") or ""
             if not token:
