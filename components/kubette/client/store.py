@@ -61,6 +61,9 @@ class Store(Generic[Kind]):
         """Return the objects whose index function yields `value`, in the order they came."""
         return [self._objects[key] for key in self._indexes[index].get(value, ())]
 
+    def count(self, index: str, value: str) -> int:
+        return len(self._indexes[index].get(value, ()))
+
     def add_index(self, name: str, function: IndexFunction[Kind]) -> None:
         """Add an index, and index the existing objects. Adding the same name again has no effect."""
         if name in self._index_functions:

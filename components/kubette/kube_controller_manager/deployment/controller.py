@@ -22,7 +22,7 @@ class DeploymentController(QueueController):
         self._clock = context.clock
         self._counts_terminating = context.features["DeploymentReplicaSetTerminatingReplicas"]
         self._deployments = context.informer(resources.DEPLOYMENTS, {NAMESPACE: by_namespace})
-        self._replica_sets = context.informer(resources.REPLICASETS, {NAMESPACE: by_namespace})
+        self._replica_sets = context.informer(resources.REPLICASETS, {owners.OWNER: owners.by_owner})
         self._pods = context.informer(resources.PODS, {PODS_BY_OWNER: by_controller_uid})
         caches = (self._deployments, self._replica_sets, self._pods)
         self._controller = context.controller(
@@ -67,7 +67,7 @@ class DeploymentController(QueueController):
             )
             return DONE
         # Claiming adopts the orphans that match, and releases the ReplicaSets that no longer do.
-        candidates = self._replica_sets.store.by_index(NAMESPACE, meta.namespace(deployment))
+        candidates = owners.candidates(self._replica_sets, deployment)
         owned = await pod_control.claim(
             self._client, resources.REPLICASETS, resources.DEPLOYMENTS, deployment, selector, candidates
         )

@@ -3,18 +3,16 @@
 from typing import Any
 
 from kubette.apimachinery import k8s, meta, selectors
-from kubette.client import events, resources
+from kubette.client import events, label_index, resources
 from kubette.client.controller import DONE, Result
 from kubette.client.informer import Informer
-from kubette.client.store import by_namespace
 from kubette.kube_controller_manager import objects
 from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.disruption import plan
 from kubette.kube_controller_manager.disruption.scales import ScaleError, Scales
 from kubette.kube_controller_manager.disruption.stale_conditions import StaleConditions
+from kubette.stdx.mappings import get_in
 from kubette.stdx.tasks import Scope
-
-NAMESPACE = "namespace"
 
 
 class DisruptionController:
@@ -22,8 +20,10 @@ class DisruptionController:
         self._client = context.client_of("disruption-controller")
         self._recorder = context.recorder("controllermanager", self._client)
         self._clock = context.clock
-        self._budgets = context.informer(resources.PODDISRUPTIONBUDGETS, {NAMESPACE: by_namespace})
-        self._pods = context.informer(resources.PODS, {NAMESPACE: by_namespace})
+        self._budgets = context.informer(
+            resources.PODDISRUPTIONBUDGETS, {label_index.SELECTOR: label_index.by_selector(_required)}
+        )
+        self._pods = context.informer(resources.PODS, {label_index.LABELS: label_index.by_labels})
         self._scales = Scales(context, self._client)
         self._stale_conditions = StaleConditions(context, self._client, self._pods)
         caches: list[Informer[Any]] = [self._budgets, self._pods, *self._scales.caches]
@@ -34,7 +34,7 @@ class DisruptionController:
         self._pods.on_change(self._pod_changed)
 
     def _pod_changed(self, pod: k8s.Pod) -> None:
-        budgets = self._budgets.store.by_index(NAMESPACE, meta.namespace(pod))
+        budgets = label_index.maybe_selecting(self._budgets.store, pod)
         matching = [budget for budget in budgets if _selector(budget).matches(meta.labels(pod))]
         if len(matching) > 1:
             subject = f'Pod "{meta.namespace(pod)}"/"{meta.name(pod)}"'
@@ -58,7 +58,7 @@ class DisruptionController:
             return DONE
         budget = {"apiVersion": "policy/v1", "kind": "PodDisruptionBudget", **budget}
         selector = _selector(budget)
-        candidates = self._pods.store.by_index(NAMESPACE, meta.namespace(budget))
+        candidates = label_index.maybe_selected(self._pods.store, meta.namespace(budget), _required(budget))
         # Finished pods count too: they are expected, but not healthy.
         members = [pod for pod in candidates if selector.matches(meta.labels(pod))]
         if not members:
@@ -103,3 +103,7 @@ class DisruptionController:
 
 def _selector(budget: k8s.PodDisruptionBudget) -> selectors.Selector:
     return selectors.from_label_selector(objects.spec(budget).get("selector"))
+
+
+def _required(budget: k8s.PodDisruptionBudget) -> dict[str, str]:
+    return get_in(budget, "spec", "selector", "matchLabels") or {}

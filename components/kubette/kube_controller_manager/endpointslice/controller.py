@@ -57,7 +57,7 @@ class EndpointSliceController(QueueController):
             else list(filter(self._has_lost_its_node, members))
         )
         members = [pod for pod in members if pod not in lost]
-        zones = {meta.name(n): zone for n in self._nodes.list() if (zone := meta.labels(n).get(ZONE))}
+        zones = self._zones(members)
         zone_hints = self._zone_hints(service, members, zones)
         decided = plan.plan_slices(service, members, self._slices.of(key), zones, self._per_slice_max, zone_hints)
         failed = f"Error updating Endpoint Slices for Service {key}"
@@ -76,6 +76,15 @@ class EndpointSliceController(QueueController):
             self._tell(service, events.WARNING, "FailedToUpdateEndpointSlices", f"{failed}: {skipped}")
             raise NotYetError(skipped)
         return DONE
+
+    def _zones(self, members: list[k8s.Pod]) -> dict[str, str]:
+        """Return the zone of each node that has one of these pods."""
+        zones = {}
+        for pod in members:
+            name = objects.spec(pod).get("nodeName", "")
+            if zone := meta.labels(self._nodes.get(name) or {}).get(ZONE):
+                zones[name] = zone
+        return zones
 
     def _has_lost_its_node(self, pod: k8s.Pod) -> bool:
         node = objects.spec(pod).get("nodeName")
