@@ -71,7 +71,7 @@ def main() -> int:
         sys.exit(f"cannot write the copy: {error.filename or request['root']}: {system_errors.cause(error)}")
     except MemoryError:
         sys.exit("cannot read the inputs: this computer has too little memory for them")
-    print(json.dumps(report))
+    json.dump(report, sys.stdout)
     return 0
 
 

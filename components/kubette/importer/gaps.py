@@ -19,7 +19,7 @@ _DECISIVE = ("configmaps", "secrets", "services", record.BUDGETS)
 
 @dataclass(frozen=True, slots=True)
 class Gaps:
-    """`owners` counts the missing owners by kind. `nodes` and `claims` name the missing ones that pods use."""
+    """What an input lacks. `owners` counts by kind, and the last three name the missing objects that pods use."""
 
     resources: list[str]
     owners: Counter[str]

@@ -13,7 +13,7 @@ from kubette.stdx.mappings import get_in
 
 
 class Survey:
-    """`taken_at` is the last moment that the input tells of. `owners` has each owner of pods, as they refer to it."""
+    """The objects by resource, and the pods by owner. `taken_at` is the last moment that the input tells of."""
 
     def __init__(self, contents: Contents) -> None:
         self.contents = contents

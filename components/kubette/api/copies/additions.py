@@ -75,9 +75,11 @@ def _is_unset(value: object) -> bool:
 
 def _is_among(toleration: Mapping[str, Any], spec: Mapping[str, Any]) -> bool:
     """Return whether a spec has a toleration of the same taint, whatever its duration."""
-    fields = ("key", "operator", "value", "effect")
-    wanted = [toleration.get(field) for field in fields]
-    return any(wanted == [one.get(field) for field in fields] for one in spec.get("tolerations") or ())
+    return _taint_of(toleration) in map(_taint_of, spec.get("tolerations") or ())
+
+
+def _taint_of(toleration: Mapping[str, Any]) -> list[object]:
+    return [toleration.get(field) for field in ("key", "operator", "value", "effect")]
 
 
 def _added_affinity(template: Object, affinity: Object, owner_kind: str | None) -> Object:

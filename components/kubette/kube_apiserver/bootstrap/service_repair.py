@@ -27,7 +27,7 @@ SUSPICIOUS_PERIOD_S = 5.0
 
 
 class Repair:
-    """With `expects_gaps`, a missing allocation is no news. A copy gets its Services without them."""
+    """Repairs the allocations. With `expects_gaps`, a missing one is no news, as in a copy of another cluster."""
 
     def __init__(self, core: Core, allocators: ServiceAllocators, expects_gaps: bool = False) -> None:
         self._core = core

@@ -47,7 +47,7 @@ class Remote:
 
 
 class Aggregator:
-    """Without `follows_remotes`, an APIService that names a Service is only an object, and nothing is dialled."""
+    """Follows the APIServices. Without `follows_remotes`, one that names a Service is never dialled."""
 
     def __init__(self, core: Core, backends: Backends, follows_remotes: bool = True) -> None:
         self._core = core
