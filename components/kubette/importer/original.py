@@ -66,7 +66,7 @@ class _Builder:
         """Return whether a pod is overdue although its kubelet works. Otherwise it goes when its node returns."""
         state = self.original["nodes"].get(pod["spec"].get("nodeName", ""), {}).get("state")
         is_overdue = self._now - conduct.moment(meta.deletion_timestamp(pod)) > _STUCK_S
-        return meta.is_being_deleted(pod) and is_overdue and state != hollow_nodes.UNREACHABLE
+        return meta.is_being_deleted(pod) and is_overdue and state is None
 
     def add_owner(self, namespace: str, reference: k8s.OwnerReference) -> None:
         pods = self._survey.pods_of(reference["uid"])

@@ -56,7 +56,7 @@ class Attachments:
 
     async def _report(self, name: str) -> None:
         node = self._nodes.informer.get(name)
-        if node is None or not self._nodes.reachable(name):
+        if node is None or not self._nodes.working(name):
             return
         reported = set(get_in(node, "status", "volumesInUse") or ())
         # Nothing can be said of a volume that the copy lacks.

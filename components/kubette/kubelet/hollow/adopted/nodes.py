@@ -29,7 +29,7 @@ class AdoptedNode:
     reporter: NodeReporter
     recorder: EventRecorder
     events: Recorder
-    is_unreachable: bool = False
+    state: str = hollow_nodes.UNREACHABLE
     mistakes: tuple[str, ...] = ()
 
 
@@ -53,13 +53,13 @@ class Nodes:
         self.controllers = (self._status, self._leases, self._events)
         self.informer.add_handler(Handler(self._added, lambda _, new: self._changed(new), self._deleted))
 
-    def reachable(self, name: str) -> AdoptedNode | None:
-        """Return a node if its kubelet would be at work."""
+    def working(self, name: str) -> AdoptedNode | None:
+        """Return a node if its kubelet would start and stop pods. One that is not ready may have lost its runtime."""
         node = self._by_name.get(name)
-        return None if node is None or node.is_unreachable else node
+        return node if node and node.state == hollow_nodes.READY else None
 
     def on_resume(self, function: Callable[[str], None]) -> None:
-        """Call the function with the name of each node that appears, or can be reached again."""
+        """Call the function with the name of each node that begins to work, or works again."""
         self._resumed.append(function)
 
     def send_events(self, name: str) -> None:
@@ -70,7 +70,7 @@ class Nodes:
         events = Recorder(self._client, "kubelet", name)
         recorder = EventRecorder(events, name)
         reporter = NodeReporter(dataclasses.replace(self._common, node_name=name), self._client, recorder, self._clock)
-        self._by_name[name] = AdoptedNode(reporter, recorder, events, is_unreachable=True)
+        self._by_name[name] = AdoptedNode(reporter, recorder, events)
         self._changed(shown)
 
     def _deleted(self, shown: k8s.Node) -> None:
@@ -79,11 +79,13 @@ class Nodes:
     def _changed(self, shown: k8s.Node) -> None:
         name = meta.name(shown)
         node = self._by_name[name]
-        was_unreachable = node.is_unreachable
-        node.is_unreachable = self._behaviour(shown).settings.get("state") == hollow_nodes.UNREACHABLE
+        before = node.state
+        node.state = self._behaviour(shown).settings.get("state", hollow_nodes.READY)
         self._status.enqueue_key(name)
-        if was_unreachable and not node.is_unreachable:
-            self._leases.enqueue_key(name)
+        if node.state == before:
+            return
+        self._leases.enqueue_key(name)
+        if node.state == hollow_nodes.READY:
             for function in self._resumed:
                 function(name)
 
@@ -103,7 +105,7 @@ class Nodes:
             node.recorder.node(WARNING, "InvalidAnnotation", mistake)
             self.send_events(name)
         node.mistakes = behaviour.mistakes
-        if not node.is_unreachable and (changed := self._changed_conditions(shown, behaviour)):
+        if node.state != hollow_nodes.UNREACHABLE and (changed := self._changed_conditions(shown, behaviour)):
             patch = {"status": {"conditions": changed}}
             await self._client.patch(resources.NODES, "", name, patch, PatchType.STRATEGIC, "status")
 
@@ -119,8 +121,8 @@ class Nodes:
         return [one for one in wanted if (one["type"], one["status"]) not in present]
 
     async def _renew(self, name: str) -> Result | None:
-        node = self.reachable(name)
-        if node is None:
+        node = self._by_name.get(name)
+        if node is None or node.state == hollow_nodes.UNREACHABLE:
             return None
         await node.reporter.renew_lease()
         return Result(until_turn(self._clock, name, node.reporter.lease_period_s))

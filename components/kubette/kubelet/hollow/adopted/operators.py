@@ -55,7 +55,7 @@ class Operators:
         if not missing(operated["pods"], self._pods.store.by_index("owner", uid)):
             return
         is_mirror = owner["kind"] == "Node"
-        if is_mirror and not self._nodes.reachable(owner["name"]):
+        if is_mirror and not self._nodes.working(owner["name"]):
             return
         if not await self._is_owner_alive(operated):
             return

@@ -106,7 +106,7 @@ class Pods:
     async def _reconcile(self, key: str) -> Result | None:
         pod = self._informer.get(key)
         name = get_in(pod, "spec", "nodeName", default="")
-        node = self._nodes.reachable(name)
+        node = self._nodes.working(name)
         shown = self._nodes.informer.get(name)
         if pod is None or node is None or shown is None:
             return None
