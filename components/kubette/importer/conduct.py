@@ -92,7 +92,7 @@ def may_be_starting(pod: k8s.Pod, conduct: Conduct, now: float, usual_s: float) 
 
 def is_being_created(pod: k8s.Pod, conduct: Conduct) -> bool:
     """Return whether a pod's containers have yet to start, and nothing has gone wrong so far."""
-    is_waiting = any("waiting" in one["state"] for one in pod["status"]["containerStatuses"])
+    is_waiting = any("waiting" in one["state"] for one in _statuses(pod))
     return is_waiting and not conduct.get("troubles")
 
 

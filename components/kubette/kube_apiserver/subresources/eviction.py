@@ -143,7 +143,7 @@ async def _spend(call: Call, budget: k8s.PodDisruptionBudget, pod: k8s.Pod, dry_
         current["disruptionsAllowed"] -= 1
         if current["disruptionsAllowed"] == 0:
             used_up = {"type": "DisruptionAllowed", "status": "False", "reason": "InsufficientPods", "message": ""}
-            _set_condition(pdb, used_up | {"observedGeneration": current["observedGeneration"]}, call.core.now())
+            _set_condition(pdb, used_up | {"observedGeneration": current.get("observedGeneration", 0)}, call.core.now())
         disrupted[meta.name(pod)] = call.core.now()
         return pdb
 

@@ -119,7 +119,8 @@ def for_resuming(pod: k8s.Pod) -> k8s.Pod:
         respelt = []
         for shown in group.entries(status):
             container = pod_spec.find_container(pod, shown["name"]) or {}
-            respelt.append(shown | {"image": container.get("image", ""), "state": shown.get("state") or {}})
+            required: k8s.ContainerStatus = {"restartCount": 0, "state": {}}  # A manifest may leave these out.
+            respelt.append(required | shown | {"image": container.get("image", "")})
         status[group.value] = respelt
     return pod | {"status": status}
 
