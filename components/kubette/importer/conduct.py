@@ -83,6 +83,11 @@ def start_s(pod: k8s.Pod) -> float:
     return moment(ready.get("lastTransitionTime")) - moment(pod["status"].get("startTime"))
 
 
+def has_flapped(pod: k8s.Pod) -> bool:
+    """Return whether a pod's readiness has changed since its start, so that `start_s` tells nothing."""
+    return start_s(pod) > _YOUNG_S + probe_delay_s(pod)
+
+
 def may_be_starting(pod: k8s.Pod, conduct: Conduct, now: float, usual_s: float) -> bool:
     """Return whether a pod has only such troubles as every pod has at first. Its siblings have needed `usual_s`."""
     has_failed = any("waiting" in one or "exitCode" in one for one in conduct.get("troubles", {}).values())

@@ -41,7 +41,7 @@ def witnesses(pods: Sequence[k8s.Pod], now: float) -> list[Sibling]:
         seen = conduct.of_live_pod(pod, now)
         if not conduct.is_being_created(pod, seen):
             found.append(Sibling(pod, seen, conduct.is_healthy(pod, seen)))
-    if starts_s := [conduct.start_s(one.pod) for one in found if one.is_healthy]:
+    if starts_s := [conduct.start_s(one.pod) for one in found if one.is_healthy and not conduct.has_flapped(one.pod)]:
         usual_s = max(starts_s)
         found = [
             one for one in found if one.is_healthy or not conduct.may_be_starting(one.pod, one.conduct, now, usual_s)
