@@ -94,8 +94,9 @@ def without_token(spec: k8s.PodSpec) -> k8s.PodSpec:
     bare = codec.clone(spec)
     bare["volumes"] = [one for one in bare.get("volumes") or () if not one["name"].startswith(_TOKEN_VOLUME)]
     for container in without_ephemeral(bare):
-        mounts = container.get("volumeMounts") or ()
-        container["volumeMounts"] = [one for one in mounts if not one["name"].startswith(_TOKEN_VOLUME)]
+        mounts = container.pop("volumeMounts", None) or ()
+        if kept := [one for one in mounts if not one["name"].startswith(_TOKEN_VOLUME)]:
+            container["volumeMounts"] = kept
     return bare
 
 

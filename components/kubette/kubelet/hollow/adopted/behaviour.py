@@ -19,7 +19,9 @@ _EVICTED_STOP_S_MIN = 1.0  # By then, our own cache shows that the budget has be
 _REPAIRS = {"exit-code", "fail-probes", "pull-error", "run-for"}  # With one of these, the user decides about health.
 # The controllers of the copy remove these themselves.
 _OWN_FINALIZERS = ("batch.kubernetes.io/job-tracking", meta.DELETE_DEPENDENTS, meta.ORPHAN_DEPENDENTS)
-_SPARE_NETWORK = "198.18.0.0/15"  # RFC 2544 reserves it for tests. Many network plugins give their nodes no range.
+# Many network plugins give their nodes no range. RFC 2544 and RFC 5180 reserve these for tests.
+_SPARE_IPV4 = "198.18.0.0/15"
+_SPARE_IPV6 = "2001:2::/64"
 
 
 def conduct_of(original: Original, pod: k8s.Pod) -> Conduct:
@@ -127,9 +129,11 @@ def for_resuming(pod: k8s.Pod) -> k8s.Pod:
 
 def address(pod: k8s.Pod, node: k8s.Node, taken: Collection[str]) -> str:
     """Return an address for a new pod. It never runs out, because the original's plugin may have had more."""
+    host_address = next(iter(host_addresses(node)), "")
     if pod_spec.host_network(pod):
-        return next(iter(host_addresses(node)), "")
-    network = ipaddress.ip_network(node["spec"].get("podCIDR") or _SPARE_NETWORK, strict=False)
+        return host_address
+    spare = _SPARE_IPV6 if ":" in host_address else _SPARE_IPV4
+    network = ipaddress.ip_network(get_in(node, "spec", "podCIDR") or spare, strict=False)
     first = int.from_bytes(hashlib.sha256(meta.uid(pod).encode()).digest()[:8])
     usable = max(1, network.num_addresses - 3)
     for step in range(len(taken) + 1):
