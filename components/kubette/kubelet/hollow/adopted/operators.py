@@ -20,6 +20,7 @@ from kubette.client.store import by_controller_uid
 from kubette.kubelet.hollow.adopted.nodes import Nodes
 from kubette.kubelet.hollow.nodes import RETRIES
 from kubette.kubelet.pods import pod_spec
+from kubette.stdx.mappings import get_in
 
 _GUESS = "Its pods come back as they were, although their controller does not run here and might decide otherwise."
 
@@ -100,11 +101,20 @@ def missing(wanted: Sequence[k8s.Pod], present: Sequence[k8s.Pod]) -> list[k8s.P
     names = {meta.name(pod) for pod in present}
     live = [pod for pod in present if not pod_spec.is_deleted(pod) and not pod_spec.is_finished(pod["status"])]
     spare = Counter(pod["metadata"].get("generateName") for pod in live)
+    places = [_place(pod) for pod in live]
     found = []
-    for pod in wanted:
+    # Pods with one prefix may differ. Those that are still there must use up the count first.
+    for pod in sorted(wanted, key=lambda one: _place(one) not in places):
         prefix = pod["metadata"].get("generateName")
         if prefix and spare[prefix]:
             spare[prefix] -= 1
         elif prefix or meta.name(pod) not in names:
             found.append(pod)
     return found
+
+
+def _place(pod: k8s.Pod) -> list[object]:
+    """Return what ties a pod to some nodes."""
+    spec = pod["spec"]
+    claims = [one["persistentVolumeClaim"] for one in spec.get("volumes") or () if "persistentVolumeClaim" in one]
+    return [claims, spec.get("nodeSelector"), get_in(spec, "affinity", "nodeAffinity")]
