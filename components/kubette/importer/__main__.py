@@ -28,8 +28,11 @@ def run(request: protocol.Request) -> protocol.Report:
     found = gaps.find(survey)
     known = original.build(survey, found.resources)
     made_up = list(gaps.made_up(survey))
-    for obj in (*made_up, *(guesses.event(guess, now) for guess in guesses.found(survey, found))):
+    for obj in made_up:
         contents.add(obj)
+    warnings = [*account.of_left_out(contents.left_out), *guesses.of_gaps(found)]
+    for guess in guesses.found(survey, found, warnings):
+        contents.add(guesses.event(guess, now))
     root = Path(request["root"])
     record_file = root / record.PATH.lstrip("/")
     record_file.parent.mkdir(parents=True, exist_ok=True)
@@ -39,7 +42,7 @@ def run(request: protocol.Request) -> protocol.Report:
     report: protocol.Report = {
         "release": str(contents.release),
         "account": account.lines(survey, known, made_up, asked is not None, now),
-        "warnings": [*account.of_left_out(contents.left_out), *guesses.of_gaps(found)],
+        "warnings": warnings,
         "flags": settings.flags(survey, found),
         "schedulers": guesses.other_schedulers(survey),
     }

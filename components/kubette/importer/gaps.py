@@ -31,7 +31,7 @@ class Gaps:
 def find(survey: Survey) -> Gaps:
     contents = survey.contents
     unread = {one.resource for one in contents.left_out}
-    absent = set() if contents.is_whole else {resource for resource in _DECISIVE if not survey.entries(resource)}
+    absent = set() if contents.is_whole else {one for one in (*_DECISIVE, "pods") if not survey.entries(one)}
     resources = sorted(absent | unread.intersection(_DECISIVE))
     if contents.is_whole and not unread:  # A real cluster collects its orphans too.
         return Gaps(resources, Counter(), [], [], [])

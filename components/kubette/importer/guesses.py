@@ -1,7 +1,7 @@
 """Pure: the caveats that hold for a copy from its first moment. The hollow nodes record the others when they arise."""
 
 import hashlib
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 from kubette.api import caveats
@@ -31,6 +31,8 @@ def of_gaps(gaps: Gaps) -> Iterator[str]:
     """Yield a warning for each gap that can make a rehearsal end differently."""
     if record.BUDGETS in gaps.resources:
         yield "The input has no PodDisruptionBudgets. If the original has any, a drain can end here and hang there."
+    if "pods" in gaps.resources:
+        yield "The input has no pods. So the copy creates its own, chooses their nodes, and assumes that they work."
     if gaps.owners:
         counted = ", ".join(f"{count} {kind}" for kind, count in sorted(gaps.owners.items()))
         yield (
@@ -44,8 +46,9 @@ def of_gaps(gaps: Gaps) -> Iterator[str]:
         yield f"The input lacks claims or volumes that pods use ({names}). A replacement of such a pod stays Pending."
 
 
-def found(survey: Survey, gaps: Gaps) -> Iterator[Guess]:
-    for warning in of_gaps(gaps):
+def found(survey: Survey, gaps: Gaps, warnings: Sequence[str]) -> Iterator[Guess]:
+    """Yield all of them. The `warnings` of `kubette up` become caveats too, because a test's fixture prints none."""
+    for warning in warnings:
         yield Guess(Reason.INPUT_INCOMPLETE, _CLUSTER, warning)
     if unchecked := [resource for resource in gaps.resources if resource in ("configmaps", "secrets")]:
         message = (
