@@ -157,8 +157,12 @@ def _failed_probe(container: k8s.Container, shown: k8s.ContainerStatus) -> Troub
 
 def _waiting(pod: k8s.Pod, waiting: k8s.ContainerStateWaiting, now: float) -> Trouble:
     reason = waiting.get("reason") or _ON_THE_WAY[0]
-    if reason in _ON_THE_WAY:
-        has_sandbox = any("waiting" not in one["state"] or one.get("lastState") for one in _statuses(pod))
-        if has_sandbox or is_young(pod, now):
-            return {}
+    if reason in _ON_THE_WAY and (any(map(_was_tried, _statuses(pod))) or is_young(pod, now)):
+        return {}
     return {"waiting": [reason, waiting.get("message", "")]}
+
+
+def _was_tried(shown: k8s.ContainerStatus) -> bool:
+    """Return whether the kubelet has got as far as this container, so that the pod has its sandbox and volumes."""
+    waiting = shown["state"].get("waiting")
+    return waiting is None or bool(shown.get("lastState")) or waiting.get("reason", _ON_THE_WAY[0]) not in _ON_THE_WAY
