@@ -71,6 +71,9 @@ AREAS = {
         e2e/test_pytest_plugin e2e/test_rollback* e2e/test_go_package e2e/test_go_projects
         component/test_process_tree e2e/test_spawn* e2e/test_temporary unit/test_caveats
     """,
+    "copies": """
+        unit/importer/* unit/api/test_copy_* unit/kubelet/test_adopted unit/cluster/test_copy_* e2e/test_copy*
+    """,
     "explorer": """
         unit/explorer/* unit/tools/chaos/* e2e/test_client_faults e2e/test_explore* e2e/main/test_finding
     """,
@@ -116,6 +119,7 @@ SOURCES = {
     "machines": "init/ kernel/ machines/ systemd/",
     "lifecycle": "cli/ cluster/ machines/host/ machines/supervision/ tools/snapshots/ tools/swap/ manifests/",
     "library": "__init__.py py.typed library/ testing/ tools/checkpoints/ go/ cli/spawn cli/temporary cli/report",
+    "copies": "importer/ */copies/ kubelet/hollow/ */copy_ cluster/provision/importing systemd/copy/",
     "explorer": "explorer/ cli/explore testing/explor tools/chaos/clients/",
     "faults": "tools/chaos/ tools/check/ machines/go_clock/ machines/tracing/ cli/chaos cli/check.py cli/clock",
     "tools": "tools/ cli/doctor cli/lab",
