@@ -23,6 +23,7 @@ from harness.images.oci_images import Layout, file, layer
 from harness.processes import warm_programs
 from harness.processes.eventually import eventually
 from harness.processes.ports import free_port
+from harness.samples.originals import Original
 from kubette.cluster import status
 from kubette.cluster.errors import ClusterError
 from kubette.cluster.operations import journal
@@ -54,6 +55,7 @@ _UP = "up --workers=0 --api-port={port}"
 _REGISTRY = (f"load --tag={registry.ADDON.image} {{registry}}", "addon enable registry --port={other_port}")
 EXAMPLES = {
     "create": Example(_UP, ("down --purge",)),
+    "import": Example("up --from={dump} --api-port={port}", ("down --purge",)),
     "start": Example("up", is_stopped=True),
     "fork": Example("fork copy", subject="copy", is_stopped=True),
     "copy": Example("fork copy"),
@@ -71,6 +73,13 @@ EXAMPLES = {
     "addon-enable": Example(_REGISTRY[1], _REGISTRY[:1]),
     "addon-disable": Example("addon disable registry", _REGISTRY),
 }
+
+
+def _write_dump(path):
+    original = Original()
+    original.node("server1")
+    original.add("v1", "ConfigMap", "keepsake")
+    original.write(path)
 
 
 class Desk:
@@ -112,6 +121,7 @@ class Desk:
             "registry": addon_images.registry,
             "image": lambda path: Layout(path).add("app", [layer(file("data", "x" * 100_000))]),
             "program": lambda path: upstream.script(path, OWN_PROGRAM),
+            "dump": _write_dump,
         }
         path = self.directory / name
         if not path.exists():
@@ -181,7 +191,8 @@ class Desk:
             self(f"up --name={name}")
         contexts = {entry["name"] for entry in yaml.safe_load(self.cluster.kubeconfig.read_text())["contexts"]}
         assert "production" in contexts
-        assert (name.replace("copy", "kubette-copy") in contexts) == cluster_dir.exists() == cluster_dir.root.exists()
+        has_context = not contexts.isdisjoint({name.replace("copy", "kubette-copy"), f"kubette-copy-{name}"})
+        assert has_context == cluster_dir.exists() == cluster_dir.root.exists()
         assert journal.read(cluster_dir) == []
         return {
             "scratch": (cluster_dir.checkpoints / ".scratch").exists(),
@@ -194,6 +205,7 @@ class Desk:
 def _content(cluster_dir):
     api = Api(cluster_dir.kubeconfig)
     shown = status.read(cluster_dir)
+    of_node = ("hollow-nodes",) if cluster_dir.load().is_copy else ("kubelet", "containerd")
 
     def items(path):
         return {item["metadata"]["name"]: item for item in api.get(f"/api/v1/{path}", timeout_s=TIMEOUT_S)["items"]}
@@ -204,7 +216,7 @@ def _content(cluster_dir):
     def stopped():
         pids = {process.pid for process in psutil.Process(shown["pid"]).children(recursive=True)}
         running = {Path(f"/proc/{pid}/comm").read_text().strip() for pid in pids}
-        return [name for name in (*CONTROL_PLANE, "kubelet", "containerd") if name[:15] not in running]
+        return [name for name in (*CONTROL_PLANE, *of_node) if name[:15] not in running]
 
     eventually(stopped, lambda names: not names, TIMEOUT_S)
     leftovers = [path for pattern in LEFTOVERS for path in on_disks(f"*/{pattern}")]

@@ -24,7 +24,7 @@ EXAMPLES = interruptions.EXAMPLES | {
     "lab": Example("lab start image-typo"),
 }
 # These need a cluster without faults, or end the fault with its machines. A cut of the host covers their disks too.
-_WITHOUT_FAULT = ("create", "stop", "checkpoint", "rollback", "rollback-in-place", "lab")
+_WITHOUT_FAULT = ("create", "import", "stop", "checkpoint", "rollback", "rollback-in-place", "lab")
 WITH_RUNNING_MACHINES = [kind for kind, each in EXAMPLES.items() if not each.is_stopped and kind not in _WITHOUT_FAULT]
 # A machine's disk is judged by booting it. The rest are logs, and what a running cluster makes anew at each start.
 _PASSING = re.compile(r"home/[^/]+/(machines|logs|programs|guard)/.*")
