@@ -177,6 +177,7 @@ class Original:
         labels = {"app": name}
         fields = {
             "manualSelector": True,
+            "podReplacementPolicy": "Failed",  # Otherwise a deleted pod counts as failed, however it ends.
             "selector": {"matchLabels": labels},
             "template": {"metadata": {"labels": labels}, "spec": spec},
         }
