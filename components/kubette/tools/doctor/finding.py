@@ -50,6 +50,7 @@ class Seen:
     causes: tuple[Link, ...] = ()
     effects: tuple[Link, ...] = ()
     about: tuple[Topic, ...] = ()  # what the links of other cases can select it by
+    is_error: bool = False  # This case already does harm, although its condition only warns.
 
 
 @dataclass(frozen=True, slots=True)
@@ -101,7 +102,8 @@ def examine(facts: Facts, conditions: Iterable[Condition]) -> list[Finding]:
             cases[_finding("kubette-fault", ERROR, seen)] = seen
             continue
         for seen in own_cases:
-            cases[_finding(condition.id, NOTE if seen.is_note else condition.severity, seen)] = seen
+            severity = ERROR if seen.is_error else condition.severity
+            cases[_finding(condition.id, NOTE if seen.is_note else severity, seen)] = seen
     effects = {(finding.id, link) for finding, seen in cases.items() for link in seen.effects}
     all_faults = faults(cases)
     found = []
