@@ -12,6 +12,7 @@ from kubette.tools.doctor import (
     _logs,
     _plumbing,
     conditions,
+    copies,
     finding,
     gather,
     machine_report,
@@ -36,7 +37,8 @@ class Examination:
         return bool(finding.faults(self.findings))
 
     def text(self) -> str:
-        return report.text(self.cluster, self.findings, len(conditions.TABLE), self.facts.probes, self.observed)
+        checked = len(copies.TABLE if self.facts.copy else conditions.TABLE)
+        return report.text(self.cluster, self.findings, checked, self.facts.probes, self.observed)
 
     def document(self) -> dict[str, object]:
         return report.document(self.cluster, self.findings, self.facts.probes, self.observed)
@@ -54,7 +56,10 @@ def run(
     if user_env is not None and facts.knows("namespaces") and not cluster.by_hand:
         complaint = user_kubeconfig.complaint(dict(user_env), cluster.api_port, facts)
         facts = dataclasses.replace(facts, kubectl_complaint=complaint)
-    findings = finding.examine(facts, conditions.TABLE if facts.machines else finding._rules_of(host))
+    if facts.copy:
+        findings = copies.examine(facts)
+    else:
+        findings = finding.examine(facts, conditions.TABLE if facts.machines else finding._rules_of(host))
     has_failure = bool(finding.faults(findings))
     entries = _logs.read(cluster_dir, facts, has_failure, SYSTEM_CLOCK.monotonic() - began)
     present = _last_healthy.look(cluster_dir, cluster, facts.objects or {})

@@ -20,6 +20,7 @@ from kubette.tools.log_check.incidents import Incident
 from kubette.tools.snapshots.origin import Restored
 
 CONTROL_PLANE = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
+HOLLOW_NODES = "hollow-nodes"  # the unit that plays the nodes of a copy
 BALANCERS = ("haproxy", "keepalived", "nginx")  # the units of a user's own load balancer
 
 UNLISTED = "/"  # The entries of a directory that the host may not read. No entry can have this name.
@@ -254,6 +255,14 @@ class Machine:
 
 
 @dataclass(frozen=True, slots=True)
+class Copy:
+    """What the doctor must know about a cluster that `kubette up --from` has made."""
+
+    kubectl: str  # with the flag that leads to the copy, because the user's current context may be the original
+    lacks: tuple[str, ...] = ()  # The input had none of these resources, or not all of their objects.
+
+
+@dataclass(frozen=True, slots=True)
 class Facts:
     """Holds everything that the doctor has collected. `now` is Unix time.
 
@@ -294,6 +303,7 @@ class Facts:
     silent: Mapping[str, str] = field(default_factory=dict)  # a process of kubette → what it has not responded to
     restored: tuple[Restored, ...] = ()  # the snapshots that were not known to be this cluster's
     client_authorities: tuple[str, ...] = ()  # the keys of the client CAs that API servers have ever published in etcd
+    copy: Copy | None = None
 
     def tried(self, need: Need, outcome: Outcome, machine: str | None = None) -> list[Probe]:
         """Return the probes with this outcome, of all machines or of one."""
@@ -305,18 +315,22 @@ class Facts:
         return bool(self.tried(need, Outcome.WORKED, machine)) and not self.tried(need, Outcome.FAILED, machine)
 
     def machine_of(self, node: str) -> Machine | None:
+        if self.copy:  # Its machine is not a node, even if one of the original's has the same name.
+            return None
         return next((machine for machine in self.machines if machine.node_name == node), None)
 
     @property
     def is_emptied(self) -> bool:
         """Return whether etcd has lost the data. Users can also delete the one key, or never write it."""
-        if not any(machine.etcd and machine.etcd.lacks for machine in self.machines):
+        if self.copy or not any(machine.etcd and machine.etcd.lacks for machine in self.machines):
             return False
         has_workloads = bool(self.listed("deployments") or self.listed("daemonsets"))
         return not has_workloads and not (self.by_hand and self.style == "systemd")
 
     def knows(self, resource: str) -> bool:
         """Return whether the list of this resource is reliable, so that an object's absence means something."""
+        if self.copy and resource in self.copy.lacks:
+            return False
         return resource in (self.objects or {}) and not self.is_emptied
 
     def listed(self, resource: str) -> list[Object]:

@@ -24,7 +24,7 @@ from kubette.machines.statuses import GatewayStatus, MachineStatus
 from kubette.stdx import system_errors
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.tools import host_view
-from kubette.tools.doctor import machine_files, machine_report, manifests, pki, pod_logs, settings
+from kubette.tools.doctor import copy_facts, machine_files, machine_report, manifests, pki, pod_logs, settings
 from kubette.tools.doctor.facts import MANIFESTS, Facts, Machine, Need, Outcome, Probe
 from kubette.tools.doctor.probes import from_host, from_machines, lists, targets
 from kubette.tools.log_check import reader
@@ -52,7 +52,9 @@ def gather(cluster_dir: layout.Layout, cluster: spec.Cluster, silent: Collection
         surroundings = status.get("gateway") or {}
         installation = status.get("installation", [])
     wanted = {
-        m.name: machine_report.Wanted(cluster.style, m.role == "control-plane", m in cluster.etcd_members)
+        m.name: machine_report.Wanted(
+            cluster.style, m.role == "control-plane", m in cluster.etcd_members, cluster.is_copy
+        )
         for m in cluster.nodes
     }
     pids = {name: each["pid"] for name, each in states.items() if each["state"] == "running" and name in wanted}
@@ -90,6 +92,7 @@ def gather(cluster_dir: layout.Layout, cluster: spec.Cluster, silent: Collection
         checks_etcd_version=etcd_support.is_checked(cluster),
         name="" if cluster_dir.root.name == spec.DEFAULT_NAME else cluster_dir.root.name,
         restored=tuple(history.read(cluster_dir, cluster)),
+        copy=copy_facts.read(cluster_dir, cluster),
     )
     named = tuple(dataclasses.replace(each, node=settings.node_name(facts, each)) for each in machines)
     facts = dataclasses.replace(facts, machines=named, endpoint=settings.endpoint(facts))
@@ -115,7 +118,9 @@ def _probes(facts: Facts, listing: lists.Listing, pids: dict[str, int], timeout_
     # The forks come first, because a child must not inherit a running event loop.
     started = from_machines.start_all(pids, plans)
     try:
-        if listing.config:
+        if facts.copy:  # Dry runs are for webhooks, logs come from kubelets, and the leases are the original's.
+            probes = [*listing.probes]
+        elif listing.config:
             probes = [*listing.probes, *asyncio.run(from_host.run(listing, facts, timeout_s))]
         else:
             why = "the API server does not respond" if facts.is_running else listing.error
@@ -171,7 +176,7 @@ def _machine(
 def _listing(cluster_dir: layout.Layout, cluster: spec.Cluster) -> lists.Listing:
     try:
         config = kubeconfig.from_file(str(admin_kubeconfig.of_cluster(cluster_dir, cluster)))
-        return asyncio.run(lists.run(config))
+        return asyncio.run(lists.run(config, discovers=not cluster.is_copy))
     except (*rest.FAILURES, CommandError) as error:
         return lists.Listing(error=str(error))
     except (OSError, ValueError, LookupError, kubeconfig.KubeconfigError) as error:

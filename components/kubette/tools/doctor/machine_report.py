@@ -16,10 +16,11 @@ from kubette.stdx import inotify
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import etcd_processes, machine_files
-from kubette.tools.doctor.facts import BALANCERS, CONTROL_PLANE, Container, Etcd, File
+from kubette.tools.doctor.facts import BALANCERS, CONTROL_PLANE, HOLLOW_NODES, Container, Etcd, File
 from kubette.tools.doctor.probes import etcd, pod_networks
 
 UNITS = ("kubelet", "containerd", "kube-proxy", *CONTROL_PLANE, *BALANCERS)
+_UNITS_OF_COPY = (*CONTROL_PLANE, HOLLOW_NODES)
 PROPERTIES = (
     "Id,LoadState,ActiveState,SubState,Result,NRestarts,NeedDaemonReload,UnitFileState,ExecMainStatus,FragmentPath,User"
     ",LoadError"
@@ -38,6 +39,7 @@ class Wanted:
     style: str
     is_control_plane: bool
     has_etcd: bool = False
+    is_copy: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,7 +65,8 @@ def tell(wanted: Wanted, programs: Programs) -> int:
     _section("inotify")
     print(inotify.refusal() or "")
     _section("units")
-    programs.call(["systemctl", "show", *(f"{unit}.service" for unit in UNITS), "-p", PROPERTIES])
+    units = _UNITS_OF_COPY if wanted.is_copy else UNITS
+    programs.call(["systemctl", "show", *(f"{unit}.service" for unit in units), "-p", PROPERTIES])
     added = [unit for unit in ("etcd", *BALANCERS) if os.path.exists(f"/etc/systemd/system/{unit}.service")]
     for unit in dict.fromkeys(("containerd", *_asked(wanted), *added)):
         _section(f"journal {unit}")
@@ -96,6 +99,8 @@ def _section(name: str) -> None:
 
 
 def _asked(wanted: Wanted) -> tuple[str, ...]:
+    if wanted.is_copy:
+        return _UNITS_OF_COPY
     if wanted.style == "kubeadm":
         return ("kubelet",)
     return ("kubelet", "kube-proxy", *CONTROL_PLANE) if wanted.is_control_plane else ("kubelet", "kube-proxy")

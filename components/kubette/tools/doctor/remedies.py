@@ -42,6 +42,8 @@ def _kubette(facts: Facts, name: str, verb: str, *operands: str) -> Remedy:
 
 def _kubectl(facts: Facts, name: str, verb: str, operand: str, *flags: str, caution: str = "") -> Remedy | None:
     """Run kubectl on a control plane. On the host, its current context may be another cluster."""
+    if facts.copy:  # On the host, a line for the machine could reach the original.
+        return _on(HOST, name, command(f"{facts.copy.kubectl} {verb}", operand, flags=flags), caution=caution)
     for machine in facts.control_planes:
         working = settings.working_kubeconfigs(facts, machine)
         for path in (ADMIN_KUBECONFIG, "/var/lib/kubernetes/admin.kubeconfig"):

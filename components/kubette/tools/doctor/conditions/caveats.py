@@ -13,9 +13,12 @@ _WHY = "this works here, and may fail on a real cluster"
 _REMEDY = "look the reason up in docs/production.md before you rely on this"
 
 
+def recorded(facts: Facts) -> list[caveats.Caveat]:
+    return [caveats.of_event(event) for event in facts.all(resources.EVENTS) if caveats.LABEL in meta.labels(event)]
+
+
 @_rule("caveat", NOTE, "something works here that may fail in production")
 def _recorded(facts: Facts) -> Iterator[Seen]:
     noted = {(caveats.Reason.STAND_IN.value, seen.where) for seen in stand_ins.running(facts)}
-    found = [caveats.of_event(event) for event in facts.all(resources.EVENTS) if caveats.LABEL in meta.labels(event)]
-    for caveat in caveats.merged(one for one in found if (one.reason, one.object) not in noted):
+    for caveat in caveats.merged(one for one in recorded(facts) if (one.reason, one.object) not in noted):
         yield Seen(caveat.object, f"{caveat.reason}: {caveat.message}", _WHY, _REMEDY)

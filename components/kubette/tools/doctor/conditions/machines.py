@@ -11,7 +11,7 @@ from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import _commands, _links, reading, remedies, settings
 from kubette.tools.doctor._failures import UNKNOWN, Failure, classify
 from kubette.tools.doctor._links import Component, link
-from kubette.tools.doctor.facts import CONTROL_PLANE, MANIFESTS, Facts, Machine, Need, Outcome
+from kubette.tools.doctor.facts import CONTROL_PLANE, HOLLOW_NODES, MANIFESTS, Facts, Machine, Need, Outcome
 from kubette.tools.doctor.finding import ERROR, WARNING, Remedy, Seen, _rule
 
 _CONFIG_ERROR = re.compile(r"(failed to load [Kk]ubelet config file.*|.*KubeletConfiguration.*)")
@@ -237,7 +237,7 @@ def runtime_down(facts: Facts) -> Iterator[Seen]:
 @_rule("unit-not-running", ERROR, "a component that is a unit does not run")
 def unit_down(facts: Facts) -> Iterator[Seen]:
     """Report the stopped component units of a cluster that was set up by hand."""
-    for machine, name, unit in _units(facts, *CONTROL_PLANE, "kube-proxy"):
+    for machine, name, unit in _units(facts, *CONTROL_PLANE, "kube-proxy", HOLLOW_NODES):
         # A package may bring a unit that the cluster does not use. It would compete with the pod for its ports.
         is_spare = facts.style == "kubeadm" and unit["ActiveState"] == "inactive" and name not in machine.commands
         if is_spare or machine.manifest(name) or machine.container(name):

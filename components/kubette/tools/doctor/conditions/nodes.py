@@ -15,6 +15,7 @@ from kubette.tools.doctor.facts import Facts, Need
 from kubette.tools.doctor.finding import ERROR, WARNING, Remedy, Seen, _rule
 
 _PRESSURES = ("MemoryPressure", "DiskPressure", "PIDPressure", "NetworkUnavailable")
+_HOLLOW_STATE = f"{hollow_nodes.ANNOTATION_PREFIX}state"
 STARTING_S = 20.0  # the time that a new pod, DaemonSet or namespace gets to start
 
 
@@ -53,6 +54,10 @@ def not_ready(facts: Facts) -> Iterator[Seen]:
             remedy += f"; on {machine.name}: journalctl -u kubelet -n 20"
         elif machine:
             why = f"its machine {machine.name} is {machine.state}"
+        elif state := meta.annotations(node).get(_HOLLOW_STATE):
+            why = f"it has the annotation {_HOLLOW_STATE}={state}"
+        elif facts.copy:
+            why = "it was not Ready in the original, unless the unit hollow-nodes has stopped"
         elif hollow_nodes.LABEL not in meta.labels(node):
             why = "no machine has this node name"
         yield Seen(f"node/{name}", what, why, remedy, about=(classify(ready.get("message") or ""),))

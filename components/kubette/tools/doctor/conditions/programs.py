@@ -165,6 +165,8 @@ def not_ready(facts: Facts) -> Iterator[Seen]:
         if ready.get("reason") == "ReadinessGatesNotReady":
             told = ready.get("message", "")
             why = "its containers are ready, but no controller has set the condition of its readiness gate"
+        elif facts.copy and not told and not meta.is_condition_true(pod, "ContainersReady"):
+            told = ready.get("message", "")  # Nothing probes the pod here, and a dump has no events.
         if told:
             where = pod_states.where(pod)
             causes = (link("pod-crash-loop", "pod-liveness-failing", at=(where,)),)

@@ -119,25 +119,29 @@ def _is_custom(resource: Resource) -> bool:
     return resource.group not in _BUILT_IN_GROUPS
 
 
-async def run(config: ClientConfig) -> Listing:
-    """Return all lists. Raises one of `rest.FAILURES` if the API server does not respond at all."""
+async def run(config: ClientConfig, discovers: bool = True) -> Listing:
+    """Return all lists. Raises one of `rest.FAILURES` if the API server does not respond at all.
+
+    Without `discovers` only `LISTED` is asked for, which needs no aggregated API and no conversion webhook.
+    """
     try:
-        return await _run(config)
+        return await _run(config, discovers)
     except TransportError as error:
         if "certificate is valid for" not in str(error) or config.tls_server_name:
             raise
     # A certificate that the user has made again has no reason to name the host's loopback address.
-    return await _run(dataclasses.replace(config, tls_server_name="kubernetes"))
+    return await _run(dataclasses.replace(config, tls_server_name="kubernetes"), discovers)
 
 
-async def _run(config: ClientConfig) -> Listing:
+async def _run(config: ClientConfig, discovers: bool) -> Listing:
     async with rest.Client(config, user_agent="kubette") as api:
         version = await api.request("GET", "/version", timeout_s=TIMEOUT_S)
         patience = Patience()
         listing = Listing(config, str(version.get("gitVersion", "")))
         async with asyncio.TaskGroup() as group:
             known = [group.create_task(_list(api, patience, resource, listing)) for resource in LISTED]
-            await _discover(api, patience, listing)
+            if discovers:
+                await _discover(api, patience, listing)
             for each in listing.served:
                 if "list" in each.verbs and each.resource.group_resource not in (*_WHOLE, _SKIPPED):
                     group.create_task(_list(api, patience, each.resource, listing))

@@ -111,6 +111,8 @@ Target = Request | Connection | ProxyHealth | Lookup | PodPort | FromPod
 
 def plan(facts: Facts, machine: Machine) -> list[Target]:
     found: list[Target] = [*_kubeconfig_requests(machine)]
+    if facts.copy:  # All other targets come from objects, which describe the original.
+        return found
     if server := joining.server(facts, machine):
         found.append(Connection(joining.SUBJECT, *server))
     if facts.knows("services") and facts.find(resources.NODES, machine.node_name):

@@ -1,0 +1,92 @@
+"""Pure: how the doctor judges a copy (`kubette up --from`).
+
+A copy's objects describe the original, and its machine has only a control plane. So no rule may compare the two, and
+no probe may go where an object points. The rules are named one by one, so that a new rule is not applied by accident.
+"""
+
+import re
+from collections.abc import Iterable, Iterator
+from dataclasses import replace
+
+from kubette.api import caveats
+from kubette.tools.doctor import _commands, conditions, finding
+from kubette.tools.doctor.conditions import (
+    budgets,
+    certificates,
+    control_plane,
+    deletions,
+    etcd,
+    failures,
+    host,
+    machines,
+    nodes,
+    operations,
+    own_faults,
+    pods,
+    programs,
+    references,
+    scheduling,
+    services,
+    shortages,
+    stated,
+    storage,
+    workloads,
+)
+from kubette.tools.doctor.conditions.caveats import recorded
+from kubette.tools.doctor.facts import Facts
+from kubette.tools.doctor.finding import NOTE, Condition, Finding, Seen, _rule, _rules_of
+
+_OF_MACHINE = (
+    *_rules_of(host, operations, own_faults, shortages, machines, certificates, etcd),
+    *(control_plane.apiserver_down, failures.client_refused, failures.list_failed),
+)
+_OF_OBJECTS = (
+    *(nodes.not_ready, nodes.cordoned, nodes.pressure, control_plane.webhook_down),
+    *_rules_of(references, services, workloads, budgets, deletions, storage, scheduling, pods, programs, stated),
+)
+# Advice that needs a container, a node's machine or an image, and what a user can do in its place.
+_SUBSTITUTES = {
+    r"kubectl logs (\S+) -c \S+( --previous)?": r"kubectl describe pod/\1",
+    r"on \S+: journalctl -u kubelet .*|the journal of its node's kubelet .*": "look at its kubelet in the original",
+    r"; for an image that you have built, .*": "",
+}
+_KUBECTL = re.compile(r"(^|[:;] )kubectl ")
+
+
+@_rule(failures.untried.id, NOTE, failures.untried.title)
+def _untried(_: Facts) -> Iterator[Seen]:
+    why = "this is a copy, which runs no pods and reaches nothing"
+    what = f"{why}, so the checks of Services, DNS, pods' ports and logs, kubelets and webhooks do not apply"
+    yield Seen("not tried", what, why, "check those in the original")
+
+
+@_rule("caveat", NOTE, "a copy has guessed something")
+def _guesses(facts: Facts) -> Iterator[Seen]:
+    """Give each reason one note, because a large cluster has hundreds of caveats."""
+    by_reason: dict[str, list[caveats.Caveat]] = {}
+    for caveat in recorded(facts):
+        by_reason.setdefault(caveat.reason, []).append(caveat)
+    for reason, alike in sorted(by_reason.items()):
+        objects = _commands.listed(caveat.object for caveat in alike)
+        is_uniform = len({caveat.message for caveat in alike}) == 1
+        what = f"{reason}: {alike[0].message if is_uniform else f'{len(alike)} caveats'}"
+        remedy = f"kubectl get events -A -l {caveats.LABEL} --field-selector reason={reason}"
+        yield Seen(objects, what, "the original may behave otherwise", remedy)
+
+
+TABLE = (*(rule for rule in conditions.TABLE if rule in (*_OF_MACHINE, *_OF_OBJECTS)), _untried, _guesses)
+
+
+def examine(facts: Facts, rules: Iterable[Condition] = TABLE) -> list[Finding]:
+    """Return the findings, with advice that works on a copy and cannot reach another cluster."""
+    assert facts.copy is not None
+    found = finding.examine(facts, rules)
+    return [each if each.cure else replace(each, remedy=_advice(each.remedy, facts.copy.kubectl)) for each in found]
+
+
+def _advice(remedy: str, kubectl: str) -> str:
+    for pattern, substitute in _SUBSTITUTES.items():
+        remedy = re.sub(pattern, substitute, remedy)
+    if "--kubeconfig=" in remedy:  # It is meant for a file on the machine.
+        return remedy
+    return _KUBECTL.sub(lambda found: f"{found[1]}{kubectl} ", remedy)
