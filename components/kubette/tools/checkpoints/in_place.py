@@ -30,6 +30,7 @@ from kubette.tools.checkpoints import (
     machine_images,
     mirror,
     new_pods,
+    of_copy,
     packing,
     recording,
     survey,
@@ -141,8 +142,11 @@ def forget_discovery(cluster_dir: layout.Layout) -> None:
 async def _roll_back(
     live: live_cluster.LiveCluster, wanted: baseline.Baseline, checks_first: bool, desk: Desk | None
 ) -> str:
+    space = KeySpace(wanted.etcd_prefix, live.is_copy)
     try:
-        async with asyncio.timeout(TIMEOUT_S), mirror.following(wanted.etcd, KeySpace(wanted.etcd_prefix)) as etcd:
+        async with asyncio.timeout(TIMEOUT_S), mirror.following(wanted.etcd, space) as etcd:
+            if live.is_copy:
+                return await of_copy.roll_back(live, wanted, etcd, space)
             rollback = _DeskRollback(live, wanted, etcd, desk) if desk else _Rollback(live, wanted, etcd)
             await rollback.run(checks_first)
     except _ObstacleError as obstacle:

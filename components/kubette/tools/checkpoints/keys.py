@@ -47,13 +47,20 @@ class Plan:
 
 
 class KeySpace:
-    """Knows what the keys below an API server's `--etcd-prefix` mean."""
+    """Knows what the keys below an API server's `--etcd-prefix` mean.
 
-    def __init__(self, prefix: str) -> None:
+    In a copy, a pod is only its object. So its status is restored too, and it can come back after its deletion.
+    """
+
+    def __init__(self, prefix: str, is_copy: bool = False) -> None:
+        self._is_copy = is_copy
         self._prefix = prefix.rstrip("/").encode() + b"/"
 
     def is_under(self, key: bytes, *directories: bytes) -> bool:
         return key.startswith(tuple(self._prefix + directory for directory in directories))
+
+    def _has_kubelet(self, key: bytes) -> bool:
+        return not self._is_copy and self.is_under(key, b"pods/")
 
     def shown(self, key: bytes) -> str:
         return key.removeprefix(self._prefix).decode(errors="backslashreplace")
@@ -66,7 +73,7 @@ class KeySpace:
             return old is not new
         if old.value == new.value:
             return False
-        if not self.is_under(key, b"leases/", b"minions/", b"pods/"):
+        if not self.is_under(key, b"leases/", b"minions/") and not self._has_kubelet(key):
             return True
         before = decoded(old.value)
         after = decoded(new.value)
@@ -89,7 +96,7 @@ class KeySpace:
         for key in _oldest_first(present, present.keys() - wanted.keys()):
             if self.is_under(key, *_CONTAINERS):
                 last.append(Write(key))
-            elif self.is_under(key, b"pods/") and (marked := _force_deleted(present[key].value, now)):
+            elif self._has_kubelet(key) and (marked := _force_deleted(present[key].value, now)):
                 plan.first.append(Write(key, marked))
                 plan.second.append(Write(key))
             elif self.differs(key, None, present[key]):
@@ -97,7 +104,7 @@ class KeySpace:
         for key in _oldest_first(wanted, (key for key in wanted if self.differs(key, wanted[key], present.get(key)))):
             before = decoded(wanted[key].value)
             after = decoded(present[key].value) if key in present else {}
-            if self.is_under(key, b"pods/") and key not in successors and (obstacle := pod_obstacle(before, after)):
+            if self._has_kubelet(key) and key not in successors and (obstacle := pod_obstacle(before, after)):
                 return Plan(obstacle=obstacle)
             if after and before and _needs_recreation(before, after):
                 plan.first.append(Write(key))

@@ -75,7 +75,7 @@ class Mirror:
 
     async def carry_out(self, plan: Plan) -> list[bytes]:
         """Make the writes, each with a revision of its own. Return the keys whose etcd lease has expired."""
-        with _uninterrupted():
+        with uninterrupted():
             return [*await self._write_all(plan.first), *await self._write_all(plan.second)]
 
     async def _write_all(self, writes: Sequence[Write]) -> list[bytes]:
@@ -104,7 +104,7 @@ def _entry(pair: kv_pb2.KeyValue) -> Entry:
 
 
 @contextlib.contextmanager
-def _uninterrupted() -> Iterator[None]:
+def uninterrupted() -> Iterator[None]:
     """Defer the SIGTERM that comes when the command is killed or gets Ctrl-C. Half of a plan would be neither state."""
     before = signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGTERM})
     try:

@@ -98,7 +98,8 @@ async def _observe(
     space = KeySpace(reached.etcd_prefix)
     async with mirror.following(reached.etcd, space) as etcd:
         timer = live_cluster.IdleTimer(live, etcd)
-        deadline = SYSTEM_CLOCK.monotonic() + SETTLING_S_MAX
+        # A copy may never settle. It need not, because its rollback restarts the controllers.
+        deadline = SYSTEM_CLOCK.monotonic() + (0.0 if live.is_copy else SETTLING_S_MAX)
         while SYSTEM_CLOCK.monotonic() < deadline:
             await timer.tick()
             if timer.is_quiet() and timer.silent_s() >= SILENCE_S:
