@@ -12,6 +12,7 @@ from typing import Any, Protocol, TypeVar, cast
 
 import pytest
 
+from kubette.cluster import copy_settings
 from kubette.cluster.config import ClusterConfig
 from kubette.cluster.errors import ClusterError, NotReadyError
 from kubette.library.checkpoint import Checkpoint
@@ -23,6 +24,7 @@ from kubette.tools.chaos.api import Chaos
 
 T = TypeVar("T")
 Node = pytest.Item | pytest.Collector
+_Shape = tuple[ClusterConfig, str]  # A copy also depends on the present content of its inputs.
 
 _NODES: dict[str, type[Node]] = {
     "function": pytest.Item,
@@ -86,11 +88,11 @@ class Clusters:
         self._asked: list[Cluster] = []  # the clusters that the running test has asked for, including shared ones
         self._setting_up: list[pytest.FixtureRequest] = []  # fixtures that outlive a test
         self._of_fixtures: list[tuple[str | None, Cluster]] = []
-        self._shared: dict[tuple[str, ClusterConfig], Cluster] = {}
-        self._last_config: ClusterConfig | None = None
+        self._shared: dict[tuple[str, _Shape], Cluster] = {}
+        self._last_shape: _Shape | None = None
         self._ahead: Order | None = None  # a cluster that boots in advance, with the last config
         self._idle: list[layout.Layout] = []  # They have been rolled back, and are of the last config too.
-        self._configs: dict[Cluster, ClusterConfig] = {}  # A fork has none, and is never used again.
+        self._shapes: dict[Cluster, _Shape] = {}  # A fork has none, and is never used again.
         self._expects_boot = not rolls_back
         self._starts: list[tuple[Cluster, Checkpoint]] = []  # from `rollback_between_tests`
         with _in_one_line():
@@ -175,8 +177,9 @@ class Clusters:
 
     def _obtain(self, config: ClusterConfig, owner: Node) -> Cluster:
         """Return a clean cluster. Expect the same config next time, unless it differs from the previous one."""
-        is_again = self._last_config in (None, config)
-        self._last_config = config
+        wanted = _shape_of(config)
+        is_again = self._last_shape in (None, wanted)
+        self._last_shape = wanted
         if not is_again:
             self._remove_spares()
         is_wanted_after = self._is_wanted_after(owner)
@@ -190,7 +193,7 @@ class Clusters:
         if self._boots_ahead and is_boot_due and not self._explorer and self._ahead is None:
             self._ahead = self._daemon().start(config, self._rolls_back)
         cluster = self._made(cluster_dir)
-        self._configs[cluster] = config
+        self._shapes[cluster] = wanted
         return cluster
 
     def _remove_spares(self) -> None:
@@ -217,13 +220,14 @@ class Clusters:
             raise ClusterError(f'scope "{scope}" is none of {", ".join(_NODES)}')
         item = self._position.item
         node = item.getparent(_NODES[scope]) or (item.session if scope == "package" else item)  # as it is with fixtures
-        if self._shared.get((node.nodeid, config)) not in self._alive:
-            cluster = self._shared[node.nodeid, config] = self._obtain(config, node)
+        key = (node.nodeid, _shape_of(config))
+        if self._shared.get(key) not in self._alive:
+            cluster = self._shared[key] = self._obtain(config, node)
             if node is item:
                 self._owned.append(cluster)
             else:
                 node.addfinalizer(functools.partial(self._release, cluster))
-        return self._shared[node.nodeid, config]
+        return self._shared[key]
 
     def _own(self, cluster: Cluster) -> Cluster:
         if self._setting_up:
@@ -265,7 +269,7 @@ class Clusters:
             return
         self._alive.remove(cluster)
         cluster.close()
-        is_wanted = self._configs.pop(cluster, None) == self._last_config and self._is_wanted_after(self._position.item)
+        is_wanted = self._shapes.pop(cluster, None) == self._last_shape and self._is_wanted_after(self._position.item)
         is_kept = self._rolls_back and is_wanted and self._maybe_refresh(cluster)
         self.caveats.release(cluster.cluster_dir)
         if is_kept:
@@ -325,6 +329,10 @@ class Clusters:
             for cluster in dict.fromkeys(self._of_test(getattr(item, "fixturenames", ()))):
                 made.sections += report.sections(cluster, self._position.started_at)
         return made
+
+
+def _shape_of(config: ClusterConfig) -> _Shape:
+    return config, copy_settings.fingerprint(config.from_)
 
 
 @contextlib.contextmanager

@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Mapping
 
+from kubette.cluster import copy_settings
 from kubette.cluster.config import ClusterConfig
 from kubette.cluster.errors import ClusterError, ConfigError
 from kubette.component_base.cli.flags import parse_bool
@@ -14,6 +15,7 @@ _REFUSED = {
     "retain": "nothing of a test is left behind",
     "machines_only": "a test gets a cluster that is ready",
 }
+_DESCRIPTORS = ("/dev/stdin", "/dev/fd/", "/proc/self/fd/")
 _RENAMED = {"way_out": "egress"}
 # A keyword also accepts the text of its flag, such as a value from an environment variable.
 _PARSERS: dict[str, Callable[[str], object]] = {
@@ -33,7 +35,11 @@ def config(keywords: Mapping[str, object], base: ClusterConfig | None = None) ->
     for keyword, value in keywords.items():
         settings[_RENAMED.get(keyword, keyword)] = _parsed(keyword, value)
     _check_allowed(settings)
-    return ClusterConfig.from_dict(settings)
+    wanted = ClusterConfig.from_dict(settings)
+    # A daemon reads the inputs, and it lacks the caller's descriptors.
+    if any(path == copy_settings.STANDARD_INPUT or path.startswith(_DESCRIPTORS) for path in wanted.from_):
+        raise ConfigError("cannot make a temporary cluster from a pipe: save the input in a file")
+    return wanted
 
 
 def _parsed(keyword: str, value: object) -> object:

@@ -19,7 +19,7 @@ from kubette.cluster.provision import hollow_nodes, leader_leases
 from kubette.library import rollbacks, serving
 from kubette.library.api import Api
 from kubette.library.keeper import prepared
-from kubette.machines import layout
+from kubette.machines import layout, spec
 from kubette.machines.host import ownership
 from kubette.machines.isolation import processes
 from kubette.tools import host_view
@@ -31,6 +31,10 @@ _FRESH = ".fresh.json"  # No checkpoint can have this name.
 
 def start(cluster_dir: layout.Layout, config: ClusterConfig, states: prepared.States) -> None:
     """Boot a fresh cluster in `cluster_dir`, as a copy of the prepared state for its configuration."""
+    if config.from_:
+        # A prepared state would outlive the run with the original's Secrets in it. An import is as quick as a boot.
+        _create(cluster_dir, config)
+        return
     wanted = lifecycle.resolve(cluster_config.plan(config), config.to_dict())
     hollow = hollow_nodes.read(cluster_dir, wanted, config.hollow_config)
     # What a cluster may reach is decided at each start, so one state serves all network settings.
@@ -107,14 +111,15 @@ def _silent() -> Progress:
     return Progress(io.StringIO())
 
 
+def _create(cluster_dir: layout.Layout, config: ClusterConfig) -> spec.Cluster:
+    return lifecycle.create(dataclasses.replace(config, name=cluster_dir.root.name, api_port=ANY_PORT), _silent())
+
+
 def _prepare(cluster_dir: layout.Layout, config: ClusterConfig, state: layout.Layout) -> None:
     """Create a cluster, stop it so that its next boot has nothing to wait for, and move it to `state`."""
     try:
-        cluster = lifecycle.create(
-            dataclasses.replace(config, name=cluster_dir.root.name, api_port=ANY_PORT), _silent()
-        )
-        if not cluster.is_copy:  # The original's workloads need not be healthy.
-            serving.wait_rolled_out(Api(cluster_dir.kubeconfig))
+        cluster = _create(cluster_dir, config)
+        serving.wait_rolled_out(Api(cluster_dir.kubeconfig))
         _wait_serving(cluster_dir)
         _stop_leaders(cluster_dir)
         leader_leases.release(cluster_dir.kubeconfig, {machine.name: math.inf for machine in cluster.machines})
