@@ -8,9 +8,9 @@ from kubette.apimachinery import k8s, meta
 from kubette.apimachinery.objects import Object
 from kubette.client import resources, rest
 from kubette.stdx.mappings import get_in
-from kubette.tools.doctor import finding, pod_states, reading
+from kubette.tools.doctor import copies, finding, pod_states, reading
 from kubette.tools.doctor.conditions import pods, programs, scheduling
-from kubette.tools.doctor.facts import Facts
+from kubette.tools.doctor.facts import Copy, Facts
 
 LOG_LINES = 8
 LOG_BYTES_MAX = 8192
@@ -19,7 +19,9 @@ TIMEOUT_S = 10.0
 _OF_PODS = finding._rules_of(scheduling, pods, programs)
 
 
-async def of_pod(api: rest.Client, namespace: str, name: str, now: float) -> dict[str, object]:
+async def of_pod(
+    api: rest.Client, namespace: str, name: str, now: float, of_copy: Copy | None = None
+) -> dict[str, object]:
     """Return the explanation for one pod. The errors of its requests are passed on."""
     pod = await api.get(resources.PODS, namespace, name)
     (events, _), nodes, (config_maps, _), (secrets, _), log = await asyncio.gather(
@@ -31,7 +33,7 @@ async def of_pod(api: rest.Client, namespace: str, name: str, now: float) -> dic
         ),
         api.list_all(resources.CONFIGMAPS, namespace, metadata_only=True),
         api.list_all(resources.SECRETS, namespace, metadata_only=True),
-        _log(api, pod),
+        _log(api, pod, has_logs=of_copy is None),
     )
     objects = {
         "pods": [_as_waiting(pod) if pod_states.is_active(pod) else pod],
@@ -41,7 +43,8 @@ async def of_pod(api: rest.Client, namespace: str, name: str, now: float) -> dic
         "configmaps": config_maps,
         "secrets": secrets,
     }
-    causes = finding.examine(Facts(now, style="", objects=objects), _OF_PODS)
+    examine = copies.examine if of_copy else finding.examine
+    causes = examine(Facts(now, style="", objects=objects, copy=of_copy), _OF_PODS)
     return {
         "events": warnings(events),
         "log": log,
@@ -74,8 +77,10 @@ def _as_waiting(pod: k8s.Pod) -> k8s.Pod:
     return pod
 
 
-async def _log(api: rest.Client, pod: k8s.Pod) -> dict[str, str] | None:
+async def _log(api: rest.Client, pod: k8s.Pod, has_logs: bool) -> dict[str, str] | None:
     """Return the log of the first container that is not ready and has written something."""
+    if not has_logs:
+        return None
     for container in (each for each in reading.container_statuses(pod) if not each.get("ready")):
         for is_previous in (False, True):
             query = {

@@ -14,6 +14,7 @@ from kubette.cluster.access import kubeconfig_file
 from kubette.cluster.clock.api import Clock
 from kubette.cluster.errors import CommandError
 from kubette.machines import layout, spec
+from kubette.tools.doctor import copy_facts
 from kubette.tools.lab import exam_record
 from kubette.tools.ui import actions, explanation, guard, lab_view, source_lines
 from kubette.tools.ui.api_watch import ApiWatch
@@ -96,7 +97,9 @@ class Server:
         is_current = False
         with contextlib.suppress(CommandError, OSError):
             is_current = kubeconfig_file.current_context(self._environment) == self._cluster.context
-        return actions.lines(self._cluster.name, "" if is_current else self._cluster.context)
+        # The user of a copy also has the original's context, and may paste a line after switching to it.
+        is_implied = is_current and not self._cluster.is_copy
+        return actions.lines(self._cluster.name, "" if is_implied else self._cluster.context)
 
     def _client(self) -> rest.Client:
         if self._api.api is None:
@@ -134,6 +137,7 @@ class Server:
                 hello = {
                     "cluster": self._cluster.name,
                     "version": self._cluster.kubernetes_version,
+                    "isCopy": self._cluster.is_copy,
                     "lines": self._lines(),
                 }
                 await Feed(page, self._world, self._recorder).serve(hello)
@@ -147,7 +151,9 @@ class Server:
         return page
 
     async def _why(self, request: web.Request) -> web.Response:
-        why = await explanation.of_pod(self._client(), **request.match_info, now=Clock(self._cluster_dir).now())
+        of_copy = await asyncio.to_thread(copy_facts.read, self._cluster_dir, self._cluster)
+        now = Clock(self._cluster_dir).now()
+        why = await explanation.of_pod(self._client(), **request.match_info, now=now, of_copy=of_copy)
         if await asyncio.to_thread(exam_record.is_being_sat, self._cluster_dir):
             why["causes"] = []  # The events and the log stay, because kubectl shows them too.
         return web.json_response(why)

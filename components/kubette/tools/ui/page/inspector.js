@@ -109,8 +109,9 @@ function PodView({ thing }) {
   return html`<${Head} kind="pod in ${namespace}" title=${name} state=${[ofPod(store.things, thing)[0], thing.status]} />
     <${Facts} rows=${{ ...rows, Container: thing.containers.length > 1 ? choice : "", Message: store.past ? thing.message : "" }} />
     ${!store.past && ["failing", "waiting"].includes(thing.health) && html`<${WhyPod} pod=${thing} />`}
-    <${Action} label="Logs" action="logs" values=${{ name, namespace, container }} bench="text" />
-    <${Action} label="Exec" action="exec" values=${{ name, namespace, container }} bench="terminal" />
+    ${!store.hello.isCopy && html`
+      <${Action} label="Logs" action="logs" values=${{ name, namespace, container }} bench="text" />
+      <${Action} label="Exec" action="exec" values=${{ name, namespace, container }} bench="terminal" />`}
     <${Yaml} ...${thing} />
     <${Action} label="Delete" action="delete" values=${{ kind, name, namespace }} isHarmful />`;
 }

@@ -48,7 +48,7 @@ function App() {
     <header class="top">
       <img src="icon.svg" alt="" width="26" height="26" />
       <h1>${hello.cluster}</h1>
-      <span class="quiet version">Kubernetes ${hello.version}</span>
+      <span class="quiet version">${hello.isCopy && "A copy, "}Kubernetes ${hello.version}</span>
       <span role=${past ? null : "status"}><${Badge} health=${health}>${word}<//></span>
       ${lab.answer.value?.exam && html`<${ExamClock} exam=${lab.answer.value.exam} />`}
       <${Filter} />

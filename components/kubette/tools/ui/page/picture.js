@@ -7,6 +7,7 @@ import { html, useMemo, useState } from "./vendor/preact.js";
 import { Badge, Icon, byName, count, groupBy } from "./widgets.js";
 
 const CHIPS_MAX = 30; // of one list, until more are asked for
+const NODE_CARDS_MAX = 12; // A larger copy shows its nodes as a pool.
 const SHORT = {
   etcd: "etcd",
   "kube-apiserver": "apiserver",
@@ -97,6 +98,18 @@ function Machine({ things, machine, pods }) {
   </section>`;
 }
 
+/** A node of a copy, which has pods but no machine. */
+function NodeCard({ node, pods }) {
+  const [health, word] = ofNode(node);
+  return html`<section class="card machine" aria-label=${node.name}>
+    <header>
+      <h2><button class="plain" aria-current=${store.selected === node.key} onClick=${() => select(node.key)}>${node.name}</button></h2>
+      <${Badge} health=${health}>${word}<//>
+    </header>
+    ${pods && html`<${Pods} pods=${pods} />`}
+  </section>`;
+}
+
 /** Nodes without a machine. */
 function Pool({ name, nodes, podsOn }) {
   const { states, pods, troubled } = useMemo(() => {
@@ -139,7 +152,9 @@ export function Picture() {
     ${trouble && html`<p class="banner" role="alert"><${Icon} name="failing" /><span><b>The API does not answer.</b> Nodes and pods are as last seen. ${trouble}</span></p>`}
     <${Etcd} things=${things} machines=${machines} />
     ${cards(false)} ${cards(true)}
-    ${[...pools].map(([name, some]) => html`<${Pool} key=${name} name=${name} nodes=${some} podsOn=${podsOn} />`)}
+    ${store.hello.isCopy && nodes.length <= NODE_CARDS_MAX
+      ? html`<div class="machines">${[...pools.values()].flat().sort(byName).map((node) => html`<${NodeCard} key=${node.key} node=${node} pods=${podsOn.get(node.name)} />`)}</div>`
+      : [...pools].map(([name, some]) => html`<${Pool} key=${name} name=${name} nodes=${some} podsOn=${podsOn} />`)}
     ${podsOn.has("") && html`<section class="card homeless" aria-label="Pods without a node"><header><h2>No node yet</h2></header><${Pods} pods=${podsOn.get("")} /></section>`}
     <section class="card" aria-label="Workloads and services">
       <header><h2>Workloads and services</h2></header>
