@@ -291,3 +291,11 @@ def test_the_user_gets_what_a_command_wrote_but_not_what_root_had(tmp_path: Path
     written.hand_over()
     of_user = {path.name for path in tmp_path.rglob("*") if path.lstat().st_uid == 1000}
     assert of_user == {".kube", "config", "link"}
+
+
+@pytest.mark.parametrize(
+    ("line", "config"),
+    [("up --config a.yaml", "a.yaml"), ("up --config=a.yaml", "a.yaml"), ("up --config -", ""), ("up --config", "")],
+)
+def test_the_configuration_is_read_for_the_inputs_of_a_copy_unless_it_is_a_pipe(line: str, config: str) -> None:
+    assert paths.config_of(line.split()) == config

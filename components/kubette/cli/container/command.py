@@ -10,7 +10,7 @@ from pathlib import Path
 
 from kubette.cli.container import kubectl, outputs, paths, sessions
 from kubette.cluster.access import launcher
-from kubette.cluster.errors import ClusterError, CommandError
+from kubette.cluster.errors import ClusterError, CommandError, ConfigError
 from kubette.machines import layout
 
 # After these commands, the ports of the running clusters are published.
@@ -69,6 +69,8 @@ def _run(session: sessions.Session, home: str, directory: str, program: str, wor
             # kubectl has other words with slashes, as in `get --raw /healthz`.
             if verb and verb != "at":
                 raise
+    if verb == "up" and (config := paths.config_of(words)):
+        _share_inputs(config)
     environment = dict(os.environ)
     # The files' own clock is coarser than the system's.
     written = outputs.Outputs([*kubeconfigs, *named], home, session.directory.stat().st_ctime_ns)
@@ -86,6 +88,16 @@ def _run(session: sessions.Session, home: str, directory: str, program: str, wor
             with contextlib.suppress(OSError):  # The terminal may be closed.
                 print(f"warning: {problem}", file=sys.stderr)
     return code if code >= 0 else _KILLED_BASE - code
+
+
+def _share_inputs(config: str) -> None:
+    """Share the files of which a configuration makes a copy. `kubette up` itself reports a mistake in it."""
+    from kubette.cluster import config_file, copy_settings
+
+    with contextlib.suppress(ConfigError):
+        for name in config_file.read(config, warn=lambda _: None).get("from_", ()):
+            if name != copy_settings.STANDARD_INPUT:
+                launcher.share(name)
 
 
 def _execute(program: str, words: list[str], environment: dict[str, str]) -> int:

@@ -1,5 +1,6 @@
 """Pure: which paths of the user's computer a command line may name, and which of them the container cannot show."""
 
+import itertools
 import posixpath
 from collections.abc import Sequence
 
@@ -27,6 +28,16 @@ def with_home(words: Sequence[str], home: str) -> list[str]:
         is_in_home = flag.startswith("-") and value.startswith("~/")
         expanded.append(f"{flag}={home}{value[1:]}" if is_in_home else word)
     return expanded
+
+
+def config_of(words: Sequence[str]) -> str:
+    """Return the configuration file of `kubette up`. A pipe can be read only once, so it does not count."""
+    found = ""
+    for word, following in itertools.pairwise([*words, ""]):
+        flag, has_value, value = word.partition("=")
+        if flag == "--config":
+            found = value if has_value else following
+    return "" if found == "-" or found.startswith("/dev/") else found
 
 
 def named(words: Sequence[str]) -> list[str]:
