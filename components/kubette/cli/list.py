@@ -2,6 +2,7 @@
 
 import json
 import sys
+from typing import Any
 
 from kubette.cli import common_flags
 from kubette.cluster import causes
@@ -10,7 +11,17 @@ from kubette.component_base.cli.flags import FlagSet
 from kubette.component_base.cli.flags import Options as BaseOptions
 from kubette.library.cluster import Cluster
 from kubette.machines import layout
+from kubette.stdx._printable import printable
 from kubette.stdx.tables import table
+
+_COLUMNS = {
+    "NAME": "name",
+    "STATUS": "status",
+    "CONTROL-PLANES": "controlPlanes",
+    "WORKERS": "workers",
+    "VERSION": "kubernetesVersion",
+    "API": "server",
+}
 
 
 class Options(BaseOptions):
@@ -29,8 +40,11 @@ def run(options: Options) -> int:
     if options.output:
         print(json.dumps(clusters, indent=2))
     elif clusters:
-        rows = [tuple(map(str, cluster.values())) for cluster in clusters]
-        print(table([("NAME", "STATUS", "CONTROL-PLANES", "WORKERS", "VERSION", "API"), *rows]))
+        rows = [tuple(str(cluster[field]) for field in _COLUMNS.values()) for cluster in clusters]
+        print(table([tuple(_COLUMNS), *rows]))
+        for cluster in clusters:
+            if inputs := cluster.get("copiedFrom"):
+                print(printable(f"{cluster['name']} is a copy of {', '.join(inputs)}"))
     elif not unreadable:
         print("No clusters found; start one with: kubette up")
     for line in unreadable + report.incomplete_clusters(layout.home()):
@@ -38,7 +52,7 @@ def run(options: Options) -> int:
     return 0
 
 
-def _description(cluster: Cluster) -> dict[str, object]:
+def _description(cluster: Cluster) -> dict[str, Any]:
     stored = cluster.cluster_dir.load()
     return {
         "name": stored.name,
@@ -47,4 +61,5 @@ def _description(cluster: Cluster) -> dict[str, object]:
         "workers": len(stored.workers),
         "kubernetesVersion": stored.kubernetes_version,
         "server": cluster.server,
+        **({"copiedFrom": list(stored.copied_from)} if stored.is_copy else {}),
     }

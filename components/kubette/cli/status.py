@@ -38,6 +38,8 @@ def run(options: Options) -> int:
         f'Cluster "{cluster.name}" {cluster.kubernetes_version} is {"running" if status["running"] else "stopped"}; '
         f"API https://127.0.0.1:{cluster.api_port}"
     )
+    if cluster.is_copy:
+        print(printable(f"It is a copy of {', '.join(cluster.copied_from)}. Its nodes have no machines."))
     for operation in status["operations"]:
         print(f"{operation['message']}; {operation['remedy']}")
     rows = [("MACHINE", "ROLE", "ADDRESS", "STATE", "UPTIME", "REASON")]

@@ -20,6 +20,7 @@ def read(cluster_dir: layout.Layout) -> dict[str, Any]:
     return status | {
         "kubernetesVersion": cluster.kubernetes_version,
         "machines": [{**machine, **facts.get(machine["name"], {})} for machine in status["machines"]],
+        "copiedFrom": list(cluster.copied_from),
         "offline": cluster.offline,
         "hostPorts": cluster.host_ports,
         "runtime": cluster.runtime,
@@ -32,7 +33,7 @@ def read(cluster_dir: layout.Layout) -> dict[str, Any]:
 def _node(cluster: spec.Cluster, machine: spec.Machine) -> str:
     """Return the name under which a machine's kubelet registers, or nothing if the machine is not a node."""
     is_node = machine in cluster.nodes and machine not in cluster.unjoined and not machine.found.is_reset
-    return machine.node_name if is_node else ""
+    return machine.node_name if is_node and not cluster.is_copy else ""
 
 
 def _stopped(cluster: spec.Cluster) -> dict[str, Any]:
