@@ -37,6 +37,7 @@ def run(options: Options) -> int:
         raise FlagError(f'no check or section has the number "{unknown[0]}"')
     cluster_dir = Cluster.open(options.name).cluster_dir
     cluster = cluster_dir.load()
+    cluster.refuse_if_copy("audit it", "the results would describe kubette's control plane, and not the original's")
     if not cluster_dir.is_running():
         raise CommandError(
             f'cannot audit cluster "{options.name}": it is stopped, and the audit inspects running processes'

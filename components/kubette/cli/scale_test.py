@@ -67,6 +67,7 @@ def _check_outputs(folder: Path) -> None:
 
 def _own_kubeconfig(name: str) -> str:
     cluster = Cluster.open(name)
+    cluster.cluster_dir.load().refuse_if_copy("run a scale test", "kubette up --hollow-nodes makes a cluster for that")
     if not cluster.is_running:
         raise CommandError(f'cluster "{name}" is stopped; kubette up --name {name} starts it')
     return str(cluster.kubeconfig)

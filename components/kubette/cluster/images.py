@@ -73,6 +73,7 @@ def _sweep() -> None:
 
 def _run(operation: Load) -> Iterator[Loaded]:
     with session.recovered(operation.cluster_dir, operation.progress) as current:
+        operation.cluster_dir.load().refuse_if_copy("load images")
         current.run(operation)
     return iter(operation.loaded)
 

@@ -11,7 +11,7 @@ from kubette.client import kubeconfig, rest
 from kubette.cluster import causes
 from kubette.cluster.access import admin_kubeconfig
 from kubette.cluster.errors import CommandError
-from kubette.cluster.operations import session
+from kubette.cluster.operations import report, session
 from kubette.cluster.operations.operation import TRANSIENT, Needs, Operation, Steps
 from kubette.cluster.progress import Progress
 from kubette.cluster.provision import readiness
@@ -137,6 +137,7 @@ class Disable(_Change):
 
 def enable(cluster_dir: layout.Layout, name: str, request: Request) -> list[str]:
     """Wait until the add-on responds on the host, and return the lines that say where."""
+    report.load(cluster_dir).refuse_if_copy(f'enable add-on "{name}"')
     progress = Progress()
     file = str(request.gateway_api_file.absolute()) if request.gateway_api_file else ""
     with session.recovered(cluster_dir, progress) as current:

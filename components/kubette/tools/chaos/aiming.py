@@ -3,6 +3,7 @@
 import fnmatch
 from collections.abc import Iterable, Sequence
 
+from kubette.api import hollow_nodes
 from kubette.apimachinery import meta
 from kubette.client import resources
 from kubette.tools.chaos import names, pod_groups, questions, targets
@@ -119,6 +120,9 @@ def processes(site: Site, request: Request) -> list[Process]:
         raise names.ChaosError(f"{request.target} does not run on {', '.join(lacking)}")
     if not found and request.target.startswith((names.PROGRAM, names.SERVICE_ACCOUNT)):
         raise names.ChaosError(f"no process of {request.client} runs")
+    if not found and request.target not in (names.ETCD, names.API_SERVER, *names.ELECTED):
+        lost = f"{hollow_nodes.ANNOTATION_PREFIX}state={hollow_nodes.UNREACHABLE}"
+        site.cluster.refuse_if_copy(f"find a process of {request.target}", f"a node is lost with the annotation {lost}")
     if not found and _is_several_pods(request):
         namespace = pod_groups.parse(request.target, request.namespace).namespace
         raise names.ChaosError(f'no pod of {request.target} runs in namespace "{namespace}"')

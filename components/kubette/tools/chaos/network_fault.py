@@ -113,6 +113,7 @@ class NetworkFault(Fault):
             self.left = Side(self.machines)
             self.right = Side(self.peers)
             return
+        self.cluster.refuse_if_copy("disturb the traffic of pods")
         from kubette.tools.chaos.pod_watch import PodWatch  # It imports aiohttp, which other faults do without.
 
         self.left = self._side(self.request.machines)

@@ -104,6 +104,8 @@ def leader(site: Site, component: str) -> str:
         raise names.ChaosError(f"{component} has no leader")
     if not site.components(component):
         raise names.ChaosError(f"{component} runs on no machine")
+    if component in names.ELECTED and site.cluster.is_copy:  # Its only instance holds no lease.
+        return site.cluster.first_server.name
     seen: set[str] = set()
     found = polling.wait_for(
         lambda: _etcd_leader(site) if component == names.ETCD else _renewer(site, component, seen), ELECTION_TIMEOUT_S

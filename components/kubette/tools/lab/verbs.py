@@ -33,7 +33,7 @@ def run(
 def carry_out(verb: str, request: Request) -> int:
     cluster_dir = request.cluster_dir
     if verb != "list":
-        report.load(cluster_dir)
+        report.load(cluster_dir).refuse_if_copy("take exercises")
     with session.locked(cluster_dir, request.progress) if verb in _LOCKING else contextlib.nullcontext():
         exam_timer.end_if_due(cluster_dir, request.progress)
         if record := exam_record.under_way(cluster_dir):
