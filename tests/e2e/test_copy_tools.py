@@ -1,0 +1,108 @@
+"""The doctor, rollbacks and the other tools on a copy of a cluster with two small nodes."""
+
+import json
+from collections.abc import Callable, Iterator
+from typing import Any
+
+import pytest
+
+import kubette
+from harness.clusters.cluster import Cluster
+from harness.processes.eventually import eventually
+
+CREATED = "2024-01-01T00:00:00Z"
+LABELS = {"app": "web"}
+# Each node has room for one pod, so the replacement of an evicted one stays Pending.
+CONTAINERS = [{"name": "main", "image": "example.com/web:1", "resources": {"requests": {"cpu": "600m"}}}]
+
+
+def thing(api_version: str, kind: str, name: str, **fields: Any) -> dict[str, Any]:
+    metadata = {"name": name, "uid": f"uid-{kind}-{name}", "creationTimestamp": CREATED, "generation": 1}
+    metadata |= fields.pop("metadata", {})
+    if kind != "Node":
+        metadata["namespace"] = "default"
+    return {"apiVersion": api_version, "kind": kind, "metadata": metadata, **fields}
+
+
+def node(name: str) -> dict[str, Any]:
+    room = {"cpu": "1", "memory": "1Gi", "pods": "10"}
+    status = {"capacity": room, "allocatable": room, "conditions": [{"type": "Ready", "status": "True"}]}
+    return thing("v1", "Node", name, spec={}, status=status | {"nodeInfo": {"kubeletVersion": "v1.34.3"}})
+
+
+def pod(node_name: str) -> dict[str, Any]:
+    owner = {"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": "web", "uid": "uid-ReplicaSet-web"}
+    metadata = {"labels": LABELS, "ownerReferences": [owner | {"controller": True}]}
+    running = {
+        "name": "main",
+        "image": "example.com/web:1",
+        "ready": True,
+        "state": {"running": {"startedAt": CREATED}},
+    }
+    conditions = [{"type": kind, "status": "True"} for kind in ("PodScheduled", "ContainersReady", "Ready")]
+    status = {"phase": "Running", "qosClass": "Burstable", "startTime": CREATED, "conditions": conditions}
+    status["containerStatuses"] = [running]
+    spec = {"nodeName": node_name, "containers": CONTAINERS}
+    return thing("v1", "Pod", f"web-{node_name}", metadata=metadata, spec=spec, status=status)
+
+
+def dump() -> str:
+    selector = {"matchLabels": LABELS}
+    template = {"metadata": {"labels": LABELS}, "spec": {"containers": CONTAINERS}}
+    items = [
+        *map(node, "ab"),
+        *map(pod, "ab"),
+        thing("apps/v1", "ReplicaSet", "web", spec={"replicas": 2, "selector": selector, "template": template}),
+        thing("policy/v1", "PodDisruptionBudget", "web", spec={"minAvailable": 1, "selector": selector}),
+    ]
+    return json.dumps({"apiVersion": "v1", "kind": "List", "items": items})
+
+
+@pytest.fixture(scope="module")
+def copy(new_cluster: Callable[..., Cluster], tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
+    file = tmp_path_factory.mktemp("input") / "dump.json"
+    file.write_text(dump())
+    made = new_cluster("copy-tools")
+    made.up(f"--from={file}")
+    yield made
+    made.remove()
+
+
+def test_a_copy_of_a_healthy_cluster_gets_a_clean_report(copy: Cluster) -> None:
+    report = json.loads(copy("doctor", "-o", "json"))
+    assert report["findings"] == []
+    assert {probe["need"] for probe in report["probes"]} == {"lists", "credentials"}
+    assert copy.status()["copiedFrom"][0].endswith("dump.json")
+
+
+def test_a_hanging_drain_is_explained_and_rolled_back_in_place_again_and_again(copy: Cluster) -> None:
+    opened = kubette.Cluster.open(copy.name, home=copy.home)
+    assert opened.config.from_[0].endswith("dump.json")
+
+    def uids() -> list[str]:
+        return [each["metadata"]["uid"] for each in opened.kubectl.json("get", "pods")["items"]]
+
+    def first_finding() -> dict[str, str]:
+        return json.loads(copy.run("doctor", "-o", "json").stdout)["findings"][0]
+
+    opened.kubectl("wait", "pdb/web", "--for=jsonpath={.status.disruptionsAllowed}=1")
+    opened.checkpoint()
+    for drained, held in ("ab", "ba"):
+        opened.kubectl("drain", drained, "--timeout=30s")
+        assert "disruption budget" in opened.kubectl.run("drain", held, "--timeout=1s").stderr
+        eventually(lambda: "0/2 nodes are available" in first_finding()["why"])
+        first = first_finding()
+        assert first["id"] == "budget-blocks-drain"
+        assert f"web-{held} stays on its cordoned node {held}; the replacement web-" in first["why"]
+        assert f"kubectl --context kubette-copy-{copy.name} describe pod/web-" in first["remedy"]
+        assert opened.rollback() == ""
+        assert uids() == ["uid-Pod-web-a", "uid-Pod-web-b"]
+
+
+@pytest.mark.parametrize(
+    "line", ["load --from=docker nginx", "addon enable ingress", "lab start", "audit cis", "chaos dns app=web fail"]
+)
+def test_a_command_that_needs_real_pods_is_refused(copy: Cluster, line: str) -> None:
+    done = copy.run(*line.split())
+    assert done.returncode == 1
+    assert "is a copy, which runs no pods" in done.stderr
