@@ -40,8 +40,7 @@ def run(options: Options) -> int:
     if options.output:
         print(json.dumps(clusters, indent=2))
     elif clusters:
-        rows = [tuple(str(cluster[field]) for field in _COLUMNS.values()) for cluster in clusters]
-        print(table([tuple(_COLUMNS), *rows]))
+        print(table([tuple(_COLUMNS), *map(_row, clusters)]))
         for cluster in clusters:
             if inputs := cluster.get("copiedFrom"):
                 print(printable(f"{cluster['name']} is a copy of {', '.join(inputs)}"))
@@ -50,6 +49,10 @@ def run(options: Options) -> int:
     for line in unreadable + report.incomplete_clusters(layout.home()):
         print(f"warning: {line}", file=sys.stderr)
     return 0
+
+
+def _row(description: dict[str, Any]) -> tuple[str, ...]:
+    return tuple(str(description[field]) for field in _COLUMNS.values())
 
 
 def _description(cluster: Cluster) -> dict[str, Any]:
