@@ -82,7 +82,8 @@ class EndpointSliceController(QueueController):
         zones = {}
         for pod in members:
             name = objects.spec(pod).get("nodeName", "")
-            if zone := meta.labels(self._nodes.get(name) or {}).get(ZONE):
+            node = self._nodes.get(name)
+            if node and (zone := meta.labels(node).get(ZONE)):
                 zones[name] = zone
         return zones
 
