@@ -31,7 +31,7 @@ def run(request: protocol.Request) -> protocol.Report:
     for obj in made_up:
         contents.add(obj)
     warnings = [*account.of_left_out(contents.left_out), *guesses.of_gaps(found)]
-    for guess in guesses.found(survey, found, warnings):
+    for guess in guesses.found(survey, found, warnings, now):
         contents.add(guesses.event(guess, now))
     root = Path(request["root"])
     record_file = root / record.PATH.lstrip("/")

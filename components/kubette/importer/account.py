@@ -8,7 +8,7 @@ from kubette.api.copies.record import Original
 from kubette.apimachinery import timestamps
 from kubette.apimachinery.objects import Object
 from kubette.importer import guesses
-from kubette.importer.reading.contents import Cause, Contents, LeftOut
+from kubette.importer.reading.contents import KMS_KEY, Cause, Contents, LeftOut
 from kubette.importer.survey import Survey
 
 _COUNTED = {
@@ -109,8 +109,14 @@ def of_left_out(left_out: Sequence[LeftOut]) -> Iterator[str]:
             _count(len(group), "Secret") if resource == "secrets" else f"{_count(len(group), 'object')} of {resource}"
         )
         verb = "is" if len(group) == 1 else "are"
-        advice = " Add the original's encryption configuration with --from." if cause is Cause.UNDECRYPTED else ""
+        advice = _key_advice(group) if cause is Cause.UNDECRYPTED else ""
         yield f"{what} {_WHY_LEFT_OUT[cause]} ({details}), and {verb} missing: {names}.{advice}"
+
+
+def _key_advice(group: Sequence[LeftOut]) -> str:
+    if all(one.detail.startswith(KMS_KEY) for one in group):
+        return " A copy never contacts a KMS. A dump from kubectl has these objects in the clear."
+    return " Add an encryption configuration that has the right key with --from."
 
 
 def _count(number: int, noun: str) -> str:

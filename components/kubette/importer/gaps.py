@@ -22,6 +22,7 @@ class Gaps:
     """What an input lacks. `owners` counts by kind, and the last three name the missing objects that pods use."""
 
     resources: list[str]
+    namespaces: list[str]  # They exist in the original, but the input has nothing in them.
     owners: Counter[str]
     nodes: list[str]
     claims: list[str]
@@ -34,15 +35,31 @@ def find(survey: Survey) -> Gaps:
     absent = set() if contents.is_whole else {one for one in (*_DECISIVE, "pods") if not survey.entries(one)}
     resources = sorted(absent | unread.intersection(_DECISIVE))
     if contents.is_whole and not unread:  # A real cluster collects its orphans too.
-        return Gaps(resources, Counter(), [], [], [])
+        return Gaps(resources, [], Counter(), [], [], [])
     owners = _missing_owners(survey)
     if contents.is_whole:
         kinds = {resource.partition(".")[0] for resource in unread}
         owners = Counter({kind: count for kind, count in owners.items() if _may_be_among(kind, kinds)})
         if not unread & {"nodes", "persistentvolumeclaims", "persistentvolumes"}:
-            return Gaps(resources, owners, [], [], [])
+            return Gaps(resources, [], owners, [], [], [])
     nodes = sorted(survey.node_names - {entry.name for entry in survey.entries("nodes")})
-    return Gaps(resources, owners, nodes, _missing_claims(survey), _missing_volumes(survey))
+    return Gaps(
+        resources, _missing_namespaces(survey), owners, nodes, _missing_claims(survey), _missing_volumes(survey)
+    )
+
+
+def _missing_namespaces(survey: Survey) -> list[str]:
+    """Return the namespaces that show that a dump was made with `--namespace`."""
+    if survey.contents.is_whole or not survey.entries("pods"):
+        return []
+    expected = {"kube-system"}
+    if survey.entries("serviceaccounts"):  # Every namespace has one, unless it is being deleted.
+        expected |= {meta.name(one) for one in survey.objects("namespaces") if not meta.is_being_deleted(one)}
+    return sorted(expected - _used_namespaces(survey))
+
+
+def _used_namespaces(survey: Survey) -> set[str]:
+    return {entry.namespace for entry in survey.contents.entries.values() if entry.namespace}
 
 
 def _may_be_among(kind: str, plurals: set[str]) -> bool:
@@ -73,8 +90,7 @@ def made_up(survey: Survey) -> Iterator[Object]:
     """Yield the objects that a dump's pods prove to exist, and without which admission would refuse new ones."""
     if survey.contents.is_whole:
         return
-    used = {entry.namespace for entry in survey.contents.entries.values() if entry.namespace}
-    for name in sorted(used - _names(survey, "namespaces")):
+    for name in sorted(_used_namespaces(survey) - _names(survey, "namespaces")):
         yield {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}}
     # If a dump has some objects of a kind, then one that is missing has really been deleted.
     if not survey.entries("serviceaccounts"):

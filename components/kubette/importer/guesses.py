@@ -9,7 +9,7 @@ from kubette.api.caveats import Reason
 from kubette.api.copies import record
 from kubette.apimachinery import k8s, meta, timestamps
 from kubette.apimachinery.objects import Object
-from kubette.importer import settings
+from kubette.importer import conduct, settings
 from kubette.importer.gaps import Gaps
 from kubette.importer.survey import Survey
 from kubette.stdx.mappings import get_in
@@ -18,6 +18,11 @@ WEBHOOKS = tuple(f"{step}webhookconfigurations.admissionregistration.k8s.io" for
 NOT_COPIED = "Autoscalers, admission webhooks and scheduler settings are not copied."
 _CLUSTER: k8s.ObjectReference = {"apiVersion": "v1", "kind": "Namespace", "name": "kube-system"}
 _DEFAULT_SCHEDULER = "default-scheduler"
+# Upstream attaches these with a plugin of its own, or hands them to a CSI driver (csi-translation-lib).
+_ATTACHED_WITHOUT_CSI = {
+    *("awsElasticBlockStore", "azureDisk", "cinder", "gcePersistentDisk", "portworxVolume", "vsphereVolume"),
+    *("fc", "flexVolume", "iscsi"),
+}
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,6 +38,11 @@ def of_gaps(gaps: Gaps) -> Iterator[str]:
         yield "The input has no PodDisruptionBudgets. If the original has any, a drain can end here and hang there."
     if "pods" in gaps.resources:
         yield "The input has no pods. So the copy creates its own, chooses their nodes, and assumes that they work."
+    if gaps.namespaces:
+        yield (
+            f"The input has nothing from some namespaces ({caveats.abridged(gaps.namespaces)}). Their budgets cannot "
+            "hold a drain here, and their pods take no room on the nodes."
+        )
     if gaps.owners:
         counted = ", ".join(f"{count} {kind}" for kind, count in sorted(gaps.owners.items()))
         yield (
@@ -46,7 +56,7 @@ def of_gaps(gaps: Gaps) -> Iterator[str]:
         yield f"The input lacks claims or volumes that pods use ({names}). A replacement of such a pod stays Pending."
 
 
-def found(survey: Survey, gaps: Gaps, warnings: Sequence[str]) -> Iterator[Guess]:
+def found(survey: Survey, gaps: Gaps, warnings: Sequence[str], now: float) -> Iterator[Guess]:
     """Yield all of them. The `warnings` of `kubette up` become caveats too, because a test's fixture prints none."""
     for warning in warnings:
         yield Guess(Reason.INPUT_INCOMPLETE, _CLUSTER, warning)
@@ -57,6 +67,8 @@ def found(survey: Survey, gaps: Gaps, warnings: Sequence[str]) -> Iterator[Guess
         yield Guess(Reason.INPUT_INCOMPLETE, _CLUSTER, message)
     yield Guess(Reason.NOT_COPIED, _CLUSTER, NOT_COPIED)
     yield from _schedulers(survey)
+    yield from _volumes(survey)
+    yield from _deadlines(survey, now)
     for resource in WEBHOOKS:
         for configuration in survey.objects(resource):
             names = caveats.abridged(hook["name"] for hook in configuration.get("webhooks") or ())
@@ -89,6 +101,25 @@ def _schedulers(survey: Survey) -> Iterator[Guess]:
     if any(word.startswith("--config") for word in settings.command_of(survey, "kube-scheduler")):
         message = "The original's scheduler has a configuration file, so it may choose other nodes than the copy's."
         yield Guess(Reason.NOT_COPIED, _CLUSTER, message)
+
+
+def _volumes(survey: Survey) -> Iterator[Guess]:
+    for volume in survey.objects("persistentvolumes"):
+        if volume["spec"].keys() & _ATTACHED_WITHOUT_CSI:
+            message = "The copy attaches only CSI volumes, so no pod waits here until this one has left its last node."
+            yield Guess(Reason.VOLUME_GUESSED, _reference(volume), message)
+
+
+def _deadlines(survey: Survey, now: float) -> Iterator[Guess]:
+    for job in survey.objects("jobs.batch"):
+        deadline_s = job["spec"].get("activeDeadlineSeconds")
+        if not deadline_s or not get_in(job, "status", "active"):
+            continue
+        if conduct.moment(job["status"].get("startTime")) + deadline_s < now:
+            message = (
+                "It was running in the original, but its activeDeadlineSeconds have passed since, so it fails here."
+            )
+            yield Guess(Reason.STOP_GUESSED, _reference(job), message)
 
 
 def _reference(obj: Object) -> k8s.ObjectReference:

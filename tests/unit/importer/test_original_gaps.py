@@ -2,7 +2,7 @@
 
 import pytest
 
-from harness.samples.originals import Original, claimed, pod_spec
+from harness.samples.originals import TAKEN_AT, Original, ago, claimed, pod_spec
 from kubette.api.caveats import Reason
 from kubette.apimachinery import meta
 from kubette.importer import account, gaps, guesses, settings
@@ -16,6 +16,7 @@ def original() -> Original:
     made.volume("data", "a1")
     made.deployment("web", ["a1"], spec=pod_spec(volumes=claimed("data")))
     made.budget("web", minAvailable=1)
+    made.add("coordination.k8s.io/v1", "Lease", "kube-scheduler", "kube-system")
     return made
 
 
@@ -41,6 +42,7 @@ def test_a_full_dump_gets_no_warning(original):
     [
         ("PodDisruptionBudget", "has no PodDisruptionBudgets", set()),
         ("Pod", "has no pods", set()),
+        ("Lease", "has nothing from some namespaces (kube-system)", set()),
         ("ReplicaSet", "lacks the owners of some objects (1 ReplicaSet)", {"-garbage-collector-controller"}),
         ("Deployment", "lacks the owners of some objects (1 Deployment)", {"-garbage-collector-controller"}),
         ("Node", "lacks nodes that have pods (a1)", {"-pod-garbage-collector-controller"}),
@@ -68,11 +70,36 @@ def test_secrets_that_cannot_be_decrypted_are_counted_and_named():
     unread = [LeftOut(Cause.UNDECRYPTED, "secrets", f"default/{name}", "the aescbc key key1") for name in "ab"]
     assert list(account.of_left_out(unread)) == [
         "2 Secrets cannot be decrypted (the aescbc key key1), and are missing: default/a, default/b. "
-        "Add the original's encryption configuration with --from."
+        "Add an encryption configuration that has the right key with --from."
     ]
 
 
+def test_no_configuration_is_asked_for_where_a_kms_has_the_key():
+    (said,) = account.of_left_out([LeftOut(Cause.UNDECRYPTED, "secrets", "default/a", "the KMS plugin vault")])
+    assert "never contacts a KMS" in said
+    assert "--from" not in said
+
+
+def test_an_empty_namespace_is_a_gap_only_if_the_dump_has_service_accounts(original):
+    original.add("v1", "Namespace", "shop", "")
+    assert warnings(original) == []
+    original.add("v1", "ServiceAccount", "default")
+    (said,) = warnings(original)
+    assert "nothing from some namespaces (shop)" in said
+
+
+def test_a_volume_that_is_not_attached_and_a_deadline_that_has_passed_get_caveats(original):
+    original.add("v1", "PersistentVolume", "old-disk", "", spec={"awsElasticBlockStore": {"volumeID": "vol-1"}})
+    for name, deadline_s, active in (("overdue", 100, 1), ("in-time", 9000, 1), ("done", 100, 0)):
+        status = {"active": active, "startTime": ago(10)}
+        original.add("batch/v1", "Job", name, spec={"activeDeadlineSeconds": deadline_s}, status=status)
+    survey = original.survey(is_whole=True)
+    found = [(one.reason, one.about["name"]) for one in guesses.found(survey, gaps.find(survey), (), TAKEN_AT + 3600)]
+    assert found[1:] == [(Reason.VOLUME_GUESSED, "old-disk"), (Reason.STOP_GUESSED, "overdue")]
+
+
 def test_what_admission_needs_for_a_replacement_is_made_up_from_the_pods(original):
+    original.drop("Lease")
     original.pod("urgent", "a1", spec=pod_spec(serviceAccountName="robot", priorityClassName="high", priority=900))
     made = {one["kind"]: one for one in gaps.made_up(original.survey())}
     names = {kind: meta.name(one) for kind, one in made.items()}
@@ -87,7 +114,7 @@ def test_each_program_that_the_copy_lacks_gets_a_caveat(original):
     original.add("autoscaling/v2", "HorizontalPodAutoscaler", "web")
     original.static_pod("kube-scheduler", "a1", "--config=/etc/scheduler.yaml")
     survey = original.survey(is_whole=True)
-    found = [(one.reason, one.about["name"]) for one in guesses.found(survey, gaps.find(survey), ())]
+    found = [(one.reason, one.about["name"]) for one in guesses.found(survey, gaps.find(survey), (), TAKEN_AT)]
     assert found == [
         (Reason.NOT_COPIED, "kube-system"),
         (Reason.NOT_COPIED, "kube-system"),

@@ -31,6 +31,7 @@ def only(contents: Contents, resource: str) -> Object:
 def test_a_dumped_object_keeps_its_identity_and_status(tmp_path: Path) -> None:
     given = pod("a")
     given["metadata"]["ownerReferences"] = [{"apiVersion": "v1", "kind": "Node", "name": "n", "uid": "u"}]
+    given["status"]["qosClass"] = "Burstable"
     (entry,) = read_objects(tmp_path, given).entries.values()
     assert entry.value.startswith(b'{"kind":"Pod","apiVersion":"v1","metadata":{')
     del given["metadata"]["resourceVersion"]

@@ -9,6 +9,8 @@ import orjson
 from kubette.api import releases
 from kubette.apimachinery.objects import Object
 
+KMS_KEY = "the KMS plugin"  # The detail of an object that a KMS has encrypted begins with this.
+
 
 @dataclass(frozen=True, slots=True)
 class Entry:

@@ -3,17 +3,18 @@
 import random
 import re
 import uuid
+from typing import cast
 
 import orjson
 
-from kubette.api import conversions, releases
+from kubette.api import conversions, qos, releases
 from kubette.api.kinds import KINDS, Kind, KindTable
-from kubette.apimachinery import names, protobuf, timestamps, validation
+from kubette.apimachinery import k8s, names, protobuf, timestamps, validation
 from kubette.apimachinery.objects import Object
 from kubette.apimachinery.schema import Schema, Schemas
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.importer.reading import essentials, former_versions, raw
-from kubette.importer.reading.contents import Cause, Entry, LeftOut, Prepared
+from kubette.importer.reading.contents import KMS_KEY, Cause, Entry, LeftOut, Prepared
 from kubette.importer.reading.raw import Dumped, Raw, Stored
 from kubette.kube_apiserver.kinds import lookup
 from kubette.kube_apiserver.kinds.strategy import Context, Strategy
@@ -210,6 +211,8 @@ class Preparer:
             self._create(strategy, obj)
         elif strategy.initial_status is not None and kind.has_status() and not obj.get("status"):
             obj["status"] = validation.copy(strategy.initial_status)
+        if kind.group_resource == "pods" and not obj["status"].get("qosClass"):  # It cannot be added later.
+            obj["status"]["qosClass"] = qos.qos_class(cast(k8s.Pod, obj), self._release.minor)
 
     def _create(self, strategy: Strategy, obj: Object) -> None:
         """Treat a manifest as the API server would, but keep what it says about its status and generation."""
@@ -239,7 +242,7 @@ def _key_of(value: bytes) -> str:
         return "an unknown provider"
     provider = found[1].decode()
     name = found[2].decode()
-    return f"the KMS plugin {name}" if provider == "kms" else f"the {provider} key {name}"
+    return f"{KMS_KEY} {name}" if provider == "kms" else f"the {provider} key {name}"
 
 
 def _guessed_resource(group: str, kind: str) -> str:
