@@ -69,11 +69,11 @@ REFUSED = {"replicas": 0, "conditions": [{"type": "ReplicaFailure", "status": "T
         (both(), "no replacement has been created"),
     ],
 )
-def test_the_budget_comes_first_with_the_held_pod_and_the_cause(change: Break, cause: str) -> None:
-    first = during_drain(change)[0]
-    assert (first.id, first.where) == ("budget-blocks-drain", "poddisruptionbudget/shop")
-    assert "held stays on its cordoned node node01" in first.why
-    assert first.why.endswith(cause)
+def test_the_budget_is_named_with_the_held_pod_and_the_cause(change: Break, cause: str) -> None:
+    (found,) = (each for each in during_drain(change) if each.id == "budget-blocks-drain")
+    assert (found.severity, found.where) == (finding.WARNING, "poddisruptionbudget/shop")
+    assert "held stays on its cordoned node node01" in found.why
+    assert found.why.endswith(cause)
 
 
 def test_a_pod_that_no_drain_evicts_is_not_held() -> None:

@@ -103,9 +103,11 @@ def budget_blocks(facts: Facts) -> Iterator[Seen]:
         told = reading.condition(budget, "DisruptionAllowed")
         held = _held_pod(facts, budget)
         stays = f"; {meta.name(held)} stays on its cordoned node {held['spec']['nodeName']}" if held else ""
+        # A copy also has the original's own troubles, and they must not hide why the rehearsal hangs.
+        is_error = bool(held and facts.copy)
         if told.get("reason") == "SyncFailed":
             why = f"its controller says: {told.get('message')}{stays}"
-            yield Seen(where, _REFUSAL, why, ref("pdb", budget).describe(), is_error=bool(held))
+            yield Seen(where, _REFUSAL, why, ref("pdb", budget).describe(), is_error=is_error)
             continue
         if 0 < expected <= desired:
             field = "minAvailable" if "minAvailable" in spec else "maxUnavailable"
@@ -126,7 +128,7 @@ def budget_blocks(facts: Facts) -> Iterator[Seen]:
             if not meta.is_condition_true(held, "Ready"):
                 remedy += ", or let unready pods go with unhealthyPodEvictionPolicy: AlwaysAllow"
             remedy += f": {look}"
-        yield Seen(where, _REFUSAL, why, remedy, is_error=bool(held))
+        yield Seen(where, _REFUSAL, why, remedy, is_error=is_error)
 
 
 @_rule("budgets-overlap", WARNING, "a pod has several PodDisruptionBudgets")

@@ -75,6 +75,7 @@ STORIES: list[tuple[str, Break, str]] = [
     ("caveat", caveat(), "HostLoginUsed: Text."),
     ("rollout-paused", spec("deployments", "coredns", paused=True), "do not follow its template"),
     ("budgets-overlap", both(budget("a"), budget("b")), "poddisruptionbudget/a, b"),
+    ("budget-blocks-drain", both(budget("a"), spec("nodes", "node01", unschedulable=True)), "web-1 stays on its"),
     ("daemonset-without-nodes", status("daemonsets", "kube-proxy", observedGeneration=1), "wants no pods"),
     ("service-address-pending", spec("services", "web", type="LoadBalancer", loadBalancerClass="a"), "Class a"),
     ("service-limited", both(listed("endpointslices"), spec("services", "web", selector=None)), "no selector"),
