@@ -40,7 +40,7 @@ def pod(node_name: str) -> dict[str, Any]:
         "state": {"running": {"startedAt": CREATED}},
     }
     conditions = [{"type": kind, "status": "True"} for kind in ("PodScheduled", "ContainersReady", "Ready")]
-    status = {"phase": "Running", "qosClass": "Burstable", "startTime": CREATED, "conditions": conditions}
+    status = {"phase": "Running", "startTime": CREATED, "conditions": conditions}
     status["containerStatuses"] = [running]
     spec = {"nodeName": node_name, "containers": CONTAINERS}
     return thing("v1", "Pod", f"web-{node_name}", metadata=metadata, spec=spec, status=status)
@@ -97,6 +97,11 @@ def test_a_hanging_drain_is_explained_and_rolled_back_in_place_again_and_again(c
         assert f"kubectl --context kubette-copy-{copy.name} describe pod/web-" in first["remedy"]
         assert opened.rollback() == ""
         assert uids() == ["uid-Pod-web-a", "uid-Pod-web-b"]
+
+
+@pytest.mark.parametrize("line", ["machine kill a", "ssh a", "logs a"])
+def test_a_user_who_takes_a_node_for_a_machine_learns_how_to_lose_it(copy: Cluster, line: str) -> None:
+    assert "annotate node NAME hollow.kubette.io/state=Unreachable" in copy.run(*line.split()).stderr
 
 
 @pytest.mark.parametrize(

@@ -86,4 +86,7 @@ class Control:
         for machine in machines:
             if machine["name"] == name:
                 return machine
+        cluster = self._cluster_dir.load()
+        if cluster.is_copy:
+            raise ControlError(cluster.no_machine_in_copy(name))
         raise ControlError(f'machine "{name}" not found (the cluster has {", ".join(m["name"] for m in machines)})')

@@ -413,17 +413,21 @@ class Cluster:
         number = int(word.removeprefix(prefix))
         return among[number - 1].name if 1 <= number <= len(among) else word
 
+    def no_machine_in_copy(self, name: str) -> str:
+        """Return the error for a user who takes a node of a copy for a machine."""
+        lost = f"{hollow_nodes.ANNOTATION_PREFIX}state={hollow_nodes.UNREACHABLE}"
+        return (
+            f'machine "{name}" not found in cluster "{self.name}": the nodes of a copy have no machines; '
+            f"to lose one, run: kubectl --context {self.context} annotate node NAME {lost}"
+        )
+
     def machine(self, name: str) -> Machine:
         """Return the machine of this name. Raises SpecError if there is none."""
         for machine in self.machines:
             if machine.name == name:
                 return machine
         if self.is_copy:
-            raise SpecError(
-                f'machine "{name}" not found in cluster "{self.name}": the nodes of a copy have no machines; '
-                "to lose one, run: kubectl annotate node NAME "
-                f"{hollow_nodes.ANNOTATION_PREFIX}state={hollow_nodes.UNREACHABLE}"
-            )
+            raise SpecError(self.no_machine_in_copy(name))
         raise SpecError(
             f'machine "{name}" not found in cluster "{self.name}" (it has {", ".join(m.name for m in self.machines)})'
         )
