@@ -49,7 +49,7 @@ class Kubette:
 
 
 @contextlib.contextmanager
-def _new_home(programs: Path) -> Iterator[Kubette]:
+def new_home(programs: Path) -> Iterator[Kubette]:
     with tempfile.TemporaryDirectory(prefix="kubette-bench-") as home:
         kubette = Kubette(programs, Path(home))
         try:
@@ -66,7 +66,7 @@ def busy_time_s() -> float:
 
 
 def _start_and_stop(programs: Path, control_planes: int) -> dict[Row, float]:
-    with _new_home(programs) as kubette:
+    with new_home(programs) as kubette:
         busy_s = busy_time_s()
         began = time.monotonic()
         kubette("up", f"--control-planes={control_planes}")
@@ -90,7 +90,7 @@ def _idle(programs: Path, quick: bool) -> dict[Row, float]:
     count: Counter[str] = Counter()
     memory_mb: dict[str, float] = defaultdict(float)
     cpu_percent: dict[str, float] = defaultdict(float)
-    with _new_home(programs) as kubette:
+    with new_home(programs) as kubette:
         kubette("up")
         time.sleep(PODS_START_S if quick else SETTLE_S)
         processes = kubette.processes()

@@ -145,6 +145,16 @@ def test_control_planes_are_measured_side_by_side(which: str, title: str) -> Non
 
 @pytest.mark.long
 @pytest.mark.root
+@pytest.mark.needs("kube-apiserver", "kube-scheduler", "kube-controller-manager")
+def test_bench_copies_prints_the_starts_and_a_lost_zone_beside_the_real_one() -> None:
+    command = [sys.executable, ROOT / "scripts" / "bench", "copies", "--quick"]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=500)
+    for title in ("an etcd snapshot", "a dump in YAML", "the loss of a zone settles"):
+        assert re.search(rf"^\| {title} +(\| \d[^|]*){{2,3}}\|$", done.stdout, re.MULTILINE), done.stdout + done.stderr
+
+
+@pytest.mark.long
+@pytest.mark.root
 def test_bench_plugin_prints_what_tests_wait() -> None:
     done = subprocess.run(
         [sys.executable, ROOT / "scripts" / "bench", "plugin", "--quick"], capture_output=True, text=True, timeout=500
