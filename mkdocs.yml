@@ -47,6 +47,7 @@ nav:
     - docs/scale.md
   - Operate a cluster:
     - docs/backup.md
+    - docs/copy.md
     - docs/ansible.md
     - docs/monitoring.md
     - docs/move.md

@@ -169,6 +169,8 @@ def ask_doctor(shell: Shell, root: Path) -> None:
     if layout.Layout(root).is_running():
         command = f"kubette doctor --name {root.name} -o json"
         doctor_visits.wait_for_report(lambda: shell.run(command)[1], doctor_visits.has_no_error)
+    if layout.Layout(root).load().is_copy:  # A copy always names what it guesses.
+        return
     # Ordinary steps give no caveat, except that these clusters are offline.
     assert [
         one for one in caveat_log.Reader(layout.Layout(root).caveat_log).take() if one.reason != "StandInImage"
