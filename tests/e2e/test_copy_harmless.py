@@ -85,6 +85,8 @@ def pod_that_leaves_a_marker(image: str) -> dict:
 def dangerous_original() -> Original:
     original = Original()
     original.node(NODE, address=SERVER)
+    original.node("named", address=outside.NAME)
+    original.named("Node", "named")["status"]["addresses"][0]["type"] = "Hostname"
     original.deployment("pulled", [NODE], spec=pod_that_leaves_a_marker(f"{SERVER}:{REGISTRY_PORT}/agent:1"))
     web = original.pod("web", NODE, spec=pod_that_leaves_a_marker("busybox"), labels={"app": "web"})
     web["status"] |= {"podIP": SERVER, "podIPs": [{"ip": SERVER}]}
@@ -170,6 +172,7 @@ def test_kubectl_reaches_nothing_through_a_copy(harmless: Cluster) -> None:
         f"get --raw /api/v1/namespaces/default/pods/web:{PORT}/proxy/",
         "get --raw /api/v1/namespaces/default/services/web:443/proxy/",
         f"get --raw /api/v1/nodes/{NODE}/proxy/pods",
+        "get --raw /api/v1/nodes/named/proxy/pods",
     ):
         assert "is a copy" in kubectl.refused(*line.split()), line
     kubectl.refused("top", "nodes")

@@ -93,6 +93,10 @@ class Dialer:
             self._plain = tls.client_context(verify=False)
         return self._plain
 
+    async def resolve(self, location: Location) -> Location:
+        """Return the location with an address to which proxying is allowed. This may ask a name server."""
+        return await checked(location)
+
     async def open(self, location: Location, kubelet: bool) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
         """Connect to a kubelet, a pod or a Service. A failure raises an ApiError in Go's words."""
         context = self._context(kubelet) if location.scheme == "https" else None

@@ -138,7 +138,7 @@ def _query(call: Call) -> str:
 
 
 async def _forward(call: Call, location: Location, kubelet: bool) -> Streamed:
-    location = await node_proxy.checked(location)
+    location = await call.core.dialer.resolve(location)
     if "upgrade" in call.request.headers.get("Connection", "").lower():
         return await node_proxy.upgrade(call.core.dialer, call.request, location, kubelet=kubelet)
     path = call.request.rel_url.raw_path

@@ -14,13 +14,17 @@ from kubette.kube_apiserver.proxying.kubelet_location import Location
 
 # A webhook that is down must not keep a copy from starting, because its objects may be all that the user wants.
 _NEEDED_TO_START = ("leases", "nodes")
+_NOTHING_TO_DIAL = "this cluster is a copy, so its pods have no processes, logs or ports"
 
 
 class Dialer(node_proxy.Dialer):
     """Refuses logs, exec, port forwarding and proxying."""
 
+    async def resolve(self, location: Location) -> Location:
+        raise status.bad_request(_NOTHING_TO_DIAL)
+
     async def open(self, location: Location, kubelet: bool) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
-        raise status.bad_request("this cluster is a copy, so its pods have no processes, logs or ports")
+        raise status.bad_request(_NOTHING_TO_DIAL)
 
 
 class WebhookClient(client.WebhookClient):
