@@ -38,5 +38,5 @@ def test_the_setting_selects_reasons_and_refuses_a_misspelt_one(monkeypatch):
 
 
 def test_the_manual_explains_every_reason():
-    page = (Path(__file__).parents[2] / "docs/production.md").read_text()
-    assert [reason for reason in caveats.Reason if f"`{reason}`" not in page] == []
+    pages = "".join((Path(__file__).parents[2] / "docs" / name).read_text() for name in ("production.md", "copy.md"))
+    assert [reason for reason in caveats.Reason if f"`{reason}`" not in pages] == []
