@@ -1,6 +1,8 @@
 """The doctor, rollbacks and the other tools on a copy of a cluster with two small nodes."""
 
 import json
+import subprocess
+import sys
 from collections.abc import Callable, Iterator
 from typing import Any
 
@@ -8,6 +10,7 @@ import pytest
 
 import kubette
 from harness.clusters.cluster import Cluster
+from harness.documents.documentation import blocks
 from harness.processes.eventually import eventually
 
 CREATED = "2024-01-01T00:00:00Z"
@@ -97,6 +100,12 @@ def test_a_hanging_drain_is_explained_and_rolled_back_in_place_again_and_again(c
         assert f"kubectl --context kubette-copy-{copy.name} describe pod/web-" in first["remedy"]
         assert opened.rollback() == ""
         assert uids() == ["uid-Pod-web-a", "uid-Pod-web-b"]
+
+
+def test_the_script_of_the_guide_tries_every_node(copy: Cluster) -> None:
+    (script,) = (text for language, text in blocks("docs/copy.md") if language == "python")
+    command = [sys.executable, "-c", script.replace('"prod"', repr(copy.name))]
+    assert subprocess.check_output(command, env=copy.environment, text=True) == "node/a drains\nnode/b drains\n"
 
 
 @pytest.mark.parametrize("line", ["machine kill a", "ssh a", "logs a"])

@@ -21,6 +21,7 @@ from harness.documents.documentation import ROOT, blocks
 from harness.images import oci_images
 from harness.processes.eventually import eventually
 from harness.samples import gadgets
+from harness.samples.originals import Original
 from harness.session import judges
 
 EXAMPLE = ROOT / "manifests/examples/widget-operator"
@@ -135,6 +136,24 @@ def test_it(kubette_cluster, kubectl, number):
 
 def test_only_the_file_cost_a_boot():
     assert names[0] == names[1] != names[2]
+"""
+COPIES = """
+import pathlib, kubette, pytest
+
+@pytest.mark.parametrize("node", ["a1", "a2"])
+def test_each_test_gets_the_whole_copy(kubette_cluster, kubectl, node):
+    kubette_cluster(from_="dump.json")
+    assert kubectl("get", "pods", "-o", "jsonpath={.items[*].spec.nodeName}").split() == ["a1", "a2"]
+    kubectl("drain", node, "--timeout=50s")
+
+def test_a_changed_input_is_read_again(kubette_cluster, kubectl):
+    dump = pathlib.Path("dump.json")
+    dump.write_text(dump.read_text().replace('"a2"', '"b22"'))
+    assert kubette_cluster(from_="dump.json").get("node", "b22")
+
+def test_the_library():
+    with kubette.Cluster.create(from_=[pathlib.Path("dump.json")]) as cluster:
+        assert cluster.get("node", "a1")
 """
 
 
@@ -295,3 +314,14 @@ def test_the_other_tests_of_the_example_pass(tmp_path: Path, home: Path) -> None
     shutil.copytree(EXAMPLE, tmp_path, dirs_exist_ok=True)
     printed = run_pytest(tmp_path, home, "tests/test_widgets.py")
     assert "2 passed" in printed, printed
+
+
+def test_the_fixtures_and_the_library_make_copies(tmp_path: Path, home: Path) -> None:
+    original = Original()
+    original.node("a1")
+    original.node("a2")
+    original.deployment("web", ["a1", "a2"])
+    original.write(tmp_path / "dump.json")
+    (tmp_path / "test_copies.py").write_text(COPIES)
+    printed = run_pytest(tmp_path, home)
+    assert "4 passed" in printed, printed

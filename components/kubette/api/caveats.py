@@ -15,7 +15,7 @@ _OBJECTS_NAMED = 3
 
 
 class Reason(StrEnum):
-    """The reasons of the events. docs/production.md explains each one."""
+    """The reasons of the events. docs/production.md and docs/copy.md explain them."""
 
     BUILT_IN_NETWORK = "BuiltInNetworkUsed"
     CLAIM_SIZE = "ClaimSizeNotEnforced"
