@@ -166,15 +166,14 @@ def test_every_command_of_the_document_works(shell: Shell, directory: Path, read
 
 def ask_doctor(shell: Shell, root: Path) -> None:
     """A document leaves each cluster healthy, so an error is a fault of the document or of the doctor."""
-    if layout.Layout(root).is_running():
+    cluster_dir = layout.Layout(root)
+    if cluster_dir.is_running():
         command = f"kubette doctor --name {root.name} -o json"
         doctor_visits.wait_for_report(lambda: shell.run(command)[1], doctor_visits.has_no_error)
-    if layout.Layout(root).load().is_copy:  # A copy always names what it guesses.
+    if cluster_dir.exists() and cluster_dir.load().is_copy:  # A copy always names what it guesses.
         return
     # Ordinary steps give no caveat, except that these clusters are offline.
-    assert [
-        one for one in caveat_log.Reader(layout.Layout(root).caveat_log).take() if one.reason != "StandInImage"
-    ] == []
+    assert [one for one in caveat_log.Reader(cluster_dir.caveat_log).take() if one.reason != "StandInImage"] == []
 
 
 @cache
