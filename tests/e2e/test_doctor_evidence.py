@@ -11,6 +11,7 @@ import pytest
 from harness.clusters import doctor_visits
 from harness.clusters.cluster import Cluster
 from harness.processes.eventually import eventually
+from kubette.tools.doctor.probes.targets import BOOT_S
 
 MACHINES = ("controlplane", "node01")
 UNIT = r"""printf '%s\n' '[Service]' 'Environment=API_TOKEN=hunter2' 'Restart=always' 'RestartSec=3' \
@@ -78,6 +79,8 @@ def test_a_missing_or_damaged_record_is_replaced_except_in_an_exercise(patient: 
 @pytest.mark.needs("iptables")
 @pytest.mark.logs("10250")
 def test_a_firewall_rule_and_a_deleted_binding_are_on_the_first_screen(patient: Cluster) -> None:
+    # The doctor excuses a machine that has just booted, and a fast computer gets here within that time.
+    eventually(lambda: float(patient.typed("node01", "cat /proc/uptime").split()[0]), lambda up_s: up_s > BOOT_S)
     rule = "INPUT -p tcp -m tcp --dport 10250 -j DROP"
     patient.kubectl("delete", "clusterrolebinding", "kubeadm:get-nodes")
     patient.typed("node01", f"iptables -A {rule}")
