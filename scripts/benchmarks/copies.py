@@ -123,7 +123,7 @@ async def _lose_zone(client: Client, processes: list[psutil.Process]) -> dict[Ro
         for informer in (nodes, deployments):
             scope.start(informer.run())
             await informer.wait_synced()
-        lost = {"metadata": {"annotations": {f"{hollow_nodes.ANNOTATION_PREFIX}state": hollow_nodes.UNREACHABLE}}}
+        lost = {"metadata": {"annotations": {hollow_nodes.STATE_ANNOTATION: hollow_nodes.UNREACHABLE}}}
         for node in nodes.list():
             await client.patch(resources.NODES, "", meta.name(node), lost)
         await given_up.wait()

@@ -18,6 +18,7 @@ from kubette.component_base.configuration.config_shape import Between, Required,
 LABEL = "kubette.io/hollow"
 POOL_LABEL = "kubette.io/pool"
 ANNOTATION_PREFIX = "hollow.kubette.io/"
+STATE_ANNOTATION = f"{ANNOTATION_PREFIX}state"
 NODES_MAX = 5000  # upstream's own limit for a cluster
 CAPACITY = {"cpu": "32", "memory": "128Gi", "ephemeral-storage": "1Ti", "pods": "110"}
 READY = "Ready"

@@ -415,7 +415,7 @@ class Cluster:
 
     def no_machine_in_copy(self, name: str) -> str:
         """Return the error for a user who takes a node of a copy for a machine."""
-        lost = f"{hollow_nodes.ANNOTATION_PREFIX}state={hollow_nodes.UNREACHABLE}"
+        lost = f"{hollow_nodes.STATE_ANNOTATION}={hollow_nodes.UNREACHABLE}"
         return (
             f'machine "{name}" not found in cluster "{self.name}": the nodes of a copy have no machines; '
             f"to lose one, run: kubectl --context {self.context} annotate node NAME {lost}"

@@ -67,7 +67,7 @@ class CopyBringUp(hard_way.HardWay):
         names = []
         for node in nodes:
             is_silent = (meta.condition(node, "Ready") or {}).get("status") == "Unknown"
-            state = meta.annotations(node).get(f"{hollow_nodes.ANNOTATION_PREFIX}state")
+            state = meta.annotations(node).get(hollow_nodes.STATE_ANNOTATION)
             if not is_silent and state != hollow_nodes.UNREACHABLE:
                 names.append(meta.name(node))
         return names

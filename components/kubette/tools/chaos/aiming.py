@@ -121,7 +121,7 @@ def processes(site: Site, request: Request) -> list[Process]:
     if not found and request.target.startswith((names.PROGRAM, names.SERVICE_ACCOUNT)):
         raise names.ChaosError(f"no process of {request.client} runs")
     if not found and request.target not in (names.ETCD, names.API_SERVER, *names.ELECTED):
-        lost = f"{hollow_nodes.ANNOTATION_PREFIX}state={hollow_nodes.UNREACHABLE}"
+        lost = f"{hollow_nodes.STATE_ANNOTATION}={hollow_nodes.UNREACHABLE}"
         site.cluster.refuse_if_copy(f"find a process of {request.target}", f"a node is lost with the annotation {lost}")
     if not found and _is_several_pods(request):
         namespace = pod_groups.parse(request.target, request.namespace).namespace

@@ -15,7 +15,6 @@ from kubette.tools.doctor.facts import Facts, Need
 from kubette.tools.doctor.finding import ERROR, WARNING, Remedy, Seen, _rule
 
 _PRESSURES = ("MemoryPressure", "DiskPressure", "PIDPressure", "NetworkUnavailable")
-_HOLLOW_STATE = f"{hollow_nodes.ANNOTATION_PREFIX}state"
 STARTING_S = 20.0  # the time that a new pod, DaemonSet or namespace gets to start
 
 
@@ -54,8 +53,8 @@ def not_ready(facts: Facts) -> Iterator[Seen]:
             remedy += f"; on {machine.name}: journalctl -u kubelet -n 20"
         elif machine:
             why = f"its machine {machine.name} is {machine.state}"
-        elif state := meta.annotations(node).get(_HOLLOW_STATE):
-            why = f"it has the annotation {_HOLLOW_STATE}={state}"
+        elif state := meta.annotations(node).get(hollow_nodes.STATE_ANNOTATION):
+            why = f"it has the annotation {hollow_nodes.STATE_ANNOTATION}={state}"
         elif facts.copy:
             why = "it was not Ready in the original, unless the unit hollow-nodes has stopped"
         elif hollow_nodes.LABEL not in meta.labels(node):
