@@ -57,7 +57,7 @@ def describe(cluster_dir: layout.Layout, cluster: spec.Cluster, progress: Progre
         back = _shell.command(f"{typed('kubectl')} config use-context", before)
         progress.say(f'kubectl was switched to it from context "{before}"; to go back: {back}')
     if cluster.is_copy:
-        progress.say("It is a copy. Its pods run in name only, and nothing in it reaches the original.\nTry next:\n")
+        progress.say("It is a copy. Its pods are only simulated, and nothing in it reaches the original.\nTry next:\n")
         print(*next_steps.of_copy(cluster, typed), sep="\n")
         return
     if notice := network.notice(cluster.offline):
