@@ -9,6 +9,7 @@ from kubette.cluster.provision import hard_way_files
 from kubette.cluster.provision.hard_way_files import Pairs, Tree
 from kubette.kubeadm.certificates import kubeconfigs
 from kubette.machines import spec
+from kubette.program_options.kube_controller_manager import defaults
 
 HOLLOW_UNIT = "hollow-nodes.service"
 _HOLLOW_KUBECONFIG = "etc/hollow-nodes/kubeconfig"
@@ -44,10 +45,10 @@ def tree(
 def _with_flags(cluster: spec.Cluster, report: protocol.Report) -> spec.Cluster:
     """Return the cluster with the flags of a copy. The user's own come last, so they win."""
     # The unit has the value of releases before 1.32, which is too short for later ones.
-    grace = "50s" if releases.parse(cluster.kubernetes_version).minor >= 32 else "40s"
-    defaults = {"kube-controller-manager": {"node-monitor-grace-period": grace}}
+    grace_s = defaults.node_monitor_grace_period_s(releases.parse(cluster.kubernetes_version).minor)
+    of_release = {"kube-controller-manager": {"node-monitor-grace-period": f"{grace_s:g}s"}}
     merged: dict[str, dict[str, str]] = {}
-    for layer in (defaults, _FLAGS, report["flags"], cluster.components.extra_args):
+    for layer in (of_release, _FLAGS, report["flags"], cluster.components.extra_args):
         for program, flags in layer.items():
             merged.setdefault(program, {}).update(flags)
     return dataclasses.replace(cluster, components=dataclasses.replace(cluster.components, extra_args=merged))

@@ -6,7 +6,7 @@ from kubette.client.options import ElectedOptions
 from kubette.component_base import version
 from kubette.component_base.cli import common_options, option
 from kubette.component_base.cli.flags import FlagSet
-from kubette.program_options.kube_controller_manager import controllers
+from kubette.program_options.kube_controller_manager import controllers, defaults
 
 PORT = 10257
 
@@ -16,11 +16,10 @@ def _workers(default: int, what: str) -> int:
 
 
 def _add_grace_period(flags: FlagSet, name: str) -> None:
-    # 40 s until v1.31, 50 s from v1.32 on (kubernetes/kubernetes#126287): five missed kubelet status updates.
-    default_s = 50.0 if version.major_minor() >= (1, 32) else 40.0
+    _, minor = version.major_minor()
     flags.duration(
         name,
-        default_s,
+        defaults.node_monitor_grace_period_s(minor),
         "How long a kubelet may be silent before its Node's Ready condition becomes Unknown. Lower it to notice a "
         "dead node sooner.",
     )
