@@ -14,9 +14,9 @@ from typing import Any
 
 import orjson
 
-from kubette.apimachinery import go_time, protobuf, repeated_parts
+from kubette.apimachinery import protobuf, repeated_parts
 from kubette.apimachinery.objects import Object
-from kubette.stdx import go_escapes, varints
+from kubette.stdx import go_escapes, go_time, varints
 
 Writer = Callable[[Any], bytes]
 

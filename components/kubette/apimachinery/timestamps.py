@@ -6,7 +6,7 @@ Times are passed as seconds since the epoch.
 import functools
 from datetime import UTC, datetime
 
-from kubette.apimachinery import go_time
+from kubette.stdx import go_time
 
 # The years 0 to 9999 in UTC; an offset may lead out of them.
 _FIRST = -62167219200

@@ -1,5 +1,7 @@
 """Pure: quotes a text as Go's strconv.Quote does."""
 
+import re
+
 ESCAPES = {ord(char): f"\\{name}" for char, name in zip('\a\b\f\n\r\t\v"\\', 'abfnrtv"\\', strict=True)}
 
 
@@ -9,6 +11,11 @@ def quoted(value: str) -> str:
     if not escaped.isprintable():
         escaped = "".join(map(_printable, escaped))
     return f'"{escaped}"'
+
+
+def as_bytes(text: str) -> bytes:
+    """Return the bytes of Go's string. A surrogate that stands for no byte becomes U+FFFD, as it does in Go's JSON."""
+    return re.sub("[\ud800-\udc7f\udd00-\udfff]", "\ufffd", text).encode(errors="surrogateescape")
 
 
 def _printable(char: str) -> str:

@@ -42,9 +42,14 @@ def run(directory: Path, *command: str | Path, env: Mapping[str, str] | None = N
 def download_modules(project: Path) -> None:
     """Fetch a project's modules, so that it builds without a network. Skip the test if Go is too old for it."""
     wanted = _release((project / "go.mod").read_text())
-    if _release(run(ROOT, "go", "version")) < wanted:
+    if release() < wanted:
         judges.skip_outside_ci(f"{project.name} needs Go {wanted[0]}.{wanted[1]}")
     run(project, "go", "mod", "download", online=True)
+
+
+def release() -> tuple[int, int]:
+    """Return the major and the minor number of the installed Go."""
+    return _release(run(ROOT, "go", "version"))
 
 
 def _release(text: str) -> tuple[int, int]:

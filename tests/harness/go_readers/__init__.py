@@ -1,0 +1,1 @@
+"""Compares our readers of URLs, addresses and times with Go's standard library."""
