@@ -1,0 +1,1 @@
+"""Generates certificates and PEM texts, and lets Go judge them."""
