@@ -23,7 +23,7 @@ from kubette.component_base.http import http_client
 from kubette.component_base.monitoring.request_metrics import NO_ANSWER, RequestMetrics
 from kubette.component_base.run import StartupError
 from kubette.kernel import descriptors
-from kubette.stdx import input_files, saved_text, tcp_keepalive
+from kubette.stdx import go_urls, input_files, saved_text, tcp_keepalive
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 # A silent server is given up after 20 s. A request that is sent just before then starts that time again, so the worst
@@ -106,7 +106,7 @@ class _FileCredentials:
 def check(config: ClientConfig) -> None:
     """Raise StartupError for what client-go refuses when it builds a client. It reads a pair of files only later."""
     try:
-        _ = urllib.parse.urlsplit(config.server).port
+        _ = go_urls.parse(config.server).port
     except ValueError:
         raise StartupError(f'host must be a URL or a host:port pair: "{config.server}"') from None
     if not config.server.startswith("https://"):
@@ -162,7 +162,7 @@ class Transport:
         self.config = config
         self._credentials = _FileCredentials(config)
         self._secure = config.server.startswith("https://")
-        self._host = urllib.parse.urlsplit(config.server).netloc
+        self._host = go_urls.parse_or_empty(config.server).netloc
         self._user_agent = user_agent or f"kubette/{version.git_version()}"
         self._max_connections = max_connections
         self._session: aiohttp.ClientSession | None = None
@@ -181,7 +181,7 @@ class Transport:
     def _proxy(self) -> str | None:
         if not self.config.may_use_proxy:
             return None
-        proxy = http_client.proxy_for(urllib.parse.urlsplit(self.config.server))
+        proxy = http_client.proxy_for(go_urls.parse_or_empty(self.config.server))
         return proxy.geturl() if proxy else None
 
     def tls_context(self) -> ssl.SSLContext:

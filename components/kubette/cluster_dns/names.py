@@ -3,6 +3,8 @@
 import ipaddress
 from collections.abc import Iterable
 
+from kubette.stdx import go_addresses
+
 REVERSE_ZONES = ("in-addr.arpa", "ip6.arpa")
 
 
@@ -30,7 +32,7 @@ def zones_of(words: Iterable[str]) -> tuple[str, ...]:
         if "/" not in word:
             zones.append(normalize(word))
             continue
-        network = ipaddress.ip_network(word, strict=False)
+        _, network = go_addresses.parse_cidr(word)
         bits_per_label = 8 if network.version == 4 else 4
         for subnet in network.subnets(prefixlen_diff=-network.prefixlen % bits_per_label):
             host_labels = (subnet.max_prefixlen - subnet.prefixlen) // bits_per_label

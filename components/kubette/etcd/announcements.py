@@ -4,11 +4,11 @@ import contextlib
 import glob
 import sys
 from collections.abc import Iterator
-from urllib.parse import urlsplit
 
 from kubette.component_base import logs
 from kubette.component_base.cli.flags import format_duration
 from kubette.etcd.options.config import Config
+from kubette.stdx import go_urls
 
 log = logs.logger(__name__)
 
@@ -56,12 +56,12 @@ def started(member: int, cluster: int, committed: int, is_initialized: bool) -> 
 
 
 def serving_members(url: str) -> None:
-    log.info("serving peer traffic", address=urlsplit(url).netloc)
+    log.info("serving peer traffic", address=go_urls.parse(url).host)
 
 
 def serving_clients(url: str, traffic: str) -> None:
     how = "securely" if url.startswith(("https:", "unixs:")) else "insecurely; this is strongly discouraged!"
-    log.info(f"serving client traffic {how}", traffic=traffic, address=urlsplit(url).netloc)
+    log.info(f"serving client traffic {how}", traffic=traffic, address=go_urls.parse(url).host)
 
 
 @contextlib.contextmanager

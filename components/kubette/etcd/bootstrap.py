@@ -12,7 +12,6 @@ import ssl
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from urllib.parse import urlsplit
 
 from kubette.component_base import logs
 from kubette.component_base.cli.flags import format_duration
@@ -33,7 +32,7 @@ from kubette.raft.log import RaftLog
 from kubette.raft.member import Options
 from kubette.raft.messages import ConfState, Entry, EntryType, HardState, Snapshot
 from kubette.raft.node import Node
-from kubette.stdx import polling
+from kubette.stdx import go_urls, polling
 
 log = logs.logger(__name__)
 BOOTSTRAP_TIMEOUT_S = 1.0  # for asking whether this member has run before
@@ -247,12 +246,12 @@ async def _are_same(some: Sequence[str], others: Sequence[str]) -> bool:
         return False
     try:
         return sorted([await _resolved(url) for url in some]) == sorted([await _resolved(url) for url in others])
-    except OSError:
-        return False  # there is no such name (yet)
+    except (OSError, ValueError):
+        return False  # There is no such name yet, or the URL can have none.
 
 
 async def _resolved(url: str) -> tuple[str, object]:
-    parts = urlsplit(url)
+    parts = go_urls.parse(url)
     if parts.scheme in ("unix", "unixs"):
         return parts.scheme, parts.netloc + parts.path
     (*_, address), *_ = await asyncio.get_running_loop().getaddrinfo(

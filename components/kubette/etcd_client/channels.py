@@ -11,10 +11,10 @@ import socket
 import ssl
 import weakref
 from collections.abc import Callable, Sequence
-from urllib.parse import urlsplit
 
 from kubette.component_base import error_text, logs
 from kubette.component_base.crypto import tls, tls_words
+from kubette.etcd_api.endpoints import parse_endpoint
 from kubette.etcd_api.errors import Code
 from kubette.etcd_client.connection import Call, Connection
 from kubette.etcd_client.errors import EtcdError
@@ -122,7 +122,7 @@ class _Channel:
         on_goaway: Callable[[], None] | None = None,
     ) -> None:
         self._on_goaway = on_goaway
-        self._url = urlsplit(endpoint if "//" in endpoint else f"//{endpoint}")
+        self._endpoint = parse_endpoint(endpoint)
         self._context = context
         self._connection: Connection | None = None
         self._connections: weakref.WeakSet[Connection] = weakref.WeakSet()  # also those that still finish their calls
@@ -158,7 +158,7 @@ class _Channel:
                     self._log_failure()
             raise EtcdError(
                 Code.UNAVAILABLE,
-                f"connection error: dial {self._url.netloc or self._url.path}: {self._failure}",
+                f"connection error: dial {self._endpoint.address}: {self._failure}",
                 definite=True,
             )
 
@@ -167,9 +167,12 @@ class _Channel:
         if self._failed_at < self._next_log_at:
             return
         self._next_log_at = self._failed_at + LOG_PERIOD_S
-        address = self._url.netloc or self._url.path
-        is_of_dial = self._failure.startswith(("connect: ", "i/o timeout"))
-        cause = f"Error while dialing: dial tcp {address}: {self._failure}" if is_of_dial else self._failure
+        address = self._endpoint.address
+        cause = self._failure
+        if cause.startswith(("connect: ", "i/o timeout")):
+            cause = f"dial tcp {address}: {cause}"
+        if cause.startswith("dial tcp"):
+            cause = f"Error while dialing: {cause}"
         log.unstructured(
             "W",
             "[core] [Channel #1 SubChannel #2]grpc: addrConn.createTransport failed to connect to "
@@ -178,17 +181,19 @@ class _Channel:
 
     async def _dial(self) -> Connection:
         loop = asyncio.get_running_loop()
-        url = self._url
+        endpoint = self._endpoint
         self._timeout_cause = "i/o timeout"
         scheme = "https" if self._context else "http"
-        new = functools.partial(Connection, scheme, url.netloc or "localhost", self._on_goaway)
-        host = url.hostname or "localhost"
-        if url.scheme == "unix":
-            _, connection = await loop.create_unix_connection(new, url.netloc + url.path)
+        new = functools.partial(
+            Connection, scheme, "localhost" if endpoint.is_unix else endpoint.address, self._on_goaway
+        )
+        if endpoint.is_unix:
+            _, connection = await loop.create_unix_connection(new, endpoint.address)
         elif self._context is None:
-            _, connection = await loop.create_connection(new, host, url.port or 443)
+            _, connection = await loop.create_connection(new, *endpoint.host_and_port())
         else:
-            sock = await _connected_socket(host, url.port or 443)
+            host, port = endpoint.host_and_port()
+            sock = await _connected_socket(host, port)
             # A member that has started without a quorum accepts the connection, and lets the handshake hang.
             self._timeout_cause = "authentication handshake failed: context deadline exceeded"
             _, connection = await loop.create_connection(new, sock=sock, ssl=self._context, server_hostname=host)

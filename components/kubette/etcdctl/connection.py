@@ -11,11 +11,11 @@ import time
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, TypeVar
-from urllib.parse import SplitResult, urlsplit
 
 from google.protobuf.message import Message
 
 from kubette.etcd_api import rpc_pb2 as pb
+from kubette.etcd_api.endpoints import Endpoint, parse_endpoint
 from kubette.etcdctl.errors import CommandError, Exit, bad_args
 from kubette.etcdctl.log_lines import log_line
 from kubette.stdx import input_files, system_errors
@@ -40,7 +40,6 @@ _NO_LEADER = "etcdserver: no leader"
 _DEADLINE = "rpc error: code = DeadlineExceeded desc ="
 _LATE = f"{_DEADLINE} context deadline exceeded"
 _NOT_CONNECTED = f"{_DEADLINE} latest balancer error: last connection error: connection error: desc ="
-_BRACKETED_IPV4 = re.compile(r"\[([0-9.]+)\]")
 _NAMES = {"CANCELLED": "Canceled"}
 # Python's gRPC client produces this error itself.
 _TOO_LARGE = re.compile(r".*(Received|Sent)( message larger than max \(\d+ vs\. \d+\)).*")
@@ -201,20 +200,26 @@ class Connection:
 
     def _warn(self, method: str, endpoint: str, error: str) -> None:
         """Log a failed call as clientv3 does. After a timeout, only this line has the cause."""
-        where = {"target": f"etcd-endpoints://{id(self):#x}/{_split(endpoint).netloc}", "method": _path(method)}
+        address = parse_endpoint(endpoint).address
+        where = {"target": f"etcd-endpoints://{id(self):#x}/{address}", "method": _path(method)}
         log_line("retrying of unary invoker failed", "warn", logger="etcd-client", **where, attempt=0, error=error)
 
     def _why_late(self, endpoint: str) -> str:
         from kubette.etcdctl import dial_failure
 
         settings = self.settings
-        parts = _split(endpoint)
+        parts = parse_endpoint(endpoint)
+        try:
+            host = "localhost" if parts.is_unix else parts.host_and_port()[0]
+        except ValueError as error:
+            return f'{_NOT_CONNECTED} "transport: Error while dialing: {error}"'
+        url = f"{parts.scheme or 'http'}://{parts.address}"
         if self._uses_tls(parts):
-            name = settings.server_name or parts.hostname or "localhost"
+            name = settings.server_name or host
             files = settings.cacert, settings.cert, settings.key
-            cause = dial_failure.of_tls(parts.geturl(), name, *files, verify=not settings.insecure_skip_tls_verify)
+            cause = dial_failure.of_tls(url, name, *files, verify=not settings.insecure_skip_tls_verify)
         else:
-            cause = dial_failure.of_plain(parts.geturl())
+            cause = dial_failure.of_plain(url)
         return f'{_NOT_CONNECTED} "{cause}"' if cause else _LATE
 
     def wait_connected(self, timeout_s: float) -> None:
@@ -329,8 +334,8 @@ class Connection:
 
     def _open(self, endpoint: str) -> "Channel":
         settings = self.settings
-        parts = _split(endpoint)
-        target = f"unix:{parts.netloc}{parts.path}" if parts.scheme in ("unix", "unixs") else parts.netloc or parts.path
+        parts = parse_endpoint(endpoint)
+        target = f"unix:{parts.address}" if parts.is_unix else parts.address
         options: list[tuple[str, object]] = [
             ("grpc.max_receive_message_length", settings.max_response_bytes or -1),
             ("grpc.max_send_message_length", settings.max_request_bytes or -1),
@@ -346,23 +351,18 @@ class Connection:
             return self._grpc.insecure_channel(target, options=options)
         root = _file(settings.cacert)
         if settings.insecure_skip_tls_verify:
-            root, name = _whatever_it_shows(parts.hostname or "", parts.port or 2379, settings)
+            root, name = _whatever_it_shows(parts, settings)
             options.append(("grpc.ssl_target_name_override", name))
         elif settings.server_name:
             options.append(("grpc.ssl_target_name_override", settings.server_name))
         credentials = self._grpc.ssl_channel_credentials(root, _file(settings.key), _file(settings.cert))
         return self._grpc.secure_channel(target, credentials, options=options)
 
-    def _uses_tls(self, endpoint: SplitResult) -> bool:
+    def _uses_tls(self, endpoint: Endpoint) -> bool:
         """Return what the scheme says. As upstream, an endpoint without one uses TLS if a certificate is given."""
         if endpoint.scheme in ("http", "unix"):
             return False
         return endpoint.scheme in ("https", "unixs") or self.settings.secure
-
-
-def _split(endpoint: str) -> SplitResult:
-    endpoint = without_brackets(endpoint)
-    return urlsplit(endpoint if "://" in endpoint else f"//{endpoint}")
 
 
 def _path(method: str) -> str:
@@ -383,13 +383,6 @@ def _reads(method: str) -> bool:
     )
 
 
-def without_brackets(endpoint: str) -> str:
-    """Remove the brackets around an IPv4 address, as in `https://[127.0.0.1]:2379`. Go accepts them and people type
-    them, although only IPv6 needs them.
-    """
-    return _BRACKETED_IPV4.sub(r"\1", endpoint)
-
-
 def _file(path: str) -> bytes | None:
     if not path:
         return None
@@ -399,7 +392,7 @@ def _file(path: str) -> bytes | None:
         raise CommandError(f"open {path}: {system_errors.cause(error)}", Exit.BAD_ARGS) from error
 
 
-def _whatever_it_shows(host: str, port: int, settings: Settings) -> tuple[bytes, str]:
+def _whatever_it_shows(endpoint: Endpoint, settings: Settings) -> tuple[bytes, str]:
     """Fetch the server's certificate and one of its names, so that it can be trusted without verification."""
     from cryptography import x509
 
@@ -411,12 +404,13 @@ def _whatever_it_shows(host: str, port: int, settings: Settings) -> tuple[bytes,
     import socket
 
     try:
+        host, port = endpoint.host_and_port()
         with (
             socket.create_connection((host, port), timeout=settings.dial_timeout_s) as plain,
             context.wrap_socket(plain, server_hostname=host) as secure,
         ):
             shown = secure.getpeercert(binary_form=True) or b""
-    except OSError as error:
+    except (OSError, ValueError) as error:
         raise deadline_exceeded() from error
     certificate = x509.load_der_x509_certificate(shown)
     names = [host]

@@ -4,7 +4,7 @@ import json
 from collections.abc import Iterator
 
 from kubette.component_base.cli import addresses
-from kubette.stdx import ip_family
+from kubette.stdx import go_addresses, ip_family
 
 _CLUSTER_CIDRS = "DetectLocalConfiguration.ClusterCIDRs"
 
@@ -21,7 +21,7 @@ def bind_address_problems(address: str) -> Iterator[str]:
 
 def listener_problems(field: str, address: str) -> Iterator[str]:
     try:
-        host, port = addresses.split_host_port(address)
+        host, port = go_addresses.split_host_port(address)
     except ValueError:
         yield _invalid(field, address, "must be IP:port")
         return

@@ -1,11 +1,10 @@
 """Pure: turns Services and EndpointSlices into the ports to proxy (upstream's change trackers and topology.go)."""
 
-import ipaddress
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
 from kubette.apimachinery import k8s
-from kubette.stdx import ip_family
+from kubette.stdx import go_addresses, ip_family
 from kubette.stdx.ip_family import IPV4, Family
 from kubette.stdx.mappings import get_in
 
@@ -205,7 +204,7 @@ def _is_of(family: Family, text: str) -> bool:
 def _network(text: str) -> str:
     """Normalize a network for iptables, or return "" for anything else."""
     try:
-        network = ipaddress.ip_network(text.strip(), strict=False)
+        _, network = go_addresses.parse_sloppy_cidr(text.strip())
     except ValueError:
         return ""
     return str(network)

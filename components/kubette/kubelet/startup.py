@@ -5,7 +5,6 @@ The checks have the order and the words of upstream's cmd/kubelet/app, because p
 
 import asyncio
 import contextlib
-import ipaddress
 import os
 import subprocess
 from collections.abc import Iterator
@@ -24,7 +23,7 @@ from kubette.kubelet.cri.cri_client import CriClient, CriError
 from kubette.kubelet.node import node_addresses
 from kubette.kubelet.node.node_state import NodeState
 from kubette.kubelet.serving.certificates import ClientCertificates
-from kubette.stdx import polling
+from kubette.stdx import go_addresses, polling
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.tasks import Scope
 
@@ -191,10 +190,7 @@ def check_node(settings: config.Config, node: NodeState) -> None:
 
 
 def _check_node_ips(addresses: tuple[str, ...]) -> None:
-    families = []
-    for address in addresses:
-        with contextlib.suppress(ValueError):
-            families.append(ipaddress.ip_address(address).version)
+    families = [address.version for address in map(go_addresses.ip_or_none, addresses) if address]
     if len(families) != len(set(families)):
         problem = "must contain either a single IP or a dual-stack pair of IPs"
     elif len(families) == 2 and not node_addresses.are_specified(addresses):

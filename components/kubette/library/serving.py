@@ -5,7 +5,6 @@ with NotReadyError.
 """
 
 import contextlib
-import datetime
 import math
 from collections.abc import Callable, Collection
 from typing import cast
@@ -22,7 +21,7 @@ from kubette.library.events import Events
 from kubette.machines import layout, spec
 from kubette.machines.disk import clocks
 from kubette.machines.disk.outside_view import Disk, flag
-from kubette.stdx import go_booleans, patience
+from kubette.stdx import go_booleans, go_time, patience
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.mappings import get_in
 from kubette.tools import host_view
@@ -159,7 +158,7 @@ def _ready(slices: Collection[k8s.EndpointSlice]) -> set[str]:
 
 
 def _time(text: str | None) -> float:
-    return datetime.datetime.fromisoformat(text).timestamp() if text else 0.0
+    return go_time.parse_datetime(text).timestamp() if text else 0.0
 
 
 def _wait(

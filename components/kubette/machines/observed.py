@@ -14,7 +14,6 @@ server's manifest, unit or key.
 
 import collections
 import dataclasses
-import ipaddress
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
@@ -24,7 +23,7 @@ from kubette.component_base import version
 from kubette.component_base.node import hostname
 from kubette.machines import addresses, spec
 from kubette.machines.disk.outside_view import Disk, flag
-from kubette.stdx import ip_family
+from kubette.stdx import go_addresses, ip_family
 
 _OF_CONTROL_PLANE = ("/etc/kubernetes/pki/apiserver.key", "/etc/kubernetes/controller-manager.conf")
 _OF_NODE = ("/etc/kubernetes/kubelet.conf", "/var/lib/kubelet/config.yaml", "/etc/kubernetes/pki/ca.crt")
@@ -175,7 +174,7 @@ def _release(server: _Reading) -> releases.Release | None:
 def _usable_networks(record: spec.Cluster, text: str) -> str:
     """Return the networks if the switch can serve them: they have the cluster's families, and leave it room."""
     try:
-        networks = [ipaddress.ip_network(each, strict=False) for each in ip_family.listed(text)]
+        networks = [go_addresses.parse_sloppy_cidr(each)[1] for each in ip_family.listed(text)]
     except ValueError:
         return ""
     has_same_families = [ip_family.of(str(network)) for network in networks] == record.families

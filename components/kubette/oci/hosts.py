@@ -2,8 +2,6 @@
 certificate files.
 """
 
-import ipaddress
-import urllib.parse
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -11,7 +9,7 @@ from typing import Any
 
 from kubette.oci import manifests, reference
 from kubette.oci.errors import ImageError
-from kubette.stdx import input_files, ip_family, system_errors
+from kubette.stdx import go_addresses, go_urls, input_files, ip_family, system_errors
 
 FOLDERS = (Path("/etc/containerd/certs.d"), Path("/etc/docker/certs.d"))
 DOCKER_HUB = "registry-1.docker.io"
@@ -31,14 +29,13 @@ class Host:
 
     @property
     def name(self) -> str:
-        return urllib.parse.urlsplit(self.url).netloc
+        return go_urls.parse_or_empty(self.url).netloc
 
 
 def is_loopback(hostname: str) -> bool:
-    try:
-        return ipaddress.ip_address(hostname).is_loopback
-    except ValueError:
-        return hostname == "localhost" or hostname.endswith(".localhost")
+    if address := go_addresses.ip_or_none(hostname):
+        return address.is_loopback
+    return hostname == "localhost" or hostname.endswith(".localhost")
 
 
 def default(registry: str) -> Host:
@@ -86,7 +83,7 @@ def _of_file(place: Path, registry: str) -> list[Host]:
 
 
 def _host(place: Path, address: str, settings: Any) -> Host:
-    parts = urllib.parse.urlsplit(address if "://" in address else f"https://{address}")
+    parts = go_urls.parse(address if "://" in address else f"https://{address}")
     path = parts.path.rstrip("/")
     if not manifests.member(settings, "override_path", bool) and not path.endswith("/v2"):
         path += "/v2"

@@ -17,7 +17,7 @@ from kubette.component_base.http import http_client
 from kubette.kernel import descriptors
 from kubette.oci import errors, hosts, network
 from kubette.oci.errors import ImageError, Silent, Unreachable
-from kubette.stdx import ip_family, system_errors, system_trust
+from kubette.stdx import go_urls, ip_family, system_errors, system_trust
 
 CONNECT_TIMEOUT_S = 30.0
 READ_TIMEOUT_S = 60.0
@@ -68,7 +68,7 @@ class Transport:
         """Return a request's response, whatever its status. Closing it closes the connection. Raises ImageError."""
         doing = f'failed to do request: {method.title()} "{url.partition("?")[0]}"'  # a query may hold a signature
         try:
-            return self._send(host, method, urllib.parse.urlsplit(url), headers, body)
+            return self._send(host, method, go_urls.parse(url), headers, body)
         except ImageError as error:
             raise error.within(doing) from error
         except ssl.SSLCertVerificationError as error:

@@ -1,7 +1,6 @@
 """Reads config.toml with the files that it imports, and turns their values into the runtime's settings."""
 
 import glob
-import urllib.parse
 from pathlib import Path
 from typing import Any
 
@@ -20,6 +19,7 @@ from kubette.oci import credentials, errors, hosts
 from kubette.runtime import config
 from kubette.runtime.image.registries import Registries
 from kubette.runtime.launch import launch_spec
+from kubette.stdx import go_urls
 
 PATH = "/etc/containerd/config.toml"
 _SYSCTL_SWITCHES = {
@@ -94,7 +94,7 @@ def _registries(values: dict[Keys, Any]) -> Registries:
         mirrors[name] = [str(url) for url in values.get((*REGISTRY, "mirrors", name, "endpoint"), ())]
     logins = {}
     for name in document.names_in(values, (*REGISTRY, "auths")):
-        logins[urllib.parse.urlsplit(name).netloc or name] = _login(values, (*REGISTRY, "auths", name))
+        logins[go_urls.parse_or_empty(name).netloc or name] = _login(values, (*REGISTRY, "auths", name))
     for name in document.names_in(values, (*REGISTRY, "configs")):
         logins[name] = _login(values, (*REGISTRY, "configs", name, "auth"))
     return Registries(directories or hosts.FOLDERS, mirrors, logins)

@@ -21,6 +21,8 @@ _GROUPS = 8  # of an IPv6 address
 _OCTET = "(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])"
 _IPV4 = re.compile(r"\.".join([_OCTET] * 4))
 _HEX_DIGITS = re.compile("[0-9a-fA-F]*")
+_NAME = re.compile(r"([\w-]{1,63}(\.|\Z))*", re.ASCII)
+_ZONE = re.compile(r"%[\w.-]{1,15}\Z", re.ASCII)
 _LEADING_ZEROS = re.compile("(?<![0-9a-fA-F])0+(?=[0-9a-fA-F])")
 
 
@@ -77,6 +79,20 @@ def parse_port(text: str) -> int:
     if number is None or not 0 <= number <= PORT_MAX:
         raise ValueError(f"address {text}: invalid port")
     return number
+
+
+def parse_host_port(text: str) -> tuple[str, int]:
+    """Read an address to dial or to listen on. Raises ValueError."""
+    host, port = split_host_port(text)
+    number = parse_port(port)
+    check_host(host)
+    return host, number
+
+
+def check_host(host: str) -> None:
+    """Raise ValueError for a host that Go's resolver would not look up. Python's fails on it with a UnicodeError."""
+    if not _NAME.fullmatch(host) and ip_or_none(_ZONE.sub("", host)) is None:
+        raise ValueError(f"lookup {host}: no such host")
 
 
 def _host_port_flaw(text: str, host: str) -> str:

@@ -8,7 +8,7 @@ IPv6 address, and no second colon in the host of an HTTP URL.
 """
 
 import re
-from urllib.parse import SplitResult, quote, unquote, unquote_to_bytes
+from urllib.parse import SplitResult, quote, unquote, unquote_to_bytes, urljoin
 
 from kubette.stdx import go_addresses
 from kubette.stdx._go_quoting import as_bytes, quoted
@@ -43,23 +43,15 @@ class Url(SplitResult):
         return unescaped(self.netloc.rpartition("@")[2])
 
     @property
-    def name_and_port(self) -> tuple[str, str]:
-        """Return what Go's methods Hostname and Port do."""
-        found = re.fullmatch("(.*):([0-9]*)", self.host, re.DOTALL)
-        name, port = found.groups() if found else (self.host, "")
-        is_bracketed = name.startswith("[") and name.endswith("]")
-        return name[1:-1] if is_bracketed else name, port
-
-    @property
     def hostname(self) -> str:
         """Return the host without its brackets and its port, in lower case. A zone keeps its case."""
-        name, percent, zone = self.name_and_port[0].partition("%")
+        name, percent, zone = split_host(self.host)[0].partition("%")
         return name.lower() + percent + zone
 
     @property
     def port(self) -> int | None:
         """Return the port, if there is one. Raises ValueError above 65535, which Go finds only when it dials."""
-        digits = self.name_and_port[1]
+        digits = split_host(self.host)[1]
         return go_addresses.parse_port(digits) if digits else None
 
     @property
@@ -97,6 +89,20 @@ def parse_or_empty(text: str) -> Url:
         return parse(text)
     except ValueError:
         return Url("", "", "", "", "")
+
+
+def resolve(base: str, reference: str) -> str:
+    """Return the URL to which a reference leads, such as that of a redirect. Raises ValueError."""
+    parse(reference)
+    return urljoin(base, reference)
+
+
+def split_host(host: str) -> tuple[str, str]:
+    """Split a URL's host into what Go's methods Hostname and Port return."""
+    found = re.fullmatch("(.*):([0-9]*)", host, re.DOTALL)
+    name, port = found.groups() if found else (host, "")
+    is_bracketed = name.startswith("[") and name.endswith("]")
+    return name[1:-1] if is_bracketed else name, port
 
 
 def unescaped(text: str) -> str:

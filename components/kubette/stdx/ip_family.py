@@ -4,7 +4,9 @@ import ipaddress
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
-Network = ipaddress.IPv4Network | ipaddress.IPv6Network
+from kubette.stdx import go_addresses
+
+Network = go_addresses.Network
 
 
 class Family(NamedTuple):
@@ -49,11 +51,7 @@ def of(text: str) -> Family:
 
 
 def _is_address(text: str) -> bool:
-    try:
-        ipaddress.ip_address(text)
-    except ValueError:
-        return False
-    return True
+    return go_addresses.ip_or_none(text) is not None
 
 
 def listed(text: str) -> list[str]:
@@ -77,10 +75,7 @@ def unpacked(content: bytes) -> str:
 
 def canonical(host: str) -> str:
     """Return the one spelling of an address that can be compared as text (RFC 5952). Any other text stays."""
-    try:
-        return str(ipaddress.IPv6Address(host)) if ":" in host else host
-    except ValueError:
-        return host
+    return str(go_addresses.ip_or_none(host) or host) if ":" in host else host
 
 
 def bracketed(host: str) -> str:
@@ -94,11 +89,11 @@ def host_port(host: str, port: object) -> str:
 
 
 def split_port(text: str) -> tuple[str, str]:
-    """Split `host:port` or `[host]:port`. The port of a bare host, which may be an IPv6 address, is empty."""
-    if text.count(":") != 1 and "]:" not in text:
+    """Split `host:port` or `[host]:port`. Any other text, such as an IPv6 address, is a host with an empty port."""
+    try:
+        return go_addresses.split_host_port(text)
+    except ValueError:
         return text, ""
-    host, _, port = text.rpartition(":")
-    return host.strip("[]"), port
 
 
 def with_port(text: str, port: int) -> str:

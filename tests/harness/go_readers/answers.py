@@ -20,7 +20,7 @@ def _url(url: go_urls.Url) -> list[object]:
     opaque = url.path if url.is_opaque else ""
     user = "" if url.user is None else f"{url.user}@"
     fragment = go_urls.unescaped(url.fragment)
-    return [url.scheme, opaque, user, url.host, *url.name_and_port, url.escaped_path, url.query, fragment]
+    return [url.scheme, opaque, user, url.host, *go_urls.split_host(url.host), url.escaped_path, url.query, fragment]
 
 
 def _ip(text: str) -> list[object]:

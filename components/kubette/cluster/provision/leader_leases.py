@@ -2,13 +2,13 @@
 
 import asyncio
 import contextlib
-import datetime
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from kubette.apimachinery import k8s
 from kubette.client import resources, rest
 from kubette.client.kubeconfig import from_file
+from kubette.stdx import go_time
 
 NAMESPACE = "kube-system"
 NAMES = ("kube-controller-manager", "kube-scheduler")
@@ -19,7 +19,7 @@ def is_held(lease: k8s.Lease, now: float) -> bool:
     spec = lease.get("spec") or {}
     if not spec.get("holderIdentity") or "renewTime" not in spec:
         return False
-    renewed = datetime.datetime.fromisoformat(spec["renewTime"]).timestamp()
+    renewed = go_time.parse_datetime(spec["renewTime"]).timestamp()
     return now < renewed + spec.get("leaseDurationSeconds", 0)
 
 
@@ -27,11 +27,7 @@ def is_orphaned(lease: k8s.Lease, started: Mapping[str, float]) -> bool:
     """Return whether the holder last renewed the lease before its machine started."""
     spec = lease.get("spec") or {}
     since = started.get(str(spec.get("holderIdentity") or "").partition("_")[0])
-    return (
-        since is not None
-        and "renewTime" in spec
-        and datetime.datetime.fromisoformat(spec["renewTime"]).timestamp() < since
-    )
+    return since is not None and "renewTime" in spec and go_time.parse_datetime(spec["renewTime"]).timestamp() < since
 
 
 def release(kubeconfig: Path, started: Mapping[str, float], names: Sequence[str] = NAMES) -> None:

@@ -6,7 +6,6 @@ Without processes, a limit is exact. A wait ends with CommandError when the clus
 
 import asyncio
 import contextlib
-import datetime
 import functools
 import math
 from collections.abc import Awaitable, Callable
@@ -18,7 +17,7 @@ from kubette.apimachinery.objects import Kind
 from kubette.client import reflector, resources, rest
 from kubette.client.kubeconfig import from_file
 from kubette.cluster import causes
-from kubette.stdx import patience, tasks
+from kubette.stdx import go_time, patience, tasks
 from kubette.stdx.mappings import get_in
 
 LEASE_NAMESPACE = "kube-node-lease"
@@ -58,7 +57,7 @@ def is_ready(node: k8s.Node | None, lease: k8s.Lease | None, since: float, needs
 
 def _is_renewed(lease: k8s.Lease | None, since: float) -> bool:
     renewed = get_in(lease, "spec", "renewTime")
-    return bool(renewed) and datetime.datetime.fromisoformat(str(renewed)).timestamp() >= since
+    return bool(renewed) and go_time.parse_datetime(str(renewed)).timestamp() >= since
 
 
 async def while_writable(directory: Path, waiting: Awaitable[T]) -> T:

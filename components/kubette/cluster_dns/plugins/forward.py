@@ -14,7 +14,7 @@ from kubette.cluster_dns.corefile import Directive
 from kubette.cluster_dns.forwarder import Forwarder, Route, TooManyQueries
 from kubette.cluster_dns.query_metrics import QueryMetrics
 from kubette.component_base.cli import addresses
-from kubette.stdx import _go_integers, input_files
+from kubette.stdx import _go_integers, go_addresses, input_files
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 T = TypeVar("T")
@@ -108,7 +108,7 @@ def _servers(target: str) -> list[tuple[str, int]]:
     if Path(address).is_file():
         return [(line[1], corefile.DEFAULT_PORT) for line in resolv_conf(address, "nameserver")]
     with contextlib.suppress(ValueError):
-        host, port = addresses.split_host_port(address if ":" in address else f"{address}:{corefile.DEFAULT_PORT}")
+        host, port = go_addresses.split_host_port(address if ":" in address else f"{address}:{corefile.DEFAULT_PORT}")
         if (names.canonical_address(host) or _HOST_NAME.fullmatch(host)) and addresses.is_port(port, lowest=0):
             return [(host, int(port))]
     raise ValueError(f'not an IP address or file: "{target}"')

@@ -13,6 +13,7 @@ from functools import partial
 from typing import Any, TypeVar
 
 from kubette.stdx import _go_integers, go_booleans, go_durations
+from kubette.stdx._go_quoting import quoted
 
 
 class FlagError(Exception):
@@ -67,13 +68,13 @@ def parse_float(text: str) -> float:
 
 
 def parse_ip(text: str) -> str:
-    """Return the text if it is an IP address, or empty."""
-    import ipaddress
+    """Return an IP address in its usual form. An empty text stays empty. Raises ValueError."""
+    from kubette.stdx import go_addresses
 
-    try:
-        return text and str(ipaddress.ip_address(text.strip()))
-    except ValueError:
-        raise ValueError(f'failed to parse IP: "{text}"') from None
+    address = go_addresses.ip_or_none(text.strip())
+    if text and address is None:
+        raise ValueError(f"failed to parse IP: {quoted(text)}")
+    return str(address or "")
 
 
 def _parse_slice(text: str) -> list[str]:

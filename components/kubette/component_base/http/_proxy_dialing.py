@@ -4,18 +4,17 @@ import asyncio
 import os
 import socket
 import ssl
-import urllib.parse
 
 from kubette.component_base import error_text
 from kubette.component_base.http import _proxy_rules, http_client
-from kubette.stdx import ip_family
+from kubette.stdx import go_urls, ip_family
 
 _Streams = tuple[asyncio.StreamReader, asyncio.StreamWriter]
 
 
 def is_proxied(url: str) -> bool:
     """Return whether this process's environment names a proxy for the URL."""
-    return _proxy_rules.proxy_of(urllib.parse.urlsplit(url), os.environ) is not None
+    return _proxy_rules.proxy_of(go_urls.parse_or_empty(url), os.environ) is not None
 
 
 async def dial(proxy: http_client.Url) -> _Streams:

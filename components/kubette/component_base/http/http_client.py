@@ -15,6 +15,8 @@ from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, cast
 
 from kubette.component_base.http import _proxy_rules
+from kubette.stdx import go_urls
+from kubette.stdx._go_quoting import quoted
 
 if TYPE_CHECKING:
     import aiohttp
@@ -78,7 +80,10 @@ def send(
 
     `timeout_s` limits each wait. Without `tls`, the system's CAs are trusted.
     """
-    parts = urllib.parse.urlsplit(url)
+    try:
+        parts = go_urls.parse(url)
+    except ValueError as error:
+        raise OSError(str(error)) from None
     proxy = proxy_for(parts) if may_use_proxy else None
     sock = socket.create_connection(address_of(proxy or parts), timeout_s)
     return send_on(sock, proxy, method, parts, headers or {}, body, tls, timeout_s)
@@ -101,7 +106,10 @@ def follow(url: str, get: Callable[[str], Response]) -> Response:
         if not (300 <= response.status < 400 and target):
             return response
         response.close()
-        location = urllib.parse.urljoin(location, target)
+        try:
+            location = go_urls.resolve(location, target)
+        except ValueError as error:
+            raise OSError(f"failed to parse Location header {quoted(target)}: {error}") from None
         if url.startswith("https:") and not location.startswith("https:"):
             raise OSError(f"{url} redirects to an address without TLS")
     raise OSError(f"{url} redirects more than {REDIRECTS_MAX} times")
@@ -142,9 +150,15 @@ def send_on(
 
 
 def address_of(url: Url) -> tuple[str, int]:
-    if url.scheme not in ("http", "https") or not url.hostname:
+    """Return the host and the port to dial. Raises OSError."""
+    if url.scheme not in ("http", "https"):
         raise OSError(f'unsupported protocol scheme "{url.scheme}"')
-    return url.hostname, url.port or (443 if url.scheme == "https" else 80)
+    if not url.hostname:
+        raise OSError("http: no Host in request URL")
+    try:
+        return url.hostname, url.port or (443 if url.scheme == "https" else 80)
+    except ValueError as error:
+        raise OSError(f"dial tcp: {error}") from None
 
 
 def proxy_for(url: Url) -> Url | None:

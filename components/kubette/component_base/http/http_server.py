@@ -15,7 +15,7 @@ from aiohttp.http import HttpProcessingError
 from kubette.component_base.cli import addresses
 from kubette.component_base.crypto import tls_port
 from kubette.component_base.run import StartupError
-from kubette.stdx import own_addresses, system_errors
+from kubette.stdx import go_addresses, own_addresses, system_errors
 
 KEEPALIVE_S = 90.0  # the idle timeout of upstream's servers
 
@@ -69,7 +69,7 @@ OPTIONS: dict[str, Any] = {
 def split_host_port(address: str) -> tuple[str, int]:
     """Split `127.0.0.1:80`, `[::1]:80` or `:http`. An empty port means any. Raises StartupError in Go's words."""
     try:
-        host, port = addresses.split_host_port(address)
+        host, port = go_addresses.split_host_port(address)
         return host, int(port) if addresses.is_port(port, lowest=0) else _named_port(port)
     except ValueError as error:
         raise StartupError(str(error)) from None

@@ -7,13 +7,13 @@ import math
 from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any
-from urllib.parse import urlsplit
 
 from kubette.component_base.cli.flags import FlagError, format_duration, parse_bool, parse_duration
 from kubette.component_base.crypto import tls_names
 from kubette.component_base.upstream import support
 from kubette.program_options.etcd import flag_table
 from kubette.program_options.etcd.flag_table import Options
+from kubette.stdx import go_urls
 
 DEFAULT_QUOTA_BYTES = 2 << 30
 MAX_ELECTION_MS = 50000
@@ -247,7 +247,7 @@ def _tolerable_errors(options: Options) -> Iterator[str]:
     }
     for flag, urls in advertised.items():
         for url in urls:
-            host = urlsplit(url).netloc
+            host = go_urls.parse(url).host
             if host.startswith(":"):
                 yield f'--{flag} "{",".join(urls)}" must be "host:port" (unexpected empty host ({url}))'
             elif host and ":" not in host:

@@ -3,13 +3,13 @@
 Counterpart of upstream's prober, whose warnings are the usual sign of a lost member.
 """
 
-import datetime
 import json
 
 from kubette.component_base import logs
 from kubette.component_base.cli.flags import format_duration
 from kubette.etcd.peers import peer_http
 from kubette.etcd.peers.peer import Caller, Peer
+from kubette.stdx import go_time
 from kubette.stdx.clock import Clock
 
 log = logs.logger(__name__)
@@ -49,6 +49,6 @@ async def probe(peer: Peer, caller: Caller, clock: Clock) -> float | None:
 def _time_in(body: bytes) -> float | None:
     """Return the time of day in a peer's response, or None if it has none."""
     try:
-        return datetime.datetime.fromisoformat(json.loads(body)["Now"]).timestamp()
+        return go_time.parse_datetime(json.loads(body)["Now"]).timestamp()
     except (ValueError, KeyError, TypeError):
         return None

@@ -11,7 +11,6 @@ import socket
 import ssl
 from collections.abc import Callable, Coroutine
 from typing import Protocol
-from urllib.parse import urlsplit
 
 from kubette.component_base.crypto import tls_port
 from kubette.component_base.http._http2 import Connection, Handler
@@ -20,7 +19,7 @@ from kubette.component_base.run import StartupError
 from kubette.etcd.serving import _tls_alerts, http1, tcp
 from kubette.etcd.serving._draining import ClientConnections
 from kubette.etcd.serving._exchange import Exchange, Stage
-from kubette.stdx import ip_family, own_addresses, system_errors
+from kubette.stdx import go_urls, ip_family, own_addresses, system_errors
 from kubette.stdx.tasks import Scope
 
 BACKLOG = 1024
@@ -183,7 +182,7 @@ async def listen(
 
     Bodies over HTTP/1.1 may be so large that a request of `max_request_bytes` fits in, in any encoding.
     """
-    parts = urlsplit(url)
+    parts = go_urls.parse(url)
     secure = parts.scheme in ("https", "unixs")
     if secure and context is None:
         raise StartupError(f"cannot listen on TLS for {parts.netloc}: KeyFile and CertFile are not presented")
@@ -206,7 +205,7 @@ async def listen(
             return _waiting(server) if later else server
         except OSError as error:
             raise StartupError(f"listen unix {path}: bind: {system_errors.cause(error)}") from error
-    host = parts.hostname or ""
+    host = parts.hostname
     port = parts.port or 0
     handshakes = tls_port.Handshakes(scope)
     try:

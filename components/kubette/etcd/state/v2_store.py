@@ -16,6 +16,7 @@ from typing import Any
 from sortedcontainers import SortedList
 
 from kubette.etcd_api.errors import Code, RpcError
+from kubette.stdx import go_time
 
 HISTORY = 1000  # events kept for watchers that come later
 WATCHER_QUEUE = 100  # events a watcher may lag
@@ -162,10 +163,8 @@ def parse_time(text: str) -> int:
     """Parse a time to nanoseconds, or to 0 for Go's zero time. Raises ValueError."""
     if text == _ZERO_TIME:
         return 0
-    whole, _, rest = text.partition(".")
-    fraction = rest.removesuffix("Z").partition("+")[0].partition("-")[0]  # datetime knows microseconds only
-    seconds = int(datetime.fromisoformat(whole + rest.removeprefix(fraction)).timestamp())
-    return seconds * 1_000_000_000 + int(fraction.ljust(9, "0"))
+    seconds, fraction = go_time.parse(text)
+    return seconds * 1_000_000_000 + int(fraction[:9].ljust(9, "0"))
 
 
 class V2Store:

@@ -15,10 +15,10 @@ from typing import Any, NoReturn
 
 from kubette.component_base.crypto.tls import trusting
 from kubette.component_base.http import http_client
+from kubette.etcd_api.endpoints import without_brackets
 from kubette.etcdctl import golang
-from kubette.etcdctl.connection import without_brackets
 from kubette.etcdctl.v2.command_line import Parsed
-from kubette.stdx import system_errors
+from kubette.stdx import go_urls, system_errors
 
 BAD_ARGS = 1
 BAD_CONNECTION = 2
@@ -288,7 +288,7 @@ def problem_with(endpoint: str, error: Exception) -> str:
     if isinstance(error, TimeoutError):
         return "client: endpoint " + endpoint + " exceeded header timeout"
     if isinstance(error, OSError) and error.errno and not isinstance(error, ssl.SSLError):
-        return f"dial tcp {urllib.parse.urlsplit(endpoint).netloc}: connect: {system_errors.by_number(error)}"
+        return f"dial tcp {go_urls.parse_or_empty(endpoint).netloc}: connect: {system_errors.by_number(error)}"
     return str(error)
 
 

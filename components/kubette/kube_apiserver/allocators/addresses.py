@@ -17,6 +17,7 @@ from kubette.etcd_client.client import Client
 from kubette.kube_apiserver.allocators.needs import MANAGED_BY, MANAGER, Network, offers
 from kubette.kube_apiserver.allocators.ranges import ServiceRanges, family_of
 from kubette.kube_apiserver.storage import record
+from kubette.stdx import go_addresses
 
 
 def static_band(size: int) -> int:
@@ -48,10 +49,9 @@ class Addresses:
 
     async def take(self, service: k8s.Service, address: str) -> bool:
         """Allocate the address or raise Invalid. Return False for a malformed one, which validation reports."""
-        try:
-            wanted = ipaddress.ip_address(address)
-        except ValueError:
+        if go_addresses.ip_or_none(address) is None:
             return False
+        wanted = ipaddress.ip_address(address)
         if not any(offers(network, wanted) for network in await self.ranges.usable()):
             raise _refused(service, address, await self.ranges.describe_mismatch(address))
         if not await self.claim(service, address):

@@ -2,7 +2,6 @@
 
 import base64
 import csv
-import datetime
 import hmac
 import re
 from collections.abc import Collection, Sequence
@@ -26,7 +25,7 @@ from kubette.kube_apiserver.auth.interfaces import (
     UserInfo,
 )
 from kubette.kube_apiserver.lister import Lister
-from kubette.stdx import _go_base64
+from kubette.stdx import _go_base64, go_time
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 _CERTIFICATE_CACHE = 1024  # the same few clients come again and again; parsing costs more than the request
@@ -243,11 +242,9 @@ def _expired(expiration: str) -> bool:
     if not expiration:
         return False
     try:
-        return datetime.datetime.fromisoformat(expiration) <= datetime.datetime.fromtimestamp(
-            SYSTEM_CLOCK.wall(), datetime.UTC
-        )
-    except (ValueError, TypeError):
-        return True  # unparsable, or without a zone, is treated as expired, as upstream does
+        return go_time.parse_datetime(expiration).timestamp() <= SYSTEM_CLOCK.wall()
+    except ValueError:
+        return True  # As upstream, a token with a malformed time has expired.
 
 
 class Anonymous:

@@ -2,7 +2,6 @@
 
 import base64
 import math
-import urllib.parse
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 from pathlib import Path
@@ -16,7 +15,7 @@ from kubette.component_base import version
 from kubette.component_base.cli import flags
 from kubette.component_base.configuration.versioned_config import ConfigError
 from kubette.kube_apiserver.connections import BadCredentials, Connections, Reply, Unreachable, refusal
-from kubette.stdx import polling
+from kubette.stdx import go_urls, polling
 from kubette.stdx.backoff import Backoff
 from kubette.stdx.clock import SYSTEM_CLOCK
 
@@ -48,7 +47,7 @@ class Webhook:
         self._timeout_s = timeout_s
         try:
             config, self._headers = _load(kubeconfig_path)
-            url = urllib.parse.urlsplit(config.server)
+            url = go_urls.parse(config.server)
             self._server = replace(config, server=f"{url.scheme}://{url.netloc}", may_use_proxy=True)
             connections.context(self._server)
         except (KubeconfigError, BadCredentials, ValueError, TypeError) as error:

@@ -1,13 +1,12 @@
 """Pure: the formats of strings and numbers that are checked (kube-openapi's strfmt). Any other is a note for people."""
 
-import datetime
-import ipaddress
 import re
 import unicodedata
 from collections.abc import Callable
 
 from kubette.apimachinery import names
 from kubette.kube_apiserver.custom_schemas.keywords import INT_OR_STRING, Node
+from kubette.stdx import go_addresses, go_time, go_urls
 
 Check = Callable[[str], bool]
 
@@ -28,15 +27,19 @@ def _uuid(version: str = "[0-9a-f]", variant: str = "[0-9a-f]") -> Check:
     )
 
 
+def _is_read_by(read: Callable[[str], object]) -> Check:
+    def check(text: str) -> bool:
+        try:
+            read(text)
+        except ValueError:
+            return False
+        return True
+
+    return check
+
+
 def _date(text: str) -> bool:
-    if not _like(r"\d{4}-\d\d-\d\d")(text):
-        return False
-    try:
-        # Python has no year 0; the calendar repeats itself
-        datetime.date(2000 + int(text[:4]) % 400, int(text[5:7]), int(text[8:]))
-    except ValueError:
-        return False
-    return True
+    return _is_read_by(go_time.parse)(f"{text}T00:00:00Z")
 
 
 def _date_time(text: str) -> bool:
@@ -48,24 +51,6 @@ def _duration(text: str) -> bool:
     """Accept a Go duration, or any text that contains a number with a unit."""
     unit = r"(?:ns|[uµμ]s|ms|[smhdw]|hr|wk)(?![a-zµ])|nano|micro|milli|sec|min|hour|day|week"
     return text in ("0", "+0", "-0") or re.search(rf"[0-9]\.?\s*(?:{unit})", text.lower()) is not None
-
-
-def _address_bits(text: str) -> int:
-    """Return the size of an IP address in bits, or 0 if the text is not an address."""
-    try:
-        return 0 if "%" in text else ipaddress.ip_address(text).max_prefixlen
-    except ValueError:
-        return 0
-
-
-def _without_leading_zeros(text: str) -> str:
-    return re.sub(r"\b0+(?=\d)", "", text)
-
-
-def _cidr(text: str) -> bool:
-    address, _, length = _without_leading_zeros(text).partition("/")
-    bits = _address_bits(address)
-    return bool(bits) and _like(r"\d{1,3}")(length) and int(length) <= bits
 
 
 def _mac(text: str) -> bool:
@@ -95,17 +80,6 @@ def is_email(text: str) -> bool:
     return _like(rf"(?:{address}|[^<>@]*+<{address}>)(?: *+\([^()]*+\))?")(text.strip(" \t"))
 
 
-def _uri(text: str) -> bool:
-    """Return whether the text is valid in an HTTP request line: a URI with a scheme, or an absolute path."""
-    before_query = text.partition("?")[0]
-    if re.search(r"[\x00-\x1f\x7f]", text) or re.search(r"%(?![0-9a-fA-F]{2})", before_query):
-        return False
-    begin = re.match(r"[a-zA-Z][a-zA-Z0-9+.-]*:(?://([^/]*))?", before_query)
-    if begin is None:
-        return text == "*" or text.startswith("/")
-    return _like(r"(\[[^\]]*\]|[^ :\[#\\^`{|}]*)(:\d*)?")((begin[1] or "").rpartition("@")[2])
-
-
 def _isbn10(text: str) -> bool:
     digits = re.sub(r"[\s-]", "", text)
     return (
@@ -131,7 +105,7 @@ def _credit_card(text: str) -> bool:
 _CHECKS: dict[str, Check] = {
     "bsonobjectid": _like("[0-9a-fA-F]{24}"),
     "byte": lambda text: len(text) % 4 == 0 and _like("[A-Za-z0-9+/]+={0,2}")(text),
-    "cidr": _cidr,
+    "cidr": _is_read_by(go_addresses.parse_sloppy_cidr),
     "creditcard": _credit_card,
     "date": _date,
     "datetime": _date_time,
@@ -139,8 +113,8 @@ _CHECKS: dict[str, Check] = {
     "email": is_email,
     "hexcolor": _like("#?([0-9a-fA-F]{3}){1,2}"),
     "hostname": _hostname,
-    "ipv4": lambda text: "." in text and bool(_address_bits(_without_leading_zeros(text))),
-    "ipv6": lambda text: ":" in text and bool(_address_bits(text)),
+    "ipv4": lambda text: "." in text and go_addresses.sloppy_ip_or_none(text) is not None,
+    "ipv6": lambda text: ":" in text and go_addresses.ip_or_none(text) is not None,
     "isbn": lambda text: _isbn10(text) or _isbn13(text),
     "isbn10": _isbn10,
     "isbn13": _isbn13,
@@ -150,7 +124,7 @@ _CHECKS: dict[str, Check] = {
     "password": lambda text: True,
     "rgbcolor": _like(r"rgb\(N,N,N\)".replace("N", r"\s*([1-9]?\d|1\d\d|2[0-4]\d|25[0-5])\s*")),
     "ssn": _like(r"\d{3}[- ]\d\d[- ]\d{4}"),
-    "uri": _uri,
+    "uri": _is_read_by(go_urls.parse_request_uri),
     "uuid": _uuid(),
     "uuid3": _uuid("3"),
     "uuid4": _uuid("4", "[89ab]"),

@@ -8,14 +8,14 @@ from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import Any
-from urllib.parse import urlsplit
 
 from kubette.apimachinery import field_errors
 from kubette.apimachinery.field_errors import FieldError, child
 from kubette.component_base.cli import flags
 from kubette.component_base.configuration import versioned_config
 from kubette.component_base.configuration.config_shape import ShapeError, Struct
-from kubette.stdx import _go_base64
+from kubette.stdx import _go_base64, go_urls
+from kubette.stdx._go_quoting import quoted
 
 # EncryptionConfig in v1 is accepted too. Many files have copied that old mistake in upstream's documentation.
 KINDS = (("apiserver.config.k8s.io/v1", "EncryptionConfiguration"), ("v1", "EncryptionConfig"))
@@ -276,8 +276,7 @@ def _validate_kms(given: dict[str, Any], path: str, plugins: set[str], is_reload
         raise ShapeError(str(error)) from None
     if not endpoint:
         errors.append(field_errors.invalid(child(path, "endpoint"), "", "endpoint is a mandatory field for a kms"))
-    elif (scheme := urlsplit(endpoint).scheme) != "unix":
-        why = f'unsupported scheme "{scheme}" for KMS provider, only unix is supported'
+    elif why := _endpoint_problem(endpoint):
         errors.append(field_errors.invalid(child(path, "endpoint"), endpoint, why))
     cache_size = given.get("cachesize")
     if cache_size is not None and not is_first_version:
@@ -293,3 +292,11 @@ def _validate_kms(given: dict[str, Any], path: str, plugins: set[str], is_reload
         why = "unsupported apiVersion apiVersion for KMS provider, only v1 and v2 are supported"
         errors.append(field_errors.invalid(child(path, "apiVersion"), api_version, why))
     return errors
+
+
+def _endpoint_problem(endpoint: str) -> str:
+    try:
+        scheme = go_urls.parse(endpoint).scheme
+    except ValueError as error:
+        return f"invalid endpoint for kms provider, error: {error}"
+    return "" if scheme == "unix" else f"unsupported scheme {quoted(scheme)} for KMS provider, only unix is supported"

@@ -12,7 +12,6 @@ import os
 import uuid
 from dataclasses import dataclass, field, replace
 from typing import Any
-from urllib.parse import urlsplit
 
 import grpc
 from google.protobuf.message import DecodeError
@@ -25,6 +24,7 @@ from kubette.kube_apiserver.encryption.configuration import Kms
 from kubette.kube_apiserver.encryption.metrics import Metrics
 from kubette.kube_apiserver.encryption.transformers import TOO_SHORT, AesGcm, Place, Transformer, TransformError
 from kubette.kube_apiserver.server_id import hashed
+from kubette.stdx import go_urls
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 log = logs.logger(__name__)
@@ -87,7 +87,7 @@ class Plugin:
     def __init__(self, config: Kms, metrics: Metrics) -> None:
         self.name = config.name
         self.timeout_s = config.timeout_s
-        path = urlsplit(config.endpoint).path
+        path = go_urls.parse(config.endpoint).path
         target = f"unix-abstract:{path[2:]}" if path.startswith("/@") else f"unix:{path}"
         self._channel = grpc.aio.insecure_channel(target, options=[("grpc.default_authority", "localhost")])
         self._metrics = metrics

@@ -7,7 +7,6 @@ then on is two sockets joined: whatever client and kubelet agree on works.
 
 import asyncio
 import dataclasses
-import ipaddress
 import socket
 import ssl
 import string
@@ -30,7 +29,7 @@ from kubette.kube_apiserver.filters.answer import Answer
 from kubette.kube_apiserver.proxying import websocket_log
 from kubette.kube_apiserver.proxying.kubelet_location import Location, is_proxyable
 from kubette.program_options.kube_apiserver.options import Options
-from kubette.stdx import ip_family, system_errors, tcp_keepalive, transports
+from kubette.stdx import go_addresses, go_urls, ip_family, system_errors, tcp_keepalive, transports
 
 DIAL_TIMEOUT_S = 30.0  # as in the transports of Go and client-go
 IDLE_TIMEOUT_S = 4 * 3600.0  # upstream's streaming-connection-idle-timeout
@@ -129,7 +128,7 @@ async def connect(
 def _proxy_of(location: Location) -> http_client.Url | None:
     if not location.may_use_proxy:
         return None
-    return http_client.proxy_for(urllib.parse.urlsplit(f"{location.scheme}://{_address(location)}"))
+    return http_client.proxy_for(go_urls.parse_or_empty(f"{location.scheme}://{_address(location)}"))
 
 
 async def _dial(
@@ -151,9 +150,9 @@ async def checked(location: Location) -> Location:
 
     Raises BadRequest if proxying to the address is not allowed.
     """
-    try:
-        addresses = [str(ipaddress.ip_address(location.host))]
-    except ValueError:
+    if address := go_addresses.ip_or_none(location.host):
+        addresses = [str(address)]
+    else:
         try:
             found = await asyncio.get_running_loop().getaddrinfo(location.host, location.port, type=socket.SOCK_STREAM)
         except (OSError, UnicodeError):

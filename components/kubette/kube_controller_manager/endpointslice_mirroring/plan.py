@@ -1,6 +1,5 @@
 """Pure: the slices that mirror an Endpoints object, one for each address type and ports (endpointslicemirroring)."""
 
-import ipaddress
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 
@@ -8,6 +7,7 @@ from kubette.apimachinery import k8s, meta
 from kubette.kube_controller_manager.endpoint_slices import MANAGED_BY, SERVICE_NAME, Changes, new_slice, ports_key
 from kubette.kube_controller_manager.endpoints.plan import LEADER
 from kubette.kube_controller_manager.service_pods import TRIGGER_TIME
+from kubette.stdx import go_addresses
 from kubette.stdx.mappings import get_in
 
 MANAGER = "endpointslicemirroring-controller.k8s.io"
@@ -100,14 +100,15 @@ def _addresses(subset: k8s.EndpointSubset) -> Iterator[tuple[k8s.EndpointAddress
 
 
 def _address_type(ip: str) -> str | None:
-    try:
-        return f"IPv{ipaddress.ip_address(ip).version}"
-    except ValueError:
-        return None
+    address = go_addresses.sloppy_ip_or_none(ip)
+    return f"IPv{address.version}" if address else None
 
 
 def _endpoint(address: k8s.EndpointAddress, ready: bool) -> k8s.Endpoint:
-    found: k8s.Endpoint = {"addresses": [str(ipaddress.ip_address(address["ip"]))], "conditions": {"ready": ready}}
+    found: k8s.Endpoint = {
+        "addresses": [str(go_addresses.sloppy_ip_or_none(address["ip"]))],
+        "conditions": {"ready": ready},
+    }
     if address.get("targetRef"):
         found["targetRef"] = address["targetRef"]
     for name in ("nodeName", "hostname"):

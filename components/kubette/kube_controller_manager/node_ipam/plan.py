@@ -4,7 +4,7 @@ import ipaddress
 from collections.abc import Sequence
 
 from kubette.apimachinery import k8s
-from kubette.stdx import derived
+from kubette.stdx import derived, go_addresses
 
 Network = ipaddress.IPv4Network | ipaddress.IPv6Network
 
@@ -77,9 +77,9 @@ def parse_ranges(text: str) -> list[Network]:
     networks: list[Network] = []
     for part in filter(None, (p.strip() for p in text.split(","))):
         try:
-            networks.append(ipaddress.ip_network(part, strict=False))
-        except ValueError:
-            raise CIDRError(f"invalid CIDR address: {part}") from None
+            networks.append(go_addresses.parse_sloppy_cidr(part)[1])
+        except ValueError as error:
+            raise CIDRError(str(error)) from None
     if len({n.version for n in networks}) != len(networks):
         raise CIDRError(
             "len of clusters is:2 > more than max allowed of 1 per family"
@@ -111,7 +111,7 @@ def pod_cidrs(node_spec: k8s.NodeSpec) -> list[str]:
 def foreign_cidr(sets: Sequence[CIDRSet], node: str, cidrs: Sequence[str]) -> str:
     """Return why a node's subnets keep the allocator from starting, or an empty string."""
     for index, (one, cidr) in enumerate(zip(sets, cidrs, strict=False)):
-        network = ipaddress.ip_network(cidr, strict=False)
+        network = go_addresses.parse_sloppy_cidr(cidr)[1]
         if network.version != one.cluster.version or not network.overlaps(one.cluster):
             return (
                 f"failed to mark cidr[{network}] at idx [{index}] as occupied for node: {node}: "
@@ -122,12 +122,12 @@ def foreign_cidr(sets: Sequence[CIDRSet], node: str, cidrs: Sequence[str]) -> st
 
 def occupy_all(sets: Sequence[CIDRSet], cidrs: Sequence[str]) -> None:
     for one, cidr in zip(sets, cidrs, strict=False):
-        one.occupy(ipaddress.ip_network(cidr, strict=False))
+        one.occupy(go_addresses.parse_sloppy_cidr(cidr)[1])
 
 
 def release_all(sets: Sequence[CIDRSet], cidrs: Sequence[str]) -> None:
     for one, cidr in zip(sets, cidrs, strict=False):
-        one.release(ipaddress.ip_network(cidr, strict=False))
+        one.release(go_addresses.parse_sloppy_cidr(cidr)[1])
 
 
 def allocate_all(sets: Sequence[CIDRSet]) -> list[str] | None:

@@ -15,6 +15,7 @@ from kubette.kubeadm.bootstrap import rbac
 from kubette.kubeadm.configuration import config
 from kubette.kubeadm.configuration.config import ConfigError
 from kubette.kubeadm.configuration.parts import BootstrapToken
+from kubette.stdx import go_time
 
 if TYPE_CHECKING:
     from kubette.client.rest import Client
@@ -80,7 +81,7 @@ def from_wish(wish: BootstrapToken, ttl_s: float, now: datetime.datetime) -> k8s
     """Return the Secret for an entry of `bootstrapTokens`, with `ttl_s` as its default TTL. Raises ConfigError."""
     groups = wish.get("groups")
     if wish.get("expires"):
-        ttl_s = (datetime.datetime.fromisoformat(wish["expires"]) - now).total_seconds()
+        ttl_s = (go_time.parse_datetime(wish["expires"]) - now).total_seconds()
     elif wish.get("ttl"):
         ttl_s = flags.parse_duration(wish["ttl"])
     made = body(
@@ -103,7 +104,7 @@ def parse(secret: k8s.Secret) -> Token | None:
     }
     if not {"token-id", "token-secret"} <= fields.keys():
         return None
-    expires = datetime.datetime.fromisoformat(fields["expiration"]) if fields.get("expiration") else None
+    expires = go_time.parse_datetime(fields["expiration"]) if fields.get("expiration") else None
     prefix = "usage-bootstrap-"
     usages = tuple(
         sorted(key.removeprefix(prefix) for key, value in fields.items() if key.startswith(prefix) and value == "true")

@@ -4,7 +4,6 @@
 machine.
 """
 
-import ipaddress
 import re
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
@@ -14,7 +13,7 @@ from kubette.apimachinery import k8s
 from kubette.kubeadm.configuration import feature_gates, schemas, validation
 from kubette.kubeadm.configuration.parts import ExternalEtcd, HostPathMount
 from kubette.kubeadm.control_plane import images
-from kubette.stdx import ip_family
+from kubette.stdx import go_addresses, ip_family
 from kubette.stdx.mappings import get_in
 
 _SERVICE_SUBNET = "10.96.0.0/12"
@@ -205,13 +204,17 @@ class Cluster:
         yield from validation.positive("certificateValidityPeriod", self.certificate_validity)
 
     @property
+    def _first_service_network(self) -> go_addresses.Network:
+        return go_addresses.parse_sloppy_cidr(self.service_subnet.partition(",")[0])[1]
+
+    @property
     def service_ip(self) -> str:
         """Return the ClusterIP of the service `kubernetes`."""
-        return str(ipaddress.ip_network(self.service_subnet.partition(",")[0], strict=False)[1])
+        return str(self._first_service_network[1])
 
     @property
     def dns_ip(self) -> str:
-        return str(ipaddress.ip_network(self.service_subnet.partition(",")[0], strict=False)[10])
+        return str(self._first_service_network[10])
 
     def to_dict(self) -> dict[str, Any]:
         """Return the ClusterConfiguration document, kubeadm.k8s.io/v1beta4."""

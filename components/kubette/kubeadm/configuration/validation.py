@@ -7,12 +7,11 @@ import ipaddress
 import re
 import string
 from collections.abc import Iterator
-from urllib.parse import urlsplit
 
 from kubette.apimachinery import names
 from kubette.component_base.cli import addresses, flags
 from kubette.kubeadm.configuration.parts import BootstrapToken, ExternalEtcd
-from kubette.stdx import ip_family
+from kubette.stdx import go_addresses, go_urls, ip_family
 
 _MIN_SERVICES = 10
 _MIN_PODS = 14
@@ -62,9 +61,9 @@ def endpoint(text: str) -> str:
 def host_and_port(field: str, text: str) -> Iterator[str]:
     """Check an address to connect to. Upstream finds a wrong port only when it connects."""
     try:
-        _, number = addresses.split_host_port(text)
+        _, number = go_addresses.split_host_port(text)
     except ValueError as error:
-        yield invalid(field, text, str(error) if text else "missing port in address")
+        yield invalid(field, text, str(error))
         return
     if not addresses.is_port(number, lowest=0):
         yield invalid(field, text, f"address {text}: invalid port")
@@ -134,7 +133,11 @@ def _pod_range(field: str, network: ip_family.Network, node_mask: int) -> Iterat
 
 
 def cri_socket(field: str, text: str) -> Iterator[str]:
-    scheme = urlsplit(text).scheme
+    try:
+        scheme = go_urls.parse(text).scheme
+    except ValueError as error:
+        yield invalid(field, text, f"URL parsing error: {error}")
+        return
     if scheme != "unix":
         yield invalid(field, text, f'only URL scheme "unix" is supported, got "{scheme}"')
 
@@ -205,7 +208,7 @@ def external_etcd(wanted: ExternalEtcd) -> Iterator[str]:
         yield invalid("etcd.external.endpoints", "", "at least one endpoint must be specified")
     for url in wanted.get("endpoints") or ():
         try:
-            scheme = addresses.split_url(url).scheme
+            scheme = go_urls.parse(url).scheme
         except ValueError as error:
             yield invalid("etcd.external.endpoints", url, f"URL parse error: {error}")
             continue

@@ -3,7 +3,6 @@
 import asyncio
 from collections.abc import Iterable
 from pathlib import Path
-from urllib.parse import urlsplit
 
 from kubette.api import releases
 from kubette.client import resources
@@ -18,7 +17,7 @@ from kubette.kubeadm.configuration import timeouts
 from kubette.kubeadm.control_plane import _etcd_health
 from kubette.kubeadm.phases import control_plane
 from kubette.kubeadm.phases.context import Context, PhaseError
-from kubette.stdx import ip_family, patience
+from kubette.stdx import go_urls, ip_family, patience
 from kubette.stdx.ip_family import IPV4, IPV6
 
 _ANNOTATION = "kubeadm.kubernetes.io/etcd.advertise-client-urls"
@@ -89,7 +88,7 @@ async def join(context: Context, client: Client) -> None:
     """Add this machine as a learner, start its etcd, promote it once it has caught up. Raises PhaseError."""
     deadline = patience.Deadline(context.timeouts["etcdAPICall"])
     address = context.local.advertise_address
-    urls = [url for url in await endpoints(client) if urlsplit(url).hostname != address]
+    urls = [url for url in await endpoints(client) if go_urls.parse_or_empty(url).hostname != address]
     if not urls:
         raise PhaseError(
             "etcd-join", "could not find any etcd endpoints: no etcd Pod carries the annotation of its client URL"

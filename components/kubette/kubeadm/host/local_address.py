@@ -3,9 +3,8 @@
 import ipaddress
 
 from kubette.component_base import logs
-from kubette.component_base.cli import addresses
 from kubette.kubeadm.configuration.config import ConfigError
-from kubette.stdx import ip_family, own_addresses, system_errors
+from kubette.stdx import go_addresses, ip_family, own_addresses, system_errors
 from kubette.stdx.ip_family import IPV4, Family
 
 UNSPECIFIED = "0.0.0.0"
@@ -17,12 +16,9 @@ def chosen(wanted: str) -> str:
     """Return the address to advertise, which is the default for "" and `0.0.0.0`. Raises ConfigError."""
     if not wanted:
         return default()
-    try:
-        address = ipaddress.ip_address(addresses.ip(wanted))
-    except ValueError:
-        raise ConfigError(
-            f'couldn\'t use "{wanted}" as "apiserver-advertise-address", must be ipv4 or ipv6 address'
-        ) from None
+    address = go_addresses.sloppy_ip_or_none(wanted)
+    if address is None:
+        raise ConfigError(f'couldn\'t use "{wanted}" as "apiserver-advertise-address", must be ipv4 or ipv6 address')
     if address.is_loopback:
         raise ConfigError("unable to select an IP from lo network interface")
     return default(ip_family.of(str(address))) if address.is_unspecified else str(address)

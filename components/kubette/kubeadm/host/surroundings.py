@@ -1,10 +1,8 @@
 """The preflight checks that only warn: of the machine's name, swap, firewall and proxy (upstream: app/preflight)."""
 
 import contextlib
-import ipaddress
 import os
 import socket
-import urllib.parse
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
@@ -12,6 +10,7 @@ from kubette.component_base import error_text
 from kubette.component_base.http import _proxy_rules
 from kubette.component_base.node import swap_areas
 from kubette.kubeadm.host import helper_programs
+from kubette.stdx import go_addresses, go_urls
 
 _UNIT_DIRECTORIES = ("/etc/systemd/system", "/usr/lib/systemd/system")
 
@@ -58,7 +57,7 @@ def _url(host: str) -> str:
 
 def _proxy_of(host: str) -> str:
     with contextlib.suppress(ValueError):  # A setting that cannot be used leads to no proxy.
-        if found := _proxy_rules.proxy_of(urllib.parse.urlsplit(_url(host)), os.environ):
+        if found := _proxy_rules.proxy_of(go_urls.parse(_url(host)), os.environ):
             return found.geturl()
     return ""
 
@@ -71,7 +70,7 @@ def proxy(host: str, networks: Iterable[str] = ()) -> Iterator[tuple[str, str]]:
             f'Connection to "{_url(host)}" uses proxy "{through}". If that is not intended, adjust your proxy settings',
         )
     for network in networks:
-        if through := _proxy_of(str(ipaddress.ip_network(network, strict=False).network_address + 1)):
+        if through := _proxy_of(str(go_addresses.parse_sloppy_cidr(network)[1].network_address + 1)):
             yield (
                 "HTTPProxyCIDR",
                 f'connection to "{network}" uses proxy "{through}". This may lead to malfunctional cluster setup. Make '

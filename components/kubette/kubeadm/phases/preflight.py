@@ -1,7 +1,6 @@
 """Checks the machine before anything is written (upstream: cmd/kubeadm/app/preflight)."""
 
 import errno
-import ipaddress
 import os
 import shutil
 import socket
@@ -16,7 +15,7 @@ from kubette.kubeadm.configuration import config
 from kubette.kubeadm.host import container_runtime, surroundings
 from kubette.kubeadm.phases import external_etcd
 from kubette.kubeadm.phases.context import Context, PhaseError
-from kubette.stdx import ip_family, system_errors
+from kubette.stdx import go_addresses, ip_family, system_errors
 from kubette.stdx.ip_family import IPV4
 
 _SCHEDULER_PORT = 10259
@@ -180,11 +179,8 @@ def _endpoint_checks(endpoint: str) -> Iterator[tuple[str, str]]:
         return
     host, _ = ip_family.split_port(endpoint)
     _warn_of(surroundings.proxy(host))
-    try:
-        ipaddress.ip_address(host)
-    except ValueError:
-        return
-    yield from _forwarding([host])
+    if address := go_addresses.sloppy_ip_or_none(host):
+        yield from _forwarding([str(address)])
 
 
 def _etcd_checks(context: Context) -> Iterator[tuple[str, str]]:

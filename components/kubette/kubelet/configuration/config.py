@@ -16,7 +16,7 @@ from kubette.api.priorities import SYSTEM_CRITICAL_PRIORITY
 from kubette.apimachinery import k8s, names, quantity
 from kubette.apimachinery.objects import Object
 from kubette.component_base import logs, version
-from kubette.component_base.cli import flags
+from kubette.component_base.cli import addresses, flags
 from kubette.component_base.configuration import config_file, config_shape, versioned_config
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.component_base.run import PanicError, StartupError, log_notices
@@ -495,7 +495,7 @@ def _apply_own_flags(config: Config, options: Options) -> None:
     if "v" in options.changed:
         config.verbosity = options.v
     config.node_labels = dict(options.node_labels)
-    config.node_ips = tuple(map(ip_family.canonical, ip_family.listed(options.node_ip)))
+    config.node_ips = tuple(addresses.ip(text) or text for text in ip_family.listed(options.node_ip))
     if "pod-infra-container-image" in options.changed:  # Newer releases have no such option.
         config.sandbox_image = options.pod_infra_container_image
 

@@ -2,7 +2,6 @@
 
 import hashlib
 import os
-import urllib.parse
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -15,7 +14,7 @@ from kubette.component_base.cli import flags
 from kubette.component_base.configuration import config_file, versioned_config
 from kubette.component_base.configuration.config_file import ConfigFileError
 from kubette.component_base.configuration.versioned_config import DURATION, ConfigError, Source, Struct
-from kubette.stdx import system_errors
+from kubette.stdx import go_urls, system_errors
 
 _VERSIONS = ("v1", "v1alpha1", "v1beta1")
 _PLUGIN_API_VERSIONS = [f"credentialprovider.kubelet.k8s.io/{one}" for one in _VERSIONS]
@@ -153,7 +152,7 @@ def _provider_errors(given: Object) -> list[FieldError]:
         errors.append(required("providers.matchImages", "at least 1 item in matchImages is required"))
     for pattern in given.get("matchImages", ()):
         try:
-            _ = urllib.parse.urlsplit(f"https://{pattern}").port
+            go_urls.parse(f"https://{pattern}")
         except ValueError as error:
             errors.append(invalid("providers.matchImages", pattern, f"match image is invalid: {error}"))
     if "defaultCacheDuration" not in given:

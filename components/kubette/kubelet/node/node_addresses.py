@@ -6,7 +6,7 @@ import ipaddress
 import socket
 
 from kubette.kubelet.node import machine
-from kubette.stdx import input_files, ip_family, own_addresses
+from kubette.stdx import go_addresses, input_files, ip_family, own_addresses
 from kubette.stdx.ip_family import IPV4, IPV6
 
 
@@ -19,8 +19,8 @@ def choose(node_ips: tuple[str, ...], node_name: str) -> tuple[str, ...]:
     """Return the addresses of --node-ip, or else one of the node's name, or else that of the default route."""
     if are_specified(node_ips):
         return node_ips
-    with contextlib.suppress(ValueError):
-        return (str(ipaddress.ip_address(node_name)),)
+    if address := go_addresses.sloppy_ip_or_none(node_name):
+        return (str(address),)
     # With no family to choose, the start does not wait for a DNS server.
     if not own_addresses.has_ipv6() and not _is_in_hosts_file(node_name):
         return (machine.default_address(),)

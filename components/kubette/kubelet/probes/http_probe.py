@@ -13,7 +13,7 @@ from kubette.component_base import version
 from kubette.component_base.crypto import tls
 from kubette.component_base.http import http1
 from kubette.component_base.http.health_line import HealthLine
-from kubette.stdx import _go_integers, ip_family, system_errors
+from kubette.stdx import _go_integers, go_urls, ip_family, system_errors
 
 REDIRECTS_MAX = 10
 
@@ -123,7 +123,7 @@ async def get(
 def _redirected(request: Request, location: str) -> Request | None:
     """Return the next request, or None if the redirect leads to another host. Raises ProbeError."""
     try:
-        target = urllib.parse.urlsplit(urllib.parse.urljoin(request.url, location))
+        target = go_urls.parse(go_urls.resolve(request.url, location))
         port = target.port or (443 if target.scheme == "https" else 80)
     except ValueError as error:
         raise ProbeError(f'failed to parse Location header "{location}": {error}') from error

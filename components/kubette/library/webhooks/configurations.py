@@ -7,9 +7,9 @@ empty object.
 import base64
 import copy
 import json
-import urllib.parse
 
 from kubette.apimachinery.objects import Object
+from kubette.stdx import go_urls
 from kubette.stdx.mappings import get_in
 
 API_VERSION = "admissionregistration.k8s.io/v1"
@@ -52,7 +52,7 @@ def conversion_client(definition: Object) -> Object:
 
 def conversion_path(definition: Object) -> str:
     client = conversion_client(definition)
-    declared = get_in(client, "service", "path") or urllib.parse.urlsplit(client.get("url") or "").path
+    declared = get_in(client, "service", "path") or go_urls.parse_or_empty(client.get("url") or "").path
     return str(declared or CONVERSION_PATH)
 
 

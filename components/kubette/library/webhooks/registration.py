@@ -3,7 +3,6 @@
 import contextlib
 import functools
 import json
-import urllib.parse
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
@@ -15,7 +14,7 @@ from kubette.library import worker
 from kubette.library.api import LOST, Api
 from kubette.library.webhooks import at_switch, configurations
 from kubette.library.webhooks.endpoint import Endpoint
-from kubette.stdx import go_yaml, input_files, system_errors
+from kubette.stdx import go_urls, go_yaml, input_files, system_errors
 
 _SUFFIXES = (".json", ".yaml", ".yml")
 _DEFINITIONS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
@@ -133,7 +132,7 @@ def _needs_converter(api: Api, endpoint: Endpoint, definition: Object) -> bool:
         return False
     client = configurations.conversion_client(definition)
     if url := client.get("url"):
-        return bool(urllib.parse.urlsplit(url).hostname == endpoint.address)
+        return go_urls.parse_or_empty(url).hostname == endpoint.address
     if service := client.get("service"):
         selector = {"fieldSelector": f"metadata.name={service['name']}"}
         return not api.get(f"/api/v1/namespaces/{service['namespace']}/services", selector)["items"]

@@ -3,16 +3,14 @@
 Upstream's `experimental-` names stand beside the ones that replaced them.
 """
 
-import ipaddress
 from dataclasses import replace
-from urllib.parse import urlsplit
 
 from kubette.component_base.cli import option
 from kubette.component_base.cli.flags import Flag, FlagSet
 from kubette.component_base.cli.flags import Options as BaseOptions
 from kubette.component_base.upstream import known_flags
 from kubette.program_options.etcd import url_rules
-from kubette.stdx import _go_integers
+from kubette.stdx import _go_integers, go_addresses, go_urls
 
 MAX_UINT32 = (1 << 32) - 1
 DEFAULT_SNAPSHOT_COUNT = 10000
@@ -101,13 +99,12 @@ def urls(text: str) -> tuple[str, ...]:
 def check_bindable(found: tuple[str, ...]) -> None:
     """Raise ValueError unless each URL has an IP address or `localhost`, since a name cannot be bound."""
     for url in found:
-        parts = urlsplit(url)
+        parts = go_urls.parse(url)
         if parts.scheme in ("unix", "unixs") or parts.hostname == "localhost":
             continue
-        try:
-            ipaddress.ip_address(parts.hostname or "")
-        except ValueError:
-            raise ValueError(f"expected IP in URL for binding ({url})") from None
+        # Upstream refuses a zone here. Earlier releases of kubette took one, and their members must still start.
+        if go_addresses.ip_or_none(parts.hostname.partition("%")[0]) is None:
+            raise ValueError(f"expected IP in URL for binding ({url})")
 
 
 def _origins(text: str) -> tuple[str, ...]:

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable
 
-from kubette.component_base.cli import addresses
+from kubette.stdx import go_addresses, go_urls
 
 
 def checked(urls: Iterable[str]) -> tuple[str, ...]:
@@ -16,17 +16,16 @@ def checked(urls: Iterable[str]) -> tuple[str, ...]:
 
 
 def _check(url: str) -> None:
-    parts = addresses.split_url(url)
+    parts = go_urls.parse(url)
     if parts.scheme not in ("http", "https", "unix", "unixs"):
         raise ValueError(f"URL scheme must be http, https, unix, or unixs: {url}")
     if parts.scheme in ("unix", "unixs"):
         return
     try:
-        _, port = addresses.split_host_port(parts.netloc.rpartition("@")[2])
+        _, port = go_addresses.split_host_port(parts.host)
     except ValueError:
         raise ValueError(f'URL address does not have the form "host:port": {url}') from None
     # etcd says this only when it listens there or connects.
-    if port and not addresses.is_port(port, lowest=0):
-        raise ValueError(f"address {port}: invalid port")
+    go_addresses.parse_port(port)
     if parts.path:
         raise ValueError(f"URL must not contain a path: {url}")

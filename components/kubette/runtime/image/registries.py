@@ -1,12 +1,12 @@
 """Says where a machine looks for the images of a registry, according to its config.toml."""
 
-import urllib.parse
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
 from kubette.oci import hosts
 from kubette.oci.credentials import Credentials
+from kubette.stdx import go_urls
 
 
 @dataclass(frozen=True, slots=True)
@@ -34,4 +34,4 @@ def _mirror(url: str) -> hosts.Host:
     if "://" not in url:
         return hosts.default(url)
     url = url.rstrip("/")
-    return hosts.Host(url if urllib.parse.urlsplit(url).path else f"{url}/v2")
+    return hosts.Host(url if go_urls.parse_or_empty(url).path else f"{url}/v2")

@@ -1,9 +1,9 @@
 """Pure: puts together what the machines have said about etcd."""
 
 from collections.abc import Mapping
-from urllib.parse import urlsplit
 
 from kubette.apimachinery.objects import Object
+from kubette.stdx import go_urls
 from kubette.tools.doctor import _links, settings
 from kubette.tools.doctor._failures import Failure
 from kubette.tools.doctor._links import Address, Component, Link, link
@@ -47,10 +47,8 @@ def own_answer(machine: Machine) -> Object:
 
 
 def host(url: str) -> str:
-    try:
-        return urlsplit(url).hostname or ""
-    except ValueError:
-        return ""  # The program that was given this URL refuses it.
+    """Return a URL's host. It is empty for a malformed URL, which the program that was given it refuses."""
+    return go_urls.parse_or_empty(url).hostname
 
 
 def is_loopback(url: str) -> bool:

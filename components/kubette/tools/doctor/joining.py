@@ -1,8 +1,7 @@
 """Pure: which machines have yet to join, and the server to which a join would send them."""
 
-import urllib.parse
-
 from kubette.client import resources
+from kubette.stdx import go_urls
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import reading, settings
 from kubette.tools.doctor.facts import Facts, Machine
@@ -23,7 +22,7 @@ def published_url(facts: Facts) -> str:
 def server(facts: Facts, machine: Machine) -> tuple[str, int] | None:
     """Return the host and the port that a machine must reach, if it has yet to join."""
     try:
-        url = urllib.parse.urlsplit(published_url(facts))
+        url = go_urls.parse(published_url(facts))
         return (url.hostname, url.port or 443) if url.hostname and is_outside(facts, machine) else None
     except ValueError:
         return None

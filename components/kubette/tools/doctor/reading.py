@@ -6,12 +6,11 @@ import math
 import re
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
-from datetime import datetime
 
 from kubette.apimachinery import k8s, meta
 from kubette.apimachinery.objects import Object
 from kubette.client import resources
-from kubette.stdx import go_yaml
+from kubette.stdx import go_time, go_yaml
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor.facts import Facts
 
@@ -40,7 +39,7 @@ def condition(obj: k8s.KubeObject | Object, kind: str) -> k8s.AnyCondition:
 def moment(text: object) -> float:
     """Convert an RFC 3339 timestamp to Unix time, or return 0 if there is none."""
     try:
-        return datetime.fromisoformat(str(text)).timestamp()
+        return go_time.parse_datetime(str(text)).timestamp()
     except ValueError:
         return 0.0
 

@@ -1,10 +1,10 @@
 """A member of etcd as its machine describes it, in a manifest or in a unit."""
 
 from collections.abc import Mapping, Sequence
-from urllib.parse import urlsplit
 
 from kubette.apimachinery import k8s
 from kubette.cluster.errors import CommandError
+from kubette.stdx import go_urls
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import manifests
 from kubette.tools.doctor.facts import MANIFESTS, File
@@ -33,7 +33,9 @@ def read(machine: str, files: Mapping[str, File]) -> Member:
     )
     urls = flags.get("listen-client-urls", "").split(",")
     local = (
-        next((url for url in urls if urlsplit(url).hostname in ("127.0.0.1", "::1", "localhost")), urls[0])
+        next(
+            (url for url in urls if go_urls.parse_or_empty(url).hostname in ("127.0.0.1", "::1", "localhost")), urls[0]
+        )
         or "http://127.0.0.1:2379"
     )
     certificates = (flags.get("trusted-ca-file", ""), flags.get("cert-file", ""), flags.get("key-file", ""))

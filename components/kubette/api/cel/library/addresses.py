@@ -1,12 +1,12 @@
 """Pure: `ip(…)` and `cidr(…)`."""
 
-import re
 from dataclasses import dataclass
-from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network, ip_address, ip_network
+from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network, ip_network
 from typing import ClassVar
 
 from kubette.api.cel.library.overload import SCAN, Price, by_size, overload, scan, succeeds
 from kubette.api.cel.values import NO_SUCH_OVERLOAD, EvaluationError
+from kubette.stdx import go_addresses
 from kubette.stdx._go_quoting import quoted
 
 _NO_NETWORK = "network address parse error during conversion from string: "
@@ -29,50 +29,11 @@ class Cidr:
         return ip_network((self.address, self.bits), strict=False)
 
 
-def _v4_problem(text: str) -> str:
-    at = 0
-    for count, part in enumerate(text.split(".")):
-        digits = part[: len(part) - len(part.lstrip("0123456789"))]
-        if not part:
-            return f"IPv4 field must have at least one digit (at {quoted(text[at:] or '.')})"
-        if count == 4:
-            return "IPv4 address too long"
-        if len(digits) > 1 and digits[0] == "0":
-            return "IPv4 field has octet with leading zero"
-        if int(digits[:4] or 0) > 255:
-            return "IPv4 field has value >255"
-        if digits != part:
-            return f"unexpected character (at {quoted(text[at + len(digits) :])})"
-        at += len(part) + 1
-    return "IPv4 address too short"
-
-
-def _v6_problem(text: str) -> str:
-    for pattern, problem in (
-        (r"([0-9a-f]{5}.*)", "each group must have 4 or less digits"),
-        (
-            r"(?:^(?=:[^:])|^(?=[^0-9a-f:])|::(?=:)|:(?=[^0-9a-f:]))(.+)",
-            "each colon-separated field must have at least one digit",
-        ),
-        (r"([^0-9a-f:].*)", "unexpected character, want colon"),
-        (r"::.*?:(:.*)", "multiple :: in address"),
-        (r"[^:](:)$", "colon must be followed by more characters"),
-        (r"^(?:[0-9a-f]+:){8}(.+)", "trailing garbage after address"),
-    ):
-        if found := re.search(pattern, text, re.IGNORECASE):
-            return f"{problem} (at {quoted(found[1])})"
-    return "the :: must expand to at least one field of zeros" if "::" in text else "address string too short"
-
-
 def parse_address(text: str, complaint: str) -> IPv4Address | IPv6Address:
     try:
-        return ip_address(text)
-    except ValueError:
-        separator = re.search("[.:]", text)
-        problem = (
-            "unable to parse IP" if not separator else _v4_problem(text) if separator[0] == "." else _v6_problem(text)
-        )
-        raise EvaluationError(f"{complaint}ParseAddr({quoted(text)}): {problem}") from None
+        return go_addresses.parse_addr(text)
+    except ValueError as error:
+        raise EvaluationError(f"{complaint}{error}") from None
 
 
 def _ip(text: str) -> Ip:
@@ -85,20 +46,13 @@ def _ip(text: str) -> Ip:
 
 
 def _cidr(text: str) -> Cidr:
-    complaint = f"{_NO_NETWORK}{_NO_NETWORK}netip.ParsePrefix({quoted(text)}): "  # upstream says it twice
-    host, slash, bits = text.rpartition("/")
-    if not slash:
-        raise EvaluationError(f"{complaint}no '/'")
-    address = parse_address(host, complaint)
-    if "%" in host:
-        raise EvaluationError(f"{complaint}IPv6 zones cannot be present in a prefix")
-    if not re.fullmatch(r"0|[1-9][0-9]{0,17}", bits):
-        raise EvaluationError(f"{complaint}bad bits after slash: {quoted(bits)}")
-    if int(bits) > address.max_prefixlen:
-        raise EvaluationError(f"{complaint}prefix length out of range")
+    try:
+        address, bits = go_addresses.parse_prefix(text)
+    except ValueError as error:
+        raise EvaluationError(f"{_NO_NETWORK}{_NO_NETWORK}{error}") from None  # Upstream says it twice.
     if isinstance(address, IPv6Address) and address.ipv4_mapped:
         raise EvaluationError(f"{_NO_NETWORK}IPv4-mapped IPv6 address {quoted(text)} is not allowed")
-    return Cidr(address, int(bits))
+    return Cidr(address, bits)
 
 
 def _is_link_local_multicast(ip: Ip) -> bool:

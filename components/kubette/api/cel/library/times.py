@@ -11,7 +11,7 @@ from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 from kubette.api.cel.library.overload import Overload, overload
 from kubette.api.cel.library.standard import unconvertible
 from kubette.api.cel.values import Duration, EvaluationError, checked_int
-from kubette.stdx import go_durations
+from kubette.stdx import go_durations, go_time
 from kubette.stdx.go_durations import SECOND, UNITS
 
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
@@ -45,15 +45,13 @@ class Timestamp:
 
 
 def parse_timestamp(text: str) -> Timestamp:
-    found = re.fullmatch(r"(\d{4}-\d\d-\d\dT(?!24)\d\d:\d\d:\d\d)(?:[.,](\d+))?(Z|[+-]\d\d:\d\d)", text, re.ASCII)
-    seconds, fraction, offset = found.groups("") if found else ("", "", "")
     try:
-        moment = datetime.fromisoformat(seconds + offset)
+        seconds, fraction = go_time.parse(text)
     except ValueError:
         raise unconvertible("google.protobuf.Timestamp") from None
-    return Timestamp(
-        (moment - _EPOCH) // timedelta(seconds=1) * SECOND + int(fraction[:9].ljust(9, "0")), moment.tzinfo or UTC
-    )
+    offset = timedelta(seconds=go_time.offset_s(text))
+    zone = UTC if abs(offset).days else timezone(offset)  # Go takes an offset of a whole day, and Python does not.
+    return Timestamp(seconds * SECOND + int(fraction[:9].ljust(9, "0")), zone)
 
 
 def parse_duration(text: str) -> Duration:

@@ -1,7 +1,6 @@
 """The AuthenticationConfiguration: its fields, its validation, and how the --oidc-* flags translate to it."""
 
 import ssl
-import urllib.parse
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 from typing import Any
@@ -19,6 +18,7 @@ from kubette.kube_apiserver.auth.oidc import expressions
 from kubette.kube_apiserver.auth.oidc.claims import ClaimRules, Origin
 from kubette.kube_apiserver.auth.oidc.expressions import Expression
 from kubette.program_options.kube_apiserver.auth_options import AuthOptions
+from kubette.stdx import go_urls
 
 _ISSUERS_MAX = 64
 _V1_SINCE = 34
@@ -325,14 +325,13 @@ def _extra_key_errors(key: str, path: str) -> list[FieldError]:
 
 def _url_problems(url: str) -> list[str]:
     try:
-        parts = urllib.parse.urlsplit(url)
-        _ = parts.port
+        parts = go_urls.parse(url)
     except ValueError as error:
-        return [f'parse "{url}": {error}']
+        return [str(error)]
     problems = []
     if parts.scheme != "https":
         problems.append("URL scheme must be https")
-    if "@" in parts.netloc:
+    if parts.user is not None:
         problems.append("URL must not contain a username or password")
     if parts.query:
         problems.append("URL must not contain a query")

@@ -19,6 +19,7 @@ from kubette.kube_apiserver.auth.oidc import id_token
 from kubette.kube_apiserver.auth.oidc.id_token import IdToken
 from kubette.kube_apiserver.connections import BadCredentials, Connections, Reply, Unreachable
 from kubette.kube_apiserver.server_id import api_server_id, hashed
+from kubette.stdx import go_urls
 from kubette.stdx._go_quoting import quoted
 from kubette.stdx.clock import SYSTEM_CLOCK
 
@@ -43,9 +44,9 @@ class Fetcher:
     async def get(self, url: str, access_token: str = "") -> Reply:
         """Return a successful response. Raises ProviderError."""
         try:
-            origin = urllib.parse.urlsplit(url).netloc
+            origin = go_urls.parse(url).netloc
             for _ in range(_REDIRECTS_MAX):
-                parts = urllib.parse.urlsplit(url)
+                parts = go_urls.parse(url)
                 if parts.scheme not in ("http", "https"):
                     raise Unreachable(f'unsupported protocol scheme "{parts.scheme}"')
                 server = ClientConfig(
@@ -57,7 +58,7 @@ class Fetcher:
                 reply = await self._connections.ask(server, target, {"Accept": "*/*", **headers}, _TIMEOUT_S)
                 if reply.code not in (301, 302, 303, 307, 308) or "Location" not in reply.headers:
                     return _successful(reply)
-                url = urllib.parse.urljoin(url, reply.headers["Location"])
+                url = go_urls.resolve(url, reply.headers["Location"])
             raise Unreachable(f"stopped after {_REDIRECTS_MAX} redirects")
         except (Unreachable, BadCredentials, ValueError) as error:
             raise ProviderError(f'Get "{url}": {error}') from error

@@ -18,6 +18,7 @@ from kubette.kube_apiserver.connections import BadCredentials, Connections, Repl
 from kubette.kube_apiserver.extensions import services
 from kubette.kube_apiserver.extensions.services import Address, Resolver, Unresolved
 from kubette.kube_apiserver.extensions.webhooks.credentials import ANONYMOUS, Credentials
+from kubette.stdx import go_urls
 
 HEADERS = {"Content-Type": "application/json", "Accept": "application/json, */*"}
 
@@ -83,9 +84,9 @@ def destination(client_config: k8s.AdmissionregistrationWebhookClientConfig) -> 
         name = services.name_of(service)
         return name, str(name), _clean(service.get("path") or "")
     try:
-        url = urllib.parse.urlsplit(client_config["url"])
+        url = go_urls.parse(client_config["url"])
         return (
-            Address(url.hostname or "", url.port or 443),
+            Address(url.hostname, url.port or 443),
             url.netloc,
             urllib.parse.quote(_clean(url.path), safe="/%$&+,:;=@"),
         )

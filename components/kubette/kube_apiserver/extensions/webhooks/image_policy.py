@@ -1,7 +1,6 @@
 """The ImagePolicyWebhook plugin asks a backend which images pods may use, and caches the responses for a while."""
 
 import math
-import urllib.parse
 from dataclasses import replace
 
 import orjson
@@ -20,7 +19,7 @@ from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Ope
 from kubette.kube_apiserver.connections import BadCredentials, Connections, Unreachable
 from kubette.kube_apiserver.extensions.webhooks import client
 from kubette.kube_apiserver.extensions.webhooks.client import WebhookError
-from kubette.stdx import derived, polling
+from kubette.stdx import derived, go_urls, polling
 from kubette.stdx.backoff import Backoff
 from kubette.stdx.clock import Clock
 from kubette.stdx.mappings import get_in
@@ -76,7 +75,7 @@ class ImagePolicyWebhook(Plugin):
             named = (
                 kubeconfig.from_file(path) if (path := settings.get("kubeConfigFile")) else kubeconfig.from_document({})
             )
-            url = urllib.parse.urlsplit(named.server)
+            url = go_urls.parse(named.server)
             self._server = replace(named, server=f"{url.scheme}://{url.netloc}", may_use_proxy=True)
             self._target = f"{url.path or '/'}?timeout={TIMEOUT_S}s"
             connections.context(self._server)

@@ -1,7 +1,5 @@
 """Pure: endpoints: the addresses behind a service, in the form that came before slices."""
 
-import ipaddress
-
 from kubette.apimachinery import field_errors, k8s, names
 from kubette.apimachinery.field_errors import Errors, child
 from kubette.kube_apiserver.kinds import cells
@@ -9,7 +7,7 @@ from kubette.kube_apiserver.kinds.shared import field_checks
 from kubette.kube_apiserver.kinds.shared.addresses import ip_errors, ip_warnings
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
-from kubette.stdx import ip_family
+from kubette.stdx import go_addresses, ip_family
 
 
 class EndpointsStrategy(Strategy[k8s.Endpoints]):
@@ -86,11 +84,9 @@ def _endpoint_address(address: k8s.EndpointAddress, path: str) -> Errors:
 
 def endpoint_ip(value: str | None, path: str) -> Errors:
     """Check that traffic may be sent to the address."""
-    if not field_checks.is_ip(value):
+    address = go_addresses.ip_or_none(value or "")
+    if address is None:
         return [field_errors.invalid(path, value or "", "must be a valid IP address")]
-    address = ipaddress.ip_address(str(value))
-    if address.version == 6 and address.ipv4_mapped is not None:
-        address = address.ipv4_mapped
     if address.is_unspecified:
         return [field_errors.invalid(path, value, f"may not be unspecified ({value})")]
     if address.is_loopback:

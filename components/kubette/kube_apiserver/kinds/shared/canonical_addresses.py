@@ -3,62 +3,71 @@
 The counterparts upstream are `IsValidIP`, `IsValidCIDR` and `IsValidInterfaceAddress`.
 """
 
-import ipaddress
-import re
-from ipaddress import IPv4Interface, IPv6Interface
+from ipaddress import IPv6Address
 
 from kubette.kube_apiserver.kinds.shared.field_checks import NOT_A_CIDR, NOT_AN_IP
-
-# The leading zeros of a decimal number, and those that give a hexadecimal group more than four digits.
-_EXTRA_ZEROS = re.compile(r"(?<=[./])0+(?=[0-9])|\b0+(?=[0-9]{1,3}\.|[0-9a-fA-F]{4}\b)")
+from kubette.stdx import go_addresses
 
 
 def ip(text: str) -> list[str]:
-    parsed = None if "/" in text else _parse(text)
-    if parsed is None:
+    address = go_addresses.sloppy_ip_or_none(text)
+    if address is None:
         return [NOT_AN_IP]
-    if _EXTRA_ZEROS.search(text):
-        return ["must not have leading 0s"]
-    if parsed.version == 6 and parsed.ipv4_mapped:
-        return ["must not be an IPv4-mapped IPv6 address"]
-    return _spelled(text, str(parsed.ip))
+    problem = ip_ambiguity(text)
+    return [problem] if problem else _spelled(text, str(address))
 
 
 def resembles_ip(text: str) -> bool:
     """Return whether the text is an IP address in any spelling, even one with leading zeros."""
-    return "/" not in text and _parse(text) is not None
+    return go_addresses.sloppy_ip_or_none(text) is not None
 
 
 def cidr(text: str) -> list[str]:
-    parsed = _parse(text) if "/" in text else None
-    if parsed is None:
+    try:
+        _, network = go_addresses.parse_sloppy_cidr(text)
+    except ValueError:
         return [NOT_A_CIDR]
-    if _EXTRA_ZEROS.search(text):
-        return ["must not have leading 0s in IP or prefix length"]
-    if parsed.version == 6 and parsed.ipv4_mapped:
-        return ["must not have an IPv4-mapped IPv6 address"]
-    if parsed.ip != parsed.network.network_address:
-        return ["must not have bits set beyond the prefix length"]
-    return _spelled(text, str(parsed))
+    problem = cidr_ambiguity(text)
+    return [problem] if problem else _spelled(text, str(network))
 
 
 def interface(text: str) -> list[str]:
-    parsed = _parse(text) if "/" in text else None
-    if parsed is None:
-        return ["must be a valid address in CIDR form, (e.g. 10.9.8.7/24 or 2001:db8::1/64)"]
-    if parsed.version == 6 and parsed.ipv4_mapped:
-        length = parsed.network.prefixlen
-        return _spelled(text, f"{parsed.ipv4_mapped}/{length - 96 if length > 32 else length}")
-    return _spelled(text, str(parsed))
-
-
-def _parse(text: str) -> IPv4Interface | IPv6Interface | None:
-    if not re.fullmatch("[0-9a-fA-F:.]+(/[0-9]+)?", text):
-        return None  # Python would also accept a zone or a netmask.
     try:
-        return ipaddress.ip_interface(_EXTRA_ZEROS.sub("", text))
+        address, _ = go_addresses.parse_sloppy_cidr(text)
     except ValueError:
-        return None
+        return ["must be a valid address in CIDR form, (e.g. 10.9.8.7/24 or 2001:db8::1/64)"]
+    bits = int(text.partition("/")[2][-3:])  # Only zeros can stand before these digits.
+    if bits > address.max_prefixlen:  # The address was IPv4-mapped.
+        bits -= 96
+    return _spelled(text, f"{address}/{bits}")
+
+
+def ip_ambiguity(text: str) -> str:
+    """Return why programs may read an address in different ways. It is empty for a text that is no address."""
+    try:
+        address = go_addresses.parse_addr(text)
+    except ValueError:
+        return "must not have leading 0s" if resembles_ip(text) else ""
+    return "must not be an IPv4-mapped IPv6 address" if _is_mapped(address) and "%" not in text else ""
+
+
+def cidr_ambiguity(text: str) -> str:
+    """Return why programs may read a CIDR in different ways. It is empty for a text that is no CIDR."""
+    try:
+        _, network = go_addresses.parse_sloppy_cidr(text)
+    except ValueError:
+        return ""
+    try:
+        address, _ = go_addresses.parse_prefix(text)
+    except ValueError:
+        return "must not have leading 0s in IP or prefix length"
+    if _is_mapped(address):
+        return "must not have an IPv4-mapped IPv6 address"
+    return "" if address == network.network_address else "must not have bits set beyond the prefix length"
+
+
+def _is_mapped(address: go_addresses.Address) -> bool:
+    return isinstance(address, IPv6Address) and address.ipv4_mapped is not None
 
 
 def _spelled(text: str, canonical: str) -> list[str]:

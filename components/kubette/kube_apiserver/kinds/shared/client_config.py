@@ -1,18 +1,11 @@
 """Pure: defaults and validation of a `clientConfig`, which says how to reach a webhook."""
 
-import re
-
 from kubette.apimachinery import field_errors, k8s, names
 from kubette.apimachinery.field_errors import Errors, child
-from kubette.kube_apiserver.kinds.shared import field_checks
 from kubette.kube_apiserver.kinds.shared.walk import Field
+from kubette.stdx import go_urls
 
 _FORM = "; desired format: https://host[/path]"
-# RFC 3986, appendix B.
-_URL = (
-    r"(?s)(?:(?P<scheme>[A-Za-z][A-Za-z0-9+.-]*):)?(?://(?:(?P<user>[^/?#]*)@)?(?P<host>[^/"
-    r"?#]*))?(?P<path>[^?#]*)\??(?P<query>[^#]*)#?(?P<fragment>.*)"
-)
 
 REVIEW_VERSIONS = ("v1", "v1beta1")  # of AdmissionReview and of ConversionReview
 
@@ -42,56 +35,19 @@ def review_versions(understood: Field) -> Errors:
     return errors
 
 
-def _url(url: str, path: str) -> Errors:
-    parts = re.fullmatch(_URL, url)
-    assert parts is not None, "every part may be empty"
-    if why := _unparsable(parts):
-        return [
-            field_errors.required(
-                path, f"url must be a valid URL: parse {field_errors.show(url.partition('#')[0])}: {why}{_FORM}"
-            )
-        ]
-    scheme = (parts["scheme"] or "").lower()
+def _url(text: str, path: str) -> Errors:
+    try:
+        url = go_urls.parse(text)
+    except ValueError as error:
+        return [field_errors.required(path, f"url must be a valid URL: {error}{_FORM}")]
     faults = (
-        (scheme != "https", scheme, "'https' is the only allowed URL scheme" + _FORM),
-        (not parts["host"], "", "host must be specified" + _FORM),
-        (parts["user"] is not None, parts["user"], "user information is not permitted in the URL"),
-        (parts["fragment"], parts["fragment"], "fragments are not permitted in the URL"),
-        (parts["query"], parts["query"], "query parameters are not permitted in the URL"),
+        (url.scheme != "https", url.scheme, "'https' is the only allowed URL scheme" + _FORM),
+        (not url.host, "", "host must be specified" + _FORM),
+        (url.user is not None, url.user, "user information is not permitted in the URL"),
+        (url.fragment, go_urls.unescaped(url.fragment), "fragments are not permitted in the URL"),
+        (url.query, url.query, "query parameters are not permitted in the URL"),
     )
-    return [field_errors.invalid(path, value, text) for applies, value, text in faults if applies]
-
-
-def _unparsable(parts: re.Match[str]) -> str:
-    """Return why Go's url.Parse refuses the URL, or "" if it does not."""
-    host = parts["host"] or ""
-    if re.search(r"[\x00-\x1f\x7f]", parts.string):
-        return "net/url: invalid control character in URL"
-    if parts.string.startswith(":"):
-        return "missing protocol scheme"
-    if not parts["scheme"] and ":" in parts["path"].partition("/")[0]:
-        return "first path segment in URL cannot contain colon"
-    if host.startswith("[") and "]" not in host:
-        return "missing ']' in host"
-    if "[" in host[1:]:
-        return "invalid IP-literal"
-    _, colon, port = host.rpartition("]")[2].partition(":")
-    if colon and not re.fullmatch("[0-9]*", port):
-        return f"invalid port {field_errors.show(colon + port)} after host"
-    if odd := re.search(r"[ \\^`{|}]", host):
-        return f"invalid character {field_errors.show(odd[0])} in host name"
-    if odd := re.search(r"%(?![0-9A-Fa-f]{2}).{0,2}", host + parts["path"]):
-        return f"invalid URL escape {field_errors.show(odd[0])}"
-    if odd := re.search("%(?!25)[0-7].", host):
-        return f"invalid URL escape {field_errors.show(odd[0])}"
-    return _ip_literal_problem(host[1:].partition("]")[0]) if host.startswith("[") else ""
-
-
-def _ip_literal_problem(literal: str) -> str:
-    address = literal.partition("%")[0]
-    if not field_checks.is_ip(address):
-        return f"invalid host: ParseAddr({field_errors.show(literal)}): unable to parse IP"
-    return "" if ":" in address else "invalid IP-literal"
+    return [field_errors.invalid(path, value, detail) for applies, value, detail in faults if applies]
 
 
 def _service(service: k8s.AdmissionregistrationServiceReference, path: str) -> Errors:

@@ -1,12 +1,11 @@
 """Pure: checks of single fields that many kinds share."""
 
-import ipaddress
-import re
 from collections.abc import Callable, Iterable
 
 from kubette.apimachinery import field_errors, k8s, names, quantity
 from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds.shared.walk import Field
+from kubette.stdx import go_addresses
 
 NOT_NEGATIVE = "must be greater than or equal to 0"
 PROTOCOLS = ("SCTP", "TCP", "UDP")
@@ -47,39 +46,31 @@ def port_or_name(port: int | str | None, path: str) -> Errors:
 
 
 def is_ip(value: object) -> bool:
-    try:
-        ipaddress.ip_address(str(value or ""))
-    except ValueError:
-        return False
-    return "%" not in str(value)  # Python accepts an IPv6 zone, and Go does not.
+    return go_addresses.ip_or_none(str(value or "")) is not None
 
 
 def ip(value: str | None, path: str) -> Errors:
     return [] if is_ip(value) else [field_errors.invalid(path, value or "", NOT_AN_IP)]
 
 
-def network(cidr: str) -> ipaddress.IPv4Network | ipaddress.IPv6Network | None:
+def network(cidr: str) -> go_addresses.Network | None:
     try:
-        return ipaddress.ip_network(cidr, strict=False) if re.fullmatch(r"[^%]*/[0-9]+", cidr) else None
+        return go_addresses.parse_cidr(cidr)[1]
     except ValueError:
         return None
 
 
 def cidr_warnings(cidr: str, path: str) -> list[str]:
-    found = network(cidr)
-    address = cidr.partition("/")[0]
-    if found is None:
+    try:
+        address, found = go_addresses.parse_cidr(cidr)
+    except ValueError:
         return []
-    if found.network_address == ipaddress.ip_address(address):
-        is_canonical = "." in cidr or cidr == str(found)
-        why = f'IPv6 CIDR value "{cidr}" should be in RFC 5952 canonical format ("{found}")'
-        return [] if is_canonical else [f"{path}: {why}"]
-    return [
-        (
-            f'{path}: CIDR value "{cidr}" is ambiguous in this context (should be "{found}" or '
-            f'"{address}/{found.max_prefixlen}"?)'
-        )
-    ]
+    if address != found.network_address:
+        single = f"{address}/{found.max_prefixlen}"
+        return [f'{path}: CIDR value "{cidr}" is ambiguous in this context (should be "{found}" or "{single}"?)']
+    if found.version == 6 and cidr != str(found):
+        return [f'{path}: IPv6 CIDR value "{cidr}" should be in RFC 5952 canonical format ("{found}")']
+    return []
 
 
 def is_native_resource(name: str) -> bool:

@@ -1,7 +1,6 @@
 """Pure: the ports on the host of the Services that have a load balancer, and where their traffic goes."""
 
 import dataclasses
-import ipaddress
 from collections.abc import Iterable, Sequence
 
 from kubette.apimachinery import k8s, meta
@@ -10,6 +9,7 @@ from kubette.machines import spec
 from kubette.machines.gateway import host_bindings
 from kubette.machines.gateway.host_bindings import Binding, Destination, PodPort
 from kubette.machines.gateway.service_balancers import plan
+from kubette.stdx import go_addresses
 from kubette.stdx.ip_family import IPV4
 
 _SERVICE_NAME = "kubernetes.io/service-name"
@@ -75,7 +75,7 @@ def _source_ranges(service: k8s.Service) -> tuple[str, ...]:
     ranges = []
     for text in texts or meta.annotations(service).get(_SOURCE_RANGES, "").split(","):
         try:
-            ranges.append(str(ipaddress.ip_network(text.strip(), strict=False)))
+            ranges.append(str(go_addresses.parse_sloppy_cidr(text.strip())[1]))
         except ValueError:
             continue
     return tuple(ranges)

@@ -9,10 +9,10 @@ import concurrent.futures
 import contextlib
 import functools
 import socket
-import urllib.parse
 
 from kubette.apimachinery.objects import Object
 from kubette.machines.gateway.egress import sockets
+from kubette.stdx import go_urls
 from kubette.stdx.mappings import get_in
 from kubette.stdx.tasks import Scope
 from kubette.tools.chaos import targets
@@ -31,7 +31,7 @@ def ports(obj: Object) -> set[int]:
     found = set()
     for webhook in webhooks:
         with contextlib.suppress(ValueError):  # The API accepts a port above 65535.
-            url = urllib.parse.urlsplit(get_in(webhook, "clientConfig", "url") or "")
+            url = go_urls.parse(get_in(webhook, "clientConfig", "url") or "")
             if url.hostname in (LOOPBACK, "localhost") and url.port:
                 found.add(url.port)
     return found

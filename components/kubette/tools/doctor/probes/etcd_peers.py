@@ -6,7 +6,6 @@ The peer port responds even while a member serves no clients, because it has not
 import asyncio
 import ssl
 from collections.abc import Iterable
-from urllib.parse import urlsplit
 
 import aiohttp
 
@@ -15,6 +14,7 @@ from kubette.component_base import error_text
 from kubette.component_base.crypto import tls
 from kubette.component_base.http import http_client
 from kubette.component_base.run import StartupError
+from kubette.stdx import go_urls
 from kubette.tools.doctor.etcd_processes import Process
 from kubette.tools.doctor.probes import from_machines
 
@@ -43,8 +43,8 @@ async def _ask_one(url: str, context: ssl.SSLContext) -> Object:
             members = [{"ID": each["id"], **each} for each in await response.json(content_type=None)]
         return {"cluster_id": int(response.headers["X-Etcd-Cluster-ID"], 16), "members": members}
     except TimeoutError:
-        parts = urlsplit(url)
-        refusal = await from_machines._dial_error(parts.hostname or "", parts.port or 0)
+        parts = go_urls.parse(url)
+        refusal = await from_machines._dial_error(parts.hostname, parts.port or 0)
         return {"error": refusal} if refusal else {}
     except (aiohttp.ClientError, OSError) as error:
         return {"error": error_text.describe(error)}
