@@ -7,7 +7,6 @@ import json
 import ssl
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
-from typing import Any
 from urllib.parse import unquote
 
 from multidict import MultiMapping
@@ -17,6 +16,9 @@ from kubette.client import resources
 from kubette.client.reflector import Reflector
 from kubette.client.rest import Client
 from kubette.component_base import error_text, logs
+from kubette.component_base.crypto import tls, tls_clients
+from kubette.component_base.crypto.go_x509 import certificates, chains
+from kubette.stdx.clock import SYSTEM_CLOCK
 
 log = logs.logger(__name__)
 
@@ -62,7 +64,7 @@ class RequestHeader:
 
 
 class ClientCertificates:
-    """Holds the current client CAs, and the TLS `context` that verifies against them.
+    """Holds the current client CAs, and the TLS `context` that asks clients for a certificate.
 
     Raises ssl.SSLError for a text that holds no certificate.
     """
@@ -84,20 +86,24 @@ class ClientCertificates:
         self.context = context
         self._authorities = authorities
         self._proxy = proxy
-        self._issuers = _subjects(authorities)
-        self._proxy_issuers = _subjects(of_proxies)
+        self._roots = _pool(authorities)
+        self._proxy_roots = _pool(of_proxies)
 
     def user(self, connection: ssl.SSLObject, headers: MultiMapping[str]) -> User | None:
         """Return the user of a connection that has a client certificate, or None if it proves no identity."""
-        certificate: Any = connection.getpeercert()
-        owner = _owner(certificate)
-        issuer = certificate["issuer"]
-        if owner is None:
+        peer = tls.peer_of(connection)
+        if peer is None or not (subject := peer.certificate.subject).common_name:
             return None
-        if self._proxy is not None and issuer in self._proxy_issuers:
-            return self._proxy.user(owner, headers) or (owner if issuer in self._issuers else None)
-        # An older connection was verified by CAs that may have been withdrawn since.
-        return owner if connection.context is self.context or issuer in self._issuers else None
+        owner = User(subject.common_name, groups=(*subject.organizations, "system:authenticated"))
+        now = SYSTEM_CLOCK.wall()
+        is_proxy = not peer.problem(self._proxy_roots, now)
+        if self._proxy is not None and is_proxy and (user := self._proxy.user(owner, headers)):
+            return user
+        if problem := peer.problem(self._roots, now):
+            refusal = tls_clients.Refusal(peer.certificate.encoded, problem)
+            log.warning("Unable to authenticate the request", err=str(refusal))
+            return None
+        return owner
 
     async def follow(self, client: Client) -> None:
         """Watch the cluster's ConfigMap for the CAs that the flags did not supply, until cancelled."""
@@ -135,17 +141,5 @@ def _published_proxy(data: Mapping[str, str]) -> RequestHeader | None:
     return RequestHeader(data["requestheader-client-ca-file"], *(tuple(map(str, each or ())) for each in lists))
 
 
-def _owner(certificate: Any) -> User | None:
-    """Return the common name and organisations of a certificate that TLS has verified."""
-    pairs = [pair for part in certificate.get("subject", ()) for pair in part]
-    names = [str(value) for key, value in pairs if key == "commonName"]
-    groups = tuple(str(value) for key, value in pairs if key == "organizationName")
-    return User(names[-1], groups=(*groups, "system:authenticated")) if names else None
-
-
-def _subjects(bundle: str) -> frozenset[object]:
-    """Return the subjects of a CA bundle, as `getpeercert` shows issuers."""
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    if bundle:
-        context.load_verify_locations(cadata=bundle)
-    return frozenset(ca["subject"] for ca in context.get_ca_certs() if "subject" in ca)
+def _pool(bundle: str) -> chains.Pool:
+    return chains.Pool(certificates.readable_in(bundle.encode(errors="replace")))

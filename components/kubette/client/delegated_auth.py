@@ -15,6 +15,7 @@ from kubette.apimachinery import k8s, status
 from kubette.client import resources
 from kubette.client.client_certificates import ClientCertificates, User
 from kubette.client.rest import FAILURES, Client
+from kubette.component_base.crypto import tls
 from kubette.stdx.clock import SYSTEM_CLOCK, Clock
 from kubette.stdx.expiring_cache import ExpiringCache
 from kubette.stdx.mappings import get_in
@@ -96,11 +97,12 @@ class DelegatedAuth:
     async def authenticate(self, request: web.Request) -> User | None:
         """Return the user, who is anonymous without credentials, or None if the credentials are wrong."""
         connection = request.get_extra_info("ssl_object")
-        if connection is not None and connection.getpeercert():
-            return self._certificates.user(connection, request.headers)
+        has_certificate = tls.peer_of(connection) is not None
+        if has_certificate and (owner := self._certificates.user(connection, request.headers)):
+            return owner
         header = request.headers.get("Authorization", "")
         if not header.lower().startswith("bearer "):
-            return ANONYMOUS
+            return None if has_certificate else ANONYMOUS
         token = header[7:].strip()
         key = hashlib.sha256(token.encode()).digest()  # tokens are not kept
         user = self._tokens.get(key, self._clock.monotonic())

@@ -11,7 +11,7 @@ from kubette.client.delegated_auth import CacheTtls, DelegatedAuth
 from kubette.client.options import ServingOptions
 from kubette.client.rest import Client
 from kubette.component_base import version
-from kubette.component_base.crypto import tls, tls_names
+from kubette.component_base.crypto import tls, tls_clients, tls_names
 from kubette.component_base.http import http_server
 from kubette.component_base.monitoring import health, metrics
 from kubette.component_base.monitoring.slis import Slis
@@ -107,11 +107,11 @@ def client_certificates(options: ServingOptions) -> ClientCertificates:
 def _context(options: ServingOptions) -> ssl.SSLContext:
     context: ssl.SSLContext
     if options.tls_cert_file:
-        context = tls.server_context(options.tls_cert_file, options.tls_private_key_file)
+        context = tls.server_context(options.tls_cert_file, options.tls_private_key_file, kind=tls_clients.Context)
     else:
         from kubette.component_base.crypto import self_signed
 
-        context = self_signed.server_context(options.bind_address)
+        context = self_signed.server_context(options.bind_address, tls_clients.Context)
     tls.restrict(context, options.tls_min_version, options.tls_cipher_suites)
     return context
 

@@ -19,10 +19,10 @@ from kubette.client.kubeconfig import ClientConfig
 from kubette.client.outage import Outage
 from kubette.component_base import error_text, version
 from kubette.component_base.crypto import tls, tls_resumption
+from kubette.component_base.crypto.go_x509 import certificates
 from kubette.component_base.http import http_client
 from kubette.component_base.monitoring.request_metrics import NO_ANSWER, RequestMetrics
 from kubette.component_base.run import StartupError
-from kubette.kernel import descriptors
 from kubette.stdx import go_urls, input_files, saved_text, tcp_keepalive
 from kubette.stdx.clock import SYSTEM_CLOCK
 
@@ -113,13 +113,11 @@ def check(config: ClientConfig) -> None:
         return
     if config.insecure_skip_tls_verify and (config.ca_file or config.ca_data):
         raise StartupError("specifying a root certificates file with the insecure flag is not allowed")
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    if authorities := config.ca_data or (config.ca_file and tls.read_pem(config.ca_file)):
-        try:
-            context.load_verify_locations(cadata=authorities)
-        except ssl.SSLError:
-            raise StartupError("unable to load root certificates: unable to parse bytes as PEM block") from None
+    authorities = config.ca_data or (config.ca_file and tls.read_pem(config.ca_file))
+    if authorities and (problem := certificates.roots_problem(authorities.encode(errors="replace"))):
+        raise StartupError(problem)
     if config.cert_data:
+        context = tls.Context(ssl.PROTOCOL_TLS_CLIENT)
         _load_pair(context, config.cert_data, config.key_data or tls.read_pem(config.key_file))
 
 
@@ -134,16 +132,11 @@ def _stamp(*files: str) -> tuple[int, ...]:
     return tuple(stamps)
 
 
-def _load_pair(context: ssl.SSLContext, cert: str, key: str) -> None:
-    """Load a certificate and key through an in-memory file, because OpenSSL reads them only from files."""
-    fd = descriptors.memory_file("client-certificate")
+def _load_pair(context: tls.Context, cert: str, key: str) -> None:
     try:
-        os.write(fd, (cert.rstrip("\n") + "\n" + key).encode())
-        context.load_cert_chain(f"/proc/self/fd/{fd}")
+        context.load_pair(cert.encode(errors="replace"), key.encode(errors="replace"))
     except ssl.SSLError as error:
         raise StartupError(tls.pair_problem(error, cert, key)) from error
-    finally:
-        os.close(fd)
 
 
 def _open_socket(address: aiohttp.AddrInfoType) -> socket.socket:

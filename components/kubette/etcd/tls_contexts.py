@@ -1,22 +1,22 @@
 """Builds the TLS contexts for clients and peers, generates missing certificates, and decides who may connect."""
 
 import asyncio
-import contextlib
 import os
 import socket
 import ssl
 from collections.abc import Iterable
 from dataclasses import replace
 from pathlib import Path
-from urllib.parse import urlsplit
 
 from kubette.component_base import error_text, logs
-from kubette.component_base.crypto import tls
+from kubette.component_base.crypto import tls, tls_words
+from kubette.component_base.crypto.go_x509 import certificates
 from kubette.component_base.run import StartupError
 from kubette.etcd.options.config import Tls
 from kubette.etcd.peers import peer_identity
 from kubette.etcd.serving import _tls_alerts
-from kubette.stdx import input_files, system_errors, system_trust
+from kubette.etcd_api.errors import Code, RpcError
+from kubette.stdx import go_pem, go_urls, input_files, system_errors
 
 log = logs.logger(__name__)
 _VERSIONS = {"TLS1.2": ssl.TLSVersion.TLSv1_2, "TLS1.3": ssl.TLSVersion.TLSv1_3, "": ssl.TLSVersion.MAXIMUM_SUPPORTED}
@@ -41,7 +41,7 @@ def prepare(files: Tls, side: str, data_dir: str, urls: Iterable[str], years: in
     if not (cert.exists() and key.exists()):
         from kubette.component_base.crypto import self_signed
 
-        hosts = [urlsplit(url).hostname or urlsplit(url).path for url in urls]
+        hosts = [url.hostname or url.path for url in map(go_urls.parse_or_empty, urls)]
         try:
             Path(data_dir).mkdir(parents=True, exist_ok=True, mode=0o700)
             directory.mkdir(parents=True, exist_ok=True, mode=0o700)
@@ -67,25 +67,7 @@ def _restrict(context: ssl.SSLContext, files: Tls) -> None:
         tls.allow_only(context, files.ciphers)
     if files.allowed_cns or files.allowed_hostnames:
         assert isinstance(context, _tls_alerts.Context), context
-        context.refuse_unless(lambda der: _is_allowed(_names_in(der), files))
-
-
-def _is_allowed(certificate: peer_identity.Certificate, files: Tls) -> bool:
-    return not peer_identity.refusal(certificate, (), files.allowed_cns, files.allowed_hostnames, ())
-
-
-def _names_in(der: bytes) -> peer_identity.Certificate:
-    """Return a certificate's names in the form of `getpeercert`, which cannot be called during a handshake."""
-    from cryptography import x509
-
-    certificate = x509.load_der_x509_certificate(der)
-    common_names = certificate.subject.get_attributes_for_oid(x509.NameOID.COMMON_NAME)
-    alternatives = []
-    with contextlib.suppress(x509.ExtensionNotFound):
-        listed = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
-        alternatives += [("DNS", name) for name in listed.get_values_for_type(x509.DNSName)]
-        alternatives += [("IP Address", str(address)) for address in listed.get_values_for_type(x509.IPAddress)]
-    return {"subject": [[("commonName", name.value)] for name in common_names], "subjectAltName": alternatives}
+        context.allows = lambda found: peer_identity.is_allowed(found, files.allowed_cns, files.allowed_hostnames)
 
 
 def server_context(files: Tls) -> ssl.SSLContext | None:
@@ -95,7 +77,7 @@ def server_context(files: Tls) -> ssl.SSLContext | None:
     required = bool(files.ca_file) or files.client_cert_auth
     context = tls.server_context(files.cert_file, files.key_file, files.ca_file, required, kind=_tls_alerts.Context)
     if required and not files.ca_file:
-        system_trust.load(context)
+        context.load_default_certs()
         context.verify_mode = ssl.CERT_REQUIRED
     _restrict(context, files)
     return context
@@ -119,24 +101,44 @@ def client_context(files: Tls) -> ssl.SSLContext | None:
         files.ca_file, files.cert_file, files.key_file, verify=not files.auto, kind=_tls_alerts.Context
     )
     _restrict(context, files)
-    if files.allowed_cns or files.allowed_hostnames:
-        _call_allowed_only(context, files)
     return context
 
 
-def _call_allowed_only(context: ssl.SSLContext, files: Tls) -> None:
-    """Refuse to dial a peer that may not connect to this member, as upstream does.
+class GatewayLogin:
+    """Refuses what upstream's JSON gateway cannot do.
 
-    Otherwise that peer would get a connection after all.
+    That gateway is a client of its own member, and logs in with the member's certificate. Ours calls the methods
+    directly, so it would hide a certificate that is unfit for that. Raises StartupError.
     """
 
-    class Checked(_tls_alerts.Connection):
-        def do_handshake(self) -> None:
-            super().do_handshake()
-            if not _is_allowed(self.getpeercert() or {}, files):
-                raise _tls_alerts.not_allowed()
+    def __init__(self, files: Tls) -> None:
+        self._context = server_context(files)
+        self._cert_file = when_calling(files).cert_file
+        if files.client_cert_file:
+            tls.check_pair(files.client_cert_file, files.client_key_file)
 
-    context.sslobject_class = Checked
+    def check(self) -> None:
+        """Raise RpcError if the client port would refuse the member's own certificate."""
+        if refused := self.refusal():
+            alert = tls_words.alert_for(refused)
+            raise RpcError(Code.UNAVAILABLE, f'connection error: desc = "error reading server preface: {alert}"')
+
+    def refusal(self) -> tls_words.Refused | None:
+        """Return the error with which the client port would refuse the certificate, and log it."""
+        context = self._context
+        if not isinstance(context, tls.Context) or context.verify_mode == ssl.CERT_NONE:
+            return None
+        try:
+            sent = certificates.encodings_in(input_files.read(self._cert_file))
+            if sent:
+                context.judge(sent, is_client=True, host="")
+        except tls_words.Refused as error:
+            cause = "the JSON gateway logs in with this certificate"
+            log.warning("rejected connection on client endpoint", cert_file=self._cert_file, cause=cause, err=error)
+            return error
+        except OSError:
+            pass  # The file is being replaced, and the member still has its last certificate.
+        return None
 
 
 class ClientVerifier:
@@ -154,9 +156,7 @@ class ClientVerifier:
     @property
     def is_needed(self) -> bool:
         files = self._files
-        return bool(
-            files.cert_file and (files.crl_file or files.allowed_cns or files.allowed_hostnames or self._check_address)
-        )
+        return bool(files.cert_file and (files.crl_file or self._check_address))
 
     def _load_revoked(self) -> None:
         """Follow the revocation list. Raises StartupError."""
@@ -171,7 +171,8 @@ class ClientVerifier:
         from cryptography import x509
 
         try:
-            crl = x509.load_pem_x509_crl(content) if content.startswith(b"-----") else x509.load_der_x509_crl(content)
+            block = next(go_pem.blocks(content), None) if content.startswith(b"-----BEGIN X509 CRL") else None
+            crl = x509.load_der_x509_crl(block.content if block else content)
         except ValueError as error:
             raise StartupError(f"failed to parse certificate revocation list {path}: {error}") from error
         self._revoked = frozenset(each.serial_number for each in crl)
@@ -184,17 +185,14 @@ class ClientVerifier:
                 self._load_revoked()
             except StartupError as error:
                 return str(error)
-        certificate = transport.get_extra_info("peercert")
-        if not certificate:
+        peer = tls.peer_of(transport.get_extra_info("ssl_object"))
+        if peer is None:
             return ""  # No certificate was requested.
-        sent = _serials(transport, certificate) if self._revoked else ()
-        reason = peer_identity.refusal(
-            certificate, sent, self._files.allowed_cns, self._files.allowed_hostnames, self._revoked
-        )
+        reason = peer_identity.revocation(peer.sent, self._revoked)
         if reason or not self._check_address:
             return reason
         remote = _remote(transport)
-        verdict = peer_identity.address_verdict(certificate, remote)
+        verdict = peer_identity.is_from(peer.certificate, remote)
         if verdict is None:
             return None
         return "" if verdict else f"x509: certificate is not valid for {remote}"
@@ -203,9 +201,9 @@ class ClientVerifier:
         """Match the peer's address to its certificate's DNS names, by reverse and then forward lookups. Return why the
         connection is rejected, or an empty string to accept it.
         """
-        certificate = transport.get_extra_info("peercert") or {}
+        peer = tls.peer_of(transport.get_extra_info("ssl_object"))
         remote = _remote(transport)
-        names = peer_identity.dns_names(certificate)
+        names = peer.certificate.extensions.alternatives.dns if peer else ()
         if peer_identity.is_among(names, await _names_of(remote)):
             return ""
         for name in names:
@@ -225,14 +223,6 @@ class ClientVerifier:
     def refuse(self, transport: asyncio.BaseTransport, reason: str) -> None:
         log.warning(f"rejected connection on {self._endpoint} endpoint", remote_addr=_remote(transport), err=reason)
         transport.abort()  # type: ignore[attr-defined]
-
-
-def _serials(transport: asyncio.BaseTransport, certificate: peer_identity.Certificate) -> list[int]:
-    """Return the serial numbers of the certificates that the other end sent. A resumed session has only the leaf."""
-    # `SSLObject.get_unverified_chain` of Python 3.13, which is not public before.
-    chain = transport.get_extra_info("ssl_object")._sslobj.get_unverified_chain() or ()
-    others = [sent.get_info() for sent in chain]
-    return [int(each["serialNumber"], 16) for each in (certificate, *others)]
 
 
 async def _names_of(address: str) -> list[str]:

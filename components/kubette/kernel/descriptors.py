@@ -4,8 +4,10 @@
 imported, because `ctypes` would slow the start of every command.
 """
 
+import contextlib
 import os
 import signal
+from collections.abc import Iterator
 
 _MFD_CLOEXEC = 1
 
@@ -43,3 +45,12 @@ def memory_file(name: str) -> int:
     from kubette.kernel import libc
 
     return libc.call("memfd_create", name.encode(), _MFD_CLOEXEC)
+
+
+@contextlib.contextmanager
+def as_file(content: bytes) -> Iterator[str]:
+    """Yield a path with this content, for a library that reads only files. Nothing touches a disk."""
+    with open(memory_file("content"), "wb") as file:
+        file.write(content)
+        file.flush()
+        yield f"/proc/self/fd/{file.fileno()}"

@@ -8,7 +8,7 @@ import functools
 import os
 import ssl
 import sys
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 
 from kubette.kernel import libc
 
@@ -16,21 +16,19 @@ from kubette.kernel import libc
 _POINTER_OFFSET = object.__basicsize__
 _PROBED_BYTES = 512  # An SSL_CTX is larger than this, and has its options within.
 _SSL_CTRL_SET_GROUPS_LIST = 92
-CERT_REJECTED = 28  # X509_V_ERR_CERT_REJECTED
 _POINTER = ctypes.c_void_p
-_VERIFY_CALLBACK = ctypes.CFUNCTYPE(ctypes.c_int, ctypes.c_int, _POINTER)
+_VERIFICATION = ctypes.CFUNCTYPE(ctypes.c_int, _POINTER, _POINTER)
 # The result type and the argument types of each function.
 _SIGNATURES = {
     "SSL_CTX_get_options": (ctypes.c_ulong, (_POINTER,)),
     "SSL_CTX_ctrl": (ctypes.c_long, (_POINTER, ctypes.c_int, ctypes.c_long, ctypes.c_char_p)),
     "SSL_CTX_set_client_CA_list": (None, (_POINTER, _POINTER)),
     "SSL_add_file_cert_subjects_to_stack": (ctypes.c_int, (_POINTER, ctypes.c_char_p)),
-    "SSL_CTX_get_verify_mode": (ctypes.c_int, (_POINTER,)),
-    "SSL_CTX_set_verify": (None, (_POINTER, ctypes.c_int, _VERIFY_CALLBACK)),
-    "X509_STORE_CTX_get_error": (ctypes.c_int, (_POINTER,)),
+    "SSL_CTX_set_cert_verify_callback": (None, (_POINTER, _VERIFICATION, _POINTER)),
+    "X509_STORE_CTX_get0_untrusted": (_POINTER, (_POINTER,)),
     "X509_STORE_CTX_set_error": (None, (_POINTER, ctypes.c_int)),
-    "X509_STORE_CTX_get_error_depth": (ctypes.c_int, (_POINTER,)),
-    "X509_STORE_CTX_get_current_cert": (_POINTER, (_POINTER,)),
+    "OPENSSL_sk_num": (ctypes.c_int, (_POINTER,)),
+    "OPENSSL_sk_value": (_POINTER, (_POINTER, ctypes.c_int)),
     "i2d_X509": (ctypes.c_int, (_POINTER, _POINTER)),
     "OPENSSL_sk_new_null": (_POINTER, ()),
     "ERR_clear_error": (None, ()),
@@ -43,9 +41,9 @@ def is_in_reach() -> bool:
 
 def set_groups(context: ssl.SSLContext, groups: str) -> None:
     """Set the key exchanges. Nothing changes if OpenSSL is out of reach, or refuses one of them."""
-    library = _library()
-    if library is None or (pointer := _pointer(library, context)) is None:
+    if (found := reach(context)) is None:
         return
+    library, pointer = found
     if not library.SSL_CTX_ctrl(pointer, _SSL_CTRL_SET_GROUPS_LIST, 0, groups.encode()):
         library.ERR_clear_error()
 
@@ -55,9 +53,9 @@ def name_client_authorities(context: ssl.SSLContext, ca_files: Iterable[str]) ->
 
     Nothing changes if OpenSSL is out of reach.
     """
-    library = _library()
-    if library is None or (pointer := _pointer(library, context)) is None:
+    if (found := reach(context)) is None:
         return
+    library, pointer = found
     names = library.OPENSSL_sk_new_null()
     for path in ca_files:
         library.SSL_add_file_cert_subjects_to_stack(names, os.fsencode(path))
@@ -65,47 +63,36 @@ def name_client_authorities(context: ssl.SSLContext, ca_files: Iterable[str]) ->
     library.SSL_CTX_set_client_CA_list(pointer, names)  # The context now owns the list.
 
 
-def on_verify_error(
-    context: ssl.SSLContext, tolerates: Callable[[int, bytes], bool], allows: Callable[[bytes], bool] | None = None
-) -> object:
-    """Let a handshake go on if `tolerates` says so of an X509_V_ERR code and the certificate (DER) that has it.
+def maybe_replace_verification(context: ssl.SSLContext, judge: Callable[[Sequence[bytes]], int]) -> bool:
+    """Let `judge` decide on a peer's certificates (DER) in OpenSSL's place, unless OpenSSL is out of reach.
 
-    With `allows`, the peer's own certificate must also pass that, or it is refused with the alert "bad certificate".
-
-    OpenSSL calls the result, so keep it for as long as the context lives. It is None if OpenSSL is out of reach.
+    `judge` returns 0 to accept them, or else an X509_V_ERR code. It is kept for as long as the process lives.
     """
-    library = _library()
-    if library is None or (pointer := _pointer(library, context)) is None:
-        return None
+    if (found := reach(context)) is None:
+        return False
+    library, pointer = found
+    library.SSL_CTX_set_cert_verify_callback(pointer, _as_verification(library, judge), None)
+    return True
 
-    def verify(is_good: int, store: int) -> int:
+
+@functools.cache
+def _as_verification(library: ctypes.PyDLL, judge: Callable[[Sequence[bytes]], int]) -> object:
+    def verify(store: int, _argument: int | None) -> int:
         try:
-            if not is_good:
-                return tolerates(library.X509_STORE_CTX_get_error(store), _current_certificate(library, store))
-            if allows is None or library.X509_STORE_CTX_get_error_depth(store) > 0:
-                return 1
-            if not allows(_current_certificate(library, store)):
-                library.X509_STORE_CTX_set_error(store, CERT_REJECTED)
-                return 0
-            return 1
+            # In a handshake, the untrusted certificates are all that the peer has sent, with its own first.
+            sent = library.X509_STORE_CTX_get0_untrusted(store)
+            pointers = [library.OPENSSL_sk_value(sent, index) for index in range(library.OPENSSL_sk_num(sent))]
+            code = judge([encoded(library, certificate) for certificate in pointers])
+            library.X509_STORE_CTX_set_error(store, code)
+            return int(code == 0)
         except BaseException:  # ctypes would hand OpenSSL an undefined result.
             return 0
 
-    callback = _VERIFY_CALLBACK(verify)
-    library.SSL_CTX_set_verify(pointer, library.SSL_CTX_get_verify_mode(pointer), callback)
-    return callback
+    return _VERIFICATION(verify)
 
 
-def restore_verify_callback(context: ssl.SSLContext, callback: object) -> None:
-    """Install the result of `on_verify_error` again. From Python 3.13, a change of the verify mode removes it."""
-    library = _library()
-    assert library is not None, callback
-    pointer = _POINTER.from_address(id(context) + _POINTER_OFFSET)  # `on_verify_error` has checked it.
-    library.SSL_CTX_set_verify(pointer, library.SSL_CTX_get_verify_mode(pointer), callback)
-
-
-def _current_certificate(library: ctypes.PyDLL, store: int) -> bytes:
-    certificate = library.X509_STORE_CTX_get_current_cert(store)
+def encoded(library: ctypes.PyDLL, certificate: int | None) -> bytes:
+    """Return the DER of an X509."""
     size = library.i2d_X509(certificate, None) if certificate else 0
     if size <= 0:
         return b""
@@ -114,11 +101,13 @@ def _current_certificate(library: ctypes.PyDLL, store: int) -> bytes:
     return buffer.raw
 
 
-def _pointer(library: ctypes.PyDLL, context: ssl.SSLContext) -> int | None:
-    """Return the address of the context's SSL_CTX, or None if OpenSSL does not find the context's options there."""
+def reach(context: ssl.SSLContext) -> tuple[ctypes.PyDLL, int] | None:
+    """Return OpenSSL and the address of the context's SSL_CTX, if OpenSSL finds the context's options there."""
+    if (library := _library()) is None:
+        return None
     address = _POINTER.from_address(id(context) + _POINTER_OFFSET).value
     if address and _is_readable(address) and library.SSL_CTX_get_options(address) == context.options:
-        return address
+        return library, address
     return None
 
 

@@ -402,20 +402,14 @@ class App:
         context = tls.server_context(
             cert,
             key,
-            options.client_ca_file,
             min_version=options.tls_min_version,
             cipher_suites=options.tls_cipher_suites,
             kind=tls_clients.Context,
         )
-        # An expired client certificate gets a 401 instead of a failed handshake. The authenticator checks the dates.
-        context.verify_flags |= tls.NO_CHECK_TIME
-        if options.requestheader_client_ca_file:
-            import ssl
-
-            context.load_verify_locations(cafile=options.requestheader_client_ca_file)
+        # The authenticators judge a client's certificate, each by its own CAs.
+        if ca_files := list(filter(None, (options.client_ca_file, options.requestheader_client_ca_file))):
             context.verify_mode = ssl.CERT_OPTIONAL
-        ca_files = (options.client_ca_file, options.requestheader_client_ca_file)
-        context.name_client_authorities(filter(None, ca_files))
+            context.name_client_authorities(ca_files)
         return context, tls.ReloadingPair(context, cert, key)
 
     async def _refresh_certificates(self, pair: tls.ReloadingPair) -> None:

@@ -18,6 +18,7 @@ from kubette.apimachinery import field_errors
 from kubette.client.kubeconfig import ClientConfig
 from kubette.client.transport import Transport, TransportError
 from kubette.component_base.crypto import tls, tls_words
+from kubette.component_base.crypto.go_x509 import certificates
 from kubette.component_base.monitoring.request_metrics import RequestMetrics
 from kubette.component_base.run import StartupError
 from kubette.stdx.clock import SYSTEM_CLOCK
@@ -58,7 +59,7 @@ class Reply(NamedTuple):
 def authorities(ca_bundle: str | None) -> str:
     """Return the PEM text of a `caBundle`.
 
-    OpenSSL accepts only ASCII. Other characters can occur only between the certificates, and are replaced.
+    A byte outside ASCII is never part of a certificate, so it becomes a question mark.
     """
     return base64.b64decode(ca_bundle or "").decode("latin-1").encode("ascii", "replace").decode()
 
@@ -89,19 +90,14 @@ class Connections:
         return pool
 
     def context(self, server: ClientConfig) -> ssl.SSLContext:
-        """Return a TLS context that verifies like Go: any certificate in the bundle is a CA; common names are ignored.
-
-        Raises BadCredentials.
-        """
+        """Return the TLS context for a server. Raises BadCredentials."""
         pool = self._pool(server)
         try:
             context = pool.transport.tls_context()
         except StartupError as error:
             raise BadCredentials(str(error)) from error
         except ssl.SSLError as error:
-            raise BadCredentials(NOT_PEM) from error
-        context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
-        context.hostname_checks_common_name = False
+            raise BadCredentials(certificates.roots_problem(server.ca_data.encode()) or NOT_PEM) from error
         if isinstance(context, tls.Context):
             context.is_calling_out = True
             context.is_for_foreign_peer = not pool.is_in_cluster_time

@@ -4,7 +4,6 @@ import contextlib
 import errno
 import functools
 import http.client
-import os
 import queue
 import socket
 import ssl
@@ -14,7 +13,6 @@ import urllib.parse
 from collections.abc import Callable, Sequence
 
 from kubette.component_base.http import http_client
-from kubette.kernel import descriptors
 from kubette.oci import errors, hosts, network
 from kubette.oci.errors import ImageError, Silent, Unreachable
 from kubette.stdx import go_urls, ip_family, system_errors, system_trust
@@ -72,12 +70,7 @@ class Transport:
         except ImageError as error:
             raise error.within(doing) from error
         except ssl.SSLCertVerificationError as error:
-            why = (
-                "certificate signed by unknown authority"
-                if error.verify_code in (18, 19, 20, 21)
-                else error.verify_message
-            )
-            raise TlsFailed(f"{doing}: tls: failed to verify certificate: x509: {why}") from error
+            raise TlsFailed(f"{doing}: {error}") from error
         except ssl.SSLError as error:
             if getattr(error, "reason", "") in (
                 "WRONG_VERSION_NUMBER",
@@ -143,22 +136,16 @@ def _context(
     authorities: str, client: str, skip_verify: bool, trust_source: str, node_authorities: tuple[str, ...]
 ) -> ssl.SSLContext:
     """Build a TLS context. `trust_source` only keys the cache, because a library's caller may change SSL_CERT_FILE."""
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    if skip_verify:
-        context.check_hostname = False
-        context.verify_mode = ssl.CERT_NONE
-    else:
-        system_trust.load(context)
-        for certificate in node_authorities:
-            with contextlib.suppress(ssl.SSLError):  # Go skips a damaged certificate too.
-                context.load_verify_locations(cadata=certificate)
+    from kubette.component_base.crypto import tls  # It imports asyncio.
+
+    context = tls.client_context(verify=not skip_verify)
+    if node_authorities:
+        with contextlib.suppress(ssl.SSLError):  # Go passes over a damaged file of the system too.
+            context.load_verify_locations(cadata="\n".join(node_authorities))
     if authorities:
-        context.load_verify_locations(cadata=authorities.encode("ascii", "ignore").decode())
+        context.load_verify_locations(cadata=authorities)
     if client:
-        with os.fdopen(descriptors.memory_file("client"), "w") as file:  # OpenSSL reads keys from files only
-            file.write(client)
-            file.flush()
-            context.load_cert_chain(f"/proc/self/fd/{file.fileno()}")
+        context.load_pair(client.encode(), client.encode())
     return context
 
 

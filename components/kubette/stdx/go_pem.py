@@ -1,7 +1,7 @@
 """Pure: reads PEM blocks as Go's encoding/pem does.
 
-Go passes over whatever is not a whole block, where OpenSSL and `cryptography` often fail on it. In turn, Go does not see
-a block whose first line is indented, or follows a byte order mark.
+Go passes over whatever is not a whole block, where OpenSSL and `cryptography` often fail on it. In turn, Go does not
+see a block whose first line is indented, or follows a byte order mark.
 """
 
 import base64

@@ -15,15 +15,30 @@ BUNDLES = (
     "/etc/pki/tls/cacert.pem",
     "/etc/ssl/cert.pem",
 )
+DIRECTORIES = "/etc/ssl/certs:/etc/pki/tls/certs"
 
 
-def load(context: ssl.SSLContext) -> None:
-    """Make the context trust what Python knows and, as Go programs do, the system's bundle."""
-    context.load_default_certs()
-    bundle = _bundle()
-    own = ssl.get_default_verify_paths().cafile
-    if bundle and not (own and os.path.samefile(bundle, own)):
-        context.load_verify_locations(cafile=bundle)
+def go_files() -> list[str]:
+    """Return the files in which Go looks for the system's CAs."""
+    found = [os.environ.get("SSL_CERT_FILE") or _bundle()]
+    for directory in (os.environ.get("SSL_CERT_DIR") or DIRECTORIES).split(":"):
+        found += files_in(directory)
+    return list(filter(os.path.isfile, found))
+
+
+def files() -> list[str]:
+    """Return Go's files, and those that this Python would trust."""
+    own = ssl.get_default_verify_paths()
+    return list(dict.fromkeys(filter(None, [*go_files(), own.cafile, *files_in(own.capath or "")])))
+
+
+def files_in(directory: str) -> list[str]:
+    """Return the files of a directory, without the links that `c_rehash` makes to their neighbours."""
+    try:
+        with os.scandir(directory) as entries:
+            return [each.path for each in entries if not each.is_symlink() or "/" in os.readlink(each)]
+    except OSError:
+        return []
 
 
 def source() -> str:

@@ -2,8 +2,14 @@
 
 import pytest
 
+ENGINES = ["reachable", "unreachable"]
 
-@pytest.fixture(autouse=True, params=["reachable", "unreachable"])
-def openssl_library(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
-    if request.param == "unreachable":
+
+def use_engine(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    if name == "unreachable":
         monkeypatch.setattr("kubette.kernel.openssl_library._library", lambda: None)
+
+
+@pytest.fixture(autouse=True, params=ENGINES)
+def openssl_library(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
+    use_engine(request.param, monkeypatch)

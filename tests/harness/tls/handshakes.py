@@ -3,10 +3,15 @@
 import ssl
 
 
-def shake_hands(client: ssl.SSLContext, server: ssl.SSLContext) -> tuple[ssl.SSLObject, ssl.SSLObject]:
+def shake_hands(
+    client: ssl.SSLContext, server: ssl.SSLContext, host: str | None = None
+) -> tuple[ssl.SSLObject, ssl.SSLObject]:
     """Both ends, connected."""
     to_server, to_client = ssl.MemoryBIO(), ssl.MemoryBIO()
-    ends = client.wrap_bio(to_client, to_server), server.wrap_bio(to_server, to_client, server_side=True)
+    ends = (
+        client.wrap_bio(to_client, to_server, server_hostname=host),
+        server.wrap_bio(to_server, to_client, server_side=True),
+    )
     for _ in range(3):
         for end in ends:
             try:

@@ -26,7 +26,7 @@ class Issued:
 
 
 def _name(common_name: str, organization: str = "") -> x509.Name:
-    parts = [x509.NameAttribute(NameOID.COMMON_NAME, common_name)]
+    parts = [x509.NameAttribute(NameOID.COMMON_NAME, common_name)] if common_name else []
     if organization:
         parts.append(x509.NameAttribute(NameOID.ORGANIZATION_NAME, organization))
     return x509.Name(parts)

@@ -34,7 +34,7 @@ def test_an_rsa_key_whose_numbers_do_not_fit_is_refused(rsa_key: rsa.RSAPrivateK
     damaged = rsa.RSAPrivateNumbers(
         numbers.p, numbers.q, numbers.d, numbers.dmp1, numbers.dmq1, numbers.iqmp, other_exponent
     )
-    with pytest.raises(ValueError, match="Invalid private key"):
+    with pytest.raises(ValueError, match="does not contain a valid RSA or ECDSA private key"):
         private_keys.load(pem(damaged.private_key(unsafe_skip_rsa_key_validation=True)))
 
 

@@ -1,8 +1,6 @@
 """Makes a self-signed certificate for a server that has none (upstream: MaybeDefaultWithSelfSignedCerts)."""
 
 import datetime
-import ipaddress
-import os
 import socket
 import ssl
 from collections.abc import Sequence
@@ -13,7 +11,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from kubette.component_base.crypto import tls
-from kubette.kernel import descriptors
+from kubette.stdx import go_addresses
 from kubette.stdx.clock import utc_now
 
 YEAR = datetime.timedelta(days=365)
@@ -26,10 +24,8 @@ def make(hosts: Sequence[str], years: int = 1) -> tuple[bytes, bytes]:
     name = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, f"{hosts[0]}@{int(now.timestamp())}")])
     names: list[x509.GeneralName] = []
     for host in dict.fromkeys(hosts):
-        try:
-            names.append(x509.IPAddress(ipaddress.ip_address(host)))
-        except ValueError:
-            names.append(x509.DNSName(host))
+        address = go_addresses.ip_or_none(host)
+        names.append(x509.IPAddress(address) if address else x509.DNSName(host))
     certificate = (
         x509.CertificateBuilder()
         .subject_name(name)
@@ -49,15 +45,10 @@ def make(hosts: Sequence[str], years: int = 1) -> tuple[bytes, bytes]:
     return certificate.public_bytes(serialization.Encoding.PEM), private
 
 
-def server_context(bind_address: str) -> ssl.SSLContext:
+def server_context(bind_address: str, kind: type[tls.Context] = tls.Context) -> ssl.SSLContext:
     """Return a server's context with a fresh certificate; the key never touches a disk."""
-    context = tls.Context(ssl.PROTOCOL_TLS_SERVER)
+    context = kind(ssl.PROTOCOL_TLS_SERVER)
     context.minimum_version = ssl.TLSVersion.TLSv1_2
     host = socket.gethostname() if bind_address in ("", "0.0.0.0", "::") else bind_address
-    fd = descriptors.memory_file("serving-certificate")
-    try:
-        os.write(fd, b"".join(make([host, "localhost", "127.0.0.1", "::1"])))
-        context.load_cert_chain(f"/proc/self/fd/{fd}")
-    finally:
-        os.close(fd)
+    context.load_pair(*make([host, "localhost", "127.0.0.1", "::1"]))
     return context

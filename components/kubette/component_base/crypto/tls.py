@@ -3,187 +3,189 @@
 import functools
 import math
 import os
-import re
 import ssl
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from typing import TYPE_CHECKING, Any
 
 from kubette.component_base import logs
-from kubette.component_base.crypto import tls_groups, tls_names, tls_words
+from kubette.component_base.crypto import key_pairs, tls_groups, tls_names, tls_peers, tls_words
+from kubette.component_base.crypto.go_x509 import certificates, chains
+from kubette.component_base.crypto.tls_peers import Peer
 from kubette.component_base.run import StartupError
+from kubette.kernel import descriptors
 from kubette.stdx import input_files, system_errors, system_trust
 from kubette.stdx.clock import SYSTEM_CLOCK
-from kubette.stdx.clock_setting import UNSET
 
 if TYPE_CHECKING:
     from kubette.component_base.crypto import tls_fallback
 
 log = logs.logger(__name__)
 
-NO_CHECK_TIME = 0x200000  # X509_V_FLAG_NO_CHECK_TIME, which the standard library does not name
-_INVALID_PURPOSE = 26  # X509_V_ERR_INVALID_PURPOSE
-# These are extended key usages (RFC 5280 §4.2.1.12).
-SERVER_AUTH = "1.3.6.1.5.5.7.3.1"
-CLIENT_AUTH = "1.3.6.1.5.5.7.3.2"
-_ANY_USAGE = "2.5.29.37.0"
+_KEY_TOO_SMALL = ("EE_KEY_TOO_SMALL", "CA_KEY_TOO_SMALL")
 
 
-def is_fine_for_go(usage: str, code: int, der: bytes) -> bool:
-    """Return whether Go would accept a certificate that OpenSSL has rejected.
+class _Judged:
+    """Makes one end of a connection ask its context about the other end's certificates."""
 
-    Go judges a certificate's purpose by its extended key usage. OpenSSL also looks at nsCertType and keyUsage.
-    """
-    if code != _INVALID_PURPOSE:
-        return False
-    from cryptography import x509
+    peer: Peer | None = None  # It is set when the handshake has succeeded, if the other end has a certificate.
+    _handshake: tls_peers.Handshake | None = None
 
-    try:
-        allowed = x509.load_der_x509_certificate(der).extensions.get_extension_for_class(x509.ExtendedKeyUsage)
-    except x509.ExtensionNotFound:
-        return True
-    return any(each.dotted_string in (usage, _ANY_USAGE) for each in allowed.value)
+    def _shake(self: Any, step: Callable[[], object]) -> None:
+        if self._handshake is None:
+            judge = functools.partial(self.context.judge, is_client=self.server_side, host=self.server_hostname or "")
+            self._handshake = tls_peers.Handshake(judge)
+        handshake = self._handshake
+        handshake.run(step)
+        shown = self._sslobj.getpeercert(True)
+        # OpenSSL asks nobody in a resumed session. Only the certificate whose key was proven may count.
+        if shown and (handshake.peer is None or handshake.peer.certificate.encoded != shown):
+            handshake.judge((shown, *self.context.intermediates.above(shown)))
+        self.peer = handshake.peer
 
 
-class Connection(ssl.SSLObject):
-    """A TLS connection that can check certificate dates against the machine's clock.
-
-    OpenSSL uses the kernel's clock. If the machine's clock differs, the dates are checked here, right after the
-    handshake.
-    """
-
-    judges_dates = False
+class Connection(_Judged, ssl.SSLObject):
+    """A TLS connection of an event loop."""
 
     def do_handshake(self) -> None:
-        try:
-            super().do_handshake()
-        except ssl.SSLCertVerificationError as error:
-            if error.verify_code not in tls_words.OUT_OF_DATE_CODES and (of_leaf := self._leaf_error()):
-                raise of_leaf from None
-            # Go says which dates and names the certificate has.
-            if error.verify_code in tls_words.OUT_OF_DATE_CODES and (out_of_date := self.date_error()):
-                raise out_of_date from None
-            if error.verify_code in tls_words.WRONG_NAME_CODES and (chain := self._chain()):
-                error.verify_message = tls_words.wrong_name(chain[0], self.server_hostname or "")
-            raise
-        if self.judges_dates and (out_of_date := self.date_error()):
-            raise out_of_date
-        if isinstance(self.context, Context) and self.context.is_calling_out:
-            ends = [ssl.cert_time_to_seconds(certificate["notAfter"]) for certificate in self._chain()]
-            self.context.peers_valid_until = min([self.context.peers_valid_until, *ends])
+        self._shake(super().do_handshake)
 
-    def _leaf_error(self) -> ssl.SSLCertVerificationError | None:
-        """Go checks the peer's own dates, then its names, and only then its signer. OpenSSL begins with the signer."""
-        for leaf in self._chain()[:1]:
-            begin = ssl.cert_time_to_seconds(leaf["notBefore"])
-            end = ssl.cert_time_to_seconds(leaf["notAfter"])
-            if not begin <= SYSTEM_CLOCK.wall() <= end and (out_of_date := self.date_error()):
-                return out_of_date
-            wanted = self.server_hostname if self.context.check_hostname else None
-            if wanted and not tls_words.has_name(leaf, wanted):
-                return tls_words.refusal(tls_words.wrong_name(leaf, wanted))
+
+class _Socket(_Judged, ssl.SSLSocket):
+    def do_handshake(self, block: bool = False) -> None:
+        self._shake(functools.partial(super().do_handshake, block))
+
+
+def peer_of(connection: ssl.SSLObject | None) -> Peer | None:
+    """Return the certificates that the other end has sent. The caller must find out whether they are trusted."""
+    if connection is None:
         return None
-
-    def date_error(self) -> ssl.SSLCertVerificationError | None:
-        error = self._date_error_at(SYSTEM_CLOCK.wall())
-        if error and getattr(self.context, "is_for_foreign_peer", False):
-            return self._date_error_at(SYSTEM_CLOCK.unmoved_wall()) and error
-        return error
-
-    def _date_error_at(self, now: float) -> ssl.SSLCertVerificationError | None:
-        for certificate in self._chain():
-            begin = ssl.cert_time_to_seconds(certificate["notBefore"])
-            end = ssl.cert_time_to_seconds(certificate["notAfter"])
-            if not begin <= now <= end:
-                return tls_words.out_of_date(now, begin, end)
-        return None
-
-    def _chain(self) -> list[dict[str, Any]]:
-        """Return the chain that OpenSSL has built, also if it has refused it."""
-        # `SSLObject.get_verified_chain` of Python 3.13, which is not public before.
-        return [each.get_info() for each in self._sslobj.get_verified_chain() or ()]  # type: ignore[attr-defined]
-
-
-def _keeping_callback(name: str) -> Any:
-    """Wrap an attribute of SSLContext whose assignment removes the verify callback, as it does from Python 3.13."""
-    inherited = getattr(ssl.SSLContext, name)
-
-    def assign(context: "Context", value: object) -> None:
-        from kubette.kernel import openssl_library
-
-        inherited.__set__(context, value)
-        if context._callback is not None:
-            openssl_library.restore_verify_callback(context, context._callback)
-
-    return property(inherited.__get__, assign)
+    if isinstance(connection, Connection):
+        return connection.peer
+    shown = connection.getpeercert(binary_form=True)  # A caller's own context has verified this.
+    return Peer([shown], connection.server_side) if shown else None
 
 
 class Context(ssl.SSLContext):
-    """A context that prefers Go's key exchanges, and checks dates by the cluster's clock in the event loop.
+    """A context that judges certificates as Go does, by the cluster's clock, and prefers Go's key exchanges.
 
-    Where Python's OpenSSL is out of reach, the connections that verify a certificate run on `tls_fallback`.
+    OpenSSL is never told what the context trusts, so it would refuse every peer if it were asked by mistake. Where
+    Python's OpenSSL is out of reach, the connections that verify a certificate run on `tls_fallback`.
     """
 
     sslobject_class = Connection
+    sslsocket_class = _Socket
     # A program that cannot see the cluster's clock makes its certificates in the host's time, and never renews them.
     is_for_foreign_peer = False
     # A context that calls out notes when the first of the certificates that it has accepted ends.
     is_calling_out = False
     peers_valid_until = math.inf
-    verify_mode = _keeping_callback("verify_mode")
-    check_hostname = _keeping_callback("check_hostname")  # Turning it on also changes the verify mode.
 
     def __init__(self, protocol: int) -> None:  # the base class takes the protocol in `__new__`
         from kubette.kernel import openssl_library
 
         tls_groups.prefer_as_go_does(self)
-        # Open connections point to this callback too, so it is never replaced.
-        self._callback = openssl_library.on_verify_error(self, self._tolerance())
-        self._fallback: tls_fallback.Settings | None = None
-        if self._callback is None:
-            from kubette.component_base.crypto.tls_fallback import Settings
+        self.trust = tls_peers.Trust()
+        self.intermediates = tls_peers.Intermediates()
+        self._fallback: tls_fallback.Counterpart | None = None
+        if not openssl_library.maybe_replace_verification(self, tls_peers.on_certificates):
+            from kubette.component_base.crypto.tls_fallback import Counterpart
 
-            self._fallback = Settings(self._tolerance())
+            self._fallback = Counterpart()
 
-    def _tolerance(self) -> Callable[[int, bytes], bool]:
-        """Return what decides whether a handshake goes on, given an X509_V_ERR code and the certificate that has it."""
-        usage = SERVER_AUTH if self.protocol == ssl.PROTOCOL_TLS_CLIENT else CLIENT_AUTH
-        return functools.partial(is_fine_for_go, usage)
+    def judge(self, encoded: Sequence[bytes], is_client: bool, host: str) -> Peer:
+        """Return the peer that has sent these certificates, if the handshake may go on. Raises Refused."""
+        is_verifying = self.verify_mode != ssl.CERT_NONE
+        # Without verification, only the first certificate is at hand on every Python.
+        peer = Peer(encoded if is_verifying else encoded[:1], is_client, self.intermediates)
+        if is_verifying:
+            self.check_trust(peer, host if self.check_hostname else "")
+        peer.check_key()
+        return peer
+
+    def check_trust(self, peer: Peer, host: str) -> None:
+        """Raise Refused unless the context's CAs vouch for the peer."""
+        try:
+            chain = self._chain_of(peer, host)
+        except chains.Untrusted as error:
+            raise tls_words.untrusted(error, peer.is_client) from None
+        if self.is_calling_out:
+            self.peers_valid_until = min(self.peers_valid_until, *(each.not_after for each in chain))
+
+    def _chain_of(self, peer: Peer, host: str) -> chains.Chain:
+        try:
+            return peer.verify(self.trust.roots, SYSTEM_CLOCK.wall(), host)
+        except chains.Untrusted as error:
+            if not self.is_for_foreign_peer:
+                raise
+            try:
+                return peer.verify(self.trust.roots, SYSTEM_CLOCK.unmoved_wall(), host)
+            except chains.Untrusted as in_host_time:
+                # If only the cluster's time objects to the dates, the user has to mend something else.
+                raise error if in_host_time.cause is chains.Cause.OUT_OF_DATE else in_host_time from None
 
     def name_client_authorities(self, ca_files: Iterable[str]) -> None:
         """Make a server tell its clients which CAs it accepts, as Go does, so that they can choose a certificate."""
         from kubette.kernel import openssl_library
 
+        authorities = certificates.readable_in(b"\n".join(map(input_files.read, ca_files)))
+        pem = b"".join(each.pem() for each in authorities)
         if self._fallback:
-            self._fallback.name_client_authorities(ca_files)
-        else:
-            openssl_library.name_client_authorities(self, ca_files)
+            self._fallback.client_authorities = pem
+            return
+        with descriptors.as_file(pem) as path:
+            openssl_library.name_client_authorities(self, [path])
 
     def load_cert_chain(self, certfile: Any, keyfile: Any = None, password: Any = None) -> None:
-        assert password is None, "the fallback reads no encrypted keys"
-        super().load_cert_chain(certfile, keyfile)
+        assert password is None, "Go reads no encrypted keys"
+        self.load_pair(input_files.read(certfile), input_files.read(certfile if keyfile is None else keyfile))
+
+    def load_pair(self, certificate: bytes, key: bytes) -> None:
+        """Use the chain and the key in these PEM texts. Raises SSLError."""
+        try:
+            pem = key_pairs.plain_pem(certificate, key)
+        except ValueError as error:
+            raise ssl.SSLError(ssl.SSL_ERROR_SSL, str(error)) from None
+        with descriptors.as_file(pem) as path:
+            try:
+                super().load_cert_chain(path)
+            except ssl.SSLError as error:
+                if error.reason not in _KEY_TOO_SMALL:
+                    raise
+                # Go takes an RSA key of 1024 bits, and so does OpenSSL at this level.
+                self.set_ciphers(":".join([*(each["name"] for each in self.get_ciphers()), "@SECLEVEL=1"]))
+                super().load_cert_chain(path)
         if self._fallback:
-            self._fallback.load_pair(certfile, keyfile or certfile)
+            self._fallback.pair = pem
 
     def load_verify_locations(self, cafile: Any = None, capath: Any = None, cadata: Any = None) -> None:
-        super().load_verify_locations(cafile, capath, cadata)
-        if self._fallback:
-            self._fallback.trust(cafile, capath, cadata)
+        """Trust more certificates. A damaged one is passed over, as in Go. Raises SSLError if none is left."""
+        if capath is not None:
+            self.trust.add_on_demand(system_trust.files_in(os.fspath(capath)))
+        if cafile is not None:
+            self._trust_pem(input_files.read(cafile))
+        if cadata is not None:
+            text = cadata if isinstance(cadata, str) else ssl.DER_cert_to_PEM_cert(cadata)
+            self._trust_pem(text.encode(errors="replace"))
+
+    def _trust_pem(self, pem: bytes) -> None:
+        found = certificates.readable_in(pem)
+        if not found:
+            raise ssl.SSLError(ssl.SSL_ERROR_SSL, certificates.NONE_FOUND)
+        self.trust.add(found)
 
     def set_default_verify_paths(self) -> None:
-        super().set_default_verify_paths()
-        if self._fallback:
-            self._fallback.trust_defaults()
+        self.trust.add_on_demand(system_trust.files())
 
     def set_ciphers(self, ciphers: str, /) -> None:
         super().set_ciphers(ciphers)
         if self._fallback:
-            self._fallback.set_ciphers(ciphers)
+            self._fallback.forget_ciphers()
 
     def set_alpn_protocols(self, alpn_protocols: Iterable[str]) -> None:
         protocols = list(alpn_protocols)
         super().set_alpn_protocols(protocols)
         if self._fallback:
-            self._fallback.set_protocols(protocols)
+            self._fallback.protocols = tuple(each.encode() for each in protocols)
 
     def _wrap_bio(self, *args: Any, **kwargs: Any) -> object:
         """The `ssl` module calls this for the inner object of an `SSLObject`."""
@@ -197,21 +199,9 @@ class Context(ssl.SSLContext):
             return self._fallback.wrap_socket(self, *args, **kwargs)
         return super()._wrap_socket(*args, **kwargs)  # type: ignore[misc]
 
-    def wrap_bio(self, *args: Any, **kwargs: Any) -> ssl.SSLObject:
-        if SYSTEM_CLOCK.setting is UNSET or self.verify_mode == ssl.CERT_NONE or self.verify_flags & NO_CHECK_TIME:
-            return super().wrap_bio(*args, **kwargs)
-        flags = self.verify_flags
-        self.verify_flags |= NO_CHECK_TIME  # a connection takes a copy of the flags
-        try:
-            connection = super().wrap_bio(*args, **kwargs)
-        finally:
-            self.verify_flags = flags
-        assert isinstance(connection, Connection), "a context's sslobject_class has to be a tls.Connection"
-        connection.judges_dates = True
-        return connection
 
-
-def _load(context: ssl.SSLContext, cert_file: str, key_file: str) -> None:
+def load_files(context: ssl.SSLContext, cert_file: str, key_file: str) -> None:
+    """Give a context a certificate and its key. Raises StartupError."""
     try:
         context.load_cert_chain(cert_file, key_file)
     except OSError as error:
@@ -220,14 +210,13 @@ def _load(context: ssl.SSLContext, cert_file: str, key_file: str) -> None:
 
 def check_pair(cert_file: str, key_file: str) -> None:
     """Raise StartupError unless the files are a certificate and its key."""
-    _load(ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER), cert_file, key_file)
+    load_files(Context(ssl.PROTOCOL_TLS_SERVER), cert_file, key_file)
 
 
 def read_pem(path: str) -> str:
-    """Return a PEM file's text, without the non-ASCII characters of its comments. Raises StartupError."""
+    """Return a PEM file's text, with a question mark for each byte outside ASCII. Raises StartupError."""
     try:
-        with open(path, encoding="ascii", errors="ignore") as file:
-            return file.read()
+        return input_files.read(path).decode("latin-1").encode("ascii", "replace").decode()
     except OSError as error:
         call = "read" if isinstance(error, IsADirectoryError) else "open"
         raise StartupError(f"{call} {path}: {system_errors.cause(error)}") from error
@@ -245,12 +234,12 @@ def read_private_key(path: str) -> Any:
 
 
 def read_authorities(path: str, failure: str) -> str:
-    """Return a CA bundle. Raises StartupError, which begins with `failure` if the file has no certificate."""
+    """Return a CA bundle. Raises StartupError, which begins with `failure` if the file's content is wrong."""
     text = read_pem(path)
     try:
-        ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).load_verify_locations(cadata=text or "\n")
-    except ssl.SSLError as error:
-        raise StartupError(f"{failure}: data does not contain any valid RSA or ECDSA certificates") from error
+        certificates.parse_pem(text.encode())
+    except ValueError as error:
+        raise StartupError(f"{failure}: {error}") from error
     return text
 
 
@@ -259,28 +248,18 @@ def read_client_authorities(path: str, purpose: str = "client-ca-bundle") -> str
 
 
 def pair_problem(error: OSError, certificate: str, key: str) -> str:
-    """Return what Go's crypto/tls says of two PEM texts that OpenSSL refuses."""
+    """Return what Go's crypto/tls says of two PEM texts that a context has refused."""
     if not isinstance(error, ssl.SSLError):
         return str(error)
+    try:
+        key_pairs.plain_pem(certificate.encode(errors="replace"), key.encode(errors="replace"))
+    except ValueError as problem:
+        return str(problem)
     if error.reason in ("KEY_TYPE_MISMATCH", "NO_CERTIFICATE_ASSIGNED"):
         return "tls: private key type does not match public key type"
     if error.reason == "KEY_VALUES_MISMATCH":
         return "tls: private key does not match public key"
-    given = {
-        what: re.findall(r"^-----BEGIN ([A-Z0-9 ]+)-----", text, re.MULTILINE)
-        for what, text in (("certificate", certificate), ("key", key))
-    }
-    for what, blocks in given.items():
-        if not blocks:
-            return f"tls: failed to find any PEM data in {what} input"
-    if "CERTIFICATE" not in given["certificate"]:
-        return (
-            "tls: failed to find certificate PEM data in certificate input, but did find a private key; PEM inputs may "
-            "have been switched"
-        )
-    if not any(block.endswith("PRIVATE KEY") for block in given["key"]):
-        return "tls: found a certificate rather than a key in the PEM for the private key"
-    return str(error)
+    return tls_words.handshake_failure(error) if error.reason else "tls: failed to parse private key"
 
 
 def _load_ca(context: ssl.SSLContext, ca_file: str) -> None:
@@ -288,13 +267,6 @@ def _load_ca(context: ssl.SSLContext, ca_file: str) -> None:
         context.load_verify_locations(cafile=ca_file)
     except FileNotFoundError as error:
         raise StartupError(f"open {ca_file}: no such file or directory") from error
-    except ssl.SSLError as error:
-        why = (
-            error
-            if b"-----BEGIN" in input_files.read(ca_file)
-            else "data does not contain any valid RSA or ECDSA certificates"
-        )
-        raise StartupError(f"failed to load CA bundle {ca_file}: {why}") from error
     except OSError as error:
         raise StartupError(f"failed to load CA bundle {ca_file}: {error}") from error
 
@@ -332,7 +304,7 @@ def server_context(
     """
     context = kind(ssl.PROTOCOL_TLS_SERVER)
     restrict(context, min_version, cipher_suites)
-    _load(context, cert_file, key_file)
+    load_files(context, cert_file, key_file)
     if client_ca_file:
         _load_ca(context, client_ca_file)
         context.verify_mode = ssl.CERT_REQUIRED if require_client else ssl.CERT_OPTIONAL
@@ -340,16 +312,12 @@ def server_context(
 
 
 def trusting(ca_file: str = "") -> ssl.SSLContext:
-    """Return a client that trusts this CA, or the system's, and verifies as Go does. Raises OSError.
-
-    `ssl.create_default_context` also wants key identifiers, since Python 3.13; many handmade certificates have none.
-    """
-    context = ssl.create_default_context(cafile=ca_file or None)
+    """Return a client that trusts this CA, or the system's. Raises OSError."""
+    context = Context(ssl.PROTOCOL_TLS_CLIENT)
     if ca_file:
-        tls_groups.prefer_as_go_does(context)
+        context.load_verify_locations(ca_file)
     else:
-        system_trust.load(context)
-    context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+        context.load_default_certs()
     return context
 
 
@@ -360,11 +328,10 @@ def client_context(
     verify: bool = True,
     ca_data: str = "",
     kind: type[Context] = Context,
-) -> ssl.SSLContext:
+) -> Context:
     """Return a client's context. `ca_data` is PEM text; without any CA the system's are used."""
     context = kind(ssl.PROTOCOL_TLS_CLIENT)
     context.minimum_version = ssl.TLSVersion.TLSv1_2
-    context.hostname_checks_common_name = False  # Go accepts only subject alternative names.
     if not verify:
         context.check_hostname = False
         context.verify_mode = ssl.CERT_NONE
@@ -373,9 +340,9 @@ def client_context(
     elif ca_file:
         _load_ca(context, ca_file)
     else:
-        system_trust.load(context)
+        context.load_default_certs()
     if cert_file:
-        _load(context, cert_file, key_file)
+        load_files(context, cert_file, key_file)
     return context
 
 
@@ -408,7 +375,7 @@ class ReloadingPair:
         try:
             # Check the pair first, because OpenSSL keeps a new certificate even if it then rejects the key.
             check_pair(self._cert_file, self._key_file)
-            _load(self._context, self._cert_file, self._key_file)
+            load_files(self._context, self._cert_file, self._key_file)
         except StartupError:
             return False
         self._stamp = stamp

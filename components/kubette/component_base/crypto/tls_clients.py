@@ -1,18 +1,25 @@
-"""Lets a server finish the handshake with a client whose certificate it refuses, as Kubernetes' servers do.
+"""Lets a server finish the handshake with any client, and judge its certificate for each request.
 
-Such a client gets 401, and the server logs why. OpenSSL still verifies the certificate. The connection hides a refused
-one from `getpeercert`, so code that does not know of this module sees a client without a certificate.
+Kubernetes' servers work like that. A client whose certificate is refused gets 401, and the server logs why. The
+connection hides such a certificate from `getpeercert`, so code that does not know of this module sees a client without
+one.
 """
 
-import hashlib
+import os
 import ssl
-from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
-from kubette.component_base.crypto import tls, tls_words
+from kubette.component_base import logs
+from kubette.component_base.crypto import tls
+from kubette.component_base.crypto.go_x509 import certificates, chains
+from kubette.component_base.crypto.tls_peers import Peer
+from kubette.component_base.run import StartupError
+from kubette.stdx.clock import SYSTEM_CLOCK
 
-VERIFIED_MAX = 1 << 16
+log = logs.logger(__name__)
+
+RELOAD_PERIOD_S = 1.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -22,55 +29,28 @@ class Refusal:
 
     def __str__(self) -> str:
         """Name the certificate as upstream's x509 authenticator does."""
-        from cryptography import x509
-
         try:
-            certificate = x509.load_der_x509_certificate(self.der)
-            extensions = {type(each.value): each.value for each in certificate.extensions}
-        except (ValueError, x509.DuplicateExtension, x509.UnsupportedGeneralNameType, x509.InvalidVersion):
+            certificate = certificates.parse(self.der)
+        except ValueError:
             return self.reason
-
-        def key_id(kind: type) -> str:
-            return (getattr(extensions.get(kind), "key_identifier", None) or b"").hex(":").upper()
-
-        keys = f"SKID={key_id(x509.SubjectKeyIdentifier)}, AKID={key_id(x509.AuthorityKeyIdentifier)}"
-        return f"verifying certificate SN={certificate.serial_number}, {keys} failed: {self.reason}"
+        own = certificate.extensions.subject_key_id.hex(":").upper()
+        issuers = certificate.extensions.authority_key_id.hex(":").upper()
+        return f"verifying certificate SN={certificate.serial_text}, SKID={own}, AKID={issuers} failed: {self.reason}"
 
 
 def refusal_of(connection: ssl.SSLObject | None) -> Refusal | None:
-    return connection.refusal if isinstance(connection, _Connection) else None
+    """Return why the CAs of a connection's context do not vouch for its client at this moment."""
+    if not isinstance(connection, _Connection) or (peer := connection.peer) is None:
+        return None
+    assert isinstance(connection.context, Context), connection.context
+    problem = peer.problem(connection.context.trust.roots, SYSTEM_CLOCK.wall())
+    return Refusal(peer.certificate.encoded, problem) if problem else None
 
 
 class _Connection(tls.Connection):
-    refusal: Refusal | None = None
-    error_code = 0
-
-    def do_handshake(self) -> None:
-        context = self.context
-        assert isinstance(context, Context), context
-        context.shaking = self
-        try:
-            ssl.SSLObject.do_handshake(self)
-        finally:
-            context.shaking = None
-        der = super().getpeercert(binary_form=True)
-        if der and (reason := self._fault(context, der)):
-            self.refusal = Refusal(der, reason)
-
-    def _fault(self, context: "Context", der: bytes) -> str:
-        digest = hashlib.sha256(der).digest()
-        if self.session_reused:
-            # OpenSSL verifies nothing now, and the session may be that of a refused certificate.
-            return "" if digest in context.verified else tls_words.UNKNOWN_AUTHORITY
-        if (self.error_code or self.judges_dates) and (out_of_date := self.date_error()):
-            return f"x509: {out_of_date.verify_message}"
-        if self.error_code:
-            return tls_words.verify_failure(self.error_code)
-        context.remember(digest)
-        return ""
-
     def getpeercert(self, binary_form: bool = False) -> Any:
-        return None if self.refusal else super().getpeercert(binary_form)
+        shown = super().getpeercert(binary_form)
+        return shown if self.peer and not refusal_of(self) else None
 
 
 class Context(tls.Context):
@@ -78,24 +58,46 @@ class Context(tls.Context):
 
     sslobject_class = _Connection
 
-    def __init__(self, protocol: int) -> None:
-        super().__init__(protocol)
-        self.shaking: _Connection | None = None
-        self.verified: dict[bytes, None] = {}  # This is a set, with the oldest first.
+    def check_trust(self, peer: Peer, host: str) -> None:
+        """Let everybody in, because each request is judged later."""
 
-    def _tolerance(self) -> Callable[[int, bytes], bool]:
-        return self._maybe_tolerate
 
-    def _maybe_tolerate(self, code: int, der: bytes) -> bool:
-        if tls.is_fine_for_go(tls.CLIENT_AUTH, code, der):
-            return True
-        if self.shaking is None:  # Nobody would look at the result, for example of a renegotiation.
-            return False
-        self.shaking.error_code = self.shaking.error_code or code or -1
-        return True
+class Authorities:
+    """The CAs in a file, which is read again when it changes (upstream: DynamicFileCAContent). Raises StartupError."""
 
-    def remember(self, digest: bytes) -> None:
-        self.verified.pop(digest, None)
-        self.verified[digest] = None
-        if len(self.verified) > VERIFIED_MAX:
-            del self.verified[next(iter(self.verified))]
+    def __init__(self, path: str, purpose: str = "client-ca-bundle") -> None:
+        self._path = path
+        self._purpose = purpose
+        self._stamp = self._read_stamp()
+        self._roots = self._read()
+        self._looked_at = SYSTEM_CLOCK.monotonic()
+
+    def roots(self) -> chains.Pool:
+        """Return the present CAs. The last ones stay in force while the file is gone or broken."""
+        now = SYSTEM_CLOCK.monotonic()
+        if now - self._looked_at >= RELOAD_PERIOD_S:
+            self._looked_at = now
+            self._refresh()
+        return self._roots
+
+    def _refresh(self) -> None:
+        stamp = self._read_stamp()
+        if stamp == self._stamp:
+            return
+        self._stamp = stamp
+        try:
+            self._roots = self._read()
+        except StartupError as error:
+            log.warning("Kept the previous CA bundle", err=error)
+        else:
+            log.v(2, "Loaded a new CA Bundle and Verifier", name=f"{self._purpose}::{self._path}")
+
+    def _read(self) -> chains.Pool:
+        return chains.Pool(certificates.parse_pem(tls.read_client_authorities(self._path, self._purpose).encode()))
+
+    def _read_stamp(self) -> tuple[int, ...]:
+        try:
+            status = os.stat(self._path)
+        except OSError:
+            return ()
+        return status.st_ino, status.st_ctime_ns, status.st_size

@@ -1,83 +1,55 @@
 """Runs the connections of a `tls.Context` on pyOpenSSL, where the OpenSSL of Python's `ssl` module is out of reach.
 
-We need a verify callback and a list of client CAs, and the `ssl` module offers neither. The context still checks and
-holds its settings, and callers still get an `SSLObject` or an `SSLSocket`. Those two classes pass every call to an
-inner object, and a `Connection` of this module takes its place.
+We need to replace OpenSSL's verification and to list the client CAs, and the `ssl` module offers neither. The context
+still checks and holds its settings, and callers still get an `SSLObject` or an `SSLSocket`. Those two classes pass
+every call to an inner object, and a `Connection` of this module takes its place.
+
+This OpenSSL cannot be kept from verifying. So it trusts nothing, and whatever it finds is replaced by our own verdict.
+Its callback does not get the certificates that a client has sent, so they are taken from the handshake's message.
 
 pyOpenSSL uses the OpenSSL inside `cryptography`, which `fresh_randomness` keeps safe across forks.
 """
 
 import contextlib
 import functools
-import ipaddress
 import re
 import socket
 import ssl
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterator
+from contextvars import ContextVar
 from dataclasses import dataclass
 from typing import Any, TypeVar
 
 from cryptography.hazmat.bindings.openssl.binding import Binding
 from OpenSSL import SSL, crypto
 
+from kubette.component_base.crypto import tls_peers, tls_words
 from kubette.kernel import descriptors
-from kubette.stdx import input_files
+from kubette.stdx import go_addresses
 
 _T = TypeVar("_T")
 _RECORD_BYTES_MAX = 1 << 14  # RFC 8446 §5.1
 _CHUNK_BYTES = 1 << 16
 _PARTIAL_WRITE = 1  # SSL_MODE_ENABLE_PARTIAL_WRITE
-_HOSTNAME_MISMATCH = 62  # X509_V_ERR_HOSTNAME_MISMATCH
+_NO_COMPRESSED_CERTIFICATES = 1 << 34  # SSL_OP_NO_RX_CERTIFICATE_COMPRESSION
+_HANDSHAKE_RECORD = 22  # RFC 8446 §5.1
+_CERTIFICATE_MESSAGE = b"\x0b"  # RFC 8446 §4
 _DECODED_MAX = 256
 
+_library: Any = Binding.lib
+_ffi: Any = Binding.ffi
+# This tells the callbacks which connection OpenSSL is working on.
+_arrived: ContextVar["_Arrival | None"] = ContextVar("arrived", default=None)
 
-class Settings:
-    """Records the settings that cannot be read back from a context.
 
-    Files are read at once, since they may change or vanish.
-    """
+class Counterpart:
+    """Makes pyOpenSSL's counterpart of a context. Its attributes are the settings that a context does not show."""
 
-    def __init__(self, tolerates: Callable[[int, bytes], bool]) -> None:
-        self._tolerates = tolerates
-        self._pair: tuple[bytes, bytes] | None = None
-        self._authorities: list[bytes] = []
-        self._directories: list[str] = []
-        self._client_authorities = b""
-        self._ciphers = ""
-        self._protocols: tuple[bytes, ...] = ()
+    def __init__(self) -> None:
+        self.pair = b""  # This is the chain and the key, in PEM.
+        self.client_authorities = b""
+        self.protocols: tuple[bytes, ...] = ()
         self._built: tuple[object, SSL.Context] | None = None
-
-    def load_pair(self, cert_file: str, key_file: str) -> None:
-        pair = input_files.read(cert_file), input_files.read(key_file)
-        with _as_ssl_errors():  # The files may have changed since the context checked them.
-            _use_pair(SSL.Context(SSL.TLS_METHOD), *pair)
-        self._pair = pair
-
-    def trust(self, file: str | None, directory: str | None, data: str | bytes | None = None) -> None:
-        if file:
-            self._authorities.append(input_files.read(file))
-        if directory:
-            self._directories.append(directory)
-        if data:
-            self._authorities.append((data if isinstance(data, str) else ssl.DER_cert_to_PEM_cert(data)).encode())
-
-    def trust_defaults(self) -> None:
-        """Trust what Python's OpenSSL trusts. Like that, ignore a file that cannot be used."""
-        paths = ssl.get_default_verify_paths()
-        self.trust(None, paths.capath)
-        with contextlib.suppress(OSError, SSL.Error):
-            if paths.cafile:
-                SSL.Context(SSL.TLS_METHOD).load_verify_locations(paths.cafile)
-                self.trust(paths.cafile, None)
-
-    def name_client_authorities(self, ca_files: Iterable[str]) -> None:
-        self._client_authorities = b"\n".join(input_files.read(path) for path in ca_files)
-
-    def set_ciphers(self, ciphers: str) -> None:
-        self._ciphers = ciphers
-
-    def set_protocols(self, protocols: Iterable[str]) -> None:
-        self._protocols = tuple(each.encode() for each in protocols)
 
     def wrap_bio(
         self, context: ssl.SSLContext, incoming: ssl.MemoryBIO, outgoing: ssl.MemoryBIO, *args: Any, **kwargs: Any
@@ -92,13 +64,14 @@ class Settings:
         wire = _Wire(lambda: socket.socket.recv(sock, _CHUNK_BYTES), lambda data: socket.socket.sendall(sock, data))
         return Connection(context, self._translate(context), wire, *args, **kwargs)
 
+    def forget_ciphers(self) -> None:
+        """Note that the context's ciphers have changed. Comparing them for each connection would take too long."""
+        self._built = None
+
     def _translate(self, context: ssl.SSLContext) -> SSL.Context:
-        """Return pyOpenSSL's counterpart of the context. A used one is frozen, so any change makes a new one."""
-        stamp = (
-            (self._pair, len(self._authorities), len(self._directories), self._client_authorities),
-            (self._ciphers, self._protocols, context.minimum_version, context.maximum_version),
-            (context.options, context.verify_mode, context.verify_flags),
-        )
+        """Return the counterpart. A used one is frozen, so any change makes a new one."""
+        own = self.pair, self.client_authorities, self.protocols
+        stamp = own, context.minimum_version, context.maximum_version, context.options, context.verify_mode
         if self._built is None or self._built[0] != stamp:
             with _as_ssl_errors():
                 self._built = stamp, self._build(context)
@@ -106,7 +79,7 @@ class Settings:
 
     def _build(self, context: ssl.SSLContext) -> SSL.Context:
         built = SSL.Context(SSL.TLS_METHOD)
-        built.set_options(context.options)
+        built.set_options(context.options | _NO_COMPRESSED_CERTIFICATES)
         built.set_mode(SSL.MODE_RELEASE_BUFFERS)
         built.clear_mode(_PARTIAL_WRITE)
         # Python's negative versions stand for no limit, which is 0 here.
@@ -117,72 +90,86 @@ class Settings:
             built.set_min_proto_version(SSL.TLS1_3_VERSION)
         built.set_cipher_list(f"{ciphers or 'DEFAULT'}:@SECLEVEL={context.security_level}".encode())
         built.set_session_id(b"kubette")  # Without it, a server that verifies its clients cannot resume sessions.
-        if self._pair:
-            _use_pair(built, *self._pair)
-        self._set_verification(built, context)
-        if protocols := self._protocols:
+        if self.pair:
+            with descriptors.as_file(self.pair) as path:
+                built.use_certificate_chain_file(path)
+                built.use_privatekey_file(path)
+        if self.client_authorities:
+            with descriptors.as_file(self.client_authorities) as path:
+                built.load_client_ca(path.encode())
+        _replace_verification(built, is_required=context.verify_mode == ssl.CERT_REQUIRED)
+        if protocols := self.protocols:
             built.set_alpn_protos(list(protocols))
             built.set_alpn_select_callback(
                 lambda _, offered: next((each for each in protocols if each in offered), SSL.NO_OVERLAPPING_PROTOCOLS)
             )
         return built
 
-    def _set_verification(self, built: SSL.Context, context: ssl.SSLContext) -> None:
-        for bundle in self._authorities:
-            with _as_file(bundle) as path:
-                built.load_verify_locations(path)
-        for directory in self._directories:
-            built.load_verify_locations(None, directory)
-        if self._client_authorities:
-            with _as_file(self._client_authorities) as path:
-                built.load_client_ca(path.encode())
-        store = built.get_cert_store()
-        assert store is not None
-        store.set_flags(context.verify_flags)
-        required = SSL.VERIFY_FAIL_IF_NO_PEER_CERT if context.verify_mode == ssl.CERT_REQUIRED else 0
-        built.set_verify(SSL.VERIFY_PEER | required, functools.partial(_verify, self._tolerates))
-
 
 @dataclass(slots=True)
-class _Verification:
-    """What a connection shares with the verify callback."""
+class _Arrival:
+    """The peer's message with its certificates, and the X509_V_ERR code that they have earned."""
 
-    literal_name: str = ""  # The certificate must list this name, which OpenSSL does not check.
-    error_code: int | None = None
-
-
-def _verify(
-    tolerates: Callable[[int, bytes], bool],
-    connection: SSL.Connection,
-    certificate: crypto.X509,
-    code: int,
-    depth: int,
-    is_good: int,
-) -> bool:
-    verification: _Verification = connection.get_app_data()
-    with contextlib.suppress(Exception):  # A certificate that cannot be judged is refused, as in `openssl_library`.
-        if depth == 0 and verification.literal_name and not _Certificate.of(certificate).has(verification.literal_name):
-            code = _HOSTNAME_MISMATCH
-        elif is_good or tolerates(code, _Certificate.of(certificate).der):
-            return True
-    verification.error_code = code
-    return False
+    message: bytes = b""
+    is_tls_1_3: bool = False
+    verdict: int | None = None
 
 
-def _use_pair(context: SSL.Context, certificate: bytes, key: bytes) -> None:
-    with _as_file(certificate) as path:
-        context.use_certificate_chain_file(path)
-    with _as_file(key) as path:
-        context.use_privatekey_file(path)
-    context.check_privatekey()
+def _replace_verification(built: SSL.Context, is_required: bool) -> None:
+    built.set_verify_depth(0)  # OpenSSL's own chain does not count, so it should not cost much.
+    mode = SSL.VERIFY_PEER | (SSL.VERIFY_FAIL_IF_NO_PEER_CERT if is_required else 0)
+    on_message, on_finding = _callbacks()
+    _library.SSL_CTX_set_msg_callback(built._context, on_message)
+    _library.SSL_CTX_set_verify(built._context, mode, on_finding)
 
 
-@contextlib.contextmanager
-def _as_file(content: bytes) -> Iterator[str]:
-    with open(descriptors.memory_file("tls"), "wb") as file:
-        file.write(content)
-        file.flush()
-        yield f"/proc/self/fd/{file.fileno()}"
+@functools.cache
+def _callbacks() -> tuple[object, object]:
+    """Return the two callbacks as C functions. If one of them raises an exception, its result is 0."""
+    on_message = _ffi.callback("void(int, int, int, const void *, size_t, SSL *, void *)", _on_message)
+    return on_message, _ffi.callback("int(int, X509_STORE_CTX *)", _on_finding)
+
+
+def _on_message(is_sent: int, version: int, record_type: int, content: object, size: int, *_: object) -> None:
+    if is_sent or record_type != _HANDSHAKE_RECORD or (arrival := _arrived.get()) is None:
+        return
+    message = _ffi.buffer(content, size)[:]
+    if message.startswith(_CERTIFICATE_MESSAGE):
+        arrival.message = message
+        arrival.is_tls_1_3 = version >= SSL.TLS1_3_VERSION
+        arrival.verdict = None
+
+
+def _on_finding(_is_good: int, store: object) -> int:
+    """Answer with our verdict on the whole chain, whatever OpenSSL has found in one of its certificates."""
+    arrival = _arrived.get()
+    if arrival is None or not arrival.message:
+        _library.X509_STORE_CTX_set_error(store, tls_words.BAD_CERTIFICATE)
+        return 0
+    if arrival.verdict is None:
+        arrival.verdict = tls_peers.on_certificates(_certificates_in(arrival.message, arrival.is_tls_1_3))
+    _library.X509_STORE_CTX_set_error(store, arrival.verdict)
+    return int(arrival.verdict == 0)
+
+
+def _certificates_in(message: bytes, is_tls_1_3: bool) -> list[bytes]:
+    """Take the certificates from a message that OpenSSL has found well-formed (RFC 8446 §4.4.2, RFC 5246 §7.4.2)."""
+
+    def split(data: bytes, length_bytes: int) -> tuple[bytes, bytes]:
+        end = length_bytes + int.from_bytes(data[:length_bytes])
+        return data[length_bytes:end], data[end:]
+
+    body, _ = split(message[1:], 3)
+    if is_tls_1_3:
+        _, body = split(body, 1)  # This skips the context of the request.
+    entries, _ = split(body, 3)
+    found = []
+    while entries:
+        certificate, entries = split(entries, 3)
+        found.append(certificate)
+        if is_tls_1_3:
+            _, entries = split(entries, 2)  # This skips the certificate's extensions.
+    return found
 
 
 @dataclass(frozen=True, slots=True)
@@ -193,14 +180,10 @@ class _Certificate:
     def of(certificate: crypto.X509) -> "_Certificate":
         return _Certificate(crypto.dump_certificate(crypto.FILETYPE_ASN1, certificate))
 
-    def has(self, name: str) -> bool:
-        names = self.get_info().get("subjectAltName", ())
-        return any(kind == "DNS" and each.lower() == name.lower() for kind, each in names)
-
     @functools.lru_cache(_DECODED_MAX)  # noqa: B019 (the cache has a limit, and equal certificates share an entry)
     def get_info(self) -> dict[str, Any]:
-        """Let the `ssl` module decode the certificate, because callers compare the result with its `get_ca_certs`."""
-        with _as_file(ssl.DER_cert_to_PEM_cert(self.der).encode()) as path:
+        """Let the `ssl` module decode the certificate, so that `getpeercert` gives the same on both OpenSSLs."""
+        with descriptors.as_file(ssl.DER_cert_to_PEM_cert(self.der).encode()) as path:
             return ssl._ssl._test_decode_cert(path)  # type: ignore[attr-defined, no-any-return]
 
 
@@ -240,45 +223,31 @@ class Connection:
         self._is_established = False
         self._has_read = False
         self._may_hold_records = False
-        self._verification = _Verification()
+        self._arrival = _Arrival()
         self._tls = SSL.Connection(built)
-        self._tls.set_app_data(self._verification)
         if server_side:
             self._tls.set_accept_state()
             return
         self._tls.set_connect_state()
         if server_hostname is not None:
-            self._expect(server_hostname)
+            self._ask_for(server_hostname)
         if session is not None and session.context is built:
             self._tls.set_session(session.session)
 
-    def _expect(self, name: str) -> None:
-        """Tell the server which name we want, and let OpenSSL check it. pyOpenSSL has no method for the check."""
-        if not name or name.startswith("."):  # OpenSSL would accept any name, or any subdomain.
+    def _ask_for(self, name: str) -> None:
+        """Tell the server which name we want. An address is never sent (RFC 6066 §3)."""
+        if not name or name.startswith("."):  # The `ssl` module refuses these too.
             raise ValueError("server_hostname cannot be an empty string or start with a leading dot.")
-        try:
-            address = ipaddress.ip_address(name).packed
-        except ValueError:
-            address = b""
+        if go_addresses.ip_or_none(name) is None:
             self._tls.set_tlsext_host_name(name.encode())
-        if not self.context.check_hostname:
-            return
-        library: Any = Binding.lib
-        parameters = library.SSL_get0_param(self._tls._ssl)
-        flags = library.X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS
-        if not self.context.hostname_checks_common_name:
-            flags |= library.X509_CHECK_FLAG_NEVER_CHECK_SUBJECT
-        library.X509_VERIFY_PARAM_set_hostflags(parameters, flags)
-        if address:
-            is_set = library.X509_VERIFY_PARAM_set1_ip(parameters, address, len(address))
-        else:
-            is_set = library.X509_VERIFY_PARAM_set1_host(parameters, name.encode(), len(name))
-        if not is_set:  # OpenSSL 4 refuses unusual names, even one that is a single letter.
-            library.ERR_clear_error()
-            self._verification.literal_name = name
 
     def do_handshake(self) -> None:
-        self._run(self._tls.do_handshake)
+        token = _arrived.set(self._arrival)
+        try:
+            self._run(self._tls.do_handshake)
+        finally:
+            _arrived.reset(token)
+        self._arrival.message = b""
         self._is_established = True
 
     def read(self, size: int, buffer: Any = None) -> bytes | int:
@@ -323,7 +292,7 @@ class Connection:
             except SSL.Error as error:
                 with contextlib.suppress(OSError):
                     self._flush()  # An alert tells the other end why.
-                raise _ssl_error(error, self._verification.error_code) from None
+                raise _ssl_error(error) from None
             else:
                 self._flush()
                 return result
@@ -378,8 +347,7 @@ class Connection:
 
     @property
     def session_reused(self) -> bool:
-        library: Any = Binding.lib
-        return bool(library.SSL_session_reused(self._tls._ssl))
+        return bool(_library.SSL_session_reused(self._tls._ssl))
 
     def version(self) -> str | None:
         return self._tls.get_protocol_version_name() if self._is_established else None
@@ -403,7 +371,7 @@ def _as_ssl_errors() -> Iterator[None]:
         raise _ssl_error(error) from None
 
 
-def _ssl_error(error: SSL.Error, verify_code: int | None = None) -> ssl.SSLError:
+def _ssl_error(error: SSL.Error) -> ssl.SSLError:
     """Return what the `ssl` module raises in the same situation."""
     if isinstance(error, SSL.ZeroReturnError):
         return ssl.SSLZeroReturnError(ssl.SSL_ERROR_ZERO_RETURN, "TLS/SSL connection has been closed (EOF)")
@@ -415,14 +383,7 @@ def _ssl_error(error: SSL.Error, verify_code: int | None = None) -> ssl.SSLError
     text = error.args[0][-1][2] if error.args and error.args[0] else "unknown error"
     # OpenSSL has reworded the alerts of SSL 3, and Python keeps their first names.
     reason = re.sub(r"\W", "_", re.sub(r"^(ssl/)?tls alert", "sslv3 alert", text)).upper()
-    if verify_code is None:
-        result = ssl.SSLError(ssl.SSL_ERROR_SSL, f"[SSL: {reason}] {text}")
-    else:
-        binding: Any = Binding
-        message = binding.ffi.string(binding.lib.X509_verify_cert_error_string(verify_code)).decode()
-        result = ssl.SSLCertVerificationError(ssl.SSL_ERROR_SSL, f"[SSL: {reason}] {text}: {message}")
-        result.verify_code = verify_code
-        result.verify_message = message
+    result = ssl.SSLError(ssl.SSL_ERROR_SSL, f"[SSL: {reason}] {text}")
     result.library = "SSL"
     result.reason = reason
     return result

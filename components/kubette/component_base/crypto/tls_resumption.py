@@ -31,7 +31,7 @@ class Context(tls.Context):
         now = SYSTEM_CLOCK.monotonic()
         if now - self._session_at > SESSION_LIFE_S:
             self._find_session(now)
-        # A resumed session has no certificate chain, so its dates could not be checked against a moved clock.
+        # After a step of the clock, a server may have a new certificate, and a session would show the old one.
         if self._session is not None and SYSTEM_CLOCK.setting is UNSET:
             return super().wrap_bio(*args, **{**kwargs, "session": self._session})
         connection = super().wrap_bio(*args, **kwargs)

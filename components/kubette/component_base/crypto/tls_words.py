@@ -1,10 +1,8 @@
 """Why a TLS handshake failed, in the words of Go's crypto/tls and crypto/x509."""
 
-import ipaddress
 import ssl
-import time
-from collections.abc import Mapping
-from typing import Any
+
+from kubette.component_base.crypto.go_x509 import chains
 
 # These are OpenSSL's reasons. An alert is an error that the peer has sent to us.
 _HANDSHAKE_FAILURES = {
@@ -23,83 +21,44 @@ _HANDSHAKE_FAILURES = {
     "SSLV3_ALERT_CERTIFICATE_EXPIRED": "remote error: tls: expired certificate",
     "SSLV3_ALERT_CERTIFICATE_UNKNOWN": "remote error: tls: unknown certificate",
 }
-_NOT_OPENSSLS = -1
-UNKNOWN_AUTHORITY = "x509: certificate signed by unknown authority"
-OUT_OF_DATE_CODES = (9, 10)
-WRONG_NAME_CODES = (62, 64)
-# X509_V_ERR_… of the other side's certificate.
-_VERIFY_FAILURES = {
-    2: UNKNOWN_AUTHORITY,
-    7: UNKNOWN_AUTHORITY,
-    9: "x509: certificate has expired or is not yet valid",
-    10: "x509: certificate has expired or is not yet valid",
-    18: UNKNOWN_AUTHORITY,
-    19: UNKNOWN_AUTHORITY,
-    20: UNKNOWN_AUTHORITY,
-    21: UNKNOWN_AUTHORITY,
-    26: "x509: certificate specifies an incompatible key usage",
+# OpenSSL chooses the alert for a refused certificate by one of these X509_V_ERR codes.
+_EXPIRED = 10
+_UNKNOWN_CA = 20
+BAD_CERTIFICATE = 28
+_CODES = {chains.Cause.OUT_OF_DATE: _EXPIRED, chains.Cause.UNKNOWN_AUTHORITY: _UNKNOWN_CA}
+_ALERTS = {
+    _EXPIRED: "SSLV3_ALERT_CERTIFICATE_EXPIRED",
+    _UNKNOWN_CA: "TLSV1_ALERT_UNKNOWN_CA",
+    BAD_CERTIFICATE: "SSLV3_ALERT_BAD_CERTIFICATE",
 }
+_UNVERIFIED = "tls: failed to verify certificate: "
 
 
-def out_of_date(now: float, begin: float, end: float) -> ssl.SSLCertVerificationError:
-    """Return the error message for a certificate that is valid only from `begin` to `end`."""
-    side, limit = ("before", begin) if now < begin else ("after", end)
-    current = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(now))
-    passed = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(limit))
-    return refusal(f"certificate has expired or is not yet valid: current time {current} is {side} {passed}")
+class Refused(ssl.SSLCertVerificationError):
+    """We have refused the other end's certificates. The text is Go's."""
+
+    def __init__(self, text: str, code: int = BAD_CERTIFICATE) -> None:
+        super().__init__(ssl.SSL_ERROR_SSL, text)
+        self.verify_code = code
+        self.verify_message = text.removeprefix(f"{_UNVERIFIED}x509: ")
+        self.reason = "CERTIFICATE_VERIFY_FAILED"
 
 
-def refusal(text: str) -> ssl.SSLCertVerificationError:
-    """Return the error for a certificate that fails one of our own checks."""
-    error = ssl.SSLCertVerificationError(ssl.SSL_ERROR_SSL, text)
-    error.verify_code = _NOT_OPENSSLS
-    error.verify_message = text
-    error.reason = "CERTIFICATE_VERIFY_FAILED"
-    return error
+def untrusted(error: chains.Untrusted, is_client: bool) -> Refused:
+    """Return the failure of a handshake with such a peer. Go's servers tell a client the cause, but not vice versa."""
+    return Refused(f"{_UNVERIFIED}{error}", _CODES.get(error.cause, BAD_CERTIFICATE) if is_client else BAD_CERTIFICATE)
 
 
-def _is_address(name: str) -> bool:
-    return ":" in name or name.replace(".", "").isdecimal()
-
-
-def _names_like(certificate: Mapping[str, Any], wanted: str) -> list[str]:
-    """Return the certificate's addresses if an address is wanted, and otherwise its DNS names."""
-    alternatives = certificate.get("subjectAltName", ())
-    if not _is_address(wanted):
-        return [name for kind, name in alternatives if kind == "DNS"]
-    addresses = [name for kind, name in alternatives if kind == "IP Address" and name != "<invalid>"]
-    return [str(ipaddress.ip_address(address)) for address in addresses]
-
-
-def has_name(certificate: Mapping[str, Any], wanted: str) -> bool:
-    """Return whether a certificate is for this host. That only chooses the words for one that is refused anyway."""
-    host = wanted.lower().removesuffix(".")
-    patterns = (host, f"*.{host.partition('.')[2]}")
-    return any(name.lower() in patterns for name in _names_like(certificate, wanted))
-
-
-def wrong_name(certificate: Mapping[str, Any], wanted: str) -> str:
-    """Say which names a certificate has instead of the wanted one. It has the form that `getpeercert` gives."""
-    alternatives = certificate.get("subjectAltName", ())
-    names = _names_like(certificate, wanted)
-    if names:
-        return f"certificate is valid for {', '.join(names)}, not {wanted}"
-    if _is_address(wanted):
-        return f"cannot validate certificate for {wanted} because it doesn't contain any IP SANs"
-    if not alternatives and (("commonName", wanted),) in certificate.get("subject", ()):
-        return "certificate relies on legacy Common Name field, use SANs instead"
-    return f"certificate is not valid for any names, but wanted to match {wanted}"
-
-
-def verify_failure(code: int) -> str:
-    return _VERIFY_FAILURES.get(code, f"x509: certificate is not valid (OpenSSL's error {code})")
+def alert_for(refused: Refused) -> str:
+    """Return the error that the other end gets."""
+    return _HANDSHAKE_FAILURES[_ALERTS[refused.verify_code]]
 
 
 def handshake_failure(error: ssl.SSLError) -> str:
     """Return why a handshake failed."""
-    if isinstance(error, ssl.SSLCertVerificationError):
-        return "tls: failed to verify certificate: " + _VERIFY_FAILURES.get(
-            error.verify_code, f"x509: {error.verify_message}"
-        )
-    reason = error.reason or str(error)
+    if isinstance(error, Refused):
+        return str(error)
+    if isinstance(error, ssl.SSLCertVerificationError):  # This is from a context that is not ours.
+        return f"{_UNVERIFIED}x509: {error.verify_message}"
+    reason = getattr(error, "reason", None) or str(error)
     return _HANDSHAKE_FAILURES.get(reason, f"tls: {reason.lower().replace('_', ' ')}")

@@ -568,4 +568,5 @@ class Connection(asyncio.Protocol):
 def common_name(transport: asyncio.BaseTransport) -> str:
     """Return the common name in the peer's certificate, or an empty string if there is none."""
     certificate = transport.get_extra_info("peercert") or {}
-    return next((value for name in certificate.get("subject", ()) for key, value in name if key == "commonName"), "")
+    names = [value for name in certificate.get("subject", ()) for key, value in name if key == "commonName"]
+    return names[-1] if names else ""  # Of several, Go takes the last one.

@@ -7,19 +7,15 @@ way to its socket either, so whoever starts a handshake names the socket with `s
 import contextlib
 import os
 import ssl
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextvars import ContextVar
 from typing import Any
 
-from kubette.component_base.crypto import tls
-from kubette.kernel import openssl_library
+from kubette.component_base.crypto import tls, tls_words
+from kubette.component_base.crypto.go_x509.certificates import Certificate
+from kubette.component_base.crypto.tls_peers import Peer
 
 _socket_fd: ContextVar[Callable[[], int | None]] = ContextVar("socket_fd", default=lambda: None)
-
-
-def not_allowed() -> ssl.SSLError:
-    """Return the error for a valid certificate that has none of the allowed names."""
-    return ssl.SSLError(ssl.SSL_ERROR_SSL, "client certificate authentication failed")
 
 
 @contextlib.contextmanager
@@ -46,27 +42,25 @@ class Connection(tls.Connection):
             super().do_handshake()
         except (ssl.SSLWantReadError, ssl.SSLWantWriteError):
             raise
-        except ssl.SSLError as error:
+        except ssl.SSLError:
             if self.fd is not None:
                 with contextlib.suppress(OSError):  # The other end may be gone already.
                     os.write(self.fd, self.outgoing.read())
-            if isinstance(error, ssl.SSLCertVerificationError) and error.verify_code == openssl_library.CERT_REJECTED:
-                raise not_allowed() from None
             raise
 
 
 class Context(tls.Context):
-    """A context whose connections send their alerts."""
+    """A context whose connections send their alerts. It refuses a trusted certificate that `allows` does not."""
 
     sslobject_class = Connection
+    allows: Callable[[Certificate], bool] | None = None
 
-    def refuse_unless(self, allows: Callable[[bytes], bool]) -> None:
-        """Judge the other end's certificate (DER) during the handshake. Call this before the first connection.
-
-        It only adds the alert. A resumed session and the TLS fallback skip it, so check after the handshake too.
-        """
-        if self._callback is not None:
-            self._callback = openssl_library.on_verify_error(self, self._tolerance(), allows)
+    def judge(self, encoded: Sequence[bytes], is_client: bool, host: str) -> Peer:
+        peer = super().judge(encoded, is_client, host)
+        # As upstream, the name in a certificate that nobody has verified counts for nothing.
+        if self.allows and not (self.verify_mode != ssl.CERT_NONE and self.allows(peer.certificate)):
+            raise tls_words.Refused("client certificate authentication failed")
+        return peer
 
     def wrap_bio(self, incoming: ssl.MemoryBIO, outgoing: ssl.MemoryBIO, *args: Any, **kwargs: Any) -> ssl.SSLObject:
         connection = super().wrap_bio(incoming, outgoing, *args, **kwargs)

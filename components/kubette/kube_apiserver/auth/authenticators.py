@@ -2,16 +2,19 @@
 
 import base64
 import csv
+import hashlib
 import hmac
 import re
 from collections.abc import Collection, Sequence
 from functools import lru_cache
 from urllib.parse import unquote
 
-from kubette.apimachinery import k8s, timestamps
+from kubette.apimachinery import k8s
 from kubette.component_base.configuration import config_file
 from kubette.component_base.configuration.config_file import ConfigFileError
-from kubette.component_base.crypto import tls, tls_clients
+from kubette.component_base.crypto import tls_clients
+from kubette.component_base.crypto.go_x509.certificates import Certificate
+from kubette.component_base.crypto.tls_peers import Peer
 from kubette.component_base.monitoring.metrics import Histogram
 from kubette.component_base.run import StartupError
 from kubette.kube_apiserver.auth import extra_keys
@@ -28,65 +31,43 @@ from kubette.kube_apiserver.lister import Lister
 from kubette.stdx import _go_base64, go_time
 from kubette.stdx.clock import SYSTEM_CLOCK
 
-_CERTIFICATE_CACHE = 1024  # the same few clients come again and again; parsing costs more than the request
+_CERTIFICATE_CACHE = 1024  # The same few clients come again and again.
 _BOOTSTRAP_TOKEN = re.compile(r"([a-z0-9]{6})\.([a-z0-9]{16})")
 _BOOTSTRAP_GROUP = re.compile(r"system:bootstrappers:[a-z0-9:-]{0,255}[a-z0-9]")
 
 
 class CertificateAuthority:
-    """Tells which verified client certificates this bundle issued. The TLS layer accepts those of two bundles."""
+    """Judges client certificates by the CAs in one file. TLS itself lets every client in."""
 
     def __init__(self, ca_file: str, lifetimes: Histogram | None = None) -> None:
-        from cryptography import x509
-
-        try:
-            self._certificates = x509.load_pem_x509_certificates(tls.read_client_authorities(ca_file).encode())
-        except ValueError as error:
-            raise StartupError(f"unable to load client CA provider: {error}") from error
+        self._authorities = tls_clients.Authorities(ca_file)
         self._lifetimes = lifetimes
-        self._read = lru_cache(maxsize=_CERTIFICATE_CACHE)(self._identity)
 
-    def subject(self, der: bytes) -> UserInfo | None:
-        """Return the user and groups of a certificate that one of these CAs has issued.
-
-        Raises Unauthorized if it has expired or is not yet valid.
-        """
-        user, not_before, not_after = self._read(der)
+    def problem(self, peer: Peer) -> str:
+        """Return why these CAs do not vouch for a client, or an empty string if they do."""
         now = SYSTEM_CLOCK.wall()
-        if not not_before <= now <= not_after:
-            side, limit = ("before", not_before) if now < not_before else ("after", not_after)
-            current = f"current time {timestamps.format_time(now)} is {side} {timestamps.format_time(limit)}"
-            raise Unauthorized(f"x509: certificate has expired or is not yet valid: {current}")
-        if user is not None and self._lifetimes is not None:
-            self._lifetimes.observe(not_after - now)
-        return user
+        if self._lifetimes is not None:
+            self._lifetimes.observe(peer.certificate.not_after - now)
+        return peer.problem(self._authorities.roots(), now)
 
-    def _identity(self, der: bytes) -> tuple[UserInfo | None, float, float]:
-        """Return a certificate's CN, its O, its credential ID in upstream's form, and its period of validity."""
-        from cryptography import x509
-        from cryptography.exceptions import InvalidSignature
-        from cryptography.hazmat.primitives import hashes
-        from cryptography.x509.oid import NameOID
 
-        certificate = x509.load_der_x509_certificate(der)
-        validity = certificate.not_valid_before_utc.timestamp(), certificate.not_valid_after_utc.timestamp()
-        for authority in self._certificates:
-            try:
-                certificate.verify_directly_issued_by(authority)
-                break
-            except (InvalidSignature, ValueError, TypeError):
-                continue
-        else:
-            return None, *validity
-        names = certificate.subject.get_attributes_for_oid(NameOID.COMMON_NAME)
-        if not names:
-            return None, *validity
-        groups = [str(a.value) for a in certificate.subject.get_attributes_for_oid(NameOID.ORGANIZATION_NAME)]
-        fingerprint = certificate.fingerprint(hashes.SHA256()).hex()
-        extra = {"authentication.kubernetes.io/credential-id": (f"X509SHA256={fingerprint}",)}
-        # Go takes the last of several common names, and so do the guards of signing requests.
-        user = UserInfo(str(names[-1].value), groups=tuple(groups), extra=extra)
-        return user, *validity
+@lru_cache(maxsize=_CERTIFICATE_CACHE)
+def owner(certificate: Certificate) -> UserInfo | None:
+    """Return the user that a certificate names, with its credential ID in upstream's form."""
+    subject = certificate.subject
+    if not subject.common_name:
+        return None
+    fingerprint = hashlib.sha256(certificate.encoded).hexdigest()
+    extra = {"authentication.kubernetes.io/credential-id": (f"X509SHA256={fingerprint}",)}
+    return UserInfo(subject.common_name, groups=subject.organizations, extra=extra)
+
+
+def _peer(request: Credentials) -> Peer | None:
+    if request.refused_certificate:
+        raise Unauthorized(str(request.refused_certificate))
+    if request.peer or not request.peer_certificate:
+        return request.peer
+    return Peer([request.peer_certificate], is_client=True)
 
 
 class ClientCertificate:
@@ -96,14 +77,11 @@ class ClientCertificate:
         self._authority = authority
 
     async def authenticate(self, request: Credentials) -> UserInfo | None:
-        if request.refused_certificate:
-            raise Unauthorized(str(request.refused_certificate))
-        if not request.peer_certificate:
+        if (peer := _peer(request)) is None:
             return None
-        try:
-            return self._authority.subject(request.peer_certificate)
-        except Unauthorized as error:
-            raise Unauthorized(str(tls_clients.Refusal(request.peer_certificate, str(error)))) from None
+        if problem := self._authority.problem(peer):
+            raise Unauthorized(str(tls_clients.Refusal(peer.certificate.encoded, problem)))
+        return owner(peer.certificate)
 
 
 class RequestHeader:
@@ -126,13 +104,13 @@ class RequestHeader:
         self._uids = uids
 
     async def authenticate(self, request: Credentials) -> UserInfo | None:
-        if request.refused_certificate:
-            raise Unauthorized(request.refused_certificate.reason)
-        if not request.peer_certificate:
+        if (peer := _peer(request)) is None:
             return None
-        proxy = self._authority.subject(request.peer_certificate)
-        if proxy is None or (self._allowed and proxy.name not in self._allowed):
-            return None
+        if problem := self._authority.problem(peer):
+            raise Unauthorized(problem)
+        proxy = peer.certificate.subject.common_name
+        if self._allowed and proxy not in self._allowed:
+            raise Unauthorized(f"x509: subject with cn={proxy} is not in the allowed list")
         user = next((request.headers[name] for name in self._users if request.headers.get(name)), "")
         if not user:
             return None
@@ -296,6 +274,4 @@ class Union:
             raise Unauthorized(*refusals)
         if bearer_token(request):
             raise Unauthorized("invalid bearer token")
-        if request.peer_certificate:
-            raise Unauthorized("x509: certificate signed by unknown authority")
         return await self._anonymous.authenticate(request) if self._anonymous else None

@@ -20,6 +20,7 @@ PRIVILEGED_GROUP = "system:masters"
 
 if TYPE_CHECKING:
     from kubette.component_base.crypto.tls_clients import Refusal
+    from kubette.component_base.crypto.tls_peers import Peer
 
 
 @dataclass(frozen=True, slots=True)
@@ -57,12 +58,12 @@ class Credentials:
     """The parts of a request that an authenticator sees. It may remove from `headers` what it has consumed."""
 
     headers: Mapping[str, str]  # case-insensitive
-    # DER of a certificate already verified against --client-ca-file by the TLS layer
-    peer_certificate: bytes | None = None
+    peer_certificate: bytes | None = None  # This is in DER. The client has its key, but nobody has judged it yet.
     remote: str = ""
     query: Mapping[str, str] = field(default_factory=dict)
     raw_path: str = ""
     refused_certificate: "Refusal | None" = None
+    peer: "Peer | None" = None  # This has the intermediates too, and remembers its verdicts.
 
 
 class Authenticator(Protocol):

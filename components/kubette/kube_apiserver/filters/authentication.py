@@ -7,7 +7,7 @@ from aiohttp import web
 
 from kubette.apimachinery import names, status
 from kubette.component_base import logs
-from kubette.component_base.crypto import tls_clients
+from kubette.component_base.crypto import tls
 from kubette.kube_apiserver.auth import extra_keys
 from kubette.kube_apiserver.auth.authenticators import with_authenticated_group
 from kubette.kube_apiserver.auth.interfaces import (
@@ -35,15 +35,10 @@ log = logs.logger(__name__)
 
 def credentials_of(request: web.BaseRequest) -> Credentials:
     transport = request.transport
-    tls = transport.get_extra_info("ssl_object") if transport is not None else None
-    certificate = tls.getpeercert(True) if tls is not None else None
+    peer = tls.peer_of(transport.get_extra_info("ssl_object") if transport is not None else None)
+    certificate = peer.certificate.encoded if peer else None
     return Credentials(
-        request.headers,
-        certificate,
-        request.remote or "",
-        request.query,
-        request.rel_url.raw_path,
-        tls_clients.refusal_of(tls),
+        request.headers, certificate, request.remote or "", request.query, request.rel_url.raw_path, peer=peer
     )
 
 

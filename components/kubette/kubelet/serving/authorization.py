@@ -1,9 +1,7 @@
 """Checks the kubelet's clients by certificate or TokenReview, and then by SubjectAccessReview (server/auth.go)."""
 
 import hashlib
-import ssl
-from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 
 from aiohttp import web
 
@@ -13,7 +11,10 @@ from kubette.client import resources
 from kubette.client.rest import Client
 from kubette.client.transport import TransportError
 from kubette.component_base import logs
-from kubette.component_base.crypto import tls_clients
+from kubette.component_base.crypto import tls, tls_clients
+from kubette.component_base.crypto.go_x509 import chains
+from kubette.component_base.crypto.go_x509.certificates import Certificate
+from kubette.component_base.crypto.tls_peers import Peer
 from kubette.kubelet.configuration.config import Config
 from kubette.stdx.clock import Clock
 from kubette.stdx.expiring_cache import ExpiringCache
@@ -59,6 +60,7 @@ class Gatekeeper:
         self._config = config
         self._client = client
         self._clock = clock
+        self._authorities = tls_clients.Authorities(config.client_ca_file) if config.client_ca_file else None
         self._tokens: ExpiringCache[k8s.TokenReviewStatus] = ExpiringCache(CACHE_MAX)
         self._rights: ExpiringCache[bool] = ExpiringCache(CACHE_MAX)
 
@@ -88,22 +90,24 @@ class Gatekeeper:
         return web.Response(status=403, text=text)
 
     async def _authenticate(self, request: web.Request) -> User | None:
-        transport = request.transport
-        certificate = transport.get_extra_info("peercert") if transport is not None else None
-        # TLS has checked the certificate only when the connection began.
-        has_expired = certificate and ssl.cert_time_to_seconds(certificate["notAfter"]) < self._clock.wall()
-        if certificate and not has_expired and (user := user_of_certificate(certificate)).name:
-            fingerprint = hashlib.sha256(request.get_extra_info("ssl_object").getpeercert(True)).hexdigest()
-            return replace(user, extra=((_CREDENTIAL_ID, (f"X509SHA256={fingerprint}",)),))
+        peer = tls.peer_of(request.get_extra_info("ssl_object"))
+        refusal = self._refusal(peer) if peer else None
+        if peer and not refusal and peer.certificate.subject.common_name:
+            return _owner(peer.certificate)
         authorization = request.headers.get("Authorization", "")
         if authorization.lower().startswith("bearer ") and self._config.webhook_authentication:
             return await self._review_token(authorization[7:].strip())
-        if refusal := tls_clients.refusal_of(request.get_extra_info("ssl_object")):
+        if refusal:
             log.error("Unable to authenticate the request due to an error", err=str(refusal))
             return None
-        if self._config.anonymous and not has_expired:
+        if self._config.anonymous:
             return User("system:anonymous", "", ("system:unauthenticated",))
         return None
+
+    def _refusal(self, peer: Peer) -> tls_clients.Refusal | None:
+        roots = self._authorities.roots() if self._authorities else chains.Pool()
+        problem = peer.problem(roots, self._clock.wall())
+        return tls_clients.Refusal(peer.certificate.encoded, problem) if problem else None
 
     async def _review_token(self, token: str) -> User | None:
         if not token or self._client is None:
@@ -162,16 +166,11 @@ def _list(names: list[str]) -> str:
     return f"[{' '.join(names)}]"
 
 
-def user_of_certificate(certificate: Mapping[str, Iterable[Iterable[tuple[str, str]]]]) -> User:
-    """Return the user from the common name and organizations of a verified client certificate (ssl's getpeercert)."""
-    name = ""
-    groups = []
-    for part in certificate.get("subject") or ():
-        for field, value in part:
-            if field == "commonName":
-                name = value
-            elif field == "organizationName":
-                groups.append(value)
+def _owner(certificate: Certificate) -> User:
+    """Return the user of a trusted client certificate."""
+    name = certificate.subject.common_name
+    groups = certificate.subject.organizations
     if name != "system:anonymous" and not {"system:authenticated", "system:unauthenticated"} & set(groups):
-        groups.append("system:authenticated")
-    return User(name, "", tuple(groups))
+        groups += ("system:authenticated",)
+    fingerprint = hashlib.sha256(certificate.encoded).hexdigest()
+    return User(name, "", groups, ((_CREDENTIAL_ID, (f"X509SHA256={fingerprint}",)),))

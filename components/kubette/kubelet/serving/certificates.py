@@ -27,6 +27,7 @@ from kubette.client.rest import Client
 from kubette.client.transport import TransportError
 from kubette.component_base import logs
 from kubette.component_base.crypto import private_keys, tls, tls_port
+from kubette.component_base.crypto.go_x509 import certificates
 from kubette.component_base.monitoring.metrics import Registry
 from kubette.component_base.run import StartupError
 from kubette.kubelet.configuration.config import Config
@@ -365,10 +366,8 @@ def _alternatives(hostname: str, addresses: Iterable[str]) -> "list[x509.General
 
 
 def _validity(pem: bytes) -> tuple[float, float]:
-    from cryptography import x509
-
-    certificate = x509.load_pem_x509_certificate(pem)
-    return certificate.not_valid_before_utc.timestamp(), certificate.not_valid_after_utc.timestamp()
+    certificate = certificates.parse_pem(pem)[0]
+    return certificate.not_before, certificate.not_after
 
 
 def _not_after(pem: bytes) -> float:

@@ -41,11 +41,28 @@ _DOMAINS = (
     *("a.example.test", "example.test", "EXAMPLE.test", ".example.test", ".a.example.test", "b.example.test", "test"),
     *("ample.test", "other.test", "", "x"),
 )
-_ODD_DOMAINS = ("*.example.test", "a*.example.test", "*.*.test", "*", "a.example.test.", "a..test", ".", "a b", "é.test")
+_ODD_DOMAINS = (
+    "*.example.test",
+    "a*.example.test",
+    "*.*.test",
+    "*",
+    "a.example.test.",
+    "a..test",
+    ".",
+    "a b",
+    "é.test",
+)
 _EMAILS = ("me@example.test", "Me@EXAMPLE.test", "me@a.example.test", '"m e"@example.test', "m\\e@example.test", "me@")
 _ODD_EMAILS = ("me", "me.@example.test", '"me@example.test', "me@example..test", "me@a@example.test")
 _URIS = ("spiffe://example.test/a", "https://a.EXAMPLE.test:443/", "https://other.test", "urn:a:b")
-_ODD_URIS = ("https://10.0.0.1/", "https://[fd00::1]/", "https://[fd00::1]:1/", "https://a..test/", "https://a b/", "x://a:1:2")
+_ODD_URIS = (
+    "https://10.0.0.1/",
+    "https://[fd00::1]/",
+    "https://[fd00::1]:1/",
+    "https://a..test/",
+    "https://a b/",
+    "x://a:1:2",
+)
 _ADDRESSES = ("10.0.0.1", "10.0.1.1", "192.168.0.1", "fd00::1", "::ffff:10.0.0.1")
 _RANGES = ("10.0.0.0/8", "10.0.0.0/24", "10.0.0.9/24", "0.0.0.0/0", "9.0.0.0/8", "fd00::/8", "::/0", "::ffff:a00:0/104")
 _ODD_TIMES = (
@@ -155,7 +172,9 @@ class _Maker:
         self.any_certificate().serial = self.pick((0, 0, -1, 1 << 200))
 
     def change_key_usage(self):
-        bits = self.pick((b"\x07\x80", b"\x02\x04", b"\x02\x84", b"\x05\x20", b"\0", b"\0\0\x40", b"\0\x01", b"\x03\x04"))
+        bits = self.pick(
+            (b"\x07\x80", b"\x02\x04", b"\x02\x84", b"\x05\x20", b"\0", b"\0\0\x40", b"\0\x01", b"\x03\x04")
+        )
         self.any_certificate().add("2.5.29.15", value(0x03, bits), self.criticality())
 
     def change_extended_usages(self):
@@ -235,7 +254,9 @@ class _Maker:
         entries += [value(0x86, each.encode()) for each in self.some(_URIS, _ODD_URIS, count_max=1)]
         if self.random.random() < 0.1:
             entries = [self.pick((value(0x88, b"\x2a"), value(0x87, b"\x01"), value(0xA4, name("directory"))))]
-        self.pick((self.leaf, self.leaf, self.any_certificate())).add(ALTERNATIVES, sequence(*entries), self.criticality())
+        self.pick((self.leaf, self.leaf, self.any_certificate())).add(
+            ALTERNATIVES, sequence(*entries), self.criticality()
+        )
 
     def change_to_no_alternatives(self):
         self.leaf.extensions.pop(ALTERNATIVES, None)
@@ -353,7 +374,8 @@ def pem_text(seed):
         text = text.replace(b"\n", b"\r\n")
     for _ in range(chance.randint(0, 3)):
         line_starts = [0, *(at + 1 for at, byte in enumerate(text) if byte == ord("\n"))]
-        at = chance.choice((chance.choice(line_starts), max(chance.choice(line_starts) - 1, 0), chance.randint(0, len(text))))
+        line_start = chance.choice(line_starts)
+        at = chance.choice((line_start, max(line_start - 1, 0), chance.randint(0, len(text))))
         removed = chance.choice((0, 0, 1, 20))
         text = text[:at] + chance.choice((b"", *_PEM_PIECES)) + text[at + removed :]
     return text

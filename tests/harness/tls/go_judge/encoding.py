@@ -10,8 +10,8 @@ from cryptography.hazmat.primitives.asymmetric import ec, ed448, ed25519, paddin
 NULL = b"\x05\0"
 TRUE = b"\x01\x01\xff"
 FALSE = b"\x01\x01\0"
-# Each RSA key has the primes 3 * 2**(bits / 2 - 2) + offset. Fixed keys give the same verdicts in every run.
-_PRIME_OFFSETS = {"rsa768": (17, 95), "rsa1024": (761, 1505), "rsa1024'": (2129, 2141), "rsa2048": (1037, 1697)}
+# The primes of an RSA key lie this far above 6/8 and 7/8 of their range. Fixed keys give the same verdicts each time.
+_PRIME_OFFSETS = {"rsa768": (17, 15), "rsa1024": (761, 15), "rsa1024'": (1505, 87), "rsa2048": (1037, 309)}
 _CURVES = {"p224": ec.SECP224R1, "p256": ec.SECP256R1, "p384": ec.SECP384R1, "p521": ec.SECP521R1, "k256": ec.SECP256K1}
 _RSA_SCHEMES = {"MD5": 4, "SHA1": 5, "SHA224": 14, "SHA256": 11, "SHA384": 12, "SHA512": 13}
 _ECDSA_SCHEMES = {"SHA1": "1", "SHA224": "3.1", "SHA256": "3.2", "SHA384": "3.3", "SHA512": "3.4"}
@@ -75,9 +75,11 @@ def private_key(label):
         return ed25519.Ed25519PrivateKey.from_private_bytes(number.to_bytes(32))
     if kind == "ed448":
         return ed448.Ed448PrivateKey.from_private_bytes(number.to_bytes(57))
-    p, q = ((3 << int(kind[3:]) // 2 - 2) + offset for offset in _PRIME_OFFSETS[label])
+    p, q = ((eighths << int(kind[3:]) // 2 - 3) + offset for eighths, offset in enumerate(_PRIME_OFFSETS[label], 6))
     d = pow(65537, -1, (p - 1) * (q - 1))
-    numbers = rsa.RSAPrivateNumbers(p, q, d, d % (p - 1), d % (q - 1), pow(q, -1, p), rsa.RSAPublicNumbers(65537, p * q))
+    numbers = rsa.RSAPrivateNumbers(
+        p, q, d, d % (p - 1), d % (q - 1), pow(q, -1, p), rsa.RSAPublicNumbers(65537, p * q)
+    )
     return numbers.private_key(unsafe_skip_rsa_key_validation=True)
 
 
@@ -126,7 +128,9 @@ class Signer:
         if not self.key.startswith("rsa"):
             return key.sign(content, ec.ECDSA(digest))
         room = key.key_size // 8 - digest.digest_size - 2
-        scheme = padding.PSS(padding.MGF1(digest), min(self.salt_bytes, room)) if self.salt_bytes else padding.PKCS1v15()
+        scheme = (
+            padding.PSS(padding.MGF1(digest), min(self.salt_bytes, room)) if self.salt_bytes else padding.PKCS1v15()
+        )
         return key.sign(content, scheme, digest)
 
 

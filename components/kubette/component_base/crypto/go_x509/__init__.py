@@ -11,5 +11,5 @@ Reading a certificate is a part of the verdict, so that is done here too. The li
 that Go takes, such as one that spells out a default value. It also takes some that Go refuses, such as one whose key
 identifier is critical.
 
-The tests let Go itself judge generated chains and damaged certificates (`tests/component/test_go_x509.py`).
+The tests let Go itself judge generated chains and damaged certificates (`tests/unit/component_base/test_go_x509.py`).
 """

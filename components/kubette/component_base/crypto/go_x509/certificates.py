@@ -3,15 +3,20 @@
 import contextlib
 import functools
 from dataclasses import dataclass, field
+from typing import TYPE_CHECKING
 
 from kubette.component_base.crypto.go_x509 import der, extensions, keys, names
 from kubette.component_base.crypto.go_x509.extensions import Extensions
 from kubette.stdx import go_pem
 
+if TYPE_CHECKING:
+    from cryptography import x509
+
 PEM_TYPE = "CERTIFICATE"
 NONE_FOUND = "data does not contain any valid RSA or ECDSA certificates"
 # A server sees the same few peers again and again. TLS limits a peer's certificates to 100 KiB in all.
 REMEMBERED_MAX = 256
+_SERIAL_BITS_SHOWN_MAX = 2048
 
 
 @dataclass(frozen=True, slots=True)
@@ -36,8 +41,22 @@ class Certificate:
     def is_ca(self) -> bool:
         return bool(self.extensions.is_ca)
 
+    @property
+    def serial_text(self) -> str:
+        """Return the serial number in decimal. Its issuer can make it longer than Python is willing to write."""
+        return str(self.serial) if self.serial.bit_length() <= _SERIAL_BITS_SHOWN_MAX else "…"
+
     def pem(self) -> bytes:
         return go_pem.Block(PEM_TYPE, self.encoded).encoded()
+
+    def for_library(self) -> "x509.Certificate":
+        """Return `cryptography`'s form, which signing needs. Raises ValueError if the library cannot read it."""
+        from cryptography import x509
+
+        try:
+            return x509.load_der_x509_certificate(self.encoded)
+        except x509.InvalidVersion as error:
+            raise ValueError(str(error)) from None
 
 
 @functools.lru_cache(REMEMBERED_MAX)
@@ -67,8 +86,29 @@ def parse(encoded: bytes) -> Certificate:
     if whole:
         raise der.invalid("trailing data")
     return Certificate(
-        encoded, version, serial, issuer, subject, not_before, not_after, key_info, key, found, signed, scheme, signature
+        encoded=encoded,
+        version=version,
+        serial=serial,
+        issuer=issuer,
+        subject=subject,
+        not_before=not_before,
+        not_after=not_after,
+        key_info=key_info,
+        key=key,
+        extensions=found,
+        signed=signed,
+        scheme=scheme,
+        signature=signature,
     )
+
+
+def parse_all(encoded: bytes) -> list[Certificate]:
+    """Read certificates in DER that follow each other. Raises ValueError."""
+    found = []
+    reader = der.Reader(encoded, "malformed certificate")
+    while reader:
+        found.append(parse(reader.take_whole(der.SEQUENCE)))
+    return found
 
 
 def _version(fields: der.Reader) -> int:
@@ -112,3 +152,17 @@ def readable_in(pem: bytes) -> list[Certificate]:
         with contextlib.suppress(ValueError):
             found.append(parse(encoded))
     return found
+
+
+def roots_problem(pem: bytes) -> str:
+    """Return why client-go refuses a bundle of CAs, or an empty string if it can read one of them."""
+    if readable_in(pem):
+        return ""
+    ends_with_block = any(go_pem.blocks(pem)) and pem.removesuffix(b"\n").rstrip(b" \t\r").endswith(b"-----")
+    problem = "no valid certificate authority data seen" if ends_with_block else "unable to parse bytes as PEM block"
+    try:
+        for encoded in encodings_in(pem):
+            parse(encoded)
+    except ValueError as error:
+        problem = f"failed to parse certificate: {error}"
+    return f"unable to load root certificates: {problem}"

@@ -1,8 +1,8 @@
 """Pure: builds the chains from a certificate to a trusted one, and judges them (Go: Certificate.Verify).
 
-Every certificate in the pool of roots is trusted as it is, whether it is a root CA, an intermediate CA or the peer's own.
-Any certificate with the issuer's name may be the issuer, and only the signature decides. Key identifiers merely say
-which one to try first.
+Every certificate in the pool of roots is trusted as it is, whether it is a root CA, an intermediate CA or the peer's
+own. Any certificate with the issuer's name may be the issuer, and only the signature decides. Key identifiers merely
+say which one to try first.
 """
 
 import datetime
@@ -90,6 +90,11 @@ def verify(sent: Sequence[Certificate], roots: Pool, now: float, usage: str = AN
     return _first_fit(_Search(roots, Pool(sent[1:]), now).complete((leaf,)), usage)
 
 
+def has_signed(issuer: Certificate, child: Certificate) -> bool:
+    """Return whether one certificate is another's issuer. That alone is no reason to trust the child."""
+    return child.issuer.encoded == issuer.subject.encoded and not signature_problem(child, issuer)
+
+
 @functools.lru_cache(certificates.REMEMBERED_MAX)
 def signature_problem(child: Certificate, issuer: Certificate) -> str:
     """Return why one certificate has not validly signed another, or an empty string if it has."""
@@ -106,12 +111,13 @@ def _check_alone(certificate: Certificate, now: float) -> None:
     if certificate.not_before <= now <= certificate.not_after:
         return
     is_early = now < certificate.not_before
-    limit = f"before {_time(certificate.not_before)}" if is_early else f"after {_time(certificate.not_after)}"
-    text = f"x509: certificate has expired or is not yet valid: current time {_time(now)} is {limit}"
+    limit = f"before {time_text(certificate.not_before)}" if is_early else f"after {time_text(certificate.not_after)}"
+    text = f"x509: certificate has expired or is not yet valid: current time {time_text(now)} is {limit}"
     raise Untrusted(text, Cause.OUT_OF_DATE)
 
 
-def _time(seconds: float) -> str:
+def time_text(seconds: float) -> str:
+    """Write a time in the form of RFC 3339."""
     printable = min(max(seconds // 1, _YEAR_ONE), _YEAR_10000 - 1)
     return f"{(_EPOCH + datetime.timedelta(seconds=printable)).isoformat(timespec='seconds')}Z"
 
@@ -182,7 +188,7 @@ def _is_repeated(issuer: Certificate, chain: Chain) -> bool:
 
 def _hint(problem: str, issuer: Certificate) -> str:
     subject = issuer.subject
-    name = subject.common_name or next(iter(subject.organizations), f"serial:{issuer.serial}")
+    name = subject.common_name or next(iter(subject.organizations), f"serial:{issuer.serial_text}")
     candidate = f"candidate authority certificate {quoted(name)}"
     return f" (possibly because of {quoted(problem)} while trying to verify {candidate})"
 

@@ -29,7 +29,7 @@ class _Domains:
     """A set of domains. One with a leading dot covers only its subdomains, and the empty one covers everything."""
 
     def __init__(self, domains: Iterable[str], is_exclusion: bool) -> None:
-        self._by_lower_case = {domain.lower(): domain for domain in domains}
+        self._by_lower_case = {domain.lower(): domain for domain in reversed(list(domains))}
         self._length_max = max(map(len, self._by_lower_case), default=0)
         # A wildcard could stand for an excluded sibling, so it is excluded too.
         siblings = [domain for domain in self._by_lower_case if is_exclusion and "." in domain]

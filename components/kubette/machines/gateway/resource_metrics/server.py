@@ -12,7 +12,7 @@ from kubette.client.client_certificates import CONFIG_MAP, NAMESPACE, ClientCert
 from kubette.client.delegated_auth import DelegatedAuth, ResourceAttributes
 from kubette.client.rest import FAILURES, Client
 from kubette.client.transport import TransportError
-from kubette.component_base.crypto import self_signed
+from kubette.component_base.crypto import self_signed, tls_clients
 from kubette.component_base.http import http_server
 from kubette.machines.gateway.resource_metrics import documents
 from kubette.machines.gateway.resource_metrics.documents import API_VERSION, GROUP, KINDS, ROOT, VERSION
@@ -26,7 +26,7 @@ class MetricsServer:
         self._address = address
         self._port = port
         self._clock = clock
-        self._certificates = ClientCertificates(lambda: self_signed.server_context(address))
+        self._certificates = ClientCertificates(lambda: self_signed.server_context(address, tls_clients.Context))
         self._auth = DelegatedAuth(client, self._certificates)
         self._scraper = Scraper(client, clock)
         self._documents = documents.by_path()
