@@ -15,7 +15,6 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 
 from kubette.component_base.cli.flags import FlagSet
-from kubette.component_base.crypto.tls import trusting
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcd_api.endpoints import without_brackets
 from kubette.etcdctl import golang, printers, versions
@@ -220,22 +219,13 @@ def _datascale(context: Context) -> None:
 
 def _resident_bytes(context: Context, when: str) -> float:
     """Read the server's resident memory from its metrics."""
-    import ssl
-
     from kubette.component_base.http import http_client
 
     settings = context.settings
     endpoint = without_brackets(settings.endpoints[0])
     url = (endpoint if "://" in endpoint else f"http://{endpoint}") + "/metrics"
     try:
-        tls = None
-        if url.startswith("https:"):
-            tls = trusting(settings.cacert)
-            if settings.insecure_skip_tls_verify:
-                tls.check_hostname = False
-                tls.verify_mode = ssl.CERT_NONE
-            if settings.cert:
-                tls.load_cert_chain(settings.cert, settings.key)
+        tls = settings.tls_context() if url.startswith("https:") else None
         get = functools.partial(http_client.send, timeout_s=settings.command_timeout_s, tls=tls, may_use_proxy=True)
         with http_client.follow(url, get) as answer:
             if answer.status >= 300:

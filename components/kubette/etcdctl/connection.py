@@ -4,6 +4,7 @@ Synchronous, because a command does one thing after the other. grpc is imported 
 commands need no server.
 """
 
+import contextlib
 import os
 import re
 import ssl
@@ -18,10 +19,11 @@ from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcd_api.endpoints import Endpoint, parse_endpoint
 from kubette.etcdctl.errors import CommandError, Exit, bad_args
 from kubette.etcdctl.log_lines import log_line
-from kubette.stdx import input_files, system_errors
 
 if TYPE_CHECKING:
     from grpc import Channel, RpcError
+
+    from kubette.etcdctl.tls_relay import Relay
 
 Response = TypeVar("Response", bound=Message)
 
@@ -43,20 +45,6 @@ _NOT_CONNECTED = f"{_DEADLINE} latest balancer error: last connection error: con
 _NAMES = {"CANCELLED": "Canceled"}
 # Python's gRPC client produces this error itself.
 _TOO_LARGE = re.compile(r".*(Received|Sent)( message larger than max \(\d+ vs\. \d+\)).*")
-# For each setting: the marker that its file must contain, Go's name for it, and Go's error if the two files are
-# swapped.
-_PEM = (
-    (
-        "cert",
-        b"BEGIN CERTIFICATE-----",
-        "certificate",
-        (
-            "failed to find certificate PEM data in certificate input, but did find a private key; PEM inputs may "
-            "have been switched"
-        ),
-    ),
-    ("key", b"PRIVATE KEY-----", "key", "found a certificate rather than a key in the PEM for the private key"),
-)
 
 
 @dataclass(frozen=True, slots=True)
@@ -80,29 +68,33 @@ class Settings:
     max_response_bytes: int = 0
 
     def check_certificate(self) -> None:
-        """Raise CommandError unless the certificate and the key exist and belong together.
-
-        grpc would end the process.
-        """
+        """Raise CommandError unless the certificate and the key exist and belong together."""
         if not self.cert and not self.key:
             return
         if not self.cert or not self.key:
             raise bad_args(f"KeyFile and CertFile must both be present[key: {self.key}, cert: {self.cert}]")
-        for path, kind, what, switched in _PEM:
-            content = _file(getattr(self, path)) or b""
-            if kind not in content:
-                raise bad_args(
-                    "tls: "
-                    + (switched if b"-----BEGIN " in content else f"failed to find any PEM data in {what} input")
-                )
+        replace(self, cacert="", insecure_skip_tls_verify=True).tls_context()
+
+    def tls_context(self) -> ssl.SSLContext:
+        """Return the context for the servers. Raises CommandError."""
+        from kubette.component_base.crypto import tls
+        from kubette.component_base.run import StartupError
+
+        context = tls.Context(ssl.PROTOCOL_TLS_CLIENT)
+        if self.insecure_skip_tls_verify:
+            context.check_hostname = False
+            context.verify_mode = ssl.CERT_NONE
         try:
-            ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).load_cert_chain(self.cert, self.key)
-        except ssl.SSLError as error:
-            raise bad_args(
-                "tls: private key does not match public key"
-                if error.reason == "KEY_VALUES_MISMATCH"
-                else f"tls: {error.reason}"
-            ) from None
+            if self.cert:
+                tls.load_files(context, self.cert, self.key)
+            if not self.cacert:
+                context.load_default_certs()
+            else:
+                with contextlib.suppress(ssl.SSLError):  # As upstream, a file without certificates trusts nobody.
+                    context.load_verify_locations(cadata=tls.read_pem(self.cacert))
+        except StartupError as error:
+            raise bad_args(str(error)) from None
+        return context
 
     @property
     def secure(self) -> bool:
@@ -141,6 +133,7 @@ class Connection:
         self._grpc = grpc
         self.settings = settings
         self._channels: Channel = {}
+        self._relays: list[Relay] = []
         self._current = 0
         self._token: str | None = None  # empty if the server wants none
         self.is_reached = False  # whether any endpoint has ever been reached
@@ -151,6 +144,8 @@ class Connection:
     def __exit__(self, *_: object) -> None:
         for channel in self._channels.values():
             channel.close()
+        for relay in self._relays:
+            relay.close()
 
     def only(self, endpoint: str) -> "Connection":
         """Return a connection that uses only this endpoint."""
@@ -207,19 +202,9 @@ class Connection:
     def _why_late(self, endpoint: str) -> str:
         from kubette.etcdctl import dial_failure
 
-        settings = self.settings
         parts = parse_endpoint(endpoint)
-        try:
-            host = "localhost" if parts.is_unix else parts.host_and_port()[0]
-        except ValueError as error:
-            return f'{_NOT_CONNECTED} "transport: Error while dialing: {error}"'
-        url = f"{parts.scheme or 'http'}://{parts.address}"
-        if self._uses_tls(parts):
-            name = settings.server_name or host
-            files = settings.cacert, settings.cert, settings.key
-            cause = dial_failure.of_tls(url, name, *files, verify=not settings.insecure_skip_tls_verify)
-        else:
-            cause = dial_failure.of_plain(url)
+        context = self.settings.tls_context() if self._uses_tls(parts) else None
+        cause = dial_failure.of(parts, context, self.settings.server_name)
         return f'{_NOT_CONNECTED} "{cause}"' if cause else _LATE
 
     def wait_connected(self, timeout_s: float) -> None:
@@ -347,16 +332,18 @@ class Connection:
             ("grpc.min_reconnect_backoff_ms", max(100, int(settings.dial_timeout_s * 1000))),
             ("grpc.max_reconnect_backoff_ms", 1000),
         ]
-        if not self._uses_tls(parts):
-            return self._grpc.insecure_channel(target, options=options)
-        root = _file(settings.cacert)
-        if settings.insecure_skip_tls_verify:
-            root, name = _whatever_it_shows(parts, settings)
-            options.append(("grpc.ssl_target_name_override", name))
-        elif settings.server_name:
-            options.append(("grpc.ssl_target_name_override", settings.server_name))
-        credentials = self._grpc.ssl_channel_credentials(root, _file(settings.key), _file(settings.cert))
-        return self._grpc.secure_channel(target, credentials, options=options)
+        if self._uses_tls(parts):
+            target = self._relay(parts).target
+            options.append(("grpc.default_authority", "localhost" if parts.is_unix else parts.address))
+        return self._grpc.insecure_channel(target, options=options)
+
+    def _relay(self, endpoint: Endpoint) -> "Relay":
+        from kubette.etcdctl.tls_relay import Relay
+
+        timeout_s = max(self.settings.dial_timeout_s, self.settings.command_timeout_s)
+        relay = Relay(endpoint, self.settings.tls_context(), self.settings.server_name, timeout_s)
+        self._relays.append(relay)
+        return relay
 
     def _uses_tls(self, endpoint: Endpoint) -> bool:
         """Return what the scheme says. As upstream, an endpoint without one uses TLS if a certificate is given."""
@@ -381,48 +368,6 @@ def _reads(method: str) -> bool:
         "Lease/LeaseTimeToLive",
         "Lease/LeaseLeases",
     )
-
-
-def _file(path: str) -> bytes | None:
-    if not path:
-        return None
-    try:
-        return input_files.read(path)
-    except OSError as error:
-        raise CommandError(f"open {path}: {system_errors.cause(error)}", Exit.BAD_ARGS) from error
-
-
-def _whatever_it_shows(endpoint: Endpoint, settings: Settings) -> tuple[bytes, str]:
-    """Fetch the server's certificate and one of its names, so that it can be trusted without verification."""
-    from cryptography import x509
-
-    context = ssl.create_default_context()
-    context.check_hostname = False
-    context.verify_mode = ssl.CERT_NONE
-    if settings.cert:
-        context.load_cert_chain(settings.cert, settings.key)
-    import socket
-
-    try:
-        host, port = endpoint.host_and_port()
-        with (
-            socket.create_connection((host, port), timeout=settings.dial_timeout_s) as plain,
-            context.wrap_socket(plain, server_hostname=host) as secure,
-        ):
-            shown = secure.getpeercert(binary_form=True) or b""
-    except (OSError, ValueError) as error:
-        raise deadline_exceeded() from error
-    certificate = x509.load_der_x509_certificate(shown)
-    names = [host]
-    try:
-        alternatives = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
-        names = [
-            *alternatives.get_values_for_type(x509.DNSName),
-            *map(str, alternatives.get_values_for_type(x509.IPAddress)),
-        ] or names
-    except x509.ExtensionNotFound:
-        pass
-    return ssl.DER_cert_to_PEM_cert(shown).encode(), names[0]
 
 
 def all_endpoints(settings: Settings, cluster: bool) -> Sequence[str]:

@@ -1,33 +1,34 @@
 """Finds out why an endpoint cannot be reached, and says it in the words of Go's gRPC client.
 
-Python's gRPC library hides most causes, such as the names in a certificate. So this makes one more connection itself.
+Python's gRPC library hides most causes. So this makes one more connection itself.
 """
 
 import asyncio
 import ssl
 
 from kubette.component_base import error_text
-from kubette.component_base.crypto import tls
-from kubette.component_base.run import StartupError
 from kubette.etcd.peers import peer_http
+from kubette.etcd_api.endpoints import Endpoint
 
 _TIMEOUT_S = 1.0
 _PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0"  # with an empty SETTINGS frame (RFC 9113 §3.4)
 
 
-def of_plain(url: str) -> str:
-    """Return why a connection without TLS fails, or an empty string if it works or hangs."""
-    return asyncio.run(_attempt(url, None, ""))
+def destination(endpoint: Endpoint) -> tuple[str, str]:
+    """Return the URL to dial, and the host that its certificate must name. Raises ValueError."""
+    host = "localhost" if endpoint.is_unix else endpoint.host_and_port()[0]
+    return f"{endpoint.scheme or 'http'}://{endpoint.address}", host
 
 
-def of_tls(url: str, server_name: str, ca: str, certificate: str, key: str, verify: bool) -> str:
-    """Return why a connection with TLS fails, or an empty string if it works or hangs."""
+def of(endpoint: Endpoint, context: ssl.SSLContext | None, server_name: str = "") -> str:
+    """Return why a connection fails, or an empty string if it works or hangs. Without a context it has no TLS."""
     try:
-        context = tls.client_context(ca, certificate, key, verify)
-    except StartupError as error:
-        return str(error)
-    context.set_alpn_protocols(["h2"])
-    return asyncio.run(_attempt(url, context, server_name))
+        url, host = destination(endpoint)
+    except ValueError as error:
+        return f"transport: Error while dialing: {error}"
+    if context:
+        context.set_alpn_protocols(["h2"])
+    return asyncio.run(_attempt(url, context, server_name or host))
 
 
 async def _attempt(url: str, context: ssl.SSLContext | None, server_name: str) -> str:
