@@ -5,8 +5,11 @@ See test_etcd_flags.py.
 
 import asyncio
 import datetime
+import http.client
 import socket
 import ssl
+import subprocess
+import sys
 import warnings
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -15,13 +18,13 @@ from pathlib import Path
 
 import pytest
 from cryptography import x509
-from cryptography.x509.oid import NameOID
+from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from harness.etcd.etcd_cluster import WAIT_S
 from harness.etcd.etcd_processes import OURS, Member
 from harness.processes.eventually import eventually
 from harness.processes.ports import free_ports
-from harness.tls import pki
+from harness.tls import pki, shapes
 from kubette.kernel import openssl_library
 
 pytestmark = pytest.mark.slow
@@ -212,3 +215,49 @@ def test_a_member_tells_a_peer_that_it_calls_why_it_hangs_up(tmp_path: Path) -> 
         other = f",m1=https://127.0.0.1:{peer.getsockname()[1]}"
         with secured(tmp_path, *flags, more_members=other), pytest.raises(ssl.SSLError, match="BAD_CERTIFICATE"):
             peer.accept()
+
+
+def etcdctl(port: int, *flags: str) -> subprocess.CompletedProcess[str]:
+    command = [sys.executable, "-m", "kubette.etcdctl", f"--endpoints=https://127.0.0.1:{port}", *flags]
+    return subprocess.run([*command, "member", "list"], capture_output=True, text=True, timeout=60)
+
+
+def test_etcd_judges_the_chains_of_its_clients_as_go_does(tmp_path: Path) -> None:
+    ours = pki.Authority(tmp_path, "ours")
+    server = ours.issue("server", addresses=["127.0.0.1"])
+    every = shapes.write(tmp_path).values()
+    (tmp_path / "clients").write_bytes(b"".join(Path(shape.trust).read_bytes() for shape in every))
+    flags = [f"--cert-file={server.cert}", f"--key-file={server.key}", f"--trusted-ca-file={tmp_path / 'clients'}"]
+    with secured(tmp_path, *flags, "--peer-auto-tls", "--enable-grpc-gateway=false") as ports:
+        for shape in every:
+            assert (talk(ports.client, ours.client_context(shape)) is None) == bool(shape.refusal), shape
+            eventually(lambda shape=shape: shape.refusal in ports.member.log)
+
+
+@pytest.mark.parametrize("label", ["named-like-its-ca", "intermediate-trusted", "no-basic-constraints"])
+def test_etcdctl_judges_the_chain_of_its_server_as_go_does(tmp_path: Path, label: str) -> None:
+    shape = shapes.write(tmp_path)[label]
+    with secured(tmp_path, f"--cert-file={shape.cert}", f"--key-file={shape.key}", "--peer-auto-tls") as ports:
+        done = etcdctl(ports.client, f"--cacert={shape.trust}", f"--command-timeout={1 if shape.refusal else 30}s")
+    assert shape.refusal in done.stderr
+    assert (done.returncode, "m0" in done.stdout) == ((1, False) if shape.refusal else (0, True))
+
+
+@flag("client-cert-file", "client-key-file")
+@pytest.mark.parametrize("has_second_pair", [False, True])
+def test_the_gateway_needs_a_certificate_that_is_fit_for_a_client(tmp_path: Path, has_second_pair: bool) -> None:
+    ours = pki.Authority(tmp_path, "ours")
+    server = ours.issue("server", addresses=["127.0.0.1"], usage=ExtendedKeyUsageOID.SERVER_AUTH)
+    client = ours.issue("client")
+    flags = [f"--cert-file={server.cert}", f"--key-file={server.key}", f"--trusted-ca-file={ours.cert}"]
+    if has_second_pair:
+        flags += [f"--client-cert-file={client.cert}", f"--client-key-file={client.key}"]
+    with secured(tmp_path, *flags, "--peer-auto-tls") as ports:
+        connection = http.client.HTTPSConnection("127.0.0.1", ports.client, context=ours.client_context(client))
+        connection.request("POST", "/v3/kv/range", '{"key": "eA=="}')
+        response = connection.getresponse()
+        assert (response.status, b"bad certificate" in response.read()) == (
+            (200, False) if has_second_pair else (503, True)
+        )
+        assert ("incompatible key usage" in ports.member.log) is not has_second_pair
+        connection.close()

@@ -156,8 +156,10 @@ async def _serve(config: Config, version: str, disk: PinnedDisk, database: Datab
                             await uninterrupted(_shutdown.run(server, peers, connections, config))
                     await stack.aclose()
                     await scope.cancel()
-                    # The log's lock keeps other programs off the directory until the database is complete.
-                    await server.snapshots.flush()
+                    # The log's lock keeps other programs off the directory until the database is complete. A thread
+                    # writes it, and would go on with closed files if a second signal ended this wait.
+                    with contextlib.suppress(asyncio.CancelledError):
+                        await uninterrupted(server.snapshots.flush())
                     raft.close()
                 raise
 
@@ -256,7 +258,9 @@ class _Services:
 
         rooms: list[JsonGateway | V2Keys | V2Members | V2Auth] = []
         if config.enable_grpc_gateway:
-            rooms.append(JsonGateway(self.methods, self._admit))
+            login = tls_contexts.GatewayLogin(config.client_tls)
+            login.refusal()  # Upstream's gateway connects at the start, so its log has the warning at once.
+            rooms.append(JsonGateway(self.methods, self._admit, login.check))
         if config.enable_v2:
             users = V2Users(server, config.client_tls.client_cert_auth)
             rooms += [

@@ -353,7 +353,15 @@ def _gates(options: Options) -> dict[str, bool]:
     return gates
 
 
+def _check_second_pair(cert_file: str, key_file: str) -> None:
+    if bool(cert_file) != bool(key_file):
+        raise FlagError(
+            f"ClientKeyFile and ClientCertFile must both be present or both absent: key: {key_file}, cert: {cert_file}]"
+        )
+
+
 def _client_tls(options: Options) -> Tls:
+    _check_second_pair(options.client_cert_file, options.client_key_file)
     return Tls(
         options.cert_file,
         options.key_file,
@@ -362,17 +370,15 @@ def _client_tls(options: Options) -> Tls:
         options.client_crl_file,
         options.client_cert_allowed_cn,
         options.client_cert_allowed_hostname,
+        options.client_cert_file,
+        options.client_key_file,
         auto=options.auto_tls,
         **_versions(options),
     )
 
 
 def _peer_tls(options: Options) -> Tls:
-    if bool(options.peer_client_cert_file) != bool(options.peer_client_key_file):
-        raise FlagError(
-            "ClientKeyFile and ClientCertFile must both be present or both absent: "
-            f"key: {options.peer_client_key_file}, cert: {options.peer_client_cert_file}]"
-        )
+    _check_second_pair(options.peer_client_cert_file, options.peer_client_key_file)
     if options.peer_cert_allowed_cn and options.peer_cert_allowed_hostname:
         cns = " ".join(f'"{each}"' for each in options.peer_cert_allowed_cn)
         names = " ".join(f'"{each}"' for each in options.peer_cert_allowed_hostname)

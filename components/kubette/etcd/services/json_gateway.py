@@ -116,10 +116,14 @@ class JsonGateway:
     """Calls the methods of `methods` (gRPC path -> method) for HTTP/1.1 clients."""
 
     def __init__(
-        self, methods: Mapping[bytes, Method], admit: Callable[[bytes, str], "asyncio.Future[None] | None"]
+        self,
+        methods: Mapping[bytes, Method],
+        admit: Callable[[bytes, str], "asyncio.Future[None] | None"],
+        check_login: Callable[[], None] = lambda: None,
     ) -> None:
         self._methods = methods
         self._admit = admit  # called with the path and the token before each method; raises RpcError
+        self._check_login = check_login  # This is called for each request over TLS, and raises RpcError.
 
     async def handle(self, request: Request) -> Response | None:
         """Handle a gateway request. Return None if the path belongs to another handler."""
@@ -137,6 +141,8 @@ class JsonGateway:
         codec = _Codec(route)
         headers: list[Header] = [(name.encode(), value.encode("latin-1")) for name, value in request.headers.items()]
         try:
+            if request.is_secure:
+                self._check_login()
             if (waits := self._admit(path, request.headers.get("authorization", ""))) is not None:
                 await waits
             if method.streaming is not None:

@@ -64,6 +64,7 @@ class Request:
     body: bytes = b""
     common_name: str = ""  # of the client's certificate, if it showed one
     max_body_bytes: int = MAX_BODY_BYTES
+    is_secure: bool = False
 
     @property
     def is_chunked(self) -> bool:
@@ -124,6 +125,7 @@ async def serve(
     exchange = exchange or Exchange()
     timeout = HEAD_TIMEOUT_S
     client = common_name(writer.transport)
+    is_secure = writer.get_extra_info("ssl_object") is not None
     try:
         while True:
             request: Request | None = None
@@ -134,6 +136,7 @@ async def serve(
                     return
                 exchange.stage = Stage.HANDLING
                 request.common_name = client
+                request.is_secure = is_secure
                 request.max_body_bytes = max_body_bytes
                 if request.headers.get("expect", "").lower() == "100-continue":
                     # The client waits for this before it sends the body.

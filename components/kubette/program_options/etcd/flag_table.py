@@ -266,6 +266,10 @@ class _Security(BaseOptions):
         "", "The certificate that clients see on https URLs. It must name the addresses that they connect to."
     )
     key_file: str = option.string("", "The private key that belongs to --cert-file.")
+    client_cert_file: str = option.string(
+        "", "A second certificate with which the JSON gateway logs in, in case --cert-file is valid only for a server."
+    )
+    client_key_file: str = option.string("", "The private key that belongs to --client-cert-file.")
     client_cert_auth: bool = option.boolean(
         False,
         "Admit only clients with a certificate from --trusted-ca-file. This is what protects the data of Kubernetes.",
