@@ -11,6 +11,7 @@ from harness.clusters.cluster import Cluster
 _WORDS = Path(__file__).with_suffix(".sh")
 _TIMEOUT_S = 400.0
 _ALL_COMPONENTS = "etcd kube-apiserver kube-controller-manager kube-scheduler"
+_CONTROL_PLANES = ("controlplane", "controlplane02", "controlplane03")
 _KUBECONFIGS = "/etc/kubernetes/*.conf /root/.kube/config"
 
 
@@ -163,6 +164,57 @@ def rotate_cluster_ca(cluster: Cluster) -> Iterator[str]:
     yield "only the new CA is trusted"
 
 
+def rotate_ca_of_three_control_planes(cluster: Cluster) -> Iterator[str]:
+    """Rotate one machine at a time. The new CA has the name of the old one, as kubeadm's always does."""
+    components = "kube-apiserver kube-controller-manager kube-scheduler"
+
+    def on_each(lines: str) -> None:
+        for machine in _CONTROL_PLANES:
+            _type(cluster, machine, lines)
+
+    def distribute(bundle: str) -> None:
+        on_each(
+            f"""cp {bundle} $pki/ca.crt; trust $pki/ca.crt {_KUBECONFIGS}
+            restart {components}; systemctl restart kubelet"""
+        )
+        _type(
+            cluster,
+            "controlplane",
+            """encoded=$(base64 -w0 $pki/ca.crt)
+            edit_config_map kube-public cluster-info "s#(certificate-authority-data:).*#\\1 $encoded#"
+            until kubectl -n kube-system get configmap kube-root-ca.crt -o 'jsonpath={.data.ca\\.crt}' |
+              cmp -s - $pki/ca.crt; do sleep 1; done
+            restart_pods""",
+        )
+
+    _type(
+        cluster,
+        "controlplane",
+        f"""mkdir /root/new; kubeadm init phase certs ca --cert-dir=/root/new
+        cat $pki/ca.crt /root/new/ca.crt >/root/new/old-first.crt
+        cat /root/new/ca.crt $pki/ca.crt >/root/new/new-first.crt
+        cp $pki/ca.crt /root/new/old.crt; cp $pki/ca.key /root/new/old.key
+        for other in {" ".join(_CONTROL_PLANES[1:])}; do scp -r /root/new $other:/root; done""",
+    )
+    # The controller manager signs with a file that may hold only one certificate.
+    on_each(
+        """cp /root/new/old.crt $pki/signing-ca.crt; cp /root/new/old.key $pki/signing-ca.key
+        edit kube-controller-manager 's#(--cluster-signing-(cert|key)-file=.*/)ca#\\1signing-ca#'"""
+    )
+    distribute("/root/new/old-first.crt")
+    yield "both CAs are trusted"
+    on_each(
+        f"""cp /root/new/new-first.crt $pki/ca.crt; cp /root/new/ca.key $pki/ca.key
+        cp /root/new/ca.crt $pki/signing-ca.crt; cp /root/new/ca.key $pki/signing-ca.key
+        rm /etc/kubernetes/kubelet.conf /var/lib/kubelet/pki/kubelet-client-*
+        kubeadm kubeconfig user --client-name=system:node:$(hostname) --org=system:nodes >/etc/kubernetes/kubelet.conf
+        renew all; cp /etc/kubernetes/admin.conf /root/.kube/config
+        trust $pki/ca.crt {_KUBECONFIGS}; restart {components}; systemctl restart kubelet"""
+    )
+    distribute("/root/new/ca.crt")
+    yield "only the new CA is trusted"
+
+
 def rotate_other_cas(cluster: Cluster) -> Iterator[str]:
     _type(
         cluster,
@@ -274,6 +326,7 @@ PROCEDURES = {
     "rotate-service-account-key": Procedure(rotate_service_account_key),
     "rotate-encryption-key": Procedure(rotate_encryption_key),
     "rotate-cluster-ca": Procedure(rotate_cluster_ca),
+    "rotate-ca-of-three": Procedure(rotate_ca_of_three_control_planes, {"control_planes": 3, "workers": 0}),
     "rotate-other-cas": Procedure(rotate_other_cas),
     "rename-worker": Procedure(rename_worker),
     "move-worker": Procedure(move_worker),

@@ -48,8 +48,9 @@ AREAS = {
         e2e/test_load_balancers_and_addons e2e/test_services e2e/course/test_kubelet_proxy
     """,
     "kubeadm": """
-        unit/kubeadm/* component/test_real_apiserver e2e/test_kubeadm_* e2e/course/test_kubeadm
+        unit/kubeadm/* component/test_real_apiserver e2e/test_kubeadm_* e2e/test_company_ca e2e/course/test_kubeadm
         e2e/course/test_releases e2e/course/test_upgrade* component/test_kubeadm_refusals
+        component/test_kubeadm_external_ca
         e2e/main/test_three_control_planes
     """,
     "machines": """

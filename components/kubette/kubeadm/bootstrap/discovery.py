@@ -63,17 +63,12 @@ def check_pin(ca: bytes, pins: list[str]) -> None:
     """Raise ConfigError unless a certificate of the bundle matches a pin. Without pins, any CA is trusted."""
     if not pins:
         return
-    from cryptography import x509
-
     from kubette.kubeadm.certificates import pki
 
     try:
-        found = [pki.public_key_hash(certificate) for certificate in x509.load_pem_x509_certificates(ca)]
-    except ValueError:
-        raise _untrusted(
-            "failed to parse cluster CA from the cluster-info ConfigMap: data does not contain any valid RSA or ECDSA "
-            "certificates"
-        ) from None
+        found = [pki.public_key_hash(certificate) for certificate in pki.certificates_in(ca)]
+    except ValueError as error:
+        raise _untrusted(f"failed to parse cluster CA from the cluster-info ConfigMap: {error}") from None
     if not any(hmac.compare_digest(pin.lower(), each) for pin in pins for each in found):
         raise _untrusted(
             "cluster CA found in cluster-info ConfigMap is invalid: "

@@ -6,7 +6,6 @@ All cryptography is the library's. Keys are made in threads, because it works ou
 import contextlib
 import datetime
 import hashlib
-import ipaddress
 import os
 from collections.abc import Iterator, Sequence
 from concurrent import futures
@@ -20,10 +19,12 @@ from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from kubette.component_base.cli import flags
-from kubette.component_base.crypto import private_keys
+from kubette.component_base.crypto import private_keys, tls
+from kubette.component_base.crypto.go_x509 import certificates
+from kubette.component_base.run import StartupError
 from kubette.kubeadm.configuration import config
 from kubette.kubeadm.configuration.config import Cluster, ConfigError, Local
-from kubette.stdx import cluster_time, files, ip_family
+from kubette.stdx import cluster_time, files, go_addresses, ip_family
 
 CA_VALIDITY = datetime.timedelta(days=3650)
 LEAF_VALIDITY = datetime.timedelta(days=365)
@@ -132,10 +133,8 @@ def _name(common_name: str, *organizations: str) -> x509.Name:
 def _alternative_names(sans: Sequence[str]) -> x509.SubjectAlternativeName:
     names: list[x509.GeneralName] = []
     for san in sans:
-        try:
-            names.append(x509.IPAddress(ipaddress.ip_address(san)))
-        except ValueError:
-            names.append(x509.DNSName(san))
+        address = go_addresses.sloppy_ip_or_none(san)
+        names.append(x509.IPAddress(address) if address else x509.DNSName(san))
     return x509.SubjectAlternativeName(names)
 
 
@@ -227,7 +226,6 @@ def _issue(
     authority: Authority,
     not_after: datetime.datetime,
 ) -> x509.Certificate:
-    issuer_identifier = x509.AuthorityKeyIdentifier.from_issuer_public_key(authority.key.public_key())
     builder = (
         x509.CertificateBuilder()
         .subject_name(subject)
@@ -239,8 +237,10 @@ def _issue(
         .add_extension(_key_usage(authority=False), critical=True)
         .add_extension(x509.ExtendedKeyUsage(uses), critical=False)
         .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
-        .add_extension(issuer_identifier, critical=False)
     )
+    # A company's CA may derive its identifier in another way than we do, and OpenSSL's clients insist that it matches.
+    if identifier := _extension(authority.certificate, x509.SubjectKeyIdentifier):
+        builder = builder.add_extension(x509.AuthorityKeyIdentifier(identifier.digest, None, None), critical=False)
     if names:
         builder = builder.add_extension(names, critical=False)
     return builder.sign(authority.key, hashes.SHA256())
@@ -295,20 +295,41 @@ def is_external(directory: Path, stem: str) -> bool:
     return (directory / f"{stem}.crt").exists() and not (directory / f"{stem}.key").exists()
 
 
-def load_certificate(path: Path) -> x509.Certificate:
+def certificates_in(text: bytes) -> list[x509.Certificate]:
+    """Return at least one certificate of a PEM text, in the library's form. Raises ValueError."""
+    return [certificate.for_library() for certificate in certificates.parse_pem(text)]
+
+
+def read_certificates(path: Path) -> list[certificates.Certificate]:
+    """Return at least one certificate of a file. Raises ConfigError."""
     try:
-        return x509.load_pem_x509_certificate(path.read_bytes())
-    except (OSError, ValueError) as error:
-        raise ConfigError(f"couldn't load certificate {path}: {error}") from error
+        return certificates.parse_pem(tls.read_pem(str(path)).encode())
+    except StartupError as error:
+        raise ConfigError(f"couldn't load the certificate file {path}: {error}") from error
+    except ValueError as error:
+        raise ConfigError(f"couldn't load the certificate file {path}: error reading {path}: {error}") from error
+
+
+def read_key(path: Path) -> Key:
+    """Return the private key of a file. Raises ConfigError."""
+    try:
+        key = tls.read_private_key(str(path))
+    except StartupError as error:
+        raise ConfigError(f"couldn't load the private key file {path}: {error}") from error
+    if not isinstance(key, Key):
+        raise ConfigError(f"the private key file {path} is neither in RSA nor ECDSA format")
+    return key
+
+
+def load_certificate(path: Path) -> x509.Certificate:
+    """Return the first certificate of a file, in the library's form. Raises ConfigError."""
+    first = read_certificates(path)[0]
+    try:
+        return first.for_library()
+    except ValueError as error:
+        raise ConfigError(f"couldn't load the certificate file {path}: {error}") from error
 
 
 def load_authority(directory: Path, stem: str) -> Authority:
     """Load a CA with its key. Raises ConfigError."""
-    certificate = load_certificate(directory / f"{stem}.crt")
-    try:
-        key = private_keys.load((directory / f"{stem}.key").read_bytes())
-    except (OSError, ValueError) as error:
-        raise ConfigError(f"couldn't load CA certificate key {directory / stem}.key: {error}") from error
-    if not isinstance(key, Key):
-        raise ConfigError(f"the private key file {directory / stem}.key is neither in RSA nor ECDSA format")
-    return Authority(certificate, key)
+    return Authority(load_certificate(directory / f"{stem}.crt"), read_key(directory / f"{stem}.key"))

@@ -38,7 +38,7 @@ class Place:
             return None
         try:
             user = _current_user(go_yaml.load(input_files.read(path)))
-            return x509.load_pem_x509_certificate(base64.b64decode(user["client-certificate-data"]))
+            return pki.certificates_in(base64.b64decode(user["client-certificate-data"]))[0]
         except (KeyError, StopIteration, TypeError, ValueError) as error:
             raise ConfigError(
                 f"failed to load kubeconfig file {path}: it embeds no client certificate ({error})"

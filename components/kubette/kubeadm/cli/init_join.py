@@ -15,6 +15,7 @@ from kubette.kubeadm.configuration import config, joining, patches, timeouts, va
 from kubette.kubeadm.configuration.config import Cluster, Local
 from kubette.kubeadm.configuration.parts import APIEndpoint
 from kubette.kubeadm.host import local_address
+from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.mappings import get_in
 
 if TYPE_CHECKING:
@@ -207,6 +208,7 @@ def _init_context(flag_set: FlagSet, words: list[str], phase: Sequence[str] = ()
     command_line.only_of_phase(flag_set, "init", phase)
     options = command_line.parse(flag_set, words)
     from kubette.kubeadm.configuration import cluster_config
+    from kubette.kubeadm.phases import external_ca
     from kubette.kubeadm.phases.context import Context
 
     loaded = config_commands.load_beside(options, _BESIDE_CONFIG)
@@ -252,6 +254,7 @@ def _init_context(flag_set: FlagSet, words: list[str], phase: Sequence[str] = ()
         context.kubeconfig = Path(options.kubeconfig)
     if "kubeconfig-dir" in options.changed:
         context.kubeconfig_dir = Path(options.kubeconfig_dir)
+    external_ca.check(context, SYSTEM_CLOCK.wall())
     _equip(context, options, document, "init")
     return context, options
 

@@ -1,10 +1,12 @@
 """Phase certs: the CAs, the leaf certificates and the service-account key pair. Existing files are reused."""
 
+import contextlib
 import datetime
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
 from kubette.kubeadm.certificates import existing_certs, pki
+from kubette.kubeadm.configuration.config import ConfigError
 from kubette.kubeadm.phases.context import Context, subphase
 from kubette.stdx import files
 
@@ -52,6 +54,7 @@ def run(
             _service_account(directory, next(keys) if stem in missing else None, say)
         elif stem in pki.AUTHORITIES:
             if stem not in missing:
+                _warn_of_authority(directory, stem, now.timestamp())
                 keyless = " keyless" if not (directory / f"{stem}.key").exists() else ""
                 say(f"[certs] Using existing {stem}{keyless} certificate authority")
                 continue
@@ -60,7 +63,7 @@ def run(
             pki.write_pair(directory, stem, made.certificate, made.key)
         elif stem not in missing:
             with subphase(path):
-                existing_certs.check(directory, leaves[stem], is_joining)
+                existing_certs.check(directory, leaves[stem], is_joining, now.timestamp())
             say(f"[certs] Using existing {stem} certificate and key on disk")
         else:
             leaf = leaves[stem]
@@ -76,6 +79,11 @@ def run(
                     f"[certs] {stem} serving cert is signed for DNS names [{' '.join(names)}] and IPs "
                     f"[{' '.join(addresses)}]"
                 )
+
+
+def _warn_of_authority(directory: Path, stem: str, now: float) -> None:
+    with contextlib.suppress(ConfigError):  # The first certificate that needs this CA says why it is unreadable.
+        existing_certs.warn_of_dates(stem, pki.read_certificates(directory / f"{stem}.crt")[0], now)
 
 
 def _service_account(directory: Path, key: pki.Key | None, say: Callable[[str], None]) -> None:

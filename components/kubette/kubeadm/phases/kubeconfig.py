@@ -5,10 +5,9 @@ import datetime
 from collections.abc import Sequence
 from pathlib import Path
 
-from cryptography import x509
-
 from kubette.client import kubeconfig as kubeconfig_file
 from kubette.component_base import logs
+from kubette.component_base.crypto.go_x509 import certificates
 from kubette.kubeadm.certificates import kubeconfigs, pki
 from kubette.kubeadm.configuration.config import ConfigError
 from kubette.kubeadm.phases.context import Context, subphase, write_yaml
@@ -47,10 +46,8 @@ def leaf(name: str, node_name: str) -> pki.Leaf:
     )
 
 
-def _check_existing(context: Context, path: Path) -> None:
+def check_existing(context: Context, path: Path, ca_file: Path) -> None:
     """Raise ConfigError if a kubeconfig belongs to another CA, and warn if it names another server."""
-    if not (context.pki / "ca.key").exists():
-        return  # The owner of an external CA has made the file.
     try:
         found = kubeconfigs.current_cluster(kubeconfig_file.read_document(str(path)))
     except (kubeconfig_file.KubeconfigError, ValueError) as error:
@@ -58,10 +55,10 @@ def _check_existing(context: Context, path: Path) -> None:
     try:
         embedded = base64.b64decode(found.get("certificate-authority-data") or "")
         bundle = embedded or input_files.read(path.parent / found["certificate-authority"])
-        trusted = x509.load_pem_x509_certificates(bundle)
+        trusted = certificates.parse_pem(bundle)
     except (OSError, KeyError, TypeError, ValueError):
         raise ConfigError(f'the kubeconfig file "{path}" contains an invalid CA cert') from None
-    if trusted[0] not in x509.load_pem_x509_certificates(input_files.read(context.pki / "ca.crt")):
+    if trusted[0] not in pki.read_certificates(ca_file):
         raise ConfigError(
             f'a kubeconfig file "{path}" exists but does not contain a trusted CA in its current context\'s cluster. '
             f"Total CA certificates found: {len(trusted)}"
@@ -85,14 +82,17 @@ def run(context: Context, now: datetime.datetime, chosen: Sequence[str] = tuple(
             "[endpoint] WARNING: port specified in controlPlaneEndpoint overrides bindPort in the controlplane address",
         )
     names = [PHASES[name] for name in chosen]
+    if pki.is_external(context.pki, "ca"):
+        for name in names:
+            context.say(f"[kubeconfig] External CA mode: Using user provided {name}")
+        return
     missing = [name for name in names if not (directory / name).exists()]
-    # With an external CA, its owner has already made the files, so the CA's key is not needed.
     authority = pki.load_authority(context.pki, "ca") if missing else None
     keys = dict(zip(missing, pki.new_keys(len(missing), context.cluster.key_algorithm), strict=True))
     for name in names:
         if name not in keys:
             with subphase("control-plane-prepare/kubeconfig" if context.discovery else f"kubeconfig/{Path(name).stem}"):
-                _check_existing(context, directory / name)
+                check_existing(context, directory / name, context.pki / "ca.crt")
             context.say(f'[kubeconfig] Using existing kubeconfig file: "{directory / name}"')
             continue
         assert authority is not None

@@ -7,15 +7,13 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
-from cryptography import x509
-from cryptography.x509.oid import NameOID
-
 from kubette.api import releases
 from kubette.api.releases import Release
 from kubette.apimachinery.status import ApiError
 from kubette.client import kubeconfig, resources
 from kubette.client.rest import Client
 from kubette.component_base import version
+from kubette.component_base.crypto.go_x509 import certificates
 from kubette.component_base.installation import foreign_program, replacement
 from kubette.kubeadm import cluster_api, dry_run, release_words
 from kubette.kubeadm.bootstrap import rbac
@@ -71,13 +69,10 @@ def _node_name() -> str:
     """Return the name in the certificate of kubelet.conf, or else the hostname."""
     try:
         found = kubeconfig.from_file(f"{config.KUBERNETES_DIR}/kubelet.conf")
-        certificate = x509.load_pem_x509_certificate(
-            found.cert_data.encode() or input_files.read(Path(found.cert_file))
-        )
-        name = certificate.subject.get_attributes_for_oid(NameOID.COMMON_NAME)[0].value
-    except (kubeconfig.KubeconfigError, OSError, ValueError, IndexError):
+        certificate = certificates.parse_pem(found.cert_data.encode() or input_files.read(Path(found.cert_file)))[0]
+    except (kubeconfig.KubeconfigError, OSError, ValueError):
         return socket.gethostname().lower()
-    return str(name).removeprefix("system:node:")
+    return certificate.subject.common_name.removeprefix("system:node:") or socket.gethostname().lower()
 
 
 def _cri_socket() -> str:
