@@ -56,6 +56,7 @@ class Certificate:
     is_ca: bool = False
     bundled: tuple[str, ...] = ()  # the keys of the further certificates in its file
     signer_key: str = ""  # It tells which certificate of a bundle has signed.
+    members: tuple["Certificate", ...] = ()  # A file with several certificates lists each, with its own dates.
 
     @property
     def all_keys(self) -> set[str]:

@@ -2,24 +2,22 @@
 
 import base64
 import binascii
-import contextlib
 import hashlib
-import re
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from typing import Any
 
-from cryptography import x509
-from cryptography.exceptions import InvalidSignature, UnsupportedAlgorithm
-from cryptography.hazmat.primitives.asymmetric.types import PublicKeyTypes
-from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat, load_pem_public_key
+from cryptography.exceptions import UnsupportedAlgorithm
+from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
 from kubette.component_base.crypto import private_keys
-from kubette.stdx import go_yaml
+from kubette.component_base.crypto.go_x509 import certificates, chains, names
+from kubette.component_base.crypto.go_x509.certificates import Certificate as Parsed
+from kubette.stdx import go_pem, go_yaml
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor.facts import Certificate
 
 _KUBECONFIG_ENDS = (".conf", ".kubeconfig", "/kubeconfig", "/.kube/config")
-_PEM = re.compile(r"-----BEGIN ([A-Z ]+)-----.*?-----END \1-----", re.DOTALL)
 _UNREADABLE = (ValueError, TypeError, UnsupportedAlgorithm, binascii.Error)
 
 
@@ -35,43 +33,30 @@ def read(texts: Mapping[str, str]) -> tuple[tuple[Certificate, ...], dict[str, s
         if is_kubeconfig(path):
             pems.update(_of_kubeconfig(path, text, keys))
             continue
-        if "-----BEGIN CERTIFICATE-----" in text:
-            pems[path] = text
+        pems[path] = text
         if "PRIVATE KEY-----" in text or "-----BEGIN PUBLIC KEY-----" in text:
             keys[path] = _key_of(text)
     bundles = {path: bundle for path, text in sorted(pems.items()) if (bundle := _load_all(text))}
-    authorities: list[tuple[str, x509.Certificate]] = []
+    authorities: list[tuple[str, Parsed]] = []
     for path, bundle in bundles.items():
-        authorities += [(path, each) for each in bundle if _is_ca(each) and "(" not in path]
+        if bundle[0].is_ca and "(" not in path:
+            authorities += [(path, each) for each in bundle]
     return tuple(_certificate(path, bundle, authorities) for path, bundle in bundles.items()), keys
 
 
 def key_bundles(texts: Mapping[str, str]) -> dict[str, tuple[str, ...]]:
     """Return the fingerprints in each file that has several keys. Such files serve to rotate a key."""
-    found = {}
-    for path, text in texts.items():
-        blocks = [block[0] for block in _PEM.finditer(text) if block[1].endswith("KEY")]
-        if len(blocks) > 1:
-            found[path] = tuple(map(_key_of, blocks))
-    return found
+    found = {path: _keys_in(text) for path, text in texts.items()}
+    return {path: keys for path, keys in found.items() if len(keys) > 1}
 
 
 def certificate_keys(text: str) -> tuple[str, ...]:
     """Return the fingerprints of the public keys of all certificates in a PEM text."""
-    found = []
-    for certificate in _load_all(text):
-        with contextlib.suppress(*_UNREADABLE):
-            found.append(_fingerprint(certificate.public_key()))
-    return tuple(found)
+    return tuple(_fingerprint(each.key_info) for each in _load_all(text))
 
 
-def _load_all(text: str) -> list[x509.Certificate]:
-    found = []
-    for block in _PEM.finditer(text):
-        if block[1] == "CERTIFICATE":
-            with contextlib.suppress(*_UNREADABLE):
-                found.append(x509.load_pem_x509_certificate(block[0].encode()))
-    return found
+def _load_all(text: str) -> list[Parsed]:
+    return certificates.readable_in(text.encode(errors="replace"))
 
 
 def _of_kubeconfig(path: str, text: str, keys: dict[str, str]) -> dict[str, str]:
@@ -92,55 +77,71 @@ def _of_kubeconfig(path: str, text: str, keys: dict[str, str]) -> dict[str, str]
     return found
 
 
-def _fingerprint(key: PublicKeyTypes) -> str:
-    return hashlib.sha256(key.public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo)).hexdigest()
+def _fingerprint(key_info: bytes) -> str:
+    return hashlib.sha256(key_info).hexdigest()
 
 
 def _key_of(text: str) -> str:
-    """Return the fingerprint of a PEM key, or an empty string if the key cannot be read."""
-    try:
-        if "PRIVATE KEY-----" in text:
-            at = text.index("-----BEGIN", max(0, text.index("PRIVATE KEY-----") - 20))
-            return _fingerprint(private_keys.load(text[at:].encode()).public_key())
-        return _fingerprint(load_pem_public_key(text.encode()))
-    except _UNREADABLE:
-        return ""
+    """Return the fingerprint of a text's first key, or an empty string if that cannot be read."""
+    return next(iter(_keys_in(text)), "")
 
 
-def _is_ca(certificate: x509.Certificate) -> bool:
-    return any(isinstance(each.value, x509.BasicConstraints) and each.value.ca for each in certificate.extensions)
+def _keys_in(text: str) -> tuple[str, ...]:
+    found = []
+    for block in go_pem.blocks(text.encode(errors="replace")):
+        if not block.type.endswith("KEY"):
+            continue
+        try:
+            key = private_keys.public_key_in(block)
+            found.append(_fingerprint(key.public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo)))
+        except ValueError:
+            found.append("")
+    return tuple(found)
 
 
-def _names(certificate: x509.Certificate) -> tuple[str, ...]:
-    lists = [each.value for each in certificate.extensions if isinstance(each.value, x509.SubjectAlternativeName)]
-    return tuple(str(name.value) for names in lists for name in names)
-
-
-def _certificate(
-    path: str, bundle: Sequence[x509.Certificate], authorities: Sequence[tuple[str, x509.Certificate]]
-) -> Certificate:
+def _certificate(path: str, bundle: Sequence[Parsed], authorities: Sequence[tuple[str, Parsed]]) -> Certificate:
     """Describe a file by its first certificate. A bundle of CAs is valid for as long as any of them is."""
-    certificate = bundle[0]
-    dated = bundle if _is_ca(certificate) else [certificate]
-    signer, authority = next(((at, ca) for at, ca in authorities if _has_signed(ca, certificate)), ("", None))
-    return Certificate(
-        path,
-        certificate.subject.rfc4514_string(),
-        certificate.issuer.rfc4514_string(),
-        min(each.not_valid_before_utc.timestamp() for each in dated),
-        max(each.not_valid_after_utc.timestamp() for each in dated),
-        _names(certificate),
-        signer,
-        _fingerprint(certificate.public_key()),
-        _is_ca(certificate),
-        tuple(_fingerprint(each.public_key()) for each in bundle[1:]),
-        _fingerprint(authority.public_key()) if authority else "",
+    first = bundle[0]
+    dated = bundle if first.is_ca else [first]
+    signer, signer_key = _signer(bundle, authorities)
+    return replace(
+        _alone(path, first),
+        not_before=min(each.not_before for each in dated),
+        not_after=max(each.not_after for each in dated),
+        signer=signer,
+        bundled=tuple(_fingerprint(each.key_info) for each in bundle[1:]),
+        signer_key=signer_key,
+        members=tuple(_alone(path, each) for each in bundle) if bundle[1:] else (),
     )
 
 
-def _has_signed(ca: x509.Certificate, certificate: x509.Certificate) -> bool:
+def _alone(path: str, certificate: Parsed) -> Certificate:
+    alternatives = certificate.extensions.alternatives
+    return Certificate(
+        path,
+        *_subject_and_issuer(certificate),
+        certificate.not_before,
+        certificate.not_after,
+        (*alternatives.dns, *map(names.address_text, alternatives.addresses)),
+        key=_fingerprint(certificate.key_info),
+        is_ca=certificate.is_ca,
+    )
+
+
+def _subject_and_issuer(certificate: Parsed) -> tuple[str, str]:
     try:
-        certificate.verify_directly_issued_by(ca)
-    except (ValueError, TypeError, InvalidSignature):
-        return False
-    return True
+        whole = certificate.for_library()
+        return whole.subject.rfc4514_string(), whole.issuer.rfc4514_string()
+    except ValueError:  # Go reads some certificates that the library does not.
+        return f"CN={certificate.subject.common_name}", f"CN={certificate.issuer.common_name}"
+
+
+def _signer(bundle: Sequence[Parsed], authorities: Sequence[tuple[str, Parsed]]) -> tuple[str, str]:
+    """Return the file and the key of the CA above a file's first certificate, which may be behind intermediates."""
+    chain = [bundle[0]]
+    for child in chain:
+        for path, authority in authorities:
+            if chains.has_signed(authority, child):
+                return path, _fingerprint(authority.key_info)
+        chain += [each for each in bundle if each not in chain and chains.has_signed(each, child)]
+    return "", ""

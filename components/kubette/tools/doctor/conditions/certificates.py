@@ -148,6 +148,7 @@ def _each_expired(facts: Facts) -> Iterator[Seen]:
                 limit = f"before {timestamps.format_time(certificate.not_before)}"
                 why = f"{certificate.subject} begins in the future"
             else:
+                yield from _expired_authorities(facts, machine, certificate)
                 continue
             now = timestamps.format_time(facts.now)
             what = f"x509: certificate has expired or is not yet valid: current time {now} is {limit}"
@@ -159,6 +160,24 @@ def _each_expired(facts: Facts) -> Iterator[Seen]:
                 proof = _proof(facts, machine, certificate.path, f"{evidence.UNTRUSTED}|expired|bootstrap")
                 seen = evidence.weighed(seen, proof)
             yield seen
+
+
+def _expired_authorities(facts: Facts, machine: Machine, bundle: Certificate) -> Iterator[Seen]:
+    """Report a file's expired CAs. Such a CA is harmless after a rotation, unless somebody still depends on it."""
+    valid_keys = {member.key for member in bundle.members if member.not_after > facts.now}
+    for authority in bundle.members:
+        if authority.key in valid_keys:
+            continue
+        end = timestamps.format_time(authority.not_after)
+        what = f"{bundle.path}: the CA {authority.subject} in this file expired at {end}"
+        why = "whatever that CA has signed is refused"
+        signed = [each.path for each in _in_use(machine) if each.signer_key == authority.key and not each.is_ca]
+        remedy = "sign those certificates with a CA that is valid, or renew this CA with its own key"
+        seen = Seen(machine.name, what, why, remedy, about=_links.of_file(machine, bundle.path))
+        if signed:
+            yield replace(seen, why=f"{why}, such as {', '.join(signed)}")
+        elif proof := evidence.failure(facts, machine, f"x509: .* is after {end}"):
+            yield evidence.weighed(seen, proof)
 
 
 @_rule("certificate-expiring", WARNING, "a certificate expires soon")
