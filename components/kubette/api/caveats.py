@@ -38,6 +38,7 @@ class Reason(StrEnum):
     SECCOMP = "SeccompNotEnforced"
     SELINUX = "SELinuxNotEnforced"
     SHARED_VOLUME = "SharedVolumeProvided"
+    SIGNING_BUNDLE = "SigningBundleAccepted"
     STAND_IN = "StandInImage"
     STATIC_POD = "StaticPodNotRejected"
     STOP_GUESSED = "StopGuessed"

@@ -1,13 +1,12 @@
 """Pure: reads the `spec.request` of a CertificateSigningRequest (upstream: ParseCSR)."""
 
 import base64
-import re
 from typing import TYPE_CHECKING, NamedTuple
+
+from kubette.stdx import go_pem
 
 if TYPE_CHECKING:
     from cryptography import x509
-
-PEM = re.compile(rb"-----BEGIN ([^-\n]*)-----[ \t]*\r?\n(.*?)-----END \1-----", re.DOTALL)
 
 
 class Subject(NamedTuple):
@@ -27,10 +26,15 @@ def subject_of(request: str) -> Subject:
 
 
 def parse_request(request: str) -> "x509.CertificateSigningRequest":
+    """Parse a `spec.request`. Raises ValueError."""
+    return parse_pem(base64.b64decode(request))
+
+
+def parse_pem(pem: bytes) -> "x509.CertificateSigningRequest":
     """Parse the first PEM block. Text around the block is allowed. Raises ValueError."""
-    block = PEM.search(base64.b64decode(request))
-    if block is None or block[1] != b"CERTIFICATE REQUEST":
+    block = next(go_pem.blocks(pem), None)
+    if block is None or block.type != "CERTIFICATE REQUEST":
         raise ValueError("PEM block type must be CERTIFICATE REQUEST")
     from cryptography import x509
 
-    return x509.load_pem_x509_csr(block[0] + b"\n")
+    return x509.load_der_x509_csr(block.content)

@@ -4,6 +4,7 @@ from collections.abc import Sequence
 
 from kubette.component_base import version
 from kubette.component_base.crypto import tls
+from kubette.component_base.crypto.go_x509 import certificates
 from kubette.component_base.run import FatalError, StartupError
 from kubette.kube_controller_manager.certificates import signing_files
 from kubette.program_options.kube_controller_manager import controllers
@@ -29,7 +30,7 @@ def check_files(options: Options, chosen: Sequence[controllers.Entry]) -> None:
             tls.read_private_key(options.service_account_private_key_file)
         if path := options.root_ca_file:
             step = f"error parsing root-ca-file at {path}"
-            tls.read_pem(path)
+            certificates.parse_pem(tls.read_pem(path).encode())
         signs = "certificatesigningrequest-signing-controller" in names
         signers = signing_files.by_signer(options) if signs else {}
         for signer in sorted(signers, key=lambda name: not name.endswith("kubelet-serving")):
@@ -37,5 +38,5 @@ def check_files(options: Options, chosen: Sequence[controllers.Entry]) -> None:
             verb = "init" if _builds_first() else "start"
             step = f'failed to {verb} {signer} certificate controller: error reading CA cert file "{files.cert_file}"'
             tls.check_pair(files.cert_file, files.key_file)
-    except StartupError as error:
+    except (StartupError, ValueError) as error:
         raise failure(f"{step}: {error}") from error

@@ -165,26 +165,26 @@ def _is_of_earlier_release(cluster: dict[str, str]) -> bool:
     """
     if not str(cluster.get("server")).startswith(_LOOPBACK):
         return False
-    from cryptography import x509
+    from kubette.component_base.crypto.go_x509 import certificates
 
     try:
-        authority = x509.load_pem_x509_certificate(base64.b64decode(cluster[_CA]))
-        alternatives = authority.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
-    except (KeyError, TypeError, ValueError, x509.ExtensionNotFound):
+        authority = certificates.parse_pem(base64.b64decode(cluster[_CA]))[0]
+    except (KeyError, TypeError, ValueError):
         return False
-    subject = [part.value for part in authority.subject]
-    return subject == alternatives.get_values_for_type(x509.DNSName) and authority.serial_number.bit_length() > 64
+    subject = (authority.subject.common_name, *authority.subject.organizations)
+    return subject == authority.extensions.alternatives.dns and authority.serial.bit_length() > 64
 
 
 def _is_administrator(user: dict[str, str], cluster: dict[str, str]) -> bool:
     """Return whether the entry holds just the cluster's admin certificate, which may have been renewed since."""
     if user.keys() != {"client-certificate-data", "client-key-data"}:
         return False
-    from cryptography import exceptions, x509
+    from kubette.component_base.crypto.go_x509 import certificates, chains
 
     try:
-        certificate = x509.load_pem_x509_certificate(base64.b64decode(user["client-certificate-data"]))
-        certificate.verify_directly_issued_by(x509.load_pem_x509_certificate(base64.b64decode(cluster[_CA])))
-    except (KeyError, TypeError, ValueError, exceptions.InvalidSignature):
+        certificate = certificates.parse_pem(base64.b64decode(user["client-certificate-data"]))[0]
+        authority = certificates.parse_pem(base64.b64decode(cluster[_CA]))[0]
+    except (KeyError, TypeError, ValueError):
         return False
-    return {part.value for part in certificate.subject} in _ADMINISTRATORS
+    subject = {certificate.subject.common_name, *certificate.subject.organizations}
+    return chains.has_signed(authority, certificate) and subject in _ADMINISTRATORS

@@ -25,7 +25,7 @@ from kubette.component_base.crypto import private_keys
 from kubette.kubeadm.certificates import pki
 from kubette.machines import layout, spec
 from kubette.machines.disk import clocks
-from kubette.stdx import files, input_files
+from kubette.stdx import files, go_pem, input_files
 
 PLACES = (
     "etc/kubernetes/*.conf",
@@ -39,7 +39,6 @@ PLACES = (
     "home/*/.kube/config",
 )
 KUBELETS = "var/lib/kubelet/pki/kubelet-client-current.pem"
-_PEM = re.compile(rb"-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----\n?")
 # what "-----BEGIN CERTIFICATE-----" is in base64
 _ENCODED = re.compile(rb"(?<=-data: )LS0tLS1CRUdJTiBDRVJUSUZJQ0FURS0tLS0t[\w+/=]+")
 
@@ -61,7 +60,8 @@ def renew(cluster_dir: layout.Layout, cluster: spec.Cluster) -> int:
     if not expired:
         return 0
     anew: dict[Certificate, Certificate] = {}
-    for authority in (each for each in found if is_issued_by(each, each)):
+    # An intermediate CA renews what it has signed, but not itself.
+    for authority in filter(pki.is_authority, found):
         family = [each for each in found if is_issued_by(each, authority)]
         due = [each for each in family if each in expired]
         key = _key_of(authority, contents) if due else None
@@ -100,18 +100,18 @@ def _files(cluster_dir: layout.Layout, cluster: spec.Cluster) -> dict[Path, byte
     return contents
 
 
-def _pems(content: bytes) -> Iterator[bytes]:
-    yield from _PEM.findall(content)
+def _blocks(content: bytes) -> Iterator[go_pem.Block]:
+    yield from go_pem.blocks(content)
     for encoded in _ENCODED.findall(content):
         with contextlib.suppress(ValueError):
-            yield from _PEM.findall(base64.b64decode(encoded))
+            yield from go_pem.blocks(base64.b64decode(encoded))
 
 
 def _certificates(contents: Mapping[Path, bytes]) -> list[Certificate]:
     found = []
-    for pem in dict.fromkeys(pem for content in contents.values() for pem in _pems(content)):
-        with contextlib.suppress(ValueError):
-            found.append(x509.load_pem_x509_certificate(pem))
+    for block in dict.fromkeys(block for content in contents.values() for block in _blocks(content)):
+        with contextlib.suppress(ValueError):  # It may be a key.
+            found += pki.certificates_in(block.encoded())
     return found
 
 
@@ -135,14 +135,15 @@ def _signed(
     old: Certificate, public: CertificatePublicKeyTypes, authority: Certificate, key: pki.Key, now: datetime.datetime
 ) -> Certificate:
     """Sign a certificate again. It is valid from the CA's start, because the host's clock is behind the cluster's."""
-    end = now + (pki.CA_VALIDITY if old == authority else pki.LEAF_VALIDITY)
+    end = now + (pki.CA_VALIDITY if pki.is_authority(old) else pki.LEAF_VALIDITY)
     builder = x509.CertificateBuilder(authority.subject, old.subject, public, x509.random_serial_number())
     builder = builder.not_valid_before(authority.not_valid_before_utc).not_valid_after(end)
     for extension in old.extensions:
         value = extension.value
-        if isinstance(value, x509.SubjectKeyIdentifier):
+        # An identifier changes only with its key, because another program may have derived it in another way.
+        if isinstance(value, x509.SubjectKeyIdentifier) and public != old.public_key():
             value = x509.SubjectKeyIdentifier.from_public_key(public)
-        elif isinstance(value, x509.AuthorityKeyIdentifier):
+        elif isinstance(value, x509.AuthorityKeyIdentifier) and key.public_key() != authority.public_key():
             value = x509.AuthorityKeyIdentifier.from_issuer_public_key(key.public_key())
         builder = builder.add_extension(value, extension.critical)
     return builder.sign(key, hashes.SHA256())

@@ -4,6 +4,7 @@ from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+from kubette.component_base.crypto.go_x509 import certificates
 from kubette.machines import client, layout
 from kubette.stdx import polling
 
@@ -57,13 +58,11 @@ def _running(cluster_dir: layout.Layout) -> set[str]:
 
 
 def _planned(machine: str, folder: Path) -> Rotation | None:
-    from cryptography import x509
-
     try:
         # The link names a path of the machine.
-        certificate = x509.load_pem_x509_certificate((folder / (folder / CURRENT).readlink().name).read_bytes())
+        certificate = certificates.parse_pem((folder / (folder / CURRENT).readlink().name).read_bytes())[0]
     except (OSError, ValueError):
         return None
-    begin = certificate.not_valid_before_utc.timestamp()
-    end = certificate.not_valid_after_utc.timestamp()
+    begin = certificate.not_before
+    end = certificate.not_after
     return Rotation(machine, folder, begin + (end - begin) * RENEWED_BY, end)

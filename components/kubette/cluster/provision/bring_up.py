@@ -49,9 +49,7 @@ KUBECTL_FOR_ROOT = "mkdir -p /root/.kube && cp /etc/kubernetes/admin.conf /root/
 
 def ca_hash(ca_pem: bytes) -> str:
     """Return the pin of the cluster's CA (RFC 7469: its public key). During a rotation there are two, with a comma."""
-    from cryptography import x509
-
-    return ",".join(map(pki.public_key_hash, x509.load_pem_x509_certificates(ca_pem)))
+    return ",".join(map(pki.public_key_hash, pki.certificates_in(ca_pem)))
 
 
 def init_command(cluster: spec.Cluster) -> list[str]:

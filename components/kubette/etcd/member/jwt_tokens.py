@@ -8,7 +8,6 @@ also the secret for HMAC), `ttl`. The private key alone is enough, and the publi
 
 import functools
 import hashlib
-import re
 from typing import Any
 
 from kubette.component_base import logs
@@ -16,7 +15,7 @@ from kubette.component_base.cli.flags import FlagError, parse_duration
 from kubette.component_base.crypto import private_keys
 from kubette.etcd.state.auth import Caller
 from kubette.etcd_api import errors
-from kubette.stdx import input_files
+from kubette.stdx import go_pem, input_files
 from kubette.stdx.clock import Clock
 
 _METHODS = (
@@ -36,7 +35,6 @@ _METHODS = (
 )
 _OPTIONS = {"sign-method", "pub-key", "priv-key", "ttl"}
 _TTL_S = 300.0
-_PEM_BLOCK = re.compile(rb"-----BEGIN .*?-----END [^-]*-----", re.DOTALL)
 _VERIFY_ONLY = "auth: token signing attempted with verify-only key"
 
 log = logs.logger(__name__)
@@ -99,9 +97,9 @@ def _as_secret(method: str, content: bytes) -> bytes | None:
     return secret.ljust(hashed.block_size, b"\0")
 
 
-def _first_block(pem: bytes) -> bytes:
-    if found := _PEM_BLOCK.search(pem):
-        return found[0]
+def _first_block(pem: bytes) -> go_pem.Block:
+    if found := next(go_pem.blocks(pem), None):
+        return found
     raise ValueError("the key is not in PEM")
 
 
@@ -111,17 +109,12 @@ def _verifying_key(method: str, public: bytes, private: bytes) -> bytes:
         raise ValueError("auth: missing key data")
     if method.startswith("HS"):
         return private
-    from cryptography import x509
     from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
-    from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat, load_pem_public_key
+    from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
-    keys = [private_keys.load(_first_block(private)).public_key()] if private else []
+    keys = [private_keys.from_der(_first_block(private).content).public_key()] if private else []
     if public:
-        block = _first_block(public)
-        is_certificate = block.startswith(b"-----BEGIN CERTIFICATE")
-        keys.append(
-            x509.load_pem_x509_certificate(block).public_key() if is_certificate else load_pem_public_key(block)
-        )
+        keys.append(private_keys.public_key_in(_first_block(public)))
     kinds: dict[str, type] = {"ES": ec.EllipticCurvePublicKey, "Ed": ed25519.Ed25519PublicKey}
     if not all(isinstance(key, kinds.get(method[:2], rsa.RSAPublicKey)) for key in keys):
         raise ValueError(f"the key is not of the type that {method} needs")

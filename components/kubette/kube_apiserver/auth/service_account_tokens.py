@@ -4,6 +4,7 @@ A token is bound to its ServiceAccount and, if asked, to a Pod, Secret or Node: 
 """
 
 import base64
+import contextlib
 import hashlib
 import uuid
 from collections.abc import Sequence
@@ -17,7 +18,7 @@ from kubette.kube_apiserver.auth.authenticators import bearer_token
 from kubette.kube_apiserver.auth.interfaces import Credentials, Unauthorized, UserInfo
 from kubette.kube_apiserver.auth.legacy_tokens import LegacyTokens, is_legacy
 from kubette.kube_apiserver.lister import Lister
-from kubette.stdx import derived
+from kubette.stdx import derived, go_pem
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.mappings import get_in
 
@@ -32,22 +33,19 @@ _CACHED_TOKENS = 1024  # verifying a signature costs more than most requests
 
 def _load_keys(paths: Sequence[str]) -> list[Any]:
     """Load the public keys from PEM files of certificates, public keys or private keys."""
-    from cryptography import x509
-    from cryptography.hazmat.primitives import serialization
+    from cryptography.hazmat.primitives.asymmetric import ec, rsa
 
     keys = []
     for path in paths:
-        pem = tls.read_pem(path).encode()
-        try:
-            if b"PRIVATE KEY" in pem:
-                keys.append(private_keys.load(pem).public_key())
-            elif b"CERTIFICATE" in pem:
-                keys.extend(certificate.public_key() for certificate in x509.load_pem_x509_certificates(pem))
-            else:
-                keys.append(serialization.load_pem_public_key(pem))
-        except ValueError as error:
+        found = []
+        for block in go_pem.blocks(tls.read_pem(path).encode()):
+            with contextlib.suppress(ValueError):  # As upstream, a block that is no key is passed over.
+                found.append(private_keys.public_key_in(block))
+        usable = [key for key in found if isinstance(key, rsa.RSAPublicKey | ec.EllipticCurvePublicKey)]
+        if not usable:
             problem = "data does not contain any valid RSA or ECDSA public keys"
-            raise StartupError(f"error reading public key file {path}: {problem}") from error
+            raise StartupError(f"error reading public key file {path}: {problem}")
+        keys += usable
     return keys
 
 

@@ -8,7 +8,9 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.x509.oid import ExtendedKeyUsageOID
 
+from kubette.api import signing_requests
 from kubette.component_base.crypto import private_keys
+from kubette.component_base.crypto.go_x509 import certificates
 from kubette.kube_controller_manager.certificates.requests import RequestError
 from kubette.stdx import input_files
 
@@ -48,9 +50,9 @@ class Authority:
 
     def sign(self, pem: bytes, usages: list[str], duration_s: float, now: float) -> bytes:
         """Return the certificate in PEM. Raises RequestError for a usage that does not exist."""
-        ca = x509.load_pem_x509_certificates(input_files.read(self._cert_file))[0]
+        ca = certificates.parse_pem(input_files.read(self._cert_file))[0].for_library()
         key: Any = private_keys.load(input_files.read(self._key_file))
-        request = x509.load_pem_x509_csr(pem)
+        request = signing_requests.parse_pem(pem)
         moment = datetime.datetime.fromtimestamp(int(now), datetime.UTC)
         not_before = moment - datetime.timedelta(seconds=BACKDATE_S)
         starts = moment if duration_s < SHORT_S else not_before

@@ -6,6 +6,7 @@ from kubette.apimachinery import k8s, meta, timestamps
 from kubette.client import resources
 from kubette.client.rest import FAILURES
 from kubette.component_base import logs
+from kubette.component_base.crypto.go_x509 import certificates
 from kubette.kube_controller_manager import objects
 from kubette.kube_controller_manager.context import Context
 from kubette.stdx import cluster_time
@@ -37,13 +38,11 @@ def _is_expired(csr: k8s.CertificateSigningRequest, now: float) -> bool:
     encoded = objects.status(csr).get("certificate")
     if not encoded:
         return False
-    from cryptography import x509
-
     try:
-        certificate = x509.load_pem_x509_certificates(base64.b64decode(encoded))[0]
-    except (ValueError, IndexError):
+        certificate = certificates.parse_pem(base64.b64decode(encoded))[0]
+    except ValueError:
         return False
-    return certificate.not_valid_after_utc.timestamp() < now
+    return certificate.not_after < now
 
 
 class CSRCleaner:

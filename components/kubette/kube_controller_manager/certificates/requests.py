@@ -8,6 +8,7 @@ import binascii
 from dataclasses import dataclass
 from typing import Any
 
+from kubette.api import signing_requests
 from kubette.apimachinery import k8s, meta
 from kubette.kube_controller_manager import objects
 from kubette.stdx.mappings import get_in
@@ -86,7 +87,7 @@ def parse(csr: k8s.CertificateSigningRequest) -> Request:
     from cryptography.x509.oid import NameOID
 
     try:
-        request = x509.load_pem_x509_csr(pem_of(csr))
+        request = signing_requests.parse_pem(pem_of(csr))
         valid = request.is_signature_valid
     except ValueError as error:
         raise RequestError(f"unable to parse csr {meta.name(csr)!r}: {error}") from error

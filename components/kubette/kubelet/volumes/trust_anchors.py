@@ -3,6 +3,7 @@
 from collections.abc import Iterable
 
 from kubette.apimachinery import k8s, meta, selectors
+from kubette.component_base.crypto.go_x509 import certificates
 from kubette.kubelet.volumes.payloads import VolumeError
 
 
@@ -26,7 +27,4 @@ def of_source(source: k8s.ClusterTrustBundleProjection, bundles: Iterable[k8s.Cl
 
 def certificates_in(text: str) -> list[str]:
     """Return the PEM blocks in their usual form, without the comments between them. Raises ValueError."""
-    from cryptography import x509
-    from cryptography.hazmat.primitives.serialization import Encoding
-
-    return [one.public_bytes(Encoding.PEM).decode() for one in x509.load_pem_x509_certificates(text.encode())]
+    return [one.pem().decode() for one in certificates.parse_pem(text.encode())]

@@ -18,11 +18,10 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import Any
 
-from cryptography import x509
-
 from kubette.apimachinery.objects import Object
 from kubette.cluster.access.calls import Programs
 from kubette.component_base.configuration import config_file
+from kubette.component_base.crypto.go_x509 import certificates
 from kubette.stdx import mappings
 from kubette.tools.audit import settings
 from kubette.tools.audit.facts import API_SERVER, COMPONENTS, ETCD, KUBELET, MANIFESTS, File, Machine, Process
@@ -31,7 +30,6 @@ PKI_FOLDERS = ("/etc/kubernetes/pki", "/var/lib/kubernetes", "/etc/etcd")
 ADMIN_KUBECONFIGS = ("/etc/kubernetes/admin.conf", "/etc/kubernetes/super-admin.conf", "/root/.kube/config")
 _AUTHORITY_FLAGS = {ETCD: "trusted-ca-file", API_SERVER: "client-ca-file"}
 _KEY_FLAGS = re.compile(r"(?!service-account-key-file).*(key-?file|-key)|encryption-provider-config")
-_CERTIFICATE = re.compile(r"-----BEGIN CERTIFICATE-----(.*?)-----END", re.DOTALL)
 
 
 def tell(name: str) -> int:
@@ -192,7 +190,7 @@ def _fingerprints(bundle: str) -> frozenset[str]:
         text = config_file.read_text(bundle)
     except config_file.ConfigFileError:
         return frozenset()
-    return frozenset(hashlib.sha256("".join(body.split()).encode()).hexdigest() for body in _CERTIFICATE.findall(text))
+    return frozenset(hashlib.sha256(encoded).hexdigest() for encoded in certificates.encodings_in(text.encode()))
 
 
 def _groups(kubeconfig: str) -> tuple[str, ...]:
@@ -200,10 +198,8 @@ def _groups(kubeconfig: str) -> tuple[str, ...]:
     groups: list[str] = []
     for user in _entries(_document(kubeconfig), "users"):
         with contextlib.suppress(LookupError, TypeError, ValueError):
-            certificate = x509.load_pem_x509_certificate(base64.b64decode(user["user"]["client-certificate-data"]))
-            groups += [
-                str(one.value) for one in certificate.subject.get_attributes_for_oid(x509.NameOID.ORGANIZATION_NAME)
-            ]
+            certificate = certificates.parse_pem(base64.b64decode(user["user"]["client-certificate-data"]))[0]
+            groups += certificate.subject.organizations
     return tuple(groups)
 
 

@@ -197,6 +197,21 @@ async def test_a_token_of_another_key_is_not_ours(tmp_path: Path) -> None:
     assert await ServiceAccountToken([ISSUER], [public], [ISSUER], objects).authenticate(bearer(token)) is None
 
 
+@pytest.mark.slow
+async def test_every_key_of_a_file_counts_and_other_blocks_are_passed_over(tmp_path: Path) -> None:
+    pairs = []
+    for name in ("old", "new"):
+        (tmp_path / name).mkdir()
+        pairs.append(key_files(tmp_path / name))
+    other = b"-----BEGIN EC PARAMETERS-----\nBggqhkjOPQMBBw==\n-----END EC PARAMETERS-----\n"
+    (tmp_path / "both").write_bytes(other + b"".join(Path(public).read_bytes() for _, public in pairs))
+    objects = Objects(thing("ServiceAccount", "web", "u1"))
+    recogniser = ServiceAccountToken([ISSUER], [str(tmp_path / "both")], [ISSUER], objects)
+    for private, _ in pairs:
+        token, _ = TokenIssuer(ISSUER, private).issue("default", objects.objects[0], [ISSUER], 600, {})
+        assert await recogniser.authenticate(bearer(token))
+
+
 async def test_an_unknown_token_is_refused_and_no_token_is_anonymous(tmp_path: Path) -> None:
     path = tmp_path / "tokens.csv"
     path.write_text('secret,admin,1,"system:masters,ops"\n')

@@ -1,6 +1,5 @@
 """The AuthenticationConfiguration: its fields, its validation, and how the --oidc-* flags translate to it."""
 
-import ssl
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 from typing import Any
@@ -13,6 +12,7 @@ from kubette.apimachinery.objects import Object
 from kubette.apimachinery.prefixed_paths import domain_prefixed_path
 from kubette.component_base.configuration import versioned_config
 from kubette.component_base.configuration.versioned_config import Source, Struct
+from kubette.component_base.crypto.go_x509 import certificates
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.kube_apiserver.auth.oidc import expressions
 from kubette.kube_apiserver.auth.oidc.claims import ClaimRules, Origin
@@ -341,15 +341,13 @@ def _url_problems(url: str) -> list[str]:
 
 
 def _bundle_problem(bundle: str) -> str:
-    if "-----BEGIN CERTIFICATE-----" not in bundle:
-        return "data does not contain any valid RSA or ECDSA certificates"
     try:
-        ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).load_verify_locations(cadata=ascii_only(bundle))
-    except ssl.SSLError:
-        return "x509: malformed certificate"
+        certificates.parse_pem(ascii_only(bundle).encode())
+    except ValueError as error:
+        return str(error)
     return ""
 
 
 def ascii_only(bundle: str) -> str:
-    """Reduce a PEM text to ASCII for OpenSSL. Other characters can only be in comments between the certificates."""
+    """Reduce a PEM text to ASCII. Other characters are never part of a certificate."""
     return bundle.encode("ascii", "replace").decode()

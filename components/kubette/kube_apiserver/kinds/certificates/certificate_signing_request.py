@@ -6,14 +6,16 @@ The requester's identity is recorded by the server; approval and issuing have a 
 import base64
 from collections.abc import Callable
 
-from kubette.api.signing_requests import PEM, parse_request, subject_of
+from kubette.api.signing_requests import parse_request, subject_of
 from kubette.apimachinery import field_errors, k8s, meta, names, timestamps
 from kubette.apimachinery.field_errors import Errors
 from kubette.apimachinery.validation import copy
+from kubette.component_base.crypto.go_x509 import certificates
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.shared import field_checks, rules
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Strategy, drop, restore
+from kubette.stdx import go_pem
 from kubette.stdx.mappings import get_in
 
 _USAGES = tuple(
@@ -215,22 +217,20 @@ def _first_bad_label(name: Field, check: Callable[[str], list[str]]) -> Errors:
 
 
 def _certificate_problems(certificate: str) -> list[str]:
-    blocks = list(PEM.finditer(base64.b64decode(certificate)))
+    blocks = list(go_pem.blocks(base64.b64decode(certificate)))
     if not blocks:
         return ["must contain at least one CERTIFICATE PEM block"] if certificate else []
-    from cryptography import x509
-
     for block in blocks:
-        if block[1] != b"CERTIFICATE":
-            return [f'only CERTIFICATE PEM blocks are allowed, found "{block[1].decode(errors="replace")}"']
-        if b":" in block[0]:
+        if block.type != certificates.PEM_TYPE:
+            return [f"only CERTIFICATE PEM blocks are allowed, found {field_errors.show(block.type)}"]
+        if block.has_headers:
             return ["no PEM block headers are permitted"]
-        if not block[0].split(b"-----")[2].strip():
+        if not block.content:
             return ["found CERTIFICATE PEM block containing 0 certificates"]
         try:
-            x509.load_pem_x509_certificate(block[0] + b"\n")
-        except (ValueError, x509.InvalidVersion):
-            return ["x509: malformed certificate"]
+            certificates.parse_all(block.content)
+        except ValueError as error:
+            return [str(error)]
     return []
 
 

@@ -3,11 +3,9 @@
 A signer's bundle has the signer's name in its own name.
 """
 
-import re
-
-from kubette.api.signing_requests import PEM
 from kubette.apimachinery import field_errors, k8s, names, object_meta
 from kubette.apimachinery.field_errors import Errors
+from kubette.component_base.crypto.go_x509 import certificates
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.certificates.certificate_signing_request import signer_name
 from kubette.kube_apiserver.kinds.shared.rules import (
@@ -17,6 +15,7 @@ from kubette.kube_apiserver.kinds.shared.rules import (
 )
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
+from kubette.stdx import go_pem
 from kubette.stdx.mappings import get_in
 
 _BYTES_MAX = 1024 * 1024
@@ -66,31 +65,24 @@ def _bundle(bundle: str | None, path: str) -> Errors:
 
 
 def _problems(bundle: str) -> list[str]:
-    blocks = list(PEM.finditer(bundle.encode()))
+    blocks = list(go_pem.blocks(bundle.encode()))
     if not blocks:
         return ["at least one trust anchor must be provided"]
     places: dict[bytes, list[str]] = {}
     for index, block in enumerate(blocks):
-        places.setdefault(b"".join(block[0].split()), []).append(str(index))
+        places.setdefault(block.content, []).append(str(index))
     wrong = [f"entry {index} {why}" for index, block in enumerate(blocks) if (why := _why_no_anchor(block))]
     return wrong or [
         f"duplicate trust anchor (indices [{' '.join(found)}])" for found in places.values() if len(found) > 1
     ]
 
 
-def _why_no_anchor(block: re.Match[bytes]) -> str:
-    from cryptography import x509
-
-    if block[1] != b"CERTIFICATE":
-        return f"has bad block type: {block[1].decode()}"
-    if b":" in block[0]:
+def _why_no_anchor(block: go_pem.Block) -> str:
+    if block.type != certificates.PEM_TYPE:
+        return f"has bad block type: {block.type}"
+    if block.has_headers:
         return "has PEM block headers"
     try:
-        extensions = x509.load_pem_x509_certificate(block[0]).extensions
-    except (ValueError, x509.DuplicateExtension, x509.InvalidVersion, x509.UnsupportedGeneralNameType):
+        return "" if certificates.parse(block.content).is_ca else "does not have the CA bit set"
+    except ValueError:
         return "does not parse as X.509"
-    return (
-        ""
-        if any(isinstance(one.value, x509.BasicConstraints) and one.value.ca for one in extensions)
-        else "does not have the CA bit set"
-    )

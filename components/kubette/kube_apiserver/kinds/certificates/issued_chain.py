@@ -1,17 +1,14 @@
 """Pure: checks the certificates with which a signer answers a PodCertificateRequest, and the times beside them."""
 
 import base64
-import re
-from typing import TYPE_CHECKING
 
-from kubette.api.signing_requests import PEM
 from kubette.apimachinery import k8s, timestamps
 from kubette.apimachinery.field_errors import Errors
+from kubette.component_base.crypto.go_x509 import certificates, keys
+from kubette.component_base.crypto.go_x509.certificates import Certificate
 from kubette.kube_apiserver.custom_schemas import formats
 from kubette.kube_apiserver.kinds.shared.walk import Field
-
-if TYPE_CHECKING:
-    from cryptography import x509
+from kubette.stdx import go_pem
 
 _CHAIN_BYTES_MAX = 100 * 1024
 _LIFE_S_MIN = 3600
@@ -20,20 +17,18 @@ _CLOCK_SKEW_S_MAX = 300
 
 
 def validate(spec: k8s.PodCertificateRequestSpec, status: Field) -> Errors:
-    from cryptography import x509
-
     chain = status["certificateChain"].otherwise("")
     if len(chain.value.encode()) > _CHAIN_BYTES_MAX:
         return chain.too_long(_CHAIN_BYTES_MAX)
-    blocks = list(PEM.finditer(chain.value.encode()))
+    blocks = list(go_pem.blocks(chain.value.encode()))
     if not blocks:
         return chain.invalid("issued certificate chain must contain at least one certificate")
-    if blocks[0][1] != b"CERTIFICATE":
+    if blocks[0].type != certificates.PEM_TYPE:
         return chain.invalid("issued certificate chain must consist entirely of CERTIFICATE PEM blocks")
     if (leaf := _parse(blocks[0])) is None:
         return chain.invalid("leaf certificate does not parse as valid X.509")
     errors = _alternative_names(leaf, chain)
-    if leaf.public_key() != x509.load_der_x509_csr(base64.b64decode(spec["stubPKCS10Request"])).public_key():
+    if leaf.key != _requested_key(spec):
         return errors + chain.invalid("leaf certificate was not issued to the requested public key")
     errors += _missing_times(status)
     return errors or _times(leaf, status, spec["maxExpirationSeconds"]) or _intermediates(blocks[1:], chain)
@@ -47,41 +42,32 @@ def begins_now(status: Field, now: str) -> Errors:
     return begin.invalid("must be set to within 5 minutes of kube-apiserver's current time")
 
 
-def _parse(block: re.Match[bytes]) -> "x509.Certificate | None":
-    from cryptography import exceptions, x509
-
+def _parse(block: go_pem.Block) -> Certificate | None:
     try:
-        certificate = x509.load_pem_x509_certificate(block[0])
-        # The library parses these parts only when they are asked for.
-        certificate.public_key()
-        len(certificate.extensions)
-    except (
-        ValueError,
-        x509.InvalidVersion,
-        x509.DuplicateExtension,
-        x509.UnsupportedGeneralNameType,
-        exceptions.UnsupportedAlgorithm,
-    ):
+        return certificates.parse(block.content)
+    except ValueError:
         return None
-    return certificate
 
 
-def _alternative_names(leaf: "x509.Certificate", chain: Field) -> Errors:
+def _requested_key(spec: k8s.PodCertificateRequestSpec) -> keys.Key:
     from cryptography import x509
+    from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
-    try:
-        names = leaf.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
-    except x509.ExtensionNotFound:
-        return []
+    key = x509.load_der_x509_csr(base64.b64decode(spec["stubPKCS10Request"])).public_key()
+    return keys.read(key.public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo))
+
+
+def _alternative_names(leaf: Certificate, chain: Field) -> Errors:
+    names = leaf.extensions.alternatives
     errors: Errors = []
-    for name in map(chain.showing, names.get_values_for_type(x509.DNSName)):
+    for name in map(chain.showing, names.dns):
         if not name:
             errors += name.invalid("leaf certificate should not contain empty DNSName")
         if ".." in name.value:
             errors += name.invalid("leaf certificate's DNSName should not contain '..'")
         if name.value != name.value.strip("."):
             errors += name.invalid("leaf certificate's DNSName should not start or end with '.'")
-    for address in names.get_values_for_type(x509.RFC822Name):
+    for address in names.emails:
         if not formats.is_email(address):
             errors += chain.showing(address).invalid("leaf certificate should not contain invalid EmailAddress")
     return errors
@@ -97,9 +83,9 @@ def _missing_times(status: Field) -> Errors:
     return errors
 
 
-def _times(leaf: "x509.Certificate", status: Field, life_s_max: int) -> Errors:
-    begin = leaf.not_valid_before_utc.timestamp()
-    end = leaf.not_valid_after_utc.timestamp()
+def _times(leaf: Certificate, status: Field, life_s_max: int) -> Errors:
+    begin = leaf.not_before
+    end = leaf.not_after
     if timestamps.parse_time(status["notBefore"].value) != begin:
         return status["notBefore"].invalid("must be set to the NotBefore time encoded in the leaf certificate")
     if timestamps.parse_time(status["notAfter"].value) != end:
@@ -116,9 +102,9 @@ def _times(leaf: "x509.Certificate", status: Field, life_s_max: int) -> Errors:
     return []
 
 
-def _intermediates(blocks: list[re.Match[bytes]], chain: Field) -> Errors:
+def _intermediates(blocks: list[go_pem.Block], chain: Field) -> Errors:
     for block in blocks:
-        if block[1] != b"CERTIFICATE":
+        if block.type != certificates.PEM_TYPE:
             # The misspelling is upstream's.
             return chain.invalid("issued certificate chain must consist entirely of CERTFICATE PEM blocks")
         if _parse(block) is None:
