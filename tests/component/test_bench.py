@@ -78,6 +78,12 @@ def test_bench_backend_prints_the_costs_of_the_database_file() -> None:
 
 
 @pytest.mark.long
+def test_bench_handshakes_prints_both_kinds_of_tls() -> None:
+    printed = subprocess.check_output([sys.executable, ROOT / "scripts" / "bench", "handshakes", "--quick"], text=True)
+    assert len(re.findall(r"OpenSSL: peers that [a-z ]+\| [\d,.]+ µs", printed)) == 4, printed
+
+
+@pytest.mark.long
 def test_bench_processes_prints_one_beside_several() -> None:
     done = subprocess.run(
         [sys.executable, ROOT / "scripts" / "bench", "processes", "--quick"],
