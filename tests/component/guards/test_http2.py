@@ -139,3 +139,18 @@ def test_curl_uses_it_for_get_and_head(api):
     command = ["curl", "-sSk", "--noproxy", "*", "-o", "/dev/null", "-w", "%{http_version} %{http_code}"]
     for flags in ([], ["--head", "--oauth2-bearer", apiserver.TOKEN]):
         assert subprocess.check_output([*command, *flags, f"{api.server.url}/livez"], text=True) == "2 200"
+
+
+@pytest.mark.needs("curl")
+@pytest.mark.parametrize(
+    ("token", "path", "code"),
+    [("wrong", MAPS, 401), (apiserver.TOKEN, "/api/v1/nothing", 404), (apiserver.TOKEN, MAPS, 413)],
+)
+def test_curl_gets_a_refusal_that_comes_before_the_end_of_its_body(api, token, path, code, tmp_path):
+    body = tmp_path / "body"
+    body.write_bytes(b" " * 4_000_000)
+    command = ["curl", "-sk", "--noproxy", "*", "-o", "/dev/null", "-w", "%{http_code}", "--oauth2-bearer", token]
+    command += ["--json", f"@{body}", api.server.url + path]
+    done = subprocess.run(command, capture_output=True, text=True, check=False)
+    assert done.stdout == str(code)
+    assert done.returncode == 0 or api.is_real  # With upstream's server, curl may miss the response's body.

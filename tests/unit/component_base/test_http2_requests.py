@@ -29,6 +29,8 @@ async def handle(request):
         if request.path == "/timeout":
             return web.Response(status=504)
         raise ConnectionAbortedError
+    if request.path == "/refused":
+        return web.Response(status=403, body=b"no")
     if request.path == "/large":
         return web.Response(body=bytes(100_000), headers={"Long": "x" * 40_000, "Bad": "a\nb", "Keep-Alive": "5"})
     return web.Response(body=await request.read())
@@ -138,6 +140,38 @@ async def test_an_unread_body_gets_no_more_window():
         assert granted() == 40 * 16384
 
 
+@pytest.mark.parametrize("end", [frame(DATA, END_STREAM, 1, b""), frames.header_frames(1, b"", END_STREAM), reset(1)])
+async def test_a_client_may_end_a_refused_request_itself_even_short_of_its_length(end):
+    async with connected(HELLO + head(1, b"/refused", (b"content-length", b"9000000"), flags=0)) as peer:
+        assert peer.payloads(DATA, 1) == [b"no", b""]
+        assert sum(map(int.from_bytes, peer.payloads(frames.WINDOW_UPDATE, 1))) > 9_000_000
+        await peer.send(frame(DATA, 0, 1, bytes(16384)) * 40, end)
+        assert not peer.connection.streams
+        await asyncio.sleep(20)
+        assert peer.resets() == {}
+
+
+async def test_a_refused_request_that_never_ends_is_reset_and_counts_as_a_stream_until_then():
+    async with connected() as peer:
+        await peer.send(*(head(stream, b"/refused", flags=0) for stream in (1, 3, 5, 7)))
+        await asyncio.sleep(9)
+        await peer.send(frame(DATA, 0, 1, b"more"), head(9))
+        assert peer.resets() == {9: frames.REFUSED_STREAM}
+        await asyncio.sleep(2)
+        await peer.send(frame(DATA, 0, 1, b"late"))
+        assert peer.resets() == {9: frames.REFUSED_STREAM, **dict.fromkeys((1, 3, 5, 7), frames.NO_ERROR)}
+        assert not peer.closing
+
+
+async def test_a_connection_that_is_going_away_waits_for_the_end_of_a_refused_request():
+    async with connected(HELLO + head(1, b"/refused", flags=0)) as peer:
+        peer.connection.goaway()
+        await asyncio.sleep(5)
+        assert not peer.closing
+        await peer.send(frame(DATA, END_STREAM, 1, b""))
+        assert peer.closing
+
+
 async def test_a_response_that_breaks_off_or_is_not_read_is_reset():
     async with connected(HELLO + head(1, b"/broken") + head(3, b"/large")) as peer:
         await peer.send(frames.window_frame(0, 10))
@@ -174,7 +208,7 @@ def random_frame(rng, opened):
     """Return a frame that is mostly valid, so that a connection lives long enough to reach rare states."""
     if not opened or rng.random() < 0.3:
         opened.append(2 * len(opened) + 1)
-        path = rng.choice([b"/", b"/?a=%20", b"/late", b"/broken", b"/large"])
+        path = rng.choice([b"/", b"/?a=%20", b"/late", b"/broken", b"/large", b"/refused"])
         extra = rng.choice([(b"content-length", b"3"), (b"cookie", b"a"), (b"te", b"x"), (b"host", b"a")])
         sent = head(opened[-1], path, extra, flags=rng.choice([0, END_STREAM]))
     else:

@@ -35,6 +35,7 @@ def http2_settings(max_streams: int) -> _http2.Settings:
         idle_timeout_s=http_server.KEEPALIVE_S,
         limits_pings=False,
         limits_blocked=False,
+        discard_s=http_server.DISCARD_S,
     )
 
 

@@ -87,6 +87,7 @@ class Settings:
     idle_timeout_s: float = 0.0  # A connection without streams is closed after this time. 0 means never.
     limits_pings: bool = True
     limits_blocked: bool = True  # If MAX_BLOCKED does not apply, the handler must limit what it queues.
+    discard_s: float = 0.0  # How long a client may go on with a request whose response is complete.
 
 
 class Handler(Protocol):
@@ -202,10 +203,16 @@ class Connection(asyncio.Protocol):
         self._pump()
 
     def finish(self, stream: Stream) -> None:
-        """Finish our side of the stream. A client that is still sending is told to stop (RFC 9113 §8.1)."""
+        """Finish our side of the stream. A client that is still sending is told to stop (RFC 9113 §8.1).
+
+        gRPC's clients expect that at once. Other clients first get `discard_s` to end the request themselves.
+        """
         if stream.id in self._streams:
             self._resets = 0
             if not stream.ended_by_peer:
+                if self.settings.discard_s:
+                    stream.discard_rest()
+                    return
                 self.send_reset(stream.id, NO_ERROR)
         self.forget(stream)
 
@@ -214,6 +221,8 @@ class Connection(asyncio.Protocol):
         if self.blocked.pop(stream.id, None) is not None:
             stream.cancel_pending()
         stream.context = None
+        if stream.discarding is not None:
+            stream.discarding.cancel()
         if self._streams.pop(stream.id, None) is not None and not self._streams:
             self._idle_since = self._loop.time()
             if not self.takes_streams:
@@ -388,9 +397,12 @@ class Connection(asyncio.Protocol):
         if flags & PADDED:
             payload = frames.unpadded(payload)
         stream.ended_by_peer = ended
-        self.handler.received(stream, payload, ended)
-        if not ended:
-            stream.open_window()
+        if stream.discarding is None:
+            self.handler.received(stream, payload, ended)
+            if not ended:
+                stream.open_window()
+        elif ended:
+            self.forget(stream)
 
     def _on_headers(self, stream_id: int, flags: int, payload: bytes) -> None:
         payload = frames.header_fragment(flags, stream_id, payload)
@@ -435,7 +447,10 @@ class Connection(asyncio.Protocol):
             if not ended or any(name.startswith(b":") for name, _ in headers):
                 raise StreamFault(PROTOCOL_ERROR, "invalid trailers")
             stream.ended_by_peer = True
-            self.handler.received(stream, b"", True)
+            if stream.discarding is None:
+                self.handler.received(stream, b"", True)
+            else:
+                self.forget(stream)
         elif not stream_id & 1:
             raise ConnectionFault(PROTOCOL_ERROR, f"client opened stream {stream_id}")
         elif not self._is_ignored(stream_id):

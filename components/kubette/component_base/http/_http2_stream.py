@@ -1,5 +1,6 @@
 """One stream of an HTTP/2 connection, with its flow control in both directions (RFC 9113 §5)."""
 
+import asyncio
 from collections import deque
 from typing import TYPE_CHECKING
 
@@ -14,6 +15,7 @@ from kubette.component_base.http._http2_frames import (
     HEADERS,
     MAX_31_BITS,
     MAX_FRAME,
+    NO_ERROR,
     StreamFault,
     frame,
 )
@@ -38,6 +40,7 @@ class Stream:
         "_window",
         "answered",
         "context",
+        "discarding",
         "ended_by_peer",
         "id",
         "pending_bytes",
@@ -55,6 +58,7 @@ class Stream:
         # Bytes that the handler has received but not yet consumed. They reduce the client's window.
         self.untaken_bytes = 0
         self.answered = False
+        self.discarding: asyncio.TimerHandle | None = None  # the timer that ends the wait of `discard_rest`
         self._pending: deque[memoryview] | None = None
         self.pending_bytes = 0
         self._trailers: bytes | None = None  # This is set if the stream ends after the queued data.
@@ -132,6 +136,18 @@ class Stream:
         else:
             self._connection.write(frame(DATA, END_STREAM, self.id, b""))
             self._connection.finish(self)
+
+    def discard_rest(self) -> None:
+        """Let the client send the rest of a request whose response is complete. Reset the stream if that takes long.
+
+        Go resets it at once, but some clients then lose the response. curl 7.88 does if it reads both together, and
+        httpx reads no response before it has sent its whole body. Nothing is kept, so the window needs no limit.
+        """
+        connection = self._connection
+        self.context = None
+        self.discarding = asyncio.get_running_loop().call_later(connection.settings.discard_s, self.reset, NO_ERROR)
+        connection.write(frames.window_frame(self.id, MAX_31_BITS - self.receive_window))
+        self.receive_window = MAX_31_BITS
 
     def reset(self, code: int) -> None:
         self._connection.send_reset(self.id, code)

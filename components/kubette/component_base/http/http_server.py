@@ -18,6 +18,7 @@ from kubette.component_base.run import StartupError
 from kubette.stdx import go_addresses, own_addresses, system_errors
 
 KEEPALIVE_S = 90.0  # the idle timeout of upstream's servers
+DISCARD_S = 10.0  # How long the rest of a request is read and dropped, so that its client gets an early response.
 
 _CLIENTS_DOING = (HttpProcessingError, ConnectionResetError, BrokenPipeError)
 
@@ -60,6 +61,7 @@ OPTIONS: dict[str, Any] = {
     "access_log": None,
     "auto_decompress": False,  # As in Go. A few bytes of gzip can expand enormously.
     "keepalive_timeout": KEEPALIVE_S,  # This also limits the time for a request's head that arrives slowly.
+    "lingering_time": DISCARD_S,
     "logger": LOGGER,
     "max_field_size": 1 << 16,
     "max_line_size": 1 << 16,
