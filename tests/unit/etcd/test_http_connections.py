@@ -200,6 +200,17 @@ async def test_a_client_without_power_is_found_out(scope: Scope) -> None:
     server.close()
 
 
+async def test_a_client_that_reads_only_after_it_has_sent_everything_gets_its_refusal(scope: Scope) -> None:
+    def post(address: tuple[str, int]) -> bytes:
+        with socket.create_connection(address) as client, client.makefile("rb") as response:
+            client.sendall(b"POST / HTTP/1.1\r\nContent-Length: 20000000\r\n\r\n" + bytes(20_000_000))
+            return response.read()
+
+    server = await listen("http://127.0.0.1:0", None, None, echo, scope)
+    assert (await asyncio.to_thread(post, server.sockets[0].getsockname())).startswith(b"HTTP/1.1 413 ")
+    server.close()
+
+
 # The gateway
 
 

@@ -16,6 +16,7 @@ from http import HTTPStatus
 from typing import TypeVar
 
 from kubette.component_base import logs
+from kubette.component_base.http import half_close
 from kubette.component_base.http._http2 import common_name
 from kubette.etcd.serving._exchange import Exchange, Stage
 
@@ -25,6 +26,7 @@ MAX_BODY_BYTES = 2 << 20
 HEAD_TIMEOUT_S = 30.0
 BODY_TIMEOUT_S = 60.0
 KEEPALIVE_S = 120.0
+DISCARD_S = 10.0  # for the rest of a request that has been refused
 _CHUNK_SIZE = re.compile(rb"[0-9a-fA-F]{1,16}")
 Result = TypeVar("Result")
 
@@ -129,6 +131,7 @@ async def serve(
     try:
         while True:
             request: Request | None = None
+            is_read = False
             try:
                 async with asyncio.timeout(timeout):
                     request = await _read_head(reader)
@@ -144,6 +147,7 @@ async def serve(
                 if not streams_body(request.path):
                     async with asyncio.timeout(BODY_TIMEOUT_S):
                         request.body = await _read_body(reader, request)
+                is_read = True
                 response = await handler(request)
             except BadRequest as error:
                 response = Response(error.status, f"{error}\n".encode(), close=True)
@@ -167,6 +171,8 @@ async def serve(
                 await response.takeover(reader, writer)
                 return
             await writer.drain()
+            if not is_read:
+                await _discard_rest(reader, writer)
             if close or exchange.is_last:
                 return
             exchange.stage = Stage.IDLE
@@ -180,6 +186,17 @@ async def serve(
             log.error("HTTP/1.1 connection failed", err=error)
     finally:
         writer.close()
+
+
+async def _discard_rest(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    """Read until the client hangs up. Raises OSError, also after `DISCARD_S`.
+
+    A close with unread data resets the connection, and a client that is still sending then never sees the response.
+    """
+    async with asyncio.timeout(DISCARD_S):
+        await half_close.when_delivered(writer.transport)
+        while await reader.read(MAX_HEAD_BYTES):
+            pass
 
 
 async def _read_head(reader: ClientReader) -> Request | None:
