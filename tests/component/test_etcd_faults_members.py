@@ -21,6 +21,7 @@ import pytest
 from harness.etcd.etcd_calls import CallError, Calls
 from harness.etcd.etcd_clients import Clients
 from harness.etcd.etcd_cluster import ELECTION_MS, ELECTION_S, LOOK_S, WAIT_S, Cluster
+from harness.etcd.etcd_processes import OURS
 from harness.etcd.fault_proxy import Link
 from kubette.etcd_api import rpc_pb2 as pb
 
@@ -33,6 +34,19 @@ async def check(cluster: Cluster, clients: Clients) -> None:
     clients.check()
     await cluster.wait_equal()
     cluster.logs_are_clean()
+
+
+@pytest.mark.parametrize("closed", ["to the newcomer", "to the leader"])
+async def test_a_member_joins_although_only_one_side_can_call_the_other(closed: str, tmp_path: Path) -> None:
+    async with Cluster(tmp_path, 3, ONE_LEADER) as cluster:
+        leader = await cluster.wait_leader()
+        newcomer = (leader + 1) % 3
+        caller, called = (leader, newcomer) if closed == "to the newcomer" else (newcomer, leader)
+        cluster.network.link(caller, called).takes_calls = False
+        await cluster.replace(newcomer, OURS)
+        async with Calls(cluster.url(newcomer)) as calls:
+            await calls.put(b"through", b"the newcomer")
+        await cluster.wait_equal()
 
 
 async def test_the_leader_dies_under_eight_clients(tmp_path: Path) -> None:

@@ -124,14 +124,16 @@ async def _serve(config: Config, version: str, disk: PinnedDisk, database: Datab
     async with Scope() as scope:
         timeouts = (config.peer_read_timeout_s, config.peer_write_timeout_s, config.peer_dial_timeout_s)
         arrivals = Arrivals(booted.snap_directory, SYSTEM_CLOCK.monotonic, disk)
-        versions = VersionMonitor(server, version, lambda member: version_monitor.ask(member, peer_client))
+        versions = VersionMonitor(
+            server, version, lambda member: version_monitor.ask(member, peer_client), booted.seeds
+        )
         peers = Transport(server, versions, config.advertise_peer_urls, peer_client, scope, arrivals, *timeouts)
         checker = Checker(server, peer_client)
         raft = RaftLoop(booted.node, booted.wal, server, peers.send, config.heartbeat_s)
         server.attach(raft)
         server.on_members_changed.append(peers.update)
         for member in booted.seeds:
-            peers.add(member)
+            peers.add_seed(member)
         peers.update()
         services = _Services(config, versions, server, peers)
         connections = ClientConnections()

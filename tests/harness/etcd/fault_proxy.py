@@ -24,6 +24,7 @@ class Link:
     open: asyncio.Event = field(default_factory=asyncio.Event)
     delay_s: float = 0.0
     reset_after: int | None = None  # bytes; then both ends see a reset, once
+    takes_calls: bool = True  # Without it, the source cannot connect, but the target can, as behind a firewall.
     passed: int = 0  # bytes
 
     def __post_init__(self) -> None:
@@ -90,6 +91,7 @@ class Network:
         """Every link is as new; connections go on where they were, as TCP's do."""
         for link in self._links.values():
             link.open.set()
+            link.takes_calls = True
             link.delay_s, link.reset_after = 0.0, None
 
     def reset(self, source: int, target: int) -> None:
@@ -103,6 +105,8 @@ class Network:
     async def _serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, target: int, port: int) -> None:
         head = await reader.readuntil(b"\r\n\r\n")
         source = self._source(head)
+        if not self.link(source, target).takes_calls:
+            return
         await self.link(source, target).open.wait()
         onward_reader, onward = await asyncio.open_connection("127.0.0.1", port)
         for each in (writer, onward):

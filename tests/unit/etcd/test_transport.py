@@ -23,6 +23,7 @@ from kubette.etcd.state.apply import empty_state
 from kubette.etcd.state.membership import Member
 from kubette.etcd.storage import raft_codec
 from kubette.etcd.storage.wal import Wal
+from kubette.etcd_api.errors import RpcError
 from kubette.raft.log import RaftLog
 from kubette.raft.member import Options
 from kubette.raft.messages import ConfState, Entry, HardState, Message, MessageType, Snapshot
@@ -150,6 +151,33 @@ async def test_a_proposal_waits_for_a_stream(server: Server, peers: Transport, o
 async def test_a_newcomer_is_told_nothing_before_it_is_let_in(server: Server, peers: Transport, other: Other) -> None:
     join(server, peers, other, name="")
     assert peers.send([HEARTBEAT]) == [HEARTBEAT]
+
+
+async def test_a_member_that_joins_answers_a_leader_that_its_log_does_not_know(peers: Transport, other: Other) -> None:
+    peers.add_seed(Member(OTHER, (other.url,)))
+    response = Message(MessageType.APP_RESP, OTHER, OWN, 1)
+    assert peers.send([response]) == []
+    assert await other.posted.get() == response
+    heartbeat = raft_codec.message_bytes(Message(MessageType.HEARTBEAT, OWN, OTHER, 1))
+    assert (await peers.handle(request(PIPELINE_PATH, heartbeat))).status == 204
+
+
+@pytest.mark.looptime
+@pytest.mark.parametrize(("theirs", "is_v3"), [("3.6.0", True), ("3.4.23", False), ("", None)])
+async def test_a_newcomer_without_its_snapshot_asks_the_members_how_to_publish_itself(
+    theirs: str, is_v3: bool | None, server: Server
+) -> None:
+    async def ask(member: Member) -> str:
+        return theirs
+
+    server.lead = OTHER
+    seeds = [Member(OWN, ()), Member(OTHER, (), "other", ("http://127.0.0.1:2",))]
+    asking = VersionMonitor(server, VERSION, ask, seeds).may_use_v3()
+    if is_v3 is None:
+        with pytest.raises(RpcError, match="timed out"):
+            await asking
+    else:
+        assert await asking is is_v3
 
 
 async def test_posts_are_bounded_and_fail_together(server: Server, peers: Transport, other: Other) -> None:

@@ -9,8 +9,9 @@ A request may come from an unknown member, because the entry that adds it has no
 the leader that has the entry. We then call back at the URLs that it names, and trust what we receive there. We do not
 trust messages that an unknown sender merely pushes to us.
 
-An upstream member that does not know us yet does not call back, but it accepts single messages (`POST /raft`). We use
-those until it has learnt who we are.
+A peer without a stream gets single messages (`POST /raft`). So it is enough that one of two members can call the other,
+as behind a firewall that closes only one's port. Only a snapshot needs a call from its sender. An upstream member that
+does not know us yet also opens no stream, and accepts those messages.
 """
 
 import asyncio
@@ -75,6 +76,7 @@ class Transport:
         self._caller = Caller(server.member_id, server.cluster_id, versions.own, own_urls, context, dial_timeout_s)
         self.snapshots = PeerSnapshots(server, self._caller, arrivals, read_timeout_s, write_timeout_s)
         self._peers: dict[int, Peer] = {}
+        self._seeds: set[int] = set()
         self.appends = AppendTraffic()
         self.round_trip = Histogram(
             "etcd_network_peer_round_trip_time_seconds",
@@ -96,6 +98,14 @@ class Transport:
             peer.tasks.append(self._scope.start(self._post_to(peer), name=f"peer {member.id:x} posts"))
         peer.urls = member.peer_urls
 
+    def add_seed(self, member: Member) -> None:
+        """Add a member that the cluster has named when we joined. It counts as one before the log says so."""
+        self._seeds.add(member.id)
+        self.add(member)
+
+    def _is_member(self, node: int) -> bool:
+        return node in self._server.state.membership.members or node in self._seeds
+
     def _known(self, sender: int, request: Request) -> Peer:
         """Return the requesting peer. An unknown sender is rejected and called back, and will retry."""
         if not self._is_known(sender):
@@ -107,17 +117,17 @@ class Transport:
     def _is_known(self, node: int) -> bool:
         """Return whether the node is a member, or responded as a member of this cluster when it was called back."""
         peer = self._peers.get(node)
-        return peer is not None and (peer.active or node in self._server.state.membership.members)
+        return peer is not None and (peer.active or self._is_member(node))
 
     def _call_back(self, sender: int, named: str) -> None:
         urls = tuple(url for url in named.split(",") if url.startswith(("http://", "https://")))
-        strangers = len(self._peers.keys() - self._server.state.membership.members.keys())
+        strangers = sum(not self._is_member(node) for node in self._peers)
         if urls and sender not in (NO_NODE, self._server.member_id) and strangers < MAX_STRANGERS:
             self.add(Member(sender, urls))
 
     def _forget_stranger(self, peer: Peer) -> bool:
         """Drop a peer that is unreachable and is not a member. Return whether it was dropped."""
-        if peer.active or peer.id in self._server.state.membership.members or self._peers.get(peer.id) is not peer:
+        if peer.active or self._is_member(peer.id) or self._peers.get(peer.id) is not peer:
             return False
         self._peers.pop(peer.id).close()
         return True
@@ -179,16 +189,22 @@ class Transport:
     def _may_post(self, peer: Peer, message: Message) -> bool:
         """Return whether a message may be sent in its own POST when there is no stream.
 
-        A message to a new member may not, because that member may have to wait until the log suits its release (see
-        `VersionMonitor.admits`). A failed POST is never repeated, so a proposal is safer in its queue. It is posted
-        only to a leader that is up and evidently cannot call us.
+        A failed POST is never repeated, so a proposal is safer in its queue. It is posted only to a leader that is up
+        and evidently cannot call us.
+
+        A new member may have to wait until the log suits its release (see `VersionMonitor.admits`). Until then it gets
+        no heartbeat either, because its response would make Raft send it a snapshot.
         """
-        member = self._server.state.membership.members.get(peer.id)
-        if member is None or not member.started or peer.posts.full():
+        if peer.posts.full():
             return False
         if message.type is MessageType.PROP:
             return self.active_s(peer.id) > _REDIAL.cap_s
-        return not message.entries or self._versions.admits_unasked(member)
+        if message.type not in (MessageType.APP, MessageType.HEARTBEAT):
+            return True
+        member = self._server.state.membership.members.get(peer.id)
+        if member is None:
+            return False
+        return (member.started and not message.entries) or self._versions.admits_unasked(member)
 
     async def _post_to(self, peer: Peer) -> None:
         """POST the messages that had no stream, one at a time. After a failure, drop the rest, which would fail too."""

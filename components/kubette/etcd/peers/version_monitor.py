@@ -13,7 +13,7 @@ in the same way. Only one that starts in the very moment in which a v3 request i
 import asyncio
 import json
 import ssl
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 
 from kubette.component_base import logs
 from kubette.etcd import version
@@ -37,9 +37,13 @@ Ask = Callable[[Member], Awaitable[str]]  # returns a member's version, or "" if
 
 
 class VersionMonitor:
-    """Keeps the cluster version up to date. `own` is the version that this member runs."""
+    """Keeps the cluster version up to date. `own` is the version that this member runs.
 
-    def __init__(self, server: Server, own: str, ask: Ask) -> None:
+    `seeds` are the members that the cluster has named when this one joined.
+    """
+
+    def __init__(self, server: Server, own: str, ask: Ask, seeds: Sequence[Member] = ()) -> None:
+        self._seeds = seeds
         self._server = server
         self.own = own
         self._ask = ask
@@ -95,10 +99,23 @@ class VersionMonitor:
         """Return whether this member may publish itself as etcd 3.6 does. Raises RpcError without a quorum."""
         if version.is_before(self.own, _FIRST_TO_WRITE_V3):
             return False
-        await self._wait_caught_up()  # An older member may have joined while this one was down.
+        try:
+            await self._wait_caught_up()  # An older member may have joined while this one was down.
+        except RpcError:
+            # As upstream, a newcomer publishes itself even while its snapshot does not arrive.
+            running = await self._ask_seeds()
+            if not running or not all(running):
+                raise
+            return not any(version.is_before(each, _FIRST_TO_READ_V3) for each in running)
         members = self._server.state.membership
         found = {} if _is_decided(members.version) else await self._ask_others()
         return self._suits_v3(members.version, found)
+
+    async def _ask_seeds(self) -> list[str]:
+        """Return the versions of the members that have run, if this one has a leader and has got nothing from it."""
+        if not self._server.lead or self._server.state.applied_index:
+            return []
+        return await asyncio.gather(*(self._ask(member) for member in self._seeds if member.client_urls))
 
     async def _wait_caught_up(self) -> None:
         server = self._server
