@@ -22,7 +22,7 @@ from kubette.etcd.peers import peer_http
 from kubette.etcd.state import membership, v2_apply
 from kubette.etcd.state.apply import State, empty_state
 from kubette.etcd.state.membership import Member
-from kubette.etcd.storage import data_dir, forced, raft_codec, snapshot_files, snapshotter, wal
+from kubette.etcd.storage import data_dir, forced, leftovers, raft_codec, snapshot_files, snapshotter, wal
 from kubette.etcd.storage._pinned_disk import PinnedDisk
 from kubette.etcd.storage.database_file import DatabaseFile
 from kubette.etcd.storage.disk import SYSTEM_DISK, Disk
@@ -108,6 +108,7 @@ async def open_member(
                 database = on_return.enter_context(contextlib.closing(DatabaseFile(snap_directory / "db", disk)))
             log_file = on_failure.enter_context(contextlib.closing(wal.Wal.lock(wal_dir, disk)))
             await _wait_held(database)
+            leftovers.remove(snap_directory, wal_dir, disk)
             booted = _open_held(config, fresh, seeds, disk, random.Random(), log_file, database)
             _check_not_downgraded(booted, server_version)
             if not disk.exists(database.path):

@@ -332,3 +332,22 @@ def test_an_entry_that_is_cut_short_is_refused():
     whole = raft_codec.entry_bytes(Entry(1, 1, b"data"))
     with pytest.raises(ValueError, match="cannot decode a raft entry"):
         raft_codec.entries_of([whole, whole[:-1]])
+
+
+async def test_a_start_removes_what_a_killed_etcd_has_left_and_nothing_else(whole: Path) -> None:
+    before = set(whole.rglob("*"))
+    left = ["snap/.0000000000000002-00000000000000ff.snap.tmp", "snap/db.tmp", "snap/db.tmp.123", "snap/tmp456"]
+    users = ["snap/db.tmp.bak", "snap/tmp-copy", "snap/mine.snap.tmp", "wal/notes.tmp"]
+    for name in (*left, "wal/1.tmp", *users):
+        (whole / "member" / name).write_bytes(b"half")
+    await boot(whole)
+    assert set(whole.rglob("*")) - before == {whole / "member" / name for name in users}
+
+
+async def test_a_second_etcd_leaves_the_temporary_files_of_the_running_one(whole: Path) -> None:
+    running = await bootstrap.open_member(options(whole), None, DEFAULT_VERSION)
+    (whole / "member/snap/db.tmp").write_bytes(b"half")
+    with pytest.raises(StartupError, match="locked by another process"):
+        await boot(whole)
+    running.wal.close()
+    assert (whole / "member/snap/db.tmp").exists()

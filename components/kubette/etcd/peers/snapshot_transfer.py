@@ -25,7 +25,8 @@ CHUNK_BYTES = 1 << 20
 TRANSFER_HEADER = "X-Raft-Snapshot-Transfer"
 OFFSET_HEADER = "X-Raft-Snapshot-Offset"
 _PARTIAL = ".snap.db.part"
-_WHOLE = "[0-9a-f]" * 16 + ".snap.db"  # The pattern is exact, because a user may keep copies in this directory.
+_INDEX = "[0-9a-f]" * 16  # The patterns are exact, because a user may keep copies in this directory.
+_WHOLE = f"{_INDEX}.snap.db"
 
 
 @dataclass(slots=True)
@@ -82,7 +83,7 @@ class Arrivals:
         self._numbers = itertools.count(1)
         self._newest: _Arrival | None = None
         # A partial file from an earlier run is unusable, because its last bytes may not have reached the disk.
-        for path in self._files(f"*{_PARTIAL}*"):
+        for path in self._files(f"{_INDEX}{_PARTIAL}*"):
             disk.remove(path)
 
     def _files(self, pattern: str) -> list[Path]:
