@@ -11,10 +11,11 @@ from kubette.stdx import files, system_errors
 FREE_BYTES_MIN = 64 << 20
 FREE_INODES_MIN = 8
 SHORTAGES = (errno.ENOSPC, errno.EDQUOT, errno.EMFILE, errno.ENFILE)
+FREE_SOME_SPACE = "free some space on that disk"
 
 _NO_INODES = "the disk has no inodes left, so delete some files on it"
 _REMEDIES = {
-    errno.ENOSPC: "free some space on that disk",
+    errno.ENOSPC: FREE_SOME_SPACE,
     errno.EDQUOT: "delete some of your files on that disk, or ask for a larger quota",
     errno.EROFS: "mount that disk read-write, or use another directory",
     errno.EMFILE: "raise the limit with ulimit -n",
@@ -47,7 +48,8 @@ def remedy(error: OSError, directory: Path) -> str:
         if _lacks_inodes(disk):
             return _NO_INODES
         if _lacks_blocks(disk) and (free_mb := disk.f_bavail * disk.f_frsize >> 20):
-            return f"{_REMEDIES[errno.ENOSPC]}, which has only {free_mb} MB"
+            # The user will find more, because the failed command then removes its temporary files.
+            return f"{_REMEDIES[errno.ENOSPC]}, which had only {free_mb} MB left at that moment"
     if error.errno == errno.EMFILE:
         return f"{_REMEDIES[errno.EMFILE]} (it is {resource.getrlimit(resource.RLIMIT_NOFILE)[0]})"
     if error.errno == errno.EACCES:

@@ -4,17 +4,22 @@ mean.
 
 import base64
 import json
+import shutil
 import subprocess
 import sys
 from collections.abc import Sequence
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 import yaml
 
+from kubette.cluster import causes
 from kubette.cluster.errors import CommandError
+from kubette.cluster.progress import Progress
+from kubette.machines import layout
 from kubette.tools.doctor.facts import MANIFESTS, File
-from kubette.tools.snapshots import loss, plan, reading
+from kubette.tools.snapshots import loss, plan, reading, restore
 from kubette.tools.snapshots.lines import Beside, Call, Line, Until
 from kubette.tools.snapshots.member import Member
 
@@ -256,3 +261,18 @@ def test_a_script_ends_at_the_line_that_fails_and_what_runs_beside_ends_with_it(
         1,
         "no such disk\n",
     )
+
+
+@pytest.mark.parametrize(("is_dry_run", "needed_mb"), [(False, 3 * (3 * 2 + 64) + 64), (True, 5 * 2 + 64 + 64)])
+def test_a_restore_says_how_much_room_it_needs_before_it_takes_any(
+    is_dry_run: bool, needed_mb: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    snapshot = tmp_path / "snapshot.db"
+    snapshot.write_bytes(bytes(2 << 20))
+    monkeypatch.setattr(shutil, "disk_usage", lambda _: SimpleNamespace(total=1 << 30, free=100 << 20))
+    monkeypatch.setattr(restore.Restore, "_members", ["one", "two", "three"])
+    request = restore.Request(str(snapshot), is_dry_run, confirm=lambda: True)
+    operation = restore.Restore(layout.Layout(tmp_path), Progress(), str(snapshot), request)
+    with pytest.raises(CommandError, match=f"it needs {needed_mb} MB, and the disk of .* has 100 MB free") as refusal:
+        operation.steps()["prepare"]()
+    assert causes.explain(refusal.value, tmp_path) is refusal.value

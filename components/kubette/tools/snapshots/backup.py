@@ -3,6 +3,7 @@
 import dataclasses
 import hashlib
 import mmap
+import os
 from pathlib import Path
 
 from kubette.cluster.errors import CommandError
@@ -98,6 +99,9 @@ def take(cluster_dir: layout.Layout, identity: str, file: Path, progress: Progre
     machines = shell.Machines(cluster_dir)
     members = machines.members()
     chosen = plan.chosen(members, machines.healthy(members))
+    database = machines.path(chosen.machine, chosen.data_dir) / "member/snap/db"
+    size = database.stat().st_size if os.path.exists(database) else 0  # The host does not see a machine's mounts.
+    shell.check_room(cluster_dir.root, plan.scratch_bytes(size, copies=1), "save a snapshot")
     work = plan.folder(identity)
     with progress.phase(f"Saving a snapshot of etcd on {chosen.machine}"):
         machines.carry_out({chosen.machine: plan.save_script(chosen, work)})

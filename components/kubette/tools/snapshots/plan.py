@@ -17,6 +17,7 @@ from kubette.tools.snapshots.member import ANSWERS, ETCD, ETCDUTL, Member
 
 BUMP_REVISION = 1_000_000_000  # what etcd's documentation proposes: more than was ever written between two snapshots
 ASIDE = spec.MANIFESTS_ASIDE
+LOG_BYTES = 64 << 20  # A member reserves this much for its log at once.
 SCRATCH_CLIENT = 23790
 SCRATCH_PEER = 23800
 STATUS = "status.json"
@@ -61,6 +62,20 @@ def folder(identity: str) -> str:
     return f"/var/lib/kubette-snapshots/{identity}"
 
 
+def scratch_bytes(snapshot_bytes: int, copies: int) -> int:
+    """Return the room for copies of a snapshot and a scratch member. A member that starts writes its database anew."""
+    return (copies + 2) * snapshot_bytes + LOG_BYTES
+
+
+def restore_bytes(snapshot_bytes: int, members: int) -> int:
+    """Return the room that a restore takes at its peak. The scratch member is gone by then, and the old data stays."""
+    return members * scratch_bytes(snapshot_bytes, copies=1)
+
+
+def scratch_folder(work: str) -> str:
+    return f"{work}/scratch"
+
+
 def save_script(member: Member, work: str) -> list[Line]:
     return [f"mkdir -p {work}", member.etcdctl("snapshot", "save", f"{work}/snapshot.db"), status_call(work)]
 
@@ -89,7 +104,7 @@ def scratch_script(
     client = f"{member.client_url.partition('://')[0]}://127.0.0.1:{SCRATCH_CLIENT}"
     peer = f"http://127.0.0.1:{SCRATCH_PEER}"
     whose = [
-        *("--name=scratch", f"--data-dir={work}/scratch", f"--initial-cluster=scratch={peer}"),
+        *("--name=scratch", f"--data-dir={scratch_folder(work)}", f"--initial-cluster=scratch={peer}"),
         *(f"--initial-advertise-peer-urls={peer}", "--initial-cluster-token=scratch"),
     ]
     urls = [f"--listen-client-urls={client}", f"--advertise-client-urls={client}", f"--listen-peer-urls={peer}"]
@@ -104,7 +119,7 @@ def scratch_script(
         else []
     )
     return [
-        f"rm -rf {work}/scratch",
+        f"rm -rf {scratch_folder(work)}",
         Call([ETCDUTL, "snapshot", "restore", f"{work}/snapshot.db", *whose]),
         Beside([ETCD, *whose, *urls, *certificates], f"{work}/scratch.log"),
         Until(member.etcdctl(*ANSWERS, url=client)),

@@ -145,6 +145,7 @@ class Restore(Operation):
 
     def _prepare(self) -> None:
         assert self.request is not None, self.done
+        self._check_room(self.request.dry_run)
         marked_keys = marks.keys(self.cluster_dir, self._machines.cluster)
         summary = self._read_snapshot(marked_keys)
         serving = self._serving()
@@ -175,6 +176,14 @@ class Restore(Operation):
             raise _NotWanted
         self._carry_out("restore")
 
+    def _check_room(self, is_dry_run: bool) -> None:
+        size = Path(self.snapshot).stat().st_size
+        members = len(self._members)
+        if is_dry_run:
+            shell.check_room(self.cluster_dir.root, plan.scratch_bytes(size, members), f"read {self.snapshot}")
+        else:
+            shell.check_room(self.cluster_dir.root, plan.restore_bytes(size, members), f"restore {self.snapshot}")
+
     @property
     def _work(self) -> str:
         return plan.folder(self.identity)
@@ -191,6 +200,7 @@ class Restore(Operation):
             status = machines.status(first.machine, work)
             script = plan.scratch_script(first, work, status.revision, keys_into=plan.THEN, values_of=marked_keys)
             machines.carry_out({first.machine: script})
+            machines.clean([first.machine], plan.scratch_folder(work))
         self.keys = machines.sum(first.machine, work, plan.SCRATCH).keys
         return f"{self.snapshot}: revision {status.revision}, {self.keys} keys, hash {status.hash:x}"
 

@@ -11,7 +11,7 @@ from kubette.cluster import causes, stall
 from kubette.cluster.access import on_machines
 from kubette.cluster.access.calls import Programs
 from kubette.cluster.errors import CommandError, PhaseError
-from kubette.machines import layout, spec
+from kubette.machines import layout, os_errors, spec
 from kubette.machines.host import ownership
 from kubette.stdx import files
 from kubette.stdx.clock import SYSTEM_CLOCK
@@ -130,6 +130,18 @@ class Machines:
     def clean(self, machines: Sequence[str], work: str) -> None:
         for name in machines:
             ownership.remove(self.path(name, work))
+
+
+def check_room(directory: Path, work_bytes: int, action: str) -> None:
+    """Raise CommandError unless the disk has room for some work, and for the running etcd's next log file."""
+    disk = shutil.disk_usage(directory)
+    needed_mb = math.ceil((work_bytes + os_errors.FREE_BYTES_MIN) / 2**20)
+    free_mb = disk.free >> 20
+    if disk.total and free_mb < needed_mb:  # A disk without a fixed size reports a total of zero.
+        raise CommandError(
+            f"cannot {action}: no space left on device: it needs {needed_mb} MB, and the disk of {directory} "
+            f"has {free_mb} MB free; {os_errors.FREE_SOME_SPACE}"
+        )
 
 
 def new_identity() -> str:
