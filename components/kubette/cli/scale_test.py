@@ -11,7 +11,6 @@ from kubette.cluster.progress import Progress
 from kubette.component_base.cli import option
 from kubette.component_base.cli.flags import FlagSet
 from kubette.component_base.configuration import config_file
-from kubette.component_base.configuration.config_shape import ShapeError
 from kubette.component_base.installation import shipped_files
 from kubette.library.cluster import Cluster
 from kubette.machines.host import ownership
@@ -41,9 +40,8 @@ def run(options: Options) -> int:
     shipped = shipped_files.MANIFESTS / "scale" / name
     folder = Path(options.report_dir)
     try:
-        test = steps.read(
-            config_file.read_document(shipped if shipped.exists() and not Path(name).exists() else name, strict=True)
-        )
+        content = config_file.read_bytes(shipped if shipped.exists() and not Path(name).exists() else name)
+        test = config_file.interpret(content, name, steps.read)
         _check_outputs(folder)  # A refusal should not have to wait for the test.
         connection = kubeconfig.from_file(options.kubeconfig or _own_kubeconfig(options.name))
         folder.mkdir(parents=True, exist_ok=True)
@@ -52,8 +50,6 @@ def run(options: Options) -> int:
         _check_outputs(folder)
         (folder / "report.json").write_text(json.dumps(result, indent=2))
         (folder / "plot.svg").write_text(plot.svg(result))
-    except ShapeError as error:
-        raise CommandError(f"{name}: {error}") from None
     except (config_file.ConfigFileError, kubeconfig.KubeconfigError, OSError, *rest.FAILURES) as error:
         raise CommandError(str(error)) from None
     print(f"\nFigures: {folder / 'report.json'}  Plot: {folder / 'plot.svg'}")

@@ -99,7 +99,8 @@ def run(options: Options) -> int:
         return 0
     before = kubeconfig_file.current_context(dict(os.environ))
     progress = Progress()
-    cluster = lifecycle.up(settings, progress, retain=options.retain, kubeconfig=announcement.users_kubeconfig())
+    with config_file.naming_look_alikes(options.config):
+        cluster = lifecycle.up(settings, progress, retain=options.retain, kubeconfig=announcement.users_kubeconfig())
     cluster_dir = lifecycle.locate(settings["name"])
     announcement.describe(cluster_dir, cluster, progress, before)
     if not cluster.by_hand:

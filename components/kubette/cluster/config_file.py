@@ -3,14 +3,16 @@
 Our file holds the fields of `ClusterConfig`, with their names in camel case.
 """
 
+import contextlib
 import os
 import re
 import warnings
-from typing import Any
+from collections.abc import Callable, Iterator
+from typing import Any, TypeVar
 
 from kubette.cluster import copy_settings, kind_config, machine_config, release_setting, setting_types
 from kubette.cluster.config import ClusterConfig
-from kubette.cluster.errors import ConfigError
+from kubette.cluster.errors import CommandError, ConfigError
 from kubette.cluster.upstream import source as upstream_source
 from kubette.kernel import descriptors
 from kubette.machines import spec
@@ -20,34 +22,61 @@ API_VERSION = "kubette.io/v1alpha1"
 KIND = "Cluster"
 STANDARD_INPUT = "-"
 _DESCRIPTOR = re.compile(r"/(?:dev|proc/self)/fd/([0-9]{1,6})")
+Result = TypeVar("Result")
 
 
 def read(path: str, name: str | None = None, warn: kind_config.Warn = warnings.warn) -> dict[str, Any]:
     """Return the settings of a file, for `ClusterConfig.from_dict`. `name` replaces the file's. Raises ConfigError."""
     path = os.path.expanduser(path)
-    document = load(path)
-    try:
-        settings = _settings(document, name, "" if path == STANDARD_INPUT else os.path.dirname(path), warn)
+    directory = "" if path == STANDARD_INPUT else os.path.dirname(path)
+
+    def with_warnings(document: object) -> tuple[dict[str, Any], list[str]]:
+        found: list[str] = []
+        settings = _settings(_as_mapping(document), name, directory, found.append)
         ClusterConfig.from_dict(settings)
-    except ConfigError as error:
-        raise ConfigError(f"{_source(path)}: {error}") from None
+        return settings, found
+
+    settings, found = _interpreted(path, with_warnings)
+    for warning in found:
+        warn(warning)
     return settings
 
 
 def load(path: str) -> dict[Any, Any]:
     """Return the document in a file, without looking at its fields. Raises ConfigError."""
+    return _interpreted(os.path.expanduser(path), _as_mapping)
+
+
+@contextlib.contextmanager
+def naming_look_alikes(path: str) -> Iterator[None]:
+    """Let an error in the block name an invisible character that it has from the file, which has been read before."""
+    try:
+        yield
+    except CommandError as error:
+        from kubette.stdx import look_alikes
+
+        path = "/dev/stdin" if path == STANDARD_INPUT else os.path.expanduser(path)
+        if os.path.isfile(path):  # A named pipe cannot be read again.
+            with contextlib.suppress(OSError):  # The first error matters more.
+                error.args = (look_alikes.explain_quoted(str(error), input_files.read(path), "the configuration"),)
+        raise
+
+
+def _interpreted(path: str, meaning: Callable[[object], Result]) -> Result:
     from kubette.component_base.configuration import config_file
 
-    path = os.path.expanduser(path)
     source = _source(path)
     try:
         inherited = _DESCRIPTOR.fullmatch("/dev/fd/0" if path in (STANDARD_INPUT, "/dev/stdin") else path)
         content = _read_and_keep(int(inherited[1]), source) if inherited else config_file.read_bytes(path)
-        document = config_file.parse_document(content, source, strict=True)
+        return config_file.interpret(content, source, meaning)
     except config_file.ConfigFileError as error:
         raise ConfigError(str(error)) from None
+
+
+def _as_mapping(document: object) -> dict[Any, Any]:
     if not isinstance(document, dict):
-        raise ConfigError(f"{source}: {'the file is empty' if document is None else 'expected a mapping of settings'}")
+        raise ConfigError("the file is empty" if document is None else "expected a mapping of settings")
     return document
 
 

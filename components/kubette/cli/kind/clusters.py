@@ -19,7 +19,9 @@ from kubette.stdx import _shell
 def create(given: options.Create) -> None:
     lifecycle.interrupt_on_signals()
     try:
-        context = _create(given)
+        document = _document(given)
+        with config_file.naming_look_alikes(given.config):
+            context = _create(given, document)
     except ClusterError as error:
         raise CommandError(f"failed to create cluster: {error}") from error
     example = f"kubectl cluster-info --context {_shell.quote(context)}"
@@ -29,9 +31,8 @@ def create(given: options.Create) -> None:
     say(f"You can now use your cluster with:\n\n{example}")
 
 
-def _create(given: options.Create) -> str:
+def _create(given: options.Create, document: dict[str, Any]) -> str:
     """Create the cluster, and return the name of its context."""
-    document = _document(given)
     name = given.chosen_name() or str(document.get("name") or options.DEFAULT_NAME)
     if copy := names.trial_copy():
         context = names.context(name)

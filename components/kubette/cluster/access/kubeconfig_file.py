@@ -15,7 +15,7 @@ import yaml
 from kubette.cluster.access import kubeconfig_owner
 from kubette.cluster.errors import CommandError
 from kubette.machines import layout
-from kubette.stdx import files, go_yaml, input_files, polling
+from kubette.stdx import files, go_yaml, input_files, look_alikes, polling
 
 SECTIONS = ("clusters", "users", "contexts")
 # The keys of a cluster entry that say how to reach and verify the server. Other keys are the user's.
@@ -137,10 +137,10 @@ def ca_certificate(config: dict[str, Any]) -> bytes:
 def read(path: Path) -> dict[str, Any]:
     """Read a kubeconfig, which may be missing or empty. Raises CommandError for one that writing would destroy."""
     try:
-        config = go_yaml.load(input_files.read(path))
+        config = look_alikes.parse(input_files.read(path), go_yaml.load)
     except FileNotFoundError:
         return {}
-    except (OSError, go_yaml.YamlError) as error:
+    except (OSError, ValueError) as error:
         raise CommandError(f"cannot read kubeconfig {path}: {' '.join(str(error).split())}") from error
     if config is None:
         return {}

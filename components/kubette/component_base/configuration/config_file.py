@@ -4,13 +4,15 @@ Byte order marks, encodings, line endings and empty documents make no difference
 the cause. Duplicate keys and documents after the first one are treated as in upstream's components, and are reported.
 """
 
+from collections.abc import Callable
 from pathlib import Path
-from typing import Any
+from typing import Any, TypeVar
 
 from kubette.component_base import logs
-from kubette.stdx import go_yaml, input_files, nesting, saved_text, system_errors
+from kubette.stdx import go_yaml, input_files, look_alikes, nesting, saved_text, system_errors
 
 log = logs.logger(__name__)
+Result = TypeVar("Result")
 
 _TYPE_META = r'struct { APIVersion string "json:\"apiVersion,omitempty\""; Kind string "json:\"kind,omitempty\"" }'
 
@@ -101,3 +103,17 @@ def parse_document(content: bytes | str, path: str | Path, strict: bool = False)
     except go_yaml.YamlError as error:
         log.warning("Only the first document of the file is used", path=str(path), err=error)
     return first.value
+
+
+def interpret(content: bytes, path: str | Path, meaning: Callable[[Any], Result]) -> Result:
+    """Parse one of kubette's own files strictly, and return the meaning of its document. Raises ConfigFileError.
+
+    `meaning` raises ValueError for a wrong document. It must have no effects, because it is then called again to find
+    out whether an invisible character is the cause.
+    """
+    try:
+        return meaning(parse_document(content, path, strict=True))
+    except (ConfigFileError, ValueError) as error:
+        cause = error.cause if isinstance(error, ConfigFileError) else str(error)
+        cause = look_alikes.explain(cause, content, lambda text: meaning(go_yaml.load(text, strict=True)))
+        raise ConfigFileError(path, cause) from error

@@ -17,7 +17,7 @@ from kubette.explorer.running import spawning
 from kubette.explorer.running.spawning import NO_WEBHOOKS, Webhooks
 from kubette.library.cluster import Cluster
 from kubette.library.programs import Started
-from kubette.stdx import input_files, polling
+from kubette.stdx import input_files, look_alikes, polling
 
 DEFINITION_WAIT_S = 30.0  # Some operators install their CRDs when they start.
 _DEFINITION = "CustomResourceDefinition"
@@ -44,7 +44,7 @@ _QUICK_PROBES = {
 
 def read(path: str) -> Sample:
     try:
-        return sample.read(input_files.read(path))
+        return look_alikes.parse(input_files.read(path), sample.read)
     except OSError as error:
         raise CommandError(f"cannot read the sample {path}: {error.strerror}") from None
     except ValueError as error:

@@ -51,7 +51,7 @@ class Subject(NamedTuple):
         return f"{self.resource.kind} {meta.key(self.manifest)}"
 
 
-def read(content: bytes) -> Sample:
+def read(content: str | bytes) -> Sample:
     """Of several custom resources, the last is the sample, since what it needs comes first. Raises ValueError."""
     objects = []
     for number, document in enumerate(go_yaml.load_all(content), 1):

@@ -14,7 +14,7 @@ from kubette.library import worker
 from kubette.library.api import LOST, Api
 from kubette.library.webhooks import at_switch, configurations
 from kubette.library.webhooks.endpoint import Endpoint
-from kubette.stdx import go_urls, go_yaml, input_files, system_errors
+from kubette.stdx import go_urls, go_yaml, input_files, look_alikes, system_errors
 
 _SUFFIXES = (".json", ".yaml", ".yml")
 _DEFINITIONS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
@@ -30,20 +30,26 @@ def read(paths: Sequence[Path]) -> list[Object]:
     return found
 
 
-def _read_file(file: Path) -> Iterator[Object]:
+def _read_file(file: Path) -> list[Object]:
     try:
-        documents = go_yaml.load_all(input_files.read(file))
+        return look_alikes.parse(input_files.read(file), _configurations_in)
     except OSError as error:
         raise ClusterError(f"cannot read the webhooks in {file}: {system_errors.cause(error)}") from None
     except ValueError as error:
         raise ClusterError(f"cannot read the webhooks in {file}: {error}") from None
-    for document in documents:
+
+
+def _configurations_in(content: str | bytes) -> list[Object]:
+    """Return the configurations that have webhooks. Raises ValueError."""
+    found = []
+    for document in go_yaml.load_all(content):
         if not isinstance(document, dict) or document.get("kind") not in configurations.KINDS:
             continue
         if problem := _problem(document):
-            raise ClusterError(f"cannot read the webhooks in {file}: a {document['kind']} {problem}")
+            raise ValueError(f"a {document['kind']} {problem}")
         if document.get("webhooks"):
-            yield document
+            found.append(document)
+    return found
 
 
 def _problem(configuration: Object) -> str:

@@ -10,7 +10,7 @@ from collections.abc import Callable, Sequence
 
 from kubette.cluster import fault_journal
 from kubette.cluster.fault_journal import Record
-from kubette.component_base.configuration import config_file, config_shape
+from kubette.component_base.configuration import config_file
 from kubette.machines import spec
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.tools.chaos import names, plan
@@ -24,14 +24,14 @@ SLEEP_S_MAX = 3600.0
 
 def read(path: str, cluster: spec.Cluster, seed: int | None = None) -> plan.Plan:
     """Read a plan from a file. Raises ChaosError."""
+    random_seed = random.randrange(plan.SEEDS)
     try:
-        return plan.from_document(
-            config_file.read_document(path, strict=True), cluster, seed, random.randrange(plan.SEEDS)
+        content = config_file.read_bytes(path)
+        return config_file.interpret(
+            content, path, lambda document: plan.from_document(document, cluster, seed, random_seed)
         )
     except config_file.ConfigFileError as error:
         raise names.ChaosError(str(error)) from error
-    except config_shape.ShapeError as error:
-        raise names.ChaosError(f"{path}: {error}") from error
 
 
 def storm(

@@ -12,7 +12,7 @@ from typing import Any
 import yaml
 
 from kubette.cluster.errors import CommandError
-from kubette.stdx import go_yaml, input_files, system_errors
+from kubette.stdx import go_yaml, input_files, look_alikes, system_errors
 from kubette.tools.lab import _outages, exercise, killercoda
 from kubette.tools.lab.exercise import Exercise
 
@@ -159,16 +159,28 @@ def _reading(path: Path) -> Iterator[None]:
 
 def _read(path: Path) -> Source:
     with _reading(path):
-        if path.is_dir():
-            backend = killercoda.backend(path)
-            source = Source(str(path), path.name, killercoda.read(path), is_scenario=True, backend=backend)
-        else:
-            source = Source(str(path), path.stem, go_yaml.load_all(input_files.read(path), strict=True))
-    if not source.is_scenario and len(source.documents) != 1:
-        raise CommandError(f"cannot read {path}: it must have one YAML document, and has {len(source.documents)}")
-    try:
+        if not path.is_dir():
+            documents = look_alikes.parse(input_files.read(path), functools.partial(_documents, path))
+            return Source(str(path), path.stem, documents)
+        backend = killercoda.backend(path)
+        source = Source(str(path), path.name, killercoda.read(path), is_scenario=True, backend=backend)
         for document in source.documents:
-            exercise.parse(str(path), document)
+            _check(path, document)
+        return source
+
+
+def _documents(path: Path, content: str | bytes) -> list[Any]:
+    """Return the documents of an exercise's file. Raises ValueError."""
+    documents = go_yaml.load_all(content, strict=True)
+    if len(documents) != 1:
+        raise ValueError(f"it must have one YAML document, and has {len(documents)}")
+    _check(path, documents[0])
+    return documents
+
+
+def _check(path: Path, document: object) -> None:
+    """Raise ValueError for a wrong exercise, without the path that `_reading` adds."""
+    try:
+        exercise.parse(str(path), document)
     except ValueError as error:
-        raise CommandError(f"cannot read {error}") from None
-    return source
+        raise ValueError(str(error).removeprefix(f"{path}: ")) from None
