@@ -30,12 +30,10 @@ def run(options: Options) -> int:
 def _check(path: str) -> None:
     import yaml
 
-    from kubette.cluster.provision import component_checks, graduated
+    from kubette.cluster import lifecycle
 
     progress = Progress()
     config = cluster_config.ClusterConfig.from_dict(config_file.read(path, warn=progress.warn))
-    cluster = cluster_config.plan(config)
-    component_checks.check(cluster)
-    for warning in graduated.warnings(cluster):
-        progress.warn(warning)
+    with config_file.naming_look_alikes(path):
+        lifecycle.check(config, progress)
     print(yaml.safe_dump(config_file.document(config), sort_keys=False, allow_unicode=True), end="")

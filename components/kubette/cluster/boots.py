@@ -16,7 +16,7 @@ from kubette.cluster.clock import start as clock_start
 from kubette.cluster.errors import NotReadyError, PhaseError
 from kubette.cluster.operations import journal, session
 from kubette.cluster.operations.operation import TRANSIENT, Needs, Operation, Steps
-from kubette.cluster.provision import component_checks, copy_bring_up, hollow_nodes, importing, spare_keys, styles
+from kubette.cluster.provision import copy_bring_up, hollow_nodes, importing, spare_keys, styles
 from kubette.cluster.provision.bring_up import BringUp
 from kubette.machines import layout, spec
 from kubette.machines.disk import replacements
@@ -212,14 +212,7 @@ class Import(Create):
 
     def _import(self) -> None:
         assert self.launch is not None, self.done
-        with self.progress.phase("Reading the inputs"):
-            report = importing.run(self.cluster_dir, self.launch.cluster, self.release)
-        for line in report["account"]:
-            self.progress.say(f"   {line}")
-        for warning in report["warnings"]:
-            self.progress.warn(warning)
-        cluster = dataclasses.replace(self.launch.cluster, kubernetes_version=report["release"])
-        component_checks.check(cluster)
+        cluster, report = importing.checked(self.cluster_dir, self.launch.cluster, self.release, self.progress)
         copy_bring_up.write_machine(self.cluster_dir, cluster, report)
         self.launch = dataclasses.replace(self.launch, cluster=dataclasses.replace(cluster, initialized=True))
 

@@ -64,20 +64,37 @@ def check_memory(machines: int) -> None:
         )
 
 
+def check_mounts(cluster: spec.Cluster) -> None:
+    """Check that the source of every mount exists, unless the mount asks to create it."""
+    for mount in _mounts(cluster):
+        launcher.share(mount.host_path)
+        try:
+            os.stat(mount.host_path)
+        except OSError as error:
+            if not mount.create or error.errno != errno.ENOENT:
+                raise _unmountable(mount, error) from None
+
+
 def prepare_mounts(cluster: spec.Cluster) -> None:
-    """Check that the source of every mount exists, or create it if the mount asks for that."""
+    """Check the sources of the mounts, and create those that are missing."""
+    check_mounts(cluster)
+    for mount in _mounts(cluster):
+        try:
+            if not os.path.exists(mount.host_path):
+                os.makedirs(mount.host_path)
+        except OSError as error:
+            raise _unmountable(mount, error) from None
+
+
+def _mounts(cluster: spec.Cluster) -> list[spec.Mount]:
     mounts = list(cluster.mounts)
     for machine in cluster.machines:
         mounts += machine.mounts
-    for mount in mounts:
-        launcher.share(mount.host_path)
-        try:
-            if mount.create and not os.path.exists(mount.host_path):
-                os.makedirs(mount.host_path)
-            os.stat(mount.host_path)
-        except OSError as error:
-            cause = system_errors.cause(error)
-            raise CommandError(f"cannot mount {mount.host_path} at {mount.machine_path}: {cause}") from None
+    return mounts
+
+
+def _unmountable(mount: spec.Mount, error: OSError) -> CommandError:
+    return CommandError(f"cannot mount {mount.host_path} at {mount.machine_path}: {system_errors.cause(error)}")
 
 
 def check_rights() -> None:

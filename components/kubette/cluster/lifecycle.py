@@ -7,14 +7,13 @@ Provisioning is imported only for a boot, so that `kubette down` stays quick.
 """
 
 import contextlib
-import dataclasses
 import os
 import shutil
 import signal
 import socket
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
-from typing import Any, NoReturn
+from typing import TYPE_CHECKING, Any, NoReturn
 
 from kubette.cluster import config as cluster_config
 from kubette.cluster import host_checks, release_setting, shutdown
@@ -30,6 +29,9 @@ from kubette.machines.disk import own_python, real_node, replacements
 from kubette.machines.host import host_network, ownership
 from kubette.machines.supervision import power, warm
 from kubette.stdx.ip_family import IPV6
+
+if TYPE_CHECKING:
+    from kubette.cluster.provision import hollow_nodes
 
 _BOOTS = "kubette.cluster.boots"
 
@@ -58,9 +60,8 @@ def create(config: ClusterConfig, progress: Progress, *, retain: bool = False, k
     confinement.refuse("create a cluster")
     warm.load_early(_BOOTS)
     from kubette.cluster import boots
-    from kubette.cluster.provision import component_checks, graduated, hollow_nodes
 
-    cluster = resolve(cluster_config.plan(config, host_network.routed_networks()), config.to_dict())
+    cluster = _planned(config)
     cluster_dir = layout.of(cluster.name)
     with _claimed(cluster_dir, progress) as current:
         _check_stopped(cluster_dir)
@@ -68,17 +69,61 @@ def create(config: ClusterConfig, progress: Progress, *, retain: bool = False, k
         if cluster.is_copy:
             return _import(current, cluster, config, progress, retain, kubeconfig)
         cluster = with_upstream_programs(cluster, config, progress)
-        component_checks.check(cluster)
-        hollow = hollow_nodes.read(cluster_dir, cluster, config.hollow_config)
+        hollow = _read_inputs(cluster, config)
         with _prepared(cluster_dir, cluster, config.api_port, kubeconfig) as api_socket:
             progress.say(f'Creating cluster "{cluster.name}" ({cluster.kubernetes_version}) ...')
-            for warning in (*graduated.warnings(cluster), *etcd_support.warnings(cluster)):
-                progress.warn(warning)
+            _warn_about_settings(cluster, progress)
             launch = boots.Launch(cluster, api_socket, hollow)
             boot = boots.Create(cluster_dir, progress, launch, kubeconfig, _hollow_config(config), retain=retain)
             with contextlib.closing(boot):
                 current.run(boot)
         return cluster_dir.load()
+
+
+def check(config: ClusterConfig, progress: Progress) -> None:
+    """Raise CommandError if `create` would refuse these settings, or a file that they name.
+
+    It downloads nothing and leaves nothing behind. The other clusters and this computer's means are not considered.
+    """
+    import tempfile
+
+    from kubette.cluster.provision import importing
+    from kubette.cluster.upstream import choice
+
+    cluster = _planned(config)
+    if cluster.is_copy:
+        with tempfile.TemporaryDirectory(prefix="kubette-check-") as scratch:
+            importing.checked(layout.Layout(Path(scratch)), cluster, _release_of_copy(cluster, config), progress)
+        return
+    if config.upstream:
+        cluster = choice.foresee(config).applied_to(cluster)
+    _read_inputs(cluster, config)
+    _warn_about_settings(cluster, progress)
+
+
+def _planned(config: ClusterConfig) -> spec.Cluster:
+    return resolve(cluster_config.plan(config, host_network.routed_networks()), config.to_dict())
+
+
+def _read_inputs(cluster: spec.Cluster, config: ClusterConfig) -> "hollow_nodes.Wanted":
+    """Check a new cluster's settings and the files that they name. A check that is made here also serves `check`."""
+    from kubette.cluster.provision import component_checks, hollow_nodes
+
+    component_checks.check(cluster)
+    host_checks.check_mounts(cluster)
+    return hollow_nodes.read(layout.of(cluster.name), cluster, config.hollow_config)
+
+
+def _warn_about_settings(cluster: spec.Cluster, progress: Progress) -> None:
+    from kubette.cluster.provision import graduated
+
+    for warning in (*graduated.warnings(cluster), *etcd_support.warnings(cluster)):
+        progress.warn(warning)
+
+
+def _release_of_copy(cluster: spec.Cluster, config: ClusterConfig) -> str:
+    """Return the release that the user has chosen, or an empty string to leave it to the inputs."""
+    return cluster.kubernetes_version if release_setting.is_given(config.kubernetes_version) else ""
 
 
 def _import(
@@ -92,7 +137,7 @@ def _import(
     from kubette.cluster import boots
 
     cluster_dir = current.cluster_dir
-    release = cluster.kubernetes_version if release_setting.is_given(config.kubernetes_version) else ""
+    release = _release_of_copy(cluster, config)
     with _prepared(cluster_dir, cluster, config.api_port, kubeconfig) as api_socket:
         progress.say(f'Creating cluster "{cluster.name}" as a copy ...')
         launch = boots.Launch(cluster, api_socket)
@@ -109,8 +154,7 @@ def with_upstream_programs(cluster: spec.Cluster, config: ClusterConfig, progres
     from kubette.cluster.upstream import choice
 
     check_host(cluster)  # A refusal should not have to wait for a download.
-    chosen = choice.choose(config, cluster.offline, progress)
-    return dataclasses.replace(cluster, kubernetes_version=chosen.kubernetes_version, upstream_programs=chosen.programs)
+    return choice.choose(config, cluster.offline, progress).applied_to(cluster)
 
 
 def start(

@@ -69,7 +69,7 @@ def _run(session: sessions.Session, home: str, directory: str, program: str, wor
             # kubectl has other words with slashes, as in `get --raw /healthz`.
             if verb and verb != "at":
                 raise
-    if verb == "up" and (config := paths.config_of(words)):
+    if verb in ("up", "config") and (config := paths.config_of(words)):
         _share_inputs(config)
     environment = dict(os.environ)
     # The files' own clock is coarser than the system's.

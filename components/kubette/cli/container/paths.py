@@ -31,8 +31,8 @@ def with_home(words: Sequence[str], home: str) -> list[str]:
 
 
 def config_of(words: Sequence[str]) -> str:
-    """Return the configuration file of `kubette up`. A pipe can be read only once, so it does not count."""
-    found = ""
+    """Return the configuration file of `up` or `config check`. A pipe can be read only once, so it does not count."""
+    found = words[2] if len(words) == 3 and words[1] == "check" else ""
     for word, following in itertools.pairwise([*words, ""]):
         flag, has_value, value = word.partition("=")
         if flag == "--config":

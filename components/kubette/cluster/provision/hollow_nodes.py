@@ -17,7 +17,7 @@ from kubette.cluster.errors import CommandError, PhaseError
 from kubette.cluster.progress import Progress
 from kubette.cluster.provision import hard_way_files, readiness, tree_writer
 from kubette.component_base.configuration import config_file
-from kubette.component_base.configuration.config_shape import ShapeError
+from kubette.component_base.feature_gates import FeatureGates
 from kubette.component_base.installation import shipped_files
 from kubette.kubeadm import cluster_api
 from kubette.kubeadm.certificates import kubeconfigs, pki
@@ -33,6 +33,7 @@ USER = f"kubette:{NAME}"
 STALL_S = 180.0  # the longest wait for one more node
 _FOLDER = f"etc/{NAME}"
 _UNIT = f"{hard_way_files.UNITS_DIRECTORY}/{NAME}.service"
+_DEVICES_GATE = "DynamicResourceAllocation"
 _NOT_YET = ("node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable")
 # These add-ons are useful only on real machines.
 _ADDONS: dict[str, resources.Resource] = {"coredns": resources.DEPLOYMENTS, "kube-proxy": resources.DAEMONSETS}
@@ -53,13 +54,12 @@ def read(cluster_dir: layout.Layout, cluster: spec.Cluster, path: str) -> Wanted
     path = path or (str(kept) if cluster.hollow_nodes and kept.exists() else "")
     try:
         file = config_file.read_bytes(path) if path else b""
-        return Wanted(
-            file, hollow_nodes.plan(config_file.parse_document(file, path, strict=True), cluster.hollow_nodes)
-        )
+        plan = config_file.interpret(file, path, lambda document: hollow_nodes.plan(document, cluster.hollow_nodes))
     except config_file.ConfigFileError as error:
         raise CommandError(str(error)) from None
-    except ShapeError as error:
-        raise CommandError(f"{path}: {error}") from None
+    if any(node.devices for node in plan.nodes) and not FeatureGates(cluster.kubernetes_version)[_DEVICES_GATE]:
+        raise CommandError(f"{path}: pools with devices need Kubernetes 1.34 or later")
+    return Wanted(file, plan)
 
 
 def bring_up(cluster_dir: layout.Layout, cluster: spec.Cluster, wanted: Wanted, progress: Progress) -> None:

@@ -3,6 +3,7 @@
 It is a process of its own. So the memory that it needs is given back, and no machine inherits the original's keys.
 """
 
+import dataclasses
 import json
 import os
 import subprocess
@@ -10,11 +11,28 @@ import sys
 
 from kubette.api.copies import protocol
 from kubette.cluster.errors import CommandError
+from kubette.cluster.progress import Progress
+from kubette.cluster.provision import component_checks
 from kubette.machines import layout, spec
 from kubette.machines.supervision import warm
 from kubette.stdx import ip_family
 
 _DATA_DIR = "/var/lib/etcd"
+
+
+def checked(
+    cluster_dir: layout.Layout, cluster: spec.Cluster, release: str, progress: Progress
+) -> tuple[spec.Cluster, protocol.Report]:
+    """Import the inputs, and check the settings against their release. Return the cluster with that release."""
+    with progress.phase("Reading the inputs"):
+        report = run(cluster_dir, cluster, release)
+    for line in report["account"]:
+        progress.say(f"   {line}")
+    for warning in report["warnings"]:
+        progress.warn(warning)
+    cluster = dataclasses.replace(cluster, kubernetes_version=report["release"])
+    component_checks.check(cluster)
+    return cluster, report
 
 
 def run(cluster_dir: layout.Layout, cluster: spec.Cluster, release: str) -> protocol.Report:

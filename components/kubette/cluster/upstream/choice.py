@@ -2,7 +2,7 @@
 
 import os
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 from kubette.api import releases
@@ -13,6 +13,7 @@ from kubette.cluster.progress import Progress
 from kubette.cluster.upstream import inspection, source
 from kubette.component_base.installation import foreign_program
 from kubette.component_base.installation.foreign_program import ForeignProgram
+from kubette.machines import spec
 
 OLDEST_ETCD = (3, 4)  # Control planes join etcd as learners, which came with this release.
 _API_SERVER = "kube-apiserver"
@@ -23,19 +24,37 @@ class Choice:
     kubernetes_version: str
     programs: Mapping[str, ForeignProgram]
 
+    def applied_to(self, cluster: spec.Cluster) -> spec.Cluster:
+        return replace(cluster, kubernetes_version=self.kubernetes_version, upstream_programs=self.programs)
+
 
 def choose(config: ClusterConfig, offline: bool, progress: Progress) -> Choice:
     """Find or download the programs, and identify them. Raises CommandError."""
+    foreseen = foresee(config)  # A refusal should not have to wait for the download.
+    if not source.is_release(config.upstream):
+        return foreseen
+    from kubette.cluster.upstream import download
+
+    return _identified(config, download.fetch(config.upstream, _components(config), offline, progress))
+
+
+def foresee(config: ClusterConfig) -> Choice:
+    """Do the same as `choose`, but take a release's programs on trust, and do not download them."""
+    components = _components(config)
+    if not source.is_release(config.upstream):
+        return _identified(config, _in_directory(Path(config.upstream), components))
+    unseen = ForeignProgram(foreign_program.UPSTREAM, version="", source=config.upstream, sha256="")
+    return Choice(_cluster_version(config, config.upstream), dict.fromkeys(("etcd", *components), unseen))
+
+
+def _components(config: ClusterConfig) -> list[str]:
     components = [name for name in foreign_program.CONTROL_PLANE if name != "etcd"]
     if config.runtime == "containerd":
         components += foreign_program.NODE
-    if source.is_release(config.upstream):
-        from kubette.cluster.upstream import download
+    return components
 
-        _cluster_version(config, config.upstream)  # A refusal should not have to wait for the download.
-        paths = download.fetch(config.upstream, components, offline, progress)
-    else:
-        paths = _in_directory(Path(config.upstream), components)
+
+def _identified(config: ClusterConfig, paths: Mapping[str, Path]) -> Choice:
     programs = {name: inspection.upstream(path) for name, path in paths.items()}
     _check_fit(programs)
     return Choice(_cluster_version(config, programs[_API_SERVER].version), programs)
