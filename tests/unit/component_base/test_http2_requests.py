@@ -155,12 +155,22 @@ async def test_a_refused_request_that_never_ends_is_reset_and_counts_as_a_stream
     async with connected() as peer:
         await peer.send(*(head(stream, b"/refused", flags=0) for stream in (1, 3, 5, 7)))
         await asyncio.sleep(9)
-        await peer.send(frame(DATA, 0, 1, b"more"), head(9))
+        await peer.send(head(9))
         assert peer.resets() == {9: frames.REFUSED_STREAM}
         await asyncio.sleep(2)
         await peer.send(frame(DATA, 0, 1, b"late"))
         assert peer.resets() == {9: frames.REFUSED_STREAM, **dict.fromkeys((1, 3, 5, 7), frames.NO_ERROR)}
         assert not peer.closing
+
+
+async def test_a_refused_client_that_keeps_sending_gets_a_minute():
+    async with connected(HELLO + head(1, b"/refused", flags=0)) as peer:
+        for _ in range(7):
+            await asyncio.sleep(8)
+            await peer.send(frame(DATA, 0, 1, b"more"))
+        assert peer.resets() == {}
+        await asyncio.sleep(5)
+        assert peer.resets() == {1: frames.NO_ERROR}
 
 
 async def test_a_connection_that_is_going_away_waits_for_the_end_of_a_refused_request():

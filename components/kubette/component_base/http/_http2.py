@@ -87,7 +87,7 @@ class Settings:
     idle_timeout_s: float = 0.0  # A connection without streams is closed after this time. 0 means never.
     limits_pings: bool = True
     limits_blocked: bool = True  # If MAX_BLOCKED does not apply, the handler must limit what it queues.
-    discard_s: float = 0.0  # How long a client may go on with a request whose response is complete.
+    discard_s: float = 0.0  # How long we wait for more of a request whose response is complete.
 
 
 class Handler(Protocol):

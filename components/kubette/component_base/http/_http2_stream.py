@@ -24,6 +24,7 @@ if TYPE_CHECKING:
     from kubette.component_base.http._http2 import Connection
 
 _WRITE_BYTES = 64 << 10  # A large response is written in pieces of this size.
+_DISCARD_WAITS_MAX = 6  # how often a client gets `discard_s`, as long as it keeps sending
 
 
 class Stream:
@@ -143,11 +144,21 @@ class Stream:
         Go resets it at once, but some clients then lose the response. curl 7.88 does if it reads both together, and
         httpx reads no response before it has sent its whole body. Nothing is kept, so the window needs no limit.
         """
-        connection = self._connection
         self.context = None
-        self.discarding = asyncio.get_running_loop().call_later(connection.settings.discard_s, self.reset, NO_ERROR)
-        connection.write(frames.window_frame(self.id, MAX_31_BITS - self.receive_window))
+        self._connection.write(frames.window_frame(self.id, MAX_31_BITS - self.receive_window))
         self.receive_window = MAX_31_BITS
+        self._wait_for_rest(_DISCARD_WAITS_MAX)
+
+    def _wait_for_rest(self, waits_left: int) -> None:
+        window_before = self.receive_window
+
+        def look() -> None:
+            if waits_left > 1 and self.receive_window < window_before:
+                self._wait_for_rest(waits_left - 1)
+            else:
+                self.reset(NO_ERROR)
+
+        self.discarding = asyncio.get_running_loop().call_later(self._connection.settings.discard_s, look)
 
     def reset(self, code: int) -> None:
         self._connection.send_reset(self.id, code)
