@@ -65,13 +65,15 @@ def check_memory(machines: int) -> None:
 
 
 def check_mounts(cluster: spec.Cluster) -> None:
-    """Check that the source of every mount exists, unless the mount asks to create it."""
+    """Check that the source of every mount exists, unless one of the mounts asks to create it."""
+    created = [Path(mount.host_path) for mount in _mounts(cluster) if mount.create]
     for mount in _mounts(cluster):
         launcher.share(mount.host_path)
         try:
             os.stat(mount.host_path)
         except OSError as error:
-            if not mount.create or error.errno != errno.ENOENT:
+            will_exist = any(path.is_relative_to(mount.host_path) for path in created)
+            if not will_exist or error.errno != errno.ENOENT:
                 raise _unmountable(mount, error) from None
 
 
@@ -80,7 +82,7 @@ def prepare_mounts(cluster: spec.Cluster) -> None:
     check_mounts(cluster)
     for mount in _mounts(cluster):
         try:
-            if not os.path.exists(mount.host_path):
+            if mount.create and not os.path.exists(mount.host_path):
                 os.makedirs(mount.host_path)
         except OSError as error:
             raise _unmountable(mount, error) from None

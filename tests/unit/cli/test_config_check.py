@@ -74,7 +74,8 @@ def test_the_check_looks_at_programs_inputs_and_flags(settings: str, cause: str,
 
 def test_the_check_creates_and_downloads_nothing(file: Path) -> None:
     # Upstream's API server may know a flag that ours does not.
-    file.write_text(HEAD + "mounts: ['new:/data:create']\nupstream: v1.36.5\nextraArgs: {kube-apiserver: {novel: a}}")
+    upstream = "upstream: v1.36.5\nextraArgs: {kube-apiserver: {novel: a}}\n"
+    file.write_text(HEAD + upstream + "mounts: ['new/a:/a:create', 'new:/all']\n" + HOLLOW + "devices.yaml")
     assert main(["config", "check", str(file)]) == 0
     assert {path.name for path in file.parent.iterdir()} == {file.name, *NAMED_FILES}
 
