@@ -8,7 +8,7 @@ from kubette.component_base.http import _flushing
 from kubette.stdx import polling
 
 
-async def when_delivered(transport: asyncio.Transport) -> None:
+async def when_delivered(transport: asyncio.WriteTransport) -> None:
     """Send the end after all that has been written, and keep reading. Raises OSError."""
     if transport.is_closing():
         return
