@@ -5,7 +5,7 @@ import os
 import subprocess
 import sys
 import tempfile
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -22,9 +22,9 @@ def started(command: Sequence[str | Path], **options: Any) -> Iterator[subproces
             child.wait()
 
 
-def run_aloud(command: Sequence[str | Path]) -> int:
+def run_aloud(command: Sequence[str | Path], environment: Mapping[str, str]) -> int:
     """Run a program with its output on stderr, and return its exit code. It may ask for a password."""
-    with started(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as child:
+    with started(command, env=environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as child:
         # On a terminal, the line of the running step has no end yet.
         opening = b"\n" if sys.stderr.isatty() else b""
         while output := child.stdout.read1():

@@ -1,6 +1,7 @@
 """scripts/install with the real pip and uv, in a tiny checkout whose packages come from a mirror of the test's own."""
 
 import base64
+import contextlib
 import hashlib
 import http.server
 import os
@@ -20,6 +21,7 @@ import psutil
 import pytest
 
 from harness.processes.eventually import eventually
+from harness.session import isolation
 
 ROOT = Path(__file__).parents[2]
 UV = Path(sys.prefix, ".kubette-uv/program/bin/uv")
@@ -90,11 +92,13 @@ def certificates(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 class Mirror(http.server.ThreadingHTTPServer):
-    """An index of packages that asks for a password. Without TLS, it also acts as a proxy in front of itself."""
+    """An index of packages. Without TLS, it also acts as a proxy in front of itself."""
 
     def __init__(self, wheels: Mapping[str, Path]) -> None:
         super().__init__(("127.0.0.1", 0), MirrorHandler)
         self.wheels = dict(wheels)
+        self.needs_password = False
+        self.was_asked = False
         self.fetched_by: dict[str, str] = {}  # The program that has last asked for each package's wheel.
         self.may_send_library = threading.Event()
         self.may_send_library.set()
@@ -109,7 +113,9 @@ class MirrorHandler(http.server.BaseHTTPRequestHandler):
     def do_GET(self) -> None:
         name, file = self.path.partition("/simple/")[2].split("/")
         wheel = self.server.wheels.get(name)
-        if self.headers["Authorization"] != f"Basic {base64.b64encode(LOGIN.encode()).decode()}":
+        self.server.was_asked = True
+        has_password = self.headers["Authorization"] == f"Basic {base64.b64encode(LOGIN.encode()).decode()}"
+        if self.server.needs_password and not has_password:
             self.send_error(401)
         elif wheel is None:
             self.send_error(404)
@@ -135,6 +141,21 @@ class MirrorHandler(http.server.BaseHTTPRequestHandler):
         pass
 
 
+@contextlib.contextmanager
+def serving(wheels: Mapping[str, Path], certificates: Path | None) -> Iterator[Mirror]:
+    with Mirror(wheels) as mirror:
+        if certificates:
+            context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+            context.load_cert_chain(certificates / "mirror.crt", certificates / "mirror.key")
+            mirror.socket = context.wrap_socket(mirror.socket, server_side=True)
+        threading.Thread(target=mirror.serve_forever, args=(0.01,)).start()
+        try:
+            yield mirror
+        finally:
+            mirror.may_send_library.set()
+            mirror.shutdown()
+
+
 @dataclass
 class User:
     """Somebody whose pip.conf names the mirror."""
@@ -143,10 +164,23 @@ class User:
     mirror: Mirror
     environment: dict[str, str]
 
+    def configure(self, lines: str) -> None:
+        """Add lines to pip.conf. Its last section is [global] at first."""
+        with open(self.environment["PIP_CONFIG_FILE"], "a") as settings:
+            settings.write(f"{lines}\n")
+
+    def take_pip(self, wheel: Path) -> None:
+        """Make the environment beforehand, with the pip that another Python would bring."""
+        subprocess.run([sys._base_executable, "-m", "venv", "--without-pip", self.checkout / ".venv"], check=True)
+        (packages,) = self.checkout.glob(".venv/lib/*/site-packages")
+        with zipfile.ZipFile(wheel) as archive:
+            archive.extractall(packages)
+
     def start(self, *flags: str) -> subprocess.Popen[str]:
         pipes = {"stdin": subprocess.DEVNULL, "stdout": subprocess.PIPE, "stderr": subprocess.PIPE}
         command = [self.checkout / "scripts/install", *flags]
-        return subprocess.Popen(command, env=self.environment, text=True, start_new_session=True, **pipes)
+        options = {"env": self.environment, "text": True, "start_new_session": True}
+        return subprocess.Popen(command, cwd=self.checkout, **options, **pipes)
 
     def install(self, *flags: str, exit_code: int = 0) -> str:
         """Run the script, and return its stderr."""
@@ -182,28 +216,45 @@ def write_checkout(checkout: Path, wheels: Mapping[str, Path]) -> None:
 
 
 @pytest.fixture
-def user(request: pytest.FixtureRequest, tmp_path: Path, wheels: dict[str, Path], certificates: Path) -> Iterator[User]:
-    scheme = getattr(request, "param", "https")
+def user(tmp_path: Path, wheels: dict[str, Path], certificates: Path) -> Iterator[User]:
     write_checkout(tmp_path / "a checkout", wheels)
-    with Mirror(wheels) as mirror:
-        if scheme == "https":
-            context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-            context.load_cert_chain(certificates / "mirror.crt", certificates / "mirror.key")
-            mirror.socket = context.wrap_socket(mirror.socket, server_side=True)
-        index = f"{scheme}://{LOGIN}@127.0.0.1:{mirror.server_port}/simple"
-        (tmp_path / "pip.conf").write_text(f"[global]\nindex-url = {index}\ncert = {certificates / 'ca.crt'}\n")
+    with serving(wheels, certificates) as mirror:
         environment = {"PATH": os.defpath, "HOME": str(tmp_path), "PIP_CONFIG_FILE": str(tmp_path / "pip.conf")}
-        threading.Thread(target=mirror.serve_forever, args=(0.01,)).start()
-        yield User(tmp_path / "a checkout", mirror, environment | {"PYTHON": sys._base_executable})
-        mirror.may_send_library.set()
-        mirror.shutdown()
+        user = User(tmp_path / "a checkout", mirror, environment | {"PYTHON": sys._base_executable})
+        user.configure(f"[global]\nindex-url = https://127.0.0.1:{mirror.server_port}/simple")
+        user.configure(f"cert = {certificates / 'ca.crt'}")
+        yield user
 
 
-def test_uv_uses_the_mirror_the_password_and_the_ca_that_pip_is_set_up_with(user: User) -> None:
-    user.environment["UV_OFFLINE"] = "true"  # The user's settings for uv are for other work.
-    user.environment["PIP_QUIET"] = "1"  # pip then does not even list its settings.
+@pytest.fixture
+def other_mirror(wheels: dict[str, Path]) -> Iterator[Mirror]:
+    """A mirror without TLS."""
+    with serving(wheels, None) as mirror:
+        yield mirror
+
+
+@pytest.fixture(scope="module", params=["pip==22.0.2", "pip"], ids=["oldest", "newest"])
+def pip_wheel(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Path:
+    if request.param != "pip" and sys.version_info >= (3, 12):
+        pytest.skip("Ubuntu 22.04's pip runs only on Python 3.11")
+    directory = tmp_path_factory.mktemp("pip")
+    download = [sys.executable, "-m", "pip", "download", "--quiet", "--dest", str(directory), request.param]
+    subprocess.run([*isolation.outside(), *download], check=True, timeout=300)
+    (wheel,) = directory.iterdir()
+    return wheel
+
+
+def test_uv_uses_the_mirror_and_the_ca_that_pip_is_set_up_with(
+    user: User, other_mirror: Mirror, tmp_path: Path
+) -> None:
+    # The user's settings for uv are for other work.
+    user.environment["UV_OFFLINE"] = "true"
+    (user.checkout / "uv.toml").write_text(f'extra-index-url = ["http://127.0.0.1:{other_mirror.server_port}/simple"]')
+    (tmp_path / "empty").mkdir()
+    user.environment["PIP_FIND_LINKS"] = str(tmp_path / "empty")
     heading, *steps = user.install().splitlines()
     assert user.mirror.fetched_by == {"uv": "pip", "library": "uv"}
+    assert not other_mirror.was_asked
     assert heading.startswith(f"Installing into {user.checkout / '.venv'} (Python 3.")
     assert [re.sub(r"  \d+\.\ds$", "", line) for line in steps] == [f" ✓ {step}" for step in STEPS]
     assert user.installed("library/__pycache__/part.*.pyc")
@@ -225,28 +276,87 @@ def test_the_developers_packages_are_added_and_one_that_was_left_in_part_is_comp
     assert module.exists()
 
 
-def test_uv_uses_a_second_index_with_the_password_of_netrc(user: User, tmp_path: Path) -> None:
-    (tmp_path / ".netrc").write_text("machine 127.0.0.1 login {} password {}\n".format(*LOGIN.split(":")))
-    (tmp_path / "empty").mkdir()
-    user.environment["PIP_INDEX_URL"] = (tmp_path / "empty").as_uri()
-    user.environment["PIP_EXTRA_INDEX_URL"] = f"https://127.0.0.1:{user.mirror.server_port}/simple"
-    user.install()
-    assert user.mirror.fetched_by["library"] == "uv"
+@pytest.mark.parametrize("place", ["index-url", "netrc"])
+def test_only_pip_gets_a_password(user: User, tmp_path: Path, place: str) -> None:
+    user.mirror.needs_password = True
+    if place == "netrc":
+        (tmp_path / ".netrc").write_text("machine 127.0.0.1 login {} password {}\n".format(*LOGIN.split(":")))
+    else:
+        user.environment["PIP_INDEX_URL"] = f"https://{LOGIN}@127.0.0.1:{user.mirror.server_port}/simple"
+    assert "has a password" in user.install()
+    assert user.mirror.fetched_by == {"library": "pip"}
 
 
-@pytest.mark.parametrize("user", ["http"], indirect=True)
-def test_uv_goes_through_the_proxy_of_the_environment(user: User, tmp_path: Path) -> None:
-    (tmp_path / "pip.conf").write_text(f"[global]\nindex-url = http://{LOGIN}@mirror.invalid/simple\n")
-    user.environment["PIP_TRUSTED_HOST"] = "mirror.invalid"
-    user.environment["http_proxy"] = f"http://127.0.0.1:{user.mirror.server_port}"
+@pytest.mark.parametrize("is_trusted", [False, True], ids=["untrusted", "trusted"])
+def test_an_index_without_tls_is_asked_only_if_pip_trusts_it(
+    user: User, other_mirror: Mirror, is_trusted: bool
+) -> None:
+    # pip always trusts loopback, so this index has a name, and is reached through a proxy.
+    user.environment["http_proxy"] = f"http://127.0.0.1:{other_mirror.server_port}"
+    user.configure(f"extra-index-url = http://{LOGIN}@mirror.invalid/simple")
+    if is_trusted:
+        user.configure("[install]\ntrusted-host = mirror.invalid")
     user.install()
-    assert user.mirror.fetched_by["library"] == "uv"
+    assert other_mirror.was_asked == is_trusted
+
+
+@pytest.mark.online
+def test_a_mirror_that_a_later_file_overrides_is_not_asked(
+    user: User, other_mirror: Mirror, pip_wheel: Path, tmp_path: Path
+) -> None:
+    user.take_pip(pip_wheel)
+    for directory in (".pip", ".config/pip"):
+        (tmp_path / directory).mkdir(parents=True)
+    overridden = f"index-url = http://127.0.0.1:{other_mirror.server_port}/simple"
+    (tmp_path / ".pip/pip.conf").write_text(f"[global]\n{overridden}\n[download]\n{overridden}\n")
+    Path(user.environment.pop("PIP_CONFIG_FILE")).rename(tmp_path / ".config/pip/pip.conf")
+    user.install()
+    assert user.mirror.fetched_by == {"uv": "pip", "library": "uv"}
+    assert not other_mirror.was_asked
+
+
+@pytest.mark.online
+@pytest.mark.parametrize("installer", ["uv", "pip"])
+def test_no_setting_sends_the_packages_out_of_the_environment(
+    user: User, pip_wheel: Path, tmp_path: Path, installer: str
+) -> None:
+    user.take_pip(pip_wheel)
+    elsewhere = tmp_path / "elsewhere"
+    user.environment["PYTHONUSERBASE"] = str(elsewhere)
+    if installer == "pip":
+        user.configure("trusted-host = mirror.invalid\npython = /bin/false")
+    user.configure("[install]\nuser = yes\ndry-run = yes\nrequire-hashes = yes\nquiet = 3")
+    user.configure(f"target = {elsewhere}\nprefix = {elsewhere}\nroot = {elsewhere}")
+    user.install()
+    assert user.mirror.fetched_by["library"] == installer
+    assert user.installed("library/part.py")
+    assert user.installed("kubette.pth")
+    assert not elsewhere.exists()
+
+
+def test_a_package_on_pythonpath_is_installed_all_the_same(user: User, wheels: dict[str, Path], tmp_path: Path) -> None:
+    with zipfile.ZipFile(wheels["library"]) as archive:
+        archive.extractall(tmp_path / "own packages")
+    user.environment |= {"PYTHONPATH": str(tmp_path / "own packages"), "KUBETTE_PIP_ARGS": "--no-cache-dir"}
+    user.install()
+    assert user.installed("library/part.py")
+
+
+@pytest.mark.parametrize(
+    ("setting", "complaint"),
+    [("no-index = perhaps", "perhaps is not a valid value for no-index"), ("no-binary = :all:", "library==1")],
+)
+def test_pip_says_why_a_setting_forbids_the_installation(user: User, setting: str, complaint: str) -> None:
+    user.configure(f"{setting}\nquiet = 3")
+    errors = user.install(exit_code=1)
+    assert complaint in errors
+    assert errors.endswith("/.venv/bin/pip config debug\n")
 
 
 @pytest.mark.parametrize(
     ("variables", "reason"),
     [
-        ({"PIP_NO_INDEX": "1", "PIP_FIND_LINKS": "WHEELS"}, "uv cannot follow pip's setting no-index"),
+        ({"PIP_NO_INDEX": "1", "PIP_FIND_LINKS": "WHEELS"}, "pip has the setting find-links"),
         ({"KUBETTE_PIP_ARGS": "--no-index --find-links WHEELS"}, "KUBETTE_PIP_ARGS is set"),
     ],
     ids=["variables", "arguments"],
@@ -275,7 +385,7 @@ def test_a_package_with_another_hash_is_not_installed(user: User, tmp_path: Path
     if name == "library":
         assert "DO NOT MATCH THE HASHES" in errors
         assert f" ✗ {STEPS[1]}" in errors
-        assert errors.endswith("error: the installation failed (see above). Run the command again\n")
+        assert "error: the installation failed (see above). If the network was the cause, run the" in errors
 
 
 @pytest.mark.parametrize("whom", ["all", "the installer"])

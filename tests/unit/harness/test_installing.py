@@ -1,4 +1,4 @@
-"""The decisions of scripts/install: which modules it compiles, and which of pip's settings it gives to uv.
+"""The decisions of scripts/install: which modules it compiles, and when it lets uv do pip's work.
 
 component/test_install_script.py runs the script itself.
 """
@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from installing import packages, pip_settings
+from installing import packages, uv_choice
 
 ROOT = Path(__file__).parents[3]
 UNCOMPILED = (b"setuptools", b"distutils", b"pygments", b"tests")  # setuptools also serves the name distutils.
@@ -49,30 +49,36 @@ def test_nothing_that_a_cluster_can_import_is_left_uncompiled():
     assert importers == [], "compile what these import, or say in NOT_IN_CLUSTERS why no cluster needs them"
 
 
-def test_variables_override_the_section_install_and_that_overrides_the_global_one():
-    listing = """\
-:env:.cert='/env.pem'
-:env:.index-url=''
-download.index-url='https://download.example/simple'
-global.cert='/global.pem'
-global.index-url='https://global.example/simple'
-global.timeout='60'
-install.index-url='https://install.example/simple'
-"""
-    expected = {"cert": "/env.pem", "index-url": "https://install.example/simple", "timeout": "60"}
-    assert pip_settings.parse(listing) == expected
+def test_uv_may_work_with_one_https_index_and_settings_that_change_nothing():
+    options = {"index_url": "https://mirror.example/simple", "cert": "/ca.pem", "no_color": 1, "target_dir": "/tmp"}
+    environment = {"REQUESTS_CA_BUNDLE": "/ca.pem", "no_proxy": "localhost", "https_proxy": ""}
+    assert uv_choice.reason_for_pip(options, environment) == ""
 
 
-def test_uv_gets_the_lists_of_pip_and_none_of_its_own_settings():
-    settings = pip_settings.parse(r"global.find-links='\n/one\n/two'" + "\n:env:.trusted-host='a.example b.example'")
-    environment = {"UV_INDEX": "https://other.example", "https_proxy": "http://proxy.example"}
-    assert pip_settings.uv_environment(settings, environment) == {
-        "UV_FIND_LINKS": "/one,/two",
-        "UV_INSECURE_HOST": "a.example b.example",
-        "https_proxy": "http://proxy.example",
+@pytest.mark.parametrize(
+    ("options", "environment", "reason"),
+    [
+        ({"extra_index_urls": ["https://other.example"]}, {}, "pip has the setting extra-index-url"),
+        ({"client_cert": "/me.pem"}, {}, "pip has the setting client-cert"),
+        ({"a_later_option": 1}, {}, "pip has the setting a-later-option"),
+        ({"index_url": "http://mirror.example"}, {}, "pip's index-url has a password or does not use HTTPS"),
+        ({"index_url": "https://me:word@mirror.example"}, {}, "pip's index-url has a password or does not use HTTPS"),
+        ({"netrc": True}, {}, "your netrc file has a password for the index"),
+        ({}, {"ALL_PROXY": "socks5://proxy.example"}, "ALL_PROXY is set"),
+        ({"cert": "/one.pem"}, {"CURL_CA_BUNDLE": "/two.pem"}, "pip's settings name several files of CAs"),
+    ],
+)
+def test_pip_works_wherever_the_rules_of_the_two_could_differ(options, environment, reason):
+    assert uv_choice.reason_for_pip(options, environment) == reason
+
+
+def test_uv_gets_pips_index_and_cas_and_nothing_else_of_the_users():
+    options = {"index_url": "https://mirror.example", "cert": "/ca.pem", "timeout": 1.5}
+    users = {"UV_INDEX": "https://other.example", "SSL_CLIENT_CERT": "/me.pem", "NETRC": "/netrc", "HOME": "/home/me"}
+    assert uv_choice.uv_environment(options, users | {"PATH": "/bin", "SSL_CERT_DIR": "/cas"}, "/own") == {
+        "HOME": "/own",
+        "PATH": "/bin",
+        "SSL_CERT_FILE": "/ca.pem",
+        "UV_DEFAULT_INDEX": "https://mirror.example",
+        "UV_HTTP_TIMEOUT": "2",
     }
-
-
-@pytest.mark.parametrize("name", ["no-index", "proxy", "client-cert", "keyring-provider", "a-later-setting"])
-def test_a_setting_that_uv_would_not_follow_is_left_to_pip(name):
-    assert pip_settings.untranslatable({name: "1", "index-url": "https://mirror.example", "no-color": "1"}) == [name]
