@@ -130,8 +130,8 @@ class Installer:
 def _read_pip_options(environment: Mapping[str, str]) -> dict[str, Any]:
     options: dict[str, Any] = json.loads(_output_of([sys.executable, "-P", pip_options.__file__], environment))
     # Some images for CI name a directory for wheels, and leave it empty.
-    if all(_is_empty_directory(place) for place in options.get("find_links", ())):
-        options.pop("find_links", None)
+    if all(_is_empty_directory(place) for place in options.get("find-links", ())):
+        options.pop("find-links", None)
     return options
 
 

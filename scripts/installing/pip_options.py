@@ -16,12 +16,16 @@ def main() -> None:
     command = create_command("install")
     defaults = copy.deepcopy(command.parser.defaults)
     options, _ = command.parse_args([])
+    # Several options may share one value, as --user and --no-user do. The first gives it its name.
+    names: dict[str, str] = {}
+    for option in command.parser.option_list_all:
+        names.setdefault(option.dest, option.get_opt_string().removeprefix("--"))
     changed = {}
-    for name, value in vars(options).items():
-        default = defaults.get(name)
+    for key, value in vars(options).items():
+        default = defaults.get(key)
         # A switch that is off may be None, False or 0.
         if value != default and (value or default):
-            changed[name] = value
+            changed[names[key]] = value
     if get_netrc_auth(options.index_url):
         changed["netrc"] = True
     print(json.dumps(changed, default=str))

@@ -4,7 +4,7 @@ uv's rules for choosing among indexes, for passwords, for proxies and for plain 
 where none of those rules matter: pip would ask one index, directly, over HTTPS and without a password. Every other
 setting, including any that a later pip adds, leaves the work to pip.
 
-`options` is what `pip_options` prints. Its keys are pip's own names for the options' values.
+`options` is what `pip_options` prints. Its keys are spelt as in pip.conf.
 """
 
 import math
@@ -12,39 +12,33 @@ import re
 from collections.abc import Mapping
 from typing import Any
 
-_GIVEN_TO_UV = {"cert", "index_url", "timeout"}
+_GIVEN_TO_UV = {"cert", "index-url", "timeout"}
 # These change neither which files a lock installs nor where they come from.
 _WITHOUT_EFFECT = {
-    "cache_dir",
+    "break-system-packages",
+    "cache-dir",
     "compile",
-    "disable_pip_version_check",
-    "ignore_dependencies",
-    "no_color",
-    "no_input",
-    "no_python_version_warning",
-    "override_externally_managed",
+    "disable-pip-version-check",
+    "exists-action",
+    "no-color",
+    "no-deps",
+    "no-input",
+    "no-python-version-warning",
+    "no-warn-conflicts",
+    "no-warn-script-location",
     "pre",
-    "prefer_binary",
-    "progress_bar",
+    "prefer-binary",
+    "progress-bar",
     "quiet",
-    "require_hashes",
-    "require_venv",
+    "require-hashes",
+    "require-virtualenv",
     "retries",
-    "root_user_action",
+    "root-user-action",
     "upgrade",
-    "upgrade_strategy",
-    "warn_about_conflicts",
-    "warn_script_location",
+    "upgrade-strategy",
 }
 # The installer overrides these, because the packages must go into the virtual environment.
-_OVERRIDDEN = {"dry_run", "ignore_installed", "prefix_path", "root_path", "target_dir", "use_user_site"}
-# How pip.conf spells the common options whose values pip keeps under another name.
-_SPELLINGS = {
-    "constraints": "constraint",
-    "extra_index_urls": "extra-index-url",
-    "format_control": "no-binary or only-binary",
-    "trusted_hosts": "trusted-host",
-}
+_OVERRIDDEN = {"dry-run", "ignore-installed", "prefix", "root", "target", "user"}
 _PLAIN_INDEX = re.compile(r"https://[^\s@]+")
 _PROXY_VARIABLES = ("all_proxy", "http_proxy", "https_proxy")
 # Python and uv may need these to run at all, and to find the system's CAs.
@@ -56,8 +50,9 @@ def reason_for_pip(options: Mapping[str, Any], environment: Mapping[str, str]) -
     if "netrc" in options:
         return "your netrc file has a password for the index"
     if others := sorted(options.keys() - _GIVEN_TO_UV - _WITHOUT_EFFECT - _OVERRIDDEN):
-        return f"pip has the setting {_SPELLINGS.get(others[0], others[0].replace('_', '-'))}"
-    if "index_url" in options and not _PLAIN_INDEX.fullmatch(options["index_url"]):
+        name = "no-binary or only-binary" if others[0] == "no-binary" else others[0]  # pip keeps both in one value.
+        return f"pip has the setting {name}"
+    if "index-url" in options and not _PLAIN_INDEX.fullmatch(options["index-url"]):
         return "pip's index-url has a password or does not use HTTPS"
     for name, value in environment.items():
         if value and name.lower() in _PROXY_VARIABLES:
@@ -77,9 +72,9 @@ def uv_environment(options: Mapping[str, Any], environment: Mapping[str, str], h
     """Return uv's variables. With a `home` of its own, uv finds none of the user's settings or passwords."""
     variables = {name: environment[name] for name in _INHERITED_VARIABLES if name in environment}
     variables["HOME"] = home
-    if "index_url" in options:
+    if "index-url" in options:
         # The path may hold a token, and other users can read a program's arguments.
-        variables["UV_DEFAULT_INDEX"] = options["index_url"]
+        variables["UV_DEFAULT_INDEX"] = options["index-url"]
     if "timeout" in options:
         variables["UV_HTTP_TIMEOUT"] = str(math.ceil(options["timeout"]))
     for bundle in ca_bundles(options, environment):

@@ -50,7 +50,7 @@ def test_nothing_that_a_cluster_can_import_is_left_uncompiled():
 
 
 def test_uv_may_work_with_one_https_index_and_settings_that_change_nothing():
-    options = {"index_url": "https://mirror.example/simple", "cert": "/ca.pem", "no_color": 1, "target_dir": "/tmp"}
+    options = {"index-url": "https://mirror.example/simple", "cert": "/ca.pem", "no-color": 1, "target": "/tmp"}
     environment = {"REQUESTS_CA_BUNDLE": "/ca.pem", "no_proxy": "localhost", "https_proxy": ""}
     assert uv_choice.reason_for_pip(options, environment) == ""
 
@@ -58,11 +58,11 @@ def test_uv_may_work_with_one_https_index_and_settings_that_change_nothing():
 @pytest.mark.parametrize(
     ("options", "environment", "reason"),
     [
-        ({"extra_index_urls": ["https://other.example"]}, {}, "pip has the setting extra-index-url"),
-        ({"client_cert": "/me.pem"}, {}, "pip has the setting client-cert"),
-        ({"a_later_option": 1}, {}, "pip has the setting a-later-option"),
-        ({"index_url": "http://mirror.example"}, {}, "pip's index-url has a password or does not use HTTPS"),
-        ({"index_url": "https://me:word@mirror.example"}, {}, "pip's index-url has a password or does not use HTTPS"),
+        ({"extra-index-url": ["https://other.example"]}, {}, "pip has the setting extra-index-url"),
+        ({"client-cert": "/me.pem"}, {}, "pip has the setting client-cert"),
+        ({"a-later-option": 1}, {}, "pip has the setting a-later-option"),
+        ({"index-url": "http://mirror.example"}, {}, "pip's index-url has a password or does not use HTTPS"),
+        ({"index-url": "https://me:word@mirror.example"}, {}, "pip's index-url has a password or does not use HTTPS"),
         ({"netrc": True}, {}, "your netrc file has a password for the index"),
         ({}, {"ALL_PROXY": "socks5://proxy.example"}, "ALL_PROXY is set"),
         ({"cert": "/one.pem"}, {"CURL_CA_BUNDLE": "/two.pem"}, "pip's settings name several files of CAs"),
@@ -73,7 +73,7 @@ def test_pip_works_wherever_the_rules_of_the_two_could_differ(options, environme
 
 
 def test_uv_gets_pips_index_and_cas_and_nothing_else_of_the_users():
-    options = {"index_url": "https://mirror.example", "cert": "/ca.pem", "timeout": 1.5}
+    options = {"index-url": "https://mirror.example", "cert": "/ca.pem", "timeout": 1.5}
     users = {"UV_INDEX": "https://other.example", "SSL_CLIENT_CERT": "/me.pem", "NETRC": "/netrc", "HOME": "/home/me"}
     assert uv_choice.uv_environment(options, users | {"PATH": "/bin", "SSL_CERT_DIR": "/cas"}, "/own") == {
         "HOME": "/own",
