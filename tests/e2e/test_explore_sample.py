@@ -225,6 +225,44 @@ def test_a_refused_change_of_a_claim_template_is_a_finding_until_the_status_tell
 
 @pytest.mark.long
 @pytest.mark.timeout(1800)
+def test_a_finding_stays_until_both_its_refused_write_and_its_stale_label_are_mended(tmp_path, cluster):
+    properties = {"labels": {"type": "object", "additionalProperties": TEXT}}
+    replay = '--replay=spec.labels={"zone":"east"} -> sample'
+    printed, _ = explore_depots(cluster, tmp_path, properties, replay, bugs="selector,merges")
+    assert 'the API refuses "update deployments north"' in printed
+    assert "ConfigMap default/north .metadata.labels.zone" in printed
+
+    (tmp_path / "pytest.ini").touch()
+    (test,) = tmp_path.glob("explore-report/test_*.py")
+    for bugs, is_mended in (("selector", False), ("declines,merges", False), ("declines", True)):
+        _, printed = run(cluster, tmp_path, "pytest", "-q", test, bugs=bugs)
+        assert ("1 passed in" if is_mended else "1 failed in") in printed, printed
+        printed, _ = explore_depots(cluster, tmp_path, properties, replay, bugs=bugs)
+        assert ("Finding 1 is gone" in printed) == is_mended, printed
+        assert (tmp_path / "explore-report/finding-1.md").exists() != is_mended
+
+
+@pytest.mark.long
+@pytest.mark.timeout(1800)
+def test_a_replay_tries_the_variants_of_a_finding_before_it_closes_the_finding(tmp_path, cluster):
+    template = fields(spec=fields(serviceAccountName=one_of("clerk")))
+    properties = {"diskSize": TEXT, "template": template}
+    replay = '--replay=spec.diskSize="3Gi" -> sample'
+    explore_depots(cluster, tmp_path, properties, replay, bugs="size")
+    # A search would list this if it took the two bugs for one.
+    variant = 'spec.template={"spec":{"serviceAccountName":"clerk"}} -> sample'
+    index = json.loads((tmp_path / "explore-report/findings.json").read_text())
+    index["findings"][0]["variants"] = {variant: ["Deployment default/north .spec.template.spec.serviceAccountName is"]}
+    (tmp_path / "explore-report/findings.json").write_text(json.dumps(index))
+
+    printed, _ = explore_depots(cluster, tmp_path, properties, replay, bugs="account")
+    assert f"Finding 1 stays, because another of its trials has not passed: {variant}" in printed, printed
+    printed, _ = explore_depots(cluster, tmp_path, properties, replay, bugs="none")
+    assert list(tmp_path.glob("explore-report/finding-*.md")) == [], printed
+
+
+@pytest.mark.long
+@pytest.mark.timeout(1800)
 def test_a_fault_that_only_changes_the_leader_passes(tmp_path, cluster):
     fault = "fail program/1 500 --nth=1 --verb=update --resource=configmaps --at-step=2"
     line = f'sample -> spec.diskSize="3Gi" with {fault}'

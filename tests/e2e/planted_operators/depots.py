@@ -4,6 +4,9 @@
     paused     A priority pauses the Deployment for ever.
     account    A service account stays in the Deployment after its removal.
     size       A change of the disk's size never reaches the ConfigMap. The default size is 2Gi.
+    selector   The labels go into the Deployment's selector, and the status does not say that the API refuses a change.
+    declines   They go there too, but it leaves such a change alone, and its status says so. That is no bug.
+    merges     A label stays on the ConfigMap after its removal.
     deep       It exits when a deeply nested field is set.
     panics     Two colours make it log the panics of a Go program that was built in a directory `src`.
 
@@ -45,12 +48,23 @@ def workload(metadata, pod, **more):
     }
 
 
-def put_deployment(metadata, pod):
+def put_deployment(metadata, pod, labels):
+    """Return what the status must say, if anything."""
     present = (call("GET", f"{WORKLOADS}/deployments/{metadata['name']}") or workload(metadata, {}))["spec"]
     is_paused = "paused" in BUGS and ("priority" in pod or present.get("paused", False))
     if "account" in BUGS:
         pod = {"serviceAccountName": present["template"]["spec"].get("serviceAccountName"), **pod}
-    put(f"{WORKLOADS}/deployments", workload(metadata, pod, paused=is_paused))
+    wanted = workload(metadata, pod, paused=is_paused)
+    if "selector" in BUGS or "declines" in BUGS:
+        wanted["spec"]["selector"]["matchLabels"].update(labels)  # The template has the same map.
+    if "declines" in BUGS and "strategy" in present and present["selector"] != wanted["spec"]["selector"]:
+        return "the Deployment's selector cannot be changed"
+    try:
+        put(f"{WORKLOADS}/deployments", wanted)
+    except urllib.error.HTTPError as refusal:
+        if refusal.code != 422 or "selector" not in BUGS:
+            raise
+    return None
 
 
 def reconcile(name):
@@ -64,13 +78,16 @@ def reconcile(name):
         print(PANIC.format(colour=spec["colour"]), flush=True)
     if "deep" in BUGS and "last" in str(spec.get("deep")):
         raise KeyError("last")
-    settings = {"metadata": metadata, "data": {"size": spec.get("diskSize", "2Gi")}}
+    labels = spec.get("labels", {})
+    settings = {"metadata": {**metadata, "labels": labels}, "data": {"size": spec.get("diskSize", "2Gi")}}
     if "size" in BUGS:
         call("POST", CONFIG_MAPS, settings)
+    elif "merges" in BUGS:
+        if not call("POST", CONFIG_MAPS, settings):
+            call("PATCH", f"{CONFIG_MAPS}/{name}", settings)
     else:
         put(CONFIG_MAPS, settings)
-    put_deployment(metadata, spec.get("template", {}).get("spec", {}))
-    error = None
+    error = put_deployment(metadata, spec.get("template", {}).get("spec", {}), labels)
     try:
         put(f"{WORKLOADS}/statefulsets", workload(metadata, {}, volumeClaimTemplates=spec.get("volumeClaimTemplates")))
     except urllib.error.HTTPError as refusal:

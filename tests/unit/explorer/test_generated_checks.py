@@ -10,7 +10,7 @@ from kubette.client.resources import Resource
 from kubette.explorer.decisions.activity import Activity
 from kubette.explorer.decisions.recording import Change, Recording, Request
 from kubette.explorer.decisions.reference import Reference
-from kubette.explorer.generated import _statuses, checks, health, keeping, regression, scenario, signs
+from kubette.explorer.generated import _refusals, _statuses, checks, health, keeping, regression, scenario, signs
 from kubette.explorer.generated.checks import Expectation, Stop
 from kubette.explorer.generated.sample import Subject
 
@@ -364,6 +364,65 @@ def test_a_written_test_fails_in_the_wrong_state_and_passes_in_the_right_one():
 
     for symptom in found:
         assert (verdicts(symptom, state("False")), verdicts(symptom, state("True"))) == ([False], [True]), symptom
+
+
+def run_written_test(found, objects, refusals=()):
+    """Run a finding's test where the state is `objects`, and each apply adds these refused writes to the metrics."""
+    subject = Subject(thing("Shop", spec={}), Resource("shop.example", "v1", "shops", "Shop"), {})
+    setting = regression.Setting("kubette", 0, "crds.yaml", None, ["./operator"], [], settle_s=0, patience_s=1)
+    case = regression.Case(scenario.parse("spec.a=1 -> sample").scenario, found)
+    names = {"__file__": "test_a.py"}
+    exec(regression.as_test(case, subject, setting), names)
+    by_kind = {each["kind"].replace("Shop", "shops.shop.example"): each for each in objects}
+    metrics = []
+
+    def wait(kind, name, condition, timeout):
+        assert condition(by_kind[kind]), kind
+
+    lines = [f'apiserver_request_total{{code="422",resource="{each}",verb="PUT"}} 3' for each in refusals]
+    cluster = types.SimpleNamespace(
+        apply=lambda _: metrics.extend(lines),
+        kubectl=lambda *_: "\n".join(metrics),
+        list=lambda *_, **__: [],
+        get=lambda kind, _: by_kind[kind],
+        wait=wait,
+    )
+    (test,) = (value for name, value in names.items() if name.startswith("test_"))
+    test(cluster)
+
+
+def refusals_of(*resources):
+    refused = stop()
+    for resource in resources:
+        refused.recording.requests += [Request("op", "update", resource, "books", code=422, message="immutable")] * 2
+    return _refusals.untold(refused, LABEL, [])
+
+
+def test_a_written_test_checks_the_last_of_many_symptoms():
+    right = dict.fromkeys("abcdefghij", "new")
+    found = symptoms([thing("ConfigMap", data=right)], [thing("ConfigMap", data=dict.fromkeys(right, "old"))])
+    run_written_test(found, [thing("ConfigMap", data=right)])
+    with pytest.raises(AssertionError, match="ConfigMap"):
+        run_written_test(found, [thing("ConfigMap", data={**right, "j": "old"})])
+
+
+def test_a_written_test_checks_each_refused_write():
+    found = refusals_of("deployments", "services")
+    run_written_test(found, [thing("Shop")])
+    with pytest.raises(AssertionError):
+        run_written_test(found, [thing("Shop")], refusals=["services"])
+
+
+def test_in_a_written_test_an_open_refusal_excuses_only_its_own_object():
+    right = [thing("Deployment", spec={"selector": "new"}), thing("ConfigMap", data={})]
+    wrong = [thing("Deployment", spec={"selector": "old"}), thing("ConfigMap", data={"a": "1"})]
+    found = [*refusals_of("deployments"), *symptoms(right, wrong)]
+    telling = thing("Shop", status={"message": "the selector cannot be changed"})
+    run_written_test(found, [telling, wrong[0], right[1]])
+    with pytest.raises(AssertionError, match="ConfigMap"):
+        run_written_test(found, [telling, *wrong])
+    with pytest.raises(AssertionError, match="Deployment"):  # It could replace the Deployment, and only keeps failing.
+        run_written_test(found, [telling, wrong[0], right[1]], refusals=["deployments"])
 
 
 def test_a_written_test_has_the_hollow_nodes_of_its_cluster():

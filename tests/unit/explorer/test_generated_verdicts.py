@@ -3,6 +3,7 @@
 import contextlib
 import copy
 import dataclasses
+import functools
 import itertools
 import pickle
 import types
@@ -132,6 +133,11 @@ def test_a_correct_operator_has_all_its_fields_checked():
     )
 
 
+def test_the_same_mistake_in_the_same_object_is_no_variant():
+    (finding,) = searched(only_creates, 'spec.a=1 spec.title="new"').findings
+    assert (len(finding.also_seen), finding.variants) == (1, ())
+
+
 def test_an_object_that_is_never_updated_is_one_finding():
     assert verdicts(only_creates, 'spec.a=1 spec.title="new"') == [results.FOUND, results.AGAIN]
 
@@ -215,6 +221,40 @@ def test_a_refused_change_of_a_claim_template_is_a_finding_unless_the_status_tel
         return {}
 
     assert verdicts(reconcile, "spec.disk=2", WithStatefulSets) == [verdict]
+
+
+def replayed(reconcile, line, listed=()):
+    wanted = settings.read({})
+    report = results.Report("test", str)
+    ledger = Ledger(wanted, report, lambda *_: None, is_replay=True)
+    examiner = Examiner(FakeWorker(reconcile), ledger, wanted, lambda: False, lambda _: None)
+    examiner.create(SAMPLE)
+    examiner.replay(scenario.parse(line).scenario, list(map(str, listed)))
+    (result,) = report.results
+    return result
+
+
+@pytest.mark.parametrize("tries", [True, False], ids=["a refused write", "an overlooked change"])
+@pytest.mark.parametrize(
+    ("other_bug", "left"), [("stale", ["ConfigMap default/back"]), ("loop", [checks.OPERATOR]), (None, [])]
+)
+def test_an_open_refusal_does_not_close_a_finding_whose_other_symptom_stays(tries, other_bug, left):
+    def reconcile(spec, maps, declines=False):
+        maps["back"] = {**maps.get("back", {}), **spec} if other_bug == "stale" else dict(spec)
+        if maps.setdefault("front", dict(spec)) == spec:
+            return {}
+        seen = {"loops": ["update shops books"]} if other_bug == "loop" else {}
+        if declines:
+            return {"said": ["the front cannot be changed"], **seen}
+        return {"refused": [refused()] if tries else [], **seen}
+
+    line = "spec.a=1 -> sample"
+    finding = replayed(reconcile, line)
+    again = replayed(functools.partial(reconcile, declines=True), line, finding.differences)
+    assert again.verdict == (results.FOUND if left else results.REFUSED)
+    if other_bug == "stale" and not tries:  # Nothing says which of the two objects the operator means.
+        left = [*left, "ConfigMap default/front"]
+    assert [each.subject for each in again.differences] == left
 
 
 def test_the_refusals_of_two_immutable_fields_are_two_findings():
@@ -305,6 +345,7 @@ def test_overlooked_removals_are_one_finding_that_lists_each_field():
     report = searched(lambda spec, maps: maps.setdefault("front", {}).update(spec), "spec.a=1 spec.b=1 spec.c=1")
     (finding,) = report.findings
     assert len(finding.also_seen) == 2
+    assert [each.differences[0].path for each in finding.variants] == [".data.b", ".data.c"]
     assert "Finding 1 was seen with these fields: spec.a; spec.b; spec.c." in report.notes
 
 

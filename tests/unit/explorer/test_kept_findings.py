@@ -7,7 +7,7 @@ import pytest
 from kubette.cluster.errors import ClusterError
 from kubette.explorer.decisions import trial
 from kubette.explorer.decisions.reference import Difference
-from kubette.explorer.decisions.results import FOUND, MISSED, PASSED, UNCONFIRMED, Report, Result
+from kubette.explorer.decisions.results import AGAIN, FOUND, MISSED, PASSED, UNCONFIRMED, Report, Result
 from kubette.explorer.running import output
 
 
@@ -52,6 +52,26 @@ def test_a_finding_goes_when_its_trial_passes_and_its_number_is_not_used_again(d
     assert "Finding 2 is gone" in call(directory, {"b": PASSED}, is_replay=True).text()
     call(directory, {"c": FOUND})
     assert kept(directory) == {1: "a", 3: "c"}
+
+
+def test_a_finding_stays_until_its_variants_have_passed_too(tmp_path):
+    report = call(tmp_path, {"a": FOUND, "b": AGAIN})
+    report.results[0].variants = report.results[1:]
+    output.write(report, tmp_path)
+    call(tmp_path, {"a": FOUND})  # This search has not reached the variant.
+    text = call(tmp_path, {"a": PASSED}, is_replay=True).text()
+    assert text.startswith("Finding 1 stays, because another of its trials has not passed: hide program/b")
+    assert kept(tmp_path) == {1: "a"}
+    assert "Finding 1 is gone" in call(tmp_path, {"a": PASSED, "b": PASSED}, is_replay=True).text()
+
+
+def test_the_findings_of_a_release_without_variants_can_go(directory):
+    index = json.loads((directory / "findings.json").read_text())
+    for finding in index["findings"]:
+        del finding["variants"]
+    (directory / "findings.json").write_text(json.dumps(index))
+    call(directory, {"b": PASSED}, is_replay=True)
+    assert kept(directory) == {1: "a"}
 
 
 def test_the_same_trial_of_another_scenario_settles_nothing(directory):

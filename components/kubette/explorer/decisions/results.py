@@ -72,6 +72,9 @@ class Result:
     marks: frozenset[str] = frozenset()  # A symptom with one of these probably has the same cause.
     also_seen: Sequence[str] = ()  # the other scenarios that have shown such a symptom
     stack: Sequence[str] = ()  # the lines that the operator has logged about its crash
+    # Those other scenarios whose symptoms are only similar. The finding is not gone until they have passed too.
+    variants: Sequence["Result"] = ()
+    signatures: frozenset[str] = frozenset()  # of the symptoms of the finding and of its variants
 
     def accept_patterns(self) -> list[str]:
         """Return the patterns that would silence a finding, if the operator's author may well intend all of it."""
@@ -151,13 +154,17 @@ class Report:
         return next(number for number, each in self.numbered().items() if each is finding)
 
     def gone(self) -> list[KeptFinding]:
-        """Return the earlier findings whose trials have passed in this call, or are now refused openly."""
-        verdicts = collections.defaultdict(set)
-        for result in self.results:
-            if not result.is_earlier:
-                verdicts[str(result.trial)].add(result.verdict)
-        tried = [each for trial, each in self.earlier.of_scenario(self.scenario).items() if trial in verdicts]
-        return [each for each in tried if verdicts[each.trial] <= {*GOOD, REFUSED}]
+        """Return the earlier findings whose trials have all passed in this call, or are now refused openly."""
+        earlier = self.earlier.of_scenario(self.scenario).values()
+        return [each for each in earlier if self.has_settled(each.trial) and not self.unsettled_variants(each)]
+
+    def has_settled(self, trial: str) -> bool:
+        """Return whether this call has run the trial with this line, and found nothing wrong."""
+        verdicts = {each.verdict for each in self.results if not each.is_earlier and str(each.trial) == trial}
+        return bool(verdicts) and verdicts <= {*GOOD, REFUSED}
+
+    def unsettled_variants(self, finding: KeptFinding) -> list[str]:
+        return [trial for trial in finding.variants if not self.has_settled(trial)]
 
     def kept(self) -> list[KeptFinding]:
         """Return the earlier findings that this call has neither found again nor shown to be gone."""
@@ -213,6 +220,8 @@ class Report:
         lines.append(f"  Replay: {self.replay_command(result.trial)}")
         if result.test_file:
             lines.append(f"  Test: {result.test_file}")
+        for variant in result.variants:
+            lines.append(f"  Test of {variant.trial}: {variant.test_file}")
         if flags := self.accept_flags(result):
             lines.append(f"  If this is intended: {flags}")
         return "\n".join(lines)
@@ -235,6 +244,10 @@ class Report:
     def about_earlier(self) -> list[str]:
         """Return a paragraph for each earlier finding that is not among the results."""
         paragraphs = [f"Finding {each.number} is gone: its trial shows it no more." for each in self.gone()]
+        for each in self.earlier.of_scenario(self.scenario).values():
+            if self.has_settled(each.trial) and (others := self.unsettled_variants(each)):
+                reason = f"another of its trials has not passed: {others[0]}"
+                paragraphs.append(f"Finding {each.number} stays, because {reason}")
         if not self.is_replay:
             paragraphs += map(str, self.kept())
         return paragraphs

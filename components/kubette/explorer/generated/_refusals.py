@@ -21,6 +21,7 @@ _APPLY_CONFLICT = "Apply failed with"  # No retry overcomes this, unlike other c
 _ONLY_BUSY = re.compile(r"(?i)progress|pending|waiting|(reconcil|updat|upgrad|creat|deploy|provision|roll)ing")
 # The API has one message for all of these fields, but an operator has other code for each.
 _FIXED_IN_STATEFUL_SET = re.compile(r"\.spec\.(volumeClaimTemplates|podManagementPolicy|serviceName|selector)\b")
+_NAMED_WRITE = re.compile(r' does not say in its status that the API refuses "(\S+) (\S+) ?(.*?)" with ')
 
 
 def untold(stop: Stop, subject: str, usual: Sequence[Stop], differences: Sequence[Difference] = ()) -> list[Symptom]:
@@ -39,6 +40,12 @@ def untold(stop: Stop, subject: str, usual: Sequence[Stop], differences: Sequenc
         if is_lasting and causes.of_failure(request) not in known and not _tells(stop, request, usual):
             found.append(_symptom(request, attempts, subject, own))
     return found
+
+
+def named_write(symptom: str) -> Request | None:
+    """Return the refused write that the text of a symptom names, if it is one of `untold`."""
+    found = _NAMED_WRITE.search(symptom)
+    return Request("", found[1], found[2], found[3]) if found else None
 
 
 def _refused_writes(stop: Stop) -> dict[Request, int]:

@@ -5,11 +5,11 @@ The method is Acto's differential oracle. `excuses` knows the differences that a
 
 import functools
 import re
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from typing import NamedTuple
 
 from kubette.explorer.decisions.recording import Recording, Request
-from kubette.explorer.decisions.reference import LEFT_OVER, Difference, Reference
+from kubette.explorer.decisions.reference import LEFT_OVER, Difference, Group, Reference
 from kubette.explorer.generated import causes, excuses, health, signs, stops, values
 from kubette.explorer.generated.excuses import Excused, Excuses
 from kubette.explorer.generated.scenario import SECOND, SECOND_SUFFIX
@@ -17,7 +17,8 @@ from kubette.explorer.generated.stops import Stop
 
 OPERATOR = "The operator"
 STILL_CHANGING_S = 0.3  # An object that has changed this shortly before a stop has no state to compare.
-_HOLDING_DATA = ("statefulsets", "persistentvolumeclaims")
+OUTAGE = "stops serving"  # the cause of the symptom that a second resource is ignored
+HOLDING_DATA = ("statefulsets", "persistentvolumeclaims")
 
 
 class Symptom(NamedTuple):
@@ -40,6 +41,11 @@ class Symptom(NamedTuple):
     def marks(self) -> set[str]:
         """Return what another symptom may share with this one if it has the same cause."""
         return {self.cause, *self.other_marks}
+
+    @property
+    def signature(self) -> str:
+        """Return what two symptoms share if they are the same mistake in the same object."""
+        return f"{causes.general(self.difference.subject)}: {self.cause}"
 
     def resembles(self, other: "Symptom") -> bool:
         """Return whether a repetition that shows this symptom has shown the other one again."""
@@ -101,7 +107,7 @@ def outage(stop: Stop, subject: str, usual: Stop | None) -> list[Symptom]:
         return []
     problem = f"stops serving other resources: it does nothing for {subject}{SECOND_SUFFIX}"
     awaited = usual.first_creation() if usual else None
-    return [Symptom(Difference(OPERATOR, "", problem), "stops serving", resource=awaited or "")]
+    return [Symptom(Difference(OPERATOR, "", problem), OUTAGE, resource=awaited or "")]
 
 
 def leftovers(stop: Stop, subject: str) -> list[Symptom]:
@@ -199,7 +205,7 @@ class Expectation:
         if failing := set(stop.failing).difference(*(each.failing for each in self.stops)):
             # It has tried and failed. It could have replaced an object without data, and must pass on other errors.
             messages = [signs.shortened(each.message).rstrip("…") for each in self.new_failures(stop)]
-            new = [each for each in new if _quotes(each, messages) and failing.issubset(_HOLDING_DATA)]
+            new = [each for each in new if _quotes(each, messages) and failing.issubset(HOLDING_DATA)]
         elif stop.has_effect_beyond(self._subject):  # A warning beside its work is no refusal, unless it says so.
             new = list(filter(signs.is_refusal, new))
         else:
@@ -211,19 +217,36 @@ class Expectation:
 
     def compare(self, stop: Stop, updated: Collection[str] = ()) -> Comparison:
         """Return how a stop differs. The operator is known to update the objects with the `updated` labels."""
+        differences = self._differences(stop)
+        present = self.reference.end_state(stop.recording)
+        judge = Excuses(stop, self._subject, self._state, present, differences, updated)
+        unexcused = []
+        excused = []
+        for difference in differences:
+            if excuse := judge.of(difference):
+                excused.append(Excused(difference, excuse))
+            else:
+                unexcused.append(difference)
+        return Comparison(self._as_symptoms(unexcused, stop, present, updated), excused)
+
+    def without_excuses(self, stop: Stop, updated: Collection[str] = ()) -> list[Symptom]:
+        """Return a symptom for each difference, even for one that `compare` would excuse."""
+        return self._as_symptoms(self._differences(stop), stop, self.reference.end_state(stop.recording), updated)
+
+    def _differences(self, stop: Stop) -> list[Difference]:
         differences = [each for each in self.reference.differences(stop.recording) if not each.is_final]
         differences = [each for each in differences if not self._is_noise(each, stop)]
         differences.sort(key=lambda each: each.path.startswith(".status."))  # A status only follows from the rest.
-        present = self.reference.end_state(stop.recording)
-        judge = Excuses(stop, self._subject, self._state, present, differences, updated)
+        return differences
+
+    def _as_symptoms(
+        self, differences: Sequence[Difference], stop: Stop, present: Mapping[str, Group], updated: Collection[str]
+    ) -> list[Symptom]:
         changed = {self.reference.pattern(label) for label in (*stop.changed, *updated)}
-        found = Comparison([], [])
+        found = []
         for difference in differences:
-            if excuse := judge.of(difference):
-                found.excused.append(Excused(difference, excuse))
-            else:
-                actual = present[difference.subject].fields.get(difference.path) if difference.path else None
-                found.symptoms.append(self._symptom(difference, stop, difference.subject in changed, actual))
+            actual = present[difference.subject].fields.get(difference.path) if difference.path else None
+            found.append(self._symptom(difference, stop, difference.subject in changed, actual))
         return found
 
     def _is_noise(self, difference: Difference, stop: Stop) -> bool:

@@ -136,9 +136,12 @@ class Examiner:
                     break
         self._ledger.add_judgement(scenario, judgement)
 
-    def replay(self, scenario: Scenario) -> Outcome:
-        """Judge the last step of a scenario, with all the patience. Raises ApiError."""
-        ending = self._repeat(scenario)
+    def replay(self, scenario: Scenario, listed: Sequence[str] = ()) -> Outcome:
+        """Judge the last step of a scenario, with all the patience. Raises ApiError.
+
+        An earlier finding has `listed` these symptoms for the scenario.
+        """
+        ending = self._repeat(scenario, listed=listed)
         if isinstance(ending, Suspicion):
             self._ledger.conclude(ending, results.FOUND)
             return Outcome.PASSED
@@ -180,7 +183,11 @@ class Examiner:
         return expectation
 
     def _repeat(
-        self, scenario: Scenario, sought: Sequence[Symptom] | None = None, is_about_state: bool = True
+        self,
+        scenario: Scenario,
+        sought: Sequence[Symptom] | None = None,
+        is_about_state: bool = True,
+        listed: Sequence[str] = (),
     ) -> Judgement | Suspicion:
         """Take the steps without haste, and wait for the last as long as it has a symptom like the `sought` ones."""
         if scenario.steps[-1] == SECOND and not serves_two_resources(self.site, self._ledger):
@@ -192,6 +199,7 @@ class Examiner:
             judgement = self._judge.judge(stop, None if obstacle else expectation)
             if judgement.has_passed and (obstacle or expectation is None):
                 judgement = self._judge.judge_writes(stop)
+            judgement = self._judge.judge_repair(judgement, stop, None if obstacle else expectation, listed)
             if not judgement.symptoms:
                 return judgement
             symptoms = [each for each in judgement.symptoms if sought is None or any(map(each.resembles, sought))]

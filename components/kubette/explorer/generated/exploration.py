@@ -219,16 +219,35 @@ class Exploration:
                 self._faults.replay(self._pool.first, each.scenario, each.disturbance)
 
     def _replay_scenario(self, scenario: Scenario, worker: SampleWorker) -> None:
+        """Replay a scenario. If that would close an earlier finding, go on with the finding's variants."""
+        earlier = self._report.earlier_finding(ScenarioTrial(scenario=scenario))
+        self._replay_one(scenario, worker)
+        if earlier is None or not self._report.has_settled(earlier.trial):
+            return
+        for line in self._report.unsettled_variants(earlier):
+            self._ledger.expect(1)
+            self._replay_one(self._parse_earlier(line).scenario, worker)
+            if not self._report.has_settled(line):
+                return  # The finding stays, and the other variants would probably only show the same again.
+
+    def _replay_one(self, scenario: Scenario, worker: SampleWorker) -> None:
+        listed = self._report.earlier.symptoms_of(self._report.scenario, str(scenario))
         self._show(str(scenario))
         self._ledger.begin_work()
         try:
-            self._examiner(worker).replay(scenario)
+            self._examiner(worker).replay(scenario, listed)
         except (ApiError, ValueError) as error:
             is_refused = isinstance(error, ApiError) and error.code in _REFUSAL_CODES
-            if not is_refused or not self._report.earlier_finding(ScenarioTrial(scenario=scenario)):
+            if not is_refused or not listed:
                 raise CommandError(f'cannot replay "{scenario}": {error}') from None
             # A stricter CRD or webhook is a repair too.
             self._ledger.add_judgement(scenario, Judgement(Outcome.DECLINED, str(error)))
+
+    def _parse_earlier(self, line: str) -> ScenarioTrial:
+        try:
+            return parse(line)
+        except ValueError as error:
+            raise CommandError(f"cannot read an earlier finding in {self._task.directory}: {error}") from None
 
     def _search(self) -> None:
         self._plan()
@@ -255,10 +274,7 @@ class Exploration:
         self._agenda = Agenda(remaining, random.Random(self._settings.seed))
         if any(ledger.has_tried(ScenarioTrial(scenario=each)) for each in (Scenario((SAMPLE,)), LIFE, RECREATION)):
             self._unchecked = []
-        try:
-            earlier = [parse(line) for line in self._report.earlier.of_scenario(self._report.scenario)]
-        except ValueError as error:
-            raise CommandError(f"cannot read an earlier finding in {self._task.directory}: {error}") from None
+        earlier = map(self._parse_earlier, self._report.earlier.of_scenario(self._report.scenario))
         self._earlier_findings = [each for each in earlier if not ledger.has_tried(each)]
         ledger.expect(len(self._unchecked) + len(self._earlier_findings))
 

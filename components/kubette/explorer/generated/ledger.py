@@ -55,6 +55,11 @@ class Suspicion(NamedTuple):
     def marks(self) -> frozenset[str]:
         return frozenset[str]().union(*(each.marks for each in self.symptoms))
 
+    @property
+    def signatures(self) -> frozenset[str]:
+        """Return those of the symptoms. A status only follows from the rest, so it is left out."""
+        return frozenset(each.signature for each in self.symptoms if not each.difference.path.startswith(".status."))
+
     def candidates(self) -> list[Scenario]:
         """Return the scenarios that may show the symptoms again, from the simplest to the original."""
         last = self.scenario.steps[-1]
@@ -83,7 +88,7 @@ class Progress(NamedTuple):
 class Ledger:
     """Collects the results, and what was learnt about the operator.
 
-    `announce` is called with each result and, for a new finding, with what has shown it.
+    `announce` is called with each result and, for a new finding or a variant of one, with what has shown it.
     `effective` has the versions that have passed, with the number of objects that each adds or removes.
     `reactions` has the writes that follow each change that has passed. `trouble` says why the sample is not healthy.
     The `exhausted` scenarios have had all their faults. `second_creation` has added a second resource to the sample.
@@ -312,6 +317,7 @@ class Ledger:
         finding = self._result_of(suspicion, results.FOUND)
         earlier = self._report.earlier_finding(finding.trial)
         finding.marks = suspicion.marks.union(earlier.marks if earlier else ())
+        finding.signatures = suspicion.signatures
         self._record(suspicion, finding=str(finding.trial))
         self.add(finding, suspicion)
 
@@ -324,7 +330,13 @@ class Ledger:
             finding.marks |= suspicion.marks
         elif not is_listed:
             finding.also_seen = [*finding.also_seen, f"{suspicion.scenario}: {suspicion.symptoms[0].difference}"]
-            self.add(self._result_of(suspicion, results.AGAIN))
+            repetition = self._result_of(suspicion, results.AGAIN)
+            # That both have one cause is a guess, so a repair must also be checked against any new symptom.
+            is_variant = not suspicion.signatures <= finding.signatures
+            if is_variant:
+                finding.signatures |= suspicion.signatures
+                finding.variants = [*finding.variants, repetition]
+            self.add(repetition, suspicion if is_variant else None)
 
     def _record(self, suspicion: Suspicion, detail: str = "", finding: str = "") -> None:
         judgement = Judgement(Outcome.SUSPECT, detail, compared=suspicion.compared)
@@ -356,12 +368,11 @@ class Ledger:
 
     def add(self, result: Result, shown_by: Suspicion | None = None) -> None:
         with self._lock:
-            is_found = result.verdict == results.FOUND
-            if is_found and self.has_enough():
+            if result.verdict == results.FOUND and self.has_enough():
                 return
             self._report.results.append(result)
             self._report.planned = max(self._report.planned, len(self._report.results))
-            self._announce(result, shown_by if is_found else None)
+            self._announce(result, shown_by)
 
     def progress(self) -> Progress:
         with self._lock:

@@ -8,16 +8,15 @@ import zlib
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from kubette.explorer.decisions import state
+from kubette.explorer.decisions import results, state
 from kubette.explorer.decisions.trial import Trial
-from kubette.explorer.generated import checks, scenario, values
+from kubette.explorer.generated import _refusals, checks, scenario, stops, values
 from kubette.explorer.generated.checks import Symptom
 from kubette.explorer.generated.sample import Subject
 from kubette.explorer.generated.scenario import SECOND, SECOND_SUFFIX, Scenario, Version
 from kubette.stdx import go_yaml
 from kubette.tools.chaos.names import SERVICE_ACCOUNT
 
-ASSERTIONS_MAX = 6
 TOPIC_CHARACTERS_MAX = 50
 _WIDTH = 116
 # A fault's place counts the test's writes, and those of a module's fixture are not among them.
@@ -209,14 +208,15 @@ def as_test(case: Case, subject: Subject, setting: Setting) -> str:
 
 def _body(case: Case, subject: Subject, setting: Setting, names: dict[Version, str]) -> list[str]:
     lines = []
-    refused = case.refused_write
+    refused = [each for each in case.symptoms if each.refusals]
     if case.is_crash and not setting.spawn:  # The containers of a copy have all just restarted.
         lines.append('began_at = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())')
     for number, step in enumerate(case.scenario.steps):
         is_last = number == len(case.scenario.steps) - 1
         if refused and is_last:
-            lines.append(f"refusals_before = refusals(cluster, {_literal(refused.resource)})")
-            lines.append(f"objects_before = versions(cluster, {_literal(refused.resource)})")
+            resources = _literal(sorted({each.resource for each in refused}))
+            lines.append(f"refusals_before = {{each: refusals(cluster, each) for each in {resources}}}")
+            lines.append("objects_before = {each: versions(cluster, each) for each in refusals_before}")
         if step is None:
             lines.append(f"cluster.delete({_address(subject.label, subject)})")
         elif (step and step != SECOND and case.may_be_refused) or (refused and (step or is_last)):
@@ -227,13 +227,30 @@ def _body(case: Case, subject: Subject, setting: Setting, names: dict[Version, s
             lines.append(f"cluster.wait({_address(case.first_creation, subject)})")
         lines.append("time.sleep(SETTLE_S)")
     if refused:
-        lines += _about_refusal(refused, subject)
-    for symptom in case.symptoms[:ASSERTIONS_MAX]:
-        if case.scenario.steps[-1] == SECOND and not case.is_crash:
+        lines.append(f"is_told = tells_of_failure(cluster.get({_address(subject.label, subject)}))")
+    lines += dict.fromkeys(map(_about_refusal, refused))
+    for symptom in case.symptoms:
+        if symptom.cause == checks.OUTAGE:
             lines += _about_second(symptom, subject)
         elif not symptom.refusals:
-            lines += _assertions(symptom, subject, setting)
+            assertions = _assertions(symptom, subject, setting)
+            if excuse := _excuse(symptom, refused, subject):
+                assertions = [f"if not {excuse}:", textwrap.indent("\n".join(assertions), "    ")]
+            lines += assertions
     return lines
+
+
+def _excuse(symptom: Symptom, refused: Sequence[Symptom], subject: Subject) -> str:
+    """Return the condition under which the operator's open refusal accounts for a symptom, or "" if it never does."""
+    difference = symptom.difference
+    if refused and difference.subject == subject.label and difference.path.startswith(".status."):
+        return "is_told"
+    for refusal in refused:
+        write = _refusals.named_write(str(refusal.difference))
+        if write and stops.is_about(write, difference.subject):
+            # The operator could replace an object without data. So it may only leave that alone if it stops trying.
+            return "is_told" if write.base in checks.HOLDING_DATA else f"(is_told and {_has_given_up(refusal)})"
+    return ""
 
 
 def _docstring(case: Case, subject: Subject) -> str:
@@ -242,8 +259,10 @@ def _docstring(case: Case, subject: Subject) -> str:
         lines.append("The marker repeats the test with a fault, and compares the states at the end.")
     else:
         lines.append("kubette explore has found:")
-    for symptom in case.symptoms[:ASSERTIONS_MAX]:
+    for symptom in case.symptoms[: results.DIFFERENCES_SHOWN]:
         lines += textwrap.wrap(f"- {symptom.difference}", _WIDTH, subsequent_indent="  ")
+    if more := len(case.symptoms[results.DIFFERENCES_SHOWN :]):
+        lines.append(f"- and {more} more")
     return _long_string("\n".join(lines) + "\n").replace('"""\n', '"""', 1) + "\n"
 
 
@@ -381,15 +400,19 @@ def _about_second(symptom: Symptom, subject: Subject) -> list[str]:
     return [f"cluster.wait({_address(subject.label + SECOND_SUFFIX, subject, is_written)}, timeout=PATIENCE_S)"]
 
 
-def _about_refusal(symptom: Symptom, subject: Subject) -> list[str]:
+def _about_refusal(symptom: Symptom) -> str:
+    resource = _literal(symptom.resource)
+    return (
+        f"was_replaced = objects_before[{resource}].keys() - versions(cluster, {resource}).keys()\n"
+        f"assert is_told or was_replaced or {_has_given_up(symptom)}"
+    )
+
+
+def _has_given_up(symptom: Symptom) -> str:
+    """Return the condition that the operator no longer repeats a refused write."""
     resource = _literal(symptom.resource)
     allowed = 1 if symptom.refusals > 1 else 0  # The repair may be to try once, and then to take another way.
-    return [
-        f"if tells_of_failure(cluster.get({_address(subject.label, subject)})):",
-        "    return",
-        f"was_replaced = objects_before.keys() - versions(cluster, {resource}).keys()",
-        f"assert was_replaced or refusals(cluster, {resource}) - refusals_before <= {allowed}",
-    ]
+    return f"refusals(cluster, {resource}) - refusals_before[{resource}] <= {allowed}"
 
 
 def _about_rest(symptom: Symptom) -> list[str]:

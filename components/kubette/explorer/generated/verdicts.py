@@ -1,6 +1,8 @@
 """Gives one stop its verdict, with all that the search has learnt so far, and says how long to wait for it."""
 
-from kubette.explorer.generated import _refusals, checks, excuses, readiness, values
+from collections.abc import Sequence
+
+from kubette.explorer.generated import _refusals, checks, excuses, readiness, repairs, values
 from kubette.explorer.generated.checks import Comparison, Expectation, Symptom
 from kubette.explorer.generated.excuses import Excuse, Excused
 from kubette.explorer.generated.judgements import Judgement, Outcome
@@ -38,6 +40,19 @@ class Judge:
         if expectation and stop.previous and stop.step is not None and not stop.crash:
             compared = Scenario((stop.previous.step, stop.step))
         return Judgement(Outcome.SUSPECT if symptoms else Outcome.PASSED, symptoms=symptoms, compared=compared)
+
+    def judge_repair(
+        self, judgement: Judgement, stop: Stop, expectation: Expectation | None, listed: Sequence[str]
+    ) -> Judgement:
+        """Overrule a judgement that would close a finding, if any of its `listed` symptoms is still there."""
+        if not listed or judgement.outcome not in (Outcome.PASSED, Outcome.DECLINED):
+            return judgement
+        present = self._misbehaviour(stop)
+        if expectation:
+            present += self._ledger.unaccepted(expectation.without_excuses(stop, self._ledger.updated_in(stop)))
+        if symptoms := repairs.remaining(listed, present, is_declined=judgement.outcome is Outcome.DECLINED):
+            return Judgement(Outcome.SUSPECT, symptoms=symptoms, compared=judgement.compared)
+        return judgement
 
     def judge_writes(self, stop: Stop) -> Judgement:
         """Judge only the refused writes of a step whose state is not compared."""

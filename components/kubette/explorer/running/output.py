@@ -124,6 +124,10 @@ def _write_findings(report: Report, directory: Path) -> None:
 
 
 def _as_kept(report: Report, finding: results.Result) -> KeptFinding:
+    # A shorter search may not have reached the variants that an earlier one has seen.
+    earlier = report.earlier_finding(finding.trial)
+    variants = dict(earlier.variants) if earlier else {}
+    variants |= {str(each.trial): list(map(str, each.differences)) for each in finding.variants}
     return KeptFinding(
         number=report.number_of(finding),
         scenario=report.scenario,
@@ -133,6 +137,7 @@ def _as_kept(report: Report, finding: results.Result) -> KeptFinding:
         replay=report.replay_command(finding.trial),
         logs=report.logs_of(finding),
         marks=sorted(finding.marks),
+        variants=variants,
     )
 
 
