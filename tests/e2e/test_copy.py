@@ -212,7 +212,7 @@ def test_up_says_what_it_has_read_and_guessed(copy: Cluster) -> None:
         "Autoscalers, admission webhooks and scheduler settings are not copied.",
     ):
         assert sentence in copy.up_output
-    assert "warning" not in copy.up_output
+    assert not has_warning(copy.up_output)
     assert copy.kubectl("config", "current-context") == "kubette-copy-prod\n"
 
 
@@ -419,6 +419,11 @@ def backup(new_cluster: Callable[..., Cluster]) -> tuple[Path, Path, dict]:
     return snapshot, keys, known
 
 
+def has_warning(output: str) -> bool:
+    """Return whether `up` has warned of anything but this computer's own kubectl."""
+    return any("warning" in line and "your PATH finds kubectl" not in line for line in output.splitlines())
+
+
 def workloads(cluster: Cluster) -> dict[str, tuple]:
     return facts(cluster.kubectl.json("get", "pods,replicasets,deployments,services", "--all-namespaces")["items"])
 
@@ -431,7 +436,7 @@ def test_a_backup_is_copied_with_its_secrets(new_cluster: Callable[..., Cluster]
     snapshot, keys, known = backup
     before = fingerprints(snapshot, keys)
     cluster = new_cluster("whole")
-    assert "warning" not in cluster.up(f"--from={snapshot}", f"--from={keys}")
+    assert not has_warning(cluster.up(f"--from={snapshot}", f"--from={keys}"))
     assert cluster.kubectl.jsonpath("{.data.key}", "secret", "payments") == "bWFkZS11cA=="
     assert workloads(cluster) == known
 

@@ -1,17 +1,21 @@
 """`kubette up`: what it shows, what it refuses, and that it cleans up after itself."""
 
+import os
 import re
 import signal
 import socket
 import subprocess
 from collections.abc import Callable, Iterator
+from pathlib import Path
 from typing import IO
 
 import pytest
 
 from harness.clusters.cluster import Cluster
+from harness.processes import taken_listener
 from harness.processes.eventually import eventually
 from harness.processes.ports import free_port
+from kubette.machines.isolation import namespaces
 
 
 @pytest.fixture
@@ -54,6 +58,16 @@ def test_each_phase_is_one_line_with_its_time(style: str, cluster: Cluster) -> N
         assert words in titles
     assert "kubectl get nodes" in cluster.up_output
     assert cluster.up_output.count("are stand-ins") == 1
+
+
+def test_up_warns_of_an_old_kubectl_and_of_a_missing_guard(cluster: Cluster, tmp_path: Path) -> None:
+    (tmp_path / "kubectl").write_text("#!/bin/sh\necho 'Client Version: v1.20.0'\n")
+    (tmp_path / "kubectl").chmod(0o755)
+    environment = cluster.environment | {"PATH": f"{tmp_path}:{os.environ['PATH']}"}
+    command = [*taken_listener.COMMAND, *cluster.command("up")]
+    done = subprocess.run(command, env=environment, capture_output=True, text=True, check=True)
+    assert f"warning: your PATH finds kubectl v1.20.0 at {tmp_path}/kubectl" in done.stderr
+    assert ("warning: nothing guards this computer" in done.stderr) == namespaces.is_hosts_root()
 
 
 def test_a_running_name_is_refused(cluster: Cluster) -> None:

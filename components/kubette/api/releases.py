@@ -79,6 +79,7 @@ PRERELEASES: tuple[Release, ...] = tuple(
 
 SUPPORTED_LINES = 3  # the newest line and the two before it get patches
 COMPONENT_LINES_BEHIND = 1  # kube-controller-manager and kube-scheduler
+KUBECTL_LINES_APART = 1  # kubectl may be this much older or newer than kube-apiserver
 KUBELET_LINES_BEHIND = 3  # a kubelet may be this much older than its API server (version-skew-policy), never newer
 
 
@@ -126,6 +127,11 @@ def is_newer_line(release: Release, than: Release) -> bool:
 def oldest_kubelet(control_plane: Release) -> Release:
     """Return the oldest kubelet release that a control plane supports."""
     return Release(control_plane.major, control_plane.minor - KUBELET_LINES_BEHIND, 0)
+
+
+def is_kubectl_supported(kubectl: Release, apiserver: Release) -> bool:
+    """Return whether the version-skew-policy allows a kubectl for an API server."""
+    return abs(kubectl.minor - apiserver.minor) <= KUBECTL_LINES_APART
 
 
 def component_skew(component: Release, apiserver: Release) -> str:

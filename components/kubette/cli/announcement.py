@@ -2,7 +2,7 @@
 
 import os
 
-from kubette.cli import next_steps
+from kubette.cli import kubectl_skew, next_steps
 from kubette.cluster import status, surroundings
 from kubette.cluster.access import kubeconfig_file
 from kubette.cluster.progress import Progress
@@ -10,7 +10,7 @@ from kubette.cluster.upstream import report
 from kubette.component_base.installation import interpreter
 from kubette.machines import layout, spec
 from kubette.machines.disk.outside_view import Disk
-from kubette.machines.host import logout, official_kubectl
+from kubette.machines.host import logout, official_kubectl, seccomp_listener
 from kubette.machines.isolation import apparmor
 from kubette.oci import network
 from kubette.stdx import _shell
@@ -39,7 +39,13 @@ def describe(cluster_dir: layout.Layout, cluster: spec.Cluster, progress: Progre
         progress.say(f"\nThese components are not kubette's: {running}.")
     for note in report.notes(cluster):
         progress.say(f"note: {note}")
-    for complaint in filter(None, (apparmor.complaint(), logout.complaint())):
+    complaints = (
+        apparmor.complaint(),
+        logout.complaint(),
+        seccomp_listener.guard_complaint(),
+        kubectl_skew.complaint(typed.found("kubectl"), programs["kubectl"], cluster.kubernetes_version),
+    )
+    for complaint in filter(None, complaints):
         progress.warn(complaint)
     if cluster.by_hand:
         progress.say(

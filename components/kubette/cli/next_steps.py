@@ -21,9 +21,13 @@ class Typed:
         self._ours = ours
         self._path = os.pathsep.join(folders)
 
+    def found(self, name: str) -> str | None:
+        """Return the program that the user's PATH finds."""
+        return shutil.which(name, path=self._path)
+
     def __call__(self, name: str) -> str:
         ours = self._ours[name]
-        found = shutil.which(name, path=self._path)
+        found = self.found(name)
         # Any kubectl will do; another kubette may be of another release.
         if found and (name == "kubectl" or Path(found).resolve() == ours.resolve()):
             return name

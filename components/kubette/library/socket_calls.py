@@ -19,6 +19,7 @@ from typing import NamedTuple, TypeVar
 
 from kubette.kernel import seccomp_notify, syscalls
 from kubette.kernel.seccomp_notify import Notification
+from kubette.machines.host import seccomp_listener
 
 T = TypeVar("T")
 Handler = Callable[[Notification], None]
@@ -50,7 +51,8 @@ def run(start: Callable[[], T], handlers: Mapping[str, Handler]) -> T:
         try:
             installed = filtered.submit(_install, handlers).result()
         except OSError as error:
-            cause = f"the kernel refuses the seccomp filter for its sockets: {error.strerror}"
+            reason = seccomp_listener.TAKEN if error.errno == errno.EBUSY else error.strerror
+            cause = f"the kernel refuses the seccomp filter for its sockets: {reason}"
             raise OSError(error.errno, cause) from None
         threading.Thread(target=_attend, args=installed, name="kubette-sockets", daemon=True).start()
         return filtered.submit(start).result()

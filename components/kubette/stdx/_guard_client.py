@@ -47,13 +47,13 @@ def joining_afterwards() -> Iterator[None]:
     with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET | socket.SOCK_NONBLOCK) as guard:
         is_connected = guard.connect_ex(ON_MACHINE) == 0
         yield
-        if is_connected and _has_recent_kernel() and _maybe_hand_over(guard, architecture):
+        if is_connected and has_recent_kernel() and _maybe_hand_over(guard, architecture):
             return
     with contextlib.suppress(OSError):  # Seccomp is an option of the kernel.
         syscalls.filter_calls(_guarded_calls.program(architecture, asks=False))
 
 
-def _has_recent_kernel() -> bool:
+def has_recent_kernel() -> bool:
     major, minor = os.uname().release.partition("-")[0].split(".")[:2]
     return (int(major), int(minor)) >= _KERNEL_MIN
 

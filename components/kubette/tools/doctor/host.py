@@ -7,6 +7,7 @@ from kubette.cluster import causes, host_checks
 from kubette.cluster.errors import CommandError
 from kubette.machines import layout, os_errors
 from kubette.machines.disk import programs, real_node
+from kubette.machines.host import seccomp_listener
 from kubette.machines.isolation import apparmor
 from kubette.oci import network
 from kubette.stdx import inotify, system_trust
@@ -62,6 +63,13 @@ FEATURES = (
         ),
     ),
     Feature(
+        "disk space",
+        host_trials.disk_space,
+        "A new cluster may fill the disk as etcd's log grows, and etcd then stops.",
+        "Free some space, or put KUBETTE_HOME on another disk.",
+        needs_machines=False,
+    ),
+    Feature(
         "image layers",
         host_trials.image_layers,
         "Each container gets a copy of its image, which takes time and space.",
@@ -90,6 +98,16 @@ FEATURES = (
         host_trials.tracing,
         "`kubette chaos disk` fails, and so do images that change their user where only one user ID is mapped.",
         "Allow ptrace: kernel.yama.ptrace_scope must be less than 3, and no seccomp profile may deny it.",
+    ),
+    Feature(
+        "seccomp listener",
+        seccomp_listener.refusal,
+        (
+            "Nothing guards this computer against the machines of root's clusters. `spawn` fails with webhooks or the "
+            "cluster's network, and so do images that change their user where only one user ID is mapped."
+        ),
+        seccomp_listener.REMEDY,
+        needs_machines=False,
     ),
     Feature(
         "programs in pods",

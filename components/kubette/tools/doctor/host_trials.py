@@ -4,6 +4,7 @@ The trials run in a child process with namespaces of its own, so they leave noth
 """
 
 import os
+import shutil
 import signal
 import tempfile
 from collections.abc import Callable
@@ -16,6 +17,9 @@ from kubette.machines.isolation import cgroup_controllers, cgroups, namespaces
 from kubette.stdx import conntrack, forking, id_maps, nftables
 from kubette.stdx.ip_family import IPV4
 from kubette.stdx.netlink import Netlink
+
+# The manual derives this from etcd's six log segments and the audit log's three files.
+CONTROL_PLANE_MB = 500
 
 
 def machines() -> str:
@@ -62,10 +66,24 @@ def resource_limits() -> str:
         cgroups.remove(group)
 
 
-def image_layers() -> str:
-    """Try an overlay mount on the file system of KUBETTE_HOME, which may not exist yet, and return any error."""
+def _nearest_to_home() -> Path:
+    """Return a directory on the file system of KUBETTE_HOME, which may not exist yet."""
     home = layout.home()
-    existing = next(directory for directory in (home, *home.parents) if directory.is_dir())
+    return next(directory for directory in (home, *home.parents) if directory.is_dir())
+
+
+def disk_space() -> str:
+    disk = shutil.disk_usage(_nearest_to_home())
+    free_mb = disk.free // 1_000_000
+    # A file system without a fixed size reports a total of zero.
+    if disk.total == 0 or free_mb >= CONTROL_PLANE_MB:
+        return ""
+    return f"the disk of {layout.home()} has {free_mb} MB free, and each control plane grows to {CONTROL_PLANE_MB} MB"
+
+
+def image_layers() -> str:
+    """Try an overlay mount on the file system of KUBETTE_HOME, and return any error."""
+    existing = _nearest_to_home()
     try:
         with tempfile.TemporaryDirectory(dir=existing) as directory:
             return namespaces.try_inside(lambda: _mount_overlay(Path(directory)))

@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from harness.processes import taken_listener
 from kubette.machines.isolation import apparmor, namespaces
 
 KUBETTE = str(Path(sys.executable).with_name("kubette"))
@@ -39,6 +40,42 @@ def test_a_host_that_forbids_namespaces_is_told_what_to_do(tmp_path):
     assert (done.returncode, report["canRunCluster"]) == (1, False)
     assert "--privileged" in report["features"][0]["cause"]
     assert not report["features"][1]["works"]
+
+
+def feature(done, name):
+    return next(each for each in json.loads(done.stdout)["features"] if each["name"] == name)
+
+
+@pytest.mark.slow
+@pytest.mark.root
+def test_a_taken_seccomp_listener_is_named(tmp_path):
+    done = doctor(tmp_path, "--host", "-o", "json", before=taken_listener.COMMAND)
+    verdict = feature(done, "seccomp listener")
+    assert (done.returncode, verdict["works"]) == (0, False)
+    assert "already holds" in verdict["cause"]
+    assert "networkingMode=mirrored" in verdict["remedy"]
+
+
+@pytest.mark.slow
+@pytest.mark.root
+def test_root_is_warned_of_a_cluster_without_its_guard():
+    if not namespaces.is_hosts_root():
+        pytest.skip("a user namespace restrains this root, so its clusters need no guard")
+    ask = "from kubette.machines.host import seccomp_listener; print(seccomp_listener.guard_complaint())"
+    command = [sys.executable, "-c", ask]
+    assert subprocess.check_output(command, text=True) == "\n"
+    complaint = subprocess.check_output([*taken_listener.COMMAND, *command], text=True)
+    assert complaint.startswith("nothing guards this computer against root's machines, because another program")
+
+
+@pytest.mark.slow
+@pytest.mark.root
+@pytest.mark.needs("unshare")
+def test_a_disk_on_which_a_cluster_starts_but_cannot_grow_is_named(tmp_path):
+    small_disk = ["unshare", "--mount", "sh", "-c", 'mount -t tmpfs -o size=200M none "$KUBETTE_HOME" && "$@"', "-"]
+    done = doctor(tmp_path, "--host", "-o", "json", before=small_disk)
+    assert done.returncode == 0
+    assert feature(done, "disk space")["cause"].endswith("has 209 MB free, and each control plane grows to 500 MB")
 
 
 @pytest.mark.slow
