@@ -60,12 +60,13 @@ def test_each_phase_is_one_line_with_its_time(style: str, cluster: Cluster) -> N
     assert cluster.up_output.count("are stand-ins") == 1
 
 
-def test_up_warns_of_an_old_kubectl_and_of_a_missing_guard(cluster: Cluster, tmp_path: Path) -> None:
+def test_up_warns_of_an_old_kubectl_and_of_a_missing_guard(another: Cluster, tmp_path: Path) -> None:
     (tmp_path / "kubectl").write_text("#!/bin/sh\necho 'Client Version: v1.20.0'\n")
     (tmp_path / "kubectl").chmod(0o755)
-    environment = cluster.environment | {"PATH": f"{tmp_path}:{os.environ['PATH']}"}
-    command = [*taken_listener.COMMAND, *cluster.command("up")]
-    done = subprocess.run(command, env=environment, capture_output=True, text=True, check=True)
+    environment = another.environment | {"PATH": f"{tmp_path}:{os.environ['PATH']}"}
+    command = [*taken_listener.COMMAND, *another.command("up", "--workers=0", "--api-port=0")]
+    done = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stderr
     assert f"warning: your PATH finds kubectl v1.20.0 at {tmp_path}/kubectl" in done.stderr
     assert ("warning: nothing guards this computer" in done.stderr) == namespaces.is_hosts_root()
 
