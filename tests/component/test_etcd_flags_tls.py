@@ -25,7 +25,6 @@ from harness.etcd.etcd_processes import OURS, Member
 from harness.processes.eventually import eventually
 from harness.processes.ports import free_ports
 from harness.tls import pki, shapes
-from kubette.kernel import openssl_library
 
 pytestmark = pytest.mark.slow
 flag = pytest.mark.flag
@@ -202,7 +201,6 @@ async def test_a_member_shows_its_own_certificate_to_members_and_looks_at_theirs
             assert await asyncio.to_thread(talk, ports.peer, ours.client_context(unnamed)) is None
 
 
-@pytest.mark.skipif(not openssl_library.is_in_reach(), reason="the TLS fallback refuses names after the handshake")
 def test_a_member_tells_a_peer_that_it_calls_why_it_hangs_up(tmp_path: Path) -> None:
     authority = pki.Authority(tmp_path, "ca")
     issued = authority.issue("stranger", addresses=["127.0.0.1"])

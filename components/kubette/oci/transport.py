@@ -139,6 +139,7 @@ def _context(
     from kubette.component_base.crypto import tls  # It imports asyncio.
 
     context = tls.client_context(verify=not skip_verify)
+    context.is_for_foreign_peer = True
     if node_authorities:
         with contextlib.suppress(ssl.SSLError):  # Go passes over a damaged file of the system too.
             context.load_verify_locations(cadata="\n".join(node_authorities))

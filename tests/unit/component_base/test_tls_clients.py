@@ -13,8 +13,9 @@ import uvloop
 from aiohttp import web
 from cryptography.x509.oid import ExtendedKeyUsageOID
 
-from harness.tls import pki
+from harness.tls import pki, shapes
 from harness.tls.engines import openssl_library  # noqa: F401
+from harness.tls.go_judge import cases, encoding
 from kubette.client.kubeconfig import ClientConfig
 from kubette.component_base import error_text
 from kubette.component_base.crypto import tls, tls_clients, tls_resumption
@@ -291,3 +292,49 @@ def test_event_loops_and_blocking_sockets_carry_a_long_stream_to_its_end(tmp_pat
 
     with asyncio.Runner(loop_factory=new_loop) as runner:
         runner.run(run())
+
+
+@pytest.mark.parametrize("version", [ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3])
+@pytest.mark.parametrize("kind", [tls.Context, tls_clients.Context])
+def test_a_resumed_session_keeps_its_intermediates_but_not_an_outdated_verdict(tmp_path, monkeypatch, version, kind):
+    shape = shapes.write(tmp_path)["intermediate-sent"]
+    server = tls.server_context(shape.cert, shape.key, shape.trust, kind=kind)
+    client = tls.client_context(shape.trust, shape.cert, shape.key)
+    client.maximum_version = version
+    asking, _ = shake(client, server, name="127.0.0.1")
+    for end in shake(client, server, asking.session, name="127.0.0.1"):
+        assert (end.session_reused, bool(end.getpeercert())) == (True, True)
+    monkeypatch.setitem(vars(SYSTEM_CLOCK), "wall", lambda: 4e9)
+    with pytest.raises(ssl.SSLCertVerificationError, match="has expired"):
+        shake(client, server, asking.session, name="127.0.0.1")
+
+
+def test_a_handshake_that_nobody_has_asked_for_trusts_nobody(tmp_path):
+    shape = shapes.write(tmp_path)["forged"]
+    up = ssl.MemoryBIO()
+    down = ssl.MemoryBIO()
+    client = tls.client_context(shape.trust).wrap_bio(down, up, server_hostname="127.0.0.1")
+    server = tls.server_context(shape.cert, shape.key).wrap_bio(up, down, True)
+    for step in (client.read, server.do_handshake):
+        with pytest.raises(ssl.SSLWantReadError):
+            step()
+    with pytest.raises(ssl.SSLError, match="(?i)certificate.verify.failed"):
+        client.read()
+
+
+def test_a_server_outside_the_cluster_may_have_a_certificate_of_the_hosts_time(tmp_path, monkeypatch):
+    authority = pki.Authority(tmp_path, "ca")
+    issued = authority.issue("registry", names=["server"], years=(2020, 2060))
+    monkeypatch.setitem(vars(SYSTEM_CLOCK), "setting", Setting(lead_s=2e9))
+    assert shake(tls.trusting(authority.cert), tls.server_context(issued.cert, issued.key))[0].getpeercert()
+
+
+def test_both_ends_take_an_rsa_key_of_1024_bits_and_a_file_as_people_save_it(tmp_path):
+    draft = cases.end_entity(encoding.name("small"), "rsa1024")
+    draft.add(cases.ALTERNATIVES, encoding.sequence(encoding.value(0x82, b"server")))
+    damaged = b"-----BEGIN CERTIFICATE-----\n(cut short)\n-----END CERTIFICATE-----\n"
+    text = "# Für die Tests\n".encode() + damaged + cases.pem(draft.signed()) + encoding.key_file("rsa1024")
+    (tmp_path / "all.pem").write_bytes(text.replace(b"\n", b" \r\n"))
+    path = str(tmp_path / "all.pem")
+    ends = shake(tls.client_context(path, path, path), tls.server_context(path, path, path, require_client=True))
+    assert [tls.peer_of(end).certificate.subject.common_name for end in ends] == ["small", "small"]

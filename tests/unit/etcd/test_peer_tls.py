@@ -15,6 +15,7 @@ import pytest
 from cryptography import x509
 
 from harness.processes.ports import free_port
+from harness.tls.engines import openssl_library  # noqa: F401
 from harness.tls.handshakes import shake_hands, unverified_client
 from harness.tls.pki import Authority, Issued
 from kubette.etcd.options import config
@@ -22,7 +23,6 @@ from kubette.etcd.options.config import Tls
 from kubette.etcd.peers import peer_http, peer_identity
 from kubette.etcd.serving.listener import listen
 from kubette.etcd.tls_contexts import ClientVerifier, client_context, server_context
-from kubette.kernel import openssl_library
 from kubette.program_options.etcd import flag_table
 from kubette.stdx.tasks import Scope
 
@@ -131,7 +131,7 @@ def test_who_calls_may_have_no_certificate_or_another_than_who_listens(authority
     assert listener is not None
     caller.check_hostname = False
     _, end = shake_hands(caller, listener)
-    assert peer_identity.common_name(end.getpeercert() or {}) == "calls"
+    assert end.peer.certificate.subject.common_name == "calls"
 
 
 def test_an_issuer_that_was_sent_along_may_be_revoked_too(authority: Authority) -> None:
@@ -147,7 +147,6 @@ def test_an_issuer_that_was_sent_along_may_be_revoked_too(authority: Authority) 
         assert reason == ("" if is_in else f"transport: certificate serial {shown} revoked")
 
 
-@pytest.mark.skipif(not openssl_library.is_in_reach(), reason="the TLS fallback refuses names after the handshake")
 @pytest.mark.parametrize(
     ("listener_allows", "caller_allows", "expected"),
     [("m2", "m1", "remote error: tls: bad certificate"), ("m1", "m2", "client certificate authentication failed")],

@@ -39,7 +39,9 @@ class _Judged:
         shown = self._sslobj.getpeercert(True)
         # OpenSSL asks nobody in a resumed session. Only the certificate whose key was proven may count.
         if shown and (handshake.peer is None or handshake.peer.certificate.encoded != shown):
-            handshake.judge((shown, *self.context.intermediates.above(shown)))
+            handshake.judge((shown, *self.context.intermediates.after(shown)))
+        if handshake.peer:
+            self.context.intermediates.remember(handshake.peer)
         self.peer = handshake.peer
 
 
@@ -96,7 +98,7 @@ class Context(ssl.SSLContext):
         """Return the peer that has sent these certificates, if the handshake may go on. Raises Refused."""
         is_verifying = self.verify_mode != ssl.CERT_NONE
         # Without verification, only the first certificate is at hand on every Python.
-        peer = Peer(encoded if is_verifying else encoded[:1], is_client, self.intermediates)
+        peer = Peer(encoded if is_verifying else encoded[:1], is_client)
         if is_verifying:
             self.check_trust(peer, host if self.check_hostname else "")
         peer.check_key()
@@ -312,8 +314,9 @@ def server_context(
 
 
 def trusting(ca_file: str = "") -> ssl.SSLContext:
-    """Return a client that trusts this CA, or the system's. Raises OSError."""
+    """Return a client that trusts this CA, or the system's, for a server outside the cluster. Raises OSError."""
     context = Context(ssl.PROTOCOL_TLS_CLIENT)
+    context.is_for_foreign_peer = True
     if ca_file:
         context.load_verify_locations(ca_file)
     else:

@@ -7,6 +7,7 @@ whether that certificate is trusted. When the certificates arrive, it calls `on_
 
 import contextlib
 import ssl
+import threading
 from collections.abc import Callable, Iterable, Sequence
 from contextvars import ContextVar
 
@@ -16,7 +17,7 @@ from kubette.component_base.crypto.tls_words import BAD_CERTIFICATE, Refused
 from kubette.stdx import input_files
 
 RSA_BITS_MAX = 8192  # Go refuses a larger key before it spends time on its signatures.
-REMEMBERED_MAX = 4096
+REMEMBERED_BYTES_MAX = 8 << 20
 
 _running: ContextVar["Handshake | None"] = ContextVar("handshake", default=None)
 
@@ -50,20 +51,34 @@ def _content(path: str) -> bytes:
 
 
 class Intermediates:
-    """Remembers the CAs above each certificate that was trusted, because a resumed session has only the first one."""
+    """Remembers what each peer has sent after its own certificate, because a resumed session has only that one.
+
+    They are judged again. A session whose intermediates have been forgotten is judged without them.
+    """
 
     def __init__(self) -> None:
-        self._above: dict[bytes, tuple[bytes, ...]] = {}  # The oldest entry is first.
+        self._after: dict[bytes, tuple[bytes, ...]] = {}  # The oldest entry is first.
+        self._bytes = 0
+        self._lock = threading.Lock()  # It guards both. The threads of an image pull share a context.
 
-    def remember(self, chain: chains.Chain) -> None:
-        leaf = chain[0].encoded
-        self._above.pop(leaf, None)
-        self._above[leaf] = tuple(each.encoded for each in chain[1:])
-        if len(self._above) > REMEMBERED_MAX:
-            self._above.pop(next(iter(self._above)), None)
+    def remember(self, peer: "Peer") -> None:
+        """Call this only when the peer has proven its key, or anybody could replace another's intermediates."""
+        own, *others = (each.encoded for each in peer.sent)
+        if not others:
+            return
+        with self._lock:
+            self._forget(own)
+            self._after[own] = tuple(others)
+            self._bytes += sum(map(len, (own, *others)))
+            while self._bytes > REMEMBERED_BYTES_MAX:
+                self._forget(next(iter(self._after)))
 
-    def above(self, leaf: bytes) -> tuple[bytes, ...]:
-        return self._above.get(leaf, ())
+    def _forget(self, own: bytes) -> None:
+        if others := self._after.pop(own, None):
+            self._bytes -= sum(map(len, (own, *others)))
+
+    def after(self, own: bytes) -> tuple[bytes, ...]:
+        return self._after.get(own, ())
 
 
 class Peer:
@@ -72,21 +87,17 @@ class Peer:
     Raises Refused for certificates that Go's TLS would not even show to a program.
     """
 
-    def __init__(self, encoded: Sequence[bytes], is_client: bool, memory: Intermediates | None = None) -> None:
+    def __init__(self, encoded: Sequence[bytes], is_client: bool) -> None:
         self.sent = tuple(_read(each, is_client) for each in encoded)
         self.certificate = self.sent[0]
         self.is_client = is_client
-        self._memory = memory
         self._second = 0
         self._problems: dict[chains.Pool, str] = {}  # These are the verdicts of that second.
 
     def verify(self, roots: chains.Pool, now: float, host: str = "") -> chains.Chain:
         """Return the chain that vouches for the peer. Raises Untrusted."""
         usage = chains.CLIENT_AUTH if self.is_client else chains.SERVER_AUTH
-        chain = chains.verify(self.sent, roots, now, usage, host)
-        if self._memory is not None and len(self.sent) > 1:
-            self._memory.remember(chain)
-        return chain
+        return chains.verify(self.sent, roots, now, usage, host)
 
     def problem(self, roots: chains.Pool, now: float) -> str:
         """Return why the roots do not vouch for the peer, or an empty string if they do.
