@@ -189,6 +189,11 @@ class Context(ssl.SSLContext):
         if self._fallback:
             self._fallback.protocols = tuple(each.encode() for each in protocols)
 
+    def wrap_bio(self, *args: Any, **kwargs: Any) -> ssl.SSLObject:
+        connection = super().wrap_bio(*args, **kwargs)
+        assert isinstance(connection, Connection), "only a tls.Connection judges the peer of a resumed session"
+        return connection
+
     def _wrap_bio(self, *args: Any, **kwargs: Any) -> object:
         """The `ssl` module calls this for the inner object of an `SSLObject`."""
         if self._fallback and self.verify_mode != ssl.CERT_NONE:
