@@ -206,7 +206,7 @@ def rotate_ca_of_three_control_planes(cluster: Cluster) -> Iterator[str]:
     on_each(
         f"""cp /root/new/new-first.crt $pki/ca.crt; cp /root/new/ca.key $pki/ca.key
         cp /root/new/ca.crt $pki/signing-ca.crt; cp /root/new/ca.key $pki/signing-ca.key
-        rm /etc/kubernetes/kubelet.conf /var/lib/kubelet/pki/kubelet-client-*
+        rm /var/lib/kubelet/pki/kubelet-client-*
         kubeadm kubeconfig user --client-name=system:node:$(hostname) --org=system:nodes >/etc/kubernetes/kubelet.conf
         renew all; cp /etc/kubernetes/admin.conf /root/.kube/config
         trust $pki/ca.crt {_KUBECONFIGS}; restart {components}; systemctl restart kubelet"""
