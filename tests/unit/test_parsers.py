@@ -71,7 +71,7 @@ from kubette.program_options.kubelet import options
 from kubette.raft.messages import Entry, HardState
 from kubette.runtime.stand_ins import web_server
 from kubette.runtime.streams import spdy
-from kubette.stdx import go_yaml, saved_text
+from kubette.stdx import go_addresses, go_urls, go_yaml, saved_text
 from unit.etcd import test_serving as http2_peer
 from unit.runtime import test_spdy as spdy_peer
 from unit.runtime import test_websocket as websocket_peer
@@ -184,6 +184,8 @@ PARSERS: dict[str, Parser] = {
     "a generated scenario": Parser(
         scenario.parse, ValueError, ['spec.a["b.c"][0]={"d":1} spec.e- -> deleted -> sample'], show=str
     ),
+    "a network": Parser(go_addresses.parse_sloppy_cidr, ValueError, ["010.0.0.1/8", "fd00::1.2.3.4/64"]),
+    "a URL": Parser(go_urls.parse, ValueError, ["https://a:b@[fe80::1%25c]:1/d%20?e#f", "unix:///a"]),
     "authentication configuration": Parser(
         authentication_issuers,
         versioned_config.ConfigError,

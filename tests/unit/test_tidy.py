@@ -80,6 +80,13 @@ BANS = {
     r"\bSEEK_(DATA|HOLE)\b": ("stdx._holes", r"stdx/_holes\.py"),
     r"\bTarInfo\(": ("stdx._tar", r"stdx/_tar\.py"),
     r"strconv\.(Atoi|ParseInt|ParseUint):": ("stdx._go_integers", r"^$"),
+    # The exceptions read what our own programs have written, or stand for programs that are not written in Go.
+    r"\burl(split|parse)\(": (
+        "stdx.go_urls",
+        r"runtime/(stand_ins/.*|streams/streaming\.py)|kubelet/serving/tunnel\.py|.*/proxied_links\.py|"
+        r"explorer/running/envtest_stand_ins\.py|etcd/(tls_contexts|peers/peer|peers/peer_http)\.py",
+    ),
+    r"\.fromisoformat\(": ("stdx.go_time", r"runtime/crictl/container_logs\.py|tools/log_check/reader\.py"),
     r"illegal base64 data": ("stdx._go_base64", r"stdx/_go_base64\.py"),
     r"\bFIXME\b|\bXXX\b": ("an issue, and its number", r"^$"),
     r"^\s*except Exception:\s*(pass|\.\.\.)": ("handle it, or say why not", r"^$"),

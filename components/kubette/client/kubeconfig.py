@@ -19,6 +19,7 @@ from kubette.stdx.errors import KubetteError
 
 SERVICE_ACCOUNT_DIRECTORY = "/var/run/secrets/kubernetes.io/serviceaccount"
 NO_CONFIGURATION = "no configuration has been provided, try setting KUBERNETES_MASTER environment variable"
+_TEXTS = ("server", "tls-server-name", "token", "tokenFile", "as")
 # The keys that name files, and what clientcmd's errors call them.
 _FILE_NAMES = {
     "client-certificate": "client-cert",
@@ -102,7 +103,9 @@ def _decoding_problems(document: dict[str, Any]) -> Iterator[str]:
 
 def _value_problems(entry: dict[str, Any], go_path: str) -> Iterator[str]:
     for key, value in entry.items():
-        if value is None or str(key).removesuffix("-data") not in ("server", "token", "tokenFile", *_FILE_NAMES):
+        if key == "as-groups" and value is not None:
+            yield from _list_problems(value, f"{go_path}.{key}")
+        if value is None or str(key).removesuffix("-data") not in (*_TEXTS, *_FILE_NAMES):
             continue
         if not isinstance(value, str):
             yield go_values.mismatch(value, f"{go_path}.{key}", "string")
@@ -111,6 +114,13 @@ def _value_problems(entry: dict[str, Any], go_path: str) -> Iterator[str]:
                 _go_base64.canonical(value)
             except ValueError as error:
                 yield str(error)
+
+
+def _list_problems(value: object, go_path: str) -> Iterator[str]:
+    if not isinstance(value, list):
+        yield go_values.mismatch(value, go_path, "[]string")
+        return
+    yield from (go_values.mismatch(item, go_path, "string") for item in value if not isinstance(item, str))
 
 
 def _file_problems(name: str, entry: dict[str, Any], base: Path) -> Iterator[str]:

@@ -23,7 +23,8 @@ from kubette.component_base.crypto.go_x509 import certificates
 from kubette.component_base.http import http_client
 from kubette.component_base.monitoring.request_metrics import NO_ANSWER, RequestMetrics
 from kubette.component_base.run import StartupError
-from kubette.stdx import go_urls, input_files, saved_text, tcp_keepalive
+from kubette.stdx import go_addresses, go_urls, input_files, ip_family, saved_text, tcp_keepalive
+from kubette.stdx._go_quoting import quoted
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 # A silent server is given up after 20 s. A request that is sent just before then starts that time again, so the worst
@@ -203,17 +204,6 @@ class Transport:
             url += ("&" if "?" in path else "?") + urllib.parse.urlencode(
                 list(params.items()) if isinstance(params, Mapping) else list(params)
             )
-        all_headers: CIMultiDict[str] = CIMultiDict(
-            {"Accept": "application/json", "User-Agent": self._user_agent, **(headers or {})}
-        )
-        if "Authorization" not in all_headers:
-            token = self._credentials.token()
-            if token:
-                all_headers["Authorization"] = f"Bearer {token}"
-        if self.config.impersonate:
-            all_headers["Impersonate-User"] = self.config.impersonate
-            for group in self.config.impersonate_groups:
-                all_headers.add("Impersonate-Group", group)
         timeout = aiohttp.ClientTimeout(total=timeout_s, sock_connect=CONNECT_TIMEOUT_S, sock_read=idle_timeout_s)
         import yarl
 
@@ -224,10 +214,10 @@ class Transport:
                 method,
                 yarl.URL(url, encoded=True),
                 data=body,
-                headers=all_headers,
+                headers=self._headers(headers or {}),
                 timeout=timeout,
                 ssl=self._credentials.context() if self._secure else False,
-                server_hostname=self.config.tls_server_name or None,
+                server_hostname=self._server_name(),
                 proxy=self._proxy(),
                 allow_redirects=False,
                 read_bufsize=1 << 18,
@@ -243,9 +233,42 @@ class Transport:
             raise TransportError(
                 f'{method.capitalize()} "{url}": {self.describe(error)}', is_definite(error)
             ) from error
+        except ValueError as error:  # The request could not even be written.
+            raise TransportError(f'{method.capitalize()} "{url}": {self._why_unusable(error)}', False) from error
         finally:
             if self.metrics is not None:
                 self.metrics.answered(self._host, method, code, SYSTEM_CLOCK.monotonic() - started)
+
+    def _server_name(self) -> str | None:
+        """Return the name to ask for in a handshake, if it is not the server's host. Raises OSError."""
+        name = self.config.tls_server_name
+        if not name:
+            return None
+        try:
+            go_addresses.check_host(name)
+        except ValueError:
+            raise OSError(f"tls: invalid server name {quoted(name)}") from None
+        return name
+
+    def _headers(self, given: Mapping[str, str]) -> CIMultiDict[str]:
+        """Add the usual headers to a request's own. Raises OSError if the file of the token cannot be read."""
+        headers = CIMultiDict({"Accept": "application/json", "User-Agent": self._user_agent, **given})
+        if "Authorization" not in headers and (token := self._credentials.token()):
+            headers["Authorization"] = f"Bearer {token}"
+        if self.config.impersonate:
+            headers["Impersonate-User"] = self.config.impersonate
+            for group in self.config.impersonate_groups:
+                headers.add("Impersonate-Group", group)
+        return headers
+
+    def _why_unusable(self, error: ValueError) -> str:
+        """Blame the server's address if that is malformed. Otherwise a header is, such as a token with a line end."""
+        try:
+            url = go_urls.parse(self.config.server)
+            go_addresses.parse_host_port(ip_family.host_port(url.hostname, url.port or 0))
+        except ValueError as flaw:
+            return f"dial tcp: {flaw}"
+        return f"net/http: invalid request: {error}"
 
     def describe(self, error: BaseException) -> str:
         """Describe an exception of aiohttp in the words of Go's net/http."""

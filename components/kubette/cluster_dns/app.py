@@ -18,7 +18,7 @@ from kubette.cluster_dns import configuration, corefile, output, server_metrics
 from kubette.cluster_dns.corefile import Block, CorefileError
 from kubette.cluster_dns.listeners import Listeners
 from kubette.cluster_dns.query_metrics import QueryMetrics
-from kubette.component_base.cli import flags, option
+from kubette.component_base.cli import addresses, flags, option
 from kubette.component_base.monitoring.metrics import Registry
 from kubette.component_base.run import StartupError
 from kubette.stdx.tasks import Scope
@@ -56,7 +56,7 @@ class CommandLine(flags.Options):
 
 
 async def serve(options: CommandLine) -> None:
-    if options.dns_port and not options.dns_port.isdecimal():
+    if options.dns_port and not addresses.is_port(options.dns_port, lowest=0):
         raise StartupError(f'invalid value "{options.dns_port}" for flag -dns.port')
     registry = Registry()
     async with Scope() as scope, contextlib.aclosing(Listeners(scope, registry)) as listeners:

@@ -18,7 +18,7 @@ from typing import Any
 from kubette.component_base import logs, version
 from kubette.component_base.cli import flags
 from kubette.component_base.crypto import _serial_numbers
-from kubette.stdx import bell, cluster_time, derived, files
+from kubette.stdx import bell, cluster_time, derived, files, unusable_text
 from kubette.stdx.clock import FORGET_BELL, SYSTEM_CLOCK
 from kubette.stdx.errors import KubetteError
 
@@ -122,6 +122,8 @@ def run(
     except StartupError as error:
         return error.report()
     except Exception as error:
+        if problem := unusable_text.encoding_problem(error, words, os.environ):
+            return StartupError(problem).report()
         # An invariant is broken. Log where it happened, and let the supervisor restart the process.
         import traceback
 

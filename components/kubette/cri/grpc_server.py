@@ -54,7 +54,8 @@ async def serving(
 ) -> AsyncIterator[None]:
     """Serve on a Unix socket while the block runs. Calls then get `grace_s` to finish, and none outlives the block."""
     calls = _Calls()
-    server = grpc.aio.server(handlers=handlers, interceptors=[calls], options=options)
+    limited = [(name, max(-1, min(value, 2**31 - 1))) for name, value in options]  # gRPC's options have 32 bits.
+    server = grpc.aio.server(handlers=handlers, interceptors=[calls], options=limited)
     server.add_insecure_port(f"unix:{path}")
 
     async def stop() -> None:

@@ -188,7 +188,9 @@ class _Channel:
             Connection, scheme, "localhost" if endpoint.is_unix else endpoint.address, self._on_goaway
         )
         if endpoint.is_unix:
-            _, connection = await loop.create_unix_connection(new, endpoint.address)
+            context = self._context if endpoint.scheme == "unixs" else None
+            name = "localhost" if context else None
+            _, connection = await loop.create_unix_connection(new, endpoint.address, ssl=context, server_hostname=name)
         elif self._context is None:
             _, connection = await loop.create_connection(new, *endpoint.host_and_port())
         else:

@@ -11,7 +11,7 @@ DESCRIPTION = "Read and write the keys of a running etcd cluster, and manage its
 
 def main(argv: Sequence[str] | None = None) -> int:
     words = sys.argv[1:] if argv is None else list(argv)
-    return endings.run(lambda: _main(words))
+    return endings.run(lambda: _main(words), words)
 
 
 def _main(words: Sequence[str]) -> int:

@@ -321,7 +321,7 @@ class Connection:
         settings = self.settings
         parts = parse_endpoint(endpoint)
         target = f"unix:{parts.address}" if parts.is_unix else parts.address
-        options: list[tuple[str, object]] = [
+        numbers = [
             ("grpc.max_receive_message_length", settings.max_response_bytes or -1),
             ("grpc.max_send_message_length", settings.max_request_bytes or -1),
             ("grpc.use_local_subchannel_pool", 1),
@@ -332,6 +332,8 @@ class Connection:
             ("grpc.min_reconnect_backoff_ms", max(100, int(settings.dial_timeout_s * 1000))),
             ("grpc.max_reconnect_backoff_ms", 1000),
         ]
+        # gRPC's options have 32 bits.
+        options: list[tuple[str, object]] = [(name, max(-1, min(value, 2**31 - 1))) for name, value in numbers]
         if self._uses_tls(parts):
             target = self._relay(parts).target
             options.append(("grpc.default_authority", "localhost" if parts.is_unix else parts.address))

@@ -9,6 +9,7 @@ import ssl
 from kubette.component_base import error_text
 from kubette.etcd.peers import peer_http
 from kubette.etcd_api.endpoints import Endpoint
+from kubette.stdx import ip_family
 
 _TIMEOUT_S = 1.0
 _PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0"  # with an empty SETTINGS frame (RFC 9113 §3.4)
@@ -16,8 +17,10 @@ _PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0"  # with an em
 
 def destination(endpoint: Endpoint) -> tuple[str, str]:
     """Return the URL to dial, and the host that its certificate must name. Raises ValueError."""
-    host = "localhost" if endpoint.is_unix else endpoint.host_and_port()[0]
-    return f"{endpoint.scheme or 'http'}://{endpoint.address}", host
+    if endpoint.is_unix:
+        return f"unix://{endpoint.address}", "localhost"
+    host, port = endpoint.host_and_port()
+    return f"http://{ip_family.host_port(host, port)}", host
 
 
 def of(endpoint: Endpoint, context: ssl.SSLContext | None, server_name: str = "") -> str:

@@ -5,7 +5,7 @@ import sys
 from pathlib import Path
 
 from kubette.etcdctl.errors import CommandError
-from kubette.stdx import ip_family
+from kubette.stdx import go_addresses, ip_family
 
 TIMEOUT_S = 2.0
 _RESOLV_CONF = Path("/etc/resolv.conf")
@@ -38,6 +38,10 @@ def _lookup(name: str) -> list[tuple[str, int]]:
     """Return the targets and ports of a name's SRV records. Raises LookupError in Go's words."""
     import dnslib
 
+    try:
+        go_addresses.check_host(name)
+    except ValueError as error:
+        raise LookupError(str(error)) from None
     question = dnslib.DNSRecord.question(name, "SRV")
     problem = f"lookup {name}: no such host"
     for server in _servers():

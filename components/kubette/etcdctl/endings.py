@@ -3,16 +3,19 @@
 import os
 import signal
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import TextIO
 
 from kubette.etcdctl import signal_relay
 from kubette.etcdctl.errors import Exit
-from kubette.stdx import system_errors
+from kubette.stdx import system_errors, unusable_text
 
 
-def run(program: Callable[[], int]) -> int:
-    """Run `program` and return its exit code. It does its slow imports itself, so they can be interrupted too."""
+def run(program: Callable[[], int], words: Sequence[str] = ()) -> int:
+    """Run `program` and return its exit code. It does its slow imports itself, so they can be interrupted too.
+
+    `words` are its arguments.
+    """
     signal.signal(signal.SIGPIPE, signal.SIG_DFL)  # `etcdctl get ... | head` ends quietly
     # The shell may have closed them, as with `>&-`.
     sys.stdout = sys.stdout or _nowhere()
@@ -32,6 +35,11 @@ def run(program: Callable[[], int]) -> int:
         sys.stdout = _nowhere()  # Otherwise the interpreter would flush again, and print its own error.
         print(f"Error: {system_errors.cause(error)}", file=sys.stderr)
         return int(Exit.IO)
+    except UnicodeError as error:
+        if not (problem := unusable_text.encoding_problem(error, words, os.environ)):
+            raise
+        print(f"Error: {problem}", file=sys.stderr)
+        return int(Exit.ERROR)
 
 
 def _nowhere() -> TextIO:

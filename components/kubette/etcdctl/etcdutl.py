@@ -114,7 +114,7 @@ def main(argv: Sequence[str] | None = None) -> int:
     )
     words = sys.argv[1:] if argv is None else list(argv)
     return endings.run(
-        lambda: run.run(Program("etcdutl", DESCRIPTION, versions.release(), commands, _global_flags), words)
+        lambda: run.run(Program("etcdutl", DESCRIPTION, versions.release(), commands, _global_flags), words), words
     )
 
 

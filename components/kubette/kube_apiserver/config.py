@@ -5,8 +5,8 @@ Every flag that is declared does what upstream's does. The others are in `compon
 
 import contextlib
 import ipaddress
+import os
 from dataclasses import dataclass, field
-from pathlib import Path
 
 from kubette.api.kinds import KindTable
 from kubette.apimachinery import field_errors
@@ -81,7 +81,7 @@ def load(options: Options) -> Config:
         "kubelet_certificate_authority",
     ):
         path = getattr(options, name)
-        if path and not Path(path).is_file():
+        if path and not os.path.isfile(path):
             faults.append(f"open {path}: no such file or directory")
     if faults:
         raise run.StartupError(field_errors.joined(faults))

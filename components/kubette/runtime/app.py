@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import errno
 import os
 import shutil
 import socket
@@ -146,14 +147,17 @@ def _serving_cri(
 
 
 def _bind_socket(address: str) -> None:
+    """Make room for the socket, unless another runtime listens there. Raises StartupError."""
     path = Path(address)
-    path.parent.mkdir(parents=True, exist_ok=True)
-    with socket.socket(socket.AF_UNIX) as probe:
-        if path.exists() and probe.connect_ex(address) == 0:
-            raise StartupError(
-                f"failed to get listener for main endpoint: listen unix {address}: bind: address already in use"
-            )
-    path.unlink(missing_ok=True)
+    try:
+        path.parent.mkdir(parents=True, exist_ok=True)
+        with socket.socket(socket.AF_UNIX) as probe:
+            if path.exists() and probe.connect_ex(address) == 0:
+                raise OSError(errno.EADDRINUSE, os.strerror(errno.EADDRINUSE))
+        path.unlink(missing_ok=True)
+    except OSError as error:
+        cause = f"listen unix {address}: bind: {system_errors.cause(error)}"
+        raise StartupError(f"failed to get listener for main endpoint: {cause}") from error
 
 
 def _set_access(settings: settings_module.Settings) -> None:

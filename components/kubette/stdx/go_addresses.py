@@ -17,6 +17,7 @@ Address = IPv4Address | IPv6Address
 Network = IPv4Network | IPv6Network
 
 PORT_MAX = 65535
+_NAME_LENGTH_MAX = 254
 _GROUPS = 8  # of an IPv6 address
 _OCTET = "(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])"
 _IPV4 = re.compile(r"\.".join([_OCTET] * 4))
@@ -91,7 +92,8 @@ def parse_host_port(text: str) -> tuple[str, int]:
 
 def check_host(host: str) -> None:
     """Raise ValueError for a host that Go's resolver would not look up. Python's fails on it with a UnicodeError."""
-    if not _NAME.fullmatch(host) and ip_or_none(_ZONE.sub("", host)) is None:
+    is_name = len(host) <= _NAME_LENGTH_MAX and _NAME.fullmatch(host)
+    if not is_name and ip_or_none(_ZONE.sub("", host)) is None:
         raise ValueError(f"lookup {host}: no such host")
 
 

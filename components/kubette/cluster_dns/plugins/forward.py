@@ -1,9 +1,9 @@
 """The plugin forward: its directive, and its place at the end of the chain."""
 
 import contextlib
+import os
 import re
 from collections.abc import Callable, Iterable
-from pathlib import Path
 from typing import TypeVar
 
 from dnslib import RCODE
@@ -105,7 +105,7 @@ def _servers(target: str) -> list[tuple[str, int]]:
         raise ValueError(corefile.lacking(f"forwarding to {scheme}://"))
     if names.canonical_address(address.strip("[]")):
         return [(address.strip("[]"), corefile.DEFAULT_PORT)]
-    if Path(address).is_file():
+    if os.path.isfile(address):
         return [(line[1], corefile.DEFAULT_PORT) for line in resolv_conf(address, "nameserver")]
     with contextlib.suppress(ValueError):
         host, port = go_addresses.split_host_port(address if ":" in address else f"{address}:{corefile.DEFAULT_PORT}")

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 from kubette.component_base import logs
-from kubette.stdx import go_yaml, input_files, look_alikes, nesting, saved_text, system_errors
+from kubette.stdx import go_yaml, input_files, look_alikes, nesting, saved_text, system_errors, unusable_text
 
 log = logs.logger(__name__)
 Result = TypeVar("Result")
@@ -45,17 +45,23 @@ def read_text(path: str | Path) -> str:
 
 def read_document(path: str | Path, strict: bool = False) -> Any:
     """Return a YAML or JSON file's document, or None. `strict` refuses repeated keys. Raises ConfigFileError."""
-    return parse_document(read_bytes(path), path, strict)
+    return _without_nul(parse_document(read_bytes(path), path, strict), path)
 
 
 def read_object(path: str | Path, kind: str, api_version: str, strict: bool = False) -> dict[str, Any]:
     """Return a file's document, which must be of this kind. Raises ConfigFileError with the cause in Go's words."""
     content = read_bytes(path)
-    document = as_mapping(parse_document(content, path, strict), path)
+    document = as_mapping(_without_nul(parse_document(content, path, strict), path), path)
     for key, label in (("kind", "Kind"), ("apiVersion", "apiVersion")):
         if not document.get(key):
             raise ConfigFileError(path, f"Object '{label}' is missing in '{saved_text.decode_leniently(content)}'")
     check_kind(document, path, kind, api_version)
+    return document
+
+
+def _without_nul(document: object, path: str | Path) -> object:
+    if problem := unusable_text.nul_problem(document):
+        raise ConfigFileError(path, problem)
     return document
 
 

@@ -13,7 +13,7 @@ from kubette.component_base.cli import flags
 from kubette.component_base.configuration import config_shape
 from kubette.component_base.configuration.config_shape import Between, Dialect, Flaw, Problem, ShapeError
 from kubette.component_base.configuration.config_shape import Struct as Struct
-from kubette.stdx import go_yaml
+from kubette.stdx import go_yaml, unusable_text
 
 DURATION = flags.parse_duration  # This is the shape of a text such as `1m30s`, which is decoded to seconds.
 INT32 = Between(-(2**31), 2**31 - 1)
@@ -98,6 +98,8 @@ def decode(source: Source, shape: Struct, api_versions: Collection[str]) -> dict
         raise source.error(str(error), error.fields) from None
     if unknown:
         raise source.error(strict_decoding_error(unknown), unknown)
+    if problem := unusable_text.nul_problem(decoded):
+        raise source.error(problem)
     return decoded
 
 

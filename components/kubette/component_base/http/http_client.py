@@ -85,7 +85,11 @@ def send(
     except ValueError as error:
         raise OSError(str(error)) from None
     proxy = proxy_for(parts) if may_use_proxy else None
-    sock = socket.create_connection(address_of(proxy or parts), timeout_s)
+    name, port = address_of(proxy or parts)
+    try:
+        sock = socket.create_connection((name, port), timeout_s)
+    except UnicodeError:  # The name has an empty label, or one that is too long.
+        raise OSError(f"dial tcp: lookup {name}: no such host") from None
     return send_on(sock, proxy, method, parts, headers or {}, body, tls, timeout_s)
 
 

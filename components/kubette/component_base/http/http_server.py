@@ -28,10 +28,12 @@ Tls = ssl.SSLContext | tls_port.CurrentContext | None
 class ListenError(StartupError):
     """A port cannot be opened. `cause` is what Go's net package says."""
 
-    def __init__(self, host: str, port: int, error: OSError) -> None:
+    def __init__(self, host: str, port: int, error: OSError | ValueError) -> None:
         address = f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
-        reason = system_errors.by_number(error)
-        self.cause = f"listen tcp {address}: bind: {reason}"
+        if isinstance(error, OSError):
+            self.cause = f"listen tcp {address}: bind: {system_errors.by_number(error)}"
+        else:
+            self.cause = f"listen tcp: {error}"
         super().__init__(f"failed to create listener: failed to listen on {address}: {self.cause}")
 
 
@@ -117,6 +119,10 @@ def serving(
 @contextlib.asynccontextmanager
 async def running(runner: web.AppRunner | web.ServerRunner, host: str, port: int, tls: Tls) -> AsyncIterator[int]:
     """Do the same as `serving` for a server that routes its requests itself."""
+    try:
+        go_addresses.check_host(host)
+    except ValueError as error:
+        raise ListenError(host, port, error) from None
     async with contextlib.AsyncExitStack() as stack:
         await runner.setup()
         stack.push_async_callback(runner.cleanup)

@@ -329,7 +329,7 @@ class Wal:
         disk: Disk = SYSTEM_DISK,
     ) -> "Wal":
         """Create a WAL that begins with these entries. Its directory appears atomically."""
-        temporary = directory.with_name(directory.name + ".tmp")
+        temporary = Path(f"{directory}.tmp")
         disk.remove_tree(temporary)
         disk.make_directory(temporary)
         path = temporary / segment_name(0, 0)

@@ -6,6 +6,7 @@ from typing import Any
 from kubette.etcdctl.v2.client import ApiError, FailureError, ask_password, canonical
 from kubette.etcdctl.v2.command_line import Command, Flag
 from kubette.etcdctl.v2.run import Run
+from kubette.stdx.mappings import get_in
 
 _USER = "Please provide a username"
 _ROLE = "Please provide a role name"
@@ -53,7 +54,7 @@ def _user_get(run: Run) -> None:
     roles = user.get("roles") or ()
     # Upstream first decodes the roles as names, which leaves one empty name for each role.
     names = [""] * len(roles) + [each["role"] for each in roles]
-    print(f"User: {user['user']}\nRoles: {' '.join(names)}")
+    print(f"User: {user.get('user', '')}\nRoles: {' '.join(names)}")
 
 
 def _user_remove(run: Run) -> None:
@@ -93,10 +94,10 @@ def _role_add(run: Run) -> None:
 
 def _role_get(run: Run) -> None:
     role = _asked(run, "GET", f"roles/{run.only_argument(_ROLE)}")
-    print(f"Role: {role['role']}")
+    print(f"Role: {role.get('role', '')}")
     for title, kind in (("KV Read:", "read"), ("KV Write:", "write")):
         print(title)
-        for path in role["permissions"]["kv"][kind] or ():
+        for path in get_in(role, "permissions", "kv", kind) or ():
             print(f"\t{path}")
 
 

@@ -12,7 +12,7 @@ from kubette.apimachinery.objects import Object
 from kubette.apimachinery.schema import Schema
 from kubette.component_base.configuration.config_shape import ShapeError
 from kubette.component_base.run import StartupError
-from kubette.stdx import input_files, system_errors
+from kubette.stdx import input_files, system_errors, unusable_text
 
 TEXT = Schema("string")
 TEXTS = Schema("array", items=TEXT)
@@ -40,7 +40,7 @@ def decode(found: object, schema: Schema, api_versions: frozenset[str]) -> Objec
     for field, label in (("kind", "Kind"), ("apiVersion", "apiVersion")):
         if not given.get(field):
             raise ShapeError(f"Object '{label}' is missing in '{codec.encode(found).decode() if found else ''}'")
-    if given["apiVersion"] not in api_versions or given["kind"] != schema.name:
+    if str(given["apiVersion"]) not in api_versions or given["kind"] != schema.name:
         raise ShapeError(f'no kind "{given["kind"]}" is registered for version "{given["apiVersion"]}"')
     given = dict(validation.copy(given))
     try:
@@ -49,6 +49,8 @@ def decode(found: object, schema: Schema, api_versions: frozenset[str]) -> Objec
         raise ShapeError(str(error)) from None
     if unknown:
         raise ShapeError(validation.strict_decoding_error(validation.strict_errors(unknown)))
+    if problem := unusable_text.nul_problem(given):
+        raise ShapeError(problem)
     return given
 
 

@@ -16,6 +16,7 @@ from kubette.component_base.version import major_minor
 from kubette.kubeadm import release_words
 from kubette.kubeadm.cli import certs, command_line, completion, config, init_join, reset, token, upgrade, version
 from kubette.kubeadm.configuration.config import ConfigError
+from kubette.stdx import unusable_text
 
 if TYPE_CHECKING:
     from kubette.kubeadm.cli import command_tree
@@ -60,7 +61,8 @@ def main(argv: Sequence[str] | None = None) -> int:
     except KeyboardInterrupt:
         return 130
     except Exception as error:
-        return _failed(error)
+        problem = unusable_text.encoding_problem(error, words, os.environ)
+        return _failed(FlagError(problem) if problem else error)
 
 
 def _commands_first(words: list[str]) -> list[str]:

@@ -12,7 +12,7 @@ from kubette.api.releases import Release
 from kubette.kubeadm.configuration import config, decoding, schemas, timeouts, validation
 from kubette.kubeadm.configuration.config import API_PORT, Cluster, ConfigError
 from kubette.kubeadm.configuration.parts import BootstrapToken
-from kubette.stdx import go_yaml, nesting
+from kubette.stdx import go_yaml, nesting, unusable_text
 from kubette.stdx.mappings import get_in
 
 _COMPONENT_API_VERSIONS = {
@@ -68,6 +68,9 @@ def load(
         raise ConfigError(f"could not interpret GroupVersionKind; unmarshal error: {cause}") from error
     if any(nesting.is_too_deep(each.value) for each in parsed):
         raise ConfigError(f"{path or 'the configuration'} is {nesting.TOO_DEEP}")
+    for each in parsed:
+        if problem := unusable_text.nul_problem(each.value):
+            raise ConfigError(problem)
     found: dict[str, dict[str, Any]] = {}
     warnings: list[str] = []
     unknown: list[str] = []

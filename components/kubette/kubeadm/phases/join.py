@@ -30,7 +30,7 @@ from kubette.kubeadm.phases import (
 )
 from kubette.kubeadm.phases.context import Context, PhaseError, subphase, write_yaml
 from kubette.kubeadm.phases.workflow import Phase
-from kubette.stdx import files, ip_family, own_addresses, patience, polling
+from kubette.stdx import files, go_addresses, ip_family, own_addresses, patience, polling
 from kubette.stdx.clock import utc_now
 
 _PAUSE_S = 0.05
@@ -285,13 +285,12 @@ async def stable_address(endpoint: str) -> str:
 
     Without a default route, it is the source address towards the endpoint.
     """
-    host, port = ip_family.split_port(endpoint)
     loop = asyncio.get_running_loop()
     try:
         transport, _protocol = await loop.create_datagram_endpoint(
-            asyncio.DatagramProtocol, remote_addr=(host, int(port))
+            asyncio.DatagramProtocol, remote_addr=go_addresses.parse_host_port(endpoint)
         )
-    except OSError:  # discovery will say what is wrong with the endpoint
+    except (OSError, ValueError):  # discovery will say what is wrong with the endpoint
         return local_address.default()
     try:
         address: str = transport.get_extra_info("sockname")[0]

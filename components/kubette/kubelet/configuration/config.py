@@ -474,11 +474,8 @@ def _apply_reservations(config: Config, document: Object) -> None:
 def _shutdown_periods(document: Object) -> tuple[tuple[int, int], ...]:
     """Return the grace periods of a node shutdown by pod priority. The pods of the highest priority stop last."""
     if by_priority := document.get("shutdownGracePeriodByPodPriority"):
-        return tuple(
-            sorted(
-                ((int(one["priority"]), int(one["shutdownGracePeriodSeconds"])) for one in by_priority), reverse=True
-            )
-        )
+        periods = [(one.get("priority", 0), one.get("shutdownGracePeriodSeconds", 0)) for one in by_priority]
+        return tuple(sorted(periods, reverse=True))
     total = int(flags.parse_duration(document.get("shutdownGracePeriod") or "0s"))
     critical = int(flags.parse_duration(document.get("shutdownGracePeriodCriticalPods") or "0s"))
     return ((SYSTEM_CRITICAL_PRIORITY, critical), (0, total - critical)) if total else ()

@@ -118,7 +118,7 @@ class FileSource:
 
     def _read(self) -> dict[str, bytes]:
         path = Path(self._path)
-        files = [path] if path.is_file() else []
+        files = [path] if os.path.isfile(path) else []
         if not files:
             try:
                 files = [path / name for name in os.listdir(path) if not name.startswith(".")]

@@ -102,8 +102,7 @@ def check_bindable(found: tuple[str, ...]) -> None:
         parts = go_urls.parse(url)
         if parts.scheme in ("unix", "unixs") or parts.hostname == "localhost":
             continue
-        # Upstream refuses a zone here. Earlier releases of kubette took one, and their members must still start.
-        if go_addresses.ip_or_none(parts.hostname.partition("%")[0]) is None:
+        if go_addresses.ip_or_none(parts.hostname) is None:
             raise ValueError(f"expected IP in URL for binding ({url})")
 
 

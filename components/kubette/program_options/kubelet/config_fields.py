@@ -26,6 +26,7 @@ GATES = "map[string]bool"
 NUMBERS = "[]int32"
 OBJECTS = "[]object"
 RESERVATIONS = "[]MemoryReservation"
+GRACE_PERIODS = "[]ShutdownGracePeriodByPodPriority"
 ANY = "any"
 
 
@@ -213,7 +214,7 @@ FIELDS: dict[str, Field] = {
     "enableSystemLogQuery": Field(BOOL, refused="the journal is read with journalctl only"),
     "shutdownGracePeriod": Field(DURATION),
     "shutdownGracePeriodCriticalPods": Field(DURATION),
-    "shutdownGracePeriodByPodPriority": Field(OBJECTS),
+    "shutdownGracePeriodByPodPriority": Field(GRACE_PERIODS),
     "crashLoopBackOff": Field({"maxContainerRestartPeriod": Field(DURATION)}, since=32),
     "reservedMemory": Field(RESERVATIONS, "reserved-memory"),
     "enableProfilingHandler": Field(BOOL, refused=_PROFILE, default=True),
@@ -257,6 +258,7 @@ _SHAPES: dict[str, object] = {
     NUMBERS: [versioned_config.INT32],
     OBJECTS: [dict],
     RESERVATIONS: [{"numaNode": versioned_config.INT32, "limits": {str: object}}],
+    GRACE_PERIODS: [{"priority": versioned_config.INT32, "shutdownGracePeriodSeconds": versioned_config.INT64}],
     ANY: object,
 }
 

@@ -31,11 +31,18 @@ def pull_image(client: Client, options: Options, image: api_pb2.ImageSpec, pod: 
     return str(client.call("PullImage", request, timeout_s=options.pull_timeout or _PULL_S_MAX).image_ref)
 
 
+def ask_password(prompt: str) -> str:
+    try:
+        return getpass.getpass(prompt)
+    except EOFError:
+        raise Failure("cannot read the password: the input has ended") from None
+
+
 def _credentials(options: Options) -> api_pb2.AuthConfig | None:
     creds = options.creds or os.environ.get("CRICTL_CREDS", "")
     auth = options.auth or os.environ.get("CRICTL_AUTH", "")
     if options.username:
-        return api_pb2.AuthConfig(username=options.username, password=getpass.getpass("Enter Password:"))
+        return api_pb2.AuthConfig(username=options.username, password=ask_password("Enter Password:"))
     if creds and auth:
         raise Failure("both `--creds` and `--auth` are specified")
     if creds:

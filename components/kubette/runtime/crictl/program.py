@@ -14,6 +14,7 @@ from kubette.runtime.crictl.command_line import Parser
 from kubette.runtime.crictl.commands import ALIASES, COMMANDS, DESCRIPTIONS, LOCAL_FLAGS
 from kubette.runtime.crictl.settings import GlobalOptions
 from kubette.runtime.crictl_options import Options
+from kubette.stdx import unusable_text
 
 USAGE = """NAME:
    crictl - inspect this node's pods, containers and images without the API server
@@ -30,8 +31,9 @@ _INTERRUPTED = 130
 
 
 def main(argv: Sequence[str] | None = None) -> int:
+    words = sys.argv[1:] if argv is None else argv
     try:
-        if text := _run(sys.argv[1:] if argv is None else argv):
+        if text := _run(words):
             print(text)
         sys.stdout.flush()
     except BrokenPipeError:
@@ -41,6 +43,11 @@ def main(argv: Sequence[str] | None = None) -> int:
     except (flags.FlagError, Failure, image_reference.InvalidReference, OSError) as error:
         log("FATA", str(error))
         return error.exit_code if isinstance(error, Failure) else 1
+    except UnicodeError as error:
+        if not (problem := unusable_text.encoding_problem(error, words, os.environ)):
+            raise
+        log("FATA", problem)
+        return 1
     except KeyboardInterrupt:
         return _INTERRUPTED
     return 0

@@ -19,6 +19,10 @@ def _watched(options: Options, show: Callable[[], str]) -> str:
     return show()
 
 
+def _wait_between_samples(options: Options) -> None:
+    time.sleep(max(0, min(options.seconds, 2**31)))  # The system's clock cannot count much further.
+
+
 def _cpu_percent(before: api_pb2.CpuUsage, after: api_pb2.CpuUsage) -> str:
     """Format the CPU usage between two samples as a percentage."""
     elapsed_ns = after.timestamp - before.timestamp
@@ -35,7 +39,7 @@ def stats(client: Client, options: Options) -> str:
         return {each.attributes.id: each for each in found if each.attributes.id in wanted}
 
     def as_table(first: dict[str, api_pb2.ContainerStats]) -> str:
-        time.sleep(max(0, options.seconds))
+        _wait_between_samples(options)
         rows = [
             [
                 output.short(identifier),
@@ -66,7 +70,7 @@ def statsp(client: Client, options: Options) -> str:
         return {each.attributes.id: each for each in found if each.attributes.id in wanted}
 
     def as_table(first: dict[str, api_pb2.PodSandboxStats]) -> str:
-        time.sleep(max(0, options.seconds))
+        _wait_between_samples(options)
         rows = [
             [
                 each.attributes.metadata.name,

@@ -2,7 +2,6 @@
 
 import asyncio
 import contextlib
-import getpass
 import os
 import shutil
 import sys
@@ -15,6 +14,7 @@ from kubette.cri import api_pb2
 from kubette.oci import manifests, reference
 from kubette.runtime.crictl import selection
 from kubette.runtime.crictl.client import Client, Failure, log
+from kubette.runtime.crictl.images import ask_password
 from kubette.runtime.ctr import output
 from kubette.runtime.ctr.options import NAMESPACE, Options
 from kubette.runtime.image.host_store import HostStore
@@ -80,7 +80,7 @@ def pull(client: Client, options: Options) -> str:
     _check_name(name)
     user, has_password, password = options.user.partition(":")
     if user and not has_password:
-        password = getpass.getpass()
+        password = ask_password("Password: ")
     auth = api_pb2.AuthConfig(username=user, password=password)
     request = api_pb2.PullImageRequest(image=api_pb2.ImageSpec(image=name), auth=auth)
     started = SYSTEM_CLOCK.monotonic()

@@ -13,6 +13,7 @@ from kubette.runtime.crictl.client import Client, Failure
 from kubette.runtime.crictl.command_line import Parser
 from kubette.runtime.ctr import containers, images, output
 from kubette.runtime.ctr.options import NAMESPACE, Options
+from kubette.stdx import unusable_text
 
 _TIMEOUT_S = 30.0
 _GLOBAL_FLAGS = "address,a namespace,n"
@@ -90,8 +91,9 @@ def _run(words: Sequence[str]) -> str:
 
 
 def main(argv: Sequence[str] | None = None) -> int:
+    words = sys.argv[1:] if argv is None else argv
     try:
-        if text := _run(sys.argv[1:] if argv is None else argv):
+        if text := _run(words):
             print(text, flush=True)
     except flags.HelpRequested:
         print(_help())
@@ -100,6 +102,11 @@ def main(argv: Sequence[str] | None = None) -> int:
         return 1
     except BrokenPipeError:
         os.dup2(os.open(os.devnull, os.O_WRONLY), 1)
+        return 1
+    except UnicodeError as error:
+        if not (problem := unusable_text.encoding_problem(error, words, os.environ)):
+            raise
+        print(f"ctr: {problem}", file=sys.stderr)
         return 1
     except KeyboardInterrupt:
         return 130

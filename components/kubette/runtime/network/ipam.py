@@ -78,7 +78,7 @@ class HostLocal:
         return {who for _, who in self._reservations()}
 
     def _reservations(self) -> list[tuple[str, str]]:
-        if not self._directory.is_dir():
+        if not os.path.isdir(self._directory):
             return []
         found = []
         for path in self._directory.iterdir():

@@ -4,7 +4,7 @@ import json
 import re
 from collections.abc import Iterator, Mapping
 
-from kubette.stdx import nesting
+from kubette.stdx import nesting, unusable_text
 
 Keys = tuple[str, ...]
 Values = dict[Keys, object]
@@ -31,6 +31,9 @@ _OF_SERVER = {
 def parse(text: str) -> Values:
     """Return a file's settings under their names of version 3. Raises ValueError."""
     values = flattened(text)
+    for keys, value in values.items():
+        if problem := unusable_text.nul_problem(value, dotted(keys)):
+            raise ValueError(problem)
     version = values.get(("version",), 1)
     if not isinstance(version, int) or version > VERSION:
         raise ValueError(f"expected containerd config version equal to or less than `{VERSION}`, got `{version}`")

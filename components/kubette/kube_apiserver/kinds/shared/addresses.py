@@ -53,12 +53,7 @@ def ip_warnings(addresses: Iterable[Field], minor: int) -> list[str]:
         if parsed is None:
             continue
         if parsed.version == 4:
-            verdict = (
-                "is invalid"
-                if minor >= STRICT_SINCE_MINOR
-                else "will be considered invalid in a future Kubernetes release"
-            )
-            texts += address.warning(f'non-standard IP address "{address.value}" {verdict}: use "{parsed}"')
+            texts += address.warning(f'non-standard IP address "{address.value}" {_verdict(minor)}: use "{parsed}"')
         elif str(parsed) != address.value:
             texts += address.warning(
                 f'IPv6 address "{address.value}" should be in RFC 5952 canonical format ("{parsed}")'
@@ -71,4 +66,11 @@ def cidr_warnings(cidrs: Iterable[Field], minor: int) -> list[str]:
     if minor >= _WARNINGS_SINCE_MINOR:
         for cidr in cidrs:
             texts += field_checks.cidr_warnings(cidr.value or "", cidr.path)
+            network = field_checks.network(cidr.value or "")
+            if network is not None and network.version == 4 and ":" in cidr.value:
+                texts += cidr.warning(f'non-standard CIDR value "{cidr.value}" {_verdict(minor)}: use "{network}"')
     return texts
+
+
+def _verdict(minor: int) -> str:
+    return "is invalid" if minor >= STRICT_SINCE_MINOR else "will be considered invalid in a future Kubernetes release"

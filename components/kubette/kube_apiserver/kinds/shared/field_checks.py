@@ -66,7 +66,7 @@ def cidr_warnings(cidr: str, path: str) -> list[str]:
     except ValueError:
         return []
     if address != found.network_address:
-        single = f"{address}/{found.max_prefixlen}"
+        single = f"{address}/{128 if ':' in cidr else 32}"
         return [f'{path}: CIDR value "{cidr}" is ambiguous in this context (should be "{found}" or "{single}"?)']
     if found.version == 6 and cidr != str(found):
         return [f'{path}: IPv6 CIDR value "{cidr}" should be in RFC 5952 canonical format ("{found}")']
