@@ -95,7 +95,7 @@ AREAS = {
     """,
     "base": """
         unit/component_base/* unit/stdx/* unit/test_* component/test_feature_gates component/test_wrong_starts
-        component/test_own_words e2e/test_leaks e2e/test_metrics e2e/test_prometheus
+        component/test_awkward_values component/test_own_words e2e/test_leaks e2e/test_metrics e2e/test_prometheus
     """,
     "manual": """
         unit/*/test_reference unit/harness/test_documentation unit/test_tidy e2e/test_documentation
