@@ -92,7 +92,7 @@ def test_failures_are_named(cp):
         "token list -o jsonpath={": "error executing template",
         "certs renew scheduler.conf": "embeds no client certificate",
         "certs renew apiserver": "couldn't load the certificate file",
-        "certs renew etcd-peer": "couldn't load CA certificate key",
+        "certs renew etcd-peer": "failure loading etcd/ca certificate authority: failed to load key: couldn't load",
         "certs renew --cert-dir /a": "missing subcommand",
         "init phase certs apiserver": "failure loading apiserver certificate",
         "kubeconfig user": 'required flag(s) "client-name" not set',

@@ -332,4 +332,8 @@ def load_certificate(path: Path) -> x509.Certificate:
 
 def load_authority(directory: Path, stem: str) -> Authority:
     """Load a CA with its key. Raises ConfigError."""
-    return Authority(load_certificate(directory / f"{stem}.crt"), read_key(directory / f"{stem}.key"))
+    certificate = load_certificate(directory / f"{stem}.crt")
+    try:
+        return Authority(certificate, read_key(directory / f"{stem}.key"))
+    except ConfigError as error:
+        raise ConfigError(f"failure loading {stem} certificate authority: failed to load key: {error}") from error
