@@ -38,8 +38,9 @@ def test_the_unit_finds_its_files_and_the_authoritys_key_stays_with_etcd() -> No
     machine = SOLO.etcd_members[0]
     pairs = external_etcd.issue(machine, NOW)
     etcd = external_etcd.etcd_tree(machine, pairs, external_etcd.unit_text())
-    command = unit_file.parse(external_etcd.unit_text()).value("Service", "ExecStart").split()
-    options = flag_table.flag_set().parse([word for word in command[1:] if word != "\\"])
+    command = unit_file.parse(external_etcd.unit_text()).value("Service", "ExecStart")
+    words = command.replace("${INTERNAL_IP}", machine.address).split()
+    options = flag_table.flag_set().parse([word for word in words[1:] if word != "\\"])
     for path in (
         options.cert_file,
         options.key_file,

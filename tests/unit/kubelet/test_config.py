@@ -73,6 +73,7 @@ SAMPLES: dict[str, Any] = {
     "string": "x", "bool": True, "int32": 3, "int64": 65536, "float64": 0.9, "duration": "5m", "[]string": ["x"],
     "[]int32": [29], "[]object": [], "map[string]string": {}, "map[string]bool": {},
     "map[string][]string": {"a": ["b"]}, "any": {}, "[]MemoryReservation": [{"limits": {"memory": 1}}],
+    "[]ShutdownGracePeriodByPodPriority": [],
 }  # fmt: skip
 # Where not every value of the type is valid.
 VALID: dict[str, Any] = {"tlsMinVersion": "VersionTLS13", "tlsCipherSuites": ["TLS_RSA_WITH_AES_128_CBC_SHA"],
