@@ -3,6 +3,7 @@
 import asyncio
 import json
 import random
+import re
 import socket
 import ssl
 import struct
@@ -16,6 +17,7 @@ import pytest
 from harness.etcd import etcd_processes as etcd
 from harness.etcd.etcd_calls import CallError, Calls
 from harness.etcd.etcd_processes import OURS, REAL, Member
+from harness.processes.eventually import eventually
 from harness.processes.ports import free_ports
 from harness.tls import pki
 from kubette.etcd.storage import raft_codec
@@ -588,3 +590,16 @@ def test_a_production_start_cannot_be_armed(member: Member) -> None:
     unix = [line.split() for line in Path(f"/proc/{member.pid}/net/unix").read_text().splitlines()[1:]]
     named = [words[7] for words in unix if len(words) > 7 and f"socket:[{words[6]}]" in inodes]
     assert named == []
+
+
+def test_members_whose_hosts_cannot_be_looked_up_leave_the_cluster_working(tmp_path: Path) -> None:
+    hosts = ("a..b", "a\u2100b", "%ff", "a" * 300)
+    ports = free_ports(2)
+    for is_restart in (False, True):
+        with etcd.serving(OURS, tmp_path / "data", ports, f"--max-learners={len(hosts)}") as member:
+            endpoint = f"--endpoints={member.url}"
+            for host in () if is_restart else hosts:
+                etcd.run(OURS, [endpoint, "member", "add", "new", "--learner", f"--peer-urls=http://{host}:1"])
+            eventually(lambda: set(re.findall(r"lookup (.*?): no such host", member.log)), lambda seen: len(seen) == 4)
+            assert etcd.run(OURS, [endpoint, "put", "a", "b"]).code == 0
+            assert "Traceback" not in member.log

@@ -84,7 +84,7 @@ BANS = {
     r"\burl(split|parse)\(": (
         "stdx.go_urls",
         r"runtime/(stand_ins/.*|streams/streaming\.py)|kubelet/serving/tunnel\.py|.*/proxied_links\.py|"
-        r"explorer/running/envtest_stand_ins\.py|etcd/(tls_contexts|peers/peer|peers/peer_http)\.py",
+        r"explorer/running/envtest_stand_ins\.py",
     ),
     r"\.fromisoformat\(": ("stdx.go_time", r"runtime/crictl/container_logs\.py|tools/log_check/reader\.py"),
     r"illegal base64 data": ("stdx._go_base64", r"stdx/_go_base64\.py"),

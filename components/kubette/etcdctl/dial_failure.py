@@ -20,7 +20,8 @@ def destination(endpoint: Endpoint) -> tuple[str, str]:
     if endpoint.is_unix:
         return f"unix://{endpoint.address}", "localhost"
     host, port = endpoint.host_and_port()
-    return f"http://{ip_family.host_port(host, port)}", host
+    escaped = host.replace("%", "%25")  # The sign begins the zone of an IPv6 address.
+    return f"http://{ip_family.host_port(escaped, port)}", host
 
 
 def of(endpoint: Endpoint, context: ssl.SSLContext | None, server_name: str = "") -> str:

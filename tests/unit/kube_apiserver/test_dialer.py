@@ -54,3 +54,17 @@ async def test_a_proxy_is_asked_for_a_webhook_by_the_name_of_its_service(proxy):
         await client.post({"service": {"namespace": "shop", "name": "hook", "port": 443}}, {})
     await client.connections.close()
     assert proxy == ["CONNECT hook.shop.svc:443 HTTP/1.1"]
+
+
+@pytest.mark.parametrize("host", ["a..b", "a" * 64, "a\0b"])
+async def test_a_node_whose_address_is_no_name_cannot_be_reached(host):
+    dialer = Dialer(options.flag_set().parse([]))
+    with pytest.raises(DialError, match=r"dial tcp: lookup .*: no such host"):
+        await dialer.open(Location("https", host, 10250, "/"), True)
+
+
+async def test_a_proxy_whose_address_is_no_name_cannot_be_reached(monkeypatch):
+    monkeypatch.setenv("HTTPS_PROXY", "http://a..b:1")
+    dialer = Dialer(options.flag_set().parse([]))
+    with pytest.raises(DialError, match=r"proxyconnect tcp: dial tcp: lookup a\.\.b: no such host"):
+        await dialer.open(Location("https", "node01.invalid", 10250, "/", may_use_proxy=True), True)

@@ -24,6 +24,8 @@ async def dial(proxy: http_client.Url) -> _Streams:
         return await asyncio.open_connection(host, port)
     except socket.gaierror as error:
         raise http_client.ProxyError(f"dial tcp: {error_text.of_lookup(error, host)}") from error
+    except UnicodeError as error:  # The name has an empty label, or one that is too long.
+        raise http_client.ProxyError(f"dial tcp: lookup {host}: no such host") from error
     except OSError as error:
         cause = f"dial tcp {ip_family.host_port(host, port)}: connect: {error_text.describe(error)}"
         raise http_client.ProxyError(cause) from error

@@ -6,7 +6,6 @@ from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
-from urllib.parse import urlsplit
 
 from kubette.component_base import logs
 from kubette.etcd.peers import peer_http, peer_streams
@@ -115,9 +114,8 @@ class Caller:
         return await peer_http.dial(peer.url, self._context, self._dial_timeout_s)
 
     def head(self, method: str, path: str, peer: Peer, more: Mapping[str, str]) -> bytes:
-        return peer_http.head(
-            method, path, {"Host": urlsplit(peer.url).netloc, **self._headers, "X-Raft-To": f"{peer.id:x}", **more}
-        )
+        addressed = {"Host": peer_http.host_header(peer.url), **self._headers, "X-Raft-To": f"{peer.id:x}"}
+        return peer_http.head(method, path, {**addressed, **more})
 
     async def ask(
         self,

@@ -9,10 +9,10 @@ import errno
 import socket
 import ssl
 from collections.abc import AsyncIterator, Mapping
-from urllib.parse import urlsplit
 
 from kubette.component_base import error_text
 from kubette.etcd.serving import _tls_alerts, http1, tcp
+from kubette.stdx import go_addresses, go_urls
 
 DIAL_TIMEOUT_S = 2.0  # As upstream, one second plus the default election timeout of one second.
 HANDSHAKE_TIMEOUT_S = 10.0
@@ -29,20 +29,20 @@ async def dial(url: str, context: ssl.SSLContext | None, timeout_s: float = DIAL
 
     Raises OSError, TimeoutError.
     """
-    parts = urlsplit(url)
-    secure = parts.scheme in ("https", "unixs")
-    is_path = parts.scheme in ("unix", "unixs")
+    scheme, _, path = url.partition("://")
+    secure = scheme.lower() in ("https", "unixs")
+    is_path = scheme.lower() in ("unix", "unixs")
+    host, port = ("localhost", 0) if is_path else _host_and_port(url)
     fd: int
     with _tls_alerts.sent_to(lambda: fd):
         async with asyncio.timeout(timeout_s):
             if is_path:
-                reader, writer = await asyncio.open_unix_connection(parts.netloc + parts.path)
+                reader, writer = await asyncio.open_unix_connection(path)
             else:
-                reader, writer = await asyncio.open_connection(parts.hostname, parts.port or (443 if secure else 80))
+                reader, writer = await asyncio.open_connection(host, port or (443 if secure else 80))
                 tcp.keep_alive(writer.get_extra_info("socket"))
         if secure and context is not None:
             fd = writer.get_extra_info("socket").fileno()
-            host = "localhost" if is_path else parts.hostname
             try:
                 await writer.start_tls(context, server_hostname=host, ssl_handshake_timeout=HANDSHAKE_TIMEOUT_S)
             except BaseException:
@@ -51,9 +51,23 @@ async def dial(url: str, context: ssl.SSLContext | None, timeout_s: float = DIAL
     return reader, writer
 
 
+def _host_and_port(url: str) -> tuple[str, int | None]:
+    """Return what to dial. Raises OSError, because a member can be added with a host that is no name."""
+    try:
+        parts = go_urls.parse(url)
+        go_addresses.check_host(parts.hostname)
+        return parts.hostname or "localhost", parts.port
+    except ValueError as error:
+        raise OSError(f"dial tcp: {error}") from None
+
+
+def host_header(url: str) -> str:
+    return go_urls.parse_or_empty(url).netloc
+
+
 def failure(url: str, error: BaseException) -> str:
     """Describe in Go's words why a request to a peer URL has failed."""
-    parts = urlsplit(url)
+    parts = go_urls.parse_or_empty(url)
     if isinstance(error, socket.gaierror):
         cause = "no such host" if error.errno == socket.EAI_NONAME else error_text.describe(error)
         return f"dial tcp: lookup {parts.hostname}: {cause}"
@@ -81,7 +95,7 @@ async def get(
         reader, writer = await dial(url, context)
         try:
             named = {
-                "Host": urlsplit(url).netloc,
+                "Host": host_header(url),
                 "Connection": "close",
                 **({"Content-Length": str(len(body))} if body else {}),
                 **(headers or {}),

@@ -119,6 +119,8 @@ async def connect(
             reader, writer = await _dial(location, context, server_name)
     except OSError as error:
         raise DialError(location, error) from error
+    except ValueError as error:  # A Node's address can be any text, and Python does not look up every text.
+        raise DialError(location, socket.gaierror(socket.EAI_NONAME, str(error))) from error
     transports.keep_last_data(writer.transport)
     if not writer.is_closing() and (sock := writer.get_extra_info("socket")) is not None:
         tcp_keepalive.limit_silence(sock, tcp_keepalive.CLIENT_GO_S)

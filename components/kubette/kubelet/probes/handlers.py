@@ -14,7 +14,7 @@ from kubette.kubelet.cri.cri_client import CriClient, CriError
 from kubette.kubelet.decisions import environment
 from kubette.kubelet.decisions.probe_state import Result
 from kubette.kubelet.probes import http_probe
-from kubette.stdx import _go_quoting, go_addresses
+from kubette.stdx import _go_quoting
 
 OUTPUT_BYTES_MAX = 10 * 1024
 _SERVING_STATES = {0: "UNKNOWN", 1: "SERVING", 2: "NOT_SERVING", 3: "SERVICE_UNKNOWN"}
@@ -52,8 +52,6 @@ async def execute(
 async def http(
     request: http_probe.Request, timeout_s: float, context: ssl.SSLContext, kept: HealthLine | None
 ) -> Outcome:
-    if flaw := _host_flaw(request.host):
-        return Outcome(Result.FAILURE, f'Get "{request.url}": {flaw}')
     try:
         async with asyncio.timeout(timeout_s):
             status, _, body = await http_probe.get(request, context, kept)
@@ -75,7 +73,7 @@ async def http(
 
 
 async def tcp(host: str, port: int, timeout_s: float) -> Outcome:
-    if flaw := _host_flaw(host):
+    if flaw := http_probe.host_flaw(host):
         return Outcome(Result.FAILURE, flaw)
     address = http_probe.joined(host, port)
     try:
@@ -87,15 +85,6 @@ async def tcp(host: str, port: int, timeout_s: float) -> Outcome:
         return Outcome(Result.FAILURE, http_probe.described(error, address))
     writer.close()
     return SUCCESS
-
-
-def _host_flaw(host: str) -> str:
-    """Return why a probe's host cannot be dialled. The API takes any text in that field."""
-    try:
-        go_addresses.check_host(host)
-    except ValueError as error:
-        return f"dial tcp: {error}"
-    return ""
 
 
 async def grpc_health(action: k8s.GRPCAction, ip: str, timeout_s: float) -> Outcome:

@@ -13,7 +13,7 @@ from kubette.component_base import version
 from kubette.component_base.crypto import tls
 from kubette.component_base.http import http1
 from kubette.component_base.http.health_line import HealthLine
-from kubette.stdx import _go_integers, go_urls, ip_family, system_errors
+from kubette.stdx import _go_integers, go_addresses, go_urls, ip_family, system_errors
 
 REDIRECTS_MAX = 10
 
@@ -103,6 +103,15 @@ def unverified() -> ssl.SSLContext:
     return context
 
 
+def host_flaw(host: str) -> str:
+    """Return why the host of a probe or a hook cannot be dialled. The API takes any text in that field."""
+    try:
+        go_addresses.check_host(host)
+    except ValueError as error:
+        return f"dial tcp: {error}"
+    return ""
+
+
 async def get(
     request: Request, context: ssl.SSLContext | None = None, kept: HealthLine | None = None
 ) -> tuple[int, dict[str, str], bytes]:
@@ -140,6 +149,8 @@ async def _get_once(
 ) -> tuple[int, dict[str, str], bytes]:
     if not request.host:
         raise ProbeError("no IP address")
+    if flaw := host_flaw(request.host):
+        raise ProbeError(flaw)
     secure = (context or unverified()) if request.scheme == "https" else None
     headers = {"Host": request.address, **{name.title(): value for name, value in request.headers.items()}}
     headers.pop("Content-Length", None)  # a probe has no body, whatever its httpHeaders say
