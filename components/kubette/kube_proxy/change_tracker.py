@@ -73,7 +73,7 @@ def _source_ranges(service: k8s.Service, family: Family) -> tuple[str, ...]:
         return ()
     annotation = get_in(service["metadata"], "annotations", _SOURCE_RANGES, default="")
     found = service["spec"].get("loadBalancerSourceRanges") or annotation.split(",")
-    return tuple(network for each in family.among(found) if (network := _network(each)))
+    return tuple(family.among(map(_network, found)))
 
 
 def usable(endpoints: Iterable[Endpoint]) -> tuple[Endpoint, ...]:
@@ -147,8 +147,8 @@ def _service_port(
         _cluster_ip(service, family),
         port["port"],
         (port.get("nodePort") or 0) if external else 0,
-        tuple(ip for ip in spec.get("externalIPs") or () if _is_of(family, ip)),
-        tuple(i["ip"] for i in ingress if _is_of(family, i.get("ip", "")) and i.get("ipMode", "VIP") == "VIP"),
+        tuple(family.among(map(_address, spec.get("externalIPs") or ()))),
+        tuple(family.among(_address(i.get("ip", "")) for i in ingress if i.get("ipMode", "VIP") == "VIP")),
         spec.get("internalTrafficPolicy") == "Local",
         external and spec.get("externalTrafficPolicy") == "Local",
         affinity,
@@ -176,7 +176,7 @@ def _endpoints(each: k8s.EndpointSlice, port: k8s.ServicePort, node: str) -> Ite
         for number in numbers:
             for address in endpoint.get("addresses") or ():
                 yield Endpoint(
-                    address,
+                    _address(address) if ":" in address else address,  # Only an IPv6 text has other spellings.
                     number,
                     ready,
                     serving,
@@ -194,11 +194,9 @@ def _cluster_ip(service: k8s.Service, family: Family) -> str:
     return family.first(service["spec"].get("clusterIPs") or [service["spec"]["clusterIP"]])
 
 
-def _is_of(family: Family, text: str) -> bool:
-    try:
-        return len(ip_family.packed(text)) == family.size
-    except ValueError:
-        return False
+def _address(text: str) -> str:
+    """Normalize an address for iptables, or return "" for anything else. `::ffff:10.0.0.1` is an IPv4 address."""
+    return str(go_addresses.sloppy_ip_or_none(text) or "")
 
 
 def _network(text: str) -> str:

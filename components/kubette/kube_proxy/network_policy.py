@@ -12,7 +12,7 @@ from typing import cast
 
 from kubette.apimachinery import k8s
 from kubette.apimachinery.selectors import Selector, from_label_selector
-from kubette.stdx import ip_family
+from kubette.stdx import go_addresses
 from kubette.stdx.ip_family import IPV4, Family
 from kubette.stdx.mappings import get_in
 
@@ -217,7 +217,7 @@ class _World:
         found: list[Range] = []
         for peer in peers:
             if block := peer.get("ipBlock"):
-                found += _block(block) if ip_family.of(block["cidr"]) == self._family else ()
+                found += _block(block, self._family)
                 continue
             of_namespace = (
                 from_label_selector(peer["namespaceSelector"]) if peer.get("namespaceSelector") is not None else None
@@ -268,13 +268,16 @@ def _has(ranges: Iterable[Range], number: int) -> bool:
     return any(first <= number <= last for first, last in ranges)
 
 
-def _block(block: k8s.IPBlock) -> tuple[Range, ...]:
-    """Return an ipBlock without its exceptions."""
-    return subtract(_network(block["cidr"]), merge([r for each in block.get("except") or () for r in _network(each)]))
+def _block(block: k8s.IPBlock, family: Family) -> tuple[Range, ...]:
+    """Return the addresses of this family in an ipBlock, without its exceptions."""
+    excepted = merge(one for cidr in block.get("except") or () for one in _network(cidr, family))
+    return subtract(_network(block["cidr"], family), excepted)
 
 
-def _network(cidr: str) -> tuple[Range, ...]:
-    network = ipaddress.ip_network(cidr, strict=False)
+def _network(cidr: str, family: Family) -> tuple[Range, ...]:
+    _, network = go_addresses.parse_sloppy_cidr(cidr)
+    if network.max_prefixlen != family.bits:
+        return ()
     return ((int(network.network_address), int(network.broadcast_address)),)
 
 

@@ -120,8 +120,9 @@ def test_a_named_port_of_an_egress_rule_is_the_destination_s() -> None:
     assert not passes(rules, WEB, "10.244.3.1", 82)
 
 
-def test_a_block_of_addresses_has_exceptions() -> None:
-    block = {"cidr": "192.0.2.0/24", "except": ["192.0.2.128/25", "192.0.2.0/32"]}
+@pytest.mark.parametrize("cidr", ["192.0.2.0/24", "::ffff:192.0.2.0/120"])
+def test_a_block_of_addresses_has_exceptions(cidr: str) -> None:
+    block = {"cidr": cidr, "except": ["192.0.2.128/25", "192.0.2.0/32"]}
     rules = compile_rules(
         [policy(policyTypes=["Egress"], egress=[{"to": [{"ipBlock": block}]}])], PODS, NAMESPACES, NODE
     )
@@ -134,9 +135,7 @@ def test_a_policy_that_cannot_be_read_is_not_in_the_way_of_others() -> None:
         [broken, policy(podSelector={"matchLabels": {"app": "web"}})], PODS, NAMESPACES, NODE
     )
     assert rules == Rules({WEB: ()})
-    assert [(each, str(error)) for each, error in unreadable] == [
-        (broken, "'everywhere' does not appear to be an IPv4 or IPv6 network")
-    ]
+    assert [(each, str(error)) for each, error in unreadable] == [(broken, "invalid CIDR address: everywhere")]
 
 
 def test_pods_of_the_host_s_network_and_ended_ones_are_nobody() -> None:

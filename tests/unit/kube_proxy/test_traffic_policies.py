@@ -47,6 +47,11 @@ STATES = {
         BOTH,
         {"outsider to loadBalancer": AS_NODE, "pod to loadBalancer": "silence", "pod to nodePort": AS_NODE},
     ),
+    "an IPv4 range that is written as IPv6": (
+        {"loadBalancerSourceRanges": [f"::ffff:{OUTSIDER}/128"]},
+        BOTH,
+        {"outsider to loadBalancer": AS_NODE, "pod to loadBalancer": "silence"},
+    ),
     "a client with affinity": (STICKY, ["there"], {"pod to clusterIP": "there sees pod"}),
     "the client stays when an endpoint is added": (STICKY, BOTH, {"pod to clusterIP": "there sees pod"}),
     "the client moves when its endpoint is removed": (STICKY, ["here"], {"pod to clusterIP": "here sees pod"}),
