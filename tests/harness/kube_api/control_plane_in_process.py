@@ -154,7 +154,7 @@ class Plane:
             self._released.pop(name).set()
         self.advance()
 
-    def _record(self, about, severity, reason, message):
+    def _record(self, about, severity, reason, message, field_path=""):
         self._events.append(f"{severity} {reason}: {message}".removeprefix("Normal "))
 
     def _record_with_action(self, about, severity, reason, action, message, related=None):

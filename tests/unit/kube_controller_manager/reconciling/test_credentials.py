@@ -59,6 +59,15 @@ def ask(plane, name, signer=KUBELET, subject=NODE, usages=CLIENT, names=(), verd
         plane.patch("csr", name, "approval", status={"conditions": [{"type": verdict, "status": "True"}]})
 
 
+@pytest.mark.parametrize(("count", "caveats"), [(1, []), (2, ["Warning SigningBundleAccepted"])])
+def test_signing_with_a_bundle_of_cas_works_with_a_caveat(plane, ca, count, caveats):
+    ca.write_text(ca.read_text() * count)
+    plane.start("csrsigning", *signing_flags(ca))
+    ask(plane, "a")
+    assert plane.status("csr", "a")["certificate"]
+    assert plane.reasons() == caveats
+
+
 def test_each_signer_refuses_what_it_is_not_for(plane, ca):
     plane.start("csrsigning", *signing_flags(ca))
     host = [x509.DNSName("a")]
