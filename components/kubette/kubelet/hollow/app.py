@@ -35,9 +35,7 @@ class Options(flags.Options):
     )
     nodes: int = option.unsigned(1, "How many nodes to simulate.")
     config: str = option.string(help="A file of pools and stages.")
-    node_ip: str = option.string(
-        "127.0.0.1", "The address that all the nodes report, and on which their logs are served."
-    )
+    node_ip: str = option.ip("127.0.0.1", "The address that all the nodes report, and on which their logs are served.")
     port: int = option.unsigned(0, "The port for logs; 0 serves none.")
     tls_cert_file: str = option.string(help="The PEM certificate that --port shows to clients.")
     tls_private_key_file: str = option.string(help="The PEM key that belongs to --tls-cert-file.")
