@@ -45,26 +45,26 @@ def check_verdicts(expected, ours):
     assert 0.25 < sum(verdict.startswith("ok") for verdict in ours.values()) / len(ours) < 0.6
 
 
-def check_words(expected, ours):
+def check_words(expected, ours, are_fresh):
     """Where a certificate has several flaws of one kind, Go may name another one. That is rare."""
     found = differences(expected, ours.get)
-    assert len(found) <= len(expected) // 2000, found[:10]
+    assert len(found) <= (1 + len(expected) // 2000 if are_fresh else 0), found[:10]
 
 
-def check_chains(expected):
+def check_chains(expected, are_fresh=False):
     ours = {seed: answers.of_chain(cases.chain(seed)) for seed in expected}
     check_verdicts(expected, ours)
-    check_words(expected, ours)
+    check_words(expected, ours, are_fresh)
 
 
-def check_handshakes(expected):
+def check_handshakes(expected, are_fresh=False):
     ours = {seed: verdict for seed in expected if (verdict := answers.of_handshake(cases.chain(seed)))}
     assert len(ours) > 0.8 * len(expected)
     check_verdicts(expected, ours)
     # OpenSSL refuses some keys before we are asked, and then the words are its own.
     worded_by_us = {seed: expected[seed] for seed, verdict in ours.items() if "x509: " in verdict}
     assert len(worded_by_us) > 0.3 * len(ours)
-    check_words(worded_by_us, ours)
+    check_words(worded_by_us, ours, are_fresh)
 
 
 @pytest.fixture(scope="module")
@@ -97,13 +97,13 @@ def test_pem_texts_give_the_recorded_blocks():
 @pytest.mark.needs("go")
 @pytest.mark.slow
 def test_generated_chains_get_the_verdicts_of_go(go, is_long):
-    check_chains(of_go(go, "chains", fresh_seeds(100_000 if is_long else 10_000)))
+    check_chains(of_go(go, "chains", fresh_seeds(100_000 if is_long else 10_000)), are_fresh=True)
 
 
 @pytest.mark.needs("go")
 @pytest.mark.slow
 def test_generated_handshakes_get_the_verdicts_of_go(go, shaking, is_long):
-    check_handshakes(of_go(go, "handshakes", fresh_seeds(10_000 if is_long else 500)))
+    check_handshakes(of_go(go, "handshakes", fresh_seeds(10_000 if is_long else 500)), are_fresh=True)
 
 
 @pytest.mark.needs("go")

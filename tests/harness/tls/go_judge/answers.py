@@ -69,7 +69,7 @@ def of_handshake(case):
     """Let a peer on plain OpenSSL show the case's certificates to one of our contexts. The clock must be at `NOW`.
 
     The result is None if OpenSSL cannot play that peer, or cannot decode its certificate. A recent OpenSSL refuses
-    a few forms of dates that RFC 5280 forbids and Go takes.
+    a few forms of dates that RFC 5280 forbids and Go takes. As the peer, it fails if it has to send an unknown key.
     """
     is_server = case.usage == "server"
     peer = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER if is_server else ssl.PROTOCOL_TLS_CLIENT)
@@ -87,6 +87,6 @@ def of_handshake(case):
     try:
         ends = shake_hands(ours, peer, case.host) if is_server else shake_hands(peer, ours)
     except ssl.SSLError as error:
-        return None if getattr(error, "reason", "") == "ASN1_LIB" else error_text.describe(error)
+        return None if getattr(error, "reason", "") in ("ASN1_LIB", "DECODE_ERROR") else error_text.describe(error)
     assert tls.peer_of(ends[0 if is_server else 1]).certificate.encoded == case.sent[0]
     return "ok"
