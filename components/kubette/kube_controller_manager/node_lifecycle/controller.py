@@ -122,9 +122,13 @@ class NodeLifecycleController:
         """Check the zones as a whole, and then each node, once per period."""
         await self._nodes.wait_synced()
         while True:
+            previous_round = self._round_began
             self._round_began = self._clock.monotonic()
             self._round_lead_s = cluster_time.lead_s()
+            was_all_full = self._all_full
             self._update_zones()
+            if was_all_full and not self._all_full:
+                self._restart_grace_periods(cut_off_at=previous_round)
             self._unseen = {meta.name(node) for node in self._nodes.list()}
             for node in self._nodes.list():
                 self._controller.enqueue(node)
@@ -146,10 +150,7 @@ class NodeLifecycleController:
                 log.info("Controller detected that zone is now in new state", zone=zone, newState=state.value)
         # A cluster in which no node was ever ready is starting, not cut off; but then nothing runs that could be
         # evicted either.
-        was_all_full = self._all_full
         self._all_full = bool(states) and all(s is plan.ZoneState.FULL for s in states.values())
-        if was_all_full and not self._all_full:
-            self._restart_grace_periods()
         for zone in self._zone_states.keys() - states.keys():
             self._zone_health.set(100, zone)
             self._zone_size.set(0, zone)
@@ -163,11 +164,13 @@ class NodeLifecycleController:
             self._unhealthy.set(ready.count(False), zone)
             self._evictions.inc(zone, by=0)
 
-    def _restart_grace_periods(self) -> None:
+    def _restart_grace_periods(self, cut_off_at: float) -> None:
         """Give each node a full grace period to report again, after the whole cluster was cut off."""
         for health in self._health.values():
+            # A node that has reported since then was back, so a later step of the clock still counts as its silence.
+            if health.probed_at <= cut_off_at:
+                health.lead_s = cluster_time.lead_s()
             health.probed_at = self._clock.monotonic()
-            health.lead_s = cluster_time.lead_s()
 
     async def reconcile(self, name: str) -> Result:
         result = await self._update_health(name)

@@ -5,6 +5,7 @@ import pytest
 from harness.kube_api.control_plane_in_process import at
 from kubette.apimachinery import meta
 from kubette.kube_controller_manager.startup import FatalError
+from kubette.stdx import cluster_time
 
 TAINT = {"key": "k", "effect": "NoExecute"}
 BINDING = {"apiVersion": "v1", "kind": "Binding", "metadata": {"name": "web"}, "target": {"name": "down"}}
@@ -71,6 +72,23 @@ def test_nodes_are_evicted_one_by_one_and_not_while_too_many_are_down(plane):
     assert len(evicting(plane)) == 1
     plane.advance_to(36)
     assert evicting(plane) == ["a", "b"]
+
+
+def test_a_step_of_the_clock_counts_for_a_node_that_was_lost_right_after_the_cluster_came_up(plane, monkeypatch):
+    plane.create("ns", "kube-node-lease")
+    plane.create("leases", "kube-node-lease/alive")
+    plane.add_node("alive", ready="False")
+    plane.add_node("lost", ready="False")
+    plane.start("nodelifecycle")
+    plane.advance_to(1)
+    for name in ("alive", "lost"):
+        plane.report("no", name, conditions=[{"type": "Ready", "status": "True", "lastHeartbeatTime": at(1)}])
+    plane.advance_to(2)
+    monkeypatch.setattr(cluster_time, "lead_s", lambda: 300.0)
+    plane.advance_to(14)
+    plane.change("leases", "kube-node-lease/alive", renewTime=at(14).replace("Z", ".000000Z"))
+    plane.advance_to(26)
+    assert evicting(plane) == ["lost"]
 
 
 def test_a_toleration_runs_out_unless_the_taint_goes_first(plane):
