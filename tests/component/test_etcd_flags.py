@@ -208,7 +208,7 @@ def test_help_is_laid_out_as_the_real_ones() -> None:
         }, run.stderr
 
     ours, commands = shown(sys.executable, "-m", "kubette.etcd")
-    theirs, their_commands = shown("etcd")
+    theirs, their_commands = shown(*etcd.program(etcd.REAL, "etcd"))
     both = ours.keys() & theirs.keys() - _OTHER_DEFAULTS
     assert len(both) > 50
     assert {f"--{name}" for name in both if ours[name] != theirs[name]} == other_defaults("etcd")
