@@ -5,6 +5,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from kubette.apimachinery import k8s
+from kubette.stdx import ip_family
 from kubette.stdx.mappings import get_in
 
 SERVICE_NAME = "kubernetes.io/service-name"
@@ -71,7 +72,8 @@ def _ready_endpoints(endpoint_slice: k8s.EndpointSlice, service: Key) -> list[En
         if len(pod_name) > LABEL_LENGTH_MAX:
             pod_name = ""
         hostname = endpoint.get("hostname") or ""
-        found += [Endpoint(service, address, hostname, pod_name, ports) for address in endpoint.get("addresses") or ()]
+        addresses = map(ip_family.canonical, endpoint.get("addresses") or ())
+        found += [Endpoint(service, address, hostname, pod_name, ports) for address in addresses]
     return found
 
 
@@ -111,7 +113,7 @@ class Directory:
         self.remove_service(service)
         spec = service["spec"]
         addresses = spec.get("clusterIPs") or [spec.get("clusterIP", "")]
-        cluster_ips = tuple(address for address in addresses if address and address != "None")
+        cluster_ips = tuple(ip_family.canonical(address) for address in addresses if address and address != "None")
         external_name = spec.get("externalName", "") if spec.get("type") == "ExternalName" else ""
         self.services[_key(service)] = Service(cluster_ips, _ports(spec.get("ports")), external_name)
         self.service_by_address.update(dict.fromkeys(cluster_ips, _key(service)))

@@ -5,6 +5,7 @@ from collections.abc import Iterable
 from kubette.apimachinery import k8s, meta, timestamps
 from kubette.kube_controller_manager import pods
 from kubette.kube_controller_manager.objects import spec, status
+from kubette.stdx import ip_family
 
 HEADLESS = "service.kubernetes.io/headless"
 TRIGGER_TIME = "endpoints.kubernetes.io/last-change-trigger-time"
@@ -29,6 +30,11 @@ def pod_ips(pod: k8s.Pod) -> list[str]:
     several = [ip["ip"] for ip in status(pod).get("podIPs") or () if ip.get("ip")]
     single = status(pod).get("podIP")
     return several or ([single] if single else [])
+
+
+def ips_of_family(pod: k8s.Pod, family: str) -> list[str]:
+    """Return the pod's addresses of one family, in the spelling that an endpoint must have."""
+    return ip_family.BY_NAME[family].among(map(ip_family.canonical, pod_ips(pod)))
 
 
 def belongs(pod: k8s.Pod, include_terminating: bool) -> bool:

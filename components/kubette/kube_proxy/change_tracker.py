@@ -191,7 +191,7 @@ def _protocol(port: k8s.ServicePort | k8s.EndpointPort) -> str:
 
 
 def _cluster_ip(service: k8s.Service, family: Family) -> str:
-    return family.first(service["spec"].get("clusterIPs") or [service["spec"]["clusterIP"]])
+    return family.first(map(_address, service["spec"].get("clusterIPs") or [service["spec"]["clusterIP"]]))
 
 
 def _address(text: str) -> str:

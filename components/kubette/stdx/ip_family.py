@@ -50,6 +50,11 @@ def of(text: str) -> Family:
     return IPV6 if ":" in text else IPV4
 
 
+def in_api(address: str) -> Family:
+    """Return the family that Kubernetes gives an address. `::ffff:10.0.0.1` is IPv4 there, but IPv6 for a socket."""
+    return of(canonical(address))
+
+
 def _is_address(text: str) -> bool:
     return go_addresses.ip_or_none(text) is not None
 

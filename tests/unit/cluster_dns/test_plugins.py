@@ -146,6 +146,14 @@ async def test_endpoints_count_once_and_follow_their_slice() -> None:
     assert await server.ask("db.default.svc.cluster.local", "AAAA") == "NOERROR"
 
 
+async def test_an_ipv4_mapped_address_gets_an_a_record() -> None:
+    server = Server()
+    server.add_service("web", "::ffff:10.96.0.6")
+    server.add_slice("db-1", "::ffff:10.244.1.3")
+    assert await server.ask(WEB) == "5 10.96.0.6"
+    assert await server.ask("db.default.svc.cluster.local") == "5 10.244.1.3"
+
+
 async def test_no_srv_record_has_a_weight_of_zero() -> None:
     server = Server()
     server.add_slice("db-2", *(f"10.244.2.{number}" for number in range(120)))

@@ -55,7 +55,7 @@ def test_traffic_stays_near_if_every_endpoint_says_whom_it_is_for() -> None:
 
 def test_an_ipv4_address_that_is_written_as_ipv6_goes_into_the_rules_of_ipv4() -> None:
     slices = [endpoint_slice(endpoint("::ffff:10.244.1.2"))]
-    (port,) = service_ports([service(externalIPs=["::ffff:c000:201"])], slices, "n1")
+    (port,) = service_ports([service(clusterIP="::ffff:10.96.0.5", externalIPs=["::ffff:c000:201"])], slices, "n1")
     text = rules.render([port], "10.244.0.0/16")
     assert "10.244.1.2:8080" in text
     assert "192.0.2.1" in text

@@ -33,7 +33,7 @@ def settle(service: k8s.Service, old: k8s.Service | None, configured: Sequence[s
     families = list(spec.get("ipFamilies") or ())
     addresses = [address for address in spec.get("clusterIPs") or () if address != "None"]
     for index in range(len(families), len(addresses)):
-        families.append(ip_family.of(addresses[index]).name)
+        families.append(ip_family.in_api(addresses[index]).name)
         if families[index] not in configured:
             cause = f"{families[index]} is not configured on this cluster"
             errors.append(field_errors.invalid(f"spec.clusterIPs[{index}]", addresses, cause))

@@ -1,6 +1,5 @@
 """Pure: the subsets of one service's Endpoints."""
 
-import ipaddress
 import math
 from collections.abc import Sequence
 from typing import Literal
@@ -45,11 +44,10 @@ def subsets(service: k8s.Service, members: Sequence[k8s.Pod]) -> list[k8s.Endpoi
 def _address(service: k8s.Service, pod: k8s.Pod) -> k8s.EndpointAddress | None:
     """Return the pod's endpoint address, or None if it has no IP of the Service's first family."""
     families = spec(service).get("ipFamilies") or ["IPv4"]
-    version = 6 if families[0] == "IPv6" else 4
-    ip = next((ip for ip in service_pods.pod_ips(pod) if ipaddress.ip_address(ip).version == version), None)
-    if ip is None:
+    ips = service_pods.ips_of_family(pod, families[0])
+    if not ips:
         return None
-    address: k8s.EndpointAddress = {"ip": ip, "targetRef": service_pods.target_reference(pod)}
+    address: k8s.EndpointAddress = {"ip": ips[0], "targetRef": service_pods.target_reference(pod)}
     if spec(pod).get("nodeName"):
         address["nodeName"] = spec(pod)["nodeName"]
     if hostname := service_pods.hostname(service, pod):

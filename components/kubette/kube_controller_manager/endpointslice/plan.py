@@ -5,7 +5,6 @@ Slices of one address type whose endpoints share their ports form a group. Withi
 removed ones leave, changed ones are replaced in place, new ones fill slices that are written anyway, then a new slice.
 """
 
-import ipaddress
 from collections.abc import Mapping, Sequence
 
 from kubette.apimachinery import k8s, meta
@@ -13,6 +12,7 @@ from kubette.kube_controller_manager import pods, service_pods
 from kubette.kube_controller_manager.endpoint_slices import MANAGED_BY, SERVICE_NAME, Changes, new_slice, ports_key
 from kubette.kube_controller_manager.endpointslice import topology
 from kubette.kube_controller_manager.objects import spec
+from kubette.stdx import ip_family
 from kubette.stdx.mappings import get_in
 
 MANAGER = "endpointslice-controller.k8s.io"
@@ -27,13 +27,12 @@ def address_types(service: k8s.Service) -> list[str]:
     cluster_ip = spec(service).get("clusterIP") or ""
     if cluster_ip in ("", "None"):
         return ["IPv4", "IPv6"]
-    return ["IPv6"] if ":" in cluster_ip else ["IPv4"]
+    return [ip_family.in_api(cluster_ip).name]
 
 
 def endpoint(service: k8s.Service, pod: k8s.Pod, address_type: str, zones: Mapping[str, str]) -> k8s.Endpoint | None:
     """Return the pod's endpoint, or None if it has no address of that type. `zones` maps nodes to zones."""
-    version = 6 if address_type == "IPv6" else 4
-    addresses = [ip for ip in service_pods.pod_ips(pod) if ipaddress.ip_address(ip).version == version]
+    addresses = service_pods.ips_of_family(pod, address_type)
     if not addresses:
         return None
     serving = pods.is_ready(pod)

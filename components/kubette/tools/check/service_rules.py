@@ -68,7 +68,7 @@ def _wanted(
     for service in services:
         spec = service["spec"]
         name = meta.key(service)
-        cluster_ip = family.first(spec.get("clusterIPs") or [spec.get("clusterIP", "")])
+        cluster_ip = family.first(map(ip_family.canonical, spec.get("clusterIPs") or [spec.get("clusterIP", "")]))
         if cluster_ip in ("", "None") or not _is_ours(meta.labels(service)):
             continue
         ingress = get_in(service, "status", "loadBalancer", "ingress") or ()
@@ -92,9 +92,8 @@ def _wanted(
             external = (
                 Wanted(name, here, here | everywhere, False) if spec.get("externalTrafficPolicy") == "Local" else spread
             )
-            yield from (
-                (f"{protocol} {_as_in_rules(address, port['port'])}", external) for address in family.among(outside)
-            )
+            for address in family.among(map(ip_family.canonical, outside)):
+                yield f"{protocol} {_as_in_rules(address, port['port'])}", external
             if port.get("nodePort"):
                 yield f"{protocol} :{port['nodePort']}", external
 

@@ -188,6 +188,25 @@ async def test_warnings_about_a_template(api, minor):
         assert part in warning
 
 
+@pytest.mark.parametrize("minor", [34])
+async def test_an_ipv4_mapped_address_belongs_to_ipv4(api, minor):
+    web = {"ports": [{"port": 80}]}
+    mapped = await create(api, f"{CORE}/services", web | {"clusterIP": "::ffff:10.96.0.50"})
+    assert mapped.status == 201, mapped.body
+    assert mapped.body["spec"]["ipFamilies"] == ["IPv4"]
+    plain = await create(api, f"{CORE}/services", web | {"clusterIP": "10.96.0.50"}, "b")
+    assert "provided IP is already allocated" in plain.body["message"]
+
+    for family, address in (("IPv4", "0::ffff:c000:201"), ("IPv6", "::ffff:1")):
+        made = {"metadata": {"generateName": "a"}, "addressType": family, "endpoints": [{"addresses": [address]}]}
+        assert (await api("POST", "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices", made)).status == 201
+
+    await create(api, f"{CORE}/pods", pod())
+    status = {"podIP": "10.0.0.1", "podIPs": [{"ip": "10.0.0.1"}, {"ip": "::ffff:10.0.0.2"}]}
+    twice = await patch(api, f"{CORE}/pods/a/status", status=status)
+    assert "no more than one IP for each IP family" in twice.body["message"]
+
+
 @pytest.mark.parametrize("minor", [32, 35, 36])
 async def test_services_and_addresses(api, minor):
     services = f"{CORE}/services"

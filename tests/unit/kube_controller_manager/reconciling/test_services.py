@@ -2,6 +2,7 @@
 
 from harness.kube_api.control_plane_in_process import LABELS, at, owned_by, workload
 from kubette.apimachinery import meta
+from kubette.kube_controller_manager import service_pods
 from kubette.kube_controller_manager.endpoints import plan
 
 ZONE = "topology.kubernetes.io/zone"
@@ -46,6 +47,12 @@ def test_endpoints_follow_a_pod_its_node_and_its_service_despite_refusals(plane)
         assert endpoints(plane) == []
     plane.delete("svc")
     assert plane.names("ep") == ["lock"]
+
+
+def test_an_ipv4_mapped_pod_address_becomes_an_ipv4_endpoint():
+    pod = {"status": {"podIPs": [{"ip": "FD00:0::1"}, {"ip": "::ffff:10.0.0.1"}]}}
+    assert service_pods.ips_of_family(pod, "IPv4") == ["10.0.0.1"]
+    assert service_pods.ips_of_family(pod, "IPv6") == ["fd00::1"]
 
 
 def test_a_slice_is_created_once_while_its_cache_lags(plane):

@@ -12,6 +12,7 @@ from kubette.kube_apiserver.kinds.pod_spec.container_lists import ContainerList
 from kubette.kube_apiserver.kinds.shared import field_checks, gated_fields, rules
 from kubette.kube_apiserver.kinds.shared.addresses import ip_errors
 from kubette.kube_apiserver.kinds.shared.walk import Field
+from kubette.stdx import ip_family
 from kubette.stdx.mappings import get_in
 
 _Statuses = Literal["containerStatuses", "initContainerStatuses", "ephemeralContainerStatuses"]
@@ -243,7 +244,7 @@ def _addresses(listed: list[k8s.PodIP], path: str) -> Errors:
                 f"failed to check for dual stack with error:invalid IP[{wrong}]: {addresses[wrong]}",
             )
         )
-    if wrong is not None or sorted(":" in one for one in addresses) != [False, True]:
+    if wrong is not None or sorted(map(ip_family.in_api, addresses)) != [ip_family.IPV4, ip_family.IPV6]:
         errors.append(field_errors.invalid(path, listed, _ONE_A_FAMILY))
     return errors
 

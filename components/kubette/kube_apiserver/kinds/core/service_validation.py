@@ -213,7 +213,7 @@ def _cluster_ips(spec: Field) -> Errors:
 
 def _family_mismatches(ips: Field, families: Field) -> Errors:
     errors: Errors = []
-    actual = [ip_family.of(address).name for address in ips.value]
+    actual = [ip_family.in_api(address).name for address in ips.value]
     if len(actual) > 1 and len(set(actual)) == 1:
         errors += ips.invalid("may specify no more than one IP for each IP family")
     for index, (found, wanted) in enumerate(zip(actual, families, strict=False)):

@@ -8,6 +8,7 @@ from kubette.kube_apiserver.kinds.shared import addresses, canonical_addresses, 
 from kubette.kube_apiserver.kinds.shared.rules import at_most
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Strategy
+from kubette.stdx import ip_family
 
 _ENDPOINTS_MAX = 1000
 _ADDRESSES_MAX = 100
@@ -162,7 +163,6 @@ def _ip(address: Field, listed: Field, family: str, minor: int) -> Errors:
         errors = address.check(field_checks.ip) or addresses.ip_errors([address], minor)
     if errors:
         return errors
-    is_ipv6 = ":" in address.value and not address.value.lower().startswith("::ffff:")
-    if is_ipv6 != (family == "IPv6"):
+    if ip_family.in_api(address.value).name != family:
         errors += address.named_as(listed).invalid(f"must be an {family} address")
     return errors + address.check(endpoint_ip)
