@@ -76,11 +76,12 @@ def of_pods(choices: Sequence[Choice], snapshot: Snapshot, nodes: Mapping[str, N
 
 def with_services(addresses: Ranges, snapshot: Snapshot) -> Ranges:
     """Add the addresses of the Services that lead only to these addresses."""
-    found = []
+    found: list[str] = []
     for service in snapshot.services:
         endpoints = sides.ranges(snapshot.endpoints(meta.namespace(service), meta.name(service)))
         if endpoints and not sides.without(endpoints, addresses):
-            found += [each for each in service["spec"].get("clusterIPs") or () if ip_family._is_address(each)]
+            cluster_ips = map(ip_family.canonical, service["spec"].get("clusterIPs") or ())
+            found += filter(ip_family._is_address, cluster_ips)
     return sides.union(addresses, sides.ranges(found))
 
 

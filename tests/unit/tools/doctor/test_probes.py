@@ -112,8 +112,9 @@ def lookups(facts: Facts) -> list[targets.Lookup]:
     return [one for one in targets.plan(facts, facts.machines[1]) if isinstance(one, targets.Lookup)]
 
 
-def test_the_newest_service_is_looked_up() -> None:
-    newest = obj("shop", "team", age_s=60, spec={"clusterIP": "10.96.2.2"})
+@pytest.mark.parametrize("address", ["10.96.2.2", "::ffff:10.96.2.2"])
+def test_the_newest_service_is_looked_up(address: str) -> None:
+    newest = obj("shop", "team", age_s=60, spec={"clusterIP": address})
     (lookup,) = lookups(with_objects(services=[*healthy.objects()["services"], newest]))
     assert lookup == targets.Lookup("shop.team.svc.cluster.local", "10.96.0.10", "10.96.2.2")
 

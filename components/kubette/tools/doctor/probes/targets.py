@@ -193,19 +193,24 @@ def _connections(facts: Facts, machine: Machine) -> Iterator[Connection | ProxyH
     has_newest = False
     for service in _services(facts):
         spec = service["spec"]
+        address = _cluster_ip(service)
         subject = str(ref("service", service))
         port = next((port for port in spec.get("ports") or () if port.get("protocol", "TCP") == "TCP"), None)
         if port is None:
             continue
         if _is_api(service):
-            yield Connection(subject, spec["clusterIP"], port["port"], excuse=excuse)
+            yield Connection(subject, address, port["port"], excuse=excuse)
         elif not has_newest and _is_proxied_everywhere(service):
-            endpoints = _endpoints(slices.get(meta.key(service), []), port.get("name") or "", spec["clusterIP"])
+            endpoints = _endpoints(slices.get(meta.key(service), []), port.get("name") or "", address)
             if 0 < len(endpoints) <= ENDPOINTS_MAX and not _is_guarded(facts, service):
                 has_newest = True
-                yield Connection(subject, spec["clusterIP"], port["port"], endpoints, excuse)
+                yield Connection(subject, address, port["port"], endpoints, excuse)
     if machine.runs(PROXY):
         yield ProxyHealth(machine.address, excuse=excuse)
+
+
+def _cluster_ip(service: k8s.Service) -> str:
+    return ip_family.canonical(service["spec"]["clusterIP"])
 
 
 def port_subject(service: k8s.Service, port: k8s.ServicePort) -> str:
@@ -282,7 +287,7 @@ def _lookups(facts: Facts, machine: Machine) -> Iterator[Lookup]:
     for service in chosen.values() if server else ():
         name = f"{meta.name(service)}.{meta.namespace(service)}.svc.{domain}"
         must_match = _is_api(service) or reading.age_s(service, facts.now) > DNS_CACHE_S
-        yield Lookup(name, server, service["spec"]["clusterIP"], must_match, excuse)
+        yield Lookup(name, server, _cluster_ip(service), must_match, excuse)
 
 
 def _dns_excuse(facts: Facts) -> str:
