@@ -16,7 +16,7 @@ _VARIABLES = (
     ("etcd", "", {"ETCD_NAME": "a", "ETCD_LISTEN_METRICS_URLS": "http://127.0.0.1:2381"}),
     ("etcdctl", "get a", {"ETCDCTL_ENDPOINTS": "127.0.0.1:2379", "ETCDCTL_API": "3"}),
     ("crictl", "ps", {"CONTAINER_RUNTIME_ENDPOINT": "unix:///servers/containerd.sock"}),
-    ("kubette", "up", {"KUBETTE_HOME": "/work/home", "KUBECONFIG": "/work/config", **_PROXY}),
+    ("kubette", "up", {"KUBETTE_HOME": "/case/home", "KUBECONFIG": "/case/config", **_PROXY}),
 )
 
 

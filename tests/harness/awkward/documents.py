@@ -39,9 +39,9 @@ KUBECONFIG = {
     "current-context": "here",
     "contexts": [{"name": "here", "context": {"cluster": "one", "user": "me"}}],
     "clusters": [
-        {"name": "one", "cluster": {"server": "https://127.0.0.1:6443", "certificate-authority": "/work/ca.crt"}}
+        {"name": "one", "cluster": {"server": "https://127.0.0.1:6443", "certificate-authority": "/case/ca.crt"}}
     ],
-    "users": [{"name": "me", "user": {"client-certificate": "/work/good.crt", "client-key": "/work/good.key"}}],
+    "users": [{"name": "me", "user": {"client-certificate": "/case/good.crt", "client-key": "/case/good.key"}}],
 }
 _CLUSTER = ("server", "tls-server-name", "proxy-url", "certificate-authority", "certificate-authority-data")
 _USER = ("client-certificate", "client-certificate-data", "client-key", "client-key-data", "token", "tokenFile", "as")
@@ -176,7 +176,7 @@ def _of_api_server() -> Iterator[Document]:
     webhook = (
         "authorizers: [{type: Webhook, name: a, webhook: {timeout: 3s, subjectAccessReviewVersion: v1, "
         "matchConditionSubjectAccessReviewVersion: v1, failurePolicy: Deny, "
-        "connectionInfo: {type: KubeConfigFile, kubeConfigFile: /work/good.conf}}}]"
+        "connectionInfo: {type: KubeConfigFile, kubeConfigFile: /case/good.conf}}}]"
     )
     kms = "resources: [{resources: [secrets], providers: [{kms: {apiVersion: v2, name: a, endpoint: 'unix:///none'}}]}]"
     keys = (

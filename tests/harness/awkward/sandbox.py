@@ -40,14 +40,14 @@ from kubette.stdx import forking
 UNSHARE = ("unshare", "--map-root-user", "--net", "--mount", "--uts", "--ipc", "--pid", "--fork", "--kill-child")
 
 _CHECKOUT = Path(__file__).resolve().parents[3]
-_WRITABLE = ("/etc", "/opt", "/run", "/tmp", "/var", "/work")
+_WRITABLE = ("/case", "/etc", "/opt", "/run", "/tmp", "/var")
 _CASE_S = 3.0  # A period of zero keeps a server busy for ever.
 _START_S = 30.0
 _SAMPLE_S = 0.008
 _SLEEPY_SAMPLES = 4
 _MEMORY_BYTES = 2 << 30
 _OUTPUT_BYTES = 1 << 20
-_ENVIRONMENT = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "HOME": "/work", "LANG": "C.UTF-8", "KUBETTE_OFFLINE": "true"}
+_ENVIRONMENT = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "HOME": "/case", "LANG": "C.UTF-8", "KUBETTE_OFFLINE": "true"}
 _SERVERS = {
     "etcd": "--data-dir=/servers/etcd --enable-v2 --unsafe-no-fsync",
     "kube-apiserver": commands.API_SERVER,
@@ -151,18 +151,18 @@ def _right_files() -> dict[str, bytes]:
     texts = {
         "/etc/group": "root:x:0:\n",
         "/etc/hosts": "127.0.0.1 localhost sandbox\n",
-        "/etc/passwd": "root:x:0:0::/work:/bin/sh\n",
+        "/etc/passwd": "root:x:0:0::/case:/bin/sh\n",
         "/etc/resolv.conf": "nameserver 127.0.0.1\n",
         "/etc/kubernetes/admin.conf": kubeconfig,
         f"{account}/ca.crt": ca,
         f"{account}/token": "a",
-        "/work/audit.yaml": documents.as_yaml(documents.AUDIT_POLICY),
-        "/work/ca.crt": ca,
-        "/work/Corefile": ".:53 {\n whoami\n}\n",
-        "/work/good.conf": kubeconfig,
-        "/work/good.crt": Path(issued.cert).read_text(),
-        "/work/good.key": Path(issued.key).read_text(),
-        "/work/pod.json": '{"metadata": {"name": "a", "namespace": "a", "uid": "a"}, "image": {"image": "a"}}',
+        "/case/audit.yaml": documents.as_yaml(documents.AUDIT_POLICY),
+        "/case/ca.crt": ca,
+        "/case/Corefile": ".:53 {\n whoami\n}\n",
+        "/case/good.conf": kubeconfig,
+        "/case/good.crt": Path(issued.cert).read_text(),
+        "/case/good.key": Path(issued.key).read_text(),
+        "/case/pod.json": '{"metadata": {"name": "a", "namespace": "a", "uid": "a"}, "image": {"image": "a"}}',
     }
     return {name: text.encode() for name, text in texts.items()}
 
@@ -188,7 +188,7 @@ def _start(
         for name, content in files.items():
             Path(name).parent.mkdir(parents=True, exist_ok=True)
             Path(name).write_bytes(content)
-        os.chdir("/work")
+        os.chdir("/case")
         os.environ.update(environment)
         resource.setrlimit(resource.RLIMIT_DATA, (_MEMORY_BYTES, _MEMORY_BYTES))
         forking.set_streams(os.open(os.devnull, os.O_RDONLY), output.fileno(), output.fileno())
@@ -311,7 +311,7 @@ def _serve(program: str, root: Path) -> None:
     files = _right_files()
     with _servers(["etcd"], files):
         _try("etcdctl", ["snapshot", "save", "/servers/snapshot.db"], {}, files)
-    files["/work/snapshot.db"] = Path("/servers/snapshot.db").read_bytes()
+    files["/case/snapshot.db"] = Path("/servers/snapshot.db").read_bytes()
     gc.freeze()
     with contextlib.ExitStack() as stack:
         last_group = None
@@ -321,7 +321,7 @@ def _serve(program: str, root: Path) -> None:
                 stack.close()
                 stack.enter_context(_servers(needs, files))
             last_group = group
-            tried = {f"/work/{documents.FILE}": text.encode(errors="surrogateescape")}
+            tried = {f"/case/{documents.FILE}": text.encode(errors="surrogateescape")}
             print(json.dumps(_try(program, words, environment, files | tried)), flush=True)
 
 
