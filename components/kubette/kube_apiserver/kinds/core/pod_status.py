@@ -244,7 +244,8 @@ def _addresses(listed: list[k8s.PodIP], path: str) -> Errors:
                 f"failed to check for dual stack with error:invalid IP[{wrong}]: {addresses[wrong]}",
             )
         )
-    if wrong is not None or sorted(map(ip_family.in_api, addresses)) != [ip_family.IPV4, ip_family.IPV6]:
+    families = {ip_family.in_api(one) for one in addresses}
+    if wrong is not None or len(families) < len(addresses):
         errors.append(field_errors.invalid(path, listed, _ONE_A_FAMILY))
     return errors
 
