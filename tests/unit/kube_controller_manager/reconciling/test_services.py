@@ -2,8 +2,8 @@
 
 from harness.kube_api.control_plane_in_process import LABELS, at, owned_by, workload
 from kubette.apimachinery import meta
-from kubette.kube_controller_manager import service_pods
 from kubette.kube_controller_manager.endpoints import plan
+from kubette.kube_controller_manager.endpointslice import plan as slice_plan
 
 ZONE = "topology.kubernetes.io/zone"
 PORT = {"name": "http", "port": 80, "protocol": "TCP", "appProtocol": "http"}
@@ -50,9 +50,14 @@ def test_endpoints_follow_a_pod_its_node_and_its_service_despite_refusals(plane)
 
 
 def test_an_ipv4_mapped_pod_address_becomes_an_ipv4_endpoint():
-    pod = {"status": {"podIPs": [{"ip": "FD00:0::1"}, {"ip": "::ffff:10.0.0.1"}]}}
-    assert service_pods.ips_of_family(pod, "IPv4") == ["10.0.0.1"]
-    assert service_pods.ips_of_family(pod, "IPv6") == ["fd00::1"]
+    metadata = {"name": "web", "namespace": "default", "uid": "1"}
+    status = {"podIPs": [{"ip": "FD00:0::1"}, {"ip": "::ffff:10.0.0.1"}]}
+    pod = {"metadata": metadata, "spec": {}, "status": status}
+    for family, address in (("IPv4", "10.0.0.1"), ("IPv6", "fd00::1")):
+        service = {"metadata": metadata, "spec": {"ipFamilies": [family], "ports": [PORT]}}
+        (subset,) = plan.subsets(service, [pod])
+        assert [one["ip"] for one in subset["notReadyAddresses"]] == [address]
+        assert slice_plan.endpoint(service, pod, family, {})["addresses"] == [address]
 
 
 def test_a_slice_is_created_once_while_its_cache_lags(plane):

@@ -80,13 +80,14 @@ def test_a_starting_pod_has_every_address_of_its_machine_that_no_other_pod_has()
     assert [has(found, each) for each in ("10.244.1.9", "10.244.1.3", "10.244.2.9")] == [True, False, False]
 
 
-def test_a_service_belongs_to_a_side_only_if_it_leads_nowhere_else():
+@pytest.mark.parametrize("cluster_ip", ["10.96.0.5", "::ffff:10.96.0.5"])
+def test_a_service_belongs_to_a_side_only_if_it_leads_nowhere_else(cluster_ip):
     def service(name, address, *endpoints):
         metadata = {"name": name, "namespace": "default", "labels": {"kubernetes.io/service-name": name}}
         return {"metadata": metadata, "spec": {"clusterIPs": [address]}, "endpoints": [{"addresses": endpoints}]}
 
     objects = [
-        service("primary", "10.96.0.5", "10.244.1.2"),
+        service("primary", cluster_ip, "10.244.1.2"),
         service("all", "10.96.0.7", "10.244.1.2", "10.244.2.2"),
         service("headless", "None", "10.244.1.2"),
     ]

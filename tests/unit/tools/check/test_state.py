@@ -87,6 +87,12 @@ def test_rules_lead_to_the_endpoints_that_may_have_traffic() -> None:
     assert misfits([1], {}, clusterIP="None") == ["n1 has rules for tcp 10.96.0.5:80, which is no Service's"]
 
 
+def test_an_ipv4_mapped_address_needs_rules_for_ipv4() -> None:
+    assert misfits([1], {}, clusterIP="::ffff:10.96.0.5") == []
+    (missing,) = misfits([1], {}, externalIPs=["::ffff:192.0.2.1"])
+    assert "tcp 192.0.2.1:80" in missing
+
+
 @pytest.mark.looptime
 @pytest.mark.parametrize(
     ("sights", "may_pass", "wrong", "seconds"),
