@@ -134,6 +134,10 @@ def break_and_cure(cluster: Cluster, breakage: Breakage) -> None:
     eventually(symptom, lambda seen: not seen, timeout_s=120, what="the symptom goes")
     after = precious_files(cluster)
     assert [path for content, path in before.items() if content not in after] == []
+    if remedy in ("sign-own-kubelet", "sign-worker-kubelet"):
+        kubeconfig = cluster.typed(machine, "cat /etc/kubernetes/kubelet.conf")
+        for field in ("client-certificate", "client-key"):
+            assert f"{field}: /var/lib/kubelet/pki/kubelet-client-current.pem" in kubeconfig
     if breakage.undo:
         cluster.typed(machine, script(breakage.undo))
     doctor_visits.wait_healthy(cluster)

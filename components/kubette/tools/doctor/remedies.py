@@ -306,6 +306,7 @@ def _with_new_kubelet_conf(machine: Machine, name: str, make: str) -> Remedy | N
     old = [KUBELET_KUBECONFIG] if KUBELET_KUBECONFIG in machine.files else []
     if any(path.startswith(_KUBELET_CLIENT) for path in machine.files):
         old.append(f"{_KUBELET_CLIENT}*")
+    rotated = f"{_KUBELET_CLIENT}current.pem"
     return _on(
         machine.name,
         name,
@@ -316,8 +317,10 @@ def _with_new_kubelet_conf(machine: Machine, name: str, make: str) -> Remedy | N
         f"install -m 600 $aside/new/kubelet.conf {KUBELET_KUBECONFIG}",
         "systemctl restart kubelet",
         # The kubeconfig must name the file that the kubelet rotates, or it expires again in a year.
-        f"timeout 90 sh -c 'until test -e {_KUBELET_CLIENT}current.pem; do sleep 1; done'",
-        "kubeadm init phase kubelet-finalize all",
+        f"timeout 90 sh -c 'until test -e {rotated}; do sleep 1; done'",
+        # kubeadm's phase kubelet-finalize makes this edit, but it refuses to run on a node without the CA's key.
+        f"sed -i -E 's#(client-certificate|client-key)-data: .*#\\1: {rotated}#' {KUBELET_KUBECONFIG}",
+        "systemctl restart kubelet",
     )
 
 
