@@ -41,6 +41,7 @@ from kubette.kubelet.decisions.eviction import Signal
 from kubette.kubelet.devices import lazy_server, pod_resources_pb2
 from kubette.kubelet.node import machine, node_addresses
 from kubette.kubelet.node.node_status import Machine
+from kubette.kubelet.probes import prober
 from kubette.kubelet.volumes import mounts
 from kubette.program_options.kubelet import options
 from kubette.stdx import control_groups
@@ -165,6 +166,8 @@ class Node:
         monkeypatch.setattr(node_addresses, "is_foreign", lambda address: not address.startswith("127."))
         monkeypatch.setattr(http_server, "serving", self._serving)
         monkeypatch.setattr(lazy_server, "serve", serve_socket)
+        # A new kubelet delays its first probes by a random part of their period, which would move them between steps.
+        monkeypatch.setattr(prober, "random", types.SimpleNamespace(random=lambda: 0.5))
 
     @contextlib.asynccontextmanager
     async def _serving(self, application, host, port, tls=None, grace_s=0.01):
