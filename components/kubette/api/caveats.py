@@ -33,6 +33,7 @@ class Reason(StrEnum):
     POLICY_PROVIDED = "NetworkPolicyProvided"
     PRIVATE_IMAGE = "PrivateImageReused"
     PROGRAM = "ProgramNotInImage"
+    REMOVED_SETTING = "RemovedSettingAccepted"
     REPLACEMENT_GUESSED = "ReplacementGuessed"
     RESTORE = "RestoreWithoutRestart"
     SECCOMP = "SeccompNotEnforced"
