@@ -52,7 +52,7 @@ def test_the_example_upgrades_and_reboots_every_machine_without_a_violation(owne
         return set(owned.kubectl("get", "nodes", f"-o=jsonpath={{.items[*].status.nodeInfo.{field}}}").split())
 
     owned.up("--control-planes=3", "--workers=1", "--kubernetes-version=v1.36.5")
-    upgrade = (EXAMPLE / "upgrade.yaml", "-e", "version=1.37.1")
+    upgrade = (EXAMPLE / "upgrade.yaml", "-e", "version=1.37.4")
     boots = nodes("bootID")
     assert all(play(owned, *upgrade, "--check").values())
     assert (nodes("bootID"), nodes("kubeletVersion")) == (boots, {"v1.36.5"})
@@ -66,8 +66,8 @@ def test_the_example_upgrades_and_reboots_every_machine_without_a_violation(owne
         verdict = runuser.communicate()[0]
     print(verdict)
     assert (runuser.returncode, "no violation" in verdict) == (0, True)
-    assert (len(nodes("bootID") - boots), nodes("kubeletVersion")) == (4, {"v1.37.1"})
+    assert (len(nodes("bootID") - boots), nodes("kubeletVersion")) == (4, {"v1.37.4"})
     pods = json.loads(owned.kubectl("get", "pods", "-A", "-l", "component=kube-apiserver", "-o=json"))["items"]
-    assert [pod["spec"]["containers"][0]["image"].split(":")[1] for pod in pods] == ["v1.37.1"] * 3
+    assert [pod["spec"]["containers"][0]["image"].split(":")[1] for pod in pods] == ["v1.37.4"] * 3
     assert play(owned, *upgrade) == dict.fromkeys(changes, 0)
     assert owned.run("doctor").returncode == 0

@@ -34,7 +34,7 @@ class Release(NamedTuple):
 
 
 class Companions(NamedTuple):
-    """The versions of the separately versioned programs that came with the first release of a minor line."""
+    """The versions of the separately versioned programs that come with a release."""
 
     etcd: str
     coredns: str
@@ -62,10 +62,19 @@ _LINES = {
     31: Line(15, "2025-11-11", Companions("3.5.15-0", "v1.11.1", "3.10", "1.31.0", "1.5.1")),
     32: Line(14, "2026-02-28", Companions("3.5.16-0", "v1.11.3", "3.10", "1.32.0", "1.6.0")),
     33: Line(14, "2026-06-28", Companions("3.5.21-0", "v1.12.0", "3.10", "1.33.0", "1.6.0")),
-    34: Line(12, "2026-10-27", Companions("3.6.4-0", "v1.12.1", "3.10.1", "1.34.0", "1.7.1")),
-    35: Line(10, "2027-02-28", Companions("3.6.6-0", "v1.13.1", "3.10.1", "1.35.0", "1.8.0")),
-    36: Line(6, "2027-06-28", Companions("3.6.8-0", "v1.14.2", "3.10.2", "1.36.0", "1.8.0")),
-    37: Line(2, "2027-10-28", Companions("3.7.0-0", "v1.14.6", "3.10.2", "1.37.0", "1.9.1")),
+    34: Line(14, "2026-10-27", Companions("3.6.4-0", "v1.12.1", "3.10.1", "1.34.0", "1.7.1")),
+    35: Line(13, "2027-02-28", Companions("3.6.6-0", "v1.13.1", "3.10.1", "1.35.0", "1.8.0")),
+    36: Line(9, "2027-06-28", Companions("3.6.8-0", "v1.14.2", "3.10.2", "1.36.0", "1.8.0")),
+    37: Line(5, "2027-10-28", Companions("3.7.0-0", "v1.14.6", "3.10.2", "1.37.0", "1.9.1")),
+}
+# These patch releases have brought newer companions to their lines.
+_NEWER_COMPANIONS = {
+    Release(1, 30, 5): {"etcd": "3.5.15-0", "coredns": "v1.11.3"},
+    Release(1, 31, 1): {"coredns": "v1.11.3"},
+    Release(1, 31, 14): {"etcd": "3.5.24-0"},
+    Release(1, 32, 10): {"etcd": "3.5.24-0"},
+    Release(1, 33, 6): {"etcd": "3.5.24-0"},
+    Release(1, 34, 2): {"etcd": "3.6.5-0"},
 }
 # The pre-releases before every vX.Y.0. In alpha releases new features are off and unfinished, in beta ones they are on.
 _STAGES = (("alpha", 1), ("alpha", 2), ("alpha", 3), ("beta", 0), ("rc", 0), ("rc", 1))
@@ -103,9 +112,13 @@ def latest(line: str | None = None) -> Release:
     return max(release for release in RELEASES if wanted is None or release[:2] == wanted)
 
 
-def companions(minor: int) -> Companions:
-    """Return the versions of the programs released with a minor line. Raises KeyError for an unknown line."""
-    return _LINES[minor].companions
+def companions(minor: int, patch: int = 0) -> Companions:
+    """Return the versions of the programs that come with a release. Raises KeyError for an unknown line."""
+    found = _LINES[minor].companions
+    for since, newer in _NEWER_COMPANIONS.items():
+        if since.minor == minor and since.patch <= patch:
+            found = found._replace(**newer)
+    return found
 
 
 def end_of_life(minor: int) -> str:

@@ -59,7 +59,7 @@ def _of_line(text: str) -> list[Release]:
 
 def _row(release: Release) -> dict[str, str]:
     """Return a release's row. The newest three lines get patches, and a prerelease is only for testing."""
-    companions = releases.companions(release.minor)
+    companions = releases.companions(release.minor, release.patch)
     supported = (
         "none" if release.stage != releases.STABLE else "supported" if releases.is_supported(release) else "ended"
     )

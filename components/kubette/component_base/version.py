@@ -13,7 +13,7 @@ import platform
 import re
 import sys
 
-DEFAULT_VERSION = "v1.37.1"
+DEFAULT_VERSION = "v1.37.4"
 VARIABLE = "KUBETTE_KUBERNETES_VERSION"
 RELEASES_DIRECTORY = "/var/lib/kubette/releases"
 _SEMANTIC_VERSION = r"(v\d+\.\d+\.\d+)(?:-[0-9A-Za-z.-]+)?(?:\+[0-9A-Za-z.-]+)?"

@@ -31,6 +31,12 @@ def test_every_line_has_companions_of_its_own_versions() -> None:
     assert releases.companions(37)[:3] == ("3.7.0-0", "v1.14.6", "3.10.2")
 
 
+def test_a_patch_release_can_bring_newer_companions() -> None:
+    assert [releases.companions(34, patch).etcd for patch in (1, 2, 13)] == ["3.6.4-0", "3.6.5-0", "3.6.5-0"]
+    assert releases.companions(31, 4)[:3] == ("3.5.15-0", "v1.11.3", "3.10")
+    assert releases.companions(31, 14)[:3] == ("3.5.24-0", "v1.11.3", "3.10")
+
+
 def test_lines_end_in_the_order_in_which_they_began() -> None:
     days = [releases.end_of_life(minor) for minor in range(releases.OLDEST_MINOR, releases.NEWEST_MINOR + 1)]
     assert days == sorted(days)

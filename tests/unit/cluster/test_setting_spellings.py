@@ -19,7 +19,7 @@ def read(directory: Path, text: str) -> config.ClusterConfig:
 
 @pytest.mark.parametrize(
     ("text", "release"),
-    [("1.36", "v1.36.5"), ("v1.36", "v1.36.5"), ("1.36.x", "v1.36.5"), ("1.36.2", "v1.36.2"), ("1.30", "v1.30.14")],
+    [("1.36", "v1.36.8"), ("v1.36", "v1.36.8"), ("1.36.x", "v1.36.8"), ("1.36.2", "v1.36.2"), ("1.30", "v1.30.14")],
 )
 def test_a_line_means_its_newest_patch(text: str, release: str, tmp_path: Path) -> None:
     for wanted in (read(tmp_path, f"kubernetesVersion: {text}"), shape.config({"kubernetes_version": text})):

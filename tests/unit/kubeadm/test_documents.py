@@ -356,15 +356,15 @@ def test_addons_that_are_left_out_need_no_images() -> None:
 
 @pytest.mark.parametrize(
     ("label", "release"),
-    [("1.36.0", "v1.36.0"), ("stable-1.31", "v1.31.14"), ("stable", "v1.37.1"), ("latest-1.32", "v1.32.13")],
+    [("1.36.0", "v1.36.0"), ("stable-1.31", "v1.31.14"), ("stable", "v1.37.4"), ("latest-1.32", "v1.32.13")],
 )
 def test_labels_of_releases_are_resolved(label: str, release: str) -> None:
     assert documents.resolve_version(label) == release
 
 
 def test_a_kubeadm_installs_the_newest_release_of_its_own_minor() -> None:
-    assert documents.resolve_version(documents.DEFAULT_VERSION, Release(1, 35, 0)) == "v1.35.9"
-    assert documents.resolve_version("stable-1.34", Release(1, 35, 0)) == "v1.34.11"
+    assert documents.resolve_version(documents.DEFAULT_VERSION, Release(1, 35, 0)) == "v1.35.12"
+    assert documents.resolve_version("stable-1.34", Release(1, 35, 0)) == "v1.34.13"
 
 
 def test_an_argument_given_several_times_reaches_the_command_line_as_often() -> None:

@@ -90,7 +90,7 @@ def _steps(facts: Facts) -> Iterator[_Step]:
 
 
 def _preparation(facts: Facts) -> _Step:
-    etcd = releases.companions(facts.release.minor).etcd.partition("-")[0]
+    etcd = releases.companions(facts.release.minor, facts.release.patch).etcd.partition("-")[0]
     lines = [
         f"Install containerd, and kubeadm, kubelet and kubectl {facts.release}, on every new server.",
         f"The first control plane also needs etcdutl {etcd}. Copy this directory there, and enter it as root.",
