@@ -138,3 +138,30 @@ def test_the_earlier_names_of_the_plans_still_work() -> None:
     assert job_plan.is_decided({"status": {"conditions": [{"type": "FailureTarget", "status": "True"}]}})
     plan = statefulset_plan.Plan([(0, True)], [failed])
     assert (plan.create, plan.delete) == ([(0, True)], [failed])
+
+
+@pytest.mark.parametrize(
+    ("release", "reasons"),
+    [
+        ("v1.30.3", {"Complete": None}),
+        ("v1.31.4", {"SuccessCriteriaMet": "CompletionsReached", "Complete": "CompletionsReached"}),
+    ],
+)
+async def test_a_job_announces_its_success_from_1_31_on(tmp_path, monkeypatch, release, reasons):
+    monkeypatch.setenv(version.VARIABLE, release)
+    async with running(tmp_path, "job") as cluster:
+        (pod,) = await started(cluster)
+        await cluster.report(pod, "Succeeded")
+        await cluster.until(lambda: meta.is_condition_true(cluster.get(JOBS, "j"), "Complete"))
+        assert {one["type"]: one.get("reason") for one in cluster.status(JOBS, "j")["conditions"]} == reasons
+
+
+@pytest.mark.parametrize(("release", "condition"), [("v1.30.3", "Failed"), ("v1.31.4", "FailureTarget")])
+async def test_a_job_fails_only_after_its_pods_have_ended_from_1_31_on(tmp_path, monkeypatch, release, condition):
+    monkeypatch.setenv(version.VARIABLE, release)
+    async with running(tmp_path, "job") as cluster:
+        _, lasting = pair = await started(cluster, 2, parallelism=2, backoffLimit=0)
+        await cluster.patch(PODS, meta.name(lasting), {"metadata": {"finalizers": [FINALIZER, "a.test/hold"]}})
+        await cluster.report(pair[0], "Failed")
+        await cluster.until(lambda: cluster.status(JOBS, "j").get("failed") == 2)
+        assert [one["type"] for one in cluster.status(JOBS, "j")["conditions"]] == [condition]

@@ -15,6 +15,7 @@ from kubette.kube_controller_manager.endpointslice_mirroring import plan as mirr
 from kubette.kube_controller_manager.ephemeral_volume import plan as ephemeral
 from kubette.kube_controller_manager.legacy_token_cleaner import plan as cleaner
 from kubette.kube_controller_manager.legacy_token_cleaner.plan import Step
+from kubette.kube_controller_manager.resource_claim import plan as resource_claims
 from kubette.kube_controller_manager.service_cidr import plan as ranges
 from kubette.kube_controller_manager.ttl import plan as ttl
 from kubette.kube_controller_manager.volume_attributes_class import plan as attributes
@@ -230,3 +231,9 @@ def test_a_token_is_marked_after_a_year_without_use_and_deleted_after_another() 
     assert step({}, mounted=("old",)) is Step.KEEP
     assert step({}, account={"secrets": []}) is Step.KEEP  # made by a person
     assert step({}, account=None) is Step.KEEP
+
+
+def test_a_claim_from_a_template_blocks_the_deletion_of_its_pod_until_1_34():
+    pod = {"metadata": {"name": "p", "namespace": "default", "uid": "u"}}
+    claims = [resource_claims.claim_for(pod, {"name": "gpu"}, {"spec": {}}, minor) for minor in (34, 35)]
+    assert [claim["metadata"]["ownerReferences"][0].get("blockOwnerDeletion") for claim in claims] == [True, None]

@@ -31,6 +31,7 @@ class JobController:
         self._recorder = context.recorder("job-controller", self._client)
         self._clock = context.clock
         self._clears_start_time = version.major_minor() >= (1, 36)
+        self._awaits_pods = version.major_minor() >= (1, 31)
         self._expectations = expectations.Expectations()
         self._batches = PodBatches(
             pod_control.PodControl(self._client, self._recorder), self._expectations, self._clock
@@ -80,7 +81,9 @@ class JobController:
             self._client, resources.PODS, resources.JOBS, job, selector, candidates, (tracking.FINALIZER,)
         )
         record = self._records.get(key, backoff.Record())
-        decided = plan.plan_job(job, owned, is_trusted, self._clock.wall(), record, self._clears_start_time)
+        decided = plan.plan_job(
+            job, owned, is_trusted, self._clock.wall(), record, self._clears_start_time, self._awaits_pods
+        )
         self._records[key] = decided.record
         result = "error"
         try:

@@ -50,11 +50,13 @@ def plan_job(
     now: float,
     record: backoff.Record | None = None,
     clears_start_time: bool = True,
+    awaits_pods: bool = True,
 ) -> Plan:
     """Plan one sync of a Job. `trusted` says that the cache shows all earlier pod creations and deletions.
 
     `record` is the previous plan's back-off record. Without one, the finished pods that still exist stand in for it.
     `clears_start_time` says whether suspending a Job removes its `startTime`, as it does from 1.36 on.
+    `awaits_pods` says whether a Job announces its outcome and ends only after its pods, as it does from 1.31 on.
     """
     if is_finished(job):
         return Plan(release=[pod for pod in owned if has_finalizer(pod)])
@@ -73,7 +75,7 @@ def plan_job(
         _manage(plan, job, counts, now)
     _count_running(new, plan, counts)
     if trusted and decided is None and new["active"] == 0 and verdict.has_enough_successes(job, counts):
-        decided = verdict.COMPLETIONS_REACHED
+        decided = verdict.COMPLETIONS_REACHED if awaits_pods else verdict.Verdict(verdict.COMPLETE, "", "")
     if decided is None and is_managed:
         _note_suspension(plan, job, new, now, clears_start_time)
     is_ending = decided is not None or meta.is_being_deleted(job)
@@ -82,8 +84,9 @@ def plan_job(
     plan.release = ledger.release
     _count_finished(new, job, counts, ledger)
     if decided is not None:
-        _set_condition(new, verdict.INTERIM[decided.outcome], "True", decided.reason, decided.message, now)
-        if ledger.is_settled and new["terminating"] == 0:
+        if awaits_pods or decided.reason == "PodFailurePolicy":
+            _set_condition(new, verdict.INTERIM[decided.outcome], "True", decided.reason, decided.message, now)
+        if ledger.is_settled and not (awaits_pods and new["terminating"]):
             _finish(plan, job, new, decided, now)
     elif (left_s := verdict.deadline_left_s({**job, "status": new}, now)) is not None and left_s > 0:
         plan.check_within(left_s)

@@ -9,6 +9,7 @@ from kubette.client import events, resources
 from kubette.client.controller import DONE, Result
 from kubette.client.rest import FAILURES, PatchType
 from kubette.client.store import by_controller_uid
+from kubette.component_base import version
 from kubette.component_base.monitoring.metrics import Table
 from kubette.kube_controller_manager.absence import get_if_present
 from kubette.kube_controller_manager.context import Context
@@ -131,7 +132,7 @@ class ResourceClaimController:
         if template is None:
             missing = status.not_found("resourceclaimtemplate.resource.k8s.io", name)
             raise device_claims.ClaimError(f'resource claim template "{name}": {missing}')
-        body = plan.claim_for(pod, entry, template)
+        body = plan.claim_for(pod, entry, template, version.major_minor()[1])
         try:
             claim = await self._client.create(_CLAIMS, meta.namespace(pod), body)
         except FAILURES:

@@ -1,6 +1,7 @@
 """Pure: the claim that a template gives a pod, and when a pod has finished with its claims."""
 
 from kubette.api import device_claims
+from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import k8s, meta
 from kubette.kube_controller_manager import objects, pods
 from kubette.stdx.mappings import get_in
@@ -8,9 +9,13 @@ from kubette.stdx.mappings import get_in
 _PREFIX_MAX = 57  # With a hyphen and five random characters, the name has 63.
 
 
-def claim_for(pod: k8s.Pod, entry: k8s.PodResourceClaim, template: k8s.ResourceClaimTemplate) -> k8s.ResourceClaim:
+def claim_for(
+    pod: k8s.Pod, entry: k8s.PodResourceClaim, template: k8s.ResourceClaimTemplate, minor: int = NEWEST_MINOR
+) -> k8s.ResourceClaim:
     given = template["spec"].get("metadata") or {}
-    owner = objects.without(meta.controller_reference(pod, "v1", "Pod"), "blockOwnerDeletion")
+    owner = meta.controller_reference(pod, "v1", "Pod")
+    if minor >= 35:
+        owner = objects.without(owner, "blockOwnerDeletion")
     metadata: k8s.ObjectMeta = {
         "generateName": _prefix(meta.name(pod), entry["name"]),
         "namespace": meta.namespace(pod),
