@@ -47,6 +47,8 @@ _POINTS_OF: dict[str, tuple[str, ...]] = {
     "DefaultBinder": ("bind",),
     "NodeDeclaredFeatures": _FILTERS,
 }
+# Until 1.31, these counted the volumes of the clouds' in-tree drivers. No node here has such a volume.
+_CLOUD_VOLUME_LIMITS = ("AzureDiskLimits", "CinderLimits", "EBSLimits", "GCEPDLimits")
 _WEIGHTS = {
     "TaintToleration": 3,
     "NodeAffinity": 2,
@@ -100,6 +102,8 @@ def build(
     points_of = dict(_POINTS_OF)
     if (release.major, release.minor) < (1, 35):
         points_of["DynamicResources"] = tuple(point for point in points_of["DynamicResources"] if point != "score")
+    if (release.major, release.minor) < (1, 32):
+        points_of |= dict.fromkeys(_CLOUD_VOLUME_LIMITS, _FILTERS)
     changes = entry.get("plugins", {})
     for point, change in changes.items():
         interface = f"{point[0].upper()}{point[1:]}Plugin"

@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from harness.kube_api import apiserver
+from kubette.component_base import version
 from kubette.component_base.run import StartupError
 from kubette.kube_scheduler import config
 from kubette.kube_scheduler.framework import Snapshot, Storage
@@ -104,3 +105,13 @@ def test_the_file_sets_the_connection_and_whatever_flags_leave_of_the_election(t
     found = config.load(parsed)
     assert (parsed.kubeconfig, found.writes_per_s, found.writes_burst) == ("k", 5, 7)
     assert (parsed.leader_elect_resource_name, parsed.leader_elect_resource_namespace) == ("flag", "file")
+
+
+def test_the_plugins_for_cloud_volumes_stop_a_scheduler_from_1_32_on(tmp_path, monkeypatch):
+    file = tmp_path / "config.yaml"
+    file.write_text(HEAD + "profiles: [{plugins: {filter: {enabled: [{name: EBSLimits}, {name: GCEPDLimits}]}}}]")
+    monkeypatch.setenv(version.VARIABLE, "v1.31.4")
+    load(file)
+    monkeypatch.setenv(version.VARIABLE, "v1.32.3")
+    with pytest.raises(StartupError, match='FilterPlugin "EBSLimits" does not exist'):
+        load(file)
