@@ -18,6 +18,7 @@ class Reason(StrEnum):
     """The reasons of the events. docs/production.md and docs/copy.md explain them."""
 
     BUILT_IN_NETWORK = "BuiltInNetworkUsed"
+    CGROUP_V1 = "CgroupV1Accepted"
     CLAIM_SIZE = "ClaimSizeNotEnforced"
     ETCD_DIRECTORY = "EtcdDirectoryKept"
     FILE_PERMISSIONS = "FilePermissionsNotEnforced"

@@ -450,7 +450,7 @@ class Agent:
     async def _act(self, pod: k8s.Pod, runtime: PodRuntime) -> SyncOutcome:
         """Stop, start and resize the pod's containers."""
         uid = pod_spec.uid(pod)
-        actions = pod_actions.compute_pod_actions(pod, runtime, self.prober.results(uid))
+        actions = pod_actions.compute_pod_actions(pod, runtime, self.prober.results(uid), self._release[1])
         changes = self._resizer.changes(pod, runtime)
         actions.resize(runtime, changes or ())
         try:

@@ -51,6 +51,7 @@ from kubette.kubelet.volumes.claims import ClaimReader
 from kubette.kubelet.volumes.manager import VolumeManager
 from kubette.kubelet.volumes.tokens import TokenManager
 from kubette.program_options.kubelet.options import Options
+from kubette.stdx import go_yaml
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.cluster_time import ClusterClock
 from kubette.stdx.control_groups import Tree
@@ -70,6 +71,8 @@ async def serve(options: Options) -> None:
     logs.set_verbosity(settings.verbosity)
     startup.prepare_files(settings)
     log.info("Kubelet version", kubeletVersion=version.git_version())
+    if version.major_minor() >= (1, 37):
+        log.info("Effective KubeletConfiguration", config=go_yaml.dump(config.effective(settings)))
     async with contextlib.AsyncExitStack() as stack:
         metrics = Registry()
         client = await startup.connect_to_api(settings, stack, metrics)
@@ -374,6 +377,7 @@ def _node_facts(settings: config.Config, node: NodeState, cgroups: Tree, cgroup_
         max_pods=settings.max_pods,
         pinned_resources=tuple(name for name, policy in policies.items() if policy.lower() == "static"),
         throttles_own_cpus=not settings.features["DisableCPUQuotaWithExclusiveCPUs"],
+        minor=version.major_minor()[1],
     )
 
 

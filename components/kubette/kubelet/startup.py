@@ -8,7 +8,10 @@ import contextlib
 import os
 import subprocess
 from collections.abc import Iterator
+from pathlib import Path
 
+from kubette.api import releases
+from kubette.api.releases import Release
 from kubette.apimachinery import quantity
 from kubette.client import kubeconfig, transport
 from kubette.client.rest import Client
@@ -19,6 +22,7 @@ from kubette.component_base.node import swap_areas
 from kubette.component_base.run import FatalError, StartupError
 from kubette.cri import dialing
 from kubette.kubelet.configuration import config
+from kubette.kubelet.containers import user_namespaces
 from kubette.kubelet.cri.cri_client import CriClient, CriError
 from kubette.kubelet.node import node_addresses
 from kubette.kubelet.node.node_state import NodeState
@@ -171,6 +175,8 @@ def check_node(settings: config.Config, node: NodeState) -> None:
         advice = "please disable swap or set --fail-swap-on flag to false"
         raise StartupError(f"{_RUN}: running with swap on is not supported, {advice}")
     _check_node_ips(settings.node_ips)
+    if releases.parse(version.git_version()) >= Release(1, 37, 3):
+        _check_pod_ids(settings)
     if settings.tls_cert_file and settings.enable_server and not settings.server_tls_bootstrap:
         with _step(
             _RUN,
@@ -187,6 +193,14 @@ def check_node(settings: config.Config, node: NodeState) -> None:
                 f'invalid Node Allocatable configuration. Resource "{name}" has a reservation of {reserved} but '
                 f"capacity of {capacity}. Expected capacity >= reservation.",
             )
+
+
+def _check_pod_ids(settings: config.Config) -> None:
+    ranges = user_namespaces.IdRanges(Path(settings.root_dir, "pods"), settings.ids_per_pod, settings.max_pods)
+    try:
+        ranges.check_end()
+    except user_namespaces.UserNamespaceError as error:
+        raise StartupError(f"{_RUN}: failed to create kubelet: create user namespace manager: {error}") from None
 
 
 def _check_node_ips(addresses: tuple[str, ...]) -> None:

@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 from typing import Any, cast
 
 from kubette.api import qos
+from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import k8s, meta, quantity
 from kubette.cri import api_pb2, services
 from kubette.kubelet.containers import network_files
@@ -59,6 +60,7 @@ class NodeFacts:
     max_pods: int = 110
     pinned_resources: tuple[str, ...] = ()  # The resources whose manager uses its static policy.
     throttles_own_cpus: bool = False
+    minor: int = NEWEST_MINOR  # The kubelet's release.
 
     def lifts_quota(self, pod: k8s.Pod, container: k8s.Container) -> bool:
         """Return whether the container owns its CPUs, so that a quota would only delay it."""
@@ -267,7 +269,7 @@ def container_config(
         args=[expand(word) for word in container.get("args") or []],
         working_dir=container.get("workingDir") or "",
         labels={**_pod_labels(pod), "io.kubernetes.container.name": name},
-        annotations=_annotations(pod, container, inputs.restart_count),
+        annotations=_annotations(pod, container, inputs.restart_count, node.minor),
         log_path=f"{name}/{inputs.restart_count}.log",
         stdin=bool(container.get("stdin")),
         stdin_once=bool(container.get("stdinOnce")),
@@ -303,9 +305,9 @@ def container_config(
     return config
 
 
-def _annotations(pod: k8s.Pod, container: k8s.Container, restart_count: int) -> dict[str, str]:
+def _annotations(pod: k8s.Pod, container: k8s.Container, restart_count: int, minor: int) -> dict[str, str]:
     annotations = {
-        "io.kubernetes.container.hash": pod_spec.container_hash(container),
+        "io.kubernetes.container.hash": pod_spec.container_hash(container, minor),
         "io.kubernetes.container.restartCount": str(restart_count),
         "io.kubernetes.container.terminationMessagePath": container.get("terminationMessagePath") or "",
         "io.kubernetes.container.terminationMessagePolicy": container.get("terminationMessagePolicy") or "File",

@@ -70,6 +70,18 @@ class IdRanges:
         mapping = api_pb2.IDMapping(host_id=ids.first, container_id=0, length=ids.length)
         return api_pb2.UserNamespace(mode=api_pb2.POD, uids=[mapping], gids=[mapping])
 
+    def check_end(self) -> None:
+        """Raise UserNamespaceError if the IDs of the user `kubelet` include the last one, which no kernel maps."""
+        try:
+            pool = self._configured_pool()
+        except (OSError, UserNamespaceError):
+            return  # The first pod that needs the IDs reports this.
+        if pool is not None and pool.end >= _ID_COUNT:
+            raise UserNamespaceError(
+                f"kubelet user assigned IDs end at {pool.end - 1}, but must end below {_ID_COUNT - 1}: "
+                f"reduce their count in /etc/subuid and /etc/subgid by {self._ids_per_pod}"
+            )
+
     def _allocate(self, record: Path) -> IdRange:
         taken = self._taken()
         pool = self._pool()

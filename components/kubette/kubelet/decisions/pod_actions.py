@@ -9,6 +9,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 
 from kubette.api import pod_containers
+from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import k8s
 from kubette.kubelet.cri.runtime_state import Container, ContainerState, PodRuntime
 from kubette.kubelet.decisions.probe_state import Result
@@ -117,8 +118,10 @@ def should_be_restarted(pod: k8s.Pod, container: k8s.Container, runtime: PodRunt
     return pod_spec.is_sidecar(container) or pod_spec.container_wants_restart(pod, container, latest.exit_code)
 
 
-def compute_pod_actions(pod: k8s.Pod, runtime: PodRuntime, probes: ProbeResults) -> PodActions:
-    """Compute all the actions for one sync of the pod."""
+def compute_pod_actions(
+    pod: k8s.Pod, runtime: PodRuntime, probes: ProbeResults, minor: int = NEWEST_MINOR
+) -> PodActions:
+    """Compute all the actions for one sync of the pod. `minor` is the kubelet's release."""
     changed, attempt, sandbox_id = sandbox_changed(pod, runtime)
     actions = PodActions(kill_pod=changed, create_sandbox=changed, sandbox_id=sandbox_id, attempt=attempt)
     if not changed and (name := restarting_all(pod, runtime)):
@@ -131,9 +134,9 @@ def compute_pod_actions(pod: k8s.Pod, runtime: PodRuntime, probes: ProbeResults)
     for container in pod_spec.ephemeral_containers(pod):
         if runtime.latest(container["name"]) is None:
             actions.start_ephemeral.append(container["name"])
-    if not _plan_init(pod, runtime, probes, actions) or actions.kill_pod:
+    if not _plan_init(pod, runtime, probes, minor, actions) or actions.kill_pod:
         return actions
-    _plan_containers(pod, runtime, probes, actions)
+    _plan_containers(pod, runtime, probes, minor, actions)
     return actions
 
 
@@ -181,7 +184,7 @@ def _plan_new_sandbox(pod: k8s.Pod, runtime: PodRuntime, actions: PodActions) ->
         actions.start = to_start
 
 
-def _plan_init(pod: k8s.Pod, runtime: PodRuntime, probes: ProbeResults, actions: PodActions) -> bool:
+def _plan_init(pod: k8s.Pod, runtime: PodRuntime, probes: ProbeResults, minor: int, actions: PodActions) -> bool:
     """Plan init containers; returns whether initialisation is over (sidecars are looked after even then)."""
     # Only what has run in the present sandbox counts. The runtime lists the newest attempt first.
     latest_in_sandbox: dict[str, Container] = {}
@@ -192,13 +195,13 @@ def _plan_init(pod: k8s.Pod, runtime: PodRuntime, probes: ProbeResults, actions:
     current = _current_init(pod, latest_in_sandbox)
     # A sidecar that has been passed restarts beside what follows it.
     for sidecar in filter(pod_spec.is_sidecar, init[:current]):
-        _plan_sidecar(sidecar, latest_in_sandbox.get(sidecar["name"]), probes, actions)
+        _plan_sidecar(sidecar, latest_in_sandbox.get(sidecar["name"]), probes, minor, actions)
     if current == len(init):
         return True
     container = init[current]
     latest = latest_in_sandbox.get(container["name"])
     if pod_spec.is_sidecar(container):
-        is_done = _plan_sidecar(container, latest, probes, actions)
+        is_done = _plan_sidecar(container, latest, probes, minor, actions)
     else:
         is_done = _plan_init_container(pod, container, latest, actions)
     if is_done and current + 1 < len(init):
@@ -245,7 +248,7 @@ def _plan_init_container(pod: k8s.Pod, container: k8s.Container, latest: Contain
 
 
 def _plan_sidecar(
-    container: k8s.Container, latest: Container | None, probes: ProbeResults, actions: PodActions
+    container: k8s.Container, latest: Container | None, probes: ProbeResults, minor: int, actions: PodActions
 ) -> bool:
     """Plan one sidecar; returns whether it has started, so that what follows it may go on."""
     name = container["name"]
@@ -258,17 +261,17 @@ def _plan_sidecar(
     if startup is Result.UNKNOWN:
         # Not even a new image replaces a sidecar whose startup probe is undecided.
         return False
-    if kill := _reason_to_kill("Init container", container, latest, probes):
+    if kill := _reason_to_kill("Init container", container, latest, probes, minor):
         actions.kill.append(Kill(latest, *kill))
         actions.start_init.append(name)
     return startup is Result.SUCCESS
 
 
 def _reason_to_kill(
-    title: str, container: k8s.Container, latest: Container, probes: ProbeResults
+    title: str, container: k8s.Container, latest: Container, probes: ProbeResults, minor: int
 ) -> tuple[str, str] | None:
     name = container["name"]
-    if latest.spec_hash and latest.spec_hash != pod_spec.container_hash(container):
+    if latest.spec_hash and latest.spec_hash != pod_spec.container_hash(container, minor):
         return f"{title} {name} definition changed", ""
     if probes.liveness.get(latest.id) is Result.FAILURE:
         return f"{title} {name} failed liveness probe", "LivenessProbe"
@@ -281,7 +284,7 @@ def _restart_policy(pod: k8s.Pod, container: k8s.Container) -> str:
     return container.get("restartPolicy") or pod_spec.restart_policy(pod)
 
 
-def _plan_containers(pod: k8s.Pod, runtime: PodRuntime, probes: ProbeResults, actions: PodActions) -> None:
+def _plan_containers(pod: k8s.Pod, runtime: PodRuntime, probes: ProbeResults, minor: int, actions: PodActions) -> None:
     kept = 0
     for container in pod_spec.containers(pod):
         name = container["name"]
@@ -293,7 +296,7 @@ def _plan_containers(pod: k8s.Pod, runtime: PodRuntime, probes: ProbeResults, ac
                 if latest is not None and latest.state is ContainerState.UNKNOWN:
                     actions.kill.append(Kill(latest, f"Container is {_UNKNOWN}"))
             continue
-        why = _reason_to_kill("Container", container, latest, probes)
+        why = _reason_to_kill("Container", container, latest, probes, minor)
         if why is None:
             kept += 1
             continue

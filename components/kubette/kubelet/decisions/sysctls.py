@@ -19,11 +19,14 @@ SAFE = frozenset(
         "net.ipv4.tcp_fin_timeout",
         "net.ipv4.tcp_keepalive_intvl",
         "net.ipv4.tcp_keepalive_probes",
-        "net.ipv4.tcp_rmem",
-        "net.ipv4.tcp_wmem",
     ]
 )
-_SAFE_SINCE_1_37 = ("net.ipv4.tcp_slow_start_after_idle", "net.ipv4.tcp_notsent_lowat")
+_SAFE_SINCE = {
+    "net.ipv4.tcp_rmem": (1, 32),
+    "net.ipv4.tcp_wmem": (1, 32),
+    "net.ipv4.tcp_slow_start_after_idle": (1, 37),
+    "net.ipv4.tcp_notsent_lowat": (1, 37),
+}
 _IPC = ("kernel.shm", "kernel.msg", "kernel.sem", "fs.mqueue.")
 
 
@@ -35,7 +38,7 @@ def dotted(name: str) -> str:
 
 def added_in(release: tuple[int, int]) -> tuple[str, ...]:
     """Return the parameters besides `SAFE` that every node of the release allows."""
-    return _SAFE_SINCE_1_37 if release >= (1, 37) else ()
+    return tuple(name for name, since in _SAFE_SINCE.items() if release >= since)
 
 
 def refusal(pod: k8s.Pod, unsafe: Collection[str]) -> str:

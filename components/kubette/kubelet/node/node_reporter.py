@@ -6,6 +6,7 @@ The caller decides when to write them, and supplies the facts.
 from collections.abc import Callable
 from typing import cast
 
+from kubette.api.caveats import Reason
 from kubette.apimachinery import k8s, timestamps
 from kubette.apimachinery import status as api_status
 from kubette.apimachinery.status import ApiError
@@ -15,9 +16,11 @@ from kubette.client.transport import TransportError
 from kubette.component_base import logs
 from kubette.component_base.cli.flags import format_duration
 from kubette.kubelet.configuration.config import Config
+from kubette.kubelet.decisions import cgroup_v1
 from kubette.kubelet.node import node_status
 from kubette.kubelet.pods.recorder import NORMAL, WARNING, EventRecorder
 from kubette.kubelet.status.status_patch import normalized
+from kubette.stdx import control_groups
 from kubette.stdx.clock import Clock
 from kubette.stdx.mappings import get_in
 
@@ -99,6 +102,7 @@ class NodeReporter:
         old = shown.get("status") or {}
         new = node_status.compute_status(facts, old, self._clock.wall())
         self._tell_reboot(old, new["nodeInfo"]["bootID"])
+        self._tell_cgroup_v1(old, facts.release)
         own = cast(k8s.NodeStatus, {name: old.get(name) for name in new})
         changed = normalized(node_status.without_heartbeats(own)) != normalized(node_status.without_heartbeats(new))
         if not changed and now - self._reported_at < self._config.status_report_s:
@@ -117,6 +121,13 @@ class NodeReporter:
             self._recorder.node(
                 WARNING, "Rebooted", f"Node {self._config.node_name} has been rebooted, boot id: {boot_id}"
             )
+
+    def _tell_cgroup_v1(self, old: k8s.NodeStatus, release: tuple[int, int]) -> None:
+        earlier_version = get_in(old, "nodeInfo", "kubeletVersion") or ""
+        if not cgroup_v1.needs_caveat(self._config.raw.get("failCgroupV1"), release, earlier_version):
+            return
+        if control_groups.Tree(control_groups.MOUNT_POINT).version == 1:
+            self._recorder.node_caveat(Reason.CGROUP_V1, cgroup_v1.CAVEAT)
 
     def _tell(self, old: list[k8s.NodeCondition], new: list[k8s.NodeCondition]) -> None:
         """Record an event for each condition that has changed. A new kubelet also records the pressure conditions."""

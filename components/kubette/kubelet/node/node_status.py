@@ -148,7 +148,7 @@ def compute_status(facts: Facts, old: k8s.NodeStatus, now: float) -> k8s.NodeSta
         "osImage": machine.os_image,
         "containerRuntimeVersion": facts.runtime_version,
         "kubeletVersion": facts.git_version,
-        "kubeProxyVersion": facts.git_version if facts.release < (1, 33) else "",
+        "kubeProxyVersion": facts.git_version if facts.release < (1, 33) and facts.git_version != "v1.31.0" else "",
         "operatingSystem": "linux",
         "architecture": machine.architecture,
     }

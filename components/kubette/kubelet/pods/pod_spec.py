@@ -5,6 +5,7 @@ from collections.abc import Iterator
 
 from kubette.api import pod_containers
 from kubette.api.priorities import SYSTEM_CRITICAL_PRIORITY
+from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import k8s
 from kubette.stdx.mappings import get_in
 
@@ -146,9 +147,13 @@ def grace_period_s(pod: k8s.Pod) -> int:
     return DEFAULT_GRACE_PERIOD_S
 
 
-def container_hash(container: k8s.Container) -> str:
-    """Hash the name and the image, whose change replaces a container (upstream's pickFieldsToHash)."""
-    return hashlib.sha256(f"{container['name']}\0{container.get('image', '')}".encode()).hexdigest()[:8]
+def container_hash(container: k8s.Container, minor: int = NEWEST_MINOR) -> str:
+    """Hash the name and the image, whose change replaces a container (upstream's pickFieldsToHash).
+
+    The kubelet of 1.30 has another hash. So its upgrade restarts every container on the node, as upstream's does.
+    """
+    era = "" if minor >= 31 else "1.30\0"
+    return hashlib.sha256(f"{era}{container['name']}\0{container.get('image', '')}".encode()).hexdigest()[:8]
 
 
 def field_path(pod: k8s.Pod, container_name: str) -> str:

@@ -14,7 +14,7 @@ class EventRecorder:
     def __init__(self, sink: Recorder | None, node_name: str, caveats: CaveatRecorder | None = None) -> None:
         self._caveats = caveats
         self._sink = sink
-        self._node_name = node_name
+        self._node = {"kind": "Node", "name": node_name, "uid": node_name}
 
     def pod(
         self,
@@ -45,7 +45,11 @@ class EventRecorder:
 
     def node(self, type: str, reason: str, message: str) -> None:
         if self._sink is not None:
-            self._sink.event({"kind": "Node", "name": self._node_name, "uid": self._node_name}, type, reason, message)
+            self._sink.event(self._node, type, reason, message)
+
+    def node_caveat(self, reason: str, message: str) -> None:
+        if self._caveats is not None:
+            self._caveats.caveat(self._node, reason, message)
 
 
 def _reference(pod: k8s.Pod) -> k8s.ObjectReference:
