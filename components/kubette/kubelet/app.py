@@ -37,7 +37,7 @@ from kubette.kubelet.placement.state_files import StateFile
 from kubette.kubelet.plugins.manager import PluginManager
 from kubette.kubelet.pods.pod_manager import PodManager
 from kubette.kubelet.pods.recorder import EventRecorder
-from kubette.kubelet.sources import static_pods
+from kubette.kubelet.sources import static_pod_upgrade, static_pods
 from kubette.kubelet.sources.mirror_pods import MirrorPods
 from kubette.kubelet.sources.pod_sources import ApiSource, FileSource
 from kubette.kubelet.sources.url_source import UrlSource
@@ -122,7 +122,8 @@ async def _run(
     tokens = TokenManager(client, SYSTEM_CLOCK)
     provided = _provided_credentials(settings, client, tokens, metrics)
     cgroup_driver = await startup.cgroup_driver(cri, settings)
-    kubelet = _Kubelet(settings, client, cri, scope, metrics, measures, node, tokens, provided, cgroup_driver)
+    salt = await static_pod_upgrade.run(Path(settings.root_dir), version.major_minor()[1], cri)
+    kubelet = _Kubelet(settings, client, cri, scope, metrics, measures, node, tokens, provided, cgroup_driver, salt)
     kubelet.start()
     from kubette.kubelet.serving import server
 
@@ -146,6 +147,7 @@ class _Kubelet:
         tokens: TokenManager,
         provided: ProvidedCredentials | None,
         cgroup_driver: str,
+        salt: str,
     ) -> None:
         self.settings = settings
         self.client = client
@@ -181,7 +183,7 @@ class _Kubelet:
         self.mirrors = MirrorPods(client, self.pods, self.node.registered, self._sources_ready) if client else None
         self.agent: Agent = self._agent(self._images(provided), facts, measures)
         self.pleg = Pleg(cri, SYSTEM_CLOCK, self._wake, measures, reports_events=settings.features["EventedPLEG"])
-        self.files, self.web, self.api = _sources(settings, client, self.agent)
+        self.files, self.web, self.api = _sources(settings, client, self.agent, salt)
 
     def _wake(self, uid: str) -> None:
         self.agent.changed(uid)
@@ -395,17 +397,19 @@ def _crash_loop_backoff(settings: config.Config) -> KeyedBackoff:
 
 
 def _sources(
-    settings: config.Config, client: Client | None, agent: Agent
+    settings: config.Config, client: Client | None, agent: Agent, salt: str
 ) -> tuple[FileSource | None, UrlSource | None, ApiSource | None]:
     name = settings.node_name
     handlers = (agent.put_pod, agent.remove_pod)
     may_reference = static_pods.may_reference(settings.features)
     files = web = None
     if path := settings.static_pod_path:
-        files = FileSource(path, name, SYSTEM_CLOCK, settings.file_check_frequency_s, *handlers, may_reference)
+        files = FileSource(path, name, SYSTEM_CLOCK, settings.file_check_frequency_s, *handlers, may_reference, salt)
     if url := settings.static_pod_url:
         headers = settings.static_pod_url_header
-        web = UrlSource(url, headers, name, SYSTEM_CLOCK, settings.http_check_frequency_s, *handlers, may_reference)
+        web = UrlSource(
+            url, headers, name, SYSTEM_CLOCK, settings.http_check_frequency_s, *handlers, may_reference, salt
+        )
     return files, web, ApiSource(client, name, *handlers) if client else None
 
 

@@ -126,6 +126,7 @@ class FakeRuntime:
                         state=status.state,
                         created_at=status.created_at,
                         labels=status.labels,
+                        annotations=status.annotations,
                     )
                 )
         return api_pb2.ListPodSandboxResponse(items=items)

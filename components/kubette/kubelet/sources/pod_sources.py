@@ -67,11 +67,13 @@ class FileSource:
         put: Callable[[k8s.Pod], None],
         remove: Callable[[k8s.Pod], None],
         may_reference: bool = False,
+        salt: str = "",
     ) -> None:
         self._path = path
         self._node_name = node_name
         self._clock = clock
         self._may_reference = may_reference
+        self._salt = salt
         self._rescan_s = max(rescan_s, RESCAN_S_MIN)
         self._told = Told(put, remove)
         self._by_file: dict[str, tuple[bytes, k8s.Pod | None]] = {}
@@ -148,7 +150,9 @@ class FileSource:
             except ConfigFileError as error:
                 raise static_pods.no_pod(file, error.cause) from error
             now = timestamps.format_micro_time(self._clock.wall())
-            pod = static_pods.from_manifest(document, file, self._node_name, now, may_reference=self._may_reference)
+            pod = static_pods.from_manifest(
+                document, file, self._node_name, now, "file", self._may_reference, self._salt
+            )
         except static_pods.InvalidManifest as error:
             log.error("Could not process manifest file", err=error, path=file)
             self._unparsable.add(file)

@@ -61,12 +61,21 @@ def may_reference(features: FeatureGates) -> bool:
 
 
 def from_manifest(
-    document: k8s.Pod, path: str, node_name: str, now_text: str, source: str = "file", may_reference: bool = False
+    document: k8s.Pod,
+    path: str,
+    node_name: str,
+    now_text: str,
+    source: str = "file",
+    may_reference: bool = False,
+    salt: str = "",
 ) -> k8s.Pod:
-    """Build the static pod of one manifest. `path` is its URL when `source` is http. Raises InvalidManifest."""
+    """Build the static pod of one manifest. Raises InvalidManifest.
+
+    `path` is its URL when `source` is http. `salt` goes into the hash (`static_pod_upgrade.py`).
+    """
     try:
         manifest_checks.check_types(document)
-        pod = _pod(document, path, node_name, now_text, source)
+        pod = _pod(document, path, node_name, now_text, source, salt)
         if problems := list(manifest_checks.problems(pod)):
             raise InvalidManifest(f"invalid pod: [{' '.join(map(str, problems))}]")
         if not may_reference and (resource := next(pod_references.api_resources(pod), "")):
@@ -78,7 +87,7 @@ def from_manifest(
         raise no_pod(path, f"a field is missing or of the wrong type: {error}") from None
 
 
-def _pod(document: k8s.Pod, path: str, node_name: str, now_text: str, source: str) -> k8s.Pod:
+def _pod(document: k8s.Pod, path: str, node_name: str, now_text: str, source: str, salt: str) -> k8s.Pod:
     pod = copy.deepcopy(document)
     metadata = pod.setdefault("metadata", {})
     spec = pod.get("spec")
@@ -87,9 +96,8 @@ def _pod(document: k8s.Pod, path: str, node_name: str, now_text: str, source: st
     for container in pod_spec.all_containers(pod):
         if not container.get("name") or not container.get("image"):
             raise InvalidManifest("invalid pod: [spec.containers[].name, spec.containers[].image: Required value]")
-    digest = metadata.get("uid") or hash_of(
-        document, f"url:{path}" if source == "http" else f"host:{node_name}file:{path}"
-    )
+    origin = f"url:{path}" if source == "http" else f"host:{node_name}file:{path}"
+    digest = metadata.get("uid") or hash_of(document, salt + origin)
     metadata["uid"] = digest
     metadata["name"] = f"{metadata['name']}-{node_name.lower()}"
     metadata.setdefault("namespace", "default")

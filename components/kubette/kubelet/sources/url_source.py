@@ -41,8 +41,10 @@ class UrlSource:
         put: Callable[[Pod], None],
         remove: Callable[[Pod], None],
         may_reference: bool = False,
+        salt: str = "",
     ) -> None:
         self._may_reference = may_reference
+        self._salt = salt
         self._url = url
         self._node_name = node_name
         self._clock = clock
@@ -69,7 +71,13 @@ class UrlSource:
         now = timestamps.format_micro_time(self._clock.wall())
         found = [
             static_pods.from_manifest(
-                static_pods.checked(one, self._url), self._url, self._node_name, now, "http", self._may_reference
+                static_pods.checked(one, self._url),
+                self._url,
+                self._node_name,
+                now,
+                "http",
+                self._may_reference,
+                self._salt,
             )
             for one in manifests
         ]

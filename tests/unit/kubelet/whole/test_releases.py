@@ -1,5 +1,6 @@
 """What changes on a node when its kubelet is upgraded."""
 
+import json
 import pwd
 import types
 
@@ -37,6 +38,27 @@ def test_only_the_upgrade_from_1_30_restarts_the_containers(bare, upgrade):
     assert "Killing: Container a definition changed, will be restarted" in bare.events()
     upgrade("v1.32.3")
     assert restarts(bare) == [1, 1, 1]
+
+
+def test_each_minor_upgrade_replaces_the_static_pods(bare, upgrade):
+    def hashes_after(release):
+        upgrade(release)
+        assert bare.phases() == {"a-n1": "Running", "b-n1": "Running", "web": "Running"}
+        return {one["metadata"].get("annotations", {}).get("kubernetes.io/config.hash") for one in bare.all("Pod")}
+
+    for name in "ab":
+        (bare.directory / f"manifests/{name}.json").write_text(json.dumps(pod(container(name), name=name)))
+    bare.create(pod())
+    first = hashes_after("v1.33.4")
+    (bare.root / "static-pod-releases").unlink()  # An earlier kubette has left no record.
+    assert hashes_after("v1.33.5") == first
+    bare.runtime.history()
+    second = hashes_after("v1.34.3")
+    assert first & second == {None}
+    steps = [step.split(": ")[1].split()[0] for step in bare.runtime.history()]
+    assert steps == ["stop", "stop", "start", "start"]
+    assert hashes_after("v1.34.3") == second
+    assert bare.runtime.history() == []
 
 
 def test_the_tcp_buffers_are_safe_sysctls_from_1_32_on(bare, upgrade):

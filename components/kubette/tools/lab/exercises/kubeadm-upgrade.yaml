@@ -16,7 +16,7 @@ task: |
 hints:
 - Each minor release has its own repository, in /etc/apt/sources.list.d/kubernetes.list. Upgrade the package kubeadm first.
 - The control plane needs `kubeadm upgrade apply`, and a worker needs `kubeadm upgrade node`.
-- Drain each node, upgrade and restart its kubelet, and uncordon it.
+- Drain each node, upgrade and restart its kubelet, and uncordon it. The new kubelet restarts its static pods, so the API is away for a moment.
 setup: |
   # kubeadm cannot downgrade a cluster, and the learner's probably has the newest release.
   tear_down
@@ -47,6 +47,7 @@ solve:
   kubectl drain $(hostname) --ignore-daemonsets
   apt-get install -y --allow-change-held-packages kubelet=((version))-1.1
   systemctl daemon-reload && systemctl restart kubelet
+  until kubectl get node $(hostname) | grep v((version)); do sleep 1; done
   kubectl uncordon $(hostname)
   kubectl drain node01 --ignore-daemonsets
 - node01: |
