@@ -203,3 +203,15 @@ def test_what_is_read_is_durable_before_it_is_believed(tmp_path: Path) -> None:
     log, _ = wal.Wal.open(tmp_path / "wal", 0, disk)
     assert disk.synced == [path, tmp_path / "wal", tmp_path]
     log.close()
+
+
+def test_an_entry_without_a_type_is_an_ordinary_one(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """etcd 3.7 writes only the fields that it has set. A new leader's first entry has no data either."""
+
+    def as_in_3_7(entry: Entry) -> bytes:
+        return raft_pb2.Entry(Term=entry.term, Index=entry.index, Data=entry.data or None).SerializeToString()
+
+    monkeypatch.setattr(raft_codec, "entry_bytes", as_in_3_7)
+    entries = [Entry(1, 1, b""), Entry(1, 2, b"put")]
+    wal.Wal.create(tmp_path / "wal", METADATA, HardState(1, 1, 2), entries).close()
+    assert wal.read(tmp_path / "wal", 0).entries == entries

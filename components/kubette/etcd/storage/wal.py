@@ -228,7 +228,7 @@ def _first_needed(directory: Path, paths: Sequence[Path], after_index: int) -> i
 def _take(contents: Contents, record: Record, after_index: int, path: Path, offset: int) -> None:
     if record.type == ENTRY:
         message = EntryMessage.FromString(record.data)
-        if not message.HasField("Type") or (message.Type and not message.HasField("Data")):
+        if not _is_entry(message):
             raise WalError(f"wal: record that is no entry in {path}, offset {offset}")
         entry = raft_codec.entry_from(message)
         # An entry at an index seen before replaces it and all that followed (Raft §5.3), also where the snapshot covers
@@ -269,7 +269,17 @@ def _take(contents: Contents, record: Record, after_index: int, path: Path, offs
         raise WalError(f"wal: unexpected record type {record.type} in {path}, offset {offset}")
 
 
-def _has_unknown_fields(message: HardStateMessage) -> bool:
+def _is_entry(message: EntryMessage) -> bool:
+    """Return whether a record is an entry, since the checksum does not cover its type.
+
+    A hard state or a snapshot's position has a term or an index in the place of the entry's type. etcd 3.7 leaves out
+    the type of an ordinary entry, so a missing type proves nothing, unless it was a number that is no type.
+    """
+    has_position = message.HasField("Term") and message.HasField("Index")
+    return has_position and not _has_unknown_fields(message) and (not message.Type or message.HasField("Data"))
+
+
+def _has_unknown_fields(message: HardStateMessage | EntryMessage) -> bool:
     size = message.ByteSize()
     message.DiscardUnknownFields()  # type: ignore[attr-defined]
     return message.ByteSize() != size
