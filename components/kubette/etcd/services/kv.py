@@ -7,8 +7,9 @@ from collections.abc import Coroutine, Iterable, Sequence
 from kubette.component_base import logs
 from kubette.etcd.member.server import Server
 from kubette.etcd.services import slow_reads
-from kubette.etcd.serving.grpc import Method
+from kubette.etcd.serving.grpc import MessageStream, Method
 from kubette.etcd.state import auth
+from kubette.etcd.wire import bytes_field
 from kubette.etcd_api import errors
 from kubette.etcd_api import rpc_pb2 as pb
 
@@ -20,6 +21,7 @@ TXN = 6
 COMPACTION = 7
 # protobuf refuses messages nested 100 deep, and a request must stay readable inside its envelope in the log.
 _MAX_TXN_LEVELS = 40
+_PIECE_BYTES = 1 << 20
 
 
 class KV:
@@ -36,6 +38,29 @@ class KV:
             b"/etcdserverpb.KV/Txn": Method(self.txn),
             b"/etcdserverpb.KV/Compact": Method(self.compact),
         }
+
+    def methods_since_3_7(self) -> dict[bytes, Method]:
+        return {b"/etcdserverpb.KV/RangeStream": Method(streaming=self.range_stream, is_download=True)}
+
+    async def range_stream(self, call: MessageStream) -> None:
+        """Send the result of one read in pieces. Only the last piece has the header and the count."""
+        body = await call.receive() or b""
+        _check_streamable(pb.RangeRequest.FromString(body))
+        answer = self.range(body)
+        whole = pb.RangeResponse.FromString(answer if isinstance(answer, bytes) else await answer)
+        piece = pb.RangeResponse()
+        size = 0
+        for pair in whole.kvs:
+            if size >= _PIECE_BYTES:
+                call.send(bytes_field(1, piece.SerializeToString()))
+                await call.wait_drained()
+                piece = pb.RangeResponse()
+                size = 0
+            piece.kvs.append(pair)
+            size += pair.ByteSize()
+        piece.MergeFrom(pb.RangeResponse(header=whole.header, more=whole.more, count=whole.count))
+        call.send(bytes_field(1, piece.SerializeToString()))
+        await call.wait_drained()
 
     def range(self, body: bytes) -> "bytes | asyncio.Future[bytes]":
         request = pb.RangeRequest.FromString(body)
@@ -113,6 +138,15 @@ class KV:
         self._refuse_learner()
         self._server.callers.check_admin()
         return self._server.proposals.propose_message(COMPACTION, pb.CompactionRequest, body)
+
+
+def _check_streamable(request: pb.RangeRequest) -> None:
+    is_by_key = request.sort_target == pb.RangeRequest.KEY and request.sort_order == pb.RangeRequest.ASCEND
+    if request.sort_order != pb.RangeRequest.NONE and not is_by_key:
+        raise errors.RpcError(errors.Code.UNIMPLEMENTED, "RangeStream does not support custom sort orders")
+    limits = (request.min_mod_revision, request.max_mod_revision)
+    if any((*limits, request.min_create_revision, request.max_create_revision)):
+        raise errors.RpcError(errors.Code.UNIMPLEMENTED, "RangeStream does not support revision filters")
 
 
 def _check_range(request: pb.RangeRequest) -> None:

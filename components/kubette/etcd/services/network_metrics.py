@@ -13,6 +13,7 @@ log = logs.logger(__name__)
 _KINDS = {
     b"Watch": "bidi_stream",
     b"LeaseKeepAlive": "bidi_stream",
+    b"RangeStream": "server_stream",
     b"Snapshot": "server_stream",
     b"Observe": "server_stream",
 }
