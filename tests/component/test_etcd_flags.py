@@ -653,6 +653,7 @@ async def test_a_configuration_file_replaces_the_command_line(tmp_path: Path) ->
         "name: filed",
         f"data-dir: {tmp_path / 'filed'}",
         "max-txn-ops: 2",
+        "max-txn-opps: 200",
         f"listen-client-urls: {urls[0]}",
         f"advertise-client-urls: {urls[0]}",
     ]
@@ -680,10 +681,7 @@ async def test_a_configuration_file_replaces_the_command_line(tmp_path: Path) ->
                 await calls.txn([], puts)
         assert (tmp_path / "filed" / "member").exists()
         assert not (tmp_path / "said").exists()
-    file.write_text("max-txn-opps: 2\n")
-    refused = Member(OURS, tmp_path / "said", client, peer, f"--config-file={file}")
-    assert refused.wait_exit() == 1
-    assert 'unknown field \\"max-txn-opps\\" in the configuration file' in refused.log
+        assert '"Ignored a field of the configuration file","setting":"max-txn-opps"' in member.log
 
 
 async def test_environment_variables_say_what_the_command_line_does_not(tmp_path: Path) -> None:
@@ -703,6 +701,7 @@ async def test_environment_variables_say_what_the_command_line_does_not(tmp_path
     assert 'disable flag))","environment-variable":"ETCD_NAME"' in twice.log
     for name, known in flag_table.flag_set().flags.items():
         value = {"bool": "true", "duration": "7s", "uint": "7", "int": "7", "string": "x"}.get(known.kind)
+        value = "gone" if name == "v2-deprecation" else value
         if value is None or name in flag_table.REFUSED:
             continue
         flags = flag_table.flag_set()

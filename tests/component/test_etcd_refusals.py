@@ -19,7 +19,7 @@ pytestmark = pytest.mark.slow
 KINDS = [OURS, pytest.param(REAL, marks=pytest.mark.needs("etcd"))]
 PORTS = (2379, 2380)
 OWN = "m0=http://127.0.0.1:2380"
-BOTH_NAMES = "--max-learners=2 --experimental-max-learners=2"
+BOTH_NAMES = "--corrupt-check-time=1h --experimental-corrupt-check-time=1h"
 WRONG_FLAGS = {
     "--heartbeat-interval=0": "--heartbeat-interval must be >0",
     "--election-timeout=0": "--election-timeout must be >0",
@@ -78,7 +78,7 @@ def test_a_new_member_with_wrong_flags_does_not_start(kind: str, flags: str, tmp
 def test_a_flag_under_both_names_stops_only_a_new_member(tmp_path: Path) -> None:
     """etcd 3.4 has no such flags, so this follows the source of 3.6."""
     said = refusal(OURS, tmp_path / "data", BOTH_NAMES)
-    assert "cannot set --experimental-max-learners and --max-learners at the same time" in said
+    assert "cannot set --experimental-corrupt-check-time and --corrupt-check-time at the same time" in said
     run_as("3.6.0", tmp_path / "data")
     run_as("3.6.0", tmp_path / "data", *BOTH_NAMES.split())
 

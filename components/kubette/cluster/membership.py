@@ -9,7 +9,7 @@ from collections.abc import Mapping, Sequence
 
 from kubette.client import rest
 from kubette.cluster import config as cluster_config
-from kubette.cluster import host_checks, machine_config, machine_list, machine_removal
+from kubette.cluster import host_checks, machine_config, machine_list, machine_removal, removed_settings
 from kubette.cluster.access import admin_kubeconfig
 from kubette.cluster.errors import CommandError, ConfigError
 from kubette.cluster.machine_config import MachineConfig
@@ -96,6 +96,7 @@ class AddMachines(Operation):
         cluster = self.cluster_dir.load()
         if machines := [cluster.machine(name) for name in self.names if name not in cluster.joined]:
             styles.of(cluster)(self.cluster_dir, cluster, self.progress).extend(machines)
+        removed_settings.review(self.cluster_dir, self.progress)
         # The machines' new files would be empty if the host lost power within half a minute.
         files.sync_file_system(self.cluster_dir.root)
 

@@ -80,6 +80,27 @@ def table() -> dict[str, Gate]:
 
 # Each stands for all gates of a stage that are not named themselves.
 _GROUPS = {"AllAlpha": Stage(0, ALPHA, False), "AllBeta": Stage(0, BETA, False)}
+_DEPENDENCIES_SINCE_MINOR = 35
+# What each feature needs, as far as a gate that can be switched here is concerned.
+_DEPENDENCIES = {
+    "ClusterTrustBundleProjection": ("ClusterTrustBundle",),
+    "DRADeviceBindingConditions": ("DRAResourceClaimDeviceStatus",),
+    "DRAResourceClaimGranularStatusAuthorization": ("DRAResourceClaimDeviceStatus",),
+    "ExtendWebSocketsToKubelet": ("NodeDeclaredFeatures",),
+    "GracefulNodeShutdownBasedOnPodPriority": ("GracefulNodeShutdown",),
+    "InPlacePodLevelResourcesVerticalScaling": ("NodeDeclaredFeatures", "PodLevelResources"),
+    "InPlacePodVerticalScalingInitContainers": ("NodeDeclaredFeatures",),
+    "MatchLabelKeysInPodTopologySpreadSelectorMerge": ("MatchLabelKeysInPodTopologySpread",),
+    "ProcMountType": ("UserNamespacesSupport",),
+    "ResourceHealthStatusMessage": ("ResourceHealthStatus",),
+    "RestartAllContainersOnContainerExits": ("ContainerRestartRules", "NodeDeclaredFeatures"),
+    "StaleControllerConsistencyDaemonSet": ("AtomicFIFO",),
+    "StaleControllerConsistencyJob": ("AtomicFIFO",),
+    "StaleControllerConsistencyReplicaSet": ("AtomicFIFO",),
+    "StaleControllerConsistencyStatefulSet": ("AtomicFIFO",),
+    "UnknownVersionInteroperabilityProxy": ("APIServerIdentity",),
+    "WindowsGracefulNodeShutdown": ("GracefulNodeShutdown",),
+}
 
 
 def reached(release: str) -> dict[str, Stage]:
@@ -101,6 +122,13 @@ def _minor(release: str) -> int:
     return int(release.split(".")[1]) - ("-alpha" in release)
 
 
+def lacking(release: str) -> set[str]:
+    """Return what only other releases take: the gates that this one lacks, and `Name=value` for each locked one."""
+    stages = reached(release)
+    locked = {f"{name}={_text(not stage.is_on)}" for name, stage in stages.items() if stage.is_locked}
+    return locked.union(table().keys() - stages.keys())
+
+
 class FeatureGates:
     """The gates of one process. `gates["WatchList"]` says whether that feature is on.
 
@@ -117,6 +145,7 @@ class FeatureGates:
             self._check(name, value)
             if notice := self._notice(name, value):
                 self.notices.append(notice)
+        self.notices += self._unmet_dependencies(wanted)
         of_group = {stage.maturity: wanted[group] for group, stage in _GROUPS.items() if group in wanted}
         self._on = {}
         for name, stage in self._stages.items():
@@ -140,6 +169,19 @@ class FeatureGates:
         gate = table()[name]
         if gate.support is Support.REFUSED and value != gate.fixed_value(stage):
             raise ValueError(f"feature gate {name}={_text(value)} is {support.refusal(gate.reason)}")
+
+    def _unmet_dependencies(self, wanted: Mapping[str, bool]) -> list[Notice]:
+        """Return a notice for each feature that is on without one that it needs. That stops upstream's components."""
+        if self._minor < _DEPENDENCIES_SINCE_MINOR or not wanted or wanted.keys() & _GROUPS.keys():
+            return []
+        is_on = {name: stage.is_on for name, stage in self._stages.items()} | dict(wanted)
+        notices = []
+        for name, needs in _DEPENDENCIES.items():
+            missing = [each for each in needs if is_on.get(each) is False]
+            if is_on.get(name) and missing and wanted.keys() & {name, *missing}:
+                error = f"{name} is enabled, but depends on features that are disabled: [{' '.join(missing)}]"
+                notices.append(Notice("Accepted feature gates with which upstream does not start", name, error))
+        return notices
 
     def _notice(self, name: str, value: bool) -> Notice | None:
         setting = f"{name}={_text(value)}"

@@ -18,6 +18,7 @@ from typing import Any
 from kubette.component_base import logs, version
 from kubette.component_base.cli import flags
 from kubette.component_base.crypto import _serial_numbers
+from kubette.component_base.installation import accepted_settings
 from kubette.stdx import bell, cluster_time, derived, files, unusable_text
 from kubette.stdx.clock import FORGET_BELL, SYSTEM_CLOCK
 from kubette.stdx.errors import KubetteError
@@ -94,6 +95,9 @@ def run(
     words = sys.argv[1:] if argv is None else list(argv)
     set_title(flag_set.program, words)
     _serial_numbers.tolerate_zero()
+    is_of_kubernetes = flag_set.program.startswith(("kube-", "kubelet"))
+    if is_of_kubernetes:
+        flag_set.withhold(accepted_settings.refused_here(flag_set.program))
     try:
         options = flag_set.parse(words)
     except flags.HelpRequested:
@@ -114,6 +118,8 @@ def run(
         _report_format_error(flag_set.program, error)
         return 1
     log_notices(options.notices)
+    if is_of_kubernetes:
+        log_notices(accepted_settings.notices(flag_set.program, version.git_version(), options.changed))
     try:
         received: signal.Signals | None = run_loop(_serve_until_signal(serve, options))
         if received is not None:

@@ -16,6 +16,7 @@ import sys
 DEFAULT_VERSION = "v1.37.4"
 VARIABLE = "KUBETTE_KUBERNETES_VERSION"
 RELEASES_DIRECTORY = "/var/lib/kubette/releases"
+ETCD_RELEASE_FILE = f"{RELEASES_DIRECTORY}/etcd"
 _SEMANTIC_VERSION = r"(v\d+\.\d+\.\d+)(?:-[0-9A-Za-z.-]+)?(?:\+[0-9A-Za-z.-]+)?"
 
 

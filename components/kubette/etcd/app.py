@@ -49,9 +49,11 @@ from kubette.etcd.services.watch import Watch
 from kubette.etcd.serving import http1, listener
 from kubette.etcd.serving._draining import ClientConnections
 from kubette.etcd.serving.grpc import Call, GrpcHandler
+from kubette.etcd.state import v2_apply
 from kubette.etcd.storage import wal
 from kubette.etcd.storage._pinned_disk import PinnedDisk
 from kubette.etcd.storage.database_file import DatabaseFile
+from kubette.etcd.version import is_before
 from kubette.etcd_api import errors
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.tasks import Scope, uninterrupted
@@ -247,6 +249,7 @@ class _Services:
         self._questions = Questions(server, self.lease, self.cluster, versions)
         self.methods = {
             **self.kv.methods(),
+            **({} if is_before(version, "3.7") else self.kv.methods_since_3_7()),
             **self.watch.methods(),
             **self.lease.methods(),
             **self.cluster.methods(),
@@ -263,7 +266,9 @@ class _Services:
             login = tls_contexts.GatewayLogin(config.client_tls)
             login.refusal()  # Upstream's gateway connects at the start, so its log has the warning at once.
             rooms.append(JsonGateway(self.methods, self._admit, login.check))
-        if config.enable_v2:
+        self._enables_v2 = config.enable_v2
+        # Earlier kubettes served the v2 API unasked, and from 3.6 on no flag could open their data again.
+        if config.enable_v2 or (config.keeps_v2_data and not is_before(version, "3.6")):
             users = V2Users(server, config.client_tls.client_cert_auth)
             rooms += [
                 V2Keys(server, self.registry, users),
@@ -301,11 +306,16 @@ class _Services:
             return answer
         if (answer := self._timings.handle(request)) is not None:
             return answer
+        if request.path.startswith("/v2/") and not self._serves_v2():
+            return await self.health.handle_client(request)
         for room in self._rooms:
             answer = await room.handle(request)
             if answer is not None:
                 return answer
         return await self.health.handle_client(request)
+
+    def _serves_v2(self) -> bool:
+        return self._enables_v2 or v2_apply.has_custom_content(self._server.state.v2)
 
     async def handle_peer(self, request: http1.Request) -> http1.Response:
         answer = await self._questions.handle(request)

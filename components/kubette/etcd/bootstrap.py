@@ -28,6 +28,7 @@ from kubette.etcd.storage.database_file import DatabaseFile
 from kubette.etcd.storage.disk import SYSTEM_DISK, Disk
 from kubette.etcd.storage.log_requests import request_of
 from kubette.etcd_api.metadata_pb2 import Metadata
+from kubette.program_options.etcd import flag_table
 from kubette.raft.log import RaftLog
 from kubette.raft.member import Options
 from kubette.raft.messages import ConfState, Entry, EntryType, HardState, Snapshot
@@ -76,6 +77,15 @@ class DamagedDatabase(StartupError):
         self.cause = cause
 
 
+class IllegalV2Content(StartupError):
+    """The member has data of the v2 API. Upstream ends with an error if that is in a snapshot, and otherwise panics."""
+
+    def __init__(self, message: str, cause: str = "") -> None:
+        super().__init__(cause or message)
+        self.message = message
+        self.cause = cause
+
+
 async def open_member(
     config: Config,
     peer_context: ssl.SSLContext | None,
@@ -110,7 +120,9 @@ async def open_member(
             await _wait_held(database)
             leftovers.remove(snap_directory, wal_dir, disk)
             booted = _open_held(config, fresh, seeds, disk, random.Random(), log_file, database)
-            _check_not_downgraded(booted, server_version)
+            cluster_version = _cluster_version(booted)
+            _check_not_downgraded(cluster_version, server_version)
+            _check_v2_content(booted, config, cluster_version, server_version)
             if not disk.exists(database.path):
                 # Backup tools look for the file, even before the member's first commit.
                 image = snapshotter.capture(booted.state, ConfState())
@@ -153,17 +165,36 @@ def _check_flags(config: Config, fresh: bool) -> None:
         log.warning("Accepted flags that upstream's etcd refuses", reason=error)
 
 
-def _check_not_downgraded(booted: Booted, server_version: str) -> None:
-    """Raise InvalidDowngrade if the cluster's version is above this member's (upstream: MustDetectDowngrade).
-
-    Only the last version counts. `etcdctl downgrade` lowers it, and so does an older member that joins.
-    """
+def _cluster_version(booted: Booted) -> str:
+    """Return the last version in the log. `etcdctl downgrade` lowers it, and so does an older member that joins."""
     cluster = booted.state.membership.version
     for entry in booted.node.entries():
         if entry.index > booted.state.applied_index and entry.type is EntryType.NORMAL and entry.data:
             cluster = v2_apply.version_set(request_of(entry.data)) or cluster
+    return cluster
+
+
+def _check_not_downgraded(cluster: str, server_version: str) -> None:
+    """Raise InvalidDowngrade if the cluster's version is above this member's (upstream: MustDetectDowngrade)."""
     if cluster and version.is_version(server_version) and version.is_before(server_version, cluster):
         raise InvalidDowngrade(server_version, cluster)
+
+
+def _check_v2_content(booted: Booted, config: Config, cluster: str, server_version: str) -> None:
+    """Raise IllegalV2Content where the v2 API's data stops upstream, which is above all in the upgrade to 3.6.
+
+    Earlier kubettes served that API in every release. So a cluster that has 3.6 already may keep such data.
+    """
+    if config.v2_stage == flag_table.V2_ALLOWED or not cluster or not version.is_before(cluster, "3.6"):
+        return
+    if config.v2_stage != flag_table.V2_UNCHECKED and v2_apply.has_custom_content(booted.state.v2):
+        cause = f"detected disallowed custom content in v2store for stage --v2-deprecation={config.v2_stage}"
+        raise IllegalV2Content("illegal v2store content", cause)
+    if version.is_before(server_version, "3.6"):
+        return
+    for entry in booted.node.entries():
+        if entry.type is EntryType.NORMAL and v2_apply.is_custom(request_of(entry.data)):
+            raise IllegalV2Content("detected disallowed v2 WAL for stage --v2-deprecation=write-only")
 
 
 def _check_no_database(path: Path, wal_dir: Path) -> None:

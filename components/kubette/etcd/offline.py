@@ -8,7 +8,7 @@ import json
 import math
 import os
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
@@ -23,8 +23,10 @@ from kubette.etcd.storage.disk import SYSTEM_DISK
 from kubette.etcd.storage.log_requests import request_of
 from kubette.etcd_api.kv_pb2 import KeyValue
 from kubette.raft.messages import ConfState, Entry, EntryType, Snapshot
-from kubette.stdx import system_errors
+from kubette.stdx import polling, system_errors
 from kubette.stdx.clock import SYSTEM_CLOCK
+
+LOCK_TIMEOUT = "failed to open database: timeout"
 
 Nodes = list[dict[str, Any]]
 
@@ -34,8 +36,11 @@ class OfflineError(Exception):
 
 
 @contextmanager
-def held(data_dir: Path, wal_dir: Path, wait: Callable[[Path], None]) -> Iterator[None]:
-    """Lock the directory against members. If a member holds the lock, call `wait` once and then block."""
+def held(data_dir: Path, wal_dir: Path, wait: Callable[[Path], None], timeout_s: float = 0.0) -> Iterator[None]:
+    """Lock the directory against members. If a member holds the lock, call `wait` once and then block.
+
+    Raises OfflineError after the timeout, if there is one.
+    """
     told = False
     while segments := sorted(wal_dir.glob(wal.SEGMENT_NAMES)):
         with segments[-1].open("rb") as file:
@@ -45,12 +50,23 @@ def held(data_dir: Path, wal_dir: Path, wait: Callable[[Path], None]) -> Iterato
                 if not told:
                     wait(data_dir / "member" / "snap" / "db")
                 told = True
-                disk.lock(file.fileno(), wait=True)
+                _wait_locked(file.fileno(), timeout_s)
             # If there is a newer segment, the lock's holder has moved on to it.
             if max(wal_dir.glob(wal.SEGMENT_NAMES)) == segments[-1]:
                 yield
                 return
     yield
+
+
+def _wait_locked(fd: int, timeout_s: float) -> None:
+    if not timeout_s:
+        disk.lock(fd, wait=True)
+        return
+    for _ in polling.Attempts(timeout_s):
+        with suppress(BlockingIOError):
+            disk.lock(fd)
+            return
+    raise OfflineError(LOCK_TIMEOUT)
 
 
 def read(data_dir: Path, wal_dir: Path) -> tuple[Snapshot, wal.Contents]:
@@ -121,7 +137,7 @@ def has_v2_content(data_dir: Path) -> bool:
         raise OfflineError(f"open {error.filename}: {system_errors.cause(error)}") from error
     except wal.WalError as error:
         raise OfflineError(str(error)) from error
-    return any(node.children for name, node in store.root.children.items() if name != "0")
+    return v2_apply.has_custom_content(store)
 
 
 def database(data_dir: Path) -> tuple[bbolt.Buckets, dict[bytes, bytes]]:

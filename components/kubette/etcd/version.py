@@ -1,4 +1,4 @@
-"""Pure: the etcd release that this process reports, and the version that a cluster of mixed releases uses.
+"""Pure: etcd's releases, and the version that a cluster of mixed releases uses.
 
 A process runs as one version, which upstream's image tag would name. A cluster uses the oldest release among its
 members, and its log holds only entries that this release understands.
@@ -7,15 +7,9 @@ members, and its log holds only entries that this release understands.
 import re
 from collections.abc import Sequence
 
-DEFAULT_VERSION = "3.6.5"
 MIN_CLUSTER_VERSION = "3.0.0"  # the version while the members' versions are unknown (upstream's constant)
 OLDEST_SPOKEN = "3.4.0"  # the oldest cluster version that we support
 _VERSION = re.compile(r"[0-9]+\.[0-9]+\.[0-9]+([-+]|$)", re.ASCII)
-
-
-def server_version(environment: dict[str, str]) -> str:
-    """Return the etcd version that the server reports, such as `3.6.5`."""
-    return environment.get("KUBETTE_ETCD_VERSION", "").lstrip("v").split("-")[0] or DEFAULT_VERSION
 
 
 def cluster_version(server: str) -> str:

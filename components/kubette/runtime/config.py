@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from kubette.component_base.installation import interpreter, replacement
+from kubette.component_base.installation import accepted_settings, interpreter, replacement
 from kubette.component_base.node import init_client
 from kubette.runtime.image import image_catalogue
 from kubette.runtime.image.registries import Registries
@@ -92,5 +92,7 @@ def interpreter_paths() -> list[str]:
 
 def machine_paths(image: image_catalogue.Image) -> list[str]:
     """Return the paths of the machine that a container of the catalogue sees."""
-    is_replaceable = image_catalogue.is_the_clusters_own(image) and replacement.DIRECTORY.exists()
-    return [*interpreter_paths(), *([str(replacement.DIRECTORY)] if is_replaceable else [])]
+    if not image_catalogue.is_the_clusters_own(image):
+        return interpreter_paths()
+    for_components = (replacement.DIRECTORY, accepted_settings.DIRECTORY)
+    return [*interpreter_paths(), *(str(path) for path in for_components if path.exists())]

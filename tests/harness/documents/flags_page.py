@@ -27,7 +27,8 @@ _PROGRAM_OF = {
 _HEAD = """\
 # Flags and feature gates
 
-Every component knows all flags and feature gates of the cluster's release.
+Every component knows all flags and feature gates of its release, and refuses those of
+[other releases](#settings-of-other-releases).
 A setting that this page does not list is implemented. The feature behind it may still
 [differ from upstream](what-works.md), and not every value has been compared with the real program.
 
@@ -39,8 +40,8 @@ A setting that this page does not list is implemented. The feature behind it may
 
 A value in brackets below is accepted, because it describes how kubette always behaves. A refused flag may also be
 empty. A refused gate may also have the release's default, which is logged if kubette behaves differently.
-`AllAlpha` and `AllBeta` switch only the gates that work, and the log names the others. The dependencies between gates,
-which Kubernetes checks from 1.35 on, are not checked.
+`AllAlpha` and `AllBeta` switch only the gates that work, and the log names the others. From 1.35 on, Kubernetes does
+not start if a feature is on while one that it needs is off. kubette starts, and logs upstream's error.
 
 An existing node must still start after an upgrade. So a kubelet only logs the refused fields and most refused gates
 in its configuration file. `kubette up` refuses both for a new cluster.
@@ -56,9 +57,40 @@ a log line. Kubernetes does not start without `apiregistration.k8s.io/v1`, nor w
 
 Names without dashes are feature gates, or fields of a configuration file. This page is generated.
 
+## Settings of other releases
+A flag that the component's release has removed, or does not have yet, stops the component with upstream's error. So an
+upgrade fails here where it fails on real servers. Change such flags before you upgrade.
+
+| release | what it has removed |
+|---|---|
+| etcd 3.6, from 1.34 | `--enable-v2` with the v2 API, the v2 proxy, and `--v2-deprecation=not-yet`. |
+| etcd 3.7, from 1.37 | Every `--experimental-` flag, and `--discovery`. |
+| Kubernetes 1.31 | The kubelet's `--keep-terminated-pod-volumes`, and a few flags that had no effect. |
+| Kubernetes 1.33 | The API server's `--cloud-provider` and `--cloud-config`. |
+| Kubernetes 1.34 | The kubelet's `--cloud-config` and `--register-schedulable`. |
+| Kubernetes 1.35 | The kubelet's `--pod-infra-container-image`. |
+| Kubernetes 1.37 | The kubelet's flags for cAdvisor, and the controller manager's `--concurrent-service-syncs`. |
+
+As upstream, etcd ignores such a setting in an `ETCD_` variable or in its configuration file. The log names it.
+A member of 3.5 that has v2 keys does not start as 3.6.
+
+There are four exceptions. The log then says that the real program would stop:
+
+- A machine keeps accepting the settings that it had when `kubette up` first finished with it. So an older cluster or
+  configuration file still works, with the caveat [`RemovedSettingAccepted`](production.md). That ends when the
+  component gets another release, even another patch release.
+- A systemd unit may have the flags that [courses still show](../systemd/README.md), such as `--pod-eviction-timeout`.
+- A program without a release takes the flags of all releases. That is so on the host, and for an `etcd` that you start
+  yourself on a node. Such an etcd reports 3.6.5.
+- etcd 3.6 and 3.7 serve the v2 API for as long as they have v2 keys or users.
+
+etcd takes its release from its image's tag. A unit takes it from `KUBETTE_ETCD_VERSION`, or else from the file
+`/var/lib/kubette/releases/etcd`, which kubette writes together with its own units. To upgrade that etcd, change the
+file and restart the unit.
+
 ## Defaults that differ
 A test compares the default of each flag and each field with that of upstream's programs of 1.34, and finds these
-differences. The defaults of other releases are not compared, nor are those of the settings that have no effect.
+differences. The defaults of the settings that have no effect are not compared.
 etcd's flags are compared with 3.4, except for five that etcd has changed or reworded since.
 
 | program | setting | upstream | kubette | reason |
@@ -83,7 +115,7 @@ OTHER_DEFAULTS = (
         ("etcd",),
         ("--enable-v2",),
         "false, and 3.6 has no v2 API",
-        "true",
+        "true, if no release was chosen",
         "Courses still show `ETCDCTL_API=2`. The users and roles of the v3 API do not protect the v2 API.",
     ),
     OtherDefault(

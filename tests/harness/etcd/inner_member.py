@@ -16,8 +16,8 @@ from kubette.etcd import app, housekeeping
 from kubette.etcd.member import passwords
 from kubette.etcd.options import config
 from kubette.etcd.storage import wal
-from kubette.etcd.version import DEFAULT_VERSION
 from kubette.program_options.etcd import flag_table
+from kubette.program_options.etcd.release_choice import DEFAULT_VERSION
 
 
 class Member:

@@ -15,8 +15,8 @@ from kubette.cluster.progress import Progress
 from kubette.cluster.upstream import choice, etcd_support, report
 from kubette.component_base.installation import foreign_program
 from kubette.component_base.installation.foreign_program import ForeignProgram
-from kubette.etcd.version import DEFAULT_VERSION
 from kubette.machines import spec
+from kubette.program_options.etcd.release_choice import DEFAULT_VERSION
 from kubette.tools.chaos import storm
 
 

@@ -161,3 +161,34 @@ def test_a_flag_of_another_release_is_unknown(monkeypatch: pytest.MonkeyPatch) -
     monkeypatch.setenv(version.VARIABLE, "v1.30.0")
     with pytest.raises(FlagError, match="unknown flag: --disable-http2-serving"):
         scheduler_options.flag_set().parse(["--disable-http2-serving"])
+
+
+@pytest.mark.parametrize(
+    ("program", "word", "last", "lacking"),
+    [
+        ("kube-apiserver", "--cloud-provider=external", 32, 33),
+        ("kube-controller-manager", "--volume-host-cidr-denylist=", 30, 31),
+        ("kube-controller-manager", "--concurrent-service-syncs=2", 36, 37),
+        ("kube-controller-manager", "--concurrent-daemonset-syncs=2", 32, 31),
+        ("kubelet", "--global-housekeeping-interval=1m", 36, 37),
+        ("kube-proxy", "--proxy-port-range=1-2", 30, 31),
+    ],
+)
+def test_a_program_stops_at_a_flag_that_its_release_lacks(program, word, last, lacking, monkeypatch, capsys) -> None:
+    for minor, code in ((last, 0), (lacking, 1)):
+        monkeypatch.setenv(version.VARIABLE, f"v1.{minor}.0")
+        assert started(FLAG_SETS[program](), word, monkeypatch=monkeypatch) == code
+    assert f"unknown flag: {word.partition('=')[0]}" in capsys.readouterr().err
+
+
+def test_a_program_without_a_release_takes_a_removed_flag_and_says_so(monkeypatch, capsys) -> None:
+    monkeypatch.delenv(version.VARIABLE, raising=False)
+    assert started(manager_options.flag_set(), "--concurrent-service-syncs=2", monkeypatch=monkeypatch) == 0
+    assert "stops with: unknown flag: --concurrent-service-syncs" in capsys.readouterr().err
+
+
+def test_a_feature_that_is_on_without_one_that_it_needs_is_reported() -> None:
+    off = {"MatchLabelKeysInPodTopologySpread": False}
+    assert FeatureGates("v1.34.0", off).notices == []
+    (notice,) = FeatureGates("v1.35.0", off).notices
+    assert notice.reason.endswith("depends on features that are disabled: [MatchLabelKeysInPodTopologySpread]")

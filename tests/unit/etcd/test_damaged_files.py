@@ -20,12 +20,12 @@ from kubette.etcd.options import config
 from kubette.etcd.state.apply import Applier, empty_state
 from kubette.etcd.storage import bbolt, raft_codec, snapshotter, wal
 from kubette.etcd.storage.disk import SYSTEM_DISK
-from kubette.etcd.version import DEFAULT_VERSION
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcd_api.metadata_pb2 import Metadata
 from kubette.etcd_api.raft_internal_pb2 import InternalRaftRequest, RequestHeader
 from kubette.etcd_api.wal_pb2 import Record
 from kubette.program_options.etcd import flag_table
+from kubette.program_options.etcd.release_choice import DEFAULT_VERSION
 from kubette.raft.messages import ConfState, Entry, EntryType, HardState, Snapshot
 
 FLIPS = 400

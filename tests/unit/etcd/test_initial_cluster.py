@@ -8,8 +8,8 @@ from kubette.component_base.run import StartupError
 from kubette.etcd import bootstrap
 from kubette.etcd.options import config
 from kubette.etcd.state.membership import Member
-from kubette.etcd.version import DEFAULT_VERSION
 from kubette.program_options.etcd import flag_table
+from kubette.program_options.etcd.release_choice import DEFAULT_VERSION
 
 OWN, OTHER = "http://127.0.0.1:2380", "http://127.0.0.1:12380"
 

@@ -131,14 +131,11 @@ def test_a_file_means_what_the_flags_of_the_same_names_mean():
 def test_a_wrong_file_is_refused():
     for document, message in (
         ([], "cannot unmarshal"),
-        ({"nmae": "a"}, 'unknown field "nmae"'),
-        ({"config-file": "a"}, "unknown field"),
         ({"pre-vote": "true"}, "type bool"),
         ({"max-txn-ops": "7"}, "type uint"),
         ({"corrupt-check-time": "2s"}, "time.Duration"),
         ({"corrupt-check-time": True}, "time.Duration"),
         ({"peer-transport-security": []}, "invalid peer-transport-security"),
-        ({"peer-transport-security": {"a": 1}}, 'unknown field "peer-transport-security.a"'),
         ({"peer-transport-security": {"auto-tls": 1}}, "for peer-transport-security.auto-tls"),
     ):
         with pytest.raises(FlagError, match=message):
@@ -244,3 +241,51 @@ async def test_the_leader_compacts_every_hour_what_is_older_than_the_retention(i
     task.cancel()
     assert len(kept) == count
     assert all(120 <= minutes <= 126 for minutes in kept)
+
+
+@pytest.mark.parametrize(
+    ("release", "word", "is_taken"),
+    [
+        ("", "--experimental-max-learners=2", True),
+        ("3.5.12", "--experimental-snapshot-catchup-entries=1", False),
+        ("3.5.21", "--experimental-snapshot-catchup-entries=1", True),
+        ("3.5.21", "--enable-v2", True),
+        ("3.5.21", "--feature-gates=InitialCorruptCheck=true", False),
+        ("3.5.21", "--watch-progress-notify-interval=5s", False),
+        ("3.6.5", "--enable-v2=false", False),
+        ("3.6.5", "--proxy=off", False),
+        ("3.6.5", "--v2-deprecation=not-yet", False),
+        ("3.6.5", "--v2-deprecation=gone", True),
+        ("3.6.5", "--feature-gates=FastLeaseKeepAlive=true", False),
+        ("3.6.5", "--experimental-compaction-batch-limit=5", True),
+        ("3.7.0", "--experimental-compaction-batch-limit=5", False),
+        ("3.7.0", "--experimental-initial-corrupt-check", False),
+        ("3.7.0", "--feature-gates=FastLeaseKeepAlive=true", True),
+        ("3.7.0", "--v=2", True),
+    ],
+)
+def test_a_release_has_only_its_own_flags(served, monkeypatch, release, word, is_taken):
+    monkeypatch.setenv("KUBETTE_ETCD_VERSION", release)
+    assert main([word]) == (0 if is_taken else 2)
+    assert bool(served) is is_taken
+
+
+def test_a_release_has_its_own_defaults_and_help(served, monkeypatch, capsys):
+    found = {}
+    for release in ("", "3.5.21", "3.7.0"):
+        monkeypatch.setenv("KUBETTE_ETCD_VERSION", release)
+        assert main([]) == main(["--help"]) == 0
+        settings = served.pop()
+        found[release] = (settings.snapshot_count, settings.enable_v2, "--experimental-" in capsys.readouterr().out)
+    assert found == {"": (10000, True, True), "3.5.21": (100000, False, True), "3.7.0": (10000, False, False)}
+
+
+def test_a_removed_variable_or_field_is_ignored_and_named(served, monkeypatch, tmp_path, capsys):
+    monkeypatch.setenv("KUBETTE_ETCD_VERSION", "3.7.0")
+    monkeypatch.setenv("ETCD_EXPERIMENTAL_INITIAL_CORRUPT_CHECK", "true")
+    assert main([]) == 0
+    assert "unrecognized environment variable" in capsys.readouterr().err
+    (tmp_path / "file").write_text("experimental-initial-corrupt-check: true")
+    assert main([f"--config-file={tmp_path}/file"]) == 0
+    assert '"setting":"experimental-initial-corrupt-check"' in capsys.readouterr().err
+    assert [each.initial_corrupt_check for each in served] == [False, False]

@@ -42,10 +42,9 @@ def warnings(cluster: spec.Cluster) -> list[str]:
 
 
 def _etcd_version(cluster: spec.Cluster) -> str:
-    """Return etcd's version. It is empty for our etcd in a unit, which always reports a current one."""
+    """Return etcd's version. Ours is the one that comes with the cluster's release."""
     if etcd := cluster.foreign_programs.get("etcd"):
         return etcd.version
-    if cluster.style == "systemd" or cluster.external_etcd:
-        return ""
-    image_tag = releases.companions(releases.parse(cluster.kubernetes_version).minor).etcd
+    release = releases.parse(cluster.kubernetes_version)
+    image_tag = releases.companions(release.minor, release.patch).etcd
     return image_tag.partition("-")[0]

@@ -171,6 +171,12 @@ class FlagSet:
         self.withheld += [flag for name, flag in self.flags.items() if name not in names]
         self.flags = {name: flag for name, flag in self.flags.items() if name in names}
 
+    def withhold(self, names: Collection[str]) -> None:
+        """Drop these flags, whether they are declared or not."""
+        self.keep(self.flags.keys() - names)
+        if undeclared := self.undeclared:
+            self.undeclared = lambda: [flag for flag in undeclared() if flag.name not in names]
+
     def _add(self, flag: Flag) -> None:
         assert flag.name not in self.flags, f"flag redefined: {flag.name}"
         self.flags[flag.name] = flag

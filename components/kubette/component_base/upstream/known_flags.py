@@ -1,11 +1,11 @@
 """Pure: adds the flags that upstream has and a program does not declare, so that none of them is "unknown".
 
-The table is read only when a command line has such a flag, or asks for help.
+It also says which flags a release lacks, because a program declares the flags of all releases.
 """
 
 import functools
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from kubette.component_base.cli.flags import Flag, Notice
 from kubette.component_base.upstream import flag_types, support, tables
@@ -20,6 +20,13 @@ PROGRAMS = {
     "E": "etcd",
 }
 _OF_THE_PARSER = ("help", "version")
+_OLDEST_KUBERNETES_MINOR = 30
+_OLDEST_ETCD = (3, 5)  # No cluster has an older one, so the table does not say which flags those lack.
+# The values and the feature gates that etcd's minor releases refuse, although others take them.
+_LACKING_IN_ETCD = {
+    6: ("v2-deprecation=not-yet", "discovery-fallback=proxy", "FastLeaseKeepAlive", "PriorityRequest"),
+    7: ("v2-deprecation=not-yet", "discovery-fallback=proxy"),
+}
 
 
 @dataclass(frozen=True, slots=True)
@@ -36,6 +43,8 @@ class Row:
     shorthand: str
     is_hidden: bool
     accepted: tuple[str, ...]
+    since_patch: int = 0
+    is_kept: bool = False
 
 
 def rows() -> Iterator[Row]:
@@ -54,18 +63,41 @@ def rows() -> Iterator[Row]:
             shorthand=details.get("short", ""),
             is_hidden="hidden" in details,
             accepted=tuple(details["accepts"].split(",")) if "accepts" in details else (),
+            since_patch=int(details.get("patch", 0)),
+            is_kept="kept" in details,
         )
 
 
 @functools.cache  # etcd asks several times while it starts, and each call reads the whole table.
 def of_release(program: str, minor: int = 0) -> tuple[Row, ...]:
-    """Return the flags that upstream's program has in this minor release. etcd's rows name no release."""
-    return tuple(row for row in rows() if program in row.programs and row.since <= minor <= row.until)
+    """Return the flags that upstream's program has in this minor release, or in any release if none is given."""
+    if minor:
+        return tuple(row for row in of_release(program) if row.since <= minor <= row.until)
+    return tuple(row for row in rows() if program in row.programs)
+
+
+def lacking(program: str, release: tuple[int, ...]) -> set[str]:
+    """Return the settings that only other releases of a program have. `release` has three numbers.
+
+    A setting is the name of a flag, a flag with one value as in `name=value`, or the name of a feature gate.
+    """
+    if program not in PROGRAMS.values() or not release or (program == "etcd" and release < _OLDEST_ETCD):
+        return set()
+    _, minor, patch = release
+    present = {row.name for row in of_release(program, minor) if (row.since, row.since_patch) <= (minor, patch)}
+    others = _LACKING_IN_ETCD.get(minor, ()) if program == "etcd" else ()
+    return {row.name for row in of_release(program)}.difference(present).union(others)
+
+
+def long_gone(program: str) -> set[str]:
+    """Return the flags that a program of Kubernetes declares although none of our releases has them."""
+    return {row.name for row in of_release(program) if row.until < _OLDEST_KUBERNETES_MINOR}
 
 
 def stand_ins(program: str, minor: int = 0) -> list[Flag]:
     """Return a flag for each row. It checks its value, and then reports or refuses it."""
-    return [_stand_in(row) for row in of_release(program, minor) if row.name not in _OF_THE_PARSER]
+    kept = [row for row in of_release(program) if row.is_kept and row.until < minor]
+    return [_stand_in(row) for row in (*of_release(program, minor), *kept) if row.name not in _OF_THE_PARSER]
 
 
 def _stand_in(row: Row) -> Flag:
@@ -73,7 +105,10 @@ def _stand_in(row: Row) -> Flag:
     if row.section == Support.IDLE.value:
         notice = Notice(support.NO_EFFECT, f"--{row.name}", row.reason)
         text = f"Has no effect in kubette: {row.reason}."
-        return Flag(row.name, row.kind, None, text, parse, is_hidden=row.is_hidden, notices=lambda _: [notice])
+        flag = Flag(row.name, row.kind, None, text, parse, is_hidden=row.is_hidden, notices=lambda _: [notice])
+        if row.kind == "ignored":  # It takes any value or none. Nobody must mistake etcd's -v for klog's.
+            return replace(flag, kind="bool", attribute="ignored")
+        return flag
     reason = row.reason or "this is not implemented"
 
     def refuse(text: str) -> object:

@@ -141,6 +141,8 @@ class Config:
     enable_v2: bool
     enable_grpc_gateway: bool
     tolerable_errors: tuple[str, ...] = ()  # Upstream refuses these flags, but a member can run with them.
+    v2_stage: str = flag_table.V2_ALLOWED
+    keeps_v2_data: bool = False  # Without `enable_v2`, the v2 API is still served while it has data.
 
     @property
     def election_s(self) -> float:
@@ -234,6 +236,8 @@ def check(options: Options) -> Config:
         enable_v2=options.enable_v2,
         enable_grpc_gateway=options.enable_grpc_gateway,
         tolerable_errors=tuple(_tolerable_errors(options)),
+        v2_stage=options.v2_deprecation,
+        keeps_v2_data=not options.enable_v2 and "enable-v2" not in options.changed,
     )
 
 
@@ -333,12 +337,7 @@ def _check_urls(options: Options) -> None:
 def _gates(options: Options) -> dict[str, bool]:
     gates = dict.fromkeys(_GATES, False)
     for gate, text in options.feature_gates.items():
-        if gate not in (*_GATES, *IDLE_GATES, *REFUSED_GATES):
-            raise FlagError(f"unrecognized feature gate: {gate}")
-        try:
-            value = parse_bool(text)
-        except ValueError as error:
-            raise FlagError(f"invalid value of {gate}={text}, err: {error}") from None
+        value = parse_bool(text)
         if gate in REFUSED_GATES and value:
             raise FlagError(f"feature gate {gate}=true is {support.refusal(REFUSED_GATES[gate])}")
         if gate in _GATES:

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Mapping
 
 from kubette.apimachinery import go_values
-from kubette.component_base.cli.flags import Flag, FlagError, FlagSet
+from kubette.component_base.cli.flags import Flag, FlagError, FlagSet, Notice
 from kubette.program_options.etcd.flag_table import Options
 
 PREFIX = "ETCD_"
@@ -19,6 +19,7 @@ _SECURITY = {
     "auto-tls": "auto-tls",
     "skip-client-san-verification": "skip-client-san-verification",
 }
+_FLAGS_OF_FIELDS = {"experimental-snapshot-catch-up-entries": "experimental-snapshot-catchup-entries"}
 
 
 class ShadowedVariable(FlagError):
@@ -66,7 +67,10 @@ def apply_environment(
 
 
 def from_file(flags: FlagSet, document: object) -> Options:
-    """Return the options that a configuration file sets, with defaults for the rest. Raises FlagError."""
+    """Return the options that a configuration file sets, with defaults for the rest. Raises FlagError.
+
+    As upstream, unknown fields are ignored. Unlike upstream, the log names them.
+    """
     if document is None:
         document = {}
     if not isinstance(document, dict):
@@ -79,7 +83,7 @@ def from_file(flags: FlagSet, document: object) -> Options:
         if key in _SIDES:
             _take_security(flags, options, key, value)
         else:
-            _take(flags, options, str(key), value)
+            _take(flags, options, _FLAGS_OF_FIELDS.get(key, str(key)), value, str(key))
     return options
 
 
@@ -96,14 +100,18 @@ def _take_security(flags: FlagSet, options: Options, section: str, value: object
         elif key in _SECURITY:
             _take(flags, options, prefix + _SECURITY[key], item, f"{section}.{key}")
         else:
-            raise FlagError(f'unknown field "{section}.{key}" in the configuration file')
+            _ignore(options, f"{section}.{key}")
+
+
+def _ignore(options: Options, field: str) -> None:
+    options.notices.append(Notice("Ignored a field of the configuration file", field, "this release does not have it"))
 
 
 def _take(flags: FlagSet, options: Options, name: str, value: object, shown: str = "") -> None:
     flag = flags.flags.get(name)
     if flag is None or name == "config-file":
-        # Upstream ignores unknown fields. We reject them, because the mistake would otherwise go unnoticed.
-        raise FlagError(f'unknown field "{shown or name}" in the configuration file')
+        _ignore(options, shown or name)
+        return
     if value is None:
         return  # a key without a value leaves the default
     try:

@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from kubette.component_base.cli.flags import Flag, format_duration
+from kubette.component_base.cli.flags import Flag, FlagSet, format_duration
 from kubette.component_base.upstream import known_flags
 from kubette.program_options.etcd import flag_table
 
@@ -24,13 +24,15 @@ COMMANDS = """Usage:
 _DERIVED = {"data-dir": "${name}.etcd", "initial-cluster": "default=http://localhost:2380"}
 
 
-def flags() -> str:
+def flags(known: FlagSet | None = None) -> str:
     """List each section's flags with their defaults and help, followed by the other flags with their reasons."""
+    known = known or flag_table.flag_set()
+    others = [row for row in known_flags.of_release("etcd") if row.name in known.flags and not row.is_hidden]
     lines = []
-    for title, declared in flag_table.sections().items():
+    for title, declared in flag_table.sections(known).items():
         lines += [f"{title}:", *(f"  --{flag.name} '{_default(flag)}'\n    {flag.help}" for flag in declared), ""]
     for title, section in (("Without effect:", "idle"), ("Not supported:", "refused")):
-        rows = [row for row in known_flags.of_release("etcd") if row.section == section]
+        rows = [row for row in others if row.section == section]
         lines += [title, *(f"  --{row.name}\n    {row.reason}" for row in rows), ""]
     return "\n".join(lines).rstrip()
 

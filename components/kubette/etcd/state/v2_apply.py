@@ -165,6 +165,16 @@ def corrected(stored: Membership, store: V2Store) -> Membership:
     return found
 
 
+def has_custom_content(store: V2Store) -> bool:
+    """Return whether the store has keys, users or roles, beside what etcd itself keeps there."""
+    return any(_children(store, path) for path in (KEYS, "/2/users", "/2/roles"))
+
+
+def is_custom(request: InternalRaftRequest) -> bool:
+    """Return whether a request of the log comes from a client of the v2 API."""
+    return request.HasField("v2") and request.v2.Path.startswith((KEYS, "/2"))
+
+
 def _children(store: V2Store, path: str) -> dict[str, Node]:
     folder = store.root
     for name in path.strip("/").split("/"):

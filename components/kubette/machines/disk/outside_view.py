@@ -66,12 +66,14 @@ class Disk:
         return self.settings(unit, *self.drop_ins(component)) if self.has(unit) else ""
 
     def drop_ins(self, component: str) -> list[str]:
-        directory = f"{_UNITS}/{component}.service.d"
+        return self.files_in(f"{_UNITS}/{component}.service.d", ".conf")
+
+    def files_in(self, directory: str, suffix: str) -> list[str]:
         try:
             names = os.listdir(self._resolved(directory))
         except OSError:
             return []
-        return [f"{directory}/{name}" for name in sorted(names) if name.endswith(".conf")]
+        return [f"{directory}/{name}" for name in sorted(names) if name.endswith(suffix)]
 
     def kubelet_flags(self) -> str:
         """Return the text of the files from which the kubelet gets its flags. Later ones override earlier ones."""

@@ -13,6 +13,9 @@ import uuid
 from collections.abc import Mapping
 from pathlib import Path
 
+from kubette.api import releases
+from kubette.component_base import version
+from kubette.component_base.installation import accepted_settings
 from kubette.component_base.node import machine_size
 from kubette.machines import spec
 from kubette.machines.disk import containerd_files, etc_files, real_node, server_files
@@ -35,6 +38,7 @@ OWN_DIRECTORIES = {
     "var/cache": 0o755,
     "var/lib": 0o755,
     IMAGE_STORE: 0o755,
+    str(accepted_settings.DIRECTORY.relative_to("/")): 0o755,
     "var/log": 0o755,
     "var/log/journal": 0o755,
     "var/mail": 0o755,
@@ -152,6 +156,8 @@ def seed(root: Path, machine: spec.Machine, cluster: spec.Cluster) -> None:
     # The file overrides KUBELET_EXTRA_ARGS of a drop-in, so on an existing machine it could take the user's flags away.
     if not was_booted and cluster.style == "kubeadm" and machine.role != "etcd":
         disk.add_files(server_files.KUBELET_PACKAGE_FILES)
+    if not was_booted:  # An existing etcd must keep its release, because it cannot start on the data of a newer one.
+        disk.add_files(_etcd_release(machine, cluster))
     if cluster.is_bare:
         disk.add_files(server_files.BARE_FILES)
     _add_cni_plugins(disk, cluster)
@@ -166,6 +172,15 @@ def seed(root: Path, machine: spec.Machine, cluster: spec.Cluster) -> None:
     if disk.given != recorded:
         files.write_atomic(disk.path(RECORD), json.dumps(sorted(disk.given)))
     files.write_atomic(disk.path(machine_size.FILE), machine_size.Size(machine.cpus, machine.memory_bytes).to_text())
+
+
+def _etcd_release(machine: spec.Machine, cluster: spec.Cluster) -> dict[str, tuple[str, int]]:
+    """Return the file that chooses etcd's release, on a machine where kubette runs etcd as a unit."""
+    has_unit = machine.role == "etcd" or (machine.role == "control-plane" and cluster.style == "systemd")
+    if not has_unit or cluster.by_hand or cluster.is_copy:
+        return {}
+    release = releases.parse(machine.release or cluster.kubernetes_version)
+    return {version.ETCD_RELEASE_FILE[1:]: (releases.companions(release.minor, release.patch).etcd + "\n", 0o644)}
 
 
 def _add_cni_plugins(disk: _Disk, cluster: spec.Cluster) -> None:

@@ -1,12 +1,13 @@
 """Pure: the flags of etcd that are implemented. The others are in `component_base/upstream/flags.txt`.
 
-Upstream's `experimental-` names stand beside the ones that replaced them.
+Upstream's `experimental-` names stand beside the ones that replaced them. That table says which releases have a flag.
 """
 
+from collections.abc import Collection
 from dataclasses import replace
 
 from kubette.component_base.cli import option
-from kubette.component_base.cli.flags import Flag, FlagSet
+from kubette.component_base.cli.flags import Flag, FlagSet, parse_bool, parse_map
 from kubette.component_base.cli.flags import Options as BaseOptions
 from kubette.component_base.upstream import known_flags
 from kubette.program_options.etcd import url_rules
@@ -15,8 +16,12 @@ from kubette.stdx import _go_integers, go_addresses, go_urls
 MAX_UINT32 = (1 << 32) - 1
 DEFAULT_SNAPSHOT_COUNT = 10000
 DEFAULT_CATCH_UP_ENTRIES = 5000
+_SNAPSHOT_COUNT_OF_3_5 = 100000
+V2_ALLOWED = "not-yet"
+V2_UNCHECKED = "write-only-skip-check"
+_V2_STAGES = (V2_ALLOWED, "write-only", V2_UNCHECKED, "write-only-drop-data", "gone")
 
-# The newer name of each experimental flag, and whether the old one has a warning of its own.
+# The newer name of each experimental flag.
 RENAMED = {
     "experimental-corrupt-check-time": "corrupt-check-time",
     "experimental-compact-hash-check-time": "compact-hash-check-time",
@@ -32,6 +37,18 @@ GATES_BY_FLAG = {
     "experimental-initial-corrupt-check": "InitialCorruptCheck",
     "experimental-compact-hash-check-enabled": "CompactHashCheck",
 }
+# The gates of the experimental flags that have no effect here, or that may only be false.
+_OTHER_GATES_BY_FLAG = {
+    "experimental-enable-lease-checkpoint": "LeaseCheckpoint",
+    "experimental-enable-lease-checkpoint-persist": "LeaseCheckpointPersist",
+    "experimental-stop-grpc-service-on-defrag": "StopGRPCServiceOnDefrag",
+    "experimental-txn-mode-write-with-shared-buffer": "TxnModeWriteWithSharedBuffer",
+}
+_GATES = {
+    *GATES_BY_FLAG.values(),
+    *_OTHER_GATES_BY_FLAG.values(),
+    *("AllAlpha", "AllBeta", "FastLeaseKeepAlive", "PriorityRequest", "SetMemberLocalAddr"),
+}
 
 # Flag -> (values that ask for nothing, why any other is refused).
 REFUSED: dict[str, tuple[tuple[str, ...], str]] = {
@@ -39,8 +56,11 @@ REFUSED: dict[str, tuple[tuple[str, ...], str]] = {
 }
 
 
-def flag_set() -> FlagSet:
-    """Return the flags that the command line, the environment and the configuration file may set."""
+def flag_set(release: tuple[int, ...] = (), refused: Collection[str] = ()) -> FlagSet:
+    """Return the flags that the command line, the environment and the configuration file may set.
+
+    They have the defaults of the release, if one was chosen. `refused` has settings of `known_flags.lacking`.
+    """
     flags = option.flag_set(
         Options,
         "etcd",
@@ -50,39 +70,74 @@ def flag_set() -> FlagSet:
     )
     for name, newer in RENAMED.items():
         known = flags.flags[newer]
-        flags.flags[name] = type(known)(name, known.kind, known.default, f"Use --{newer} instead.", known.parse)
+        text = known.help if newer in refused else f"Use --{newer} instead."
+        flags.flags[name] = type(known)(name, known.kind, known.default, text, known.parse)
     for flag in known_flags.stand_ins("etcd"):
         # etcd reports them itself, once its log is set up.
         flags.flags.setdefault(flag.name, replace(flag, notices=None))
+    if release >= (3, 5):
+        flags.set_default("enable-v2", False)
+    if release[:2] == (3, 5):
+        flags.set_default("snapshot-count", _SNAPSHOT_COUNT_OF_3_5)
+    if release >= (3, 6):
+        flags.set_default("v2-deprecation", "write-only")
+    flags.flags["v2-deprecation"].parse = lambda text: _v2_stage(text, release, refused)
+    flags.flags["feature-gates"].parse = lambda text: _gates(text, refused)
+    flags.withhold(refused)
     return flags
 
 
-def sections() -> dict[str, list[Flag]]:
-    """Return the flags that are implemented, in the sections of `--help`."""
+def sections(flags: FlagSet | None = None) -> dict[str, list[Flag]]:
+    """Return those of the flags that are implemented, in the sections of `--help`."""
+    known = (flags or flag_set()).flags
+    older = {newer: name for name, newer in RENAMED.items() if newer not in known}
     found = {}
     for title, section in _SECTIONS.items():
-        found[title] = list(option.flag_set(section, "etcd").flags.values())
+        names = [older.get(name, name) for name in option.flag_set(section, "etcd").flags]
+        found[title] = [known[name] for name in names if name in known]
     return found
 
 
-def deprecations(changed: set[str]) -> list[str]:
-    """Return upstream's warnings for the deprecated flag names that were used."""
-    lines = [
-        f"--{name} is deprecated in v3.6 and will be decommissioned in v3.7. Use '--{newer}' instead."
-        for name, newer in RENAMED.items()
-        if name in changed
-    ]
-    lines += [
-        f"--{name} is deprecated in v3.6 and will be decommissioned in v3.7. Use '--feature-gates={gate}=true' instead."
-        for name, gate in GATES_BY_FLAG.items()
-        if name in changed
-    ]
-    lines += [
-        f"--{name} is deprecated in 3.6 and will be decommissioned in 3.7."
-        for name in ("snapshot-count", "max-snapshots")
-        if name in changed
-    ]
+def deprecations(changed: set[str], minor: int = 6) -> list[str]:
+    """Return the warnings of upstream's minor release about the deprecated flags that were used."""
+    lines = []
+    for row in known_flags.of_release("etcd"):
+        if row.name in changed and (reason := _deprecation(row, minor)):
+            lines.append(f"--{row.name} is deprecated {reason}")
     return lines
+
+
+def _deprecation(row: known_flags.Row, minor: int) -> str:
+    if minor < 6:
+        return "in 3.5 and will be decommissioned in 3.6." if row.until == minor == 5 else ""
+    if row.name == "v2-deprecation":
+        return "and scheduled for removal in v3.8. The default value is enforced, ignoring user input."
+    if row.name == "max-snapshots" or (row.name == "snapshot-count" and minor == 6):
+        return f"in 3.6 and will be decommissioned in 3.{minor + 1}."
+    if not row.name.startswith("experimental-"):
+        return ""
+    gate = (GATES_BY_FLAG | _OTHER_GATES_BY_FLAG).get(row.name)
+    successor = f"feature-gates={gate}=true" if gate else row.name.removeprefix("experimental-")
+    return f"in v3.6 and will be decommissioned in v3.7. Use '--{successor}' instead."
+
+
+def _v2_stage(text: str, release: tuple[int, ...], refused: Collection[str]) -> str:
+    is_too_new = text == V2_UNCHECKED and (() < release < (3, 5, 32) or (3, 6) <= release < (3, 6, 13))
+    if text not in _V2_STAGES or is_too_new or f"v2-deprecation={text}" in refused:
+        raise ValueError(f'invalid value "{text}"')
+    return text
+
+
+def _gates(text: str, refused: Collection[str]) -> dict[str, str]:
+    gates = parse_map(text)
+    for name, value in gates.items():
+        if name not in _GATES or name in refused:
+            raise ValueError(f"unrecognized feature gate: {name}")
+        try:
+            parse_bool(value)
+        except ValueError as error:
+            raise ValueError(f"invalid value of {name}={value}, err: {error}") from None
+    return gates
 
 
 def strings(text: str) -> tuple[str, ...]:
@@ -254,6 +309,11 @@ class _Clustering(BaseOptions):
     )
     enable_v2: bool = option.boolean(
         True, "Also serve the old v2 API, which has its own keys. Kubernetes does not use it."
+    )
+    v2_deprecation: str = option.string(
+        V2_ALLOWED,
+        "With 'write-only', etcd 3.5 does not start while it has v2 keys, which shows whether it can be upgraded. "
+        "Later releases always behave that way.",
     )
     enable_grpc_gateway: bool = option.boolean(
         True, "Also serve the v3 API as JSON under /v3/, so that you can use it with curl."

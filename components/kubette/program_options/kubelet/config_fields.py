@@ -132,7 +132,7 @@ FIELDS: dict[str, Field] = {
     "cpuManagerPolicyOptions": Field(MAP, "cpu-manager-policy-options"),
     "cpuManagerReconcilePeriod": Field(DURATION, "cpu-manager-reconcile-period"),
     "draManagerReconcilePeriod": Field(
-        DURATION, since=36, idle="unused claims are looked for every 10 seconds", default="60s"
+        DURATION, since=37, idle="unused claims are looked for every 10 seconds", default="60s"
     ),
     "memoryManagerPolicy": Field(TEXT, "memory-manager-policy"),
     "topologyManagerPolicy": Field(TEXT, "topology-manager-policy"),
@@ -165,7 +165,7 @@ FIELDS: dict[str, Field] = {
     "evictionPressureTransitionPeriod": Field(DURATION, "eviction-pressure-transition-period"),
     "evictionMaxPodGracePeriod": Field(INT32, "eviction-max-pod-grace-period"),
     "evictionMinimumReclaim": Field(MAP, "eviction-minimum-reclaim"),
-    "mergeDefaultEvictionSettings": Field(BOOL, since=32),
+    "mergeDefaultEvictionSettings": Field(BOOL, since=33),
     "podsPerCore": Field(INT32, "pods-per-core"),
     "enableControllerAttachDetach": Field(
         BOOL, "enable-controller-attach-detach", idle="volumes are attached by the controller manager", default=True
