@@ -5,6 +5,7 @@ and the data directory of a newer real etcd than Debian's.
 import contextlib
 import json
 import subprocess
+import urllib.error
 import urllib.request
 from pathlib import Path
 from typing import Any
@@ -22,7 +23,7 @@ from kubette.raft.messages import Entry
 
 pytestmark = pytest.mark.slow
 
-AS_35, AS_36 = ({"KUBETTE_ETCD_VERSION": release} for release in ("3.5.21", "3.6.5"))
+AS_35, AS_36, AS_37 = ({"KUBETTE_ETCD_VERSION": release} for release in ("3.5.21", "3.6.5", "3.7.0"))
 
 
 def ctl(member: Member, *words: str) -> str:
@@ -35,6 +36,17 @@ def versions(member: Member) -> tuple[str, str]:
     with urllib.request.urlopen(f"{member.url}/version", timeout=60) as answer:
         said = json.load(answer)
     return said["etcdcluster"], said.get("storage", "")
+
+
+def v2_status(member: Member, key: str, form: bytes | None = None) -> int:
+    """Write a v2 key, or read it if there is no form."""
+    request = urllib.request.Request(f"{member.url}/v2/keys/{key}", form, method="PUT" if form else "GET")
+    try:
+        with urllib.request.urlopen(request, timeout=60) as answer:
+            return int(answer.status)
+    except urllib.error.HTTPError as error:
+        with error:
+            return error.code
 
 
 def downgrade_of(member: Member) -> Any:
@@ -127,3 +139,54 @@ def test_the_directory_of_a_newer_etcd_opens(release: str, tmp_path: Path) -> No
         assert "found 1 leases" in ctl(member, "lease", "list")
         assert ctl(member, "put", "new", "1") == "OK\n"
         eventually(lambda: versions(member) == ("3.6.0", "3.6.0"))
+
+
+@pytest.mark.flag("v2-deprecation")
+@pytest.mark.parametrize(
+    ("snapshot_count", "words"), [(1, "detected disallowed custom content"), (1000, "detected disallowed v2 WAL")]
+)
+def test_v2_keys_stop_the_upgrade_to_3_6(tmp_path: Path, snapshot_count: int, words: str) -> None:
+    ports = (free_port(), free_port())
+    flags = ("--enable-v2", f"--snapshot-count={snapshot_count}")
+    with etcd_processes.serving(OURS, tmp_path / "data", ports, *flags, variables=AS_35) as member:
+        eventually(lambda: versions(member)[0] == "3.5.0")
+        for key in "abc":
+            assert v2_status(member, key, b"value=1") == 201
+        if snapshot_count == 1:
+            eventually(lambda: any(b"/1/a" in path.read_bytes() for path in tmp_path.glob("data/member/snap/*.snap")))
+    upgraded = Member(OURS, tmp_path / "data", *ports, variables=AS_36)
+    try:
+        assert upgraded.wait_exit() != 0
+    finally:
+        upgraded.stop()
+    assert words in upgraded.log
+
+
+def test_a_current_etcd_serves_the_v2_api_only_for_the_keys_that_it_has(tmp_path: Path) -> None:
+    ports = (free_port(), free_port())
+    with etcd_processes.serving(OURS, tmp_path / "data", ports, variables=AS_36) as member:
+        assert v2_status(member, "a", b"value=1") == 404
+    with etcd_processes.serving(OURS, tmp_path / "data", ports, variables={"KUBETTE_ETCD_VERSION": ""}) as member:
+        eventually(lambda: versions(member)[0] == "3.6.0")
+        assert v2_status(member, "a", b"value=1") == 201
+    with etcd_processes.serving(OURS, tmp_path / "data", ports, variables=AS_37) as member:
+        assert v2_status(member, "a") == 200
+
+
+def test_etcdctl_does_and_teaches_what_that_of_its_release_does(tmp_path: Path) -> None:
+    def typed(release: dict[str, str], *words: str) -> etcd_processes.Done:
+        return etcd_processes.run(OURS, [f"--endpoints={member.url}", *words], more=release, cwd=tmp_path)
+
+    with etcd_processes.serving(OURS, tmp_path / "data", (free_port(), free_port()), variables=AS_37) as member:
+        for key in "abc":
+            etcd_processes.run(OURS, [f"--endpoints={member.url}", "put", key], stdin=key.encode() * 600_000)
+        whole = typed(AS_37, "get", "--prefix", "", "-w", "json").stdout
+        assert typed(AS_37, "get", "--prefix", "", "-w", "json", "--stream").stdout == whole
+        assert json.loads(whole)["count"] == 3
+        assert "unknown flag: --stream" in typed(AS_36, "get", "a", "--stream").stderr
+        assert typed(AS_37, "snapshot", "save", "saved").code == 0
+    old = typed(AS_35, "snapshot", "status", "saved")
+    assert (old.code, old.stderr) == (0, "Deprecated: Use `etcdutl snapshot status` instead.\n\n")
+    new = typed(AS_37, "snapshot", "restore", "saved", "--data-dir=restored")
+    assert "the real etcdctl 3.7 has no command `snapshot restore`. On a real server, use `etcdutl" in new.stderr
+    assert (tmp_path / "restored/member/snap/db").exists()

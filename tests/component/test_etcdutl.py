@@ -131,8 +131,12 @@ def test_a_directory_of_3_4_is_too_old(tmp_path: Path) -> None:
 
 
 def test_keys_of_the_v2_api_are_found(data: Path) -> None:
-    assert utl("check", "v2store", "--data-dir", str(data)) == Done(0, "No custom content found in v2store.", "")
-    with etcd.serving(OURS, data, free_ports(2), "--snapshot-count=5", variables=AS_36) as member:
+    done = utl("check", "v2store", "--data-dir", str(data))
+    assert (done.code, done.stdout) == (0, "No custom content found in v2store.")
+    assert "the real etcdutl 3.6 has no command `check`" in done.stderr
+    without_release = {"KUBETTE_ETCD_VERSION": ""}
+    with etcd.serving(OURS, data, free_ports(2), "--snapshot-count=5", variables=without_release) as member:
         assert etcd.run(OURS, ["--endpoints", member.url, "set", "/a", "1"], api="2").code == 0
         _set(member, "after")
-    assert utl("check", "v2store", "--data-dir", str(data)) == Done(1, "", "Error: detected custom content in v2store")
+    done = utl("check", "v2store", "--data-dir", str(data))
+    assert (done.code, done.stderr.splitlines()[-1]) == (1, "Error: detected custom content in v2store")

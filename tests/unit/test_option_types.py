@@ -102,7 +102,7 @@ def test_the_options_of_etcdctl_are_the_flags_of_its_commands(monkeypatch: pytes
 
     monkeypatch.setattr(run, "run", collect)
     monkeypatch.setenv("ETCDCTL_API", "3")
-    for release in ("3.4.23", "3.5.21", "3.6.5"):
+    for release in ("3.4.23", "3.5.21", "3.6.5", "3.7.0"):
         monkeypatch.setenv("KUBETTE_ETCD_VERSION", release)
         assert etcdctl.main([]) == 0
         assert etcdutl.main([]) == 0

@@ -15,12 +15,18 @@ def main(argv: Sequence[str] | None = None) -> int:
 
 
 def _main(words: Sequence[str]) -> int:
+    from kubette.etcdctl import cobra, own_release
+
     api = os.environ.get("ETCDCTL_API", "")
+    has_one_api = own_release.since("3.6")
     if api == "2":
         from kubette.etcdctl.v2 import program
 
+        if has_one_api:
+            name = f"etcdctl {own_release.number().rpartition('.')[0]}"
+            print(cobra.lacking_note(name, "v2 API", "It ignores ETCDCTL_API."), file=sys.stderr)
         return program.main(words)
-    if api not in ("", "3"):
+    if api not in ("", "3") and not has_one_api:
         print("unsupported API version:", api, file=sys.stderr)
         return 1
     return _main_v3(words)
@@ -78,6 +84,7 @@ def _main_v3(words: Sequence[str]) -> int:
             checks.CHECK,
             completion.command("etcdctl"),
             downgrade.DOWNGRADE,
+            context.OPTIONS,
         ),
     )
     return run.run(Program("etcdctl", DESCRIPTION, versions.release(), commands, context.global_flags), words)

@@ -36,6 +36,9 @@ class Command:
     required: tuple[str, ...] = ()  # flags that must be given
     since: str = ""  # the release that added the command
     bare_use: bool = False  # no "[flags]" in the line of its usage
+    # The real program of these releases lacks the command. Ours still runs it, and says so with this advice.
+    lacking_in: tuple[str, ...] = ()
+    advice: str = ""
 
     @property
     def name(self) -> str:
@@ -50,6 +53,7 @@ class Invocation:
     options: Options
     args: list[str]
     words: list[str]  # as typed, without the command's name
+    note: str = ""  # says that the real program lacks the command
 
 
 class CommandLineError(Exception):
@@ -113,7 +117,14 @@ class Program:
                     hint=f"Run '{self.name} --help' for usage.",
                 )
             raise ShowHelp(self.usage(path))
-        return Invocation(command, options, options.args, rest)
+        return Invocation(command, options, options.args, rest, self._note(path))
+
+    def _note(self, path: Sequence[Command]) -> str:
+        for at, command in enumerate(path):
+            if self._version[1] in command.lacking_in:
+                words = " ".join(each.name for each in path[1 : at + 1])
+                return lacking_note(f"{self.name} {self._version[1]}", f"command `{words}`", command.advice)
+        return ""
 
     def _explained(self, words: Sequence[str]) -> ShowHelp:
         """Return the output of `help WORDS`."""
@@ -206,6 +217,11 @@ class Program:
                 self._leaves(each, f"{prefix}{each.name} ") if each.commands else [(prefix + each.name, each.short)]
             )
         return found
+
+
+def lacking_note(program: str, what: str, advice: str = "") -> str:
+    """Return the line which says that something works here, and not with the real program of this release."""
+    return f"kubette: the real {program} has no {what}. {advice}".strip()
 
 
 def _as_of(release: str, command: Command) -> Command:

@@ -147,6 +147,7 @@ def command(name: str) -> Command:
     return Command(
         "completion",
         "Set up Tab completion for your shell",
+        lacking_in=("3.5",),
         commands=tuple(of(shell) for shell in shell_scripts.SHELLS),
         long=(
             f"Each subcommand prints a script with which one shell completes the commands and flags of {name}.\n"

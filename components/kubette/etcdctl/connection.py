@@ -66,6 +66,7 @@ class Settings:
     keepalive_timeout_s: float = 6.0
     max_request_bytes: int = 0  # 0: as many as the server takes
     max_response_bytes: int = 0
+    token: str = ""  # one that the user has got elsewhere
 
     def check_certificate(self) -> None:
         """Raise CommandError unless the certificate and the key exist and belong together."""
@@ -309,7 +310,8 @@ class Connection:
             self._token = ""
 
     def _metadata(self) -> tuple[tuple[str, str], ...]:
-        return (("token", self._token),) if self._token else ()
+        token = self._token or self.settings.token
+        return (("token", token),) if token else ()
 
     def _channel(self, endpoint: str) -> "Channel":
         found = self._channels.get(endpoint)

@@ -10,9 +10,8 @@ from typing import Any, NoReturn
 from google.protobuf.message import Message
 
 from kubette.component_base.cli.flags import FlagSet, format_duration
-from kubette.etcd import version
-from kubette.etcdctl import log_lines, printers
-from kubette.etcdctl.cobra import Invocation
+from kubette.etcdctl import log_lines, own_release, printers
+from kubette.etcdctl.cobra import Command, Invocation
 from kubette.etcdctl.connection import Connection, Response, Settings
 from kubette.etcdctl.errors import CommandError, Exit, bad_args
 from kubette.etcdctl.options import Options
@@ -41,7 +40,9 @@ def global_flags(flags: FlagSet) -> None:
     flags.bool(
         "hex", False, "Show keys and values in hexadecimal, which keeps binary data from garbling your terminal."
     )
-    if not version.is_before(version.server_version(environment()), "3.6"):
+    if own_release.since("3.7"):
+        flags.string("auth-jwt-token", "", "Log in with this signed token, in place of --user and --password.")
+    if own_release.since("3.6"):
         sent = "Refuse to send a request with more bytes than this. With 0, only the server sets a limit."
         flags.int("max-request-bytes", 0, sent)
         flags.int("max-recv-bytes", 0, "Fail if a response has more bytes than this. 0 sets no limit.")
@@ -208,6 +209,8 @@ class Context:
 
     def _read_settings(self) -> Settings:
         options = self.options
+        if "ETCDCTL_API" in os.environ and own_release.since("3.6"):  # There is only one API left.
+            _warn_of_unknown(f"ETCDCTL_API={os.environ['ETCDCTL_API']}")
         for name in ("cert", "key", "cacert"):
             if name in options.changed and not getattr(options, name):
                 raise bad_args(f"empty string is passed to --{name} option")
@@ -217,6 +220,8 @@ class Context:
             user, colon, password = user.partition(":")
             if not colon:
                 password = ask_password("Password: ")
+        if user and getattr(options, "auth_jwt_token", ""):
+            raise CommandError("Username/Password and Token configurations are mutually exclusive", Exit.BAD_CONNECTION)
         settings = Settings(
             endpoints=_endpoints(options),
             cert=options.cert,
@@ -233,9 +238,19 @@ class Context:
             keepalive_timeout_s=options.keepalive_timeout,
             max_request_bytes=getattr(options, "max_request_bytes", 0),
             max_response_bytes=getattr(options, "max_recv_bytes", 0),
+            token=getattr(options, "auth_jwt_token", ""),
         )
         settings.check_certificate()
         return settings
+
+
+def _print_options(context: Context) -> None:
+    flags = FlagSet("etcdctl")
+    global_flags(flags)
+    print("Every command takes these flags:", "", *flags.lines(), sep="\n")
+
+
+OPTIONS = Command("options", "List the flags that every command takes", _print_options, since="3.7")
 
 
 def _endpoints(options: Options) -> tuple[str, ...]:

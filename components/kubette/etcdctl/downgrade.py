@@ -47,4 +47,5 @@ DOWNGRADE = Command(
         Command("cancel", "Call off a downgrade, and stay with the current release", _ask(pb.DowngradeRequest.CANCEL)),
     ),
     since="3.5",
+    lacking_in=("3.5",),
 )

@@ -1,6 +1,7 @@
 """`endpoint health|status|hashkv`, `defrag`: each endpoint asked on its own; `alarm list|disarm`."""
 
 import concurrent.futures
+import math
 import sys
 import time
 from collections.abc import Callable
@@ -10,7 +11,7 @@ from typing import Any
 from kubette.component_base.cli.flags import FlagSet, format_duration
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcdctl import golang, versions
-from kubette.etcdctl.cobra import Command
+from kubette.etcdctl.cobra import Command, lacking_note
 from kubette.etcdctl.connection import Connection, Response, RpcFailure, all_endpoints
 from kubette.etcdctl.context import Context
 from kubette.etcdctl.errors import CommandError, bad_args
@@ -123,6 +124,13 @@ def _hash_kv(context: Context) -> None:
 
 def _defrag(context: Context) -> None:
     if context.options.data_dir:
+        if versions.since("3.6"):
+            advice = "On a real server, use `etcdutl defrag`."
+            print(lacking_note(f"etcdctl {versions.release()[1]}", "`defrag --data-dir`", advice), file=sys.stderr)
+        elif versions.since("3.5"):
+            print(
+                "Use `etcdutl defrag` instead. The --data-dir is going to be decomissioned in v3.6.\n", file=sys.stderr
+            )
         defragment_offline(context.options.data_dir)
         return
     connection = context.connect()
@@ -151,13 +159,14 @@ def _log_defragmented(path: Path, began: float) -> None:
     log_offline("finished defragmenting directory", "info", path=str(path), **sizes, took=took)
 
 
-def defragment_offline(data_dir: str) -> None:
+def defragment_offline(data_dir: str, timeout_s: float = 0.0) -> None:
     """Defragment the database of a stopped member. If the member still holds the lock, wait for it to exit."""
+    from kubette.etcd import offline
     from kubette.etcd.storage import snapshot_files
 
     path = Path(data_dir) / "member" / "snap" / "db"
     advice = "use `etcdctl defrag` instead" if versions.since("3.6") else "omit --data-dir"
-    for attempt in polling.Attempts(pause=0.2):
+    for attempt in polling.Attempts(timeout_s or math.inf, pause=0.2):
         began = time.monotonic()
         try:
             snapshot_files.defragment(Path(data_dir))
@@ -174,6 +183,7 @@ def defragment_offline(data_dir: str) -> None:
         except (snapshot_files.SnapshotFileError, OSError) as error:
             why = f"stat {error.filename}: {system_errors.cause(error)}" if isinstance(error, OSError) else str(error)
             raise CommandError(f"Failed to defragment etcd data[{data_dir}] ({why})") from error
+    raise CommandError(offline.LOCK_TIMEOUT)
 
 
 def _alarm(name: str) -> Callable[[Context], None]:

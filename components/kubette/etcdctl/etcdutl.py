@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from kubette.component_base.cli.flags import FlagSet
-from kubette.etcdctl import endings
+from kubette.etcdctl import endings, own_release
 from kubette.etcdctl.cobra import Command
 from kubette.etcdctl.context import Context
 from kubette.etcdctl.errors import CommandError
@@ -31,7 +31,7 @@ def _hash_kv(context: Context) -> None:
 def _defrag(context: Context) -> None:
     from kubette.etcdctl import endpoints
 
-    endpoints.defragment_offline(context.options.data_dir)
+    endpoints.defragment_offline(context.options.data_dir, getattr(context.options, "timeout", 0.0))
 
 
 def _backup(context: Context) -> None:
@@ -80,6 +80,8 @@ def _global_flags(flags: FlagSet) -> None:
         "How to print the result: simple, table, json, fields or protobuf. Only some commands have a table.",
         "w",
     )
+    if own_release.since("3.7"):
+        flags.duration("timeout", 10.0, "How long to wait for a member to release its files. 0 waits for ever.")
 
 
 def main(argv: Sequence[str] | None = None) -> int:
@@ -99,6 +101,8 @@ def main(argv: Sequence[str] | None = None) -> int:
             _backup_flags,
             long="For a backup of Kubernetes, run `etcdctl snapshot save`, which needs no member to stop.",
             required=("data-dir", "backup-dir"),
+            lacking_in=("3.6", "3.7"),
+            advice="On a real server, use `etcdctl snapshot save`.",
         ),
         storage.CHECK,
         Command(
@@ -106,7 +110,11 @@ def main(argv: Sequence[str] | None = None) -> int:
         ),
         snapshot,
         Command(
-            "hashkv <filename>", "Print a checksum of the data in a snapshot or database file", _hash_kv, _hash_flags
+            "hashkv <filename>",
+            "Print a checksum of the data in a snapshot or database file",
+            _hash_kv,
+            _hash_flags,
+            lacking_in=("3.5",),
         ),
         storage.MIGRATE,
         completion.command("etcdutl"),

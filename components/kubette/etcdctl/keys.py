@@ -122,6 +122,8 @@ def get_flags(flags: FlagSet) -> None:
     if versions.since("3.6"):
         for name, text in _REVISION_LIMITS.items():
             flags.int(name, 0, text)
+    if versions.since("3.7"):
+        flags.bool("stream", False, "Let the member send the result in pieces, which suits a large one.")
 
 
 def get_request(options: Options, args: list[str]) -> pb.RangeRequest:
@@ -162,7 +164,10 @@ def get_request(options: Options, args: list[str]) -> pb.RangeRequest:
 
 def _get(context: Context) -> None:
     request = get_request(context.options, context.args)
-    answer = context.call("KV/Range", request, pb.RangeResponse)
+    if getattr(context.options, "stream", False):
+        answer = _get_in_pieces(context, request)
+    else:
+        answer = context.call("KV/Range", request, pb.RangeResponse)
     style = context.style
     if request.count_only and style.format != "fields":
         raise bad_args("--count-only is only for `--write-out=fields`")
@@ -171,6 +176,16 @@ def _get(context: Context) -> None:
             raise bad_args("print-value-only is only for `--write-out=simple`")
         style = replace(style, value_only=True)
     context.show_as(style, "Get", answer)
+
+
+def _get_in_pieces(context: Context, request: pb.RangeRequest) -> pb.RangeResponse:
+    connection = context.connect()
+    timeout_s = context.settings.command_timeout_s
+    connection.wait_connected(timeout_s)
+    whole = pb.RangeResponse()
+    for piece in connection.server_stream("KV/RangeStream", request, pb.RangeStreamResponse, timeout_s):
+        whole.MergeFrom(piece.range_response)
+    return whole
 
 
 def del_flags(flags: FlagSet) -> None:

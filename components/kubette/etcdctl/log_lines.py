@@ -1,12 +1,11 @@
 """Prints log lines on standard error, in the formats of upstream's zap logger."""
 
 import json
-import os
 import sys
 from datetime import datetime
 from pathlib import Path
 
-from kubette.etcd import version
+from kubette.etcdctl import own_release
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 
@@ -31,7 +30,7 @@ def log_offline(message: str, level: str = "info", **values: object) -> None:
 
 def is_before_zap() -> bool:
     """Return whether this is release 3.4, in which only some packages log with zap."""
-    return version.is_before(version.server_version(dict(os.environ)), "3.5")
+    return not own_release.since("3.5")
 
 
 def _stamp(precision: str) -> str:

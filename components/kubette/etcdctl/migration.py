@@ -98,4 +98,11 @@ def _flags(flags: FlagSet) -> None:
     flags.bool("no-ttl", False, "Leave out the keys that have an expiry.")
 
 
-MIGRATE = Command("migrate", "Copy a stopped member's v2 keys to where v3 clients see them", _migrate, _flags)
+MIGRATE = Command(
+    "migrate",
+    "Copy a stopped member's v2 keys to where v3 clients see them",
+    _migrate,
+    _flags,
+    lacking_in=("3.5", "3.6", "3.7"),
+    advice="On a real server, use etcdctl 3.4.",
+)

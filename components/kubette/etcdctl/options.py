@@ -10,6 +10,7 @@ class Options(flags.Options):
     declarations with these annotations.
     """
 
+    auth_jwt_token: str
     auto_compact: bool
     auto_defrag: bool
     backup_dir: str
@@ -43,6 +44,7 @@ class Options(flags.Options):
     initial_advertise_peer_urls: str
     initial_cluster: str
     initial_cluster_token: str
+    initial_memory_map_size: int
     insecure_discovery: bool
     insecure_skip_tls_verify: bool
     insecure_transport: bool
@@ -84,7 +86,9 @@ class Options(flags.Options):
     rev: int
     skip_hash_check: bool
     sort_by: str
+    stream: bool
     target_version: str
+    timeout: float
     transformer: str
     ttl: int
     user: str

@@ -29,6 +29,8 @@ def run(program: Program, argv: Sequence[str]) -> int:
         else:
             print(f"Error: {error}\n{error.hint}\nError: {error}", file=sys.stderr)
         return int(Exit.ERROR)
+    if invocation.note:
+        print(invocation.note, file=sys.stderr)
     context = Context(invocation)
     try:
         apply_environment(program.global_flags(), invocation.options, environment())

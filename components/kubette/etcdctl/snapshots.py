@@ -1,8 +1,10 @@
 """`snapshot save|status|restore`; the last two are etcdutl's as well."""
 
 import os
+import sys
 import time
 from collections.abc import Callable
+from dataclasses import replace
 from pathlib import Path
 
 from kubette.component_base.cli.flags import FlagSet
@@ -192,6 +194,8 @@ def restore_flags(flags: FlagSet) -> None:
         "--bump-revision."
     )
     flags.bool("mark-compacted", False, mark)
+    if versions.since("3.5"):
+        flags.uint("initial-memory-map-size", 10 << 30, "Changes nothing, because the database is not mapped.")
 
 
 _STATUS_LONG = (
@@ -203,12 +207,27 @@ STATUS = Command(
     "status <filename>", "Show a backup's checksum, revision, number of keys and size", status, long=_STATUS_LONG
 )
 RESTORE = Command("restore <filename> [options]", "Build a new data directory from a backup", restore, restore_flags)
+
+
+def _in_etcdctl(command: Command) -> Command:
+    """Return one of etcdutl's commands as etcdctl has it: deprecated in 3.5, and removed in 3.6."""
+    successor = f"`etcdutl snapshot {command.name}`"
+
+    def run(context: Context) -> None:
+        if versions.release()[1] == "3.5":
+            print(f"Deprecated: Use {successor} instead.\n", file=sys.stderr)
+        assert command.run is not None
+        command.run(context)
+
+    return replace(command, run=run, lacking_in=("3.6", "3.7"), advice=f"On a real server, use {successor}.")
+
+
 SNAPSHOT = Command(
     "snapshot <subcommand>",
     "Back up etcd's data, and work with the backup files",
     commands=(
         Command("save <filename>", "Download a backup of all data from one running member", _save),
-        STATUS,
-        RESTORE,
+        _in_etcdctl(STATUS),
+        _in_etcdctl(RESTORE),
     ),
 )

@@ -23,7 +23,7 @@ def _migrate(context: Context) -> None:
         raise bad_args(f'target version "{storage_version.text(target)}" not supported. Minimal "3.5"')
     data_dir = Path(options.data_dir)
     try:
-        with offline.held(data_dir, data_dir / "member" / "wal", _say_waiting):
+        with offline.held(data_dir, data_dir / "member" / "wal", _say_waiting, getattr(options, "timeout", 0.0)):
             _change(data_dir, target, options.force)
     except offline.OfflineError as error:
         raise CommandError(str(error)) from error
@@ -108,6 +108,7 @@ MIGRATE = Command(
     _migrate,
     _migrate_flags,
     required=("data-dir", "target-version"),
+    lacking_in=("3.5",),
 )
 _V2_STORE = Command(
     "v2store",
@@ -116,4 +117,10 @@ _V2_STORE = Command(
     _check_flags,
     required=("data-dir",),
 )
-CHECK = Command("check <subcommand>", "Examine the files of a stopped member", commands=(_V2_STORE,))
+CHECK = Command(
+    "check <subcommand>",
+    "Examine the files of a stopped member",
+    commands=(_V2_STORE,),
+    lacking_in=("3.6", "3.7"),
+    advice="On a real server, run this check with etcdutl 3.5 before the upgrade.",
+)

@@ -1,19 +1,19 @@
 """Which release these programs say they are: the one that our etcd reports."""
 
-from kubette.etcd import version
+from kubette.etcdctl import own_release
 from kubette.etcdctl.cobra import Command
-from kubette.etcdctl.context import Context, environment
+from kubette.etcdctl.context import Context
 
 
 def release() -> tuple[str, str]:
     """Return the client's version and its API version, such as `3.6.5` and `3.6`."""
-    server = version.server_version(environment())
+    server = own_release.number()
     return server, ".".join(server.split(".")[:2])
 
 
 def since(minor: str) -> bool:
     """Return whether this client's release is at least `minor`, such as `3.5`."""
-    return not version.is_before(release()[0], minor)
+    return own_release.since(minor)
 
 
 def _print(program: str) -> Command:

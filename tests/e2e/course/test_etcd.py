@@ -147,9 +147,9 @@ def test_e06_e07_e08_version_is_a_command_and_the_api_is_3(etcd: Standalone) -> 
         assert re.fullmatch(r"etcdctl version: 3\.4\.\d+\nAPI version: 3\.4\n", etcd.typed(line))
     assert re.match(r"etcdctl version: 3\.4\.\d+\nAPI version: 2\n", etcd.typed("ETCDCTL_API=2 ./etcdctl --version"))
     assert "unknown flag: --version" in etcd.refused("ETCDCTL_API=3 ./etcdctl --version")
-    # The one of today that machines have: API 3 alone, and it says so of the variable.
-    assert "API version: 3.6\n" in etcd.typed("ETCDCTL_API=3 /usr/bin/etcdctl version")
-    assert "API version: 3.6\n" in etcd.typed("export ETCDCTL_API=3; /usr/bin/etcdctl version")
+    # A machine has the etcdctl of its release.
+    assert "API version: 3.7\n" in etcd.typed("ETCDCTL_API=3 /usr/bin/etcdctl version")
+    assert "API version: 3.7\n" in etcd.typed("export ETCDCTL_API=3; /usr/bin/etcdctl version")
 
 
 def test_e10_what_kubernetes_keeps_there(style: str, cluster: Cluster, kubectl: Kubectl) -> None:

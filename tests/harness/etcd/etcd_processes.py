@@ -42,9 +42,9 @@ def program(kind: str, name: str) -> list[str]:
     return [found]
 
 
-def environment(more: Mapping[str, str] | None = None, api: str = "3") -> dict[str, str]:
+def environment(more: Mapping[str, str] | None = None, api: str = "") -> dict[str, str]:
     clean = {name: value for name, value in os.environ.items() if not name.startswith(("ETCD", "KUBETTE_ETCD"))}
-    return {**clean, "ETCDCTL_API": api, **AS_34, **(more or {})}
+    return {**clean, **({"ETCDCTL_API": api} if api else {}), **AS_34, **(more or {})}
 
 
 def run(
@@ -53,7 +53,7 @@ def run(
     *,
     stdin: bytes = b"",
     name: str = "etcdctl",
-    api: str = "3",
+    api: str = "",
     cwd: Path | None = None,
     more: Mapping[str, str] | None = None,
 ) -> Done:

@@ -48,7 +48,8 @@ def test_only_a_watch_of_the_old_api_ends_well_when_it_is_interrupted(words: lis
     with socket.create_server(("127.0.0.1", 0)) as server:
         url = f"http://127.0.0.1:{server.getsockname()[1]}"
         command = [sys.executable, "-m", "kubette.etcdctl", "--no-sync", "--endpoints", url, *words]
-        with subprocess.Popen(command, stderr=subprocess.PIPE, env={**ENVIRONMENT, "ETCDCTL_API": "2"}) as process:
+        variables = {**ENVIRONMENT, "ETCDCTL_API": "2", "KUBETTE_ETCD_VERSION": "3.5.21"}
+        with subprocess.Popen(command, stderr=subprocess.PIPE, env=variables) as process:
             with server.accept()[0] as connection:
                 connection.recv(1)  # it has asked, and waits
                 process.send_signal(signal.SIGINT)
