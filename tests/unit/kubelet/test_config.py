@@ -114,6 +114,15 @@ def test_a_node_starts_with_a_gate_that_a_new_cluster_may_not_have(tmp_path: Pat
     assert "featureGates.ProcMountType: " in capsys.readouterr().err
 
 
+@pytest.mark.parametrize(
+    ("gate", "words"), [("SidecarContainers: true", "unrecognized feature gate"), ("ProcMountType: false", "is locked")]
+)
+def test_a_removed_or_locked_gate_stops_the_kubelet_of_a_release(tmp_path: Path, monkeypatch, gate, words) -> None:
+    monkeypatch.setenv("KUBETTE_KUBERNETES_VERSION", "v1.37.0")
+    with pytest.raises(StartupError, match=words):
+        load(tmp_path, f"featureGates: {{{gate}}}")
+
+
 def test_a_feature_that_is_switched_off_cannot_be_configured(tmp_path: Path) -> None:
     text = "featureGates: {GracefulNodeShutdown: false}\nshutdownGracePeriod: 30s\n"
     assert "requires feature gate GracefulNodeShutdown" in refusal(tmp_path, text)

@@ -19,6 +19,7 @@ from kubette.component_base import logs, version
 from kubette.component_base.cli import addresses, flags
 from kubette.component_base.configuration import config_file, config_shape, versioned_config
 from kubette.component_base.feature_gates import FeatureGates
+from kubette.component_base.installation import accepted_settings
 from kubette.component_base.run import PanicError, StartupError, log_notices
 from kubette.kubelet.configuration import config_validation
 from kubette.kubelet.configuration.idle_gates import IDLE_GATES
@@ -170,7 +171,10 @@ class Config:
 def _tolerated_gates(gates: Mapping[str, bool]) -> dict[str, str]:
     """Return the gates that another component would refuse, with the reasons. A node that has them must still start."""
     tolerated = {}
+    refused = accepted_settings.refused_here("kubelet")
     for name in sorted(gates.keys() & IDLE_GATES):
+        if refused & {name, f"{name}={str(gates[name]).lower()}"}:
+            continue
         try:
             FeatureGates(version.git_version(), {name: gates[name]})
         except ValueError as error:
