@@ -3,6 +3,8 @@
 from collections.abc import Mapping
 from typing import Any
 
+from kubette.api import releases
+from kubette.component_base import version as component_version
 from kubette.component_base.configuration import versioned_config
 from kubette.component_base.configuration.config_shape import ShapeError, Struct
 from kubette.kernel import _mountinfo
@@ -10,6 +12,8 @@ from kubette.kubeadm.configuration import schemas
 from kubette.kubeadm.configuration.schemas import _KINDS
 from kubette.kubeadm.phases import preflight
 from kubette.kubeadm.phases.context import Context
+
+ENDPOINT_UNTIL_MINOR = 34
 
 
 def problems(document: Mapping[str, object], version: str, kind: str) -> list[str]:
@@ -23,7 +27,9 @@ def problems(document: Mapping[str, object], version: str, kind: str) -> list[st
 
 def run_with_cluster(context: Context) -> None:
     """Raise PhaseError if this machine's kubelet does not suit the cluster's release."""
-    findings = list(preflight._kubelet_version(context.cluster.kubernetes_version))
+    kubelet = releases.parse(component_version.installed("kubelet"))
+    kubeadm = releases.parse(component_version.git_version())
+    findings = list(preflight._kubelet_version(kubelet, kubeadm, releases.parse(context.cluster.kubernetes_version)))
     preflight.judge(findings, context.local.ignore_preflight_errors)
 
 

@@ -47,6 +47,38 @@ def of(minor: int) -> Words:
     return _NEW if minor >= PHASED_SINCE_MINOR else _OLD
 
 
+def _spec(minor: int, api_version: str, kind: str) -> str:
+    return f'API spec: "{api_version}"' if minor == 30 else f'API spec: "{api_version}" (kind: "{kind}")'
+
+
+def _migration(minor: int) -> str:
+    old, new = ("old.yaml", "new.yaml") if 30 <= minor <= 32 else ("old-config-file", "new-config-file")
+    return (
+        f"'kubeadm config migrate --old-config {old} --new-config {new}', which will write the new, similar spec "
+        "using a newer API version."
+    )
+
+
+def old_api(minor: int, api_version: str, kind: str, last_reader: str) -> str:
+    return (
+        f"your configuration file uses an old {_spec(minor, api_version, kind)}. "
+        f"Please use kubeadm {last_reader} instead and run {_migration(minor)}"
+    )
+
+
+def deprecated_api(minor: int, api_version: str, kind: str) -> str:
+    return (
+        f"your configuration file uses a deprecated {_spec(minor, api_version, kind)}. Please use {_migration(minor)}"
+    )
+
+
+def experimental_api(minor: int, api_version: str, kind: str) -> str:
+    return (
+        f"experimental {_spec(minor, api_version, kind)} is not allowed. "
+        "You can use the --allow-experimental-api flag if the command supports it."
+    )
+
+
 def success(minor: int, release: str) -> str:
     """Return what `upgrade apply` ends with."""
     if minor >= PHASED_SINCE_MINOR:

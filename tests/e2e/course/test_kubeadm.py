@@ -49,7 +49,7 @@ def test_k04_kubeadm_expects_a_kubelet_and_deploys_none(ha: Cluster) -> None:
     ha.typed("node03", "systemctl disable kubelet")
     said = ha.refused("node03", "unshare -m sh -c 'mount --bind /dev/null /usr/bin/kubelet && kubeadm init'")
     assert (
-        "[WARNING Service-Kubelet]: kubelet service is not enabled, please run 'systemctl enable kubelet.service'\n"
+        "[WARNING Service-kubelet]: kubelet service is not enabled, please run 'systemctl enable kubelet.service'\n"
         in said
     )
     assert (

@@ -161,6 +161,21 @@ class Runtime:
         self.failures = {}
         self.images = []
         self.pods = {"web": "running"}
+        self.is_ready = True
+        self.info = {}
+
+    async def Version(self, request, _):
+        return cri.VersionResponse()
+
+    async def ImageFsInfo(self, request, _):
+        return cri.ImageFsInfoResponse()
+
+    async def RuntimeConfig(self, request, _):
+        return cri.RuntimeConfigResponse()
+
+    async def Status(self, request, _):
+        conditions = [{"type": "RuntimeReady", "status": self.is_ready}, {"type": "NetworkReady", "status": False}]
+        return cri.StatusResponse(status={"conditions": conditions}, info=self.info)
 
     async def ImageStatus(self, request, _):
         return cri.ImageStatusResponse(image=cri.Image(id="1") if request.image.image in self.images else None)

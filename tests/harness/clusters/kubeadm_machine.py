@@ -51,8 +51,9 @@ _SYSTEM_FILES = {
     "/etc/systemd/system/multi-user.target.wants/kubelet.service": "",
     "/proc/self/mountinfo": "",
     "/proc/sys/net/ipv4/ip_forward": "1\n",
-    "/bin/kubelet": "",
+    "/usr/lib/systemd/system/kubelet.service": "",
 }
+_PROGRAMS = "conntrack cp crictl ebtables ethtool ip iptables kubelet losetup mount nsenter socat tc touch"
 
 
 class Done(NamedTuple):
@@ -261,7 +262,9 @@ def running(root, release="v1.34.0", name="cp", address="192.0.2.10"):
         machine.install(release)
         for path, content in _SYSTEM_FILES.items():
             machine.write(path, content)
-        machine.path("/bin/kubelet").chmod(0o755)
+        for program in _PROGRAMS.split():
+            machine.write(f"/bin/{program}", "#!/bin/python\nfrom kubette.kubelet.__main__ import main\n")
+            machine.path(f"/bin/{program}").chmod(0o755)
         machine.path(CRI).parent.mkdir(parents=True, exist_ok=True)
         patch.setenv("PATH", "/bin")
         patch.setenv("HOME", "/root")

@@ -91,11 +91,13 @@ def test_flags_stand_in_columns(capsys: pytest.CaptureFixture[str]) -> None:
         "TEXT\n\n"
         "Usage:\n  kubeadm certs check-expiration [flags]\n\n"
         "Flags:\n"
-        '      --cert-dir string     TEXT (default "/etc/kubernetes/pki")\n'
-        "      --config string       TEXT\n"
-        "  -h, --help                help for check-expiration\n"
-        '      --kubeconfig string   TEXT (default "/etc/kubernetes/admin.conf")\n'
-        '  -o, --output string       TEXT (default "text")\n\n'
+        "      --allow-missing-template-keys   TEXT (default true)\n"
+        '      --cert-dir string               TEXT (default "/etc/kubernetes/pki")\n'
+        "      --config string                 TEXT\n"
+        "  -h, --help                          help for check-expiration\n"
+        '      --kubeconfig string             TEXT (default "/etc/kubernetes/admin.conf")\n'
+        '  -o, --output string                 TEXT (default "text")\n'
+        "      --show-managed-fields           TEXT\n\n"
         "Global Flags:\n"
         "      --rootfs string   TEXT\n"
         "  -v, --v Level         TEXT\n"

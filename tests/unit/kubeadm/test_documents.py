@@ -34,6 +34,12 @@ HEAD = "apiVersion: kubeadm.k8s.io/v1beta4\nkind: ClusterConfiguration\nkubernet
 INIT = "apiVersion: kubeadm.k8s.io/v1beta4\nkind: InitConfiguration\n"
 
 
+@pytest.fixture
+def v1_36(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Run as the last release that reads v1beta3."""
+    monkeypatch.setenv("KUBETTE_KUBERNETES_VERSION", "v1.36.3")
+
+
 @pytest.mark.parametrize(
     ("text", "words"),
     [
@@ -62,11 +68,11 @@ INIT = "apiVersion: kubeadm.k8s.io/v1beta4\nkind: InitConfiguration\n"
         ),
         (
             HEAD + "featureGates: {Rootless: true}\n",
-            'featureGates: Invalid value: "map[string]bool{Rootless:true}": Rootless is not a valid feature name.',
+            'featureGates: Invalid value: {"Rootless":true}: Rootless is not a valid feature name.',
         ),
         (
-            HEAD.replace("37", "34") + "featureGates: {WaitForAllControlPlaneComponents: false}\n",
-            'featureGates.WaitForAllControlPlaneComponents: Unsupported value: "false"',
+            HEAD.replace("37", "32") + "featureGates: {EtcdLearnerMode: false}\n",
+            'featureGates.EtcdLearnerMode: Unsupported value: "false"',
         ),
         (
             HEAD + "---\napiVersion: kubelet.config.k8s.io/v1alpha1\nkind: KubeletConfiguration\n",
@@ -140,7 +146,7 @@ INIT = "apiVersion: kubeadm.k8s.io/v1beta4\nkind: InitConfiguration\n"
         ),
         (
             "apiVersion: kubeadm.k8s.io/v2\nkind: ClusterConfiguration\n",
-            'no kind "ClusterConfiguration" is registered for version "kubeadm.k8s.io/v2"',
+            "unknown configuration APIs",
         ),
         (
             "apiVersion: v1\nkind: Pod\n",
@@ -217,6 +223,7 @@ def test_what_is_stored_is_read_back_the_same() -> None:
     assert Cluster.from_dict(yaml.safe_load(documents.dump([cluster.to_dict()]))) == cluster
 
 
+@pytest.mark.usefixtures("v1_36")
 def test_migrate_writes_what_kubeadm_reads(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     """Its own kinds in the newest version, with every default, also of kinds that are not in the file; read again they
     stay as they are.
@@ -244,6 +251,7 @@ def test_migrate_writes_what_kubeadm_reads(tmp_path: Path, capsys: pytest.Captur
     assert capsys.readouterr().out == new.read_text()
 
 
+@pytest.mark.usefixtures("v1_36")
 def test_migrate_completes_a_joining_control_plane(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     head = (
         "apiVersion: kubeadm.k8s.io/v1beta3\nkind: JoinConfiguration\n"
@@ -291,6 +299,7 @@ def test_validate_says_what_init_would(
 
 
 @pytest.mark.parametrize("version", ["v1beta3", "v1beta4"])
+@pytest.mark.usefixtures("v1_36")
 def test_images_are_those_of_the_configuration(
     version: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -374,7 +383,7 @@ def test_an_argument_given_several_times_reaches_the_command_line_as_often() -> 
     ).cluster()
     pod = manifests.kube_apiserver(cluster, Local("n", "192.168.56.11"))
     flags = [each for each in pod["spec"]["containers"][0]["command"] if "issuer" in each or "secure-port" in each]
-    assert flags == ["--secure-port=7443", "--service-account-issuer=https://a", "--service-account-issuer=https://b"]
+    assert flags == ["--service-account-issuer=https://b", "--service-account-issuer=https://a", "--secure-port=7443"]
 
 
 @pytest.mark.parametrize("argument", ["{name: a}", "{name: a, value: null}"])

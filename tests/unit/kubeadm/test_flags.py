@@ -168,10 +168,6 @@ def test_rootfs_is_where_everything_is_written(tmp_path: Path, capsys: pytest.Ca
             "NodeLocalCRISocket=maybe",
             "invalid value maybe for feature-gate key: NodeLocalCRISocket, use true|false instead",
         ),
-        (
-            "NodeLocalCRISocket=false",
-            'featureGates.NodeLocalCRISocket: Unsupported value: "false": supported values: "true"',
-        ),
     ],
 )
 def test_feature_gates_are_refused_by_name(

@@ -35,4 +35,4 @@ async def test_images_are_pulled_by_policy(policy: str, serial: bool, images: di
     finally:
         await server.stop(0)
     assert runtime.images == images
-    assert ['failed to pull image "missing"' in text for text in failures] == ([] if policy == "Never" else [True])
+    assert ["failed to pull image missing" in text for text in failures] == ([] if policy == "Never" else [True])

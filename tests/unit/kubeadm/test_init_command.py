@@ -85,6 +85,7 @@ def test_init_tells_each_step(first_init):
         [kubelet-start] Writing … "/var/lib/kubelet/kubeadm-flags.env"
         [kubelet-start] Writing … "/var/lib/kubelet/instance-config.yaml"
         [kubelet-start] Writing … "/var/lib/kubelet/config.yaml"
+        [patches] Applied patch of type … to target "kubeletconfiguration"
         [kubelet-start] Starting the kubelet
         [wait-control-plane] Waiting for the kubelet to boot up …
         [kubelet-check] Waiting for a healthy kubelet at http://127.0.0.1:10248/healthz. This can take up to 4m0s
@@ -260,7 +261,7 @@ def test_preflight_warns_of_a_small_machine_and_an_old_kubeadm(blank):
     shutil.rmtree(blank.path("/etc/systemd"))
     blank.runtime.failures = dict.fromkeys(("ImageStatus", "PullImage"), ("NOT_FOUND", "gone"))
     err = blank.fails("init phase preflight --config /config.yaml")
-    assert re.findall(r"\[WARNING (.*?)\]", err) == ["KubernetesVersion", "NumCPU", "Mem", "Service-Kubelet"]
+    assert re.findall(r"\[WARNING (.*?)\]", err) == ["NumCPU", "Mem", "KubernetesVersion", "Service-Kubelet"]
     assert err.count("[ERROR ImagePull]") == 7
     assert blank.run("init phase preflight --config /config.yaml --ignore-preflight-errors ImagePull").code == 0
 

@@ -34,7 +34,7 @@ CLUSTER = [
     ("certificateValidityPeriod: %s", "1s", "0s", "positive duration"),
     ("kubernetesVersion: v1.%s.0", 30, 29, "version >= 1.30.0"),
     ("kubernetesVersion: v1.%s.0\nfeatureGates: {EtcdLearnerMode: true}", 32, 33, "not a valid feature name"),
-    ("kubernetesVersion: v1.%s.0\nfeatureGates: {NodeLocalCRISocket: true}", 34, 33, "Unsupported value"),
+    ("kubernetesVersion: v1.%s.0\nfeatureGates: {NodeLocalCRISocket: true}", 32, 31, "not a valid feature name"),
 ]
 INIT = [
     ("bootstrapTokens: [{groups: ['system:bootstrappers:a'], usages: [%s]}]", "authentication", "signing", "unless"),

@@ -162,7 +162,7 @@ def test_registration_of_the_file_reaches_the_kubelets_flags() -> None:
         kubelet_extra_args=(("node-labels", "zone=a"), ("node-labels", "disk=b")),
     )
     assert kubelet_config.kubeadm_flags_env(Cluster("v1.37.0"), local, 37, hostname="n", control_plane=False) == (
-        'KUBELET_KUBEADM_ARGS="--node-labels=disk=b --node-labels=zone=a --register-with-taints=gpu=:NoExecute"\n'
+        'KUBELET_KUBEADM_ARGS="--register-with-taints=gpu=:NoExecute --node-labels=zone=a --node-labels=disk=b"\n'
     )
     assert "register-with-taints" not in kubelet_config.kubeadm_flags_env(
         Cluster("v1.37.0"), Local("n", "a", taints=()), 37, hostname="n", control_plane=True

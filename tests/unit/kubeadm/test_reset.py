@@ -23,7 +23,12 @@ async def test_a_pod_that_cannot_be_stopped_saves_no_other(monkeypatch):
     async def remove(request, **_):
         del refusals_by_pod[request.pod_sandbox_id]
 
-    runtime = SimpleNamespace(ListPodSandbox=list_pods, StopPodSandbox=stop, RemovePodSandbox=remove)
+    async def respond(request, **_):
+        return None
+
+    runtime = SimpleNamespace(
+        Version=respond, ImageFsInfo=respond, ListPodSandbox=list_pods, StopPodSandbox=stop, RemovePodSandbox=remove
+    )
     monkeypatch.setattr(grpc.aio, "insecure_channel", contextlib.nullcontext)
     monkeypatch.setattr(services, "Stub", lambda *_: runtime)
 

@@ -100,7 +100,7 @@ def test_a_configuration_chooses_what_is_deleted(cp):
     assert_printed(
         cp.run("reset --config /config.yaml").err,
         """
-        [reset] Failed to remove containers: connection refused
+        [reset] Failed to remove containers: failed to create new CRI runtime service: …
         [reset] WARNING: Cleaning a non-default certificates directory: "/etc/kubernetes/pki/etcd"
         """,
     )

@@ -93,6 +93,7 @@ def test_apply_upgrades_everything_and_keeps_backups_and_the_users_settings(cp):
         [upgrade/kubeconfig] The kubeconfig files for this node were successfully upgraded!
         [upgrade] Backing up kubelet config file …
         [kubelet-start] Writing …/config.yaml"
+        [patches] Applied patch of type … to target "kubeletconfiguration"
         [upgrade/kubelet-config] The kubelet configuration for this node was successfully upgraded!
         [upgrade/bootstrap-token] Configuring bootstrap token and cluster-info RBAC rules
         [bootstrap-token] Configured … get nodes
@@ -239,6 +240,7 @@ def test_a_worker_upgrades_only_its_kubelets_files(cp):
         [upgrade/control-plane] Skipping phase. Not a control plane node.
         [upgrade] Backing up kubelet config file …
         [kubelet-start] Writing …/config.yaml"
+        [patches] Applied patch of type … to target "kubeletconfiguration"
         [upgrade/kubelet-config] The kubelet configuration for this node was successfully upgraded!
         [upgrade/addon] Skipping the addon/coredns phase. Not a control plane node.
         [upgrade/addon] Skipping the addon/kube-proxy phase. Not a control plane node.

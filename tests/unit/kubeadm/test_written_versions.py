@@ -85,10 +85,7 @@ def test_v1_30_migrates_to_v1beta3_and_to_v1beta4_when_told_to(
     assert main(["config", "migrate", "--allow-experimental-api", f"--old-config={old}", f"--new-config={new}"]) == 0
     assert {each["apiVersion"] for each in yaml.safe_load_all(new.read_text())} == {"kubeadm.k8s.io/v1beta4"}
     assert main(["init", f"--config={new}"]) == 1
-    assert (
-        'experimental API spec: "kubeadm.k8s.io/v1beta4" (kind: "InitConfiguration") is not allowed.'
-        in capsys.readouterr().err
-    )
+    assert 'experimental API spec: "kubeadm.k8s.io/v1beta4" is not allowed.' in capsys.readouterr().err
 
 
 def test_an_upgrade_rewrites_what_the_cluster_keeps(monkeypatch: pytest.MonkeyPatch) -> None:

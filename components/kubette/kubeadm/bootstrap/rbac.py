@@ -6,6 +6,7 @@ _RBAC = "rbac.authorization.k8s.io"
 BOOTSTRAP_GROUP = "system:bootstrappers:kubeadm:default-node-token"
 NODES_GROUP = "system:nodes"
 ADMINS_GROUP = "kubeadm:cluster-admins"
+KUBELET_CLIENT = "kube-apiserver-kubelet-client"
 
 
 def _subject(kind: str, name: str) -> k8s.Subject:
@@ -45,6 +46,13 @@ def _readable(
 def cluster_admins() -> k8s.ClusterRoleBinding:
     """Return the binding that gives admin.conf its rights. Only super-admin.conf can create it."""
     return _cluster_binding(ADMINS_GROUP, "cluster-admin", ADMINS_GROUP)
+
+
+def kubelet_client() -> k8s.ClusterRoleBinding:
+    """Return the binding with which the API server may ask the kubelets for logs, exec and the like."""
+    binding = _cluster_binding("kubeadm:apiserver-kubelet-client", "system:kubelet-api-admin", "")
+    binding["subjects"] = [_subject("User", KUBELET_CLIENT)]
+    return binding
 
 
 def config_readers() -> list[k8s.KubeObject]:

@@ -44,6 +44,14 @@ def document(server: str, cluster: str, user: str, ca: bytes, credentials: dict[
     }
 
 
+def as_written_by(minor: int, kubeconfig: Kubeconfig) -> Kubeconfig:
+    """Return the kubeconfig without its empty `preferences`, if the release no longer writes them."""
+    found = kubeconfig.copy()
+    if minor >= 34:
+        del found["preferences"]
+    return found
+
+
 def with_certificate(server: str, cluster: str, user: str, ca: bytes, certificate: bytes, key: bytes) -> Kubeconfig:
     credentials = {"client-certificate-data": _encode(certificate), "client-key-data": _encode(key)}
     return document(server, cluster, user, ca, credentials)

@@ -22,6 +22,8 @@ from kubette.component_base.cli import flags
 from kubette.component_base.crypto import private_keys, tls
 from kubette.component_base.crypto.go_x509 import certificates
 from kubette.component_base.run import StartupError
+from kubette.kubeadm import changes
+from kubette.kubeadm.bootstrap import rbac
 from kubette.kubeadm.configuration import config
 from kubette.kubeadm.configuration.config import Cluster, ConfigError, Local
 from kubette.stdx import cluster_time, files, go_addresses, ip_family
@@ -77,11 +79,10 @@ def leaves(cluster: Cluster, local: Local) -> list[Leaf]:
     etcd = cluster.components.get("etcd", {})
     server_sans = (*etcd_sans, *(etcd.get("serverCertSANs") or ()))
     peer_sans = (*etcd_sans, *(etcd.get("peerCertSANs") or ()))
+    kubelet_groups = () if changes.KUBELET_CLIENT_ROLE.is_in(cluster.kubeadm) else (rbac.ADMINS_GROUP,)
     found = [
         Leaf("apiserver", "ca", "kube-apiserver", server=True, sans=tuple(dict.fromkeys(api_sans))),
-        Leaf(
-            "apiserver-kubelet-client", "ca", "kube-apiserver-kubelet-client", ("kubeadm:cluster-admins",), client=True
-        ),
+        Leaf("apiserver-kubelet-client", "ca", rbac.KUBELET_CLIENT, kubelet_groups, client=True),
         Leaf("front-proxy-client", "front-proxy-ca", "front-proxy-client", client=True),
         Leaf("etcd/server", "etcd/ca", local.node_name, client=True, server=True, sans=server_sans),
         Leaf("etcd/peer", "etcd/ca", local.node_name, client=True, server=True, sans=peer_sans),

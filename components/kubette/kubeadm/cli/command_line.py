@@ -12,13 +12,14 @@ from typing import NamedTuple, TypeVar
 from kubette.api import releases
 from kubette.api.releases import Release
 from kubette.component_base import logs, version
-from kubette.component_base.cli.flags import Flag, FlagError, FlagSet, VersionRequested
+from kubette.component_base.cli.flags import Flag, FlagError, FlagSet, VersionRequested, parse_bool
 from kubette.component_base.configuration import config_file
 from kubette.component_base.configuration.config_file import ConfigFileError
 from kubette.kubeadm.cli import kyaml, phase_flags
 from kubette.kubeadm.cli.options import Options
 from kubette.kubeadm.configuration import config, documents, feature_gates
 from kubette.kubeadm.configuration.config import ConfigError
+from kubette.kubeadm.host import container_runtime
 from kubette.stdx.clock import utc_now
 
 T = TypeVar("T")
@@ -85,6 +86,8 @@ def parse(flag_set: FlagSet, words: list[str], arguments: int = 0) -> Options:
     except VersionRequested:
         raise FlagError("unknown flag: --version") from None
     logs.set_verbosity(options.v)
+    for warning in options.warnings:
+        print(warning, file=sys.stderr)
     for notice in options.notices:
         log.warning(notice.message, setting=notice.setting, reason=notice.reason)
     if len(options.args) > arguments > 0:
@@ -102,6 +105,11 @@ def only_of_phase(flag_set: FlagSet, workflow: str, phase: Sequence[str]) -> Non
     """Remove the flags that a phase does not take when it runs alone."""
     if phase:
         flag_set.keep(phase_flags.of(workflow, phase))
+
+
+def default_socket(flag_set: FlagSet) -> str:
+    """Return the socket of this machine's runtime. A phase that needs none does not look. Raises ConfigError."""
+    return container_runtime.detect_socket() if "cri-socket" in flag_set.flags else config.CRI_SOCKET
 
 
 def ignored_checks(flags: Sequence[str], configured: Sequence[str] | None) -> frozenset[str]:
@@ -192,10 +200,22 @@ def forms() -> tuple[str, ...]:
     return ("text", "json", "yaml", *(["kyaml"] if has_kyaml else []), *_TEMPLATES)
 
 
+def _only_true(text: str) -> bool:
+    if not parse_bool(text):
+        raise ValueError("kubette's templates always allow missing keys")
+    return True
+
+
 def output_flag(flag_set: FlagSet) -> None:
     flag_set.string(
         "output", "text", f"How to print the result, for example for a script: {'|'.join(forms())}.", shorthand="o"
     )
+    flag_set.bool("allow-missing-template-keys", True, "Let a template ask for missing fields. Only true works here.")
+    flag_set.flags["allow-missing-template-keys"].parse = _only_true
+    flag_set.bool("show-managed-fields", False, "This changes nothing, because the result has no managedFields.")
+    minor = version.major_minor()[1]
+    if minor < 32:
+        flag_set.rename("experimental-output", "output", "please use --output instead." if minor == 31 else "")
 
 
 def check_output(options: Options) -> None:
@@ -205,7 +225,8 @@ def check_output(options: Options) -> None:
 
 def output(kind: str, **fields: object) -> dict[str, object]:
     """Return a document of kubeadm's output API."""
-    return {"kind": kind, "apiVersion": "output.kubeadm.k8s.io/v1alpha3", **fields}
+    is_old = version.major_minor()[1] <= 30 and kind in ("Images", "BootstrapToken")
+    return {"kind": kind, "apiVersion": f"output.kubeadm.k8s.io/{'v1alpha2' if is_old else 'v1alpha3'}", **fields}
 
 
 def print_as(options: Options, text: str, document: Callable[[], dict[str, object]]) -> None:

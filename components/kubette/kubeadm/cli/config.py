@@ -3,6 +3,7 @@
 import contextlib
 import socket
 from collections.abc import Collection
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -14,10 +15,12 @@ from kubette.kubeadm.cli.options import Options
 from kubette.kubeadm.configuration import config, documents, recommendations, schemas, validation
 from kubette.kubeadm.configuration.config import Cluster, ConfigError
 from kubette.kubeadm.control_plane import images
+from kubette.kubeadm.host import container_runtime
 from kubette.stdx import files
 from kubette.stdx.mappings import get_in
 
 _OF_INIT = ("InitConfiguration", "ClusterConfiguration")
+_VALIDATE_WARNS_SINCE_MINOR = 36
 
 log = logs.logger(__name__)
 
@@ -35,11 +38,14 @@ def _images_flags(flag_set: FlagSet) -> None:
 
 
 def _images(flag_set: FlagSet, words: list[str]) -> tuple[list[str], str, Options]:
-    """Parse the command line, and return the required images, the CRI socket and the options."""
+    """Parse the command line, and return the required images, the CRI socket if one is given, and the options."""
     options = command_line.parse(flag_set, words)
     if options.config:
-        loaded = load(options.config)
-        cluster = loaded.cluster(command_line.own_release())
+        try:
+            loaded = load(options.config)
+            cluster = loaded.cluster(command_line.own_release())
+        except ConfigError as error:
+            raise ConfigError(f"could not convert cfg to an internal cfg: {error}") from error
         init = loaded.by_kind.get("InitConfiguration") or {}
         socket = get_in(init, "nodeRegistration", "criSocket", default="")
     else:
@@ -47,9 +53,17 @@ def _images(flag_set: FlagSet, words: list[str]) -> tuple[list[str], str, Option
             command_line.chosen_version(options.kubernetes_version),
             image_repository=options.image_repository,
             feature_gates=options.feature_gates,
-        ).settled()
+        )
+        cluster = _read_by_own_release(cluster).settled()
         socket = getattr(options, "cri_socket", "")
-    return cluster.required_images(), socket or config.CRI_SOCKET, options
+    return cluster.required_images(), socket, options
+
+
+def _read_by_own_release(cluster: Cluster) -> Cluster:
+    """Let this kubeadm choose the images, unless the release is too old for it. Then that release's are of more use."""
+    own = command_line.own_release()
+    older = tuple(f"v1.{minor}." for minor in images.supported_minors() if minor < own.minor - 1)
+    return cluster if cluster.kubernetes_version.startswith(older) else replace(cluster, kubeadm_version=str(own))
 
 
 def _version(allow_experimental: bool = False) -> str:
@@ -61,15 +75,23 @@ def _warn(text: str) -> None:
     log.line("W", text)
 
 
-def _read(path: str, allow_experimental: bool, is_strict: bool) -> documents.Documents:
-    text = command_line.read_text(path)
-    warn = None if is_strict else _warn
-    return documents.load(text, _version(allow_experimental), path, warn, command_line.own_release().minor)
+def _read(path: str, allow_experimental: bool, is_strict: bool, allow_deprecated: bool = False) -> documents.Documents:
+    return documents.load(
+        command_line.read_text(path),
+        _version(),
+        path,
+        None if is_strict else _warn,
+        command_line.own_release().minor,
+        allows_experimental=allow_experimental,
+        allows_deprecated=allow_deprecated,
+    )
 
 
-def load(path: str, allow_experimental: bool = False, is_strict: bool = False) -> documents.Documents:
+def load(
+    path: str, allow_experimental: bool = False, is_strict: bool = False, allow_deprecated: bool = False
+) -> documents.Documents:
     """Load the file of `--config`, and log its warnings."""
-    loaded = _read(path, allow_experimental, is_strict)
+    loaded = _read(path, allow_experimental, is_strict, allow_deprecated)
     for warning in loaded.warnings:
         _warn(warning)
     _recommend(loaded)
@@ -82,7 +104,7 @@ def _recommend(loaded: documents.Documents) -> None:
     if not (proxy or kubelet) or loaded.by_kind.keys().isdisjoint(_OF_INIT):
         return
     with contextlib.suppress(ConfigError):  # A command that needs the cluster's settings refuses them itself.
-        for warning in recommendations.warnings(loaded.cluster(), proxy, kubelet):
+        for warning in recommendations.warnings(loaded.cluster(command_line.own_release()), proxy, kubelet):
             _warn(warning)
 
 
@@ -93,7 +115,8 @@ def load_beside(options: Options, allowed: Collection[str], kind: str = "") -> d
     mixed = sorted(options.changed - {"rootfs", "v", *allowed})
     if mixed:
         raise ConfigError(f"can not mix '--config' with arguments [{' '.join(mixed)}]")
-    loaded = load(options.config)
+    # v1.30 has these two kinds only in its experimental version.
+    loaded = load(options.config, allow_experimental=bool(kind) and schemas.versions_of(kind) == (schemas.LATEST,))
     if kind and kind not in loaded.by_kind:
         where = "the supplied config" if kind == "UpgradeConfiguration" else f'config file "{options.config}"'
         raise ConfigError(f"no {kind} found in {where}")
@@ -122,11 +145,16 @@ def _images_pull_flags(flag_set: FlagSet) -> None:
 def images_pull(flag_set: FlagSet, words: list[str]) -> int:
     _images_pull_flags(flag_set)
     wanted, socket, _ = _images(flag_set, words)
-    from kubette.kubeadm.host import container_runtime
 
     async def pull() -> None:
+        endpoint = socket or container_runtime.detect_socket()
+        if command_line.own_release().minor > 30 and (failure := await container_runtime.connection_failure(endpoint)):
+            raise ConfigError(failure)
         for image in wanted:
-            await container_runtime.pull(socket, image)
+            try:
+                await container_runtime.pull(endpoint, image)
+            except ConfigError as error:
+                raise ConfigError(f'failed to pull image "{image}": {error}') from error
             say(f"[config/images] Pulled {image}")
 
     command_line.run(pull())
@@ -183,11 +211,11 @@ def print_reset_defaults(flag_set: FlagSet, words: list[str]) -> int:
 def print_upgrade_defaults(flag_set: FlagSet, words: list[str]) -> int:
     command_line.admin_flags(flag_set)
     command_line.parse(flag_set, words)
-    say(documents.dump(documents.upgrade_defaults()).rstrip())
+    say(documents.dump(documents.upgrade_defaults(command_line.own_release().minor)).rstrip())
     return 0
 
 
-def _complete(path: str, flag: str, allow_experimental: bool) -> list[dict[str, Any]]:
+def _complete(path: str, flag: str, allow_experimental: bool, allow_deprecated: bool = False) -> list[dict[str, Any]]:
     """Return a file's documents with this machine's defaults filled in. Raises ConfigError."""
     from kubette.kubeadm.bootstrap import tokens
     from kubette.kubeadm.configuration import migration
@@ -198,7 +226,7 @@ def _complete(path: str, flag: str, allow_experimental: bool) -> list[dict[str, 
     if flag == "old-config":  # An old version is expected here, so no warnings are logged.
         loaded = _read(path, allow_experimental, is_strict=True)
     else:
-        loaded = load(path, allow_experimental, is_strict=True)
+        loaded = load(path, allow_experimental, is_strict=True, allow_deprecated=allow_deprecated)
     return migration.complete(
         loaded,
         command_line.own_release(),
@@ -208,16 +236,17 @@ def _complete(path: str, flag: str, allow_experimental: bool) -> list[dict[str, 
 
 def _validate_flags(flag_set: FlagSet) -> None:
     command_line.admin_flags(flag_set)
-    flag_set.bool(
-        "allow-experimental-api", False, "Accept an apiVersion that this release still calls experimental."
-    )  # v1beta4 is experimental in v1.30.
+    flag_set.bool("allow-experimental-api", False, "Accept an apiVersion that this release still calls experimental.")
+    if command_line.own_release().minor >= _VALIDATE_WARNS_SINCE_MINOR:
+        flag_set.bool("allow-deprecated-api", False, "Do not warn of an apiVersion that a later release will refuse.")
     flag_set.string("config", "", "The YAML file to check.")
 
 
 def validate(flag_set: FlagSet, words: list[str]) -> int:
     _validate_flags(flag_set)
     options = command_line.parse(flag_set, words)
-    for part in _complete(options.config, "config", options.allow_experimental_api):
+    is_quiet = command_line.own_release().minor < _VALIDATE_WARNS_SINCE_MINOR or options.allow_deprecated_api
+    for part in _complete(options.config, "config", options.allow_experimental_api, is_quiet):
         joining_key = get_in(part, "controlPlane", "certificateKey", default="")
         config.refuse(validation.certificate_key("controlPlane.certificateKey", joining_key))
         config.refuse(validation.certificate_key("certificateKey", part.get("certificateKey") or ""))
@@ -227,9 +256,7 @@ def validate(flag_set: FlagSet, words: list[str]) -> int:
 
 def _migrate_flags(flag_set: FlagSet) -> None:
     command_line.admin_flags(flag_set)
-    flag_set.bool(
-        "allow-experimental-api", False, "Accept an apiVersion that this release still calls experimental."
-    )  # v1beta4 is experimental in v1.30.
+    flag_set.bool("allow-experimental-api", False, "Accept an apiVersion that this release still calls experimental.")
     flag_set.string("old-config", "", "The file to convert.")
     flag_set.string("new-config", "", "Write the result to this file, and do not print it.")
 

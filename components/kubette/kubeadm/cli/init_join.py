@@ -1,5 +1,6 @@
 """`kubeadm init` and `kubeadm join`."""
 
+import re
 import socket
 from collections.abc import Sequence
 from pathlib import Path
@@ -37,6 +38,11 @@ _BESIDE_CONFIG = {
     "skip-token-print",
     "upload-certs",
 }
+_EXTRA_ARGS_FLAGS = {
+    "apiserver-extra-args": "apiServer",
+    "controller-manager-extra-args": "controllerManager",
+    "scheduler-extra-args": "scheduler",
+}
 
 
 def _local_flags(flag_set: FlagSet) -> None:
@@ -59,7 +65,7 @@ def _local_flags(flag_set: FlagSet) -> None:
     flag_set.string(
         "patches",
         "",
-        "A directory of patches for the static pods and the kubelet's configuration, with names such as "
+        "A directory of patches for the static pods, the kubelet's configuration and the add-ons, with names such as "
         "etcd+merge.yaml. Pass it again at each upgrade.",
     )
     purpose = (
@@ -72,7 +78,7 @@ def _local_flags(flag_set: FlagSet) -> None:
         flag_set.strings("skip-phases", (), "Leave out these steps, by their names in the list above.")
 
 
-def _local(options: Options, document: dict[str, Any], endpoint: APIEndpoint, address: str) -> Local:
+def _local(flag_set: FlagSet, options: Options, document: dict[str, Any], endpoint: APIEndpoint, address: str) -> Local:
     """Return this machine's settings, from the flags or from nodeRegistration and localAPIEndpoint."""
     registration = document.get("nodeRegistration") or {}
     name = options.node_name or registration.get("name") or socket.gethostname().lower()
@@ -81,7 +87,7 @@ def _local(options: Options, document: dict[str, Any], endpoint: APIEndpoint, ad
         name,
         address,
         endpoint.get("bindPort") or options.apiserver_bind_port or config.API_PORT,
-        _socket(options.cri_socket or registration.get("criSocket") or config.CRI_SOCKET),
+        _socket(options.cri_socket or registration.get("criSocket") or command_line.default_socket(flag_set)),
         command_line.ignored_checks(options.ignore_preflight_errors, registration.get("ignorePreflightErrors")),
         None if taints is None else tuple(taints),
         config.arguments(registration.get("kubeletExtraArgs")),
@@ -115,15 +121,23 @@ def init(flag_set: FlagSet, words: list[str]) -> int:
     from kubette.kubeadm.phases import init as phases
     from kubette.kubeadm.phases import workflow
 
-    command_line.run(workflow.run(phases.PHASES, context, options.skip_phases))
+    say(f"[init] Using Kubernetes version: {context.cluster.kubernetes_version}")
+    command_line.run(workflow.run(phases.PHASES, context, _with_current_names(options.skip_phases)))
     return 0
+
+
+def _with_current_names(words: Sequence[str]) -> list[str]:
+    """Replace the name that a part of the phase kubelet-finalize had until v1.31."""
+    if version.major_minor()[1] > 31:
+        return list(words)
+    return [re.sub(r"(^|/)experimental-cert-rotation$", r"\1enable-client-cert-rotation", word) for word in words]
 
 
 def init_phase(flag_set: FlagSet, words: list[str]) -> int:
     from kubette.kubeadm.phases import init as phases
     from kubette.kubeadm.phases import upload, workflow
 
-    phase, rest = workflow.split(phases.PHASES, words)
+    phase, rest = workflow.split(phases.PHASES, _with_current_names(words))
     _init_phase_flags(flag_set)
     context, options = _init_context(flag_set, rest, phase)
     if options.print_manifest:
@@ -191,6 +205,22 @@ def _init_flags(flag_set: FlagSet) -> None:
     )
     flag_set.bool("skip-token-print", False, "Keep the token out of the output, for example if that goes to a log.")
     command_line.feature_gates_flag(flag_set)
+    for name, section in _EXTRA_ARGS_FLAGS.items():
+        flag_set.mapping(name, help="More flags for this component, as in name=value,other=value.")
+        flag_set.flags[name].is_hidden = True
+        if version.major_minor()[1] > 30:
+            advice = f"use 'ClusterConfiguration.{section}.extraArgs' instead"
+            flag_set.deprecate(name, f"{advice}. This flag will be removed in a future version")
+
+
+def _extra_args(options: Options) -> dict[str, dict[str, Any]]:
+    """Return the components' sections of a ClusterConfiguration, as far as the flags fill them."""
+    given = (options.apiserver_extra_args, options.controller_manager_extra_args, options.scheduler_extra_args)
+    sections = {}
+    for section, flags in zip(_EXTRA_ARGS_FLAGS.values(), given, strict=True):
+        if flags:
+            sections[section] = {"extraArgs": [{"name": name, "value": value} for name, value in flags.items()]}
+    return sections
 
 
 def _init_phase_flags(flag_set: FlagSet) -> None:
@@ -226,6 +256,8 @@ def _init_context(flag_set: FlagSet, words: list[str], phase: Sequence[str] = ()
             api_server_cert_sans=tuple(options.apiserver_cert_extra_sans),
             certificates_dir=options.cert_dir,
             feature_gates=options.feature_gates,
+            components=_extra_args(options),
+            kubeadm_version=version.git_version(),
         ).settled(options.apiserver_bind_port)
     cluster_config.check_age(cluster)
     tokens = document.get("bootstrapTokens") or []
@@ -238,7 +270,7 @@ def _init_context(flag_set: FlagSet, words: list[str], phase: Sequence[str] = ()
     local_address.check(address)
     context = Context(
         cluster,
-        _local(options, document, endpoint, address),
+        _local(flag_set, options, document, endpoint, address),
         say,
         token=options.token,
         token_ttl_s=options.token_ttl,
@@ -355,7 +387,7 @@ def _join_context(flag_set: FlagSet, words: list[str], phase: Sequence[str] = ()
     options.skip_phases = getattr(options, "skip_phases", []) or document.get("skipPhases") or []
     context = Context(
         Cluster(kubernetes_version=version.git_version()),
-        _local(options, document, endpoint, address),
+        _local(flag_set, options, document, endpoint, address),
         say,
         token=bootstrap_token,
         certificate_key=(control_plane or {}).get("certificateKey") or "",

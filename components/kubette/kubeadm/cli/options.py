@@ -10,12 +10,15 @@ class Options(flags.Options):
     declarations with these annotations.
     """
 
+    allow_deprecated_api: bool
     allow_experimental_api: bool
     allow_experimental_upgrades: bool
+    allow_missing_template_keys: bool
     allow_release_candidate_upgrades: bool
     apiserver_advertise_address: str
     apiserver_bind_port: int
     apiserver_cert_extra_sans: list[str]
+    apiserver_extra_args: dict[str, str]
     cert_dir: str
     certificate_key: str
     certificate_renewal: bool
@@ -26,6 +29,7 @@ class Options(flags.Options):
     context_lines: int
     control_plane: bool
     control_plane_endpoint: str
+    controller_manager_extra_args: dict[str, str]
     cri_socket: str
     description: str
     discovery_file: str
@@ -54,8 +58,10 @@ class Options(flags.Options):
     print_join_command: bool
     print_manifest: bool
     rootfs: str
+    scheduler_extra_args: dict[str, str]
     service_cidr: str
     service_dns_domain: str
+    show_managed_fields: bool
     skip_certificate_key_print: bool
     skip_phases: list[str]
     skip_token_print: bool

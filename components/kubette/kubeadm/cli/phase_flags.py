@@ -29,9 +29,13 @@ _INIT = {
     "kubeconfig kubelet": f"{_KUBECONFIG} node-name",
     "etcd": "cert-dir config dry-run image-repository patches",
     "control-plane": _MANIFEST,
-    "control-plane all": f"{_MANIFEST} {_API_SERVER} feature-gates pod-network-cidr service-cidr",
-    "control-plane apiserver": f"{_MANIFEST} {_API_SERVER} feature-gates service-cidr",
-    "control-plane controller-manager": f"{_MANIFEST} pod-network-cidr",
+    "control-plane all": (
+        f"{_MANIFEST} {_API_SERVER} feature-gates pod-network-cidr service-cidr apiserver-extra-args "
+        "controller-manager-extra-args scheduler-extra-args"
+    ),
+    "control-plane apiserver": f"{_MANIFEST} {_API_SERVER} feature-gates service-cidr apiserver-extra-args",
+    "control-plane controller-manager": f"{_MANIFEST} pod-network-cidr controller-manager-extra-args",
+    "control-plane scheduler": f"{_MANIFEST} scheduler-extra-args",
     "kubelet-start": "config cri-socket dry-run image-repository node-name patches",
     "wait-control-plane": "",
     "upload-config": "config cri-socket dry-run kubeconfig",

@@ -76,7 +76,7 @@ def _options(flag_set: FlagSet, words: list[str], phase: Sequence[str] = ()) -> 
         (lambda: None) if options.force or document.get("force") or dry_run else _confirm,
         dry_run,
         directory,
-        options.cri_socket or document.get("criSocket") or config.CRI_SOCKET,
+        options.cri_socket or document.get("criSocket") or command_line.default_socket(flag_set),
         options.cleanup_tmp_dir or bool(document.get("cleanupTmpDir")),
         ignored,
         Path(options.kubeconfig),

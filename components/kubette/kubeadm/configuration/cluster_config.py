@@ -1,6 +1,7 @@
 """The ClusterConfiguration that a running cluster keeps in its ConfigMap `kubeadm-config`."""
 
 from collections.abc import Callable, Mapping
+from dataclasses import replace
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -96,14 +97,15 @@ def decode(config_map: k8s.ConfigMap) -> Cluster:
     text = _entry(config_map, "ClusterConfiguration")
     try:
         document = go_yaml.load(text)
-        if document["apiVersion"].removeprefix("kubeadm.k8s.io/") not in schemas.VERSIONS:
+        stored_as = document["apiVersion"].removeprefix("kubeadm.k8s.io/")
+        if stored_as not in schemas.VERSIONS or schemas.last_reader(stored_as, version.major_minor()[1]):
             raise ValueError(f'no kind "ClusterConfiguration" is registered for version "{document["apiVersion"]}"')
         cluster = Cluster.from_dict(decoding.decode(document | {"kind": "ClusterConfiguration"}, _warn))
     except (ConfigError, ValueError, KeyError, TypeError, AttributeError) as error:
         why = error if isinstance(error, (ConfigError, ValueError)) else "it is not a complete ClusterConfiguration"
         raise ConfigError(f"failed to decode cluster configuration data: {why}") from error
     check_age(cluster)
-    return cluster
+    return replace(cluster, kubeadm_version=version.git_version())
 
 
 def _entry(config_map: k8s.ConfigMap, key: str) -> str:

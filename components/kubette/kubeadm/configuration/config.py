@@ -9,7 +9,9 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any
 
+from kubette.api import releases
 from kubette.apimachinery import k8s
+from kubette.kubeadm import changes
 from kubette.kubeadm.configuration import feature_gates, schemas, validation
 from kubette.kubeadm.configuration.parts import ExternalEtcd, HostPathMount
 from kubette.kubeadm.control_plane import images
@@ -45,11 +47,19 @@ def arguments(listed: Iterable[Mapping[str, str]] | None) -> Arguments:
     return tuple((each["name"], each["value"]) for each in listed or ())
 
 
-def command_flags(defaults: Mapping[str, str], extra: Arguments = ()) -> list[str]:
-    """Return the flags of a command line, sorted as upstream's. An extra flag replaces the default of its name."""
+def command_flags(defaults: Mapping[str, str], extra: Arguments = (), keeps_order: bool = False) -> list[str]:
+    """Return the sorted flags of a command line. An extra flag replaces the default of its name.
+
+    With `keeps_order`, the extra flags come last and are not sorted.
+    """
     named = {name for name, _ in extra}
-    kept = [(name, value) for name, value in defaults.items() if name not in named]
-    return [f"--{name}={value}" for name, value in sorted([*kept, *extra])]
+    flags = sorted((name, value) for name, value in defaults.items() if name not in named)
+    flags += extra
+    return [f"--{name}={value}" for name, value in (flags if keeps_order else sorted(flags))]
+
+
+def encryption_algorithms(minor: int) -> list[str]:
+    return [name for name in ENCRYPTION_ALGORITHMS if minor >= 34 or name != "ECDSA-P384"]
 
 
 def refuse(problems: Iterable[str]) -> None:
@@ -81,6 +91,20 @@ class Cluster:
     # The components' sections of --config, in v1beta4's form: apiServer, controllerManager, scheduler, etcd (the local
     # one), dns, proxy.
     components: Mapping[str, Mapping[str, Any]] = field(default_factory=dict)
+    # The kubeadm that has read these settings, if it may be of another release. This is not stored.
+    kubeadm_version: str = field(default="", compare=False)
+
+    @property
+    def kubeadm(self) -> releases.Release:
+        """Return kubeadm's own release. It decides what is valid and what is written, also for an older cluster."""
+        return releases.parse(self.kubeadm_version or self.kubernetes_version)
+
+    def has_feature(self, gate: str) -> bool:
+        return feature_gates.is_on(gate, self.feature_gates, self.kubeadm.minor)
+
+    def command_flags(self, defaults: Mapping[str, str], extra: Arguments) -> list[str]:
+        """Return the flags of a command line in the order of this kubeadm."""
+        return command_flags(defaults, extra, changes.ORDERED_EXTRA_ARGS.is_in(self.kubeadm))
 
     def extra_args(self, component: str) -> Arguments:
         """Return the user's flags for a component, which override ours."""
@@ -99,7 +123,7 @@ class Cluster:
     @property
     def has_local_kubelets(self) -> bool:
         """Return whether a control plane's kubelet uses its own API server. The balancer may lead to an older one."""
-        return self.feature_gates.get(feature_gates.LOCAL_KUBELET, images.minor_of(self.kubernetes_version) >= 33)
+        return self.has_feature(feature_gates.LOCAL_KUBELET)
 
     @property
     def is_rootless(self) -> bool:
@@ -115,6 +139,19 @@ class Cluster:
         wanted = self.components.get(component, {})
         return str(wanted.get("imageRepository") or ""), str(wanted.get("imageTag") or "")
 
+    @property
+    def etcd_image(self) -> str:
+        release = images.etcd_release(self.kubernetes_version, str(self.kubeadm))
+        return images.etcd(release, self.image_repository, *self.image_of("etcd"))
+
+    @property
+    def dns_image(self) -> str:
+        return images.coredns(str(self.kubeadm), self.image_repository, *self.image_of("dns"))
+
+    @property
+    def pause_image(self) -> str:
+        return images.pause(str(self.kubeadm), self.image_repository)
+
     def required_images(self) -> list[str]:
         """Return what `kubeadm config images list` prints, in its order."""
         version = self.kubernetes_version
@@ -122,9 +159,9 @@ class Cluster:
         own = [*images.CONTROL_PLANE, *([] if self.disabled("proxy") else ["kube-proxy"])]
         return [
             *(images.component(name, version, repository) for name in own),
-            *([] if self.disabled("dns") else [images.coredns(version, repository, *self.image_of("dns"))]),
-            images.pause(version, repository),
-            *([] if self.etcd_external else [images.etcd(version, repository, *self.image_of("etcd"))]),
+            *([] if self.disabled("dns") else [self.dns_image]),
+            self.pause_image,
+            *([] if self.etcd_external else [self.etcd_image]),
         ]
 
     def external_etcd_files(self) -> list[str]:
@@ -184,7 +221,7 @@ class Cluster:
             yield from validation.pod_subnet("networking.podSubnet", self.pod_subnet, *masks)
         yield from validation.alternative_names("apiServer.certSANs", self.api_server_cert_sans)
         yield from validation.absolute("certificatesDir", self.certificates_dir)
-        yield from feature_gates.problems(self.feature_gates, images.minor_of(self.kubernetes_version))
+        yield from feature_gates.problems(self.feature_gates, self.kubeadm.minor)
         yield from validation.repository("imageRepository", self.image_repository)
         if self.etcd_external:
             yield from validation.external_etcd(self.etcd_external)
@@ -194,9 +231,10 @@ class Cluster:
                 yield from validation.alternative_names(
                     f"etcd.local.{name}", tuple(self.components.get("etcd", {}).get(name) or ())
                 )
-        if self.encryption_algorithm not in ENCRYPTION_ALGORITHMS:
+        algorithms = encryption_algorithms(self.kubeadm.minor)
+        if self.encryption_algorithm not in algorithms:
             wrong = self.encryption_algorithm
-            known = " ".join(sorted(ENCRYPTION_ALGORITHMS))
+            known = " ".join(sorted(algorithms))
             yield validation.invalid(
                 "encryptionAlgorithm", wrong, f'Invalid encryption algorithm "{wrong}". Must be one of [{known}]'
             )

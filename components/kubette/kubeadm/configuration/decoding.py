@@ -12,11 +12,12 @@ from kubette.component_base.configuration.config_shape import ShapeError
 from kubette.kubeadm.configuration import schemas
 from kubette.kubeadm.configuration.config import ConfigError
 from kubette.program_options.kubelet import config_fields
+from kubette.stdx.mappings import get_dotted
 
 Warn = Callable[[str], None]
 
-# Upstream applies these fields, so it would be wrong to go on without them.
-_UNSUPPORTED = ("].valueFrom", "etcd.external.httpEndpoints")
+# Upstream applies this field, so it would be wrong to go on without it.
+_UNSUPPORTED = "].valueFrom"
 
 
 def identity(document: dict[str, Any]) -> str:
@@ -28,7 +29,7 @@ def identity(document: dict[str, Any]) -> str:
 def decode(document: dict[str, Any], warn: Warn | None, repeated: Sequence[str] = (), minor: int = 0) -> dict[str, Any]:
     """Return the document without its unknown fields. Raises ConfigError, and without `warn` also for such a field.
 
-    A KubeletConfiguration is checked only if the `minor` of its release is given.
+    A KubeletConfiguration, and the fields that only later releases know, are checked only if `minor` is given.
     """
 
     def complain(cause: object) -> None:
@@ -54,7 +55,14 @@ def decode(document: dict[str, Any], warn: Warn | None, repeated: Sequence[str] 
 
 def _unmarshal(document: dict[str, Any], minor: int) -> tuple[dict[str, Any], list[str]]:
     if document["kind"] in schemas.KINDS:
-        return schemas.unmarshal(document, document["apiVersion"].rpartition("/")[2], document["kind"])
+        decoded, unknown = schemas.unmarshal(document, document["apiVersion"].rpartition("/")[2], document["kind"])
+        for path, since in schemas.LATER_FIELDS.items():
+            parent, _, name = path.rpartition(".")
+            owner = get_dotted(decoded, parent)
+            if 0 < minor < since and isinstance(owner, dict) and name in owner:
+                del owner[name]
+                unknown.append(path)
+        return decoded, unknown
     if document["kind"] == "KubeletConfiguration" and minor:
         return config_fields.decode(document, minor)
     return document, []

@@ -4,11 +4,12 @@ No field is silently ignored. A value that this kubeadm cannot apply is refused 
 """
 
 from collections.abc import Iterator
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from kubette.api import releases
 from kubette.api.releases import Release
+from kubette.kubeadm import release_words
 from kubette.kubeadm.configuration import config, decoding, schemas, timeouts, validation
 from kubette.kubeadm.configuration.config import API_PORT, Cluster, ConfigError
 from kubette.kubeadm.configuration.parts import BootstrapToken
@@ -37,7 +38,8 @@ class Documents:
         document = dict(self.by_kind.get("ClusterConfiguration") or {})
         document["kubernetesVersion"] = resolve_version(document.get("kubernetesVersion") or DEFAULT_VERSION, own)
         endpoint = get_in(self.by_kind, "InitConfiguration", "localAPIEndpoint") or {}
-        return Cluster.from_dict(document).settled(endpoint.get("bindPort") or API_PORT)
+        cluster = replace(Cluster.from_dict(document), kubeadm_version=str(own or ""))
+        return cluster.settled(endpoint.get("bindPort") or API_PORT)
 
 
 def resolve_version(text: str, own: Release | None = None) -> str:
@@ -55,11 +57,18 @@ def resolve_version(text: str, own: Release | None = None) -> str:
 
 
 def load(
-    text: str, newest: str = schemas.LATEST, path: str = "", warn: decoding.Warn | None = None, minor: int = 0
+    text: str,
+    newest: str = schemas.LATEST,
+    path: str = "",
+    warn: decoding.Warn | None = None,
+    minor: int = 0,
+    *,
+    allows_experimental: bool = False,
+    allows_deprecated: bool = False,
 ) -> Documents:
     """Decode a configuration, or raise ConfigError. `newest` is the version that this kubeadm writes.
 
-    `warn` and `minor` are those of `decoding.decode`.
+    `warn` and `minor` are those of `decoding.decode`. `minor` also decides which versions are too old or too new.
     """
     try:
         parsed = list(go_yaml.documents(text))
@@ -77,25 +86,22 @@ def load(
     wait = ""
     for each in parsed:
         part = each.value
-        kind, group, version = _identify(part)
+        kind, group, version = _identify(part, minor)
         if kind in found:
             raise ConfigError(f'invalid configuration: kind "{kind}" is specified twice in YAML file')
         if group == schemas.GROUP and kind in schemas.KINDS:
-            if version > newest and version in schemas.VERSIONS:
-                raise ConfigError(
-                    f'experimental API spec: "{group}/{version}" (kind: "{kind}") is not allowed. '
-                    "You can use the --allow-experimental-api flag if the command supports it."
-                )
-            if version != newest:
-                warnings.append(
-                    f'your configuration file uses a deprecated API spec: "{group}/{version}" (kind: '
-                    f'"{kind}"). Please use '
-                    "'kubeadm config migrate --old-config old-config-file --new-config new-config-file', "
-                    "which will write the new, similar spec using a newer API version."
-                )
+            if version == schemas.experimental_in(minor):
+                if not allows_experimental:
+                    raise ConfigError(release_words.experimental_api(minor, part["apiVersion"], kind))
+                version = schemas.LATEST
+                part = part | {"apiVersion": f"{group}/{version}"}
             if version not in schemas.versions_of(kind):
+                if warn is None:
+                    raise ConfigError(unknown_apis([decoding.identity(part)]))
                 raise ConfigError(f'no kind "{kind}" is registered for version "{group}/{version}"')
-            part = decoding.decode(part, warn, each.repeated)
+            if version < newest and not allows_deprecated:
+                warnings.append(release_words.deprecated_api(minor, part["apiVersion"], kind))
+            part = decoding.decode(part, warn, each.repeated, minor)
             wait = wait or get_in(part, "apiServer", "timeoutForControlPlane", default="")
             found[kind] = _converted(part, version)
             warnings += _validity_warnings(part)
@@ -123,7 +129,12 @@ def load(
     return Documents(found, warnings, unknown)
 
 
-def _identify(part: object) -> tuple[str, str, str]:
+def unknown_apis(identities: list[str]) -> str:
+    """Return the error of `config validate` and `config migrate` for documents of unknown kinds or versions."""
+    return f"unknown configuration APIs: []schema.GroupVersionKind{{{', '.join(identities)}}}"
+
+
+def _identify(part: object, minor: int) -> tuple[str, str, str]:
     fields = part if isinstance(part, dict) else {}
     kind = str(fields.get("kind") or "")
     group, _, version = str(fields.get("apiVersion") or "").rpartition("/")
@@ -132,13 +143,8 @@ def _identify(part: object) -> tuple[str, str, str]:
             f"invalid configuration for GroupVersionKind {group}/{version}, Kind={kind}: kind and apiVersion is "
             "mandatory information that must be specified"
         )
-    if group == schemas.GROUP and version in schemas.LAST_READ_BY:
-        raise ConfigError(
-            f'your configuration file uses an old API spec: "{group}/{version}" (kind: "{kind}"). '
-            f"Please use kubeadm {schemas.LAST_READ_BY[version]} instead and run "
-            "'kubeadm config migrate --old-config old-config-file --new-config new-config-file', which will write the "
-            "new, similar spec using a newer API version."
-        )
+    if group == schemas.GROUP and (reader := schemas.last_reader(version, minor)):
+        raise ConfigError(release_words.old_api(minor, fields["apiVersion"], kind, reader))
     return kind, group, version
 
 
@@ -237,14 +243,12 @@ def reset_defaults() -> list[dict[str, object]]:
     return [head | {"certificatesDir": config.PKI_DIR, "criSocket": config.CRI_SOCKET, "timeouts": timeouts.DEFAULTS}]
 
 
-def upgrade_defaults() -> list[dict[str, object]]:
+def upgrade_defaults(minor: int = releases.NEWEST_MINOR) -> list[dict[str, object]]:
     """Return the document of `kubeadm config print upgrade-defaults`."""
     work = {"certificateRenewal": True, "etcdUpgrade": True, "imagePullPolicy": "IfNotPresent", "imagePullSerial": True}
     head = {"apiVersion": f"{schemas.GROUP}/{schemas.LATEST}", "kind": "UpgradeConfiguration"}
-    return [
-        head
-        | {"apply": work, "diff": {}, "node": dict(work), "plan": {"etcdUpgrade": True}, "timeouts": timeouts.DEFAULTS}
-    ]
+    plan = {"etcdUpgrade": True} if minor >= schemas.LATER_FIELDS["plan.etcdUpgrade"] else {}
+    return [head | {"apply": work, "diff": {}, "node": dict(work), "plan": plan, "timeouts": timeouts.DEFAULTS}]
 
 
 def dump(documents: list[dict[str, Any]], version: str = schemas.LATEST) -> str:

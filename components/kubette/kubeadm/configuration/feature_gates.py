@@ -1,8 +1,8 @@
 """Pure: lists kubeadm's feature gates in each release, and the values that they may have (upstream: app/features).
 
 Setting a gate to its default changes nothing. PublicKeysECDSA is the older spelling of `encryptionAlgorithm:
-ECDSA-P256`. That gate, ControlPlaneKubeletLocalMode and RootlessControlPlane accept both values. All other gates accept
-only their default, because this kubeadm implements only that.
+ECDSA-P256`. Two gates about the order of etcd's and the add-ons' steps accept only their default, because this kubeadm
+implements only that.
 """
 
 from collections.abc import Iterator, Mapping
@@ -28,21 +28,35 @@ class Gate:
 ECDSA = "PublicKeysECDSA"
 LOCAL_KUBELET = "ControlPlaneKubeletLocalMode"
 ROOTLESS = "RootlessControlPlane"
+LOCAL_SOCKET = "NodeLocalCRISocket"
+WAIT_FOR_ALL = "WaitForAllControlPlaneComponents"
 REFUSAL = "this feature cannot be switched"
-_BOTH_WAYS = {ECDSA, LOCAL_KUBELET, ROOTLESS}
+_BOTH_WAYS = {ECDSA, LOCAL_KUBELET, LOCAL_SOCKET, ROOTLESS, WAIT_FOR_ALL}
 GATES = {
     LOCAL_KUBELET: Gate(((31, "ALPHA", False), (33, "BETA", True), (35, "", True)), until=35),
     "EtcdLearnerMode": Gate(((27, "ALPHA", False), (29, "BETA", True), (32, "", True)), until=32),
-    "NodeLocalCRISocket": Gate(((32, "ALPHA", False), (34, "BETA", True), (36, "", True)), until=36),
+    LOCAL_SOCKET: Gate(((32, "ALPHA", False), (34, "BETA", True), (36, "", True)), until=36),
     ECDSA: Gate(((30, "DEPRECATED", False),), until=36),
     ROOTLESS: Gate(((22, "ALPHA", False),)),
-    "UpgradeAddonsBeforeControlPlane": Gate(((28, "DEPRECATED", False),), until=31),
-    "WaitForAllControlPlaneComponents": Gate(((30, "ALPHA", False), (33, "BETA", True), (34, "", True)), until=34),
+    "UpgradeAddonsBeforeControlPlane": Gate(((28, "DEPRECATED", False),), until=30),
+    WAIT_FOR_ALL: Gate(((30, "ALPHA", False), (33, "BETA", True), (34, "", True)), until=34),
 }
 _ADVICE = {
     ECDSA: "The PublicKeysECDSA feature gate is deprecated and will be removed when v1beta3 is removed. "
     "v1beta4 supports a new option 'ClusterConfiguration.EncryptionAlgorithm'.",
 }
+
+
+def is_on(name: str, wanted: Mapping[str, bool], minor: int) -> bool:
+    """Return a gate's value. A gate that has been removed keeps its last default."""
+    gate = GATES[name]
+    if known := gate.at(minor):
+        return wanted.get(name, known[1])
+    return minor > gate.until and gate.stages[-1][2]
+
+
+def is_removed(name: str, minor: int) -> bool:
+    return name in GATES and minor > GATES[name].until
 
 
 def fixed() -> list[str]:
@@ -85,13 +99,18 @@ def outdated(wanted: Mapping[str, bool], minor: int) -> Iterator[str]:
             yield _ADVICE[name]
 
 
+def _shown(wanted: Mapping[str, bool], minor: int) -> str:
+    """Return the gates as an error shows them, which is JSON since v1.34 and was Go's syntax before."""
+    pairs = [f'"{name}":{str(value).lower()}' for name, value in sorted(wanted.items())]
+    return f"{{{','.join(pairs)}}}" if minor >= 34 else f"map[string]bool{{{', '.join(pairs)}}}"
+
+
 def problems(wanted: Mapping[str, bool], minor: int) -> Iterator[str]:
     """Yield an error for each gate that is unknown or cannot have its value."""
-    for name, value in wanted.items():
+    for name, value in sorted(wanted.items()):
         known = GATES[name].at(minor) if name in GATES else None
         if known is None:
-            shown = " ".join(f"{each}:{str(on).lower()}" for each, on in sorted(wanted.items()))
-            yield f'featureGates: Invalid value: "map[string]bool{{{shown}}}": {name} is not a valid feature name.'
+            yield f"featureGates: Invalid value: {_shown(wanted, minor)}: {name} is not a valid feature name."
         elif value != known[1] and name not in _BOTH_WAYS:
             yield (
                 f'featureGates.{name}: Unsupported value: "{str(value).lower()}": supported values: '

@@ -1,14 +1,12 @@
 """Pure: the kubelet's configuration in a kubeadm cluster (upstream: cmd/kubeadm/app/componentconfigs/kubelet.go)."""
 
-from kubette.kubeadm.configuration import config
+from kubette.kubeadm.configuration import config, feature_gates
 from kubette.kubeadm.configuration.config import Cluster, Local
-from kubette.kubeadm.control_plane import images
 
-# Two kubelet flags were removed. Since v1.34 the runtime's socket is in a file, and since v1.35 the kubelet leaves the
-# pause image to the runtime.
+# Two kubelet flags were removed. With NodeLocalCRISocket the runtime's socket is in a file, and since v1.35 the
+# kubelet leaves the pause image to the runtime.
 ENDPOINT = "container-runtime-endpoint"
 PAUSE_IMAGE = "pod-infra-container-image"
-ENDPOINT_UNTIL_MINOR = 34
 PAUSE_IMAGE_UNTIL_MINOR = 35
 
 
@@ -27,7 +25,7 @@ def kubelet_configuration(cluster: Cluster) -> dict[str, object]:
         "clusterDomain": cluster.dns_domain,
         "containerRuntimeEndpoint": "",
         "cpuManagerReconcilePeriod": "0s",
-        **({"crashLoopBackOff": {}} if images.minor_of(cluster.kubernetes_version) >= 32 else {}),
+        **({"crashLoopBackOff": {}} if cluster.kubeadm.minor >= 32 else {}),
         "evictionPressureTransitionPeriod": "0s",
         "fileCheckFrequency": "0s",
         "healthzBindAddress": "127.0.0.1",
@@ -57,26 +55,23 @@ def kubelet_configuration(cluster: Cluster) -> dict[str, object]:
 
 def instance(local: Local) -> dict[str, str]:
     """Return this machine's own part of the configuration, which is `instance-config.yaml` since v1.34."""
-    return {
-        "apiVersion": "kubelet.config.k8s.io/v1beta1",
-        "containerRuntimeEndpoint": local.cri_socket,
-        "kind": "KubeletConfiguration",
-    }
+    return {"containerRuntimeEndpoint": local.cri_socket}
 
 
 def kubeadm_flags_env(cluster: Cluster, local: Local, minor: int, *, hostname: str, control_plane: bool) -> str:
     """Return `kubeadm-flags.env`, the kubelet's flags for this machine, as the kubeadm of `minor` writes it."""
     flags = {"hostname-override": local.node_name} if local.node_name != hostname else {}
-    if minor < ENDPOINT_UNTIL_MINOR:
+    if not feature_gates.is_on(feature_gates.LOCAL_SOCKET, cluster.feature_gates, minor):
         flags[ENDPOINT] = local.cri_socket
     if minor < PAUSE_IMAGE_UNTIL_MINOR:
-        flags[PAUSE_IMAGE] = images.pause(cluster.kubernetes_version, cluster.image_repository)
-    taints = local.registered_taints(control_plane=control_plane)
+        flags[PAUSE_IMAGE] = cluster.pause_image
+    # A control plane gets its taints from the phase mark-control-plane, so it loses them with its Node.
+    taints = [] if control_plane else local.registered_taints(control_plane=False)
     if taints:
         flags["register-with-taints"] = ",".join(
             f"{taint['key']}={taint.get('value', '')}:{taint['effect']}" for taint in taints
         )
-    return f'KUBELET_KUBEADM_ARGS="{" ".join(config.command_flags(flags, local.kubelet_extra_args))}"\n'
+    return f'KUBELET_KUBEADM_ARGS="{" ".join(cluster.command_flags(flags, local.kubelet_extra_args))}"\n'
 
 
 def without_flag(environment: str, name: str) -> tuple[str, str]:

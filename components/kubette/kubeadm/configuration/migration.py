@@ -11,6 +11,8 @@ from kubette.kubeadm.configuration.documents import Documents
 from kubette.kubeadm.configuration.parts import APIEndpoint
 from kubette.stdx import mappings
 
+_UPGRADE_SINCE_MINOR = 36  # Earlier releases drop an UpgradeConfiguration without a word.
+
 
 @dataclass(frozen=True, slots=True)
 class Machine:
@@ -26,17 +28,15 @@ def complete(loaded: Documents, own: Release, machine: Machine) -> list[dict[str
     by_kind = loaded.by_kind
     found = []
     if loaded.unknown:
-        raise ConfigError(f"unknown configuration APIs: []schema.GroupVersionKind{{{', '.join(loaded.unknown)}}}")
+        raise ConfigError(documents.unknown_apis(loaded.unknown))
     if "InitConfiguration" in by_kind or "ClusterConfiguration" in by_kind:
         found += [_init(by_kind.get("InitConfiguration") or {}, own, machine), loaded.cluster(own).to_dict()]
     if "JoinConfiguration" in by_kind:
         found.append(_join(by_kind["JoinConfiguration"], machine))
-    for kind, defaults in (
-        ("ResetConfiguration", documents.reset_defaults),
-        ("UpgradeConfiguration", documents.upgrade_defaults),
-    ):
-        if kind in by_kind:
-            found.append(_over(defaults()[0], by_kind[kind]))
+    if "ResetConfiguration" in by_kind:
+        found.append(_over(documents.reset_defaults()[0], by_kind["ResetConfiguration"]))
+    if "UpgradeConfiguration" in by_kind and own.minor >= _UPGRADE_SINCE_MINOR:
+        found.append(_over(documents.upgrade_defaults(own.minor)[0], by_kind["UpgradeConfiguration"]))
     for document in found:
         timeouts.seconds(document.get("timeouts"))
     return found

@@ -26,6 +26,7 @@ class BootstrapTokenDiscovery(TypedDict, total=False):
 
 class ExternalEtcd(TypedDict, total=False):
     endpoints: list[str]
+    httpEndpoints: list[str]
     caFile: str
     certFile: str
     keyFile: str

@@ -1,5 +1,5 @@
-"""`--patches DIRECTORY`: what a user changes in the static Pods, the kubelet's configuration and CoreDNS (upstream:
-app/util/patches).
+"""`--patches DIRECTORY`: what a user changes in the static Pods, the kubelet's configuration and the add-ons
+(upstream: app/util/patches).
 
 A file is named `target[suffix][+type].extension`: kube-apiserver+merge.yaml, kubeletconfiguration0+strategic.json.
 Files apply in the order of their names.
@@ -13,6 +13,7 @@ from typing import Any
 
 from kubette.apimachinery import patch
 from kubette.apimachinery.schema import Schema, Schemas
+from kubette.component_base import version
 from kubette.kubeadm.configuration.config import ConfigError
 from kubette.stdx import go_yaml, nesting
 
@@ -23,9 +24,11 @@ TARGETS = (
     "kube-scheduler",
     "kubeletconfiguration",
     "corednsdeployment",
+    "kubeproxydaemonset",
 )
+_FIRST_MINORS = {"corednsdeployment": 31, "kubeproxydaemonset": 37}
 _NAME = re.compile(rf"({'|'.join(TARGETS)})[^.+]*(\+)?(strategic|merge|json)?")
-_EXTENSIONS = (".json", ".yaml", ".yml")
+_EXTENSIONS = (".json", ".yaml")
 _CONTENT_TYPES = {
     "strategic": "application/strategic-merge-patch+json",
     "merge": "application/merge-patch+json",
@@ -33,7 +36,16 @@ _CONTENT_TYPES = {
 }
 # What a strategic patch needs to know of a target's lists. The kubelet's configuration is not an API object, so its
 # lists are replaced.
-_KINDS = {"corednsdeployment": ("apps", "v1", "Deployment"), "kubeletconfiguration": None}
+_KINDS = {
+    "corednsdeployment": ("apps", "v1", "Deployment"),
+    "kubeproxydaemonset": ("apps", "v1", "DaemonSet"),
+    "kubeletconfiguration": None,
+}
+
+
+def targets(minor: int) -> list[str]:
+    """Return the targets that the kubeadm of a minor knows. It skips the files of all others."""
+    return [target for target in TARGETS if minor >= _FIRST_MINORS.get(target, 0)]
 
 
 @dataclass(frozen=True, slots=True)
@@ -95,7 +107,7 @@ def load(directory: str, say: Callable[[str], None]) -> Patches:
     ignored = []
     try:
         for path in _files(Path(directory)):
-            if reason := _reason_to_ignore(path.name):
+            if reason := _reason_to_ignore(path.name, targets(version.major_minor()[1])):
                 say(f'[patches] Ignoring file "{path.name}": {reason}')
                 ignored.append(path.name)
             elif not (text := path.read_bytes()):
@@ -121,11 +133,11 @@ def _files(directory: Path) -> Iterator[Path]:
             yield from _files(path)
 
 
-def _reason_to_ignore(name: str) -> str:
+def _reason_to_ignore(name: str, known: list[str]) -> str:
     if not name.endswith(_EXTENSIONS):
         return "the file extension must be one of [json yaml]"
-    if not _NAME.match(name):
-        return f"unknown target, must be one of [{' '.join(TARGETS)}]"
+    if not name.startswith(tuple(known)):
+        return f"unknown target, must be one of [{' '.join(known)}]"
     return ""
 
 
@@ -134,9 +146,8 @@ def _read(name: str, text: bytes) -> list[Patch]:
     assert matched is not None, name
     target, plus, kind = matched.groups()
     if plus and not kind:
-        raise ConfigError(
-            f"""unknown or missing patch type after '+' in "{name}", must be one of [{" ".join(_CONTENT_TYPES)}]"""
-        )
+        known = " ".join(sorted(_CONTENT_TYPES))
+        raise ConfigError(f"""unknown or missing patch type after '+' in "{name}", must be one of [{known}]""")
     try:
         documents = go_yaml.load_all(text)
     except go_yaml.YamlError as error:

@@ -4,7 +4,7 @@ from collections.abc import Iterator, Mapping
 
 from kubette.kubeadm.configuration import kubelet_config
 from kubette.kubeadm.configuration.config import Cluster
-from kubette.stdx import ip_family
+from kubette.stdx import go_addresses, ip_family
 
 _KUBELET_FIELDS = (
     "staticPodPath",
@@ -21,10 +21,8 @@ _KUBELET_FIELDS = (
 
 def warnings(cluster: Cluster, proxy: Mapping[str, object], kubelet: Mapping[str, object]) -> Iterator[str]:
     """Yield a warning for each field that is set to something else than kubeadm would choose."""
-    # Our kube-proxy keeps IPv4's wildcard in an IPv6 cluster too.
-    is_default = proxy.get("bindAddress") == ip_family.IPV4.any_address
+    yield from _proxy_warnings(cluster, proxy)
     for_proxy = {
-        "bindAddress": "" if is_default else ip_family.of(cluster.dns_ip).any_address,
         "clusterCIDR": cluster.pod_subnet,
         "clientConnection.kubeconfig": "/var/lib/kube-proxy/kubeconfig.conf",
     }
@@ -32,6 +30,25 @@ def warnings(cluster: Cluster, proxy: Mapping[str, object], kubelet: Mapping[str
     defaults = kubelet_config.kubelet_configuration(cluster)
     for_kubelet = {path: _field(defaults, path) for path in _KUBELET_FIELDS}
     yield from _differences("KubeletConfiguration", for_kubelet | {"readOnlyPort": 0}, kubelet)
+
+
+def _proxy_warnings(cluster: Cluster, proxy: Mapping[str, object]) -> Iterator[str]:
+    kind = "KubeProxyConfiguration"
+    address = str(proxy.get("bindAddress") or "")
+    if cluster.kubeadm.minor < 37:
+        if address != ip_family.IPV4.any_address:  # Our kube-proxy keeps IPv4's wildcard in an IPv6 cluster too.
+            yield from _differences(kind, {"bindAddress": ip_family.of(cluster.dns_ip).any_address}, proxy)
+        return
+    if parsed := go_addresses.sloppy_ip_or_none(address):
+        yield from _differences(kind, {"bindAddress": ip_family.of(str(parsed)).any_address}, proxy)
+    elif address:
+        yield f'The bindAddress "{address}" in "{kind}" is not a valid IP address'
+    if proxy.get("mode") == "ipvs":
+        yield (
+            f'The "{kind}" field "mode" is set to "ipvs" which has been deprecated since version v1.35. For newer '
+            'Linux kernel versions, we recommend using the "nftables" mode, which has been GA since v1.33. For older '
+            'Linux kernel versions, you can use the "iptables" mode which is still the default one.'
+        )
 
 
 def _differences(kind: str, recommended: Mapping[str, object], document: Mapping[str, object]) -> Iterator[str]:

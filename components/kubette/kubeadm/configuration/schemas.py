@@ -10,8 +10,6 @@ from kubette.stdx.mappings import get_in
 
 GROUP: Final = "kubeadm.k8s.io"
 LATEST: Final = "v1beta4"
-# Upstream's v1.37 no longer reads v1beta3. Ours reads it in every release, because most guides to kubeadm use it. It
-# prints the warning that upstream has had since v1.31.
 VERSIONS: Final = ("v1beta3", "v1beta4")
 _IN_BOTH = ("ClusterConfiguration", "InitConfiguration", "JoinConfiguration")
 # The older API versions, each with the last kubeadm that can migrate it.
@@ -22,6 +20,9 @@ LAST_READ_BY: Final = {
     "v1beta1": "v1.15",
     "v1beta2": "v1.22",
 }
+V1BETA3_MINOR_MAX: Final = 36
+# The fields that v1beta4 has gained since its first release, each with its first minor.
+LATER_FIELDS: Final = {"plan.etcdUpgrade": 33, "etcd.external.httpEndpoints": 35}
 
 # ResetConfiguration's unmountFlags, by their numbers in umount2(2).
 UNMOUNT_FLAGS: Final = {"MNT_FORCE": 1, "MNT_DETACH": 2, "MNT_EXPIRE": 4, "UMOUNT_NOFOLLOW": 8}
@@ -81,7 +82,13 @@ def _cluster(version: str) -> dict[str, object]:
                 "peerCertSANs": [str],
                 **({"extraEnvs": [_VARIABLE]} if new else {}),
             },
-            "external": {"endpoints": [str], "caFile": str, "certFile": str, "keyFile": str},
+            "external": {
+                "endpoints": [str],
+                "caFile": str,
+                "certFile": str,
+                "keyFile": str,
+                **({"httpEndpoints": [str]} if new else {}),
+            },
         },
         "networking": {"serviceSubnet": str, "podSubnet": str, "dnsDomain": str},
         "kubernetesVersion": str,
@@ -226,6 +233,18 @@ def versions_of(kind: str) -> tuple[str, ...]:
 def written_by(minor: int) -> str:
     """Return the version that the kubeadm of a minor writes. v1beta4 was an experiment until v1.31."""
     return "v1beta3" if minor < 31 else LATEST
+
+
+def last_reader(version: str, minor: int) -> str:
+    """Return the last kubeadm that can migrate a version, or nothing if the kubeadm of `minor` still reads it."""
+    if version == "v1beta3" and minor > V1BETA3_MINOR_MAX:
+        return f"v1.{V1BETA3_MINOR_MAX}"
+    return LAST_READ_BY.get(version, "")
+
+
+def experimental_in(minor: int) -> str:
+    """Return the version that needs --allow-experimental-api, if any. v1 is still a copy of v1beta4."""
+    return {30: LATEST, 37: "v1"}.get(minor, "")
 
 
 def _named(go_name: str, fields: Mapping[str, object]) -> Struct:

@@ -189,6 +189,18 @@ def positive(field: str, duration: str) -> Iterator[str]:
         yield invalid(field, duration, "the value must be a positive duration")
 
 
+def _etcd_url(field: str, url: str, needs_tls: bool) -> Iterator[str]:
+    try:
+        scheme = go_urls.parse(url).scheme
+    except ValueError as error:
+        yield invalid(field, url, f"URL parse error: {error}")
+        return
+    if needs_tls and scheme != "https":
+        yield invalid(field, url, "the URL must be using the HTTPS scheme")
+    if not scheme:
+        yield invalid(field, url, "the URL without scheme is not allowed")
+
+
 def external_etcd(wanted: ExternalEtcd) -> Iterator[str]:
     """Check `etcd.external` of a ClusterConfiguration."""
     ca = wanted.get("caFile") or ""
@@ -207,15 +219,9 @@ def external_etcd(wanted: ExternalEtcd) -> Iterator[str]:
     if not wanted.get("endpoints"):
         yield invalid("etcd.external.endpoints", "", "at least one endpoint must be specified")
     for url in wanted.get("endpoints") or ():
-        try:
-            scheme = go_urls.parse(url).scheme
-        except ValueError as error:
-            yield invalid("etcd.external.endpoints", url, f"URL parse error: {error}")
-            continue
-        if (ca or cert or key) and scheme != "https":
-            yield invalid("etcd.external.endpoints", url, "the URL must be using the HTTPS scheme")
-        if not scheme:
-            yield invalid("etcd.external.endpoints", url, "the URL without scheme is not allowed")
+        yield from _etcd_url("etcd.external.endpoints", url, needs_tls=bool(ca or cert or key))
+    for url in wanted.get("httpEndpoints") or ():
+        yield from _etcd_url("etcd.external.httpEndpoints", url, needs_tls=False)
     for name, path in (("caFile", ca), ("certFile", cert), ("keyFile", key)):
         if path:
             yield from absolute(f"etcd.external.{name}", path)

@@ -1,13 +1,14 @@
 """Builds CoreDNS, kube-proxy and the add-ons of `kubette up` from the templates in `manifests/addons/`."""
 
 import functools
+import re
 from collections.abc import Mapping
 from string import Template
 from typing import cast
 
 from kubette.apimachinery import k8s
 from kubette.component_base.installation import shipped_files
-from kubette.kubeadm.configuration import component_defaults
+from kubette.kubeadm.configuration import checksums, component_defaults
 from kubette.kubeadm.configuration.config import Cluster
 from kubette.kubeadm.control_plane import _proxy_variables, images
 from kubette.stdx import go_yaml, ip_family
@@ -26,8 +27,23 @@ def objects(name: str, values: dict[str, str]) -> list[k8s.KubeObject]:
 def coredns(cluster: Cluster) -> list[k8s.KubeObject]:
     if cluster.disabled("dns"):
         return []
-    image = images.coredns(cluster.kubernetes_version, cluster.image_repository, *cluster.image_of("dns"))
-    return objects("coredns", {"image": image, "dns_domain": cluster.dns_domain, "dns_ip": cluster.dns_ip})
+    values = {"image": cluster.dns_image, "dns_domain": cluster.dns_domain, "dns_ip": cluster.dns_ip}
+    found = objects("coredns", values)
+    if cluster.kubeadm.minor < 32:  # These releases also cache the cluster's own names.
+        data = _config_map(found)["data"]
+        data["Corefile"] = re.sub(r"(cache 30) \{[^}]*\}", r"\1", data["Corefile"])
+    if cluster.kubeadm.minor < 34:
+        deployment = next(cast(k8s.Deployment, body) for body in found if body["kind"] == "Deployment")
+        _number_probe_ports(deployment["spec"]["template"]["spec"]["containers"][0])
+    return found
+
+
+def _number_probe_ports(container: k8s.Container) -> None:
+    """Let the probes give their ports as numbers, and remove those ports from the container's list."""
+    numbers = {port["name"]: port["containerPort"] for port in container["ports"] if port["name"].endswith("-probe")}
+    container["ports"] = [port for port in container["ports"] if port["name"] not in numbers]
+    for probe in (container["livenessProbe"], container["readinessProbe"], container["startupProbe"]):
+        probe["httpGet"]["port"] = numbers[str(probe["httpGet"]["port"])]
 
 
 def kube_proxy(
@@ -44,20 +60,24 @@ def kube_proxy(
     found += objects("kube-proxy", {"image": image, "server": server, "pod_subnet": cluster.pod_subnet or '""'})
     daemon_set = next(cast(k8s.DaemonSet, body) for body in found if body["kind"] == "DaemonSet")
     daemon_set["spec"]["template"]["spec"]["containers"][0]["env"] += _proxy_variables.of(environment or {})
-    if wanted:
-        data = _config_data(found)
-        data["config.conf"] = go_yaml.dump(component_defaults.filled(go_yaml.load(data["config.conf"]), wanted))
+    data = _config_map(found)["data"]
+    defaults = go_yaml.load(data["config.conf"])
+    settings = component_defaults.filled(defaults, wanted)
+    if settings == defaults:
+        checksums.sign(_config_map(found))
+    else:
+        data["config.conf"] = go_yaml.dump(settings)
     return found
 
 
 def proxy_configuration(cluster: Cluster) -> dict[str, object]:
     """Return our KubeProxyConfiguration."""
     found = objects("kube-proxy", {"image": "", "server": "", "pod_subnet": cluster.pod_subnet or '""'})
-    return dict(go_yaml.load(_config_data(found)["config.conf"]))
+    return dict(go_yaml.load(_config_map(found)["data"]["config.conf"]))
 
 
-def _config_data(bodies: list[k8s.KubeObject]) -> dict[str, str]:
-    return next(cast(k8s.ConfigMap, body)["data"] for body in bodies if body["kind"] == "ConfigMap")
+def _config_map(bodies: list[k8s.KubeObject]) -> k8s.ConfigMap:
+    return next(cast(k8s.ConfigMap, body) for body in bodies if body["kind"] == "ConfigMap")
 
 
 def network_policies() -> list[k8s.KubeObject]:

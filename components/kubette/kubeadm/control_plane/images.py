@@ -28,6 +28,19 @@ def tag_of(image: str) -> str:
     return found[1] if found else ""
 
 
+def _companions(version: str) -> releases.Companions:
+    return releases.companions(minor_of(version), releases.parse(version).patch)
+
+
+def etcd_release(target: str, kubeadm: str) -> str:
+    """Return the release whose etcd a kubeadm gives to a control plane of `target`.
+
+    That is kubeadm's own, unless the control plane's line came with an older minor of etcd.
+    """
+    own_line, its_line = (_companions(each).etcd.rpartition(".")[0] for each in (kubeadm, target))
+    return kubeadm if own_line == its_line else str(releases.latest(target))
+
+
 def component(name: str, version: str, repository: str = REPOSITORY) -> str:
     """Return the image of a component that carries the release's own version."""
     return f"{repository}/{name}:{version}"
@@ -35,17 +48,14 @@ def component(name: str, version: str, repository: str = REPOSITORY) -> str:
 
 def etcd(version: str, repository: str = REPOSITORY, own_repository: str = "", own_tag: str = "") -> str:
     """Return etcd's image. `own_repository` and `own_tag` come from etcd's section of the configuration."""
-    return f"{own_repository or repository}/etcd:{own_tag or releases.companions(minor_of(version)).etcd}"
+    return f"{own_repository or repository}/etcd:{own_tag or _companions(version).etcd}"
 
 
 def coredns(version: str, repository: str = REPOSITORY, own_repository: str = "", own_tag: str = "") -> str:
     """Return the image of CoreDNS, which upstream's registry keeps in a subdirectory."""
     chosen = own_repository or repository
-    return (
-        f"{chosen}{'/coredns' if chosen == REPOSITORY else ''}/coredns:"
-        f"{own_tag or releases.companions(minor_of(version)).coredns}"
-    )
+    return f"{chosen}{'/coredns' if chosen == REPOSITORY else ''}/coredns:{own_tag or _companions(version).coredns}"
 
 
 def pause(version: str, repository: str = REPOSITORY) -> str:
-    return f"{repository}/pause:{releases.companions(minor_of(version)).pause}"
+    return f"{repository}/pause:{_companions(version).pause}"

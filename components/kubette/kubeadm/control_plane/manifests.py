@@ -3,17 +3,28 @@
 Command lines are ordered like upstream's: the program first, then its flags by name.
 """
 
+import re
+
 from kubette.apimachinery import k8s
 from kubette.kubeadm.configuration import config
-from kubette.kubeadm.configuration.config import Cluster, Local, command_flags
+from kubette.kubeadm.configuration.config import Cluster, Local
 from kubette.kubeadm.configuration.parts import HostPathMount
 from kubette.kubeadm.control_plane import images
-from kubette.stdx import ip_family
+from kubette.stdx import go_urls, ip_family
 
 
 def _loopback(address: str, port: int) -> str:
     """Return a port of the loopback interface, in the family of the advertised address."""
     return ip_family.host_port(ip_family.of(address).loopback, port)
+
+
+def _has_graduated_flags(cluster: Cluster) -> bool:
+    """Return whether etcd gets the names that 3.6 gave to two experimental flags. Only v1.34 and v1.35 ask its tag."""
+    minor = cluster.kubeadm.minor
+    if minor not in (34, 35):
+        return minor > 35
+    numbers = re.match(r"v?(\d+)\.(\d+)\.\d+", images.tag_of(cluster.etcd_image))
+    return numbers is not None and (int(numbers[1]), int(numbers[2])) >= (3, 6)
 
 
 def etcd_flags(cluster: Cluster, local: Local, initial_cluster: dict[str, str], state: str) -> dict[str, str]:
@@ -39,7 +50,7 @@ def etcd_flags(cluster: Cluster, local: Local, initial_cluster: dict[str, str], 
         "snapshot-count": "10000",
         "trusted-ca-file": f"{pki}/ca.crt",
     }
-    if images.minor_of(cluster.kubernetes_version) >= 34:  # etcd 3.6 graduated these two
+    if _has_graduated_flags(cluster):
         flags["feature-gates"] = "InitialCorruptCheck=true"
         flags["watch-progress-notify-interval"] = "5s"
     else:
@@ -140,15 +151,12 @@ def _probes(
     cluster: Cluster, host: str, port: int, scheme: str = "HTTPS", *, live: str, start: str, ready: str = ""
 ) -> k8s.Container:
     """Return the probes of these paths. To boot sooner, the startup probe runs every second and not every ten."""
-    is_named = images.minor_of(cluster.kubernetes_version) >= 34
+    is_named = cluster.kubeadm.minor >= 34
 
     def probe(path: str, failures: int, period: int) -> k8s.Probe:
-        get: k8s.HTTPGetAction = {
-            "host": host,
-            "path": path,
-            "port": "probe-port" if is_named else port,
-            "scheme": scheme,
-        }
+        get: k8s.HTTPGetAction = {"path": path, "port": "probe-port" if is_named else port, "scheme": scheme}
+        if host:
+            get["host"] = host
         return {"failureThreshold": failures, "httpGet": get, "periodSeconds": period, "timeoutSeconds": 15}
 
     container: k8s.Container = {}
@@ -159,6 +167,23 @@ def _probes(
         container["readinessProbe"] = probe(ready, 3, 1)
     container["startupProbe"] = probe(start, 240, 1)
     return container
+
+
+def _bound_address(cluster: Cluster, section: str) -> str:
+    """Return the host that a component's probes ask. It is empty for a wildcard, which makes it the Pod's address."""
+    address = dict(cluster.extra_args(section)).get("bind-address", "127.0.0.1")
+    return "" if address in ("0.0.0.0", "::") else address
+
+
+def _etcd_probe_endpoint(cluster: Cluster, local: Local) -> tuple[str, int, str]:
+    """Return the host, the port and the scheme of etcd's first URL for metrics."""
+    loopback = ip_family.of(local.advertise_address).loopback
+    given = dict(cluster.extra_args("etcd")).get("listen-metrics-urls", "").partition(",")[0]
+    try:
+        url = go_urls.parse(given)
+        return url.hostname or loopback, url.port or 2381, "HTTPS" if url.scheme == "https" else "HTTP"
+    except ValueError:  # etcd says what is wrong with the URL.
+        return loopback, 2381, "HTTP"
 
 
 def _mount(name: str, path: str, kind: str = "DirectoryOrCreate", read_only: bool = True) -> HostPathMount:
@@ -176,7 +201,7 @@ def _certificate_mounts(cluster: Cluster) -> list[HostPathMount]:
 def _container(cluster: Cluster, name: str, section: str, flags: dict[str, str], **requests: str) -> k8s.Container:
     """Return a component's container. `section` is the component's key in the ClusterConfiguration."""
     container: k8s.Container = {
-        "command": [name, *command_flags(flags, cluster.extra_args(section))],
+        "command": [name, *cluster.command_flags(flags, cluster.extra_args(section))],
         "image": images.component(name, cluster.kubernetes_version, cluster.image_repository),
         "imagePullPolicy": "IfNotPresent",
         "name": name,
@@ -218,14 +243,15 @@ def etcd(
     cluster: Cluster, local: Local, initial_cluster: dict[str, str], state: str = "new", lacks_livez: bool = False
 ) -> k8s.Pod:
     """Return etcd's static Pod. With `lacks_livez`, the probes are those for an etcd before 3.5.11."""
+    is_oldest = cluster.kubeadm.minor <= 30  # That release has the same probes, and none for readiness.
+    lacks_livez = lacks_livez or is_oldest
     live = "/health?exclude=NOSPACE&serializable=true" if lacks_livez else "/livez"
     ready = "/health?serializable=false" if lacks_livez else "/readyz"
     flags = etcd_flags(cluster, local, initial_cluster, state)
     container = _container(cluster, "etcd", "etcd", flags, cpu="100m", memory="100Mi")
-    container["image"] = images.etcd(cluster.kubernetes_version, cluster.image_repository, *cluster.image_of("etcd"))
-    container |= _probes(
-        cluster, ip_family.of(local.advertise_address).loopback, 2381, "HTTP", live=live, start=ready, ready=ready
-    )
+    container["image"] = cluster.etcd_image
+    endpoint = _etcd_probe_endpoint(cluster, local)
+    container |= _probes(cluster, *endpoint, live=live, start=ready, ready="" if is_oldest else ready)
     mounts = [
         _mount("etcd-certs", f"{cluster.certificates_dir}/etcd", read_only=False),
         _mount("etcd-data", cluster.etcd_data_dir, read_only=False),
@@ -247,7 +273,9 @@ def kube_apiserver(cluster: Cluster, local: Local) -> k8s.Pod:
 def kube_controller_manager(cluster: Cluster, local: Local, external_ca: bool = False) -> k8s.Pod:
     flags = controller_manager_flags(cluster, external_ca)
     container = _container(cluster, "kube-controller-manager", "controllerManager", flags, cpu="200m")
-    container |= _probes(cluster, "127.0.0.1", 10257, live="/healthz", start="/healthz")
+    container |= _probes(
+        cluster, _bound_address(cluster, "controllerManager"), 10257, live="/healthz", start="/healthz"
+    )
     kubeconfig = _mount("kubeconfig", f"{config.KUBERNETES_DIR}/controller-manager.conf", "FileOrCreate")
     mounts = [*_certificate_mounts(cluster), kubeconfig, *cluster.extra_volumes("controllerManager")]
     return _static_pod(container, mounts, annotations={})
@@ -255,6 +283,7 @@ def kube_controller_manager(cluster: Cluster, local: Local, external_ca: bool = 
 
 def kube_scheduler(cluster: Cluster, local: Local) -> k8s.Pod:
     container = _container(cluster, "kube-scheduler", "scheduler", scheduler_flags(), cpu="100m")
-    container |= _probes(cluster, "127.0.0.1", 10259, live="/livez", start="/livez", ready="/readyz")
+    live, ready = ("/livez", "/readyz") if cluster.kubeadm.minor >= 32 else ("/healthz", "")
+    container |= _probes(cluster, _bound_address(cluster, "scheduler"), 10259, live=live, start=live, ready=ready)
     kubeconfig = _mount("kubeconfig", f"{config.KUBERNETES_DIR}/scheduler.conf", "FileOrCreate")
     return _static_pod(container, [kubeconfig, *cluster.extra_volumes("scheduler")], annotations={})

@@ -31,16 +31,21 @@ async def run(name: str, *arguments: str) -> tuple[int, str]:
 
 def _loaded_main(name: str) -> Main | None:
     """Return the function that the program would call, if it is one of ours and already imported."""
-    target = programs.PROGRAMS.get(name, "")
-    module, _, function = target.partition(":")
-    path = shutil.which(name)
-    if module not in sys.modules or path is None:
+    module, _, function = programs.PROGRAMS.get(name, "").partition(":")
+    if module not in sys.modules or not is_ours(name):
         return None
+    main: Main = getattr(sys.modules[module], function)
+    return main
+
+
+def is_ours(name: str) -> bool:
+    """Return whether the PATH leads to kubette's program of this name."""
+    path = shutil.which(name)
+    if path is None:
+        return False
     with contextlib.suppress(OSError), open(path, "rb") as file:
-        if programs.is_script_of(file.read(programs.HEAD_BYTES), target):
-            main: Main = getattr(sys.modules[module], function)
-            return main
-    return None
+        return programs.is_script_of(file.read(programs.HEAD_BYTES), programs.PROGRAMS[name])
+    return False
 
 
 async def _call(main: Main, arguments: Sequence[str]) -> tuple[int, str]:

@@ -1,18 +1,24 @@
-"""The preflight checks that only warn: of the machine's name, swap, firewall and proxy (upstream: app/preflight)."""
+"""The preflight checks that only warn here, such as those of the machine's name or swap (upstream: app/preflight)."""
 
 import contextlib
 import os
+import shutil
 import socket
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
+from kubette.api.releases import NEWEST_MINOR, Release
+from kubette.apimachinery import names
 from kubette.component_base import error_text
 from kubette.component_base.http import _proxy_rules
 from kubette.component_base.node import swap_areas
+from kubette.kubeadm import changes
 from kubette.kubeadm.host import helper_programs
-from kubette.stdx import go_addresses, go_urls
+from kubette.stdx import control_groups, go_addresses, go_urls
 
-_UNIT_DIRECTORIES = ("/etc/systemd/system", "/usr/lib/systemd/system")
+_UNIT_DIRECTORIES = ("/etc/systemd/system", "/usr/lib/systemd/system", "/lib/systemd/system")
+_KUBELET_ENABLED = "/etc/systemd/system/multi-user.target.wants/kubelet.service"
+CGROUP_V1_REFUSED_SINCE_MINOR = 35
 
 
 def _lookup_failure(name: str) -> str:
@@ -26,14 +32,21 @@ def _lookup_failure(name: str) -> str:
 
 
 def hostname(name: str) -> Iterator[tuple[str, str]]:
-    """Yield warnings if the node's name does not resolve."""
+    """Yield warnings if the node's name does not resolve, or cannot be the value of its label."""
+    for problem in names.qualified_name(name):
+        yield "Hostname", f'invalid node name format "{name}": {problem}'
     if cause := _lookup_failure(name):
         yield "Hostname", f'hostname "{name}" could not be reached'
         yield "Hostname", f'hostname "{name}": {cause}'
 
 
-def swap() -> Iterator[tuple[str, str]]:
-    if swap_areas.rows():
+def swap(minor: int = NEWEST_MINOR) -> Iterator[tuple[str, str]]:
+    if not swap_areas.rows():
+        return
+    if minor <= 30:
+        gate = "the NodeSwap feature gate of the kubelet is beta but disabled by default"
+        yield "Swap", f"swap is supported for cgroup v2 only; {gate}"
+    else:
         yield (
             "Swap",
             "swap is supported for cgroup v2 only. The kubelet must be properly configured to use swap. Please refer "
@@ -41,9 +54,59 @@ def swap() -> Iterator[tuple[str, str]]:
         )
 
 
+def _has_unit(name: str) -> bool:
+    return any(Path(directory, f"{name}.service").exists() for directory in _UNIT_DIRECTORIES)
+
+
+def kubelet_service(minor: int) -> Iterator[tuple[str, str]]:
+    name = "Service-kubelet" if minor >= 35 else "Service-Kubelet"
+    if not _has_unit("kubelet"):
+        yield name, "kubelet service does not exist"
+    elif not os.path.lexists(_KUBELET_ENABLED):
+        yield name, "kubelet service is not enabled, please run 'systemctl enable kubelet.service'"
+
+
+def cgroups(minor: int) -> Iterator[tuple[str, str]]:
+    """Yield what the kubeadm of a minor says about cgroup v1."""
+    is_v1 = (control_groups.MOUNT_POINT / "memory" / "tasks").exists()
+    if is_v1 and minor >= CGROUP_V1_REFUSED_SINCE_MINOR:
+        yield (
+            "SystemVerification",
+            "cgroups v1 support is deprecated and will be removed in a future release. Please migrate to cgroups v2. "
+            "To explicitly enable cgroups v1 support for kubelet v1.35 or newer, you must set the kubelet "
+            "configuration option 'FailCgroupV1' to 'false'. You must also explicitly skip this validation. For more "
+            "information, see https://git.k8s.io/enhancements/keps/sig-node/5573-remove-cgroup-v1",
+        )
+    elif is_v1 and minor >= 32:
+        yield "SystemVerification", "cgroups v1 support is in maintenance mode, please migrate to cgroups v2"
+
+
+def expected_programs(kubeadm: Release, control_plane: Release | None) -> tuple[list[str], list[str]]:
+    """Return the programs that a kubeadm demands, and those that it recommends. A join knows no `control_plane`."""
+    needs_conntrack = kubeadm.minor < 32 or (control_plane is not None and control_plane.minor < 32)
+    demanded = ["conntrack"] if needs_conntrack else []
+    if kubeadm.minor >= 33:
+        return [*demanded, "losetup", "mount", "cp"], []
+    demanded += ["ip", "iptables", "mount", "nsenter"]
+    recommended = ["ethtool", "tc", "touch"]
+    if not changes.NO_SOCAT.is_in(kubeadm):
+        recommended += ["ebtables", "socat"]
+    if kubeadm.minor == 30:
+        demanded.append("crictl")
+    elif kubeadm.minor == 31:
+        recommended.append("crictl")
+    return demanded, recommended
+
+
+def missing(programs: Iterable[str]) -> Iterator[tuple[str, str]]:
+    for program in programs:
+        if shutil.which(program) is None:
+            yield f"FileExisting-{program}", f"{program} not found in system path"
+
+
 async def firewall(ports: Iterable[int]) -> list[tuple[str, str]]:
     """Return a warning if firewalld runs."""
-    if not any(Path(directory, "firewalld.service").exists() for directory in _UNIT_DIRECTORIES):
+    if not _has_unit("firewalld"):
         return []
     code, _ = await helper_programs.run("systemctl", "is-active", "firewalld")
     listed = " ".join(map(str, ports))

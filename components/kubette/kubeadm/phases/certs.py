@@ -73,7 +73,7 @@ def run(
             say(f'[certs] Generating "{stem}" certificate and key')
             pki.write_pair(directory, stem, pki.sign(leaf, key, authority, now, leaf_validity), key)
             if leaf.sans:
-                names = [s for s in leaf.sans if not _is_address(s)]
+                names = sorted({s for s in leaf.sans if not _is_address(s)})
                 addresses = [s for s in leaf.sans if _is_address(s)]
                 say(
                     f"[certs] {stem} serving cert is signed for DNS names [{' '.join(names)}] and IPs "

@@ -7,14 +7,13 @@ from pathlib import Path
 from typing import TypeVar
 
 from kubette.client.rest import FAILURES
-from kubette.component_base import version
 from kubette.kubeadm import cluster_api
 from kubette.kubeadm.certificates.kubeconfigs import Kubeconfig
-from kubette.kubeadm.configuration import component_defaults, config, kubelet_config, timeouts
+from kubette.kubeadm.configuration import component_defaults, config, feature_gates, kubelet_config, timeouts
 from kubette.kubeadm.configuration.config import Cluster, Local
 from kubette.kubeadm.configuration.joining import Discovery
 from kubette.kubeadm.configuration.parts import BootstrapToken
-from kubette.kubeadm.configuration.patches import Patches
+from kubette.kubeadm.configuration.patches import Patch, Patches
 from kubette.stdx import files, go_yaml
 
 T = TypeVar("T")
@@ -85,13 +84,17 @@ class Context:
 
     def machines_kubelet_document(self) -> dict[str, object]:
         """Return the KubeletConfiguration with this machine's own settings and patches."""
-        own = kubelet_config.instance(self.local) if self.has_instance_config else {}
-        return self.patches.apply("kubeletconfiguration", self.kubelet_document() | own, self.say)
+        found = self.patches.apply("kubeletconfiguration", self.kubelet_document(), self.say)
+        if not self.has_instance_config:
+            return found
+        # Upstream applies the machine's own file as one more patch, so it wins over the user's patches.
+        own = Patch("kubeletconfiguration", "strategic", kubelet_config.instance(self.local))
+        return Patches([own]).apply(own.target, found, self.say)
 
     @property
     def has_instance_config(self) -> bool:
         """Return whether this release keeps the runtime's socket in a file, and not in the kubelet's flags."""
-        return version.major_minor()[1] >= kubelet_config.ENDPOINT_UNTIL_MINOR
+        return self.cluster.has_feature(feature_gates.LOCAL_SOCKET)
 
     @property
     def shown_certificate_key(self) -> str:

@@ -7,9 +7,8 @@ from pathlib import Path
 from kubette.client.kubeconfig import ClientConfig
 from kubette.client.rest import FAILURES
 from kubette.component_base import logs
-from kubette.kubeadm import cluster_api
+from kubette.kubeadm import changes, cluster_api
 from kubette.kubeadm.configuration.config import Cluster
-from kubette.kubeadm.control_plane import images
 
 _PATIENCE_S = 15.0
 
@@ -29,8 +28,8 @@ async def problems(cluster: Cluster) -> AsyncIterator[str]:
         if path and not Path(path).exists():
             yield f"couldn't load external etcd's {what}: open {path}: no such file or directory"
             return
-    oldest = "3.5.11-0" if images.minor_of(cluster.kubernetes_version) > 30 else "3.4.13-4"
-    for endpoint in cluster.etcd_external["endpoints"]:
+    least = changes.oldest_external_etcd(cluster.kubeadm)
+    for endpoint in cluster.etcd_external.get("httpEndpoints") or cluster.etcd_external["endpoints"]:
         try:
             async with cluster_api.connect(
                 ClientConfig(endpoint.rstrip("/"), ca_file=ca, cert_file=cert, key_file=key), may_use_proxy=True
@@ -39,8 +38,8 @@ async def problems(cluster: Cluster) -> AsyncIterator[str]:
         except FAILURES as error:
             yield str(error)
             continue
-        if _numbers(found) < _numbers(oldest):
-            yield f"this version of kubeadm only supports external etcd version >= {oldest}. Current version: {found}"
+        if _numbers(found) < _numbers(least):
+            yield f"this version of kubeadm only supports external etcd version >= {least}. Current version: {found}"
 
 
 def _numbers(version: str) -> list[int]:

@@ -7,8 +7,7 @@ from pathlib import Path
 from kubette.client import kubeconfig as kubeconfig_file
 from kubette.client.kubeconfig import ClientConfig
 from kubette.client.rest import Client
-from kubette.component_base import version
-from kubette.kubeadm import cluster_api, dry_run
+from kubette.kubeadm import changes, cluster_api, dry_run
 from kubette.kubeadm.bootstrap import rbac
 from kubette.kubeadm.certificates import pki
 from kubette.kubeadm.configuration import config
@@ -25,11 +24,8 @@ from kubette.kubeadm.phases.context import Context, subphase
 from kubette.kubeadm.phases.workflow import Phase
 from kubette.stdx.clock import utc_now
 
-_SHARED_ENDPOINT_MINOR_MAX = 34
-
 
 async def _preflight(context: Context, _: Sequence[str]) -> None:
-    context.say(f"[init] Using Kubernetes version: {context.cluster.kubernetes_version}")
     await preflight.run(context, joining=False)
     await preflight.pull_images(context)
 
@@ -90,11 +86,8 @@ def _as_admin(
 
 async def _upload_config(context: Context, chosen: Sequence[str]) -> None:
     """Store the settings. Older releases go through the shared endpoint, so they fail here if it leads nowhere."""
-    if (
-        version.major_minor()[1] <= _SHARED_ENDPOINT_MINOR_MAX
-        and chosen
-        and not (context.dry_run or context.kubeconfig)
-    ):
+    is_local = changes.INIT_USES_LOCAL_SERVER.is_in(context.cluster.kubeadm)
+    if chosen and not (is_local or context.dry_run or context.kubeconfig):
         lead = "could not bootstrap the admin user in file admin.conf: unable to create ClusterRoleBinding: "
         with subphase(f"upload-config/{chosen[0]}", lead):
             async with cluster_api.connect(context.admin_conf, may_use_proxy=True) as client:

@@ -12,12 +12,12 @@ from kubette.apimachinery.status import ApiError
 from kubette.client import resources
 from kubette.client.rest import FAILURES, Client
 from kubette.component_base import logs
-from kubette.kubeadm import cluster_api, dry_run
-from kubette.kubeadm.bootstrap import discovery
+from kubette.kubeadm import changes, cluster_api, dry_run
+from kubette.kubeadm.bootstrap import discovery, rbac
 from kubette.kubeadm.certificates import kubeconfigs, shared_certs
-from kubette.kubeadm.configuration import cluster_config, config
+from kubette.kubeadm.configuration import cluster_config, config, feature_gates
 from kubette.kubeadm.configuration.config import ConfigError
-from kubette.kubeadm.control_plane import etcd_members
+from kubette.kubeadm.control_plane import cri_annotation, etcd_members
 from kubette.kubeadm.host import local_address
 from kubette.kubeadm.phases import (
     certs,
@@ -76,6 +76,7 @@ async def _preflight(context: Context, _: Sequence[str]) -> None:
             "* The certificates that must be shared among control plane instances are provided.\n\n",
         )
     context.say("[preflight] Running pre-flight checks before initializing the new control plane instance")
+    await preflight.warn_of_firewall(context)
     preflight.run_control_plane(context)
     await preflight.pull_images(context)
 
@@ -183,6 +184,13 @@ async def _kubelet_wait_bootstrap(context: Context, _: Sequence[str]) -> None:
         await _wait_bootstrap(context)
     finally:
         (context.kubernetes_dir / "bootstrap-kubelet.conf").unlink(missing_ok=True)
+    if not context.has_instance_config:
+        await context.retried(lambda: _annotate(context))
+
+
+async def _annotate(context: Context) -> None:
+    async with cluster_api.connect(context.kubernetes_dir / "kubelet.conf", may_use_proxy=True) as client:
+        await cri_annotation.write(client, context.local)
 
 
 async def _etcd_join(context: Context, _: Sequence[str]) -> None:
@@ -201,7 +209,8 @@ async def _etcd_join(context: Context, _: Sequence[str]) -> None:
 
 async def _wait(context: Context, _: Sequence[str]) -> None:
     if context.control_plane and not context.dry_run:
-        await wait_control_plane.wait_components(context)
+        if context.cluster.has_feature(feature_gates.WAIT_FOR_ALL):
+            await wait_control_plane.wait_components(context)
         await kubelet_start.move_to_its_server(context)
 
 
@@ -212,6 +221,9 @@ async def _control_plane_join(context: Context, chosen: Sequence[str]) -> None:
     if context.control_plane and "mark-control-plane" in chosen:
         async with cluster_api.connect(context.admin_conf, context.told, offline=True, may_use_proxy=True) as client:
             await upload.mark_control_plane(context, client)
+            if changes.KUBELET_CLIENT_ROLE.is_in(context.cluster.kubeadm):
+                # The new API server's certificate needs this binding, and an older cluster does not have it.
+                await context.retried(lambda: cluster_api.ensure(client, rbac.kubelet_client()))
 
 
 PHASES = (

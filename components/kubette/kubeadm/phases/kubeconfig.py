@@ -108,4 +108,4 @@ def run(context: Context, now: datetime.datetime, chosen: Sequence[str] = tuple(
             pki.pem(certificate),
             pki.key_pem(keys[name]),
         )
-        write_yaml(directory / name, document)
+        write_yaml(directory / name, kubeconfigs.as_written_by(context.cluster.kubeadm.minor, document))

@@ -1,7 +1,9 @@
 """Checks the machine before anything is written (upstream: cmd/kubeadm/app/preflight)."""
 
 import errno
+import json
 import os
+import re
 import shutil
 import socket
 import sys
@@ -9,11 +11,12 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 from kubette.api import releases
+from kubette.api.releases import Release
 from kubette.component_base import logs, version
 from kubette.component_base.node import machine_size
 from kubette.kubeadm.configuration import config
-from kubette.kubeadm.host import container_runtime, surroundings
-from kubette.kubeadm.phases import external_etcd
+from kubette.kubeadm.host import container_runtime, helper_programs, surroundings
+from kubette.kubeadm.phases import external_etcd, runtime_checks
 from kubette.kubeadm.phases.context import Context, PhaseError
 from kubette.stdx import go_addresses, ip_family, system_errors
 from kubette.stdx.ip_family import IPV4
@@ -24,8 +27,8 @@ _KUBELET_PORT = 10250
 _ETCD_PORTS = (2379, 2380)
 _CPUS_MIN = 2
 _MEMORY_MB_MIN = 1700
-_CONNECT_TIMEOUT_S = 10.0
-_KUBELET_ENABLED = "/etc/systemd/system/multi-user.target.wants/kubelet.service"
+_PORTS_BY_ADDRESS_SINCE_MINOR = 37
+_UPGRADE_CHECKS_SINCE_MINOR = 33
 _IP_FORWARD = "/proc/sys/net/ipv4/ip_forward"
 _IPV6_FORWARD = "/proc/sys/net/ipv6/conf/default/forwarding"
 _MANIFESTS = ("kube-apiserver", "kube-controller-manager", "kube-scheduler", "etcd")
@@ -33,12 +36,15 @@ _MANIFESTS = ("kube-apiserver", "kube-controller-manager", "kube-scheduler", "et
 log = logs.logger(__name__)
 
 
-def _port_in_use(port: int) -> bool:
-    for family in ip_family.BOTH:
+def _port_in_use(port: int, address: str) -> bool:
+    """Return whether the port is taken at this address, or at any if it is empty or not an IP address."""
+    parsed = go_addresses.sloppy_ip_or_none(address)
+    is_specific = parsed is not None and not parsed.is_unspecified
+    for family in [ip_family.of(str(parsed))] if is_specific else ip_family.BOTH:
         try:
             with socket.socket(family.number) as probe:
                 probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-                probe.bind((family.any_address, port))
+                probe.bind((str(parsed) if is_specific else family.any_address, port))
         except OSError as error:  # A kernel without IPv6 refuses even the socket.
             if error.errno == errno.EADDRINUSE:
                 return True
@@ -58,14 +64,16 @@ def _directory_check(path: Path) -> Iterator[tuple[str, str]]:
             yield name, f"{path} is not empty"
     except FileNotFoundError:
         return
+    except NotADirectoryError:
+        yield name, f"{path} is not empty"
     except OSError as error:
         yield name, f"unable to check if {path} is empty: open {path}: {system_errors.cause(error)}"
 
 
-def _port_checks(ports: tuple[int, ...]) -> Iterator[tuple[str, str]]:
+def _port_checks(ports: tuple[int, ...], address: str = "") -> Iterator[tuple[str, str]]:
     for port in ports:
         log.line("I", f"validating availability of port {port}", level=1)
-        if _port_in_use(port):
+        if _port_in_use(port, address):
             yield f"Port-{port}", f"Port {port} is in use"
 
 
@@ -73,19 +81,8 @@ def root() -> list[tuple[str, str]]:
     return [("IsPrivilegedUser", "user is not running as root")] if os.geteuid() != 0 else []
 
 
-def _connection_failure(path: Path) -> str:
-    """Connect to the runtime and return the error, if any. Its socket proves nothing, as a killed runtime leaves it."""
-    with socket.socket(socket.AF_UNIX) as probe:
-        probe.settimeout(_CONNECT_TIMEOUT_S)
-        try:
-            probe.connect(os.fspath(path))
-        except OSError as error:
-            return system_errors.cause(error)
-    return ""
-
-
-def _size_warnings() -> Iterator[tuple[str, str]]:
-    """Yield warnings about too few CPUs or too little memory. Upstream fails here, but our control plane needs less."""
+def _size_checks() -> Iterator[tuple[str, str]]:
+    """Check the number of CPUs and the memory. Our control plane needs less than upstream's."""
     size = machine_size.read() or machine_size.Size()
     if 0 < size.cpus < _CPUS_MIN:
         yield "NumCPU", f"the number of available CPUs {size.cpus} is less than the required {_CPUS_MIN}"
@@ -93,32 +90,68 @@ def _size_warnings() -> Iterator[tuple[str, str]]:
         yield "Mem", f"the system RAM ({size.memory_bytes >> 20} MB) is less than the minimum {_MEMORY_MB_MIN} MB"
 
 
-def _machine_checks(context: Context, control_plane_version: str = "") -> Iterator[tuple[str, str]]:
+async def _machine_checks(context: Context, control_plane: Release | None = None) -> list[tuple[str, str]]:
     """Check what every node needs: a runtime, a kubelet and the kubelet's port."""
-    log.line("I", "validating the container runtime", level=1)
-    socket_path = Path(context.local.cri_socket.removeprefix("unix://"))
-    if cause := _connection_failure(socket_path):
-        yield (
-            "CRI",
-            "could not connect to the container runtime: failed to create new CRI runtime service: validate "
-            "service connection: "
-            f'validate CRI v1 runtime API for endpoint "{context.local.cri_socket}": rpc error: code = Unavailable '
-            f'desc = connection error: desc = "transport: Error while dialing: dial unix {socket_path}: connect: '
-            f'{cause}"',
-        )
-    _warn_of(surroundings.swap())
-    _warn_of(surroundings.hostname(context.local.node_name))
-    # kubeadm does not install the kubelet, so it must already exist.
-    if shutil.which("kubelet") is None:
-        yield (
-            "KubeletVersion",
-            "couldn't get kubelet version: cannot execute 'kubelet --version': executable file not found in $PATH",
-        )
+    kubeadm = context.cluster.kubeadm
+    ignored = context.local.ignore_preflight_errors
+    findings = await runtime_checks.readiness(context.local.cri_socket, kubeadm.minor)
+    findings += await _runtime_age(context)
+    _warn_of(surroundings.swap(kubeadm.minor))
+    demanded, recommended = surroundings.expected_programs(kubeadm, control_plane)
+    _tolerate(surroundings.missing(demanded), ignored)
+    _warn_of(surroundings.missing(recommended))
+    try:
+        kubelet = await _installed_kubelet()
+    except ValueError as error:
+        findings += _verify_without_kubelet(kubeadm, error)
+        findings.append(("KubeletVersion", f"couldn't get kubelet version: {error}"))
     else:
-        yield from _kubelet_version(control_plane_version)
-    if not os.path.lexists(_KUBELET_ENABLED):
-        _warn("Service-Kubelet", "kubelet service is not enabled, please run 'systemctl enable kubelet.service'")
-    yield from _port_checks((_KUBELET_PORT,))
+        _verify_system(kubeadm, kubelet.minor, ignored)
+        findings += _kubelet_version(kubelet, kubeadm, control_plane or kubelet)
+    _warn_of(surroundings.hostname(context.local.node_name))
+    _warn_of(surroundings.kubelet_service(kubeadm.minor))
+    return [*findings, *_port_checks((_KUBELET_PORT,))]
+
+
+async def _runtime_age(context: Context) -> list[tuple[str, str]]:
+    warnings, errors = await runtime_checks.age(context.local.cri_socket, context.cluster.kubeadm.minor)
+    _warn_of(warnings)
+    return errors
+
+
+async def _installed_kubelet() -> Release:
+    """Return the release of the kubelet on the PATH, which kubeadm does not install. Raises ValueError."""
+    lead = "cannot execute 'kubelet --version'"
+    if shutil.which("kubelet") is None:
+        raise ValueError(f"{lead}: executable file not found in $PATH")
+    if helper_programs.is_ours("kubelet"):  # This saves the start of an interpreter.
+        return releases.parse(version.installed("kubelet"))
+    try:
+        code, output = await helper_programs.run("kubelet", "--version")
+    except OSError as error:
+        raise ValueError(f"{lead}: fork/exec {error.filename}: {system_errors.cause(error)}") from error
+    if code:
+        raise ValueError(f"{lead}: exit status {code}")
+    found = re.search(r"^Kubernetes (v\d+\.\d+\.\d+\S*)$", output, re.MULTILINE)
+    if found is None:
+        raise ValueError(f"Unable to parse output from Kubelet: {json.dumps(output.strip())}")
+    return releases.parse(found[1])
+
+
+def _verify_without_kubelet(kubeadm: Release, error: ValueError) -> Iterator[tuple[str, str]]:
+    """Check the system. That fails in the releases that judge the cgroups by the kubelet's release."""
+    if kubeadm.minor >= surroundings.CGROUP_V1_REFUSED_SINCE_MINOR:
+        yield "SystemVerification", f"couldn't get kubelet version: {error}"
+    else:
+        _warn_of(surroundings.cgroups(kubeadm.minor))
+
+
+def _verify_system(kubeadm: Release, kubelet_minor: int, ignored: frozenset[str]) -> None:
+    findings = surroundings.cgroups(kubeadm.minor)
+    if min(kubeadm.minor, kubelet_minor) >= surroundings.CGROUP_V1_REFUSED_SINCE_MINOR:
+        _tolerate(findings, ignored)
+    else:
+        _warn_of(findings)
 
 
 def _forwarding(addresses: Iterable[str]) -> Iterator[tuple[str, str]]:
@@ -131,17 +164,15 @@ def _forwarding(addresses: Iterable[str]) -> Iterator[tuple[str, str]]:
             yield name, f"{path} contents are not set to 1"
 
 
-def _kubelet_version(control_plane_version: str) -> Iterator[tuple[str, str]]:
+def _kubelet_version(kubelet: Release, kubeadm: Release, control_plane: Release) -> Iterator[tuple[str, str]]:
     """Check the kubelet's version. A join does not know the control plane's yet, so it lets a newer kubelet pass."""
     log.line("I", "validating kubelet version", level=1)
-    kubelet = releases.parse(version.installed("kubelet"))
-    control_plane = releases.parse(control_plane_version) if control_plane_version else kubelet
-    if kubelet < releases.oldest_kubelet(releases.parse(version.git_version())):
+    if kubelet < releases.oldest_kubelet(kubeadm):
         yield (
             "KubeletVersion",
             f'Kubelet version "{str(kubelet)[1:]}" is lower than kubeadm can support. Please upgrade kubelet',
         )
-    if releases.is_newer_line(kubelet, control_plane):
+    elif releases.is_newer_line(kubelet, control_plane):
         yield (
             "KubeletVersion",
             "the kubelet version is higher than the control plane version. This is not a supported version skew and "
@@ -153,7 +184,7 @@ def _kubelet_version(control_plane_version: str) -> Iterator[tuple[str, str]]:
 def _kubernetes_version(context: Context) -> Iterator[str]:
     """Yield a warning if kubeadm is older than the cluster. Upstream lets it try anyway."""
     wanted = releases.parse(context.cluster.kubernetes_version)
-    own = releases.parse(version.git_version())
+    own = context.cluster.kubeadm
     if wanted.minor > own.minor:
         yield (
             "Kubernetes version is greater than kubeadm version. Please consider to upgrade kubeadm. "
@@ -165,12 +196,30 @@ def _networks(context: Context) -> Iterable[str]:
     return ip_family.listed(f"{context.cluster.service_subnet},{context.cluster.pod_subnet}")
 
 
-def _component_checks(context: Context) -> Iterator[tuple[str, str]]:
-    _warn_of(_size_warnings())
-    _warn_of(surroundings.proxy(context.local.advertise_address, _networks(context)))
-    yield from _port_checks((context.local.bind_port, _SCHEDULER_PORT, _CONTROLLER_MANAGER_PORT))
+def _bound_address(context: Context, section: str, flag: str = "bind-address", default: str = "") -> str:
+    """Return the address at which a component's port must be free. Older releases want it free at every address."""
+    if context.cluster.kubeadm.minor < _PORTS_BY_ADDRESS_SINCE_MINOR:
+        return ""
+    return dict(context.cluster.extra_args(section)).get(flag) or default
+
+
+async def warn_of_firewall(context: Context) -> None:
+    _warn_of(await surroundings.firewall((context.local.bind_port, _KUBELET_PORT)))
+
+
+def _component_checks(context: Context) -> list[tuple[str, str]]:
+    local = context.local
+    _tolerate(_size_checks(), local.ignore_preflight_errors)
+    for text in _kubernetes_version(context):
+        _warn("KubernetesVersion", text)
+    _warn_of(surroundings.proxy(local.advertise_address, _networks(context)))
+    ports = {"apiServer": local.bind_port, "scheduler": _SCHEDULER_PORT, "controllerManager": _CONTROLLER_MANAGER_PORT}
+    findings: list[tuple[str, str]] = []
+    for section, port in ports.items():
+        findings += _port_checks((port,), _bound_address(context, section))
     for name in _MANIFESTS:
-        yield from _file_check(f"{config.MANIFESTS_DIR}/{name}.yaml")
+        findings += _file_check(f"{config.MANIFESTS_DIR}/{name}.yaml")
+    return findings
 
 
 def _endpoint_checks(endpoint: str) -> Iterator[tuple[str, str]]:
@@ -186,11 +235,13 @@ def _endpoint_checks(endpoint: str) -> Iterator[tuple[str, str]]:
 def _etcd_checks(context: Context) -> Iterator[tuple[str, str]]:
     if context.cluster.etcd_external:
         # With a certificate key, these files are downloaded later.
-        for path in [] if context.certificate_key else context.cluster.external_etcd_files():
+        is_downloading = context.discovery is not None and context.certificate_key
+        for path in [] if is_downloading else context.cluster.external_etcd_files():
             if not Path(path).exists():
                 yield "ExternalEtcdClientCertificates", f"{path} doesn't exist"
         return
-    yield from _port_checks(_ETCD_PORTS)
+    address = _bound_address(context, "apiServer", "advertise-address", context.local.advertise_address)
+    yield from _port_checks(_ETCD_PORTS, address)
     yield from _directory_check(Path(context.cluster.etcd_data_dir))
 
 
@@ -203,15 +254,13 @@ async def run(context: Context, *, joining: bool) -> None:
     if joining:
         for name in ("kubelet.conf", "bootstrap-kubelet.conf"):
             findings += _file_check(f"{config.KUBERNETES_DIR}/{name}")
-        findings += _machine_checks(context)
+        findings += await _machine_checks(context)
         findings += [] if context.control_plane else _file_check(str(context.ca_certificate))
         findings += _endpoint_checks(context.discovery.endpoint if context.discovery else "")
     else:
-        for text in _kubernetes_version(context):
-            _warn("KubernetesVersion", text)
-        _warn_of(await surroundings.firewall((context.local.bind_port, _KUBELET_PORT)))
+        await warn_of_firewall(context)
         findings += _component_checks(context)
-        findings += _machine_checks(context, context.cluster.kubernetes_version)
+        findings += await _machine_checks(context, releases.parse(context.cluster.kubernetes_version))
         findings += _forwarding([context.local.advertise_address, *_networks(context)])
         findings += [("ExternalEtcdVersion", text) async for text in external_etcd.problems(context.cluster)]
         findings += _etcd_checks(context)
@@ -223,6 +272,21 @@ def run_control_plane(context: Context) -> None:
     judge([*_component_checks(context), *_etcd_checks(context)], context.local.ignore_preflight_errors)
 
 
+async def run_upgrade(context: Context, ignored: frozenset[str]) -> None:
+    """Check the machine for `upgrade apply` and `upgrade node`. Raises PhaseError."""
+    kubeadm = context.cluster.kubeadm
+    if kubeadm.minor < _UPGRADE_CHECKS_SINCE_MINOR:
+        return
+    findings: list[tuple[str, str]] = []
+    try:
+        kubelet = await _installed_kubelet()
+    except ValueError as error:
+        findings += _verify_without_kubelet(kubeadm, error)
+    else:
+        _verify_system(kubeadm, kubelet.minor + 1, ignored)  # The kubelet will be upgraded next.
+    judge([*findings, *await _runtime_age(context)], ignored)
+
+
 async def pull_images(context: Context, prefix: str = "preflight", ignored: frozenset[str] | None = None) -> None:
     """Pull the images before the kubelet needs them. Raises PhaseError unless the check ImagePull is ignored."""
     if context.dry_run:
@@ -231,9 +295,17 @@ async def pull_images(context: Context, prefix: str = "preflight", ignored: froz
     context.say(f"[{prefix}] Pulling images required for setting up a Kubernetes cluster")
     context.say(f"[{prefix}] This might take a minute or two, depending on the speed of your internet connection")
     context.say(f"[{prefix}] You can also perform this action beforehand using 'kubeadm config images pull'")
-    wanted = context.cluster.required_images()
-    failures = await container_runtime.pull_all(context.local, wanted)
     ignored = context.local.ignore_preflight_errors if ignored is None else ignored
+    minor = context.cluster.kubeadm.minor
+    endpoint = context.local.cri_socket
+    if minor > 30 and (failure := await container_runtime.connection_failure(endpoint)):
+        if minor < runtime_checks.STRICT_SINCE_MINOR:
+            raise _failure(failure)  # This belongs to no check, so it cannot be ignored.
+        judge([("ImagePull", f"{runtime_checks.UNREACHABLE}: {failure}")], ignored)
+        return
+    if context.local.image_pull_policy != "Never":
+        await runtime_checks.warn_of_sandbox_image(endpoint, context.cluster.pause_image, minor)
+    failures = await container_runtime.pull_all(context.local, context.cluster.required_images())
     judge([("ImagePull", text) for text in failures], ignored)
 
 
@@ -246,19 +318,33 @@ def _warn(name: str, text: str) -> None:
     sys.stderr.write(f"\t[WARNING {name}]: {text}\n")
 
 
+def _is_ignored(name: str, ignored: frozenset[str]) -> bool:
+    return "all" in ignored or name.lower() in ignored
+
+
+def _tolerate(findings: Iterable[tuple[str, str]], ignored: frozenset[str]) -> None:
+    """Only warn of upstream's errors about things that a machine has from its host, and that kubette does not need."""
+    for name, text in findings:
+        _warn(name, text)
+        if not _is_ignored(name, ignored):
+            sys.stderr.write(f"\tkubette goes on, but the real kubeadm stops unless you ignore the check {name}.\n")
+
+
 def judge(findings: list[tuple[str, str]], ignored: frozenset[str]) -> None:
     """Warn of the ignored findings, and raise a PhaseError that lists all others."""
-    fatal = []
+    fatal = ""
     for name, text in findings:
-        if "all" in ignored or name.lower() in ignored:
+        if _is_ignored(name, ignored):
             _warn(name, text)
         else:
-            fatal.append(f"\t[ERROR {name}]: {text}")
+            fatal += f"\t[ERROR {name}]: {text}\n"
     if fatal:
-        hint = (
-            "[preflight] If you know what you are doing, you can make a check non-fatal with "
-            "`--ignore-preflight-errors=...`"
-        )
-        raise PhaseError(
-            "preflight", "preflight checks failed", "\n".join(["[preflight] Some fatal errors occurred:", *fatal, hint])
-        )
+        raise _failure(fatal)
+
+
+def _failure(text: str) -> PhaseError:
+    hint = (
+        "[preflight] If you know what you are doing, you can make a check non-fatal with "
+        "`--ignore-preflight-errors=...`"
+    )
+    return PhaseError("preflight", "preflight checks failed", f"[preflight] Some fatal errors occurred:\n{text}{hint}")

@@ -14,7 +14,7 @@ from kubette.kubeadm import cluster_api
 from kubette.kubeadm.configuration import config
 from kubette.kubeadm.configuration.config import Cluster, ConfigError
 from kubette.kubeadm.control_plane import etcd_members, non_root, static_pods
-from kubette.kubeadm.host import unmounting
+from kubette.kubeadm.host import container_runtime, unmounting
 from kubette.kubeadm.phases import kubelet_start, preflight
 from kubette.kubeadm.phases.context import PhaseError
 from kubette.kubeadm.phases.workflow import Phase
@@ -201,6 +201,9 @@ async def _remove_containers(reset: Reset) -> None:
                     break
         return failure
 
+    if failure := await container_runtime.connection_failure(reset.cri_socket):
+        log.line("W", f"[reset] Failed to remove containers: {failure}")
+        return
     async with grpc.aio.insecure_channel(reset.cri_socket) as channel:
         runtime = services.Stub(channel, services.RUNTIME_SERVICE)
         try:

@@ -17,6 +17,7 @@ from kubette.kubeadm.upgrade import cluster_state
 from kubette.stdx import go_yaml
 
 _NOUNS = {"coredns": "a DNS server", "kube-proxy": "kube-proxy"}
+_SECTIONS = {"coredns": "dns", "kube-proxy": "proxy"}
 
 
 async def run(context: Context, client: Client, chosen: Sequence[str]) -> None:
@@ -32,6 +33,9 @@ async def run(context: Context, client: Client, chosen: Sequence[str]) -> None:
         )
         return
     for name in chosen:
+        if context.cluster.disabled(_SECTIONS[name]):
+            context.say(f"[upgrade/addon] Skipping the addon/{name} phase. The addon is disabled.")
+            continue
         if await _config_map(client, name) is None:
             context.say(
                 f'[upgrade/addon] the ConfigMap "{name}" in the namespace "kube-system" was not found. '
@@ -39,7 +43,7 @@ async def run(context: Context, client: Client, chosen: Sequence[str]) -> None:
             )
             continue
         bodies = await _coredns(context.cluster, client) if name == "coredns" else await _kube_proxy(context, client)
-        await cluster_api.ensure_all(client, bodies)
+        await cluster_api.ensure_all(client, upload.patched(context, bodies))
         context.say(f"[addons] Applied essential addon: {upload.ADDONS[name]}")
 
 

@@ -3,17 +3,18 @@
 import os
 from collections.abc import Sequence
 from pathlib import Path
+from typing import cast
 
 from kubette.apimachinery import k8s
 from kubette.client import resources
 from kubette.client.rest import Client, PatchType
-from kubette.kubeadm import cluster_api
+from kubette.kubeadm import changes, cluster_api
 from kubette.kubeadm.bootstrap import rbac, tokens
 from kubette.kubeadm.certificates import kubeconfigs, shared_certs
-from kubette.kubeadm.configuration import cluster_config
+from kubette.kubeadm.configuration import checksums, cluster_config, kubelet_config
 from kubette.kubeadm.configuration.parts import BootstrapToken
-from kubette.kubeadm.control_plane import addons
-from kubette.kubeadm.phases.context import Context, write_yaml
+from kubette.kubeadm.control_plane import addons, cri_annotation
+from kubette.kubeadm.phases.context import Context, subphase, write_yaml
 from kubette.stdx import go_yaml, input_files
 from kubette.stdx.clock import utc_now
 
@@ -49,8 +50,12 @@ async def upload_config(context: Context, client: Client, chosen: Sequence[str] 
         )
         data["kubelet-config"] = {"kubelet": go_yaml.dump(context.kubelet_document())}
     maps = [cluster_api.config_map(name, "kube-system", content) for name, content in data.items()]
+    if "kubelet" in chosen and context.kubelet_document() == kubelet_config.kubelet_configuration(context.cluster):
+        checksums.sign(maps[-1])
     # The administrator's rights were granted a moment ago; the API server may not have seen them yet.
     await context.retried(lambda: cluster_api.ensure_all(client, [*maps, *rbac.config_readers()]))
+    if "kubelet" in chosen and not context.has_instance_config and not context.dry_run:
+        await context.retried(lambda: cri_annotation.write(client, context.local))
 
 
 async def upload_certs(context: Context, client: Client) -> None:
@@ -109,6 +114,18 @@ async def mark_control_plane(context: Context, client: Client) -> None:
     await context.retried(mark)
 
 
+def bootstrap_rules(context: Context) -> list[k8s.KubeObject]:
+    """Announce the RBAC objects of the phase bootstrap-token, and return them."""
+    lines = list(RBAC_LINES)
+    rules = rbac.bootstrap()
+    if changes.KUBELET_CLIENT_ROLE.is_in(context.cluster.kubeadm):
+        lines.append("to allow the API server kubelet client certificate to access the kubelet API")
+        rules.append(rbac.kubelet_client())
+    for line in lines:
+        context.say(f"[bootstrap-token] Configured RBAC rules {line}")
+    return rules
+
+
 async def bootstrap_token(context: Context, client: Client) -> None:
     """Create the tokens, their RBAC rules and the public ConfigMap cluster-info."""
     now = utc_now()
@@ -123,35 +140,53 @@ async def bootstrap_token(context: Context, client: Client) -> None:
         if not context.skip_token_print:
             context.say(f"[bootstrap-token] Using token: {token}")
     context.say("[bootstrap-token] Configuring bootstrap tokens, cluster-info ConfigMap, RBAC Roles")
-    for line in RBAC_LINES:
-        context.say(f"[bootstrap-token] Configured RBAC rules {line}")
+    rules = bootstrap_rules(context)
     context.say('[bootstrap-token] Creating the "cluster-info" ConfigMap in the "kube-public" namespace')
     whole = kubeconfigs.document(
         f"https://{context.local.endpoint(context.cluster)}", "", "", input_files.read(context.pki / "ca.crt"), {}
     )
-    public = {**whole, "contexts": None, "current-context": "", "users": None}
+    public = {
+        **kubeconfigs.as_written_by(context.cluster.kubeadm.minor, whole),
+        "contexts": None,
+        "current-context": "",
+        "users": None,
+    }
     info = cluster_api.config_map("cluster-info", "kube-public", {"kubeconfig": go_yaml.dump(public)})
-    await cluster_api.ensure_all(client, [*bodies, info, *rbac.bootstrap()])
+    await cluster_api.ensure_all(client, [*bodies, info, *rules])
 
 
 ADDONS = {"coredns": "CoreDNS", "kube-proxy": "kube-proxy"}
 
 
-def _addons(context: Context) -> dict[str, list[k8s.KubeObject]]:
+_PATCH_TARGETS = {"Deployment": "corednsdeployment", "DaemonSet": "kubeproxydaemonset"}
+
+
+def patched(context: Context, bodies: list[k8s.KubeObject]) -> list[k8s.KubeObject]:
+    """Return an add-on's objects after the user's patches. Raises ConfigError."""
+    found = []
+    for body in bodies:
+        target = _PATCH_TARGETS.get(body["kind"], "")
+        found.append(cast(k8s.KubeObject, context.patches.apply(target, dict(body), context.say)))
+    return found
+
+
+def _addon(context: Context, name: str) -> list[k8s.KubeObject]:
+    if name == "coredns":
+        return patched(context, addons.coredns(context.cluster))
     server = f"https://{context.local.endpoint(context.cluster)}"
-    return {
-        "coredns": addons.coredns(context.cluster),
-        "kube-proxy": addons.kube_proxy(context.cluster, server, context.proxy_configuration, os.environ),
-    }
+    return patched(context, addons.kube_proxy(context.cluster, server, context.proxy_configuration, os.environ))
 
 
 def manifest(context: Context, addon: str) -> str:
     """Return what --print-manifest shows."""
-    return "".join(f"---\n{go_yaml.dump(body)}" for body in _addons(context)[addon]).rstrip()
+    return "".join(f"---\n{go_yaml.dump(body)}" for body in _addon(context, addon)).rstrip()
 
 
 async def apply_addons(context: Context, client: Client, chosen: Sequence[str] = tuple(ADDONS)) -> None:
-    found = _addons(context)
+    found = {}
+    for name in chosen:
+        with subphase(f"addon/{name}"):
+            found[name] = _addon(context, name)
     wanted = [name for name in chosen if found[name]]
     await cluster_api.ensure_all(client, [body for name in wanted for body in found[name]])
     for name in wanted:

@@ -6,7 +6,7 @@ from collections.abc import Callable, Sequence
 
 from kubette.client.kubeconfig import ClientConfig
 from kubette.client.transport import Transport, TransportError
-from kubette.kubeadm.configuration import timeouts
+from kubette.kubeadm.configuration import feature_gates, timeouts
 from kubette.kubeadm.phases.context import Context, PhaseError
 from kubette.stdx import go_yaml, input_files, ip_family, patience
 
@@ -118,10 +118,23 @@ async def wait_components(context: Context) -> None:
         raise PhaseError("wait-control-plane", f"failed while waiting for the control plane to start: {text}")
 
 
+async def _wait_api_server(context: Context) -> None:
+    """Wait for the API server alone, so a scheduler that cannot start goes unnoticed. Raises PhaseError."""
+    limit_s = context.timeouts["controlPlaneComponentHealthCheck"]
+    context.say(f"[api-check] Waiting for a healthy API server. This can take up to {timeouts.text(limit_s)}")
+    url = f"https://{context.local.local_endpoint()}/healthz"
+    if await _until_healthy(context, "api-check", "The API server", url, limit_s, lambda *_: "it is not healthy"):
+        context.say(_COMPONENT_HELP.format(socket=context.local.cri_socket))
+        raise PhaseError("wait-control-plane", "could not initialize a Kubernetes cluster")
+
+
 async def run(context: Context) -> None:
     context.say(
         "[wait-control-plane] Waiting for the kubelet to boot up the control plane as static Pods from directory "
         f'"{context.manifests_dir}"'
     )
     await wait_kubelet(context)
-    await wait_components(context)
+    if context.cluster.has_feature(feature_gates.WAIT_FOR_ALL):
+        await wait_components(context)
+    else:
+        await _wait_api_server(context)
