@@ -261,6 +261,22 @@ kubeadmConfigPatches:
 """
 
 
+@pytest.mark.parametrize(("release", "caveats"), [("1.36", 1), ("1.37", 2)])
+def test_patches_that_the_releases_kubeadm_would_refuse_work_with_a_caveat(release, caveats):
+    patches = [
+        {
+            "apiVersion": "kubeadm.k8s.io/v1beta3",
+            "kind": "ClusterConfiguration",
+            "scheduler": {"extraArgs": {"v": "4"}},
+        },
+        {"kind": "ClusterConfiguration", "featureGates": {"EtcdLearnerMode": True}},
+    ]
+    cluster = config.plan(ClusterConfig.from_dict({"kubernetes_version": release, "kubeadm_patches": patches}))
+    _, document, _ = kubeadm_config.configuration(cluster, "token", "key")
+    assert (document["apiVersion"], document["featureGates"]) == ("kubeadm.k8s.io/v1beta4", {})
+    assert len(kubeadm_config.removed_settings(cluster)) == caveats
+
+
 def test_every_document_of_a_patch_reaches_kubeadm_without_what_is_left_out(saved):
     warnings = []
     cluster = config.plan(ClusterConfig.from_dict(config_file.read(saved(SEVERAL_DOCUMENTS), warn=warnings.append)))

@@ -19,6 +19,7 @@ from kubette.cluster.progress import Progress
 from kubette.cluster.provision import (
     default_storage,
     external_etcd,
+    kubeadm_caveats,
     kubeadm_config,
     kubeadm_patches,
     leader_leases,
@@ -59,6 +60,7 @@ def init_command(cluster: spec.Cluster) -> list[str]:
         "init",
         f"--config=/{kubeadm_config.CONFIG}",
         *(["--upload-certs"] if cluster.uses_load_balancer else []),
+        *(["--ignore-preflight-errors=ExternalEtcdVersion"] if kubeadm_config.has_outdated_etcd(cluster) else []),
     ]
 
 
@@ -319,6 +321,7 @@ class BringUp:
             self._remember(initialized=True, joined=(first.name,))
             with client.Control(self._cluster_dir) as control:
                 control.call("ReloadGateway")
+        kubeadm_caveats.report(self.cluster, self._cluster_dir.kubeconfig, self._progress)
 
     def _start_on(self, batch: Batch, machine: spec.Machine, title: str, command: Sequence[str]) -> None:
         batch.start(machine.name, self._pids[machine.name], title, command, self._cluster_dir.up_log)

@@ -5,9 +5,10 @@ from collections.abc import Sequence
 from kubette.api import releases
 from kubette.cluster import label_syntax
 from kubette.cluster.errors import ConfigError
-from kubette.cluster.provision import component_flags, external_etcd, graduated, kubeadm_patches
+from kubette.cluster.provision import component_flags, external_etcd, graduated, kubeadm_patches, outdated_kubeadm
 from kubette.cluster.provision.kubeadm_patches import Document
-from kubette.component_base.installation import shipped_files
+from kubette.component_base.installation import foreign_program, shipped_files
+from kubette.kubeadm import changes
 from kubette.machines import spec
 from kubette.stdx.mappings import get_dotted
 
@@ -140,15 +141,40 @@ def configuration(
         **spec.DISK_IS_SHARED,
         **component_flags.gates(cluster),
     }
+    settings, _ = outdated_kubeadm.adapted(cluster, _patched(_cluster_configuration(cluster), patches))
     documents = [
         _patched(init, patches),
-        _completed(cluster, _patched(_cluster_configuration(cluster), patches)),
+        _completed(cluster, settings),
         _patched(kubelet, patches),
     ]
     proxy = _patched(_proxy_configuration(cluster), patches)
     if proxy.keys() - {"apiVersion", "kind"}:
         documents.append(proxy)
     return [_in_its_version(cluster, document) for document in documents]
+
+
+def removed_settings(cluster: spec.Cluster) -> list[str]:
+    """Return a sentence on each setting of a new cluster that the real kubeadm of its release would not take."""
+    patches = patches_of(cluster, cluster.control_planes[0])
+    _, facts = outdated_kubeadm.adapted(cluster, _patched(_cluster_configuration(cluster), patches))
+    for machine in cluster.nodes:
+        for patch in patches_of(cluster, machine):
+            facts += outdated_kubeadm.of_patch(cluster, patch)
+    if has_outdated_etcd(cluster):
+        facts.append(f"the real kubeadm needs an external etcd of {_oldest_etcd(cluster)} or later")
+    return list(dict.fromkeys(facts))
+
+
+def _oldest_etcd(cluster: spec.Cluster) -> str:
+    return changes.oldest_external_etcd(releases.parse(cluster.kubernetes_version))
+
+
+def has_outdated_etcd(cluster: spec.Cluster) -> bool:
+    """Return whether the external etcd is a program of the user's that kubeadm's preflight would refuse."""
+    etcd = cluster.foreign_programs.get("etcd")
+    if not cluster.external_etcd or etcd is None:
+        return False
+    return () < etcd.release < foreign_program.release_of(_oldest_etcd(cluster))
 
 
 def _cluster_configuration(cluster: spec.Cluster) -> Document:
