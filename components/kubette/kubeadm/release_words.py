@@ -40,10 +40,13 @@ _NEW = Words(
     upgrading='[upgrade/control-plane] Upgrading your static Pod-hosted control plane to version "{}"',
     refused="the version argument",
 )
+_EARLY_UPLOADS = {32: "upload-config --config your-config.yaml", 33: "upload-config --config your-config-file"}
 
 
 def of(minor: int) -> Words:
     """Return the messages of a minor release."""
+    if minor in _EARLY_UPLOADS:
+        return _NEW._replace(config_hint=f"Use 'kubeadm init phase {_EARLY_UPLOADS[minor]}' to re-upload it.")
     return _NEW if minor >= PHASED_SINCE_MINOR else _OLD
 
 

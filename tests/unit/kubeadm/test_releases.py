@@ -119,6 +119,17 @@ def test_v1_37_refuses_v1beta3(blank, command):
     assert words in blank.fails(f"{command} /config.yaml")
 
 
+def test_validate_refuses_a_release_that_is_too_old_for_it(blank):
+    blank.configure(Cluster={"kubernetesVersion": "v1.32.3"})
+    assert "control plane version >= 1.33.0" in blank.fails("config validate --config /config.yaml")
+
+
+def test_a_reset_skips_the_other_documents_even_if_they_are_too_old(blank):
+    blank.install("v1.37.0")
+    blank.configure(Cluster={"apiVersion": "kubeadm.k8s.io/v1beta3"}, Reset={"dryRun": True})
+    blank.warns("reset --config /config.yaml", "Ignored configuration document")
+
+
 def test_validate_warns_of_v1beta3_only_in_v1_36(blank):
     blank.configure(Cluster={"apiVersion": "kubeadm.k8s.io/v1beta3"})
     blank.ok("config validate --config /config.yaml")

@@ -5,7 +5,7 @@ from types import SimpleNamespace
 
 import grpc
 
-from kubette.cri import api_pb2, services
+from kubette.cri import api_pb2, dialing, services
 from kubette.kubeadm.phases import reset
 
 
@@ -30,6 +30,7 @@ async def test_a_pod_that_cannot_be_stopped_saves_no_other(monkeypatch):
         Version=respond, ImageFsInfo=respond, ListPodSandbox=list_pods, StopPodSandbox=stop, RemovePodSandbox=remove
     )
     monkeypatch.setattr(grpc.aio, "insecure_channel", contextlib.nullcontext)
+    monkeypatch.setattr(dialing, "failure", lambda _: "")
     monkeypatch.setattr(services, "Stub", lambda *_: runtime)
 
     await reset._remove_containers(reset.Reset(print))

@@ -75,7 +75,9 @@ def _warn(text: str) -> None:
     log.line("W", text)
 
 
-def _read(path: str, allow_experimental: bool, is_strict: bool, allow_deprecated: bool = False) -> documents.Documents:
+def _read(
+    path: str, allow_experimental: bool, is_strict: bool, allow_deprecated: bool = False, kind: str = ""
+) -> documents.Documents:
     return documents.load(
         command_line.read_text(path),
         _version(),
@@ -84,14 +86,15 @@ def _read(path: str, allow_experimental: bool, is_strict: bool, allow_deprecated
         command_line.own_release().minor,
         allows_experimental=allow_experimental,
         allows_deprecated=allow_deprecated,
+        only_kind=kind,
     )
 
 
 def load(
-    path: str, allow_experimental: bool = False, is_strict: bool = False, allow_deprecated: bool = False
+    path: str, allow_experimental: bool = False, is_strict: bool = False, allow_deprecated: bool = False, kind: str = ""
 ) -> documents.Documents:
-    """Load the file of `--config`, and log its warnings."""
-    loaded = _read(path, allow_experimental, is_strict, allow_deprecated)
+    """Load the file of `--config`, or only its document of `kind`, and log its warnings."""
+    loaded = _read(path, allow_experimental, is_strict, allow_deprecated, kind)
     for warning in loaded.warnings:
         _warn(warning)
     _recommend(loaded)
@@ -116,7 +119,8 @@ def load_beside(options: Options, allowed: Collection[str], kind: str = "") -> d
     if mixed:
         raise ConfigError(f"can not mix '--config' with arguments [{' '.join(mixed)}]")
     # v1.30 has these two kinds only in its experimental version.
-    loaded = load(options.config, allow_experimental=bool(kind) and schemas.versions_of(kind) == (schemas.LATEST,))
+    is_new_kind = bool(kind) and schemas.versions_of(kind) == (schemas.LATEST,)
+    loaded = load(options.config, allow_experimental=is_new_kind, kind=kind)
     if kind and kind not in loaded.by_kind:
         where = "the supplied config" if kind == "UpgradeConfiguration" else f'config file "{options.config}"'
         raise ConfigError(f"no {kind} found in {where}")
@@ -218,7 +222,7 @@ def print_upgrade_defaults(flag_set: FlagSet, words: list[str]) -> int:
 def _complete(path: str, flag: str, allow_experimental: bool, allow_deprecated: bool = False) -> list[dict[str, Any]]:
     """Return a file's documents with this machine's defaults filled in. Raises ConfigError."""
     from kubette.kubeadm.bootstrap import tokens
-    from kubette.kubeadm.configuration import migration
+    from kubette.kubeadm.configuration import cluster_config, migration
     from kubette.kubeadm.host import local_address
 
     if not path:
@@ -227,6 +231,8 @@ def _complete(path: str, flag: str, allow_experimental: bool, allow_deprecated: 
         loaded = _read(path, allow_experimental, is_strict=True)
     else:
         loaded = load(path, allow_experimental, is_strict=True, allow_deprecated=allow_deprecated)
+    if "ClusterConfiguration" in loaded.by_kind:
+        cluster_config.check_age(loaded.cluster(command_line.own_release()))
     return migration.complete(
         loaded,
         command_line.own_release(),

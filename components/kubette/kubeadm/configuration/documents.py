@@ -20,6 +20,8 @@ _COMPONENT_API_VERSIONS = {
     "KubeletConfiguration": "kubelet.config.k8s.io/v1beta1",
     "KubeProxyConfiguration": "kubeproxy.config.k8s.io/v1alpha1",
 }
+_IGNORED = "[config] WARNING: Ignored configuration document with GroupVersionKind"
+_TELLS_OF_OTHER_KINDS_SINCE_MINOR = 33
 PULL_POLICIES = ("Always", "IfNotPresent", "Never")
 DEFAULT_VERSION = "stable-1"
 PLACEHOLDER_TOKEN = "abcdef.0123456789abcdef"
@@ -65,10 +67,12 @@ def load(
     *,
     allows_experimental: bool = False,
     allows_deprecated: bool = False,
+    only_kind: str = "",
 ) -> Documents:
     """Decode a configuration, or raise ConfigError. `newest` is the version that this kubeadm writes.
 
     `warn` and `minor` are those of `decoding.decode`. `minor` also decides which versions are too old or too new.
+    With `only_kind`, the other documents are skipped, whatever their versions are.
     """
     try:
         parsed = list(go_yaml.documents(text))
@@ -86,7 +90,13 @@ def load(
     wait = ""
     for each in parsed:
         part = each.value
-        kind, group, version = _identify(part, minor)
+        kind, group, version = _identify(part)
+        ignored = f"{_IGNORED} {group}/{version}, Kind={kind}"
+        if only_kind and kind != only_kind:
+            warnings += [ignored] if minor >= _TELLS_OF_OTHER_KINDS_SINCE_MINOR else []
+            continue
+        if group == schemas.GROUP and (reader := schemas.last_reader(version, minor)):
+            raise ConfigError(release_words.old_api(minor, part["apiVersion"], kind, reader))
         if kind in found:
             raise ConfigError(f'invalid configuration: kind "{kind}" is specified twice in YAML file')
         if group == schemas.GROUP and kind in schemas.KINDS:
@@ -113,11 +123,9 @@ def load(
                 )
             found[kind] = decoding.decode(part, warn, each.repeated, minor)
         else:
-            warnings.append(
-                f"[config] WARNING: Ignored configuration document with GroupVersionKind {group}/{version}, Kind={kind}"
-            )
+            warnings.append(ignored)
             unknown.append(decoding.identity(part))
-    if not found:
+    if not found and not only_kind:
         raise ConfigError(
             "no InitConfiguration, ClusterConfiguration or JoinConfiguration kind was found in the YAML file"
         )
@@ -134,7 +142,7 @@ def unknown_apis(identities: list[str]) -> str:
     return f"unknown configuration APIs: []schema.GroupVersionKind{{{', '.join(identities)}}}"
 
 
-def _identify(part: object, minor: int) -> tuple[str, str, str]:
+def _identify(part: object) -> tuple[str, str, str]:
     fields = part if isinstance(part, dict) else {}
     kind = str(fields.get("kind") or "")
     group, _, version = str(fields.get("apiVersion") or "").rpartition("/")
@@ -143,8 +151,6 @@ def _identify(part: object, minor: int) -> tuple[str, str, str]:
             f"invalid configuration for GroupVersionKind {group}/{version}, Kind={kind}: kind and apiVersion is "
             "mandatory information that must be specified"
         )
-    if group == schemas.GROUP and (reader := schemas.last_reader(version, minor)):
-        raise ConfigError(release_words.old_api(minor, fields["apiVersion"], kind, reader))
     return kind, group, version
 
 
