@@ -163,8 +163,8 @@ def test_a_control_plane_that_does_not_run_as_root(bare: Cluster) -> None:
         "--pod-network-cidr=10.244.0.0/16 --control-plane-endpoint=cluster.example:6443 "
         "--feature-gates=RootlessControlPlane=true"
     )
-    bare.typed("controlplane", f"kubeadm init {flags}", 200)
     bare.typed("controlplane", "echo 192.168.56.11 cluster.example >> /etc/hosts")
+    bare.typed("controlplane", f"kubeadm init {flags}", 200)
     assert run_by() == users
     bare.typed("controlplane", "kubeadm certs renew apiserver && kubeadm certs renew scheduler.conf")
     assert owners() == wanted

@@ -6,7 +6,7 @@
 import asyncio
 import contextlib
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Sequence
 
 from kubette.api import caveats
 from kubette.client import events, rest
@@ -16,7 +16,7 @@ from kubette.component_base.installation import accepted_settings, foreign_progr
 from kubette.component_base.installation.accepted_settings import Setting
 from kubette.component_base.upstream import known_flags
 from kubette.kubeadm import cluster_api
-from kubette.machines import layout, spec
+from kubette.machines import layout
 from kubette.machines.disk.outside_view import Disk, flag
 from kubette.program_options.etcd import release_choice
 from kubette.stdx import files
@@ -25,6 +25,8 @@ _EVENTS_TIMEOUT_S = 10.0
 _KUBELET_CONFIG = "/var/lib/kubelet/config.yaml"
 _IMAGE_TAG = re.compile(r"image:\s*[^\s@]*:(v?\d+\.\d+\.\d+)")
 _ENVIRONMENT_FILE = re.compile(r"^EnvironmentFile=-?(/\S+)", re.MULTILINE)
+
+_Caveat = tuple[dict[str, str], str]  # An object's reference, and a message about it.
 
 
 def review(cluster_dir: layout.Layout, progress: Progress, has_api: bool = True) -> None:
@@ -35,11 +37,19 @@ def review(cluster_dir: layout.Layout, progress: Progress, has_api: bool = True)
         in_use = _accepted_in_use(Disk(cluster_dir.machine_root(machine.name)))
         if ours := sorted(each for each in in_use if each.program not in cluster.foreign_programs):
             messages[machine] = _message(ours)
-    for message in dict.fromkeys(messages.values()):
+    nodes = [({"kind": "Node", "name": each.node_name, "uid": each.node_name}, text) for each, text in messages.items()]
+    give_caveats(cluster_dir, progress, nodes, has_api)
+
+
+def give_caveats(
+    cluster_dir: layout.Layout, progress: Progress, found: Sequence[_Caveat], has_api: bool = True
+) -> None:
+    """Warn of each message once, and record it as an event of its object."""
+    for message in dict.fromkeys(message for _, message in found):
         progress.warn(message)
-    if messages and has_api:
+    if found and has_api:
         with contextlib.suppress(*rest.FAILURES, TimeoutError):  # The user has had the warning.
-            asyncio.run(_record_caveats(cluster_dir, messages))
+            asyncio.run(_record_caveats(cluster_dir, found))
 
 
 def _accepted_in_use(disk: Disk) -> set[Setting]:
@@ -105,10 +115,9 @@ def _message(settings: list[Setting]) -> str:
     return f"the real {'; '.join(facts)}. kubette accepts that until the component is upgraded"
 
 
-async def _record_caveats(cluster_dir: layout.Layout, messages: Mapping[spec.Machine, str]) -> None:
+async def _record_caveats(cluster_dir: layout.Layout, found: Sequence[_Caveat]) -> None:
     async with asyncio.timeout(_EVENTS_TIMEOUT_S), cluster_api.connect(cluster_dir.kubeconfig) as api:
         recorder = events.CaveatRecorder(api, "kubette")
-        for machine, message in messages.items():
-            node = {"kind": "Node", "name": machine.node_name, "uid": machine.node_name}
-            recorder.caveat(node, caveats.Reason.REMOVED_SETTING, message)
+        for about, message in found:
+            recorder.caveat(about, caveats.Reason.REMOVED_SETTING, message)
         await recorder.flush()

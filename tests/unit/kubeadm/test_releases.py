@@ -253,6 +253,13 @@ def test_the_api_server_gets_a_role_for_the_kubelets_in_place_of_the_administrat
     assert ("O=" in cp.certificate("pki/apiserver-kubelet-client.crt").subject.rfc4514_string()) != has_role
 
 
+@pytest.mark.parametrize(("release", "code"), [("v1.36.0", 1), ("v1.36.1", 0)])
+def test_init_needs_no_load_balancer_since_a_patch_release(cp, release, code):
+    prepare(cp, release, controlPlaneEndpoint="lb.test")
+    cp.api.refusals = {"GET https://lb.test:6443/version": 503}
+    assert cp.run("init phase upload-config kubeadm --config /config.yaml").code == code
+
+
 def test_v1_32_annotates_the_node_and_waits_only_for_the_api_server(blank):
     prepare(blank, "v1.32.3", encryptionAlgorithm="ECDSA-P256")
     blank.api.put("/api/v1/nodes/cp", node("v1.32.3"))
