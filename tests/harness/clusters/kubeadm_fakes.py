@@ -160,6 +160,7 @@ class Runtime:
     def __init__(self):
         self.failures = {}
         self.images = []
+        self.stopped = []
         self.pods = {"web": "running"}
         self.is_ready = True
         self.info = {}
@@ -182,6 +183,12 @@ class Runtime:
 
     async def PullImage(self, request, _):
         self.images.append(request.image.image)
+
+    async def ListContainers(self, request, _):
+        return cri.ListContainersResponse(containers=[{"id": request.filter.label_selector["io.kubernetes.pod.name"]}])
+
+    async def StopContainer(self, request, _):
+        self.stopped.append(request.container_id)
 
     async def ListPodSandbox(self, request, _):
         return cri.ListPodSandboxResponse(items=[cri.PodSandbox(id=name) for name in self.pods])

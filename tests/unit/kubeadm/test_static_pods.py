@@ -3,6 +3,7 @@ reads the manifests.
 """
 
 import asyncio
+import dataclasses
 import hashlib
 import os
 from dataclasses import replace
@@ -79,6 +80,13 @@ def run_of(context: Context, kubelet: Kubelet, version: str = "v1.34.0") -> stat
 
 def texts() -> dict[str, str]:
     return {name: static_pods.manifest_path(name).read_text() for name in COMPONENTS}
+
+
+async def test_the_backup_of_etcd_has_no_inner_directory_from_1_37_3_on(machine: Context) -> None:
+    machine.cluster = dataclasses.replace(machine.cluster, kubeadm_version="v1.37.3")
+    run = run_of(machine, Kubelet(Path(config.MANIFESTS_DIR)))
+    await static_pods.upgrade(run)
+    assert (run.etcd_backup / "db").read_text() == "revision 7"
 
 
 async def test_components_are_replaced_in_order_with_dated_backups(machine: Context) -> None:
@@ -200,11 +208,17 @@ async def test_any_other_edit_is_undone_even_if_etcd_keeps_its_version(machine: 
     assert (static_pods.flags_of("etcd")["snapshot-count"], kubelet.events) == ("10000", [])
 
 
-async def test_an_unchanged_etcd_is_backed_up_and_takes_part_when_the_api_server_changes(machine: Context) -> None:
+async def test_an_unchanged_etcd_is_backed_up_and_takes_part_when_the_api_server_changes(machine, monkeypatch) -> None:
+    restarted = []
+
+    async def restart_pod(_socket, _namespace, name):
+        restarted.append(name.partition("-")[0])
+
+    monkeypatch.setattr(static_pods.container_runtime, "restart_pod", restart_pod)
     control_plane.run_etcd(machine)
     run = run_of(machine, Kubelet(Path(config.MANIFESTS_DIR)), "v1.33.1")
     await static_pods.upgrade(run)
-    assert run.replaced == list(COMPONENTS)
+    assert (run.replaced, restarted) == (list(COMPONENTS), ["etcd"])
     assert (run.etcd_backup / "etcd" / "db").exists()
 
 

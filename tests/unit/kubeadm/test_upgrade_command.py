@@ -85,8 +85,6 @@ def test_apply_upgrades_everything_and_keeps_backups_and_the_users_settings(cp):
         {replacing(COMPONENTS[1], "apiserver", "apiserver-kubelet-client", "front-proxy-…", "apiserver-etcd-client")}
         {replacing("kube-controller-manager", "controller-manager.conf")}
         {replacing("kube-scheduler", "scheduler.conf")}
-        [upgrade/staticpods] Renewing admin.conf certificate
-        [upgrade/staticpods] Renewing super-admin.conf certificate
         [upgrade/control-plane] The control plane instance for this node was successfully upgraded!
         [upload-config] Storing …
         [kubelet] Creating a ConfigMap …
@@ -144,6 +142,39 @@ def test_a_dry_run_changes_nothing(cp, command):
     assert 'on resource "daemonsets"' in out
     assert out.endswith("Finished dryrunning successfully!\n")
     assert (cp.files(), cp.api.writes, cp.runtime.images, cp.systemctl) == (before, [], [], [])
+
+
+def test_a_patch_upgrade_restarts_etcd_with_its_new_certificates(cp):
+    cp.install("v1.34.1")
+    assert "Restarting the etcd static pod" in cp.ok("upgrade apply v1.34.1 --yes")
+    assert cp.runtime.stopped == ["etcd-cp"]
+
+
+def test_only_root_can_read_the_backups(cp):
+    cp.ok(APPLY)
+    assert {path.stat().st_mode & 0o777 for path in (cp.path("tmp"), *cp.path("tmp").iterdir())} == {0o700}
+
+
+@pytest.mark.parametrize(("release", "is_kept"), [("v1.34.1", True), ("v1.35.0", False), ("v1.36.0", True)])
+def test_only_1_35_removes_the_flag_of_the_pause_image(cp, release, is_kept):
+    cp.install(release)
+    cp.edit_cluster(kubernetesVersion=release)
+    cp.ok("upgrade node phase post-upgrade")
+    assert ("--pod-infra-container-image" in cp.text("/var/lib/kubelet/kubeadm-flags.env")) == is_kept
+
+
+def test_an_upgrade_removes_the_annotation_of_the_socket(cp):
+    metadata = cp.api.objects["/api/v1/nodes/cp"]["metadata"]
+    metadata["annotations"] = {"kubeadm.alpha.kubernetes.io/cri-socket": "unix:///run/a.sock", "other": "kept"}
+    cp.ok("upgrade node --skip-phases=control-plane,kubeconfig")
+    assert cp.api.objects["/api/v1/nodes/cp"]["metadata"]["annotations"] == {"other": "kept"}
+
+
+def test_the_health_checks_job_has_a_minute_from_1_36_on(cp):
+    cp.install("v1.36.0")
+    cp.edit_cluster(kubernetesVersion="v1.35.0")
+    cp.api.job_conditions = []
+    assert "did not complete in 1m0s" in cp.fails("upgrade plan")
 
 
 def test_a_failed_upgrade_is_rolled_back_and_not_recorded(cp):
@@ -214,7 +245,8 @@ def test_a_further_control_plane_follows_the_cluster_and_addons_wait_for_the_las
     assert '[upgrade/control-plane] Upgrading your Static Pod-hosted control plane instance to version "v1.35.0"' in out
     assert "control plane instances [last] have not been upgraded" in out
     assert re.findall(r"External CA detected, (\S+)", out) == ["front-proxy-client"]
-    assert (tags(cp), cp.api.writes, cp.systemctl, len(cp.runtime.images)) == (NEW, [], [], 7)
+    assert (tags(cp), cp.systemctl, len(cp.runtime.images)) == (NEW, [], 7)
+    assert cp.api.writes == [("PATCH", "/api/v1/nodes/cp")]
     del cp.api.objects[f"{PODS}/kube-apiserver-last"]
     del cp.api.objects[f"{MAPS}/coredns"]
     assert "Assuming that a DNS server was not deployed" in cp.ok("upgrade node phase addon all")
@@ -238,6 +270,7 @@ def test_a_worker_upgrades_only_its_kubelets_files(cp):
         [upgrade/preflight] Running pre-flight checks
         [upgrade/preflight] Skipping prepull. Not a control plane node.
         [upgrade/control-plane] Skipping phase. Not a control plane node.
+        [upgrade/kubeconfig] Skipping phase. Not a control plane node.
         [upgrade] Backing up kubelet config file …
         [kubelet-start] Writing …/config.yaml"
         [patches] Applied patch of type … to target "kubeletconfiguration"
@@ -246,7 +279,7 @@ def test_a_worker_upgrades_only_its_kubelets_files(cp):
         [upgrade/addon] Skipping the addon/kube-proxy phase. Not a control plane node.
         """,
     )
-    assert (cp.api.writes, cp.systemctl, cp.runtime.images) == ([], [], [])
+    assert (cp.api.writes, cp.systemctl, cp.runtime.images) == ([("PATCH", "/api/v1/nodes/cp")], [], [])
     assert not cp.path("tmp/kubeadm-upgraded-manifests1").exists()
     cp.install("v1.31.0")
     cp.warns("upgrade node", "Continuing without it")  # As upstream's, an older kubeadm does not refuse.
@@ -261,13 +294,14 @@ def test_a_worker_upgrades_only_its_kubelets_files(cp):
         [preflight] Running pre-flight checks
         [preflight] Skipping prepull. Not a control plane node.
         [upgrade] Skipping phase. Not a control plane node.
+        [upgrade] Skipping phase. Not a control plane node.
         [upgrade] Backing up kubelet config file …
         [kubelet-start] Writing …/config.yaml"
         [upgrade] The configuration for this node was successfully updated!
         [upgrade] Now you should go ahead …
         """,
     )
-    assert lines(cp.ok("upgrade node config --kubelet-version v1.31.0"))[2:] == lines(out)[5:]
+    assert lines(cp.ok("upgrade node config --kubelet-version v1.31.0"))[2:] == lines(out)[6:]
 
 
 def test_an_upgrade_that_cannot_work_changes_no_file(cp):
@@ -394,6 +428,7 @@ def test_diff_shows_only_the_lines_that_would_change(cp):
     cp.configure(Upgrade={"diff": {"kubernetesVersion": "v1.35.0"}})
     changes = re.findall(r"(?m)^([-+]) +image: .*:(.*)", cp.ok("upgrade diff --config /config.yaml"))
     assert changes == [("-", "v1.34.0"), ("+", "v1.35.0")] * 3
+    assert not re.search(r"(?m)^ ", cp.ok("upgrade diff v1.35.0"))
     assert tags(cp) == OLD
 
 

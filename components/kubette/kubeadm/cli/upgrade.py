@@ -93,7 +93,12 @@ def _configure(options: Options, part: str) -> None:
     options.image_pull_serial = True
     from kubette.kubeadm.cli import config as config_commands
 
-    loaded = config_commands.load_beside(options, _BESIDE_CONFIG, "UpgradeConfiguration")
+    try:
+        loaded = config_commands.load_beside(options, _BESIDE_CONFIG, "UpgradeConfiguration")
+    except ConfigError as error:
+        if part != "plan" or str(error).startswith("can not mix"):
+            raise
+        raise ConfigError(f"[upgrade/upgrade config] FATAL: {error}") from error
     if loaded is None:
         return
     document = loaded.by_kind["UpgradeConfiguration"]
@@ -400,7 +405,8 @@ def _node(options: Options, work: "Callable[[Upgrade], Awaitable[None]]", kubele
 def _diff_flags(flag_set: FlagSet) -> None:
     command_line.admin_flags(flag_set)
     command_line.config_flag(flag_set)
-    flag_set.int("context-lines", 3, "Show this many unchanged lines around each change.", shorthand="c")
+    # Upstream's help names the default 3, but its configuration's 0 wins.
+    flag_set.int("context-lines", 0, "Show this many unchanged lines around each change.", shorthand="c")
 
 
 def diff(flag_set: FlagSet, words: list[str]) -> int:

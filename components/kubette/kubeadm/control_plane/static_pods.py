@@ -13,6 +13,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from kubette.api import caveats
+from kubette.api.releases import Release
 from kubette.apimachinery import k8s, meta
 from kubette.client import events, resources
 from kubette.client.rest import FAILURES, Client
@@ -20,6 +21,7 @@ from kubette.kubeadm import cluster_api
 from kubette.kubeadm.certificates import expiration, pki, renewal
 from kubette.kubeadm.configuration import config, timeouts
 from kubette.kubeadm.control_plane import images, manifests
+from kubette.kubeadm.host import container_runtime
 from kubette.kubeadm.phases import control_plane
 from kubette.kubeadm.phases.context import Context, PhaseError, write_yaml
 from kubette.kubeadm.upgrade import cluster_state, etcd_policy
@@ -39,6 +41,7 @@ _CERTIFICATES = {
 }
 _ETCD_ROLLED_BACK = "fatal error when trying to upgrade the etcd cluster, rolled the state back to pre-upgrade state"
 _OWN_CERTIFICATES = ("admin.conf", "super-admin.conf")
+_FLAT_BACKUP_SINCE = Release(1, 37, 3)  # Before, the backup of etcd has its data in a directory `etcd`.
 
 
 @dataclass(slots=True)
@@ -172,12 +175,11 @@ async def _may_upgrade_etcd(run: Run) -> bool:
     if not run.with_etcd or not manifest_path("etcd").exists():
         return False
     # As upstream, the configuration decides and not a patch of the manifest.
-    cluster = run.context.cluster
-    desired = images.etcd(cluster.kubernetes_version, cluster.image_repository, *cluster.image_of("etcd"))
+    desired = run.context.cluster.etcd_image
     try:
         if run.check_etcd:
             await run.check_etcd()
-        shutil.copytree(etcd_data_path(), run.etcd_backup / "etcd", dirs_exist_ok=True)
+        _back_up_etcd(run)
         reason = etcd_policy.reason_to_skip(images.tag_of(desired), images.tag_of(_image(read("etcd"))))
     except (TimeoutError, ValueError) as error:
         raise PhaseError("control-plane", str(error)) from error
@@ -186,6 +188,19 @@ async def _may_upgrade_etcd(run: Run) -> bool:
     if reason:
         run.context.say(f"[upgrade/etcd] Non fatal issue encountered during upgrade: {reason}")
     return reason is None
+
+
+def _back_up_etcd(run: Run) -> None:
+    make_private_directory(run.etcd_backup)
+    is_flat = run.context.cluster.kubeadm >= _FLAT_BACKUP_SINCE
+    shutil.copytree(etcd_data_path(), run.etcd_backup if is_flat else run.etcd_backup / "etcd", dirs_exist_ok=True)
+    run.etcd_backup.chmod(0o700)  # The copy has brought the mode of the data directory.
+
+
+def make_private_directory(path: Path) -> None:
+    """Create a directory in /etc/kubernetes/tmp that only root can enter, because backups hold the Secrets."""
+    for directory in (path.parent, path):
+        directory.mkdir(mode=0o700, parents=True, exist_ok=True)
 
 
 def remove_leftovers() -> None:
@@ -200,7 +215,7 @@ async def upgrade(run: Run) -> None:
     remove_leftovers()
     await _check_mirror_pods(run)
     with_etcd = await _may_upgrade_etcd(run)
-    run.fresh.mkdir(parents=True, exist_ok=True)
+    make_private_directory(run.fresh)
     say(f'[upgrade/staticpods] Writing new Static Pod manifests to "{run.fresh}"')
     components = cluster_state.STATIC_PODS if with_etcd else images.CONTROL_PLANE
     for component in components:
@@ -246,7 +261,7 @@ async def _upgrade_one(run: Run, component: str) -> None:
     before = "" if is_equal else await _pod_hash(run, component)
     if run.renew:
         _renew(run, _CERTIFICATES[component])
-    run.backup.mkdir(parents=True, exist_ok=True)
+    make_private_directory(run.backup)
     kept = run.backup / current.name
     shutil.copy2(current, kept)
     run.replaced.append(component)
@@ -258,6 +273,8 @@ async def _upgrade_one(run: Run, component: str) -> None:
         say(f'[upgrade/staticpods] Moving new manifest to "{current}" and backing up old manifest to "{kept}"')
     say("[upgrade/staticpods] Waiting for the kubelet to restart the component")
     say(f"[upgrade/staticpods] This can take up to {timeouts.text(run.timeout_s)}")
+    if is_equal:
+        await _restart(run, component)
     await _wait(run, component, before)
     # The API server may still be looking for an etcd that was just restarted.
     found, _ = await run.context.retried(
@@ -268,6 +285,14 @@ async def _upgrade_one(run: Run, component: str) -> None:
     if component == "etcd" and run.check_etcd:
         say("[upgrade/etcd] Waiting for etcd to become available")
         await run.check_etcd()
+
+
+async def _restart(run: Run, component: str) -> None:
+    """Restart a static pod. Upstream takes its manifest away for a moment, which a crash could make permanent."""
+    try:
+        await container_runtime.restart_pod(run.context.local.cri_socket, "kube-system", _pod_name(run, component))
+    except container_runtime.CallError as error:
+        raise PhaseError("control-plane", f"failed to restart {component}: {error}") from error
 
 
 def _is_unchanged(run: Run, component: str) -> bool:
@@ -361,7 +386,8 @@ def _renew(run: Run, names: tuple[str, ...]) -> None:
     known = {managed.name: managed for managed in expiration.MANAGED}
     chosen = [known[name] for name in names if _is_expected(run, place, known[name])]
     for managed in chosen:
-        run.context.say(f"[upgrade/staticpods] Renewing {managed.name} certificate")
+        if managed.name not in _OWN_CERTIFICATES:
+            run.context.say(f"[upgrade/staticpods] Renewing {managed.name} certificate")
         if place.is_external(managed.authority):
             run.context.say(f"[upgrade/staticpods] External CA detected, {managed.name} certificate can't be renewed")
     usable = [managed for managed in chosen if not place.is_external(managed.authority)]

@@ -11,6 +11,7 @@ from kubette.kubeadm.configuration import config
 from kubette.kubeadm.configuration.config import ConfigError, Local
 
 _KNOWN_SOCKETS = (config.CRI_SOCKET, "unix:///var/run/crio/crio.sock", "unix:///var/run/cri-dockerd.sock")
+_GRACE_S = 30
 _PULL_TIMEOUT_S = 300.0
 _STATUS_TIMEOUT_S = 10.0  # Upstream allows two seconds, which a busy computer can exceed.
 # The call with which a client tries each service.
@@ -149,3 +150,11 @@ async def pull(socket: str, image: str) -> None:
         await _call(socket, "image", "PullImage", _PULL_TIMEOUT_S, image={"image": image})
     except CallError as error:
         raise ConfigError(f"failed to pull image {image}: {error}") from error
+
+
+async def restart_pod(socket: str, namespace: str, name: str) -> None:
+    """Stop a pod's containers, which the kubelet then starts again. Raises CallError."""
+    labels = {"io.kubernetes.pod.namespace": namespace, "io.kubernetes.pod.name": name}
+    found = await _call(socket, "runtime", "ListContainers", filter={"label_selector": labels})
+    for container in found.containers:
+        await _call(socket, "runtime", "StopContainer", 2 * _GRACE_S, container_id=container.id, timeout=_GRACE_S)

@@ -16,10 +16,9 @@ from kubette.component_base import version
 from kubette.component_base.crypto.go_x509 import certificates
 from kubette.component_base.installation import foreign_program, replacement
 from kubette.kubeadm import cluster_api, dry_run, release_words
-from kubette.kubeadm.bootstrap import rbac
 from kubette.kubeadm.configuration import cluster_config, config, feature_gates, kubelet_config, timeouts
 from kubette.kubeadm.configuration.config import Cluster, ConfigError, Local
-from kubette.kubeadm.control_plane import etcd_members, static_pods
+from kubette.kubeadm.control_plane import cri_annotation, etcd_members, static_pods
 from kubette.kubeadm.phases import control_plane, kubelet_start, preflight, upgrade_addons, upload
 from kubette.kubeadm.phases.context import Context, PhaseError, write_yaml
 from kubette.kubeadm.phases.workflow import Phase
@@ -116,6 +115,7 @@ async def _apply_preflight(upgrade: Upgrade, _: Sequence[str]) -> None:
     if upgrade.words.phased:
         say("[upgrade/preflight] Running preflight checks")
     preflight.judge(preflight.root(), options.ignored)
+    await preflight.run_upgrade(upgrade.context, options.ignored)
     if not upgrade.context.control_plane:
         raise PhaseError("preflight", "this machine runs no control plane; use 'kubeadm upgrade node' on it")
     _check_not_replaced()
@@ -152,6 +152,7 @@ async def _node_preflight(upgrade: Upgrade, _: Sequence[str]) -> None:
     prefix = "upgrade/preflight" if upgrade.words.phased else "preflight"
     upgrade.say(f"[{prefix}] Running pre-flight checks")
     preflight.judge(preflight.root(), upgrade.options.ignored)
+    await preflight.run_upgrade(upgrade.context, upgrade.options.ignored)
     if upgrade.context.control_plane:
         _check_not_replaced()
         await preflight.pull_images(upgrade.context, upgrade.words.pull_prefix, upgrade.options.ignored)
@@ -171,11 +172,15 @@ def _check_not_replaced() -> None:
 async def _check_coredns(client: Client, ignored: frozenset[str]) -> None:
     """Raise PhaseError if the Corefile cannot be taken to this kubeadm's CoreDNS."""
     corefile, tags = await cluster_state.corefile_and_tags(client)
-    minor = version.major_minor()[1]
-    if minor < releases.NEWEST_MINOR and tags == [releases.companions(minor + 1).coredns]:
+    own = releases.parse(version.git_version())
+    following = [
+        releases.companions(each.minor, each.patch) for each in releases.RELEASES if each.minor == own.minor + 1
+    ]
+    wanted = releases.companions(own.minor, own.patch).coredns
+    if tags != [wanted] and any(tags == [companions.coredns] for companions in following):
         # The cluster is going back one release. Our DNS server is the same program under either tag.
         ignored = frozenset({"all"})
-    preflight.judge(corefile_migration.findings(corefile, tags, releases.companions(minor).coredns), ignored)
+    preflight.judge(corefile_migration.findings(corefile, tags, wanted), ignored)
 
 
 @contextlib.contextmanager
@@ -200,26 +205,29 @@ async def check_cluster(
         await _check_coredns(client, ignored)
     say("[upgrade] Running cluster health checks")
     findings = await cluster_state.unhealthy(client)
+    minor = version.major_minor()[1]
     if with_job:
-        findings += await upgrade_health.create_job(client, version.git_version(), cluster.image_repository)
+        timeout_s = upgrade_health.timeout_s_of(minor)
+        findings += await upgrade_health.create_job(client, version.git_version(), cluster.image_repository, timeout_s)
     with _worded(is_phase, "[upgrade/health] FATAL: "):
         preflight.judge(findings, ignored)
-    for message in feature_gates.outdated(cluster.feature_gates, version.major_minor()[1]):
-        say(f"[upgrade/config] {message}")
+    for message in feature_gates.outdated(cluster.feature_gates, minor):
+        say(f"[upgrade/{'preflight' if is_phase else 'config'}] {message}")
+
+
+def _skip_on_worker(upgrade: Upgrade, phase: str) -> None:
+    prefix = f"upgrade/{phase}" if upgrade.words.phased else "upgrade"
+    upgrade.say(f"[{prefix}] Skipping phase. Not a control plane node.")
 
 
 async def _control_plane(upgrade: Upgrade, _: Sequence[str]) -> None:
     say = upgrade.say
     context = upgrade.context
     if not context.control_plane:
-        say(
-            "[upgrade/control-plane] Skipping phase. Not a control plane node."
-            if upgrade.words.phased
-            else "[upgrade] Skipping phase. Not a control plane node."
-        )
+        _skip_on_worker(upgrade, "control-plane")
         return
     if context.dry_run:
-        say(f'[upgrade/control-plane] Would upgrade your static Pod-hosted control plane to version "{upgrade.wanted}"')
+        say(f'[dryrun] Would upgrade your static Pod-hosted control plane to version "{upgrade.wanted}"')
         for component in control_plane.PHASES.values():
             body = go_yaml.dump(static_pods.wanted(context, component))
             dry_run.show_files([(static_pods.manifest_path(component), body)], say)
@@ -231,7 +239,12 @@ async def _control_plane(upgrade: Upgrade, _: Sequence[str]) -> None:
         say(f'[{prefix}] Upgrading your Static Pod-hosted control plane instance to version "{upgrade.wanted}"...')
     else:
         say(f"{upgrade.words.upgrading.format(upgrade.wanted)} (timeout: {timeouts.text(run.timeout_s)})...")
-    await static_pods.upgrade(run)
+    try:
+        await static_pods.upgrade(run)
+    except PhaseError as error:
+        if upgrade.words.phased or upgrade.instance:
+            raise PhaseError(error.phase, f"couldn't complete the static pod upgrade: {error.reason}") from error
+        raise PhaseError(error.phase, f"[upgrade/apply] FATAL: {error.reason}", named=False) from error
     if upgrade.words.phased:
         say("[upgrade/control-plane] The control plane instance for this node was successfully upgraded!")
     elif upgrade.instance:
@@ -242,6 +255,17 @@ async def _upload_config(upgrade: Upgrade, chosen: Sequence[str]) -> None:
     await upload.upload_config(upgrade.context, upgrade.client, chosen)
 
 
+async def _kubeconfig(upgrade: Upgrade, _: Sequence[str]) -> None:
+    context = upgrade.context
+    if not context.control_plane:
+        _skip_on_worker(upgrade, "kubeconfig")
+        return
+    if context.cluster.has_local_kubelets and not context.dry_run:
+        await kubelet_start.move_to_its_server(context)
+    if upgrade.words.phased:
+        context.say("[upgrade/kubeconfig] The kubeconfig files for this node were successfully upgraded!")
+
+
 async def _kubelet_config(upgrade: Upgrade, _: Sequence[str]) -> None:
     """Write this machine's config.yaml anew; the old one is kept."""
     context = upgrade.context
@@ -249,10 +273,6 @@ async def _kubelet_config(upgrade: Upgrade, _: Sequence[str]) -> None:
     if context.dry_run:
         dry_run.show_files([(path, go_yaml.dump(context.machines_kubelet_document()))], context.say)
         return
-    if context.control_plane and context.cluster.has_local_kubelets:
-        await kubelet_start.move_to_its_server(context)
-        if upgrade.words.phased:
-            context.say("[upgrade/kubeconfig] The kubeconfig files for this node were successfully upgraded!")
     if path.exists():
         _back_up(path, "config", context.say)
     if context.has_instance_config and not (path.parent / kubelet_start.INSTANCE).exists():
@@ -262,6 +282,8 @@ async def _kubelet_config(upgrade: Upgrade, _: Sequence[str]) -> None:
             kubelet_start.write_flags(context, environment)
     context.say(f'[kubelet-start] Writing kubelet configuration to file "{path}"')
     write_yaml(path, context.machines_kubelet_document(), mode=0o644)
+    if context.has_instance_config:
+        await cri_annotation.remove(upgrade.client, context.local.node_name)
     if upgrade.words.phased:
         context.say("[upgrade/kubelet-config] The kubelet configuration for this node was successfully upgraded!")
 
@@ -269,7 +291,7 @@ async def _kubelet_config(upgrade: Upgrade, _: Sequence[str]) -> None:
 def _back_up(path: Path, kind: str, say: Callable[[str], None]) -> None:
     stamp = utc_now().strftime("%Y-%m-%d-%H-%M-%S")
     backup = Path(config.KUBERNETES_DIR) / "tmp" / f"kubeadm-kubelet-{kind}-{stamp}"
-    backup.mkdir(parents=True, exist_ok=True)
+    static_pods.make_private_directory(backup)
     say(f"[upgrade] Backing up kubelet {kind} file to {backup / path.name}")
     shutil.copy2(path, backup / path.name)
 
@@ -277,9 +299,7 @@ def _back_up(path: Path, kind: str, say: Callable[[str], None]) -> None:
 async def _bootstrap_token(upgrade: Upgrade, _: Sequence[str]) -> None:
     if upgrade.words.phased:
         upgrade.say("[upgrade/bootstrap-token] Configuring bootstrap token and cluster-info RBAC rules")
-    for line in upload.RBAC_LINES:
-        upgrade.say(f"[bootstrap-token] Configured RBAC rules {line}")
-    await cluster_api.ensure_all(upgrade.client, rbac.bootstrap())
+    await cluster_api.ensure_all(upgrade.client, upload.bootstrap_rules(upgrade.context))
 
 
 async def _addon(upgrade: Upgrade, chosen: Sequence[str]) -> None:
@@ -296,7 +316,8 @@ async def _post_upgrade(upgrade: Upgrade, _: Sequence[str]) -> None:
     environment, known = kubelet_config.without_flag(
         kubelet_start.read_flags(context.kubelet_dir), kubelet_config.PAUSE_IMAGE
     )
-    if known and upgrade.kubeadm.minor >= kubelet_config.PAUSE_IMAGE_UNTIL_MINOR:
+    # Only this one release removes the flag. A worker that skips it must have the flag removed by hand.
+    if known and upgrade.kubeadm.minor == kubelet_config.PAUSE_IMAGE_UNTIL_MINOR:
         _back_up(context.kubelet_dir / kubelet_start.FLAGS, "env", context.say)
         kubelet_start.write_flags(context, environment)
 
@@ -307,6 +328,7 @@ _ADDON = Phase(
 _KUBELET = Phase(
     "kubelet-config", "Rewrite this kubelet's config.yaml from the settings stored in the cluster", _kubelet_config
 )
+_KUBECONFIG = Phase("kubeconfig", "", _kubeconfig)
 _POST = Phase("post-upgrade", "Remove leftover files, and a flag that the new kubelet would refuse", _post_upgrade)
 _CONTROL_PLANE = Phase(
     "control-plane", "Replace the static pods one by one, and put the old ones back if one fails", _control_plane
@@ -321,6 +343,7 @@ APPLY: tuple[Phase[Upgrade], ...] = (
         _upload_config,
         tuple(upload.CONFIG_MAPS),
     ),
+    _KUBECONFIG,
     _KUBELET,
     Phase("bootstrap-token", "Update the permissions that joining nodes rely on", _bootstrap_token),
     _ADDON,
@@ -329,6 +352,7 @@ APPLY: tuple[Phase[Upgrade], ...] = (
 NODE: tuple[Phase[Upgrade], ...] = (
     Phase("preflight", "Check that this node can be upgraded", _node_preflight),
     replace(_CONTROL_PLANE, short="Replace the static pods of the control plane; a worker skips this"),
+    _KUBECONFIG,
     _KUBELET,
     _ADDON,
     _POST,

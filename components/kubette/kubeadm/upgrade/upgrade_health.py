@@ -8,6 +8,7 @@ from kubette.apimachinery.status import ApiError
 from kubette.client import resources
 from kubette.client.rest import FAILURES, Client
 from kubette.component_base import logs
+from kubette.kubeadm.configuration import timeouts
 from kubette.kubeadm.control_plane import images
 from kubette.stdx import id_maps, polling
 from kubette.stdx.mappings import get_in
@@ -15,9 +16,14 @@ from kubette.stdx.mappings import get_in
 log = logs.logger(__name__)
 
 TIMEOUT_S = 15.0
+_MINUTE_SINCE_MINOR = 36
 _PAUSE_S = 0.1
 _USER = 999
 _TOLERATIONS: list[k8s.Toleration] = [{"key": "node-role.kubernetes.io/control-plane", "effect": "NoSchedule"}]
+
+
+def timeout_s_of(minor: int) -> float:
+    return 60.0 if minor >= _MINUTE_SINCE_MINOR else TIMEOUT_S
 
 
 def _job(image: str) -> k8s.Job:
@@ -59,7 +65,7 @@ async def create_job(
                 async for _ in polling.Attempts(pause=_PAUSE_S):
                     if (findings := await _result(client, name)) is not None:
                         return findings
-        reason = f"did not complete in {timeout_s:.0f}s: no condition of type Complete"
+        reason = f"did not complete in {timeouts.text(timeout_s)}: no condition of type Complete"
         return [("CreateJob", f'Job "{name}" in the namespace "kube-system" {reason}')]
     finally:
         with contextlib.suppress(*FAILURES):

@@ -14,7 +14,7 @@ COMPONENTS = ("kube-apiserver", "kube-controller-manager", "kube-scheduler", "ku
 
 def target_version(component: str, upgrade: Upgrade) -> str:
     # kubeadm treats an unknown release like the newest one that it knows.
-    companions = releases.companions(min(upgrade.target.minor, releases.NEWEST_MINOR))
+    companions = releases.companions(min(upgrade.target.minor, releases.NEWEST_MINOR), upgrade.target.patch)
     return {"CoreDNS": companions.coredns, "etcd": companions.etcd}.get(component, str(upgrade.target))
 
 
