@@ -71,6 +71,8 @@ def test_a_cluster_of_an_earlier_release_opens_whole(
         assert_changes_stay(cluster)
     cluster.typed("controlplane", "ls /etc/sysctl.d /etc/pam.d/su /etc/containerd/config.toml && touch /usr/bin/new")
     cluster.typed("controlplane", "apt-get install -y bash kubelet")
+    if stored.name != "4.tar.xz":  # That cluster has returned to its checkpoint.
+        cluster.kubectl("get", "clusterrolebinding", "kubeadm:apiserver-kubelet-client")
     shop = cluster.kubectl.in_namespace("shop")
     shop("rollout", "status", "deployment/web", "--timeout=120s", timeout_s=130)
     assert shop.jsonpath("{.data.word}", "secret", "key") == "c2VzYW1l"

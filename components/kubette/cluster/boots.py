@@ -8,7 +8,15 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any
 
-from kubette.cluster import causes, cluster_copy, diagnosis, kept_tmp, removed_settings, shutdown
+from kubette.cluster import (
+    causes,
+    cluster_copy,
+    diagnosis,
+    kept_tmp,
+    kubelet_client_binding,
+    removed_settings,
+    shutdown,
+)
 from kubette.cluster import config as cluster_config
 from kubette.cluster._background_sync import BackgroundSync
 from kubette.cluster.access import admin_kubeconfig, kubeconfig_file
@@ -104,7 +112,10 @@ class Start(Operation):
             # The step that usually writes this may not have run.
             admin_kubeconfig.write(self.cluster_dir, self.cluster_dir.load())
         add_context(self.cluster_dir, self.kubeconfig)
-        removed_settings.review(self.cluster_dir, self.progress, has_api=self.failure is None and self.waits)
+        has_api = self.failure is None and self.waits
+        removed_settings.review(self.cluster_dir, self.progress, has_api)
+        if has_api and not self.is_first:
+            kubelet_client_binding.add_if_needed(self.cluster_dir)
         spare_keys.restock(self.cluster_dir)
         if self.failure is not None and self.is_resumed:
             self.progress.warn(f"the cluster has not become ready: {self.failure}")

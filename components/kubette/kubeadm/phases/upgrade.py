@@ -140,8 +140,9 @@ async def _apply_preflight(upgrade: Upgrade, _: Sequence[str]) -> None:
     if refusal:
         raise PhaseError("preflight", f"{upgrade.words.refused} {refusal}", named=upgrade.words.phased)
     if found.skippable:
+        prefix = "upgrade/preflight" if upgrade.words.phased else "upgrade/version"
         say(
-            f"[upgrade/version] Found {len(found.skippable)} potential version compatibility errors but skipping "
+            f"[{prefix}] Found {len(found.skippable)} potential version compatibility errors but skipping "
             f"since the --force flag is set: \n\n{upgrade_policy.bullets(found.skippable)}"
         )
     upgrade.confirm()
