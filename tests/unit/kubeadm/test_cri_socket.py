@@ -23,6 +23,9 @@ class Api:
     async def get(self, *_: str) -> dict[str, Any]:
         return {"data": {"kubelet": yaml.safe_dump(kubelet_config.kubelet_configuration(Cluster("v1.37.0")))}}
 
+    async def patch(self, *_: object) -> None:
+        """Take the removal of the Node's annotation."""
+
 
 @pytest.fixture
 def machine(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
