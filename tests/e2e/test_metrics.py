@@ -26,7 +26,7 @@ ASKED = {
         "apiserver_current_inflight_requests",
         "apiserver_request_sli_duration_seconds_bucket",
         "apiserver_request_total",
-        "apiserver_storage_objects",
+        "apiserver_resource_objects",
     },
     "kube-controller-manager": PROCESS
     | CALLS

@@ -25,7 +25,7 @@ apiserver_request_duration_seconds_count{verb="POST", resource="cronjobs", scope
 apiserver_request_total{verb="WATCH", resource="deployments", code="200"} > 0
 apiserver_requested_deprecated_apis{resource="componentstatuses"} == 1
 apiserver_response_sizes_sum{verb="LIST", resource="componentstatuses"} > 100
-apiserver_storage_objects{resource="nodes"} == 2
+apiserver_resource_objects{resource="nodes"} == 2
 abs(apiserver_storage_size_bytes / on () etcd_mvcc_db_total_size_in_bytes - 1) < 0.5
 etcd_request_duration_seconds_count{operation="create", group="batch", resource="cronjobs"} == 1
 sum(grpc_server_started_total{grpc_method="Watch"}) - sum(grpc_server_handled_total{grpc_method="Watch"}) > 0

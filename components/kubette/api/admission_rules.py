@@ -7,6 +7,13 @@ from kubette.apimachinery.gvk import GroupVersionResource
 
 Rule = Mapping[str, Any]
 
+_REVIEW_GROUPS = ("authentication.k8s.io", "authorization.k8s.io")
+
+
+def is_review(group: str, resource: str) -> bool:
+    """Return whether the resource is a question about a user, such as `tokenreviews`, which nothing stores."""
+    return group in _REVIEW_GROUPS and resource.endswith("reviews")
+
 
 def covers(
     rule: Rule, operation: str, resource: GroupVersionResource, subresource: str, *, is_namespaced: bool

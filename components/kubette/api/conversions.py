@@ -1,6 +1,6 @@
-"""Pure: the two kinds that are served in more versions than they are stored in.
+"""Pure: the kinds that are served in more versions than they are stored in.
 
-Everything else is stored as it is served. Upstream converts through an internal type; two pairs do not need one.
+Everything else is stored as it is served. Upstream converts through an internal type; so few pairs do not need one.
 """
 
 import json
@@ -8,7 +8,7 @@ from collections.abc import Callable
 from typing import Any
 
 from kubette.api.autoscaler_annotations import behavior_of, flat_metric, nested_metric
-from kubette.apimachinery import go_structs, protobuf_encoding
+from kubette.apimachinery import go_structs, meta, protobuf_encoding
 from kubette.apimachinery.gvk import GroupVersion
 from kubette.apimachinery.objects import Object
 from kubette.stdx.mappings import get_in
@@ -16,6 +16,11 @@ from kubette.stdx.mappings import get_in
 _CORE_EVENTS = GroupVersion("", "v1")
 _HPA_V1 = GroupVersion("autoscaling", "v1")
 _HPA_V2 = GroupVersion("autoscaling", "v2")
+_FLOW_CONTROL_V1BETA3 = GroupVersion("flowcontrol.apiserver.k8s.io", "v1beta3")
+
+# In v1beta3, zero shares mean the default, unless the priority level has this annotation.
+ZERO_SHARES_ANNOTATION = "flowcontrol.k8s.io/v1beta3-preserve-zero-concurrency-shares"
+DEFAULT_SHARES = 30
 
 # (events.k8s.io/v1, v1)
 _EVENT_FIELDS = (
@@ -47,7 +52,28 @@ def convert(obj: Object, to: GroupVersion) -> Object:
         )
     if kind == "HorizontalPodAutoscaler":
         return _hpa_to_v2(obj) if to == _HPA_V2 else _hpa_to_v1(obj)
+    if kind == "PriorityLevelConfiguration" and to == _FLOW_CONTROL_V1BETA3:
+        return _level_to_v1beta3(obj)
+    if kind == "PriorityLevelConfiguration" and obj.get("apiVersion") == str(_FLOW_CONTROL_V1BETA3):
+        return _level_from_v1beta3(obj, to)
     return {**obj, "apiVersion": str(to)}
+
+
+def _level_to_v1beta3(obj: Object) -> Object:
+    level = {**obj, "apiVersion": str(_FLOW_CONTROL_V1BETA3)}
+    if get_in(obj, "spec", "limited", "nominalConcurrencyShares") == 0:
+        annotations = {**meta.annotations(obj), ZERO_SHARES_ANNOTATION: ""}
+        level["metadata"] = {**obj["metadata"], "annotations": annotations}
+    return level
+
+
+def _level_from_v1beta3(obj: Object, to: GroupVersion) -> Object:
+    level = {**obj, "apiVersion": str(to), "metadata": _annotations(obj, {}, (ZERO_SHARES_ANNOTATION,))}
+    limited = get_in(obj, "spec", "limited")
+    if limited is not None and not limited.get("nominalConcurrencyShares"):
+        shares = 0 if ZERO_SHARES_ANNOTATION in meta.annotations(obj) else DEFAULT_SHARES
+        level["spec"] = {**obj["spec"], "limited": {**limited, "nominalConcurrencyShares": shares}}
+    return level
 
 
 def _rename(obj: Object, pairs: tuple[tuple[str, str], ...], to: GroupVersion) -> Object:

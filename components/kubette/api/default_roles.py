@@ -8,8 +8,9 @@ RBAC reference).
 from collections.abc import Iterator
 from importlib import resources
 
-from kubette.api import policy_rules
+from kubette.api import backports, policy_rules, releases
 from kubette.apimachinery.objects import Object
+from kubette.component_base.feature_gates import FeatureGates
 from kubette.stdx.mappings import get_in
 
 _GROUP = "rbac.authorization.k8s.io"
@@ -24,14 +25,35 @@ _EVENTS = {"apiGroups": ["", "events.k8s.io"], "resources": ["events"], "verbs":
 
 
 def load(minor: int = 34) -> list[Object]:
-    """Return the default objects of release 1.`minor`, with roles before the bindings that name them."""
+    """Return the default objects of the newest patch release of 1.`minor`, with its default feature gates."""
+    known = min(max(minor, releases.OLDEST_MINOR), releases.NEWEST_MINOR)
+    release = releases.latest(f"v1.{known}")
+    return of_release(release, FeatureGates(str(release)))
+
+
+def of_release(release: releases.Release, features: FeatureGates) -> list[Object]:
+    """Return the default objects of a server, with roles before the bindings that name them."""
     text = resources.files("kubette.api").joinpath("default_roles.txt").read_text()
     lines = []
+    has_role = True
     for line in text.splitlines():
-        content, _, since = line.partition(" @")
-        if int(since or 0) <= minor:
+        if line.startswith("#"):
+            continue
+        content, *conditions = line.split(" @")
+        is_wanted = all(_holds(condition, release, features) for condition in conditions)
+        if not line.startswith(" "):
+            has_role = is_wanted
+        if is_wanted and has_role:
             lines.append(content)
     return list(parse("\n".join(lines)))
+
+
+def _holds(condition: str, release: releases.Release, features: FeatureGates) -> bool:
+    if condition.startswith("<"):
+        return not backports.has_change(release, condition.removeprefix("<"))
+    if condition[0].isdigit():
+        return backports.has_change(release, condition)
+    return features[condition]
 
 
 def parse(text: str) -> Iterator[Object]:
@@ -134,7 +156,7 @@ def reconciled(wanted: Object, current: Object | None) -> Object | None:
         changed["subjects"] = _united(current, wanted, "subjects")
     rules = current.get("rules") or []
     absent = [rule for rule in wanted.get("rules", ()) if rule not in rules]
-    if missing := [rule for rule in absent if policy_rules.uncovered(rules, [rule])]:
+    if missing := policy_rules.uncovered(rules, absent):
         changed["rules"] = [*rules, *missing]
     if "aggregationRule" in wanted:
         selectors = _united(current.get("aggregationRule") or {}, wanted["aggregationRule"], "clusterRoleSelectors")

@@ -380,6 +380,24 @@ _OTHERS = (
         cluster=True,
         status=True,
     ),
+    _row(
+        "flowcontrol.apiserver.k8s.io/v1beta3",
+        "FlowSchema",
+        "flowschemas",
+        cluster=True,
+        status=True,
+        releases=(0, 32),
+        stored_as="flowcontrol.apiserver.k8s.io/v1",
+    ),
+    _row(
+        "flowcontrol.apiserver.k8s.io/v1beta3",
+        "PriorityLevelConfiguration",
+        "prioritylevelconfigurations",
+        cluster=True,
+        status=True,
+        releases=(0, 32),
+        stored_as="flowcontrol.apiserver.k8s.io/v1",
+    ),
     _row("networking.k8s.io/v1", "IngressClass", "ingressclasses", cluster=True),
     _row("networking.k8s.io/v1", "Ingress", "ingresses", "ing", status=True, storage="/registry/ingress"),
     _row("networking.k8s.io/v1", "IPAddress", "ipaddresses", "ip", cluster=True, releases=(33, 99)),
@@ -466,6 +484,7 @@ VERSION_PRIORITY: dict[tuple[str, str], int] = {
     ("", "v1"): 1,
     ("autoscaling", "v2"): 30,
     ("flowcontrol.apiserver.k8s.io", "v1"): 21,
+    ("flowcontrol.apiserver.k8s.io", "v1beta3"): 18,
     ("resource.k8s.io", "v1"): 21,
 }
 

@@ -5,6 +5,7 @@ which other managers it conflicts with. Both leave the result in `metadata.manag
 """
 
 import json
+from collections.abc import Collection
 from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple
 
@@ -44,7 +45,6 @@ _STRIPPED = field_set.of_paths(
 
 # The release for callers that name none. The table of zero values was made from it.
 _MINOR = 34
-_KEEPS_EMPTIED_FIELDS_SINCE_MINOR = 36
 
 
 class Manager(NamedTuple):
@@ -172,11 +172,12 @@ def track_update(
     operation: str = UPDATE,
     reset_fields: tuple[tuple[str, ...], ...] = (),
     minor: int = _MINOR,
+    versions: Collection[str] = (),
 ) -> None:
     """Writes `new.metadata.managedFields` for a create (old is None), an update or a patch by `manager`.
 
     To be called with what the client asked for, defaulted, but before strategies and allocators fill in what the server
-    decides. `reset_fields` are paths this endpoint ignores (`("status",)`).
+    decides. `reset_fields` are paths this endpoint ignores (`("status",)`). `_convertible` explains `versions`.
     """
     # A client may send managedFields of its own, but not through a subresource.
     given = None if subresource else get_in(new, "metadata", "managedFields")
@@ -192,7 +193,7 @@ def track_update(
     if not managed and (api_version, new.get("kind")) == ("v1", "Pod"):
         _track_new_pod(new, identity, time, schema, minor, endpoint)
         return
-    managed = _reconciled(_of_group(managed, api_version), api_version, schema)
+    managed = _reconciled(_convertible(managed, api_version, versions), api_version, schema)
     # The lines below work out what this write has changed. Those fields become the writer's, and nobody else's.
     comparison = _compare_encoded(_without_managed_fields(old or {}), _without_managed_fields(new), schema, minor)
     changed = endpoint.changed(comparison)
@@ -220,11 +221,14 @@ def _fields_of_new(obj: Object, schema: Schema, minor: int, endpoint: Endpoint) 
     return orjson.dumps(field_set.to_wire(field_set.difference(changed, _STRIPPED))).decode()
 
 
-def _of_group(managed: Managed, api_version: str) -> Managed:
-    """Keep only the managers of one API group. This matters for Events, which are served in two.
+def _convertible(managed: Managed, api_version: str, versions: Collection[str]) -> Managed:
+    """Forget the managers whose fields upstream cannot convert to this version.
 
-    Upstream cannot convert managed fields between groups, and forgets those of the other one.
+    They are those of another API group, which matters for Events. If the release's `versions` of the group are given,
+    they are also those of a version that it has removed.
     """
+    if versions:
+        return {manager: entry for manager, entry in managed.items() if manager.api_version in versions}
     group = api_version.rpartition("/")[0]
     return {manager: entry for manager, entry in managed.items() if manager.api_version.rpartition("/")[0] == group}
 
@@ -325,18 +329,21 @@ def apply(
     renamed: dict[Manager, Trie] | None = None,
     minor: int = _MINOR,
     changes_by_version: dict[str, typed.Comparison] | None = None,
+    leaves_nulls: bool = True,
+    versions: Collection[str] = (),
 ) -> Object:
     """Apply a configuration that has passed `check` to `live`, which is None for a new object, and return the result.
 
     Raises ApiError: 409 on conflicts. `reset_fields` are paths this endpoint ignores (`("status",)`). The result shares
     unchanged parts with `live`. `renamed` are the fields of managers of other versions as this version calls them,
     where that differs. `changes_by_version` says what the apply changes in the versions of those managers.
+    With `leaves_nulls`, a map or list that the applier still names becomes null when it loses its last entry.
     """
     identity = Manager(manager, APPLY, api_version, subresource)
     endpoint = Endpoint(reset_fields)
     live_seen = _as_encoded.filled(_without_managed_fields(live), _layout(schema, minor)) if live is not None else {}
     stored = managers_of(live)
-    managed = _reconciled(_of_group(stored, api_version), api_version, schema)
+    managed = _reconciled(_convertible(stored, api_version, versions), api_version, schema)
     # The applier may have used another API version before. Its entries of all versions become one.
     kept: Trie = {}
     for other in list(managed):
@@ -361,7 +368,7 @@ def apply(
         owned = field_set.union(kept, applied)
         for entry in managed.values():
             owned = field_set.union(owned, entry.fields)
-        merged = _prune(merged, owned, last, schema, minor)
+        merged = _prune(merged, owned, last, schema, leaves_nulls)
     if managed:
         # Only a changed value conflicts. Two managers that apply the same value share the field.
         change = endpoint.limited(typed.compare(live_seen, merged, schema))
@@ -395,13 +402,11 @@ def _take_applied(
     return remaining, conflicts
 
 
-def _prune(merged: Object, owned: Trie, last: Trie, schema: Schema, minor: int) -> Object:
+def _prune(merged: Object, owned: Trie, last: Trie, schema: Schema, leaves_nulls: bool) -> Object:
     """Remove the fields of the applier's `last` configuration that are not `owned` by anybody now.
 
     A struct goes with the last of its owned fields. Otherwise its defaults would stay behind and make it invalid.
     """
-    # Older releases leave a null in an emptied field. A custom resource is spared that, because its schema refuses it.
-    leaves_nulls = minor < _KEEPS_EMPTIED_FIELDS_SINCE_MINOR and schema.conform is None
 
     def without(fields: Trie) -> Object:
         rest: Object = typed.remove(merged, fields, schema, leaves_nulls)

@@ -85,6 +85,24 @@ WITHOUT_KINDS = {
     "PodGroupProtection": "PodGroups",
     "PodGroupWorkloadExists": "PodGroups",
 }
+# This plugin labelled the disks of the built-in cloud providers. It is refused where upstream refuses it.
+_VOLUME_LABELS = "PersistentVolumeLabel"
+# The minor releases that have a plugin. The others are in all of them.
+_RELEASES = {
+    _VOLUME_LABELS: range(31),
+    "MutatingAdmissionPolicy": range(32, 99),
+    "PodTopologyLabels": range(33, 99),
+    "NodeDeclaredFeatureValidator": range(35, 99),
+    "JobValidation": range(36, 99),
+    "PodGroupProtection": range(36, 99),
+    "PodGroupWorkloadExists": range(36, 37),
+    "PodResizeValidator": range(pod_resize.SINCE_MINOR, 99),
+}
+
+
+def is_in_release(name: str, minor: int) -> bool:
+    """Return whether upstream's server of that release knows a plugin that ours accepts."""
+    return name not in _RELEASES or minor in _RELEASES[name]
 
 
 def build(
@@ -104,7 +122,8 @@ def build(
 ) -> Chain:
     """Return `first` and the plugins that the flags ask for. Raises StartupError for a bad name or configuration."""
     documents = configuration.read(options.admission_control_config_file)
-    means = Means(lister, authorizer, webhooks, Metrics(registry), SYSTEM_CLOCK)
+    skips_reviews = features["ExcludeAdmissionWebhookVirtualResources"]
+    means = Means(lister, authorizer, webhooks, Metrics(registry), SYSTEM_CLOCK, skips_reviews)
     # In upstream's recommended order.
     known: dict[str, Callable[[], Plugin]] = {
         "AlwaysAdmit": optional.AlwaysAdmit,
@@ -179,20 +198,18 @@ def _mandatory(
 
 
 def _disabled(known: Collection[str], options: Options, features: FeatureGates, release_minor: int) -> set[str]:
-    off = _switched_off(known, options.enable_admission_plugins, options.disable_admission_plugins)
+    off = _switched_off(known, options.enable_admission_plugins, options.disable_admission_plugins, release_minor)
     if options.admission_control:
-        _switched_off(known, options.admission_control, ())  # This checks the names.
+        _switched_off(known, options.admission_control, (), release_minor)  # This checks the names.
         off = set(known) - set(options.admission_control)
     if not features["PodTopologyLabelsAdmission"]:
         off.add("PodTopologyLabels")
     if not features["NodeDeclaredFeatures"]:
         off.add("NodeDeclaredFeatureValidator")
-    if release_minor < pod_resize.SINCE_MINOR:
-        off.add("PodResizeValidator")
-    return off
+    return off | {name for name in known if not is_in_release(name, release_minor)}
 
 
-def _switched_off(known: Collection[str], enable: Sequence[str], disable: Sequence[str]) -> set[str]:
+def _switched_off(known: Collection[str], enable: Sequence[str], disable: Sequence[str], minor: int) -> set[str]:
     for flag, names in (("enable", enable), ("disable", disable)):
         for name in names:
             if name in REMOVED:
@@ -202,6 +219,8 @@ def _switched_off(known: Collection[str], enable: Sequence[str], disable: Sequen
                 )
             elif name in WITHOUT_KINDS:
                 log.info("Admission plugin has nothing to do", plugin=name, notServed=WITHOUT_KINDS[name])
+            elif name == _VOLUME_LABELS and is_in_release(name, minor):
+                log.info("Admission plugin has nothing to do", plugin=name, notServed="cloud volumes")
             elif name not in known:
                 raise StartupError(f'{flag}-admission-plugins plugin "{name}" is unknown')
     both = sorted(set(enable) & set(disable))

@@ -35,6 +35,7 @@ from kubette.kube_apiserver import (
     recent_requests,
     request_metrics,
     serving_cert,
+    tolerated_settings,
 )
 from kubette.kube_apiserver._shutdown import Shutdown
 from kubette.kube_apiserver.allocators.addresses import Addresses
@@ -139,7 +140,7 @@ class App:
         features.show(registry)
         process_metrics.register_component(registry)
         self.at_rest = self._at_rest(registry, features) if options.encryption_provider_config else None
-        self._storage_measures = Measures(registry, self.client)
+        self._storage_measures = Measures(registry, self.client, version.major_minor()[1])
         self.feed = Feed(self.client, options.etcd_prefix, is_sealed=self.at_rest is not None)
         self._leases = Leases(self.client, ClusterClock(self.clock))
         self.feed.when_reset(self._leases.forget)
@@ -159,6 +160,7 @@ class App:
         self.post_start = PostStart(self.core, self.client, cfg)
         self._informers = InformerSync(catalogue)
         self._shutdown = Shutdown(self.core)
+        self._tolerated = tolerated_settings.find(options, self.core.release.minor)
         recent = recent_requests.RecentRequests()
         pages = {
             "/.well-known/openid-configuration": self._openid,
@@ -325,6 +327,7 @@ class App:
         port = self._secure_port()
         async with self._auditing(), Scope() as scope, port.running(options.bind_address, options.secure_port, context):
             scope.start(_restore_caveat.run(self.core), "restore-caveat")
+            scope.start(tolerated_settings.report(self.core, self._tolerated), "tolerated-settings")
             scope.start(self.feed.run(), "etcd-watch")
             scope.start(self._refresh_certificates(pair), "certificates")
             scope.start(self.core.auditor.run(), "audit")

@@ -10,9 +10,11 @@ from dataclasses import dataclass, field
 
 from aiohttp import web
 
+from kubette.api import releases
 from kubette.apimachinery import timestamps
 from kubette.apimachinery.protobuf import Decoder
 from kubette.apimachinery.request_info import RequestInfo
+from kubette.component_base import version
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.component_base.monitoring.metrics import Registry
 from kubette.component_base.monitoring.queue_metrics import QueueMetrics
@@ -58,6 +60,7 @@ class Core:
     stopping: asyncio.Event = field(default_factory=asyncio.Event)
     allocators: ServiceAllocators | None = None
     auditor: Auditor | NoAuditor = field(default_factory=NoAuditor)
+    release: releases.Release = field(default_factory=lambda: releases.parse(version.git_version()))
     requests_under_way: int = 0  # includes those that wait for a seat, but not long-running ones
 
     _protobuf: Decoder | None = None
@@ -129,6 +132,7 @@ class Call:
             extra={key: list(values) for key, values in user.extra.items()},
             minor=self.resource.minor,
             features=self.core.features,
+            warn=self.warn,
         )
 
     def warn(self, message: str) -> None:

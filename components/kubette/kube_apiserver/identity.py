@@ -144,9 +144,8 @@ def _build(options: Options, lister: Lister, lifetimes: Histogram | None, regist
             )
         )
     if options.client_ca_file:
-        known.append(
-            authenticators.ClientCertificate(authenticators.CertificateAuthority(options.client_ca_file, lifetimes))
-        )
+        authority = authenticators.CertificateAuthority(options.client_ca_file, lifetimes)
+        known.append(authenticators.ClientCertificate(authority, minor >= authenticators.CREDENTIAL_ID_SINCE_MINOR))
     if options.token_auth_file:
         known.append(authenticators.TokenFile(options.token_auth_file))
     audiences = tuple(options.api_audiences or options.service_account_issuer or [legacy_tokens.ISSUER])

@@ -19,6 +19,7 @@ from kubette.kube_apiserver.healthz import Health
 Page = Callable[[web.BaseRequest], Awaitable[Answer]]
 NO_PAGE = "404 page not found\n"  # the words of Go's own handler, as plain text
 JSON_INDENTED = orjson.OPT_INDENT_2
+_COMPATIBILITY_SHOWN_SINCE_MINOR = 33
 
 
 class Delegate(Protocol):
@@ -53,7 +54,7 @@ class NonResources:
         if first == "openapi":
             return self._open_api(request, path)
         if path == "/version" or path == "/version/":
-            return Answer(orjson.dumps(version.version_info(), option=JSON_INDENTED))
+            return Answer(orjson.dumps(_version_info(), option=JSON_INDENTED))
         if path == slis.PATH:
             return Answer(self._health.slis.render().encode(), content_type=slis.CONTENT_TYPE)
         if path == "/":
@@ -67,7 +68,9 @@ class NonResources:
         """Forward a request for an unknown resource to its aggregated server, or respond with 404."""
         if self._core.resources.remote(info.group, info.version) is not None:
             return await self._delegate.forward(request, info.group, info.version, user)
-        if not self._core.resources.is_built_in(info.group, info.version):
+        # Below a built-in group, upstream also responds with a Status for a version that it has removed.
+        version_of_group = "v1" if info.group else info.version
+        if not self._core.resources.is_built_in(info.group, version_of_group):
             return answer.text(NO_PAGE, 404)
         raise status.path_not_found()
 
@@ -129,3 +132,19 @@ class NonResources:
         if "gzip" in request.headers.get("Accept-Encoding", ""):
             return Answer(found.gzipped, 200, found.content_type, {**headers, "Content-Encoding": "gzip"})
         return Answer(found.body, 200, found.content_type, headers)
+
+
+def _version_info() -> dict[str, str]:
+    """Return the body of `/version`. The server emulates no other release, and stays compatible with the one before."""
+    major, minor = version.major_minor()
+    if minor < _COMPATIBILITY_SHOWN_SINCE_MINOR:
+        return version.version_info()
+    numbers = {
+        "major": major,
+        "minor": minor,
+        "emulationMajor": major,
+        "emulationMinor": minor,
+        "minCompatibilityMajor": major,
+        "minCompatibilityMinor": minor - 1,
+    }
+    return {name: str(number) for name, number in numbers.items()} | version.version_info()

@@ -12,10 +12,11 @@ from kubette.apimachinery.request_info import RequestInfo
 from kubette.component_base.monitoring.metrics import Histogram, Registry, Table, exponential
 from kubette.kube_apiserver.catalogue.live import Catalogue
 from kubette.kube_apiserver.filters.long_running import LONG_SUBRESOURCES
-from kubette.kube_apiserver.storage.measures import REQUEST_BUCKETS
+from kubette.kube_apiserver.storage.measures import GROUP_LABELS_SINCE_MINOR, REQUEST_BUCKETS
 from kubette.stdx.mappings import get_in
 
 _SLI_BUCKETS = REQUEST_BUCKETS[2:]
+_NO_STORAGE_OBJECTS_SINCE_MINOR = 37  # Upstream hides a stable metric three releases after its deprecation.
 _HOUR = 3600
 _DAY = 86400
 _LIFETIME_BUCKETS = (
@@ -124,26 +125,13 @@ class RequestMetrics:
         )
 
     def _register_objects(self, registry: Registry) -> None:
-        registry.add(
-            Table(
-                "apiserver_storage_objects",
-                "[STABLE] How many objects of each resource exist. Look here when etcd grows.",
-                ("resource",),
-                "gauge",
-                lambda: {
-                    (f"{resource}.{group}" if group else resource,): count for group, resource, count in self._objects()
-                },
-            )
-        )
-        registry.add(
-            Table(
-                "apiserver_resource_objects",
-                "[ALPHA] How many objects of each resource exist. Look here when etcd grows.",
-                ("group", "resource"),
-                "gauge",
-                lambda: {(group, resource): count for group, resource, count in self._objects()},
-            )
-        )
+        minor = self._catalogue.current.table.minor
+        text = "How many objects of each resource exist. Look here when etcd grows."
+        if minor < _NO_STORAGE_OBJECTS_SINCE_MINOR:
+            registry.add(Table("apiserver_storage_objects", f"[STABLE] {text}", ("resource",), "gauge", self._by_name))
+        if minor >= GROUP_LABELS_SINCE_MINOR:
+            labels = ("group", "resource")
+            registry.add(Table("apiserver_resource_objects", f"[ALPHA] {text}", labels, "gauge", self._by_group))
         registry.add(
             Table(
                 "aggregator_unavailable_apiservice",
@@ -189,9 +177,9 @@ class RequestMetrics:
     def timed_out(self, info: RequestInfo, request: web.BaseRequest) -> None:
         self._terminations.inc(*_labels(self._known(info), request), "504")
 
-    def deprecated(self, info: RequestInfo) -> None:
-        """Note the use of a deprecated API. None of those that are served has a release that removes it."""
-        self._deprecated.set(1, info.group, "", info.resource, info.subresource, info.version)
+    def deprecated(self, info: RequestInfo, removed_release: str = "") -> None:
+        """Note the use of a deprecated API."""
+        self._deprecated.set(1, info.group, removed_release, info.resource, info.subresource, info.version)
 
     @contextlib.contextmanager
     def streaming(self, info: RequestInfo, request: web.BaseRequest) -> Iterator[None]:
@@ -228,9 +216,12 @@ class RequestMetrics:
             totals |= {(*labels, str(code)): count for code, count in codes.items()}
         return totals
 
-    def _objects(self) -> Iterator[tuple[str, str, float]]:
-        for store in self._catalogue.current.stores():
-            yield store.kind.group, store.kind.resource, float(len(store.cacher.items))
+    def _by_name(self) -> Mapping[tuple[str, ...], float]:
+        return {(store.kind.group_resource,): len(store.cacher.items) for store in self._catalogue.current.stores()}
+
+    def _by_group(self) -> Mapping[tuple[str, ...], float]:
+        stores = self._catalogue.current.stores()
+        return {(store.kind.group, store.kind.resource): len(store.cacher.items) for store in stores}
 
     def _unavailable(self) -> Mapping[tuple[str, ...], float]:
         found = self._catalogue.current.by_group("apiregistration.k8s.io", "apiservices")

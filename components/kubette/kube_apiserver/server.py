@@ -23,7 +23,7 @@ from kubette.component_base.cli import flags
 from kubette.component_base.http import _http2_requests
 from kubette.component_base.monitoring.metrics import Table
 from kubette.etcd_client import EtcdError
-from kubette.kube_apiserver import _long_responses
+from kubette.kube_apiserver import _long_responses, deprecation
 from kubette.kube_apiserver._batch import ALONE, Batch
 from kubette.kube_apiserver.audit import auditor as audit
 from kubette.kube_apiserver.audit.trail import UNRECORDED, Trail
@@ -347,7 +347,10 @@ class Server:
         if resource.deprecation:
             progress.warnings.append(resource.deprecation)
             trail.annotate("k8s.io/deprecated", "true")
-            self._metrics.deprecated(info)
+            removed = deprecation.removed_release(resource.kind)
+            if removed:
+                trail.annotate("k8s.io/removed-release", removed)
+            self._metrics.deprecated(info, removed)
         form = _form(request.headers.get("Accept", ""), info, resource)
         call = progress.call = Call(
             core,

@@ -66,7 +66,8 @@ async def test_health_checks_have_upstreams_names_and_are_counted(api):
     ("api", "affinity", "warns"),
     [
         ("v1.33.0", "ClientIP", False),
-        ("v1.34.3", "None", True),
+        ("v1.34.3", "None", False),
+        ("v1.34.3", "ClientIP", True),
         ("v1.35.0", "None", False),
         ("v1.35.0", "ClientIP", True),
     ],

@@ -12,6 +12,7 @@ import pytest
 from harness.kube_api import api_in_process
 from harness.kube_api.api_in_process import Api
 from harness.processes.eventually import eventually_async
+from kubette.api import policy_rules
 from kubette.api.default_roles import AUTOUPDATE
 from kubette.apimachinery.status import ApiError
 from kubette.component_base.run import AbortError
@@ -56,7 +57,7 @@ async def test_default_objects_are_not_read_one_by_one_and_are_repaired(tmp_path
         role = (await api("GET", ROLE)).body
         await api("PUT", ROLE, {**role, "rules": []})
         async with started(api):
-            assert (await api("GET", ROLE)).body["rules"] == role["rules"]
+            assert (await api("GET", ROLE)).body["rules"] == list(policy_rules.broken_down(role["rules"]))
 
 
 async def test_a_hook_that_hangs_holds_up_neither_the_others_nor_requests(tmp_path: Path, monkeypatch) -> None:
@@ -169,7 +170,8 @@ async def test_an_edit_of_a_default_flow_schema_stays_only_with_its_annotation(t
     assert [one["spec"]["matchingPrecedence"] for one in found] == [2, 7]
 
 
-async def test_an_edited_flow_schema_of_an_earlier_kubette_stays_as_it_is(tmp_path):
+async def test_an_edited_flow_schema_of_an_earlier_kubette_stays_as_it_is(tmp_path, monkeypatch):
+    monkeypatch.setattr(hooks, "HOLD_S_MAX", 600.0)
     schemas = "/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas"
     [default] = (one for one in flow_control.flow_schemas() if one["metadata"]["name"] == "probes")
     edited = default | {"spec": default["spec"] | {"matchingPrecedence": 7}}

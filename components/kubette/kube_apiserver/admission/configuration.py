@@ -10,12 +10,14 @@ from pathlib import Path
 from kubette.apimachinery import codec, validation
 from kubette.apimachinery.objects import Object
 from kubette.apimachinery.schema import Schema
+from kubette.component_base import version
 from kubette.component_base.configuration.config_shape import ShapeError
 from kubette.component_base.run import StartupError
 from kubette.stdx import input_files, system_errors, unusable_text
 
 TEXT = Schema("string")
 TEXTS = Schema("array", items=TEXT)
+_STRICT_SINCE_MINOR = 32
 _KINDS = frozenset(("apiserver.config.k8s.io/v1", "apiserver.k8s.io/v1alpha1"))
 _PLUGIN = Schema(
     "object",
@@ -34,7 +36,12 @@ def document(name: str, **fields: Schema) -> Schema:
     return Schema("object", name, "v1", properties={**_TYPE, **fields})
 
 
-def decode(found: object, schema: Schema, api_versions: frozenset[str]) -> Object:
+def refuses_unknown_fields() -> bool:
+    """Return whether this release is strict about the file itself, and about the document of ResourceQuota."""
+    return version.major_minor()[1] >= _STRICT_SINCE_MINOR
+
+
+def decode(found: object, schema: Schema, api_versions: frozenset[str], is_strict: bool = True) -> Object:
     """Return a copy of the document, checked against the schema. Raises ShapeError."""
     given = found if isinstance(found, dict) else {}
     for field, label in (("kind", "Kind"), ("apiVersion", "apiVersion")):
@@ -47,7 +54,7 @@ def decode(found: object, schema: Schema, api_versions: frozenset[str]) -> Objec
         unknown = validation.conform(given, schema)
     except validation.DecodeError as error:
         raise ShapeError(str(error)) from None
-    if unknown:
+    if unknown and is_strict:
         raise ShapeError(validation.strict_decoding_error(validation.strict_errors(unknown)))
     if problem := unusable_text.nul_problem(given):
         raise ShapeError(problem)
@@ -59,7 +66,7 @@ def read(path: str) -> dict[str, object]:
     if not path:
         return {}
     try:
-        given = decode(_load(Path(path)), _DOCUMENT, _KINDS)
+        given = decode(_load(Path(path)), _DOCUMENT, _KINDS, refuses_unknown_fields())
     except OSError as error:
         why = system_errors.cause(error)
         raise _unreadable(

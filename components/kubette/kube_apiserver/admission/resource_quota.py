@@ -270,7 +270,8 @@ def _limited_resources(document: object) -> list[Object]:
     if document is None:
         return []
     try:
-        found: list[Object] = configuration.decode(document, _DOCUMENT, _VERSIONS).get("limitedResources") or []
+        decoded = configuration.decode(document, _DOCUMENT, _VERSIONS, configuration.refuses_unknown_fields())
+        found: list[Object] = decoded.get("limitedResources") or []
     except ShapeError as error:
         raise configuration.unusable(ResourceQuota.name, error) from None
     errors = [

@@ -48,7 +48,7 @@ REASON = "authorization.k8s.io/reason"
 def read_policy(path: str) -> Policy:
     """Load the audit policy. Raises StartupError."""
     try:
-        policy, unknown = audit_policy.load(config_file.read_document(path))
+        policy, unknown = audit_policy.load(config_file.read_document(path), version.major_minor()[1])
     except ConfigFileError as error:
         why = (
             f'failed to read file path "{path}": {error}'

@@ -23,6 +23,8 @@ RESPONSE_STARTED = "ResponseStarted"
 RESPONSE_COMPLETE = "ResponseComplete"
 PANIC = "Panic"
 STAGES = (REQUEST_RECEIVED, RESPONSE_STARTED, RESPONSE_COMPLETE, PANIC)
+ANY_GROUP = "*"
+_ANY_GROUP_SINCE = 36
 
 
 class Level(IntEnum):
@@ -70,7 +72,7 @@ class GroupResources:
     names: tuple[str, ...]
 
     def matches(self, attrs: AuthzAttributes) -> bool:
-        if self.group != attrs.group:
+        if self.group not in (attrs.group, ANY_GROUP):
             return False
         if not self.resources:
             return True
@@ -133,8 +135,11 @@ def _path_matches(path: str, pattern: str) -> bool:
     return pattern in ("*", path) or (pattern.endswith("*") and path.startswith(pattern.rstrip("*")))
 
 
-def load(document: object) -> tuple[Policy, list[str]]:
-    """Return the policy that a document describes, and the document's unknown fields. Raises PolicyError."""
+def load(document: object, minor: int = _ANY_GROUP_SINCE) -> tuple[Policy, list[str]]:
+    """Return the policy that a document describes, and the document's unknown fields. Raises PolicyError.
+
+    `minor` is the release whose rules apply. By default, everything that any release allows is accepted.
+    """
     if not isinstance(document, dict):
         raise PolicyError("loaded illegal policy with 0 rules")
     api_version = document.get("apiVersion")
@@ -153,7 +158,7 @@ def load(document: object) -> tuple[Policy, list[str]]:
     errors = [
         error
         for number, rule in enumerate(document.get("rules") or ())
-        for error in _validate(rule, child("rules", number))
+        for error in _validate(rule, child("rules", number), minor)
     ]
     if errors:
         raise PolicyError(versioned_config.aggregate(errors), [error.field for error in errors])
@@ -181,7 +186,7 @@ def _rule(rule: dict[str, Any], omitted: frozenset[str], no_managed: bool) -> Ru
     return Rule(outcome, users, groups, verbs, namespaces, resources, tuple(rule.get("nonResourceURLs") or ()))
 
 
-def _validate(rule: dict[str, Any], path: str) -> list[FieldError]:
+def _validate(rule: dict[str, Any], path: str, minor: int) -> list[FieldError]:
     errors: list[FieldError] = []
     level = rule.get("level") or ""
     if not level:
@@ -190,7 +195,7 @@ def _validate(rule: dict[str, Any], path: str) -> list[FieldError]:
         errors.append(field_errors.not_supported(child(path, "level"), level, _LEVEL_NAMES))
     urls = rule.get("nonResourceURLs") or []
     errors += _validate_urls(urls, child(path, "nonResourceURLs"))
-    errors += _validate_resources(rule.get("resources") or [], child(path, "resources"))
+    errors += _validate_resources(rule.get("resources") or [], child(path, "resources"), minor)
     stages = child(path, "omitStages")
     for number, stage in enumerate(rule.get("omitStages") or ()):
         if stage not in STAGES:
@@ -224,11 +229,12 @@ def _validate_urls(urls: Sequence[str], path: str) -> list[FieldError]:
     return errors
 
 
-def _validate_resources(resources: Sequence[dict[str, Any]], path: str) -> list[FieldError]:
+def _validate_resources(resources: Sequence[dict[str, Any]], path: str, minor: int) -> list[FieldError]:
     errors: list[FieldError] = []
     for one in resources:  # upstream names the field without the number of its entry
         group = one.get("group") or ""
-        complaints = names.dns1123_subdomain(group) if group else []
+        is_any = group == ANY_GROUP and minor >= _ANY_GROUP_SINCE
+        complaints = names.dns1123_subdomain(group) if group and not is_any else []
         if complaints:
             errors.append(field_errors.invalid(child(path, "group"), group, ",".join(complaints)))
         if one.get("resourceNames") and not one.get("resources"):

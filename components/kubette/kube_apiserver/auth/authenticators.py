@@ -31,6 +31,7 @@ from kubette.kube_apiserver.lister import Lister
 from kubette.stdx import _go_base64, go_time
 from kubette.stdx.clock import SYSTEM_CLOCK
 
+CREDENTIAL_ID_SINCE_MINOR = 32
 _CERTIFICATE_CACHE = 1024  # The same few clients come again and again.
 _BOOTSTRAP_TOKEN = re.compile(r"([a-z0-9]{6})\.([a-z0-9]{16})")
 _BOOTSTRAP_GROUP = re.compile(r"system:bootstrappers:[a-z0-9:-]{0,255}[a-z0-9]")
@@ -73,15 +74,17 @@ def _peer(request: Credentials) -> Peer | None:
 class ClientCertificate:
     """x509: the common name is the user, each organization a group."""
 
-    def __init__(self, authority: CertificateAuthority) -> None:
+    def __init__(self, authority: CertificateAuthority, names_credential: bool = True) -> None:
         self._authority = authority
+        self._names_credential = names_credential
 
     async def authenticate(self, request: Credentials) -> UserInfo | None:
         if (peer := _peer(request)) is None:
             return None
         if problem := self._authority.problem(peer):
             raise Unauthorized(str(tls_clients.Refusal(peer.certificate.encoded, problem)))
-        return owner(peer.certificate)
+        user = owner(peer.certificate)
+        return user if user is None or self._names_credential else UserInfo(user.name, groups=user.groups)
 
 
 class RequestHeader:

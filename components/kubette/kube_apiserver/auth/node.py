@@ -6,7 +6,7 @@ the node. Where a write is allowed for any object, the NodeRestriction admission
 
 from collections.abc import Iterator
 
-from kubette.api import default_roles
+from kubette.api import default_roles, releases
 from kubette.api.mirror_pod import MIRROR_ANNOTATION
 from kubette.api.pod_references import SOURCES_WITH_SECRET_REF, references
 from kubette.apimachinery import k8s
@@ -58,7 +58,7 @@ class NodeAuthorizer:
         )
         self._rules = next(
             o["rules"]
-            for o in default_roles.load(int(version.major_minor()[1]))
+            for o in default_roles.of_release(releases.parse(version.git_version()), gates)
             if o["kind"] == "ClusterRole" and o["metadata"]["name"] == "system:node"
         )
 

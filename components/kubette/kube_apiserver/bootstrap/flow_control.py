@@ -3,6 +3,7 @@
 from collections.abc import Mapping
 from typing import Any
 
+from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import k8s, meta
 from kubette.apimachinery.objects import Object
 from kubette.stdx import go_booleans
@@ -24,12 +25,20 @@ _LEVELS = (
 _EVERYBODY = ("group:system:unauthenticated", "group:system:authenticated")
 _CONTROLLERS = ("user:system:kube-controller-manager", "user:system:kube-scheduler")
 _SYSTEM_ACCOUNTS = "account:kube-system"
+_OF_ENDPOINTS = (
+    _CONTROLLERS[0],
+    f"{_SYSTEM_ACCOUNTS}/endpoint-controller",
+    f"{_SYSTEM_ACCOUNTS}/endpointslicemirroring-controller",
+)
+_LOCKING = ("get", "create", "update")
 _LEASES = ("coordination.k8s.io", ("leases",))
 # Name, level, precedence, distinguisher, subjects, and rules (none: all requests).
 _SCHEMAS: tuple[tuple[str, str, int, str, tuple[str, ...], str], ...] = (
     ("exempt", "exempt", 1, "", ("group:system:masters",), ""),
     ("probes", "exempt", 2, "", _EVERYBODY, "probes"),
     ("system-leader-election", "leader-election", 100, "ByUser", (*_CONTROLLERS, _SYSTEM_ACCOUNTS), "leases"),
+    ("endpoint-controller", "workload-high", 150, "ByUser", _OF_ENDPOINTS, "endpoints"),
+    ("workload-leader-election", "leader-election", 200, "ByUser", (_SYSTEM_ACCOUNTS,), "locks"),
     ("system-node-high", "node-high", 400, "ByUser", ("group:system:nodes",), "heartbeats"),
     ("system-nodes", "system", 500, "ByUser", ("group:system:nodes",), ""),
     ("kube-controller-manager", "workload-high", 800, "ByNamespace", _CONTROLLERS[:1], ""),
@@ -39,6 +48,8 @@ _SCHEMAS: tuple[tuple[str, str, int, str, tuple[str, ...], str], ...] = (
     ("global-default", "global-default", 9900, "ByUser", _EVERYBODY, ""),
     ("catch-all", "catch-all", 10000, "ByUser", _EVERYBODY, ""),
 )
+# The first minor release that lacks a schema.
+_REMOVED_IN = {"endpoint-controller": 34, "workload-leader-election": 34}
 
 
 def priority_levels() -> list[k8s.PriorityLevelConfiguration]:
@@ -55,15 +66,27 @@ def priority_levels() -> list[k8s.PriorityLevelConfiguration]:
     return found
 
 
-def flow_schemas() -> list[k8s.FlowSchema]:
+def flow_schemas(minor: int = NEWEST_MINOR) -> list[k8s.FlowSchema]:
     schemas: list[k8s.FlowSchema] = []
     for name, level, precedence, method, subjects, requests in _SCHEMAS:
+        if name in removed_schemas(minor):
+            continue
         spec: k8s.FlowSchemaSpec = {"priorityLevelConfiguration": {"name": level}, "matchingPrecedence": precedence}
         if method:
             spec["distinguisherMethod"] = {"type": method}
         spec["rules"] = [{"subjects": [_subject(one) for one in subjects], **_requests(requests)}]
         schemas.append({"apiVersion": _API_VERSION, "kind": "FlowSchema", "metadata": _metadata(name), "spec": spec})
     return schemas
+
+
+def removed_schemas(minor: int) -> list[str]:
+    """Return the names of the flow schemas that only earlier releases have."""
+    return [name for name, removed in _REMOVED_IN.items() if minor >= removed]
+
+
+def follows_releases(stored: Object) -> bool:
+    """Return whether the annotation of a default object allows a new release to delete it."""
+    return go_booleans.WORDS.get(meta.annotations(stored).get(_AUTOUPDATE, ""), False)
 
 
 def restored(default: Mapping[str, Any], stored: Object) -> Object:
@@ -109,7 +132,8 @@ def _level(name: str, spec: k8s.PriorityLevelConfigurationSpec) -> k8s.PriorityL
 def _subject(text: str) -> k8s.FlowcontrolSubject:
     kind, _, name = text.partition(":")
     if kind == "account":
-        return {"kind": "ServiceAccount", "serviceAccount": {"name": "*", "namespace": name}}
+        namespace, _, account = name.partition("/")
+        return {"kind": "ServiceAccount", "serviceAccount": {"name": account or "*", "namespace": namespace}}
     return {"kind": "User", "user": {"name": name}} if kind == "user" else {"kind": "Group", "group": {"name": name}}
 
 
@@ -129,7 +153,13 @@ def _requests(which: str) -> k8s.PolicyRulesWithSubjects:
     if which == "probes":
         return {"nonResourceRules": [{"verbs": ["get"], "nonResourceURLs": ["/healthz", "/readyz", "/livez"]}]}
     if which == "leases":
-        return {"resourceRules": [_resources(*_LEASES, ("get", "create", "update"))]}
+        return {"resourceRules": [_resources(*_LEASES, _LOCKING)]}
+    if which == "endpoints":
+        return {"resourceRules": [_resources("", ("endpoints",), _LOCKING)]}
+    if which == "locks":
+        return {
+            "resourceRules": [_resources("", ("endpoints", "configmaps"), _LOCKING), _resources(*_LEASES, _LOCKING)]
+        }
     if which == "heartbeats":
         return {"resourceRules": [_resources("", ("nodes", "nodes/status"), cluster=True), _resources(*_LEASES)]}
     return {

@@ -50,14 +50,16 @@ STARTED_WITH_THE_SERVER = (
     "start-apiextensions-controllers",
     "start-service-ip-repair-controllers",
     "start-kube-aggregator-informers",
-    "apiservice-status-local-available-controller",
-    "apiservice-status-remote-available-controller",
+    "storage-object-count-tracker-hook",
     "apiservice-discovery-controller",
     "kube-apiserver-autoregistration",
     "apiservice-openapi-controller",
     "apiservice-openapiv3-controller",
 )
+_AVAILABILITY_HOOKS = ("apiservice-status-local-available-controller", "apiservice-status-remote-available-controller")
+_TWO_AVAILABILITY_HOOKS_SINCE = 31
 STORAGE_READINESS_SINCE = 36
+_FLOW_CONTROL_GROUP = "flowcontrol.apiserver.k8s.io"
 _FLOW_CONTROL_HOOK = "priority-and-fairness-config-producer"
 _FLOW_CONTROL_PERIOD_S = 60.0
 _OF_PRODUCER = replace(OPTIONS, manager="api-priority-and-fairness-config-producer-v1")
@@ -112,6 +114,10 @@ class PostStart:
         self._config = config
         self._refreshing: asyncio.Task[None] | None = None
         self._hooks: dict[str, Hook] = dict.fromkeys(STARTED_WITH_THE_SERVER, _started)
+        if core.resources.table.minor >= _TWO_AVAILABILITY_HOOKS_SINCE:
+            self._hooks |= dict.fromkeys(_AVAILABILITY_HOOKS, _started)
+        else:
+            self._hooks["apiservice-status-available-controller"] = _started
         if core.resources.table.minor >= STORAGE_READINESS_SINCE:
             self._hooks["storage-readiness"] = self._storage
         self._hooks[NAMESPACES_HOOK] = self._namespaces
@@ -248,10 +254,15 @@ class PostStart:
 
     async def _flow_control(self) -> None:
         await self._restore_flow_control("prioritylevelconfigurations", flow_control.priority_levels())
-        await self._restore_flow_control("flowschemas", flow_control.flow_schemas())
+        minor = self._core.resources.table.minor
+        await self._restore_flow_control("flowschemas", flow_control.flow_schemas(minor))
+        removed = [{"metadata": {"name": name}} for name in flow_control.removed_schemas(minor)]
+        for stored in await self._loopback.get_all(_FLOW_CONTROL_GROUP, "flowschemas", removed):
+            if stored is not None and flow_control.follows_releases(stored):
+                await self._loopback.delete(_FLOW_CONTROL_GROUP, "flowschemas", "", meta.name(stored))
 
     async def _restore_flow_control(self, resource: str, defaults: Sequence[Mapping[str, Any]]) -> None:
-        group = "flowcontrol.apiserver.k8s.io"
+        group = _FLOW_CONTROL_GROUP
 
         async def write(default: Mapping[str, Any], stored: dict[str, Any] | None) -> None:
             if stored is None:
@@ -262,7 +273,7 @@ class PostStart:
         await together(map(write, defaults, await self._loopback.get_all(group, resource, defaults)))
 
     async def _rbac(self) -> None:
-        defaults = default_roles.load(self._core.resources.table.minor)
+        defaults = default_roles.of_release(self._core.release, self._core.features)
         for kinds_of_step in (("ClusterRole", "Role"), ("ClusterRoleBinding", "RoleBinding")):
             await together(self._reconcile(kind, defaults) for kind in kinds_of_step)
 
@@ -311,6 +322,16 @@ class PostStart:
             group, _, version = api_version.rpartition("/")
             if self._core.resources.is_built_in(group, version):
                 await self._loopback.delete(AGGREGATOR_GROUP, "apiservices", "", f"{version}.{group}")
+        await self._unregister_removed_versions()
+
+    async def _unregister_removed_versions(self) -> None:
+        """Delete the APIServices that an earlier release has made for versions that this one does not serve."""
+        minor = self._core.resources.table.minor
+        names = {f"{kind.version}.{kind.group}" for kind in kinds.KINDS if kind.until <= minor}
+        removed = [{"metadata": {"name": name}} for name in names]
+        for stored in await self._loopback.get_all(AGGREGATOR_GROUP, "apiservices", removed):
+            if stored is not None and objects.is_of_built_in_version(stored):
+                await self._loopback.delete(AGGREGATOR_GROUP, "apiservices", "", meta.name(stored))
 
     async def _authentication_info(self) -> None:
         """Publish how aggregated servers authenticate this one. Each API server adds its own settings."""

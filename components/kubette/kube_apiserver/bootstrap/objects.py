@@ -3,8 +3,10 @@
 import json
 
 from kubette.api.priorities import SYSTEM_PRIORITY_CLASSES
-from kubette.apimachinery import k8s
+from kubette.apimachinery import k8s, meta
+from kubette.apimachinery.objects import Object
 
+_AUTOMANAGED = "kube-aggregator.kubernetes.io/automanaged"
 SYSTEM_NAMESPACES = ("default", "kube-node-lease", "kube-public", "kube-system")
 
 
@@ -41,7 +43,7 @@ def api_service(group: str, version: str, group_priority: int, version_priority:
     return {
         "apiVersion": "apiregistration.k8s.io/v1",
         "kind": "APIService",
-        "metadata": {"name": f"{version}.{group}", "labels": {"kube-aggregator.kubernetes.io/automanaged": "onstart"}},
+        "metadata": {"name": f"{version}.{group}", "labels": {_AUTOMANAGED: "onstart"}},
         "spec": {
             "group": group,
             "version": version,
@@ -51,6 +53,11 @@ def api_service(group: str, version: str, group_priority: int, version_priority:
         if group
         else {"version": version, "groupPriorityMinimum": group_priority, "versionPriority": version_priority},
     }
+
+
+def is_of_built_in_version(service: Object) -> bool:
+    """Return whether a server has made the APIService at its start. Users may register the same name themselves."""
+    return meta.labels(service).get(_AUTOMANAGED) == "onstart"
 
 
 def service_cidr(cidr: str, *more: str) -> k8s.ServiceCIDR:

@@ -35,4 +35,5 @@ def definitions(
             table.minor,
             deprecation.warning(kind, table.minor),
             is_served=disabled.isdisjoint((kind.api_version, f"{kind.api_version}/{kind.resource}")),
+            versions=tuple({one.api_version for one in table.kinds if one.group == kind.group}),
         )

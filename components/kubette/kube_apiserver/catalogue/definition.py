@@ -60,6 +60,7 @@ class Definition:
     codec: Codec | None = None
     published: Published | None = None  # OpenAPI schemas, for a kind that the release's definitions lack
     is_served: bool = True  # False if --runtime-config hides it from clients; the server itself still uses it
+    versions: tuple[str, ...] = ()  # the group-versions that the release has of a built-in kind's group
 
     async def read(self, records: list[Record]) -> list[Record]:
         """Convert records of the store to the version `stored`."""

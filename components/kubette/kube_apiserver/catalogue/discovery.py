@@ -23,6 +23,7 @@ AGGREGATED = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryLi
 CUSTOM_GROUP_PRIORITY = 1000
 CUSTOM_VERSION_PRIORITY = 100
 _HIGHEST_PRIORITY = GROUP_PRIORITY_MINIMUM[""]
+_NO_BETA_DISCOVERY_SINCE_MINOR = 33
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,7 +45,7 @@ class Discovery:
         self._remote = {(one.group, one.version): one for one in remote}
         self._kinds = kinds
         self._server_address = server_address
-        self._documents: dict[tuple[str, bool], Document] = {}
+        self._documents: dict[tuple[str, str], Document] = {}
 
     @cached_property
     def groups(self) -> dict[str, list[str]]:
@@ -79,16 +80,24 @@ class Discovery:
         if there is no such group or version.
         """
         path = path.rstrip("/")
-        aggregated = path in ("/api", "/apis") and wants_aggregated(accept)
+        aggregated = self._aggregated_version_for(accept) if path in ("/api", "/apis") else ""
         found = self._documents.get((path, aggregated))
         if found is None:
-            content = self._aggregated(path) if aggregated else self._plain(path)
+            content = self._aggregated(path, aggregated) if aggregated else self._plain(path)
             if content is None:
                 return None
             body = orjson.dumps(content)
             etag = f'"{hashlib.sha512(body).hexdigest().upper()}"' if aggregated else ""
-            found = self._documents[(path, aggregated)] = Document(body, AGGREGATED if aggregated else JSON, etag)
+            content_type = AGGREGATED.replace("v=v2", f"v={aggregated}") if aggregated else JSON
+            found = self._documents[(path, aggregated)] = Document(body, content_type, etag)
         return found
+
+    def _aggregated_version_for(self, accept: str) -> str:
+        """Return the version of aggregated discovery that a client gets, or "" for the plain documents."""
+        if wants_aggregated(accept):
+            return "v2"
+        has_beta = self._kinds.minor < _NO_BETA_DISCOVERY_SINCE_MINOR
+        return "v2beta1" if has_beta and wants_aggregated(accept, "v2beta1") else ""
 
     def _plain(self, path: str) -> Object | None:
         if path == "/api":
@@ -134,7 +143,7 @@ class Discovery:
         ]
         return {"version": version, "resources": resources, "freshness": "Current"}
 
-    def _aggregated(self, path: str) -> Object:
+    def _aggregated(self, path: str, form: str) -> Object:
         items = []
         for group, names in self.groups.items():
             if bool(group) != (path == "/apis"):
@@ -144,14 +153,15 @@ class Discovery:
             if self._kinds.minor < 34:
                 metadata["creationTimestamp"] = None
             items.append({"metadata": metadata, "versions": versions})
-        return {"kind": "APIGroupDiscoveryList", "apiVersion": "apidiscovery.k8s.io/v2", "metadata": {}, "items": items}
+        api_version = f"apidiscovery.k8s.io/{form}"
+        return {"kind": "APIGroupDiscoveryList", "apiVersion": api_version, "metadata": {}, "items": items}
 
 
 def _by_priority(versions: dict[str, int]) -> list[str]:
     return sorted(versions, key=lambda version: (versions[version], gvk.version_priority(version)), reverse=True)
 
 
-def wants_aggregated(accept: str) -> bool:
+def wants_aggregated(accept: str, version: str = "v2") -> bool:
     """Return whether the first acceptable media type is the aggregated one.
 
     Types are taken in the client's order, as upstream does.
@@ -162,7 +172,8 @@ def wants_aggregated(accept: str) -> bool:
         if media_type not in (JSON, "application/*", "*/*"):
             continue
         if named.get("as"):
-            if (named["as"], named.get("g"), named.get("v")) == ("APIGroupDiscoveryList", "apidiscovery.k8s.io", "v2"):
+            wanted = (named["as"], named.get("g"), named.get("v"))
+            if wanted == ("APIGroupDiscoveryList", "apidiscovery.k8s.io", version):
                 return True
             continue
         return False

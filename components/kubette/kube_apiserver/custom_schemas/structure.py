@@ -9,6 +9,7 @@ from kubette.apimachinery.field_errors import FieldError, forbidden, invalid, re
 from kubette.kube_apiserver.custom_schemas import keywords
 from kubette.kube_apiserver.custom_schemas.keywords import EMBEDDED, INT_OR_STRING, INTEGER_OR_STRING, PRESERVE, Node
 
+_CLOSED_ALTERNATIVES_SINCE_MINOR = 31
 _ROOT = "at the root"
 _ITEM = "for specified array items"
 _FIELD = "for specified object fields"
@@ -117,7 +118,8 @@ def _alternative(node: Node, path: str, minor: int) -> Iterator[FieldError]:
     for below, where in keywords.parts({**node, "additionalProperties": None}, path):
         yield from _alternative(below, where, minor)
     for keyword in node.keys() & _OF_STRUCTURE:
-        if (keyword, node[keyword]) != ("additionalProperties", False):
+        is_closed = (keyword, node[keyword]) == ("additionalProperties", False)
+        if not is_closed or minor < _CLOSED_ALTERNATIVES_SINCE_MINOR:
             yield forbidden(f"{path}.{keyword}", f"must be {_OF_STRUCTURE[keyword]} to be structural")
     if "metadata" in node.get("properties", ()):
         yield forbidden(f"{path}.properties[metadata]", "must not be specified in a nested context")

@@ -10,7 +10,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 
 from kubette.apimachinery import field_errors
-from kubette.component_base import logs
+from kubette.component_base import logs, version
 from kubette.component_base.configuration import config_file
 from kubette.component_base.configuration.config_file import ConfigFileError
 from kubette.component_base.configuration.config_shape import ShapeError
@@ -91,7 +91,7 @@ def read(path: str, is_reloaded: bool, metrics: Metrics, allows_kms_v1: bool = F
     try:
         content, digest = _content(path)
         try:
-            rules = configuration.load(config_file.parse_document(content, path), is_reloaded)
+            rules = configuration.load(config_file.parse_document(content, path), is_reloaded, version.major_minor()[1])
         except ConfigFileError as error:
             raise ShapeError(
                 f'error decoding encryption provider configuration file "{path}": {error.cause}'

@@ -9,6 +9,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
+from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import field_errors
 from kubette.apimachinery.field_errors import FieldError, child
 from kubette.component_base.cli import flags
@@ -17,6 +18,7 @@ from kubette.component_base.configuration.config_shape import ShapeError, Struct
 from kubette.stdx import _go_base64, go_urls
 from kubette.stdx._go_quoting import quoted
 
+_STRICT_SINCE_MINOR = 31  # Earlier releases ignore unknown fields.
 # EncryptionConfig in v1 is accepted too. Many files have copied that old mistake in upstream's documentation.
 KINDS = (("apiserver.config.k8s.io/v1", "EncryptionConfiguration"), ("v1", "EncryptionConfig"))
 PROVIDERS = {"aesgcm": "AESGCM", "aescbc": "AESCBC", "secretbox": "Secretbox", "identity": "Identity", "kms": "KMS"}
@@ -92,11 +94,11 @@ class Rule:
     providers: tuple[Provider, ...]
 
 
-def load(document: object, is_reloaded: bool = False) -> list[Rule]:
+def load(document: object, is_reloaded: bool = False, minor: int = NEWEST_MINOR) -> list[Rule]:
     """Validate a configuration document and return its rules. Raises ShapeError."""
     _check_type(document)
     document, unknown = versioned_config.unmarshal(document, _DOCUMENT, "v1")
-    if unknown:
+    if unknown and minor >= _STRICT_SINCE_MINOR:
         raise ShapeError(versioned_config.strict_decoding_error(unknown))
     if errors := _validate(document.get("resources") or [], is_reloaded):
         raise ShapeError(versioned_config.aggregate(errors))

@@ -37,6 +37,7 @@ class Context:
     groups: Sequence[str] = ()
     extra: dict[str, list[str]] = field(default_factory=dict)
     minor: int = 37
+    warn: Callable[[str], None] = lambda text: None  # for what can no longer be seen in the prepared object
 
 
 class Row(TypedDict, total=False):

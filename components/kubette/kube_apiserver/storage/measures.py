@@ -6,6 +6,7 @@ from time import perf_counter
 from typing import Any, TypeVar
 
 from kubette.api.kinds import Kind
+from kubette.api.releases import NEWEST_MINOR
 from kubette.component_base import logs
 from kubette.component_base.monitoring.metrics import Counter, Histogram, Registry, Table
 from kubette.etcd_api import rpc_pb2 as pb
@@ -19,14 +20,16 @@ T = TypeVar("T")
 _BELOW_A_SECOND = (0.005, 0.025, 0.05, 0.1, 0.2, 0.4, 0.6, 0.8)
 REQUEST_BUCKETS = (*_BELOW_A_SECOND, 1, 1.25, 1.5, 2, 3, 4, 5, 6, 8, 10, 15, 20, 30, 45, 60)
 _SIZE_TIMEOUT_S = 1.0
+GROUP_LABELS_SINCE_MINOR = 34  # Before, one label had both the resource and its group.
 
 
 class Measures:
     """The metrics of the server's storage."""
 
-    def __init__(self, registry: Registry, client: Client) -> None:
+    def __init__(self, registry: Registry, client: Client, minor: int = NEWEST_MINOR) -> None:
         self._client = client
-        labels = ("group", "operation", "resource")
+        self._names_groups = minor >= GROUP_LABELS_SINCE_MINOR
+        labels = ("group", "operation", "resource") if self._names_groups else ("operation", "type")
         self._durations = registry.histogram(
             "etcd_request_duration_seconds",
             "[ALPHA] Seconds that the API server waited for etcd to read or write objects.",
@@ -46,7 +49,13 @@ class Measures:
 
     def values_of(self, kind: Kind) -> Values:
         """Return access to etcd whose requests are counted for this kind."""
-        return _MeasuredValues(self._client, kind, self._durations, self._errors)
+        labels: dict[str, tuple[str, ...]] = {}
+        for operation in ("create", "delete", "get", "list", "update"):
+            if self._names_groups:
+                labels[operation] = (kind.group, operation, kind.resource)
+            else:
+                labels[operation] = (operation, kind.group_resource)
+        return _MeasuredValues(self._client, labels, self._durations, self._errors)
 
     async def refresh_size(self) -> None:
         try:
@@ -58,14 +67,15 @@ class Measures:
 
 
 class _MeasuredValues:
-    def __init__(self, client: Values, kind: Kind, durations: Histogram, errors: Counter) -> None:
+    """A client that times its requests. `labels` has the values of the labels for each operation."""
+
+    def __init__(
+        self, client: Values, labels: dict[str, tuple[str, ...]], durations: Histogram, errors: Counter
+    ) -> None:
         self._client = client
-        self._kind = kind
+        self._labels = labels
         self._errors = errors
-        self._observers = {
-            operation: durations.observer(kind.group, operation, kind.resource)
-            for operation in ("create", "delete", "get", "list", "update")
-        }
+        self._observers = {operation: durations.observer(*values) for operation, values in labels.items()}
 
     def range(
         self, key: bytes, range_end: bytes = b"", *, limit: int = 0, revision: int = 0
@@ -87,7 +97,7 @@ class _MeasuredValues:
         try:
             return await request
         except (EtcdError, asyncio.CancelledError):
-            self._errors.inc(self._kind.group, operation, self._kind.resource)
+            self._errors.inc(*self._labels[operation])
             raise
         finally:
             self._observers[operation](perf_counter() - began)

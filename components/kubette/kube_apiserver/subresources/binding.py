@@ -2,7 +2,8 @@
 
 from dataclasses import replace
 
-from kubette.apimachinery import field_errors, meta, status
+from kubette.api import backports
+from kubette.apimachinery import field_errors, meta, names, object_meta, status
 from kubette.apimachinery.gvk import GroupVersionKind
 from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.admission.interfaces import Operation
@@ -14,6 +15,8 @@ from kubette.kube_apiserver.subresources import posted
 from kubette.kube_apiserver.verbs import persist, write
 
 _KIND = GroupVersionKind("", "v1", "Binding")
+_VALID_NODE_NAME_SINCE_MINOR = 37
+_VALID_METADATA_SINCE = "1.37.3"
 
 
 async def create(call: Call) -> Answer:
@@ -45,6 +48,11 @@ async def bind(call: Call, binding: Object, dry_run: bool) -> None:
         errors.append(field_errors.not_supported("target.kind", target["kind"], ("Node", "<empty>")))
     if not target.get("name"):
         errors.append(field_errors.required("target.name"))
+    elif call.resource.minor >= _VALID_NODE_NAME_SINCE_MINOR:
+        errors += field_errors.malformed("target.name", target["name"], names.dns1123_subdomain)
+    if backports.has_change(call.core.release, _VALID_METADATA_SINCE):
+        errors += object_meta.labels(meta.labels(binding), "metadata.labels")
+        errors += object_meta.annotations(meta.annotations(binding), "metadata.annotations")
     if errors:
         raise status.invalid("Binding", call.info.name, errors)
     await call.core.chain.validate(attrs)

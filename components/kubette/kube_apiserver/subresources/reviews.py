@@ -55,6 +55,11 @@ async def create_token(call: Call) -> Answer:
     if identity.issuer is None:
         raise status.path_not_found()
     obj = await _admitted_token_request(call)
+    is_for_node = get_in(obj, "spec", "boundObjectRef", "kind") == "Node"
+    if is_for_node and not call.core.features["ServiceAccountTokenNodeBinding"]:
+        raise status.bad_request(
+            'cannot bind token to a Node object as the "ServiceAccountTokenNodeBinding" feature-gate is disabled'
+        )
     made = await token_request.create(
         cast(k8s.TokenRequest, obj),
         call.info.namespace,

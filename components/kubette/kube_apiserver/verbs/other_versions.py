@@ -16,6 +16,8 @@ from kubette.apimachinery.schema import ANY, Schema
 from kubette.apimachinery.status import ApiError
 from kubette.kube_apiserver.core import Call
 
+_STATUS_RESETS_ALL_VERSIONS_SINCE_MINOR = 36
+
 
 def _managed_in(call: Call, obj: Object) -> Iterator[tuple[Kind, Schema]]:
     """Yield the other versions in which a manager owns fields of the object."""
@@ -48,8 +50,15 @@ def check_merged(call: Call, live: Object | None, merged: Object, applier: apply
 
 
 def _reset_fields(call: Call) -> tuple[tuple[str, ...], ...]:
-    """Return the reset fields of the other versions. Upstream's custom resources have them only in the request's."""
-    return () if call.resource.kind.is_custom else call.resource.strategy.reset_fields(call.info.subresource)
+    """Return the reset fields of the other versions.
+
+    Upstream's custom resources have them only in the request's version, except for the status in newer releases.
+    """
+    resource = call.resource
+    is_in_all = call.info.subresource == "status" and resource.minor >= _STATUS_RESETS_ALL_VERSIONS_SINCE_MINOR
+    if resource.kind.is_custom and not is_in_all:
+        return ()
+    return resource.strategy.reset_fields(call.info.subresource)
 
 
 async def _changes(call: Call, live: Object, merged: Object) -> dict[str, typed.Comparison]:

@@ -45,6 +45,8 @@ DECODERS_TYPE = {
     STRATEGIC: "map[string]interface {}",
 }
 REJECTED = "the server rejected our request due to an error in our request"
+# These releases have a bug: a field that an apply has emptied stays as `{}`, and so cannot be removed with `null`.
+_KEEPING_EMPTIED_FIELDS = ((1, 36, 0), (1, 36, 1), (1, 36, 2))
 
 
 @dataclass(frozen=True, slots=True)
@@ -360,6 +362,8 @@ async def _merge_configuration(
         reset_fields=resource.strategy.reset_fields(subresource),
         renamed=await other_versions.renamed_fields(call, live or {}, applier),
         minor=resource.minor,
+        versions=resource.versions,
+        leaves_nulls=call.core.release[:3] not in _KEEPING_EMPTIED_FIELDS,
     )
     if live is None or not any(other_versions._managed_in(call, live)):
         return merge(force=force)

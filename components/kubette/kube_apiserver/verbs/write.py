@@ -164,6 +164,7 @@ def _track_as_served(
         subresource,
         reset_fields=resource.strategy.reset_fields(subresource),
         minor=resource.minor,
+        versions=resource.versions,
     )
     restore(new["metadata"], new_served["metadata"], "managedFields")
 

@@ -38,6 +38,14 @@ def test_the_first_rule_that_matches_decides() -> None:
     assert made.evaluate(pods("create", user=UserInfo("bob"))).level is Level.METADATA
 
 
+def test_a_star_stands_for_every_group_from_1_36_on() -> None:
+    rule = {"level": "Metadata", "resources": [{"group": "*", "resources": ["pods"]}]}
+    document = {"apiVersion": "audit.k8s.io/v1", "kind": "Policy", "rules": [rule]}
+    assert policy.load(document, 36)[0].evaluate(pods(group="metrics.k8s.io")).level is Level.METADATA
+    with pytest.raises(policy.PolicyError, match=r"resources\.group: Invalid value"):
+        policy.load(document, 35)
+
+
 def test_what_no_rule_matches_is_not_recorded() -> None:
     assert load({"level": "Metadata", "users": ["bob"]}).evaluate(pods()).level is Level.NONE
 

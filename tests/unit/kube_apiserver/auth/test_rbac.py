@@ -97,7 +97,7 @@ def test_reconciliation_adds_what_is_missing_and_keeps_what_was_added() -> None:
     extra = {"verbs": ["get"], "nonResourceURLs": ["/mine"]}
     changed = default_roles.reconciled(wanted, {**wanted, "rules": [extra]})
     assert changed is not None
-    assert changed["rules"] == [extra, *wanted["rules"]]
+    assert changed["rules"] == [extra, *policy_rules.broken_down(wanted["rules"])]
     frozen = {
         **wanted,
         "rules": [],

@@ -92,7 +92,7 @@ REFUSED = [
     (pod(lifecycle={"preStop": {"sleep": {"seconds": 0}}}), range(30, 33), "must be greater than 0"),
     (pod() | {"dnsConfig": {"searches": ["_a.example"]}}, range(30, 33), "RFC 1123 subdomain"),
     (WITH_DEVICE | {"hostUsers": False}, range(34, 38), "volumeDevices: Forbidden"),
-    (pod(restartPolicy="Never", restartPolicyRules=[RESTART_ALL]), range(35, 36), 'supported values: "Restart"'),
+    (pod(restartPolicy="Never", restartPolicyRules=[RESTART_ALL]), (31, 32, 33, 35), "containers[0].restartPolicy"),
     (pod(env=[FILE_VARIABLE]), range(35, 38), 'volumeName: Not found: "missing"'),
     (pod() | {"hostnameOverride": "a", "hostNetwork": True}, range(35, 38), "when hostNetwork is true"),
     (pod() | {"initContainers": [RESTARTED_INIT]}, range(36, 38), "for non-sidecar initContainers"),

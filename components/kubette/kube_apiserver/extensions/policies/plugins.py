@@ -3,6 +3,7 @@
 from functools import cached_property
 from typing import TYPE_CHECKING
 
+from kubette.api import admission_rules
 from kubette.component_base.monitoring.metrics import Registry
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Plugin
 from kubette.kube_apiserver.admission.matching import GROUP
@@ -14,9 +15,6 @@ if TYPE_CHECKING:
     from kubette.kube_apiserver.extensions.policies.mutating import Mutator
     from kubette.kube_apiserver.extensions.policies.validating import Validator
 
-# These are exempt, so that a policy can always be removed and cannot block authentication or authorization.
-_EXEMPT_GROUPS = ("authentication.k8s.io", "authorization.k8s.io")
-
 
 class _PolicyPlugin(Plugin):
     def __init__(self, catalogue: Catalogue, lister: Lister, authorizer: Authorizer, registry: Registry) -> None:
@@ -24,11 +22,9 @@ class _PolicyPlugin(Plugin):
         self._parts = catalogue, lister, authorizer, registry
 
     def handles(self, attrs: AdmissionAttributes) -> bool:
-        return not (
-            attrs.resource.endswith("reviews")
-            if attrs.group in _EXEMPT_GROUPS
-            else attrs.group == GROUP and "admissionpolic" in attrs.resource
-        )
+        # These are exempt, so that a policy can always be removed and cannot block authentication or authorization.
+        is_policy = attrs.group == GROUP and "admissionpolic" in attrs.resource
+        return not is_policy and not admission_rules.is_review(attrs.group, attrs.resource)
 
 
 class ValidatingAdmissionPolicy(_PolicyPlugin):

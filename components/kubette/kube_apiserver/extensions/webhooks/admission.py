@@ -15,6 +15,7 @@ from typing import NamedTuple
 
 import orjson
 
+from kubette.api import admission_rules
 from kubette.apimachinery import k8s, meta, patch, status
 from kubette.apimachinery.objects import Object
 from kubette.component_base import logs
@@ -49,6 +50,7 @@ class Means:
     client: WebhookClient
     metrics: Metrics
     clock: Clock
+    skips_reviews: bool = False
 
 
 class Invocation(NamedTuple):
@@ -72,6 +74,8 @@ class _Webhooks(Plugin):
             raise configuration.unusable(self.name, error) from error
 
     def handles(self, attrs: AdmissionAttributes) -> bool:
+        if self._means.skips_reviews and admission_rules.is_review(attrs.group, attrs.resource):
+            return False
         return not matching.is_exempt(attrs)
 
     @contextlib.contextmanager

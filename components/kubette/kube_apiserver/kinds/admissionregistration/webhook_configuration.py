@@ -1,7 +1,9 @@
 """Holds the strategy that mutating and validating webhook configurations share."""
 
+import itertools
 from typing import cast
 
+from kubette.api import admission_rules
 from kubette.apimachinery import k8s, names, object_meta
 from kubette.apimachinery.field_errors import Errors
 from kubette.apimachinery.objects import Object
@@ -37,6 +39,16 @@ class WebhookConfigurationStrategy(ReservedNamesStrategy[k8s.ValidatingWebhookCo
         self, obj: k8s.ValidatingWebhookConfiguration, old: k8s.ValidatingWebhookConfiguration
     ) -> bool:
         return obj.get("webhooks") != old.get("webhooks")
+
+    def warnings(
+        self, obj: k8s.ValidatingWebhookConfiguration, old: k8s.ValidatingWebhookConfiguration | None = None
+    ) -> list[str]:
+        texts = super().warnings(obj, old)
+        if self.has_feature("ExcludeAdmissionWebhookVirtualResources"):
+            for hook in Field(obj)["webhooks"]:
+                for rule in hook["rules"]:
+                    texts += _about_reviews(rule)
+        return texts
 
     def validate(self, obj: k8s.ValidatingWebhookConfiguration) -> Errors:
         return self.validate_metadata(obj) + self.validate_transition(obj, {})
@@ -98,3 +110,14 @@ def _name(name: Field) -> Errors:
         if name.value.count(".") >= 2
         else name.invalid("should be a domain with at least three segments separated by dots")
     )
+
+
+def _about_reviews(rule: Field) -> list[str]:
+    """Warn about each review that a rule names, because no webhook is asked about it."""
+    texts: list[str] = []
+    for group, resource in itertools.product(rule["apiGroups"].value or (), rule["resources"].value or ()):
+        if admission_rules.is_review(group, resource):
+            texts += rule.warning(
+                f"{resource}.{group} is excluded from admission webhooks; this rule will have no effect"
+            )
+    return texts

@@ -48,6 +48,7 @@ class CustomResourceDefinitionStrategy(Strategy[k8s.CustomResourceDefinition]):
     qualified_finalizers = False
     initial_status = {"conditions": None, "acceptedNames": {"plural": "", "kind": ""}}
     gated = {"CRDObservedGenerationTracking": ("status.observedGeneration", "status.conditions.observedGeneration")}
+    introduced = {31: ("spec.versions.selectableFields",)}
 
     def __init__(self, kind: Kind, minor: int = NEWEST_MINOR, features: FeatureGates | None = None) -> None:
         super().__init__(kind, minor, features)

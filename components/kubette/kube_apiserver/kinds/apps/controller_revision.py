@@ -6,6 +6,8 @@ from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
 
+_OBJECT_DATA_SINCE_MINOR = 31
+
 
 class ControllerRevisionStrategy(Strategy[k8s.ControllerRevision]):
     verbatim = "data"
@@ -15,7 +17,7 @@ class ControllerRevisionStrategy(Strategy[k8s.ControllerRevision]):
         errors = Field(obj)["revision"].not_negative()
         if obj.get("data") is None:
             errors += Field(obj)["data"].required("data is mandatory")
-        elif not isinstance(Field(obj)["data"].value, dict):
+        elif self.minor >= _OBJECT_DATA_SINCE_MINOR and not isinstance(Field(obj)["data"].value, dict):
             errors += Field(obj)["data"].required("data must be a valid JSON object")
         return errors
 

@@ -44,6 +44,7 @@ class JobStrategy(workload.TemplateStrategy[k8s.Job]):
 
     initial_status = {}
     selectable = ("status.successful",)
+    introduced = {31: ("spec.successPolicy",), job_status.STRICT_SINCE_MINOR: ("spec.managedBy",)}
     printer_columns = cells.columns(
         "Name", "Status", "Completions", "Duration", "Age", "Containers*", "Images*", "Selector*"
     )

@@ -31,9 +31,10 @@ _COMMON = frozenset(
         "volumeAttributesClassName",
     ]
 )
+# The minor release that deprecated each annotation, and the field that replaces it.
 _DEPRECATED_ANNOTATIONS = {
-    "volume.beta.kubernetes.io/storage-class": 'deprecated since v1.8; use "storageClassName" attribute instead',
-    "volume.beta.kubernetes.io/mount-options": 'deprecated since v1.31; use "mountOptions" attribute instead',
+    "volume.beta.kubernetes.io/storage-class": (8, "storageClassName"),
+    "volume.beta.kubernetes.io/mount-options": (31, "mountOptions"),
 }
 _REMOVED_SOURCES = ("cephfs", "glusterfs", "photonPersistentDisk", "rbd", "scaleIO", "storageos")
 _EXPAND_SECRET = "controllerExpandSecretRef"
@@ -142,10 +143,10 @@ class PersistentVolumeStrategy(Strategy[k8s.PersistentVolume]):
     def warnings(self, obj: k8s.PersistentVolume, old: k8s.PersistentVolume | None = None) -> list[str]:
         spec = Field(obj)["spec"]
         texts: list[str] = []
-        for name, advice in _DEPRECATED_ANNOTATIONS.items():
+        for name, (since, field) in _DEPRECATED_ANNOTATIONS.items():
             annotation = Field(obj)["metadata"]["annotations"].entry(name)
-            if annotation.is_set:
-                texts += annotation.warning(advice)
+            if annotation.is_set and self.minor >= since:
+                texts += annotation.warning(f'deprecated since v1.{since}; use "{field}" attribute instead')
         policy = spec["persistentVolumeReclaimPolicy"]
         if policy.value == "Recycle":
             texts += policy.warning(

@@ -23,7 +23,7 @@ from kubette.kube_apiserver.kinds.pod_spec import (
 )
 from kubette.kube_apiserver.kinds.shared.field_checks import INT32_MAX
 from kubette.kube_apiserver.kinds.shared.walk import Field
-from kubette.kube_apiserver.kinds.strategy import USER_METADATA, Context, Row, Strategy, restore
+from kubette.kube_apiserver.kinds.strategy import USER_METADATA, Context, Row, Strategy, drop, restore
 from kubette.stdx.mappings import get_in
 
 # Since this release `metadata.generation` of pods counts.
@@ -78,7 +78,7 @@ class PodStrategy(Strategy[k8s.Pod]):
         feature_fields.drop_unsupported(obj, obj["spec"], None, self.minor, context.features)
         pod_defaults.default_pod_level_resources(obj["spec"])
         label_keys.merge(obj["spec"], meta.labels(obj), self.minor)
-        app_armor.copy_to_fields(meta.annotations(obj), obj["spec"])
+        self._align_app_armor(obj, context)
         obj["status"]["qosClass"] = qos.qos_class(obj, self.minor)
         if context.minor >= _GENERATION_SINCE_MINOR:
             meta.metadata(obj)["generation"] = 1
@@ -94,6 +94,16 @@ class PodStrategy(Strategy[k8s.Pod]):
                     "message": "Scheduling is blocked due to non-empty scheduling gates",
                 }
             ]
+
+    def _align_app_armor(self, obj: k8s.Pod, context: Context) -> None:
+        """Let a new pod's AppArmor annotations and profiles say the same."""
+        annotations = meta.annotations(obj)
+        if deprecated := app_armor.without_fields(annotations, obj["spec"]):
+            for text in app_armor.warnings(Field(obj)["metadata"]["annotations"].showing(deprecated)):
+                context.warn(text)
+        app_armor.copy_to_fields(annotations, obj["spec"])
+        if self.minor < app_armor.FIELDS_ALONE_SINCE_MINOR and (copied := app_armor.of_fields(obj["spec"])):
+            meta.metadata(obj)["annotations"] = copied | annotations
 
     def prepare_for_update(
         self, obj: k8s.Pod, old: k8s.Pod, subresource: str = "", context: Context | None = None
@@ -131,10 +141,13 @@ class PodStrategy(Strategy[k8s.Pod]):
         super().prepare_for_status_update(obj, old)
         pod_status.default(obj.get("status") or {})
         pod_status.drop_disabled(obj.get("status") or {}, self.minor)
+        has_claims = self.has_feature("DynamicResourceAllocation") or get_in(old, "spec", "resourceClaims")
+        if self.minor >= 33 and not has_claims:  # Earlier releases refuse them.
+            drop(obj.get("status") or {}, "resourceClaimStatuses")
         pod_status.keep_observed_generations(obj.get("status") or {}, old.get("status") or {})
         # An older client drops the fields that it does not know.
         of_claims = ("resourceClaimStatuses", "extendedResourceClaimStatus") if self.minor >= 37 else ()
-        for field in ("qosClass", *of_claims):
+        for field in ("qosClass", *of_claims) if self.minor >= 32 else ():
             if get_in(old, "status", field) and field not in obj.setdefault("status", {}):
                 restore(obj["status"], old["status"], field)
 
@@ -220,9 +233,7 @@ class PodStrategy(Strategy[k8s.Pod]):
     def warnings(self, obj: k8s.Pod, old: k8s.Pod | None = None) -> list[str]:
         if old is not None:
             return []  # The user could not fix any of it now.
-        annotations = Field(obj)["metadata"]["annotations"]
-        texts = app_armor.warnings(annotations) + pod_warnings.of_name(obj, used_in="the Pod's hostname")
-        return texts + self._spec_warnings(obj)
+        return pod_warnings.of_name(obj, used_in="the Pod's hostname") + self._spec_warnings(obj)
 
     def selectable_fields(self, obj: k8s.Pod) -> dict[str, str]:
         fields = super().selectable_fields(obj)

@@ -1,5 +1,6 @@
 """Pure: validates a pod's status, whoever writes it (upstream's ValidatePodStatusUpdate)."""
 
+import functools
 from collections.abc import Sequence
 from typing import Final, Literal
 
@@ -29,13 +30,8 @@ NO_NOMINATION_WHEN_BOUND_SINCE_MINOR = 35  # ClearingNominatedNodeNameAfterBindi
 _IMMUTABLE_QOS_CLASS_SINCE_MINOR = 32
 _ONE_A_FAMILY = "may specify no more than one IP for each IP family"
 _GENERATION = rules.struct(observedGeneration=rules.at_least(0, "must be a non-negative integer"))
-_ID = rules.text(
-    lambda number: [] if 0 <= int(number or 0) <= field_checks.INT32_MAX else [names.between(0, field_checks.INT32_MAX)]
-)
-_USERS = rules.each(
-    rules.struct(user=rules.struct(linux=rules.struct(uid=_ID, gid=_ID, supplementalGroups=rules.each(_ID))))
-)
-_ALL_USERS = rules.struct(containerStatuses=_USERS, initContainerStatuses=_USERS, ephemeralContainerStatuses=_USERS)
+_UNSIGNED_UID_SINCE_MINOR = 37
+_UINT32_MAX = 2**32 - 1
 
 
 def default(status: k8s.PodStatus) -> None:
@@ -92,12 +88,25 @@ def validate(status: k8s.PodStatus, path: str, old: k8s.Pod, minor: int = NEWEST
     if "extendedResourceClaimStatus" in status:
         errors += _extended_resources(Field(status, path)["extendedResourceClaimStatus"], spec)
     is_windows = get_in(spec, "os", "name") == "windows"
-    errors += _no_linux_users(Field(status, path)) if is_windows else _ALL_USERS(status, path)
+    errors += _no_linux_users(Field(status, path)) if is_windows else _users(minor)(status, path)
     for name, group in _LISTS.items():
         # This shortcut matters, because few statuses report devices and every pod's is written several times.
         if any(_HEALTH in one for one in status.get(name, ())):
             errors += _health_of_devices(Field(status, path)[name], spec, group)
     return errors
+
+
+@functools.cache
+def _users(minor: int) -> rules.Rule:
+    """Return the rule for the IDs with which the containers run."""
+    uid = _id_up_to(_UINT32_MAX if minor >= _UNSIGNED_UID_SINCE_MINOR else field_checks.INT32_MAX)
+    gid = _id_up_to(field_checks.INT32_MAX)
+    linux = rules.struct(uid=uid, gid=gid, supplementalGroups=rules.each(gid))
+    return rules.struct(**dict.fromkeys(_LISTS, rules.each(rules.struct(user=rules.struct(linux=linux)))))
+
+
+def _id_up_to(highest: int) -> rules.Rule:
+    return rules.text(lambda number: [] if 0 <= int(number or 0) <= highest else [names.between(0, highest)])
 
 
 def _no_linux_users(status: Field) -> Errors:

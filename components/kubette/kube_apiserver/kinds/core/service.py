@@ -25,6 +25,7 @@ class ServiceStrategy(Strategy[k8s.Service]):
     initial_status = {"loadBalancer": {}}
     allow_create_on_update = True
     selectable = ("spec.clusterIP", "spec.type")
+    introduced = {31: ("spec.trafficDistribution",)}
     printer_columns = cells.columns("Name", "Type", "Cluster-IP", "External-IP", "Port(s)", "Age", "Selector*")
 
     def __init__(self, kind: Kind, minor: int = NEWEST_MINOR, features: FeatureGates | None = None) -> None:
@@ -75,7 +76,7 @@ class ServiceStrategy(Strategy[k8s.Service]):
         return service_validation.service(obj)
 
     def validate_ratcheted(self, obj: k8s.Service) -> Errors:
-        return service_validation.of_release(obj, self.minor)
+        return service_validation.of_release(obj, self.minor, self.has_feature("PreferSameTrafficDistribution"))
 
     def warnings(self, obj: k8s.Service, old: k8s.Service | None = None) -> list[str]:
         return service_validation.warnings(obj, self.minor)

@@ -20,7 +20,6 @@ _FAMILY_POLICIES = ("PreferDualStack", "RequireDualStack", "SingleStack")
 _CLIENT_IP_TIMEOUT_S_MAX = 86400
 _KUBELET_PORT = 10250
 _KUBELET_PORT_ALLOWED_SINCE_MINOR = 33
-_PREFER_SAME_SINCE_MINOR = 33
 _RELAXED_NAMES_SINCE_MINOR = 36
 
 _ONLY_LOAD_BALANCER = "may only be used when `type` is 'LoadBalancer'"
@@ -56,8 +55,8 @@ def name_check(minor: int) -> Callable[[str], list[str]]:
     return names.dns1123_label if minor >= _RELAXED_NAMES_SINCE_MINOR else names.dns1035_label
 
 
-def of_release(obj: k8s.Service, minor: int) -> Errors:
-    """Apply the rules that only some releases have."""
+def of_release(obj: k8s.Service, minor: int, may_prefer_same: bool = True) -> Errors:
+    """Apply the rules that only some releases have. `may_prefer_same` is the gate PreferSameTrafficDistribution."""
     spec = Field(obj)["spec"]
     errors: Errors = []
     if minor < _KUBELET_PORT_ALLOWED_SINCE_MINOR and spec["type"].value == "LoadBalancer":
@@ -69,7 +68,7 @@ def of_release(obj: k8s.Service, minor: int) -> Errors:
                     .invalid(f"may not expose port {_KUBELET_PORT} externally since it is used by kubelet")
                 )
     distribution = spec["trafficDistribution"]
-    if minor < _PREFER_SAME_SINCE_MINOR and distribution.value in ("PreferSameZone", "PreferSameNode"):
+    if not may_prefer_same and distribution.value in ("PreferSameZone", "PreferSameNode"):
         errors += distribution.not_supported(["PreferClose"])
     errors += addresses.ip_errors([*spec["clusterIPs"], *spec["externalIPs"]], minor)
     _, ranges = _given_ranges(Field(obj))
@@ -103,8 +102,7 @@ def _ignored_when_headless(spec: k8s.ServiceSpec, minor: int) -> list[str]:
     if minor < 34:
         return []
     ignored = [name for name in ("loadBalancerIP", "externalIPs") if spec.get(name)]
-    # 1.34 also warns about the default, None.
-    if spec.get("sessionAffinity") != "None" or minor == 34:
+    if spec.get("sessionAffinity") != "None":
         ignored.append("SessionAffinity")
     return [f"spec.{name} is ignored for headless services" for name in ignored]
 

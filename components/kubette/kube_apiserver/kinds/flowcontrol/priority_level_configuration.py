@@ -2,6 +2,7 @@
 
 import math
 
+from kubette.api.conversions import DEFAULT_SHARES, ZERO_SHARES_ANNOTATION
 from kubette.apimachinery import k8s, meta
 from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
@@ -14,7 +15,6 @@ from kubette.stdx.mappings import get_in
 # Shuffle sharding picks a request's candidate queues from a 60-bit number.
 _HAND_ENTROPY_BITS_MAX = 60
 _QUEUES_MAX = 10_000_000
-_V1BETA3_ANNOTATION = "flowcontrol.k8s.io/v1beta3-preserve-zero-concurrency-shares"
 
 
 class PriorityLevelConfigurationStrategy(Strategy[k8s.PriorityLevelConfiguration]):
@@ -28,7 +28,7 @@ class PriorityLevelConfigurationStrategy(Strategy[k8s.PriorityLevelConfiguration
     def default(self, obj: k8s.PriorityLevelConfiguration) -> None:
         spec = obj.setdefault("spec", {})
         if spec.get("limited") is not None:
-            spec["limited"].setdefault("nominalConcurrencyShares", 30)
+            spec["limited"].setdefault("nominalConcurrencyShares", DEFAULT_SHARES)
             spec["limited"].setdefault("lendablePercent", 0)
             queuing = get_in(spec["limited"], "limitResponse", "queuing")
             if queuing is not None:
@@ -41,9 +41,9 @@ class PriorityLevelConfigurationStrategy(Strategy[k8s.PriorityLevelConfiguration
 
     def validate_spec(self, obj: k8s.PriorityLevelConfiguration) -> Errors:
         errors: Errors = []
-        if _V1BETA3_ANNOTATION in meta.annotations(obj):
+        if ZERO_SHARES_ANNOTATION in meta.annotations(obj):
             annotations = Field(obj)["metadata"]["annotations"]
-            errors += annotations.forbidden(f"annotation '{_V1BETA3_ANNOTATION}' is forbidden")
+            errors += annotations.forbidden(f"annotation '{ZERO_SHARES_ANNOTATION}' is forbidden")
         return errors + _spec(Field(obj)["spec"], meta.name(obj)) + mandatory.level_errors(obj)
 
     def validate_status(self, obj: k8s.PriorityLevelConfiguration, old: k8s.PriorityLevelConfiguration) -> Errors:

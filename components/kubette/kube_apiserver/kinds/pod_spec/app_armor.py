@@ -11,6 +11,8 @@ from kubette.stdx.mappings import get_in
 _PREFIX = "container.apparmor.security.beta.kubernetes.io/"
 _LOCAL = "localhost/"
 _TYPES = {"unconfined": "Unconfined", "runtime/default": "RuntimeDefault"}
+_TEXTS = {kind: text for text, kind in _TYPES.items()}
+FIELDS_ALONE_SINCE_MINOR = 34  # Before, the server also wrote each profile into an annotation.
 
 
 def copy_to_fields(annotations: dict[str, str], spec: k8s.PodSpec) -> None:
@@ -23,6 +25,36 @@ def copy_to_fields(annotations: dict[str, str], spec: k8s.PodSpec) -> None:
             continue
         if profile != get_in(spec, "securityContext", "appArmorProfile"):
             container["securityContext"] = (container.get("securityContext") or {}) | {"appArmorProfile": profile}
+
+
+def of_fields(spec: k8s.PodSpec) -> dict[str, str]:
+    """Return the annotations that say what a pod's profiles say."""
+    if _is_for_windows(spec):
+        return {}
+    of_pod = get_in(spec, "securityContext", "appArmorProfile")
+    found = {}
+    for _, container in _containers(spec, ""):
+        profile = get_in(container, "securityContext", "appArmorProfile") or of_pod or {}
+        if profile.get("type") in _TEXTS:
+            found[_PREFIX + str(container.get("name"))] = _TEXTS[profile["type"]]
+        elif profile.get("type") == "Localhost" and profile.get("localhostProfile") is not None:
+            found[_PREFIX + str(container.get("name"))] = _LOCAL + profile["localhostProfile"]
+    return found
+
+
+def without_fields(annotations: dict[str, str], spec: k8s.PodSpec) -> dict[str, str]:
+    """Return the annotations of a new pod that no profile replaces yet."""
+    if not _own(annotations) or _is_for_windows(spec):
+        return {}
+    of_pod = get_in(spec, "securityContext", "appArmorProfile")
+    found = {}
+    for _, container in _containers(spec, ""):
+        name = _PREFIX + str(container.get("name"))
+        if name not in annotations or get_in(container, "securityContext", "appArmorProfile") is not None:
+            continue
+        if of_pod is None or _profile(annotations[name]) != of_pod:
+            found[name] = annotations[name]
+    return found
 
 
 def warnings(annotations: Field) -> list[str]:

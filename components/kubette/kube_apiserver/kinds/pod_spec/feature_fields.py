@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
 from kubette.api.pod_containers import all_containers
+from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import k8s
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.kube_apiserver.kinds.pod_spec import label_keys, release_rules
@@ -25,16 +26,20 @@ def drop_unsupported(
     obj: Mapping[str, object], spec: k8s.PodSpec, old: k8s.PodSpec | None, minor: int, features: FeatureGates
 ) -> None:
     """Drop the fields of the object's pod spec that the feature gates or the release do not allow."""
-    drop_disabled(spec, old, features)
+    drop_disabled(spec, old, features, minor)
     drop_newer(obj, spec, old, minor, features)
 
 
-def drop_disabled(spec: k8s.PodSpec, old: k8s.PodSpec | None, features: FeatureGates) -> None:
+def drop_disabled(
+    spec: k8s.PodSpec, old: k8s.PodSpec | None, features: FeatureGates, minor: int = NEWEST_MINOR
+) -> None:
     """Drop the fields whose feature gate is off, unless the old spec already uses them."""
     gated_fields.drop_alpha(_ALPHA, spec, old)
     for gate, places in _FIELDS.items():
         if features[gate]:
             continue
+        if gate == "ContainerRestartRules" and minor < release_rules.OWN_RESTART_POLICY_SINCE_MINOR:
+            continue  # These releases refuse a container's own policy.
         found = [(holder, name) for holder, name in places(spec) if holder.get(name) is not None]
         if not found or (old is not None and any(holder.get(name) is not None for holder, name in places(old))):
             continue
@@ -52,13 +57,15 @@ def drop_newer(
 ) -> None:
     """Drop the fields that are off, and that templates stored by an earlier kubette may have all the same.
 
-    `spec` is the pod spec of `obj`. Only `hostUsers` has a gate here. The others follow the release.
+    `spec` is the pod spec of `obj`. Only `hostUsers` and the claims have gates here. The others follow the release.
     """
     if release_rules.is_made_from_template(obj):
         return
     allows_users = minor >= _HOST_USERS_SINCE_MINOR if features is None else features["UserNamespacesSupport"]
     if not allows_users and (old or {}).get("hostUsers") is None:
         spec.pop("hostUsers", None)
+    if features is not None:
+        gated_fields.drop_disabled(_OF_CLAIMS, spec, old, features)
     if minor >= _LAST_INTRODUCTION:
         return
     gated_fields.drop_newer(_INTRODUCED, spec, old, minor)
@@ -156,6 +163,10 @@ _ALPHA = (
     *(f"volumes.projected.sources.{kind}.items.user" for kind in ("configMap", "downwardAPI", "secret")),
     "volumes.projected.sources.serviceAccountToken.user",
 )
+
+_OF_CLAIMS: gated_fields.Gated = {
+    "DynamicResourceAllocation": ("resourceClaims", *(f"{name}.resources.claims" for name in CONTAINER_LISTS))
+}
 
 _INTRODUCED: gated_fields.Introduced = {
     31: tuple(f"{name}.volumeMounts.recursiveReadOnly" for name in CONTAINER_LISTS),

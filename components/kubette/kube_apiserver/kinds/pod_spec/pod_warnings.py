@@ -9,6 +9,7 @@ from kubette.kube_apiserver.kinds.shared import addresses, field_checks, node_la
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.stdx._go_quoting import quoted
 
+_EMPTY_SOURCES_SINCE_MINOR = 32
 _LABEL_VALUES_SINCE_MINOR = 33
 _PORT_NAMES_SINCE_MINOR = 33
 _NO_GIT_REPO_SINCE_MINOR = 33
@@ -127,7 +128,7 @@ def _volume_warnings(volumes: Field, minor: int) -> list[str]:
         for kind in volume.value.keys() & _REMOVED_VOLUMES.keys():
             texts += of_removed_source(volume, kind, minor)
         sources = volume["projected"]["sources"]
-        if sources and not any(sources.value):
+        if minor >= _EMPTY_SOURCES_SINCE_MINOR and sources and not any(sources.value):
             texts.append(f'volume "{volume["name"].value}" (Projected) has no sources provided')
     return texts
 

@@ -10,6 +10,7 @@ from kubette.kube_apiserver.kinds.pod_spec import certificate_sources, container
 from kubette.kube_apiserver.kinds.shared import addresses, rules
 from kubette.kube_apiserver.kinds.shared.walk import Field
 
+OWN_RESTART_POLICY_SINCE_MINOR = 34
 _RELAXED_VARIABLE_NAMES_SINCE_MINOR = 32
 _RELAXED_SEARCHES_SINCE_MINOR = 33
 _ZERO_SLEEP_SINCE_MINOR = 33
@@ -47,6 +48,8 @@ def validate(obj: Mapping[str, object], spec: Field, minor: int) -> Errors:
         errors += _container(container, spec, minor)
     if minor >= _NO_RESTART_OF_INIT_CONTAINERS_SINCE_MINOR:
         errors += _restarts_on_resize(spec["initContainers"])
+    if minor < OWN_RESTART_POLICY_SINCE_MINOR:
+        errors += _own_restart_policies(spec)
     if minor < _RELAXED_SEARCHES_SINCE_MINOR:
         errors += _strict_searches(spec["dnsConfig"]["searches"])
     is_template = spec.path != "spec"
@@ -144,6 +147,19 @@ def _zero_sleeps(lifecycle: Field, grace_period: int | None, minor: int) -> Erro
         sleep = lifecycle[hook]["sleep"]
         if sleep.is_set and not sleep["seconds"]:
             errors += sleep.showing(0).invalid(text)
+    return errors
+
+
+def _own_restart_policies(spec: Field) -> Errors:
+    """Refuse the restart policy of every container that is no sidecar."""
+    errors: Errors = []
+    for container in spec["containers"]:
+        if container["restartPolicy"].is_set:
+            errors += container["restartPolicy"].forbidden("may not be set for non-init containers")
+    for container in spec["initContainers"]:
+        # Any other value is refused in every release.
+        if container["restartPolicy"].value in ("Never", "OnFailure"):
+            errors += container["restartPolicy"].not_supported(["Always"])
     return errors
 
 

@@ -1,5 +1,6 @@
 """Pure: the spec of a claim for devices, in a claim or in a template."""
 
+from collections.abc import Iterable
 from functools import partial
 
 from kubette.api.releases import NEWEST_MINOR
@@ -46,8 +47,12 @@ def default(spec: k8s.ResourceClaimSpec) -> None:
         for wish in [*([request["exactly"]] if "exactly" in request else []), *request.get("firstAvailable", ())]:
             if wish.setdefault("allocationMode", "ExactCount") == "ExactCount":
                 wish.setdefault("count", 1)
-            for toleration in wish.get("tolerations", ()):
-                toleration.setdefault("operator", "Equal")
+            default_tolerations(wish.get("tolerations", ()))
+
+
+def default_tolerations(tolerations: Iterable[k8s.DeviceToleration]) -> None:
+    for toleration in tolerations:
+        toleration.setdefault("operator", "Equal")
 
 
 def validate(spec: k8s.ResourceClaimSpec, path: str, minor: int, has_capacities: bool = False) -> Errors:

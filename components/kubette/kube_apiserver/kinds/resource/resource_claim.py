@@ -46,6 +46,8 @@ class ResourceClaimStrategy(Strategy[k8s.ResourceClaim]):
 
     def default(self, obj: k8s.ResourceClaim) -> None:
         device_requests.default(obj.setdefault("spec", {}))
+        for result in _results(obj.get("status") or {}):
+            device_requests.default_tolerations(result.get("tolerations", ()))
 
     def prepare_for_status_update(self, obj: k8s.ResourceClaim, old: k8s.ResourceClaim) -> None:
         """Drop the status that a driver reported for a device when the device is deallocated."""
@@ -175,4 +177,8 @@ def _identity(device: k8s.AllocatedDeviceStatus | k8s.DeviceRequestAllocationRes
 
 
 def _allocated(status: k8s.ResourceClaimStatus) -> set[str]:
-    return {_identity(one) for one in status.get("allocation", {}).get("devices", {}).get("results", ())}
+    return set(map(_identity, _results(status)))
+
+
+def _results(status: k8s.ResourceClaimStatus) -> list[k8s.DeviceRequestAllocationResult]:
+    return status.get("allocation", {}).get("devices", {}).get("results") or []
