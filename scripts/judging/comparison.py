@@ -17,10 +17,21 @@ from harness.kube_api.api_in_process import Answer
 from harness.kube_api.specimens import WAYS, Server, Specimen, steady
 from harness.samples import odd_objects
 from judging.differences import Difference
+from kubette.apimachinery import meta
 from kubette.apimachinery.schema import Schemas
 
 LEVELS = ("verdict", "result", "text", "raw")
 SHOWN_MAX = 240
+# The resources of which a new server makes objects that are the same on every start.
+_WITH_DEFAULTS = (
+    "apiregistration.k8s.io/v1/apiservices",
+    "flowcontrol.apiserver.k8s.io/v1/flowschemas",
+    "flowcontrol.apiserver.k8s.io/v1/prioritylevelconfigurations",
+    "rbac.authorization.k8s.io/v1/clusterrolebindings",
+    "rbac.authorization.k8s.io/v1/clusterroles",
+    "rbac.authorization.k8s.io/v1/rolebindings",
+    "rbac.authorization.k8s.io/v1/roles",
+)
 
 
 @contextlib.asynccontextmanager
@@ -150,9 +161,25 @@ async def compare_resources(servers: Sequence[Server], tally: Tally) -> None:
                         found[f"{one['resource']}.{version['version']}.{group['metadata'].get('name', '')}"] = Answer(
                             200, one, answer.headers
                         )
-    absent = Answer(404, {"message": "not served"}, answer.headers)
-    for name in served[0] | served[1]:
-        tally.add("resources", name, *(found.get(name, absent) for found in served))
+    _compare_by_name(tally, "resources", served)
+
+
+async def compare_defaults(servers: Sequence[Server], tally: Tally) -> None:
+    """Compare the roles, bindings, flow schemas, priority levels and APIServices of new servers."""
+    made: list[dict[str, Answer]] = [{}, {}]
+    for server, found in zip(servers, made, strict=True):
+        for resource in _WITH_DEFAULTS:
+            answer = await server("GET", f"/apis/{resource}")
+            for item in answer.body["items"]:
+                item.pop("status", None)  # It is written in the background.
+                found[f"{resource}/{meta.key(item)}"] = Answer(200, item, answer.headers)
+    _compare_by_name(tally, "defaults", made)
+
+
+def _compare_by_name(tally: Tally, way: str, answers: Sequence[dict[str, Answer]]) -> None:
+    absent = Answer(404, {"message": "missing"}, CIMultiDict())
+    for name in answers[0] | answers[1]:
+        tally.add(way, name, *(found.get(name, absent) for found in answers))
 
 
 async def compare_kind(

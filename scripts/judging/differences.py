@@ -5,6 +5,7 @@ from collections import Counter
 from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Any
 
 import yaml
 
@@ -24,9 +25,10 @@ class Difference:
         return f"{self.ours}\n{self.real}"
 
 
-def sort_out(differences: Iterable[Difference]) -> tuple[list[Difference], Counter[str]]:
-    """Return the new differences, and the number of the known ones for each reason."""
-    entries = yaml.safe_load(Path(__file__).with_name("known_differences.yaml").read_text())
+def sort_out(differences: Iterable[Difference], minor: int) -> tuple[list[Difference], Counter[str]]:
+    """Return the differences that are new in the release 1.`minor`, and the number of the known ones by reason."""
+    listed = yaml.safe_load(Path(__file__).with_name("known_differences.yaml").read_text())
+    entries = [entry for entry in listed if minor < entry.get("before", minor + 1)]
     new = []
     known: Counter[str] = Counter()
     for difference in differences:
@@ -38,5 +40,5 @@ def sort_out(differences: Iterable[Difference]) -> tuple[list[Difference], Count
     return new, known
 
 
-def _matches(entry: dict[str, str], difference: Difference) -> bool:
-    return all(re.search(entry[part], getattr(difference, part)) for part in entry.keys() - {"reason"})
+def _matches(entry: dict[str, Any], difference: Difference) -> bool:
+    return all(re.search(entry[part], getattr(difference, part)) for part in entry.keys() - {"reason", "before"})

@@ -1,5 +1,6 @@
-# The differences between our API server and kube-apiserver 1.34 that do not fail `scripts/judge-api`.
-# Each key beside `reason` is a regular expression for that field of a `Difference`, and all of them must match.
+# The differences between our API server and upstream's that do not fail `scripts/judge-api`.
+# An entry with `before: 34` holds only for the releases before 1.34.
+# Each other key beside `reason` is a regular expression for that field of a `Difference`, and all of them must match.
 # Keep them narrow, because an entry hides whatever it matches. The request of a sequence has one line for each step.
 
 - reason: Upstream fills in a Job's labels and a claim's phase on reading, so an unchanged update writes them.
@@ -34,10 +35,6 @@
 - reason: Upstream takes an update's other spelling of a quantity in an atomic list for a change of that list.
   request: '^sequence StatefulSet\n(.*\n)+ *\w+: (?!apply|force).*"storage": "1024Mi".*$'
   real: Update apps/v1 / (owns \.spec\.volumeClaimTemplates|has a new time$)
-- reason: In v1.34, an apply that empties a field of a custom resource makes it null and is refused.
-  request: '^sequence Widget\n(.*\n)+ *\w+: (apply|force) .*": (null|\{\}|\[\]).*$'
-  ours: ^code 200$
-  real: '^code 422 .* in body must be of type \w+: "null"'
 - reason: We drop an applied null after a conversion webhook, so it does not conflict with the other version's managers.
   request: '^sequence Widget\n(.*\n)+ *\w+: apply .*"renamed\.example/.*"spec".*null.*$'
   real: Apply failed with
@@ -46,6 +43,7 @@
   ours: &autoscaler ^((\.(spec|status|metadata\.annotations\.autoscaling)\.[^;]*|[^;]* time|written|unchanged)(; |$))*$
   real: *autoscaler
 - reason: Before v1.36, upstream lets a write to a ServiceCIDR set its status.
+  before: 36
   request: (?s)^(\w+ ServiceCIDR /status|sequence ServiceCIDR\n.* /status .*\n[^\n]* / [^\n]*$)
   either: status.*conditions
 - reason: Upstream cannot merge a strategic patch into a free-form field. We can.
@@ -83,15 +81,20 @@
   request: ^(merge|strategic) VolumeAttachment /spec
   ours: ^422 .*spec\.(attacher|source).*field is immutable
   real: ^422 .*field is immutable
-- reason: v1.34 gives an empty driver name a second error. We follow v1.36.
+- reason: Before v1.35, an empty driver name gets a second error. We give it in no release.
+  before: 35
   ours: '^422 .*[dD]river\S*: Required value'
   real: '^422 .*[dD]river\S*: Invalid value: "": a lowercase RFC 1123'
-- reason: v1.34 lists the errors of a VolumeAttributesClass in another order. We follow v1.36.
+- reason: Before v1.35, the errors of a VolumeAttributesClass have another order.
+  before: 35
   level: text
   ours: ^422 VolumeAttributesClass.*\[.*updates to \w+ are forbidden
-- reason: The error names a source file of upstream's main server, also for the kinds of its other two servers.
+- reason: The error names a source file, which upstream's other two servers and other builds have elsewhere.
   level: text
-  real: in scheme "pkg/apiserver/
+  real: in scheme "(pkg/apiserver|k8s\.io)/
+- reason: An error prints a struct with the fields that it has in v1.34.
+  level: text
+  real: '^422 .*"(SchedulingGroup|IntValues)":null'
 - reason: Upstream adds warnings about its internal type when it refuses a patch that removes the apiVersion.
   level: text
   request: ^merge \w+ /apiVersion = (""|null)$
@@ -120,6 +123,7 @@
   ours: '"imagePullPolicy": "Always"'
   real: '"imagePullPolicy": "IfNotPresent"'
 - reason: v1.34 also checks the alternatives of a device request that may have none. We report only that it has them.
+  before: 35
   request: /firstAvailable
   ours: ^422 .*but multiple fields are set
   real: ^422 .*but multiple fields are set
@@ -130,3 +134,27 @@
 - reason: Each server marks a dangling FlowSchema in the background, and one of them is first.
   level: result
   either: \A(?!.*"Dangling".*\n.*"Dangling")200 (?s:.*)"Dangling"
+
+- reason: Before v1.34, upstream words some refusals otherwise, and prints their values in Go's syntax.
+  before: 34
+  level: text
+  either: \A(4\d\d) .* (\[.*\])\n\1 .* \2\Z
+- reason: Before v1.34, upstream does not validate the pod spec of a StatefulSet. Its pods would be refused.
+  before: 34
+  request: ^(sequence StatefulSet\n|\w+ StatefulSet /spec)
+  ours: 422 .*spec\.template\.spec\.
+- reason: Before v1.34, the error about a changed driver of a CSINode names another field.
+  before: 34
+  real: '^422 .*CSINodeDriver: Invalid value'
+- reason: Before v1.33, a write to a pod or a Node drops the status fields of disabled features. We keep them.
+  before: 33
+  request: (?s)^sequence (Pod|Node)\n.* /status .*\n[^\n]* / [^\n]*$
+  ours: ^(\.status\.(runtimeHandlers|features|resize|\w+Statuses\[\d+\]\.(allocatedResources|resources|user))[^;]*(; |$))+$
+- reason: Some releases before v1.34 misspell a field in an error.
+  before: 34
+  real: '^422 .*(spec\.matchResouces\.|status\.allocatedResourceStatus:)'
+- reason: Before v1.31, some requests that change nothing are written with a new time, as an apply of an empty list.
+  before: 31
+  request: '(?s)^sequence (Widget\n|.*(apply|force) [^\n]*(\{\}|\[\]|null)[^\n]*$)'
+  ours: ^unchanged; [^;]* has an old time$
+  real: ^written; [^;]* has a new time$

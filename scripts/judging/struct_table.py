@@ -24,7 +24,9 @@ _SCALARS = {
     "Duration": "0s",
 }
 _ZEROS = {BOOL: False, STRING: "", **dict.fromkeys(range(2, 15), 0)}
-_SERVED_PACKAGE = re.compile(r"k8s\.io/(api|(apimachinery|apiextensions-apiserver|kube-aggregator)/pkg/apis)/\w+/v\d+")
+_SERVED_PACKAGE = re.compile(
+    r"k8s\.io/(api|(apimachinery|apiextensions-apiserver|kube-aggregator)/pkg/apis)/(\w+/v\d+|flowcontrol/v1beta3)"
+)
 _PLAIN = re.compile(r"(\[\]|map\[string\])*(string|bool|u?int\d+|float64)")
 
 
