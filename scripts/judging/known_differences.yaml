@@ -94,7 +94,7 @@
   real: in scheme "(pkg/apiserver|k8s\.io)/
 - reason: An error prints a struct with the fields that it has in v1.34.
   level: text
-  real: '^422 .*"(SchedulingGroup|IntValues)":null'
+  real: '^422 .*"(SchedulingGroup|WorkloadRef|IntValues)":null'
 - reason: Upstream adds warnings about its internal type when it refuses a patch that removes the apiVersion.
   level: text
   request: ^merge \w+ /apiVersion = (""|null)$

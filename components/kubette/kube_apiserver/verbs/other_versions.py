@@ -16,7 +16,7 @@ from kubette.apimachinery.schema import ANY, Schema
 from kubette.apimachinery.status import ApiError
 from kubette.kube_apiserver.core import Call
 
-_STATUS_RESETS_ALL_VERSIONS_SINCE_MINOR = 36
+_STATUS_RESETS_ALL_VERSIONS_SINCE_MINOR = 35
 
 
 def _managed_in(call: Call, obj: Object) -> Iterator[tuple[Kind, Schema]]:

@@ -156,6 +156,7 @@ _FIELDS: dict[str, Callable[[k8s.PodSpec], Places]] = {
 # Upstream drops these by default. If they were stored, a pod would seem to have a guarantee that it lacks.
 _ALPHA = (
     "schedulingGroup",
+    "workloadRef",
     *(f"{name}.volumeMounts.bindMountOptions" for name in CONTAINER_LISTS),
     "volumes.emptyDir.mode",
     *(f"volumes.{kind}.defaultUser" for kind in ("configMap", "downwardAPI", "projected", "secret")),
