@@ -4,7 +4,7 @@ import contextlib
 
 import pytest
 
-from harness.kube_api import api_in_process
+from harness.kube_api import api_in_process, custom_resources
 from harness.kube_api.custom_resources import APPLY, MERGE
 from harness.kube_api.memory_etcd import MemoryEtcd
 from harness.processes.eventually import eventually_async
@@ -178,6 +178,20 @@ async def test_the_metrics_of_storage_have_the_names_of_their_release(server, mi
     assert ('etcd_requests_total{operation="create",type="namespaces"}' in text) == (minor < 34)
     assert ("apiserver_resource_objects{" in text) == (minor >= 34)
     assert ("apiserver_storage_objects{" in text) == (minor < 37)
+
+
+@pytest.mark.parametrize("minor", [36, 37])
+async def test_an_update_that_cannot_be_tracked_keeps_the_managers_from_1_37_on(server, minor):
+    narrow = custom_resources.version("v2", "{type: object, properties: {a: {type: integer}}}")
+    definition = custom_resources.definition("a.example", custom_resources.version("v1"), narrow)
+    first, second = (custom_resources.widgets(f"a.example/{version}") for version in ("v1", "v2"))
+    async with server(f"v1.{minor}.1") as api:
+        await api("POST", custom_resources.CRDS, definition)
+        await eventually_async(lambda: api("GET", second), lambda answer: answer.status == 200)
+        made = await apply(api, f"{second}/a", "operator", custom_resources.widget("a.example/v2", spec={"a": 1}))
+        changed = await api("PATCH", f"{first}/a", {"spec": {"b": 1}}, content_type=MERGE)
+    expected = made.body["metadata"]["managedFields"] if minor >= 37 else None
+    assert changed.body["metadata"].get("managedFields") == expected
 
 
 @pytest.mark.parametrize("minor", [36, 37])

@@ -15,8 +15,10 @@ from kubette.apimachinery.objects import Object
 from kubette.apimachinery.schema import ANY, Schema
 from kubette.apimachinery.status import ApiError
 from kubette.kube_apiserver.core import Call
+from kubette.kube_apiserver.kinds.strategy import restore
 
 _STATUS_RESETS_ALL_VERSIONS_SINCE_MINOR = 35
+_KEEPS_MANAGERS_ON_ERROR_SINCE_MINOR = 37
 
 
 def _managed_in(call: Call, obj: Object) -> Iterator[tuple[Kind, Schema]]:
@@ -89,11 +91,17 @@ async def take_changed(call: Call, old: Object, new: Object, force: bool) -> Non
 
 
 async def track_update(call: Call, old: Object, new: Object) -> None:
-    """Take changed fields from the managers of other versions. An error never fails the update, but drops them all."""
+    """Take changed fields from the managers of other versions. An error never fails the update."""
     try:
         await take_changed(call, old, new, force=True)
     except ApiError:
-        meta.metadata(new).pop("managedFields", None)
+        leave_untracked(call, old, new)
+
+
+def leave_untracked(call: Call, old: Object | None, new: Object) -> None:
+    """Handle a write whose fields cannot be tracked. Older releases drop all managers, and newer ones keep the old."""
+    keeps = call.resource.minor >= _KEEPS_MANAGERS_ON_ERROR_SINCE_MINOR
+    restore(meta.metadata(new), old["metadata"] if old and keeps else {}, "managedFields")
 
 
 async def renamed_fields(call: Call, live: Object, applier: apply.Manager) -> dict[apply.Manager, Trie]:

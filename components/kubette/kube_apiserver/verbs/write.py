@@ -150,7 +150,7 @@ def _track_as_served(
     """Record managed fields in the version that the manager wrote. Both objects are given in the stored version."""
     resource = call.resource
     if resource.codec is not None and not resource.codec.versions.can_track(old, new):
-        new["metadata"].pop("managedFields", None)
+        other_versions.leave_untracked(call, old, new)
         return
     old_served = None if old is None else resource.to_served(old)
     new_served = resource.to_served(new)
