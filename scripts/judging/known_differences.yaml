@@ -158,3 +158,8 @@
   request: '(?s)^sequence (Widget\n|.*(apply|force) [^\n]*(\{\}|\[\]|null)[^\n]*$)'
   ours: ^unchanged; [^;]* has an old time$
   real: ^written; [^;]* has a new time$
+- reason: Older releases take empty parameters of a StorageClass for a change. v1.36 does not, and neither do we.
+  before: 36
+  request: '(?s)^sequence StorageClass\n.*"parameters": \{\}[^\n]*$'
+  ours: ^code 200$
+  real: updates to parameters are forbidden

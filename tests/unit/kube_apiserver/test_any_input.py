@@ -16,10 +16,12 @@ from harness.kube_api import api_in_process
 from harness.kube_api.api_in_process import Api
 from harness.samples import odd_objects
 from kubette.api.kinds import KINDS, Kind
+from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery.objects import Object
 
 SMALLEST: list[Object] = yaml.safe_load(Path(__file__).with_name("smallest_objects.yaml").read_text())
 KIND_OF = {(kind.api_version, kind.kind): kind for kind in KINDS}
+SERVED = [one for one in SMALLEST if KIND_OF[one["apiVersion"], one["kind"]].until > NEWEST_MINOR]
 EACH = 40  # requests a kind
 
 PATCHES = (
@@ -99,7 +101,7 @@ async def failure(api: Api, method: str, path: str, body: Any = None, **more: An
     return [f"{method} {path} {more} {json.dumps(body)[:600]}\n  {answer.body}"] if answer.status >= 500 else []
 
 
-@pytest.mark.parametrize("obj", SMALLEST, ids=lambda obj: f"{obj['kind']}-{obj['apiVersion'].replace('/', '-')}")
+@pytest.mark.parametrize("obj", SERVED, ids=lambda obj: f"{obj['kind']}-{obj['apiVersion'].replace('/', '-')}")
 @pytest.mark.more
 async def test_no_object_ends_in_a_failure_of_the_server(api: Api, obj: Object) -> None:
     kind = KIND_OF[obj["apiVersion"], obj["kind"]]
