@@ -2,31 +2,31 @@
 
 from typing import NamedTuple
 
+from kubette.api import backports
 from kubette.api.releases import Release
 
 
 class Change(NamedTuple):
-    """Every release has the change since `minor`. `patches` has the first patch of each earlier line that got it."""
+    """A change, by the first release of each line that got it late. The following lines have it from the beginning."""
 
-    minor: int
-    patches: dict[int, int]
+    firsts: tuple[str, ...]
 
     def is_in(self, release: Release) -> bool:
-        if release.minor in self.patches:
-            return release.patch >= self.patches[release.minor]
-        return release.minor >= self.minor
+        return backports.has_change(release, *self.firsts)
 
 
 # A component's `extraArgs` follow the default flags in their own order. Before, all flags were sorted together.
-ORDERED_EXTRA_ARGS = Change(36, {32: 12, 33: 8, 34: 4, 35: 1})
+ORDERED_EXTRA_ARGS = Change(("1.32.12", "1.33.8", "1.34.4", "1.35.1"))
 # The API server reaches the kubelets by a role of its own. Before, its certificate made it an administrator.
-KUBELET_CLIENT_ROLE = Change(37, {33: 12, 34: 8, 35: 5, 36: 1})
+KUBELET_CLIENT_ROLE = Change(("1.33.12", "1.34.8", "1.35.5", "1.36.1"))
 # init talks to its own API server, so it does not depend on the load balancer.
-INIT_USES_LOCAL_SERVER = Change(37, {33: 12, 34: 8, 35: 5, 36: 1})
+INIT_USES_LOCAL_SERVER = Change(("1.33.12", "1.34.8", "1.35.5", "1.36.1"))
+# A quorum of etcd is enough for a join or an upgrade. Before, every member had to respond.
+ETCD_QUORUM = Change(("1.33.12", "1.34.8", "1.35.5", "1.36.1"))
 # The preflight no longer looks for socat and ebtables.
-NO_SOCAT = Change(32, {31: 2})
+NO_SOCAT = Change(("1.31.2",))
 # An external etcd must have the fix for upgrades to 3.6.
-_EXTERNAL_ETCD_3_5_24 = Change(35, {31: 14, 32: 10, 33: 6, 34: 2})
+_EXTERNAL_ETCD_3_5_24 = Change(("1.31.14", "1.32.10", "1.33.6", "1.34.2"))
 
 
 def oldest_external_etcd(kubeadm: Release) -> str:

@@ -4,9 +4,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from kubette.api.releases import Release
-
-# The first patch release of each line whose kubeadm is content with a quorum. Later lines always are.
-_QUORUM_SINCE_PATCH = {33: 12, 34: 8, 35: 5, 36: 1}
+from kubette.kubeadm import changes
 
 
 @dataclass(frozen=True, slots=True)
@@ -20,7 +18,7 @@ class Status:
 
 def objections(members: Sequence[Status], kubeadm: Release) -> list[str]:
     """Return what is wrong with the members, or nothing if this release of kubeadm goes on."""
-    if not _takes_quorum(kubeadm):
+    if not changes.ETCD_QUORUM.is_in(kubeadm):
         return [_silence(member) for member in members if member.failure]
     sick = []
     for member in members:
@@ -30,12 +28,6 @@ def objections(members: Sequence[Status], kubeadm: Release) -> list[str]:
             sick.append(f"member {member.url} is not healthy: {','.join(member.errors)}")
     has_quorum = len(members) - len(sick) > len(members) // 2
     return [] if has_quorum else sick
-
-
-def _takes_quorum(kubeadm: Release) -> bool:
-    if kubeadm.minor in _QUORUM_SINCE_PATCH:
-        return kubeadm.patch >= _QUORUM_SINCE_PATCH[kubeadm.minor]
-    return kubeadm.minor > max(_QUORUM_SINCE_PATCH)
 
 
 def _silence(member: Status) -> str:
