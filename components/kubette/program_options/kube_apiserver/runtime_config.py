@@ -1,7 +1,8 @@
 """Pure: which of the built-in APIs `--runtime-config` switches off.
 
-As upstream, the more specific key wins whatever the order on the command line: first `api/all`, then `api/ga`, then a
-group-version, then a resource. Only stable versions are implemented, so an alpha or beta version cannot be switched on.
+As upstream, the more specific key wins whatever the order on the command line: first `api/all`, then `api/ga` or
+`api/beta`, then a group-version, then a resource. A version that the release does not serve by default cannot be
+switched on.
 """
 
 from collections.abc import Iterator, Mapping
@@ -64,7 +65,8 @@ def notices(given: Mapping[str, str]) -> Iterator[flags.Notice]:
 
 
 def _is_on(kind: Kind, wanted: Mapping[str, bool]) -> bool:
-    for key in (_resource_key(kind), kind.api_version, "api/ga", ALL):
+    maturity = "api/beta" if "beta" in kind.version else "api/ga"
+    for key in (_resource_key(kind), kind.api_version, maturity, ALL):
         if key in wanted:
             return wanted[key]
     return True
