@@ -31,8 +31,10 @@ def upgrade(cluster, machine, command):
     cluster.typed(machine, command, TIMEOUT_S)
     cluster.typed(machine, f"apt-get install -y kubelet={NEW}.0-1.1 && systemctl restart kubelet")
     # The new kubelet restarts its member of etcd, which the next machine's upgrade must wait for.
-    is_new = f"kubectl --kubeconfig=/etc/kubernetes/admin.conf get node $(hostname) | grep v{NEW}"
-    cluster.typed(machine, f"until {is_new} && etcdctl endpoint health --cluster; do sleep 1; done", TIMEOUT_S)
+    kubectl = "kubectl --kubeconfig=/etc/kubernetes/admin.conf"
+    is_new = f"{kubectl} get node $(hostname) | grep v{NEW}"
+    has_etcd = f"{kubectl} --server=https://$(hostname):6443 get --raw=/readyz"
+    cluster.typed(machine, f"until {is_new} && {has_etcd}; do sleep 1; done", TIMEOUT_S)
 
 
 def versions(cluster):

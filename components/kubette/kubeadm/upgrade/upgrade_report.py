@@ -2,8 +2,9 @@
 
 from collections.abc import Mapping
 
-from kubette.api import releases
+from kubette.api.releases import Release
 from kubette.kubeadm import tables
+from kubette.kubeadm.control_plane import images
 from kubette.kubeadm.upgrade.upgrade_policy import State, Upgrade
 
 _RULE = "_" * 69
@@ -12,10 +13,15 @@ _HEAD = ("COMPONENT", "NODE", "CURRENT", "TARGET")
 COMPONENTS = ("kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-proxy", "CoreDNS", "etcd")
 
 
-def target_version(component: str, upgrade: Upgrade) -> str:
-    # kubeadm treats an unknown release like the newest one that it knows.
-    companions = releases.companions(min(upgrade.target.minor, releases.NEWEST_MINOR), upgrade.target.patch)
-    return {"CoreDNS": companions.coredns, "etcd": companions.etcd}.get(component, str(upgrade.target))
+def target_version(component: str, upgrade: Upgrade, kubeadm: Release | None = None) -> str:
+    """Return a component's new version. A kubeadm knows only the CoreDNS and the etcd of its own release and before."""
+    own = kubeadm or upgrade.kubeadm
+    known = min(upgrade.target, own)
+    if component == "CoreDNS":
+        return images.tag_of(images.coredns(str(own)))
+    if component == "etcd":
+        return images.tag_of(images.etcd(images.etcd_release(str(known), str(own))))
+    return str(upgrade.target)
 
 
 def render(state: State, upgrades: list[Upgrade], config_versions: Mapping[str, str]) -> str:
@@ -31,7 +37,7 @@ def document(state: State, upgrades: list[Upgrade], config_versions: Mapping[str
         for name in COMPONENTS:
             if name == "etcd":
                 rows.append(("kubeadm", "", str(state.kubeadm), str(upgrade.kubeadm)))
-            rows += _rows(name, state.components.get(name, {}), target_version(name, upgrade))
+            rows += _rows(name, state.components.get(name, {}), target_version(name, upgrade, state.kubeadm))
         return [
             {"name": name, "currentVersion": old, "newVersion": new} | ({"nodeName": node} if node else {})
             for name, node, old, new in rows
@@ -68,9 +74,9 @@ def _section(state: State, upgrade: Upgrade) -> str:
             tables.render([_HEAD, *_rows("kubelet", state.kubelets, target)]),
             "",
         ]
-    rows = [
-        row for name in COMPONENTS for row in _rows(name, state.components.get(name, {}), target_version(name, upgrade))
-    ]
+    rows = []
+    for name in COMPONENTS:
+        rows += _rows(name, state.components.get(name, {}), target_version(name, upgrade, state.kubeadm))
     flag = {
         "experimental version": " --allow-experimental-upgrades",
         "release candidate version": " --allow-release-candidate-upgrades",
