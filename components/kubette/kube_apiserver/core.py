@@ -60,10 +60,10 @@ class Core:
     stopping: asyncio.Event = field(default_factory=asyncio.Event)
     allocators: ServiceAllocators | None = None
     auditor: Auditor | NoAuditor = field(default_factory=NoAuditor)
-    release: releases.Release = field(default_factory=lambda: releases.parse(version.git_version()))
     requests_under_way: int = 0  # includes those that wait for a seat, but not long-running ones
 
     _protobuf: Decoder | None = None
+    release: releases.Release = field(default_factory=lambda: releases.parse(version.git_version()))
     queues: QueueMetrics = field(init=False)
 
     def __post_init__(self) -> None:
