@@ -99,9 +99,10 @@ def test_r02_alpha_and_beta_come_before_a_release(cluster: Cluster, kubectl: Kub
 def test_r03_etcd_and_coredns_have_versions_of_their_own(cluster: Cluster) -> None:
     for row in listed():
         line = row["version"].rpartition(".")[0]
-        images = cluster.typed(
-            "controlplane", f"kubeadm config images list --kubernetes-version {row['version']}"
-        ).splitlines()
+        # kubeadm's own release decides these versions, and not the one that it is asked about.
+        kubeadm = f"KUBETTE_KUBERNETES_VERSION={row['version']} kubeadm"
+        command = f"{kubeadm} config images list --kubernetes-version {row['version']}"
+        images = cluster.typed("controlplane", command).splitlines()
         assert images == [
             *(
                 f"registry.k8s.io/{name}:{row['version']}"
