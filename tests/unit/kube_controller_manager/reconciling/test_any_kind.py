@@ -165,5 +165,5 @@ def test_each_generation_of_a_policy_is_type_checked_against_its_kinds(plane):
     ]
     assert warnings[0]["warning"].startswith("/v1, Kind=Service: ERROR: <input>:1:12: undefined field 'typo'")
     plane.change(policies, validations=[sound])
-    assert plane.status(policies) == {"observedGeneration": 2, "typeChecking": {}}
+    assert plane.status(policies) == {"observedGeneration": 2}  # An apply removes the struct that it has emptied.
     assert len(plane.writes) == 2
