@@ -7,6 +7,7 @@ undoes whatever differs in etcd, and ends only when the cluster is quiet and not
 import asyncio
 import collections
 import dataclasses
+import errno
 import math
 import os
 import uuid
@@ -19,7 +20,7 @@ from kubette.etcd_client import EtcdError
 from kubette.machines import layout
 from kubette.machines.gateway.local_path import folders
 from kubette.machines.host import ownership
-from kubette.stdx import files
+from kubette.stdx import files, polling
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.tools.chaos.api import Chaos
 from kubette.tools.checkpoints import (
@@ -41,6 +42,7 @@ from kubette.tools.checkpoints.keys import Entry, KeySpace, Plan, differs_only_i
 TIMEOUT_S = 60.0
 # A difference will not go away if it has lasted this long and nobody is working. Components retry after a second.
 STUCK_S = 3.0
+_CACHE_REMOVAL_S = 2.0
 # A key that has been undone this often is being rewritten by some controller, and would be for ever.
 ROUNDS_MAX = 20
 # If a controller sets a status again this often, the status in the checkpoint was already out of date.
@@ -136,7 +138,14 @@ def _restore_client_files(cluster_dir: layout.Layout, wanted: baseline.Baseline)
 
 
 def forget_discovery(cluster_dir: layout.Layout) -> None:
-    ownership.remove(cluster_dir.root / "kubectl-cache" / "discovery")
+    """Remove kubectl's cache of the kinds. A kubectl that is still running may add files to it meanwhile."""
+    for _ in polling.Attempts(_CACHE_REMOVAL_S, pause=0.05):
+        try:
+            ownership.remove(cluster_dir.root / "kubectl-cache" / "discovery")
+            return
+        except OSError as error:
+            if error.errno != errno.ENOTEMPTY:
+                raise
 
 
 async def _roll_back(
