@@ -405,13 +405,15 @@ def _node(options: Options, work: "Callable[[Upgrade], Awaitable[None]]", kubele
 def _diff_flags(flag_set: FlagSet) -> None:
     command_line.admin_flags(flag_set)
     command_line.config_flag(flag_set)
-    # Upstream's help names the default 3, but its configuration's 0 wins.
-    flag_set.int("context-lines", 0, "Show this many unchanged lines around each change.", shorthand="c")
+    text = "Show this many unchanged lines around each change. As upstream, none are shown unless you set this."
+    flag_set.int("context-lines", 3, text, shorthand="c")
 
 
 def diff(flag_set: FlagSet, words: list[str]) -> int:
     _diff_flags(flag_set)
     options = command_line.parse(flag_set, words, arguments=1)
+    if "context-lines" not in options.changed:
+        options.context_lines = 0  # Upstream's help names the flag's default, but that of the configuration wins.
     _configure(options, "diff")
     command_line.run(_diff(options))
     return 0
