@@ -77,6 +77,9 @@ def pytest_configure(config: pytest.Config) -> None:
         ast.parse = parse_undisturbed
     # However a test starts a cluster, it has no egress unless it asks for one (inside `isolation.sealed`).
     os.environ["KUBETTE_OFFLINE"] = "true"
+    # Once a test has used gRPC, its fork handlers would start threads in the children of all later tests. Such a thread
+    # aborts the child when that closes its inherited descriptors.
+    os.environ["GRPC_ENABLE_FORK_SUPPORT"] = "false"
     if hasattr(config, "workerinput"):
         isolation.own_network()
     else:

@@ -54,7 +54,9 @@ class Cluster:
 
     @property
     def environment(self) -> dict[str, str]:
-        return {**os.environ, "KUBETTE_HOME": str(self.home), "KUBECONFIG": str(self.kubeconfig)}
+        # The setting of gRPC is for the tests' own process, and a user's commands lack it.
+        inherited = {name: value for name, value in os.environ.items() if name != "GRPC_ENABLE_FORK_SUPPORT"}
+        return {**inherited, "KUBETTE_HOME": str(self.home), "KUBECONFIG": str(self.kubeconfig)}
 
     @property
     def kubectl(self) -> Kubectl:
