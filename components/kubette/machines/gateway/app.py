@@ -31,7 +31,7 @@ from kubette.machines.gateway.egress import backends, host_ports, names, sockets
 from kubette.machines.gateway.host_listeners import LISTEN_BACKLOG, HostListeners
 from kubette.machines.gateway.load_balancer import CHECK_INTERVAL_S, LoadBalancer
 from kubette.machines.gateway.node_health import NodeHealth
-from kubette.machines.gateway.service_balancers import _nodes, bindings
+from kubette.machines.gateway.service_balancers import bindings, excluded_nodes
 from kubette.machines.isolation import namespaces
 from kubette.machines.statuses import GatewayStatus, PortStatus
 from kubette.stdx import json_lines, nftables, tasks, tcp_keepalive
@@ -296,7 +296,7 @@ class Gateway:
         if self._session is None:
             return host_bindings.of_configuration(self._cluster)
         services = self._session.services.list()
-        excluded = _nodes.excluded(self._session.nodes.list())
+        excluded = excluded_nodes.excluded(self._session.nodes.list())
         wanted = bindings.wanted(self._cluster, services, self._session.slices.list(), excluded)
         wanted |= host_bindings.of_node_ports(self._cluster, services)
         return host_bindings.with_configured(self._cluster, wanted)

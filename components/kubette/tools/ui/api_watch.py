@@ -1,21 +1,24 @@
-"""Watches the API's nodes, pods, workloads, services and leaders for the world, and reports whether it responds."""
+"""Watches the API's nodes, pods, workloads, services and leases for the world, and reports whether it responds."""
 
 import asyncio
 import contextlib
+import re
 from collections.abc import Callable, Mapping
 
 from kubette.apimachinery import meta
 from kubette.apimachinery.objects import Kind, Object
+from kubette.apimachinery.status import ApiError
 from kubette.client import kubeconfig, resources, rest
 from kubette.client.reflector import Reflector
 from kubette.client.resources import Resource
 from kubette.cluster.access import admin_kubeconfig
 from kubette.cluster.errors import CommandError
 from kubette.machines import layout, spec
+from kubette.machines.disk import clocks
 from kubette.stdx import tasks
 from kubette.stdx.clock import SYSTEM_CLOCK
-from kubette.tools.ui import summaries
-from kubette.tools.ui.world import World
+from kubette.tools.ui import confirmations, summaries
+from kubette.tools.ui.world import Thing, World
 
 SHOWN = (
     resources.NODES,
@@ -24,6 +27,7 @@ SHOWN = (
     resources.STATEFULSETS,
     resources.DAEMONSETS,
     resources.SERVICES,
+    resources.PODDISRUPTIONBUDGETS,
     resources.LEASES,
 )
 # These are watched only in order to follow a request's journey.
@@ -32,7 +36,8 @@ ASK_EVERY_S = 2.0
 ASK_TIMEOUT_S = 5.0
 RENEW_S = 120.0
 SETTLING_S = 30.0
-_DISTURBING = ("fault/", "machine/", "api/")
+_DISTURBING = ("fault/", "machine/", "api/", "stale/", "expired/")  # A watch that hangs also makes leases look old.
+_FAILED_CHECK = re.compile(r"\[-\](\S+)")
 
 
 class ApiWatch:
@@ -46,7 +51,9 @@ class ApiWatch:
         self._world = world
         self.api: rest.Client | None = None
         self.taps: list[Callable[[Resource, Object], None]] = []
+        self.renewals = confirmations.Renewals()
         self._disturbed_at = -SETTLING_S
+        self._responded_at: float | None = None
         world.listeners.append(self._changed)
 
     async def run(self) -> None:
@@ -62,8 +69,27 @@ class ApiWatch:
         if key.startswith(_DISTURBING):
             self._disturbed_at = SYSTEM_CLOCK.monotonic()
 
-    def _say(self, trouble: str) -> None:
-        self._world.replace("api/", {"api/": {"kind": "api", "trouble": trouble}}, SYSTEM_CLOCK.wall())
+    def _say(self, trouble: str, unready: str = "") -> None:
+        now = SYSTEM_CLOCK.wall()
+        if not trouble:
+            self._responded_at = now
+        api: Thing = {"kind": "api", "trouble": trouble, "unready": unready}
+        self._world.replace("api/", {"api/": {**api, "since": self._responded_at if trouble else None}}, now)
+
+    async def _ask(self, api: rest.Client) -> None:
+        """Try a read that needs etcd's quorum. Its revision also shows whether etcd has gone back in time."""
+        known = self._world.revision
+        try:
+            listed = await api.request("GET", resources.NAMESPACES.path(), {"limit": "1"}, timeout_s=ASK_TIMEOUT_S)
+            unready = await _unready(api)
+        except rest.FAILURES as error:
+            self._say(str(error) or type(error).__name__)
+            return
+        if not known:
+            self._world.revision = max(self._world.revision, _revision(listed))
+        elif _revision(listed) < known:
+            self._world.rewind(_revision(listed), SYSTEM_CLOCK.wall())
+        self._say("", unready)
 
     async def _follow(self, config: kubeconfig.ClientConfig, written_at_ns: int) -> None:
         """Watch the API until the kubeconfig is written. Each boot writes it, and may take resource versions back."""
@@ -71,12 +97,14 @@ class ApiWatch:
             self.api = api
             try:
                 for resource in (*SHOWN, *ON_THE_WAY):
-                    namespace = "kube-system" if resource is resources.LEASES else ""
-                    scope.start(
-                        self._reflect(Reflector(api, resource, _Sink(resource, self._world, self.taps), namespace))
-                    )
+                    if resource is not resources.LEASES:
+                        scope.start(self._reflect(Reflector(api, resource, _Sink(resource, self._world, self.taps))))
+                leaders = _Sink(resources.LEASES, self._world, self.taps)
+                for namespace, shown in (("kube-system", leaders), (confirmations.NODE_LEASES, None)):
+                    sink = _LeaseSink(self._cluster_dir, namespace, self.renewals, shown)
+                    scope.start(self._reflect(Reflector(api, resources.LEASES, sink, namespace)))
                 while self._cluster_dir.kubeconfig.stat().st_mtime_ns == written_at_ns:
-                    self._say(await _trouble(api))
+                    await self._ask(api)
                     await asyncio.sleep(ASK_EVERY_S)
             finally:
                 self.api = None
@@ -98,12 +126,12 @@ class ApiWatch:
                         break
 
 
-async def _trouble(api: rest.Client) -> str:
-    """Return why the API fails a read that needs etcd's quorum, or an empty string."""
+async def _unready(api: rest.Client) -> str:
+    """Return the checks of readiness that the API server fails."""
     try:
-        await api.request("GET", resources.NAMESPACES.path(name="kube-system"), timeout_s=ASK_TIMEOUT_S)
-    except rest.FAILURES as error:
-        return str(error) or type(error).__name__
+        await api.request_bytes("GET", "/readyz", timeout_s=ASK_TIMEOUT_S)
+    except ApiError as error:
+        return ", ".join(_FAILED_CHECK.findall(str(error))) or str(error)
     return ""
 
 
@@ -125,6 +153,33 @@ class _Sink:
         if self._resource in SHOWN:
             thing = None if kind == "DELETED" else summaries.of(self._kind, obj)
             self._world.put(summaries.key(self._kind, obj), thing, SYSTEM_CLOCK.wall(), _revision(obj))
+
+
+class _LeaseSink:
+    """Notes the renewals of one namespace's leases, and passes the leases on to `shown`."""
+
+    def __init__(
+        self, cluster_dir: layout.Layout, namespace: str, renewals: confirmations.Renewals, shown: _Sink | None
+    ) -> None:
+        self._cluster_dir = cluster_dir
+        self._namespace = namespace
+        self._renewals = renewals
+        self._shown = shown
+
+    def replace(self, objects: list[Object]) -> None:
+        now = SYSTEM_CLOCK.wall()
+        cluster_now = clocks.read_for_follower(self._cluster_dir).wall_at(now)
+        self._renewals.replace(self._namespace, objects, now, cluster_now)
+        if self._shown:
+            self._shown.replace(objects)
+
+    def apply(self, kind: str, obj: Object) -> None:
+        if kind == "DELETED":
+            self._renewals.forget(obj)
+        else:
+            self._renewals.note(obj, SYSTEM_CLOCK.wall())
+        if self._shown:
+            self._shown.apply(kind, obj)
 
 
 def _revision(obj: Mapping[str, object]) -> int:

@@ -28,6 +28,8 @@ from kubette.tools.ui.machine_sockets import MachineSockets
 from kubette.tools.ui.machine_watch import MachineWatch
 from kubette.tools.ui.recorder import Recorder
 from kubette.tools.ui.server import Server
+from kubette.tools.ui.status_watch import StatusWatch
+from kubette.tools.ui.trials import Trials
 from kubette.tools.ui.world import World
 
 SHUTDOWN_TIMEOUT_S = 1.0
@@ -73,6 +75,10 @@ async def _serve(
     etcd = EtcdWatch(cluster_dir, cluster, world, ports)
     recorder = Recorder(cluster_dir, cluster, world, (api, machines, etcd), ports)
     server = Server(cluster_dir, cluster, world, api, recorder, token, dict(os.environ))
+    status = StatusWatch(cluster_dir, cluster, world, api, machines)
+    parts = [api.run, machines.run, etcd.run, recorder.run, status.run]
+    if not cluster.is_copy:  # A copy has no pods that run, and no network to try.
+        parts += [status.scan, Trials(cluster_dir, world, server.has_pages).run]
     runner = web.AppRunner(
         server.application(), access_log=None, logger=http_server.LOGGER, shutdown_timeout=SHUTDOWN_TIMEOUT_S
     )
@@ -83,8 +89,8 @@ async def _serve(
     async with tasks.Scope() as scope:
         try:
             await machines.look()  # etcd's members are asked through their machines
-            for part in (api, machines, etcd, recorder):
-                scope.start(tasks.guard(part.run, _report))
+            for part in parts:
+                scope.start(tasks.guard(part, _report))
             await web.SockSite(runner, listener).start()
             print(
                 (

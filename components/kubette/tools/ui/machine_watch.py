@@ -1,16 +1,20 @@
-"""Follows machines, processes and faults through the supervisor, each machine's init and the fault journal."""
+"""Follows machines, processes, faults and operations through the supervisor, each machine's init and the journals."""
 
 import asyncio
 import contextlib
+import re
 import signal
 from collections.abc import Callable, Mapping, Sequence
-from typing import Any
+from typing import Any, NamedTuple
 
 from kubette.cluster import fault_journal
+from kubette.cluster.operations import journal, lock
 from kubette.component_base.installation import foreign_program
 from kubette.component_base.node import init_client
 from kubette.machines import client, layout, spec
 from kubette.machines.disk import replacements
+from kubette.machines.gateway import host_bindings
+from kubette.machines.statuses import PortStatus
 from kubette.stdx import tasks
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.tools import host_view
@@ -20,8 +24,17 @@ from kubette.tools.ui.world import Thing, World
 Unit = dict[str, Any]
 
 ASK_EVERY_S = 0.5  # the supervisor has no events
+# A command may consist of several operations, such as a rollback and a boot. This bridges the gaps between them.
+OPERATION_GAP_S = 2.0
+CRASHES_IN_A_ROW_S = 300.0
 _CONTAINER = "cri container "
-_OF_THE_SYSTEM = "cri:/var/log/pods/kube-system_"
+_LOG_OF_THE_SYSTEM = re.compile(r"cri:/var/log/pods/kube-system_(?P<pod>[^_]+)_.*/(?P<attempt>\d+)\.log")
+
+
+class _Status(NamedTuple):
+    machines: Sequence[Mapping[str, Any]]
+    faults: Sequence[Thing] = ()
+    ports: Sequence[PortStatus] = ()
 
 
 class MachineWatch:
@@ -38,6 +51,8 @@ class MachineWatch:
         self.taps: list[Callable[[str, Unit], None]] = []
         self._wake = asyncio.Event()
         self._faults: tuple[object, list[Thing]] = (None, [])
+        self._node_names = {each.name: each.node_name for each in cluster.machines}
+        self._operating_at = 0.0
 
     async def run(self) -> None:
         following: dict[str, asyncio.Task[None]] = {}
@@ -53,42 +68,74 @@ class MachineWatch:
                         await self._wake.wait()
 
     async def look(self) -> None:
-        machines, faults = await asyncio.to_thread(self._ask)
+        # An operation may begin or end while the supervisor is asked. What it has done must not look like a fault.
+        self._look_for_operation()
+        machines, faults, ports = await asyncio.to_thread(self._ask)
+        operation = self._look_for_operation()
         now = SYSTEM_CLOCK.wall()
+        is_off = all(each["state"] == "off" for each in machines)
+        if operation and (operation.kind == "restore" or (operation.kind == "rollback" and is_off)):
+            self._world.rewind(0, now)
         self.pids = {each["name"]: each["pid"] for each in machines if each["state"] in ("running", "stopping")}
         self._world.replace("fault/", {f"fault/{each['id']}": each for each in faults}, now)
-        self._world.replace("machine/", {f"machine/{each['name']}": _machine(each) for each in machines}, now)
+        self._world.replace("machine/", {f"machine/{each['name']}": self._machine(each) for each in machines}, now)
+        self._world.replace("balancer/", _balancers(ports), now)
         for name in (each["name"] for each in machines if each["state"] == "off"):
             self._lose_power(name, now)
 
-    def _ask(self) -> tuple[Sequence[Mapping[str, Any]], list[Thing]]:
-        """Return the machines, and the faults in force."""
+    def _look_for_operation(self) -> journal.Entry | None:
+        """Keep the thing `operation/` while one of kubette's commands works on the cluster."""
+        now = SYSTEM_CLOCK.wall()
+        entries = lock.under_way(self._cluster_dir)
+        if not entries:
+            if abs(now - self._operating_at) > OPERATION_GAP_S:
+                self._world.put("operation/", None, now)
+            return None
+        self._operating_at = now
+        if self._world.things.get("operation/", {}).get("pid") != entries[-1].pid:
+            thing = {"kind": "operation", "command": entries[-1].command, "pid": entries[-1].pid}
+            self._world.put("operation/", thing, now)
+        return entries[-1]
+
+    def _machine(self, status: Mapping[str, Any]) -> Thing:
+        shown = {name: status[name] for name in ("name", "role", "address", "state", "reason")}
+        node = self._node_names.get(status["name"], status["name"])
+        return {"kind": "machine", **shown, "node": node, "startedAt": status.get("startedAt", 0.0)}
+
+    def _ask(self) -> _Status:
         try:
             status = host_view.status(self._cluster_dir)
-            return status["machines"], self._in_force(status["pid"])
+            ports = (status.get("gateway") or {}).get("ports", [])
+            return _Status(status["machines"], self._in_force(status["pid"]), ports)
         except (client.ControlError, OSError):
             stopped = {"state": "off", "pid": 0, "reason": "the cluster is stopped"}
-            return [
-                {"name": each.name, "role": each.role, "address": each.address, **stopped}
-                for each in self._cluster.machines
-            ], []
+            machines = self._cluster.machines
+            return _Status(
+                [{"name": one.name, "role": one.role, "address": one.address, **stopped} for one in machines]
+            )
 
     def _in_force(self, supervisor: int) -> list[Thing]:
         path = fault_journal.path(self._cluster_dir)
         version = supervisor, path.stat().st_size if path.exists() else 0
         if version != self._faults[0]:
-            fields = ("id", "fault", "machines", "peers", "component", "command", "proof")
+            fields = ("id", "fault", "machines", "peers", "component", "proof")
             things = []
             for fault in fault_journal.in_force(self._cluster_dir):
                 shown = {name: fault.get(name) for name in fields}
-                things.append({"kind": "fault", **shown})
+                command = " ".join(map(self._with_full_names, fault["command"].split(" ")))
+                has_lapsed = fault["event"] == fault_journal.LAPSED
+                things.append({"kind": "fault", **shown, "command": command, "hasLapsed": has_lapsed})
             self._faults = (version, things)
         return self._faults[1]
+
+    def _with_full_names(self, word: str) -> str:
+        """Spell out short names such as `cp1`, so that the page has one name for each machine."""
+        return ",".join(map(self._cluster.full_name, word.split(",")))
 
     def _lose_power(self, machine: str, now: float) -> None:
         for key in (f"process/{machine}/{name}" for name in COMPONENTS):
             if (process := self._world.things.get(key)) and process["state"] == "running":
-                self._world.put(key, {**process, "state": "dead", "ended": "ended with its machine"}, now)
+                self._world.put(key, {**process, "state": "dead", "ended": "ended with its machine", "crashes": 0}, now)
 
     async def _follow(self, machine: str, pid: int) -> None:
         """Follow a machine's units until its init closes the connection."""
@@ -124,6 +171,8 @@ class MachineWatch:
                 or process["state"] == "running"
                 or (known["unit"] == process["unit"] and known["state"] == "running")
             ):
+                if process["state"] == "dead":
+                    self._look_for_operation()
                 self._world.put(key, process, SYSTEM_CLOCK.wall())
 
     async def _process(self, init: init_client.Connection, machine: str, unit: Unit) -> Thing | None:
@@ -137,11 +186,14 @@ class MachineWatch:
         ):
             return None
         known = self._world.things.get(f"process/{machine}/{name}") or {}
-        pod = known["pod"] if known.get("unit") == unit["Id"] else await _pod_of(init, unit) if is_container else ""
+        if not is_container:
+            pod, restarts = "", unit.get("NRestarts", 0)
+        elif known.get("unit") == unit["Id"]:
+            pod, restarts = known["pod"], known["restarts"]
+        else:
+            pod, restarts = await _pod_of(init, unit)
         if is_container and not pod:
             return None
-        is_running = bool(unit.get("MainPID"))
-        state = {"state": "running", "ended": ""} if is_running else {"state": "dead", "ended": _ending(unit)}
         return {
             "kind": "process",
             "name": name,
@@ -149,8 +201,9 @@ class MachineWatch:
             "unit": unit["Id"],
             "pod": pod,
             "pid": unit.get("MainPID", 0),
+            "restarts": restarts,
             **self._program(machine, name),
-            **state,
+            **_state(unit, known, SYSTEM_CLOCK.wall()),
         }
 
     def _program(self, machine: str, component: str) -> Thing:
@@ -161,13 +214,29 @@ class MachineWatch:
         return {"program": foreign_program.describe(program), **({"owner": program.owner} if program else {})}
 
 
-async def _pod_of(init: init_client.Connection, unit: Unit) -> str:
-    """Return the name of a container's pod, if that is in kube-system."""
+async def _pod_of(init: init_client.Connection, unit: Unit) -> tuple[str, int]:
+    """Return the name of a container's pod, if that is in kube-system, and its restarts. Its log's path has both."""
     try:
         output = str((await init.call("GetUnit", name=unit["Id"])).get("StandardOutput", ""))
     except init_client.InitError:  # removed meanwhile
-        return ""
-    return output.removeprefix(_OF_THE_SYSTEM).partition("_")[0] if output.startswith(_OF_THE_SYSTEM) else ""
+        return "", 0
+    found = _LOG_OF_THE_SYSTEM.match(output)
+    return (found["pod"], int(found["attempt"])) if found else ("", 0)
+
+
+def _state(unit: Unit, known: Thing, now: float) -> Thing:
+    """Return whether a unit runs, how it has ended, and its crashes in a row. `known` is its previous thing."""
+    crashed_at = known.get("crashedAt", 0.0)
+    crashes = known.get("crashes", 0) if now - crashed_at < CRASHES_IN_A_ROW_S else 0
+    if unit.get("MainPID"):
+        return {"state": "running", "ended": "", "hasCrashed": False, "crashes": crashes, "crashedAt": crashed_at}
+    is_stopped = unit.get("ExecMainCode") == "killed" and unit.get("ExecMainStatus") == signal.SIGTERM
+    has_crashed = bool(unit.get("ExecMainStatus")) and not is_stopped
+    if has_crashed and known.get("state") == "running":
+        crashed_at = now
+        crashes += 1
+    ended = _ending(unit)
+    return {"state": "dead", "ended": ended, "hasCrashed": has_crashed, "crashes": crashes, "crashedAt": crashed_at}
 
 
 def _ending(unit: Unit) -> str:
@@ -177,5 +246,10 @@ def _ending(unit: Unit) -> str:
     return f"exited with code {status}" if unit.get("ExecMainCode") else "was not started"
 
 
-def _machine(status: Mapping[str, object]) -> Thing:
-    return {"kind": "machine", **{name: status[name] for name in ("name", "role", "address", "state", "reason")}}
+def _balancers(ports: Sequence[PortStatus]) -> dict[str, Thing]:
+    """Return the load balancers that use only the nodes of their Service's pods, with those nodes."""
+    return {
+        f"balancer/{port['service']}": {"kind": "balancer", "name": port["service"], "nodes": port["machines"]}
+        for port in ports
+        if port.get("purpose") == host_bindings.LOAD_BALANCER_PORT and port.get("machines")
+    }

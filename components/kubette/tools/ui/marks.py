@@ -1,10 +1,15 @@
-"""Pure: which changes are worth a mark on the time line: faults, elections, evictions and rollouts."""
+"""Pure: which changes are worth a mark on the time line: faults, crashes, elections, evictions and rollouts.
+
+A planned stop is no crash. One of kubette's operations gets a single mark, and the stops that it causes get none.
+"""
 
 from collections.abc import Callable, Mapping
 from typing import Any
 
 Thing = dict[str, Any]
 FAULT = "fault"
+CRASH = "crash"
+PLANNED = "planned"
 HEALED = "healed"
 ELECTION = "election"
 EVICTION = "eviction"
@@ -14,12 +19,26 @@ Said = tuple[str, str] | None
 
 def of(key: str, before: Thing | None, after: Thing | None, things: Mapping[str, Thing]) -> Thing | None:
     """Return the mark for a change, if it deserves one. `things` are as they were before the change."""
-    judge = _JUDGES.get(key.partition("/")[0])
+    kind = key.partition("/")[0]
+    if "operation/" in things and kind in ("machine", "process", "node"):
+        return None
+    judge = _JUDGES.get(kind)
     said = judge(before or {}, after or {}, things) if judge else None
-    return {"kind": said[0], "text": said[1]} if said else None
+    if said is None:
+        return None
+    mark = {"kind": said[0], "text": said[1]}
+    if after and said[0] == EVICTION:  # The pod will be gone, and the page follows a drain by these.
+        mark |= {"node": after["node"], "workload": after["workload"]}
+    return mark
+
+
+def _operation(before: Thing, after: Thing, _: Mapping[str, Thing]) -> Said:
+    return (PLANNED, f"planned: kubette {after['command']}") if after else None
 
 
 def _fault(before: Thing, after: Thing, _: Mapping[str, Thing]) -> Said:
+    if before and after:
+        return None
     if after:
         return FAULT, after["command"].removeprefix("kubette chaos ")
     return HEALED, f"healed: {before['command'].removeprefix('kubette chaos ')}"
@@ -37,7 +56,8 @@ def _process(before: Thing, after: Thing, things: Mapping[str, Thing]) -> Said:
         and after.get("state") == "dead"
         and things[f"machine/{after['machine']}"]["state"] == "running"
     ):
-        return FAULT, f"{after['name']} on {after['machine']} {after['ended']}"
+        name = f"{after['name']} on {after['machine']}"
+        return (CRASH, f"{name} {after['ended']}") if after.get("hasCrashed") else (PLANNED, f"{name} was stopped")
     return None
 
 
@@ -52,7 +72,7 @@ def _member(before: Thing, after: Thing, _: Mapping[str, Thing]) -> Said:
 
 
 def _lease(before: Thing, after: Thing, _: Mapping[str, Thing]) -> Said:
-    if after.get("holder") and before.get("holder") != after["holder"]:
+    if after.get("holder") and after.get("isElection", True) and before.get("holder") != after["holder"]:
         return ELECTION, f"{after['name']} on {after['machine']} leads"
     return None
 
@@ -64,6 +84,8 @@ def _node(before: Thing, after: Thing, _: Mapping[str, Thing]) -> Said:
             if after["ready"]
             else (FAULT, f"node {after['name']} is NotReady")
         )
+    if before and after and before["cordoned"] != after["cordoned"]:
+        return PLANNED, f"node {after['name']} is {'cordoned' if after['cordoned'] else 'uncordoned'}"
     return None
 
 
@@ -85,6 +107,7 @@ def _workload(before: Thing, after: Thing, _: Mapping[str, Thing]) -> Said:
 
 
 _JUDGES: dict[str, Callable[[Thing, Thing, Mapping[str, Thing]], Said]] = {
+    "operation": _operation,
     "fault": _fault,
     "machine": _machine,
     "process": _process,

@@ -93,7 +93,7 @@ class Runner:
         if name not in calls.CALLS:
             return [self._kubectl, *arguments]
         given = {key: str(value) for key, value in values.items() if value != ""}
-        return [sys.executable, "-P", "-m", calls.__name__, self._kubeconfig.parent.name, name, json.dumps(given)]
+        return _call(self._kubeconfig.parent.name, name, given)
 
     async def _on_terminal(self, page: web.WebSocketResponse, words: Sequence[str], size: Sequence[int]) -> int:
         master, slave = os.openpty()
@@ -121,6 +121,26 @@ class Runner:
         if words[0] == self._kubectl:
             environment["KUBECONFIG"] = str(self._kubeconfig)
         return await asyncio.create_subprocess_exec(*words, env=environment, start_new_session=True, **streams)
+
+
+async def output_of_call(cluster: str, name: str) -> str:
+    """Run one of `calls` for the server itself. A cancellation ends its process."""
+    process = await asyncio.create_subprocess_exec(
+        *_call(cluster, name, {}),
+        stdin=asyncio.subprocess.DEVNULL,
+        stdout=asyncio.subprocess.PIPE,
+        stderr=asyncio.subprocess.STDOUT,
+        start_new_session=True,
+    )
+    try:
+        output, _ = await process.communicate()
+    finally:
+        await tasks.uninterrupted(_end(process))
+    return output.decode(errors="replace")
+
+
+def _call(cluster: str, name: str, values: Mapping[str, str]) -> list[str]:
+    return [sys.executable, "-P", "-m", calls.__name__, cluster, name, json.dumps(values)]
 
 
 def _failed(text: str) -> dict[str, object]:

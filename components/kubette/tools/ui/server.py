@@ -16,7 +16,7 @@ from kubette.cluster.errors import CommandError
 from kubette.machines import layout, spec
 from kubette.tools.doctor import copy_facts
 from kubette.tools.lab import exam_record
-from kubette.tools.ui import actions, explanation, guard, lab_view, source_lines
+from kubette.tools.ui import actions, details, explanation, guard, lab_view, source_lines
 from kubette.tools.ui.api_watch import ApiWatch
 from kubette.tools.ui.feed import Feed
 from kubette.tools.ui.recorder import Recorder
@@ -61,6 +61,9 @@ class Server:
         self._sockets: set[web.WebSocketResponse] = set()
         self._pages = 0
 
+    def has_pages(self) -> bool:
+        return self._pages > 0
+
     def application(self) -> web.Application:
         application = web.Application(middlewares=[self._guard])
         routes = {
@@ -68,6 +71,8 @@ class Server:
             "/world": self._world_socket,
             "/run": self._run_socket,
             "/why/{namespace}/{name}": self._why,
+            "/pod/{namespace}/{name}": self._pod,
+            "/node/{name}": self._node,
             "/schema/{version:.+}": self._schema,
             "/source/{name}": self._source,
             "/lab": self._lab,
@@ -157,6 +162,12 @@ class Server:
         if await asyncio.to_thread(exam_record.is_being_sat, self._cluster_dir):
             why["causes"] = []  # The events and the log stay, because kubectl shows them too.
         return web.json_response(why)
+
+    async def _pod(self, request: web.Request) -> web.Response:
+        return web.json_response(await details.of_pod(self._client(), **request.match_info))
+
+    async def _node(self, request: web.Request) -> web.Response:
+        return web.json_response(await details.of_node(self._client(), **request.match_info))
 
     async def _schema(self, request: web.Request) -> web.Response:
         version = request.match_info["version"]

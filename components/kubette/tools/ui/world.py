@@ -44,6 +44,7 @@ class World:
         self._changes_max = changes_max
         self._counted: dict[str, float] = {}
         self._kinds_known: set[str] = set()
+        self._rewound_at = 0.0
 
     def put(self, key: str, thing: Thing | None, now: float, revision: int = 0, is_counting: bool = False) -> None:
         """Store `thing`, or remove the key if it is None. `is_counting` says that only a counter has changed."""
@@ -75,6 +76,15 @@ class World:
         for key, thing in things.items():
             self.put(key, thing, now)
         self.revision = max(self.revision, revision)
+
+    def knows(self, prefix: str) -> bool:
+        """Return whether the things with this prefix have ever been listed."""
+        return prefix in self._kinds_known
+
+    def rewind(self, revision: int, now: float) -> None:
+        """Take note that etcd's history was replaced. Earlier moments then have no revision, which `at` gives as 0."""
+        self.revision = revision
+        self._rewound_at = now
 
     def find(self, key: str, thing: Thing, now: float) -> None:
         """Store something that the first scan has found, without treating it as a new event.
@@ -111,7 +121,7 @@ class World:
                 break
             different[change.key] = change.before
             revision = change.revision
-        return different, revision
+        return different, revision if time >= self._rewound_at else 0
 
     def neighbour(self, time: float, step: int) -> float | None:
         """Return the time one change later or earlier. None means the present."""

@@ -10,7 +10,7 @@ from kubette.client.controller import DONE, Controller, NotYetError, Result
 from kubette.client.informer import Informer
 from kubette.client.rest import Client
 from kubette.machines.gateway import host_bindings
-from kubette.machines.gateway.service_balancers import _nodes, plan
+from kubette.machines.gateway.service_balancers import excluded_nodes, plan
 from kubette.machines.statuses import PortStatus
 from kubette.stdx.tasks import Scope
 
@@ -59,7 +59,7 @@ class ServiceController:
 
     def _tell_nodes(self, nodes: Sequence[k8s.Node]) -> None:
         """Give every Service with a load balancer an event if the nodes behind it have changed."""
-        included = frozenset(map(meta.name, nodes)) - _nodes.excluded(nodes)
+        included = frozenset(map(meta.name, nodes)) - excluded_nodes.excluded(nodes)
         before = self._told_nodes
         self._told_nodes = included
         if before is None or before == included:

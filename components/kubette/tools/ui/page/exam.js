@@ -1,8 +1,8 @@
 // The timed exam: its start, its clock, its tasks and its result.
 
-import { Login, Prose, Said, Share, Verb, lab } from "./lab-parts.js";
+import { Login, Prose, Said, Verb, lab } from "./lab-parts.js";
 import { html, useEffect, useState } from "./vendor/preact.js";
-import { Badge, Text } from "./widgets.js";
+import { Badge, Share, Text } from "./widgets.js";
 
 const HURRY_S = 600;
 

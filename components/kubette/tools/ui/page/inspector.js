@@ -1,16 +1,15 @@
 // What is selected, and all that can be done to it. With nothing selected: the faults in force, and what has happened.
 
-import { Chip, Pods } from "./picture.js";
-import { ofMachine, ofNode, ofPod, ofProcess, ofWorkload, pauseOf } from "./states.js";
+import { Chip, Pods } from "./chips.js";
+import { BudgetFacts, Facts, NodeFacts, PodFacts, ageOf } from "./facts.js";
+import { ofBudget, ofMachine, ofNode, ofPod, ofProcess, ofWorkload, pauseOf } from "./states.js";
 import { deselect, store, tell } from "./store.js";
 import { MARK_ICONS } from "./timeline.js";
 import { html, useEffect, useMemo, useRef, useState } from "./vendor/preact.js";
 import { WhyPod } from "./why.js";
-import { Action, Badge, Icon, clockTime } from "./widgets.js";
+import { Action, Badge, Icon, age, clockTime } from "./widgets.js";
 
 const MARKS_LISTED = 40;
-
-const Facts = ({ rows }) => html`<dl>${Object.entries(rows).map(([name, value]) => value !== "" && value != null && html`<dt>${name}</dt><dd>${value}</dd>`)}</dl>`;
 
 function Head({ title, kind, state }) {
   const heading = useRef();
@@ -27,6 +26,7 @@ function Head({ title, kind, state }) {
 
 export function Yaml({ kind, name, namespace }) {
   const values = { kind, name, namespace };
+  if (store.past?.revision === 0) return html`<p class="quiet">etcd has been rolled back or restored since, so it no longer has the YAML of this moment.</p>`;
   if (store.past) return html`<${Action} label="YAML then" action="get-at" values=${{ ...values, revision: store.past.revision }} bench="text" />`;
   return html`<${Action} label="Edit YAML" action="get" values=${values} bench="editor" />`;
 }
@@ -50,17 +50,18 @@ function NodePart({ node }) {
   const all = store.things.list("pod");
   const pods = useMemo(() => all.filter((pod) => pod.node === node.name), [all]);
   return html`<h3>Node</h3>
-    <${Facts} rows=${{ Kubelet: node.version, Taints: node.taints.join(", ") }} />
-    ${node.cordoned && html`<${Action} label="Uncordon" action="uncordon" values=${{ name: node.name }} />`}
-    <${Action} label="Drain" action="drain" values=${{ name: node.name }} isHarmful />
-    <${Yaml} ...${node} />
-    ${pods.length > 0 && html`<h3>Pods</h3><${Pods} pods=${pods} />`}`;
+    <${NodeFacts} node=${node} pods=${pods}>
+      ${node.cordoned && html`<${Action} label="Uncordon" action="uncordon" values=${{ name: node.name }} />`}
+      <${Action} label="Drain" action="drain" values=${{ name: node.name }} isHarmful />
+      <${Yaml} ...${node} />
+      ${pods.length > 0 && html`<h3>Pods</h3><${Pods} pods=${pods} />`}
+    <//>`;
 }
 
 function MachineView({ thing }) {
   const { things } = store;
   const [peers, setPeers] = useState("");
-  const [machine, node] = [thing.name, things.get(`node/${thing.name}`)];
+  const [machine, node] = [thing.name, things.get(`node/${thing.node}`)];
   const faults = things.list("fault").filter((fault) => fault.machines.includes(machine));
   const others = things.list("machine").filter((other) => other !== thing);
   const isSwitchedByHand = !faults.some((fault) => ["kill", "pause"].includes(fault.fault));
@@ -90,7 +91,9 @@ function ProcessView({ thing }) {
   const member = thing.name === "etcd" ? things.get(`member/${thing.machine}`) : null;
   const pod = things.get(`pod/kube-system/${thing.pod}`);
   const faults = things.list("fault").filter((fault) => fault.component === thing.name && fault.machines.includes(thing.machine));
-  const rows = { Program: thing.program, PID: thing.pid || "", Ended: thing.ended, Role: member?.role, Term: member?.term, Commit: member?.commit, Revision: member?.revision };
+  const expired = things.get(`expired/${thing.name}`);
+  const lease = expired && `It has expired. Its last renewal was ${age(store.moment - expired.since)} ago.`;
+  const rows = { Program: thing.program, PID: thing.pid || "", Ended: thing.ended, Restarts: thing.restarts, Lease: lease, Role: member?.role, Term: member?.term, Commit: member?.commit, Revision: member?.revision };
   return html`<${Head} kind="process on ${thing.machine}" title=${thing.name} state=${state} />
     <${Facts} rows=${{ ...rows, Pod: pod && html`<${Chip} thing=${pod} state=${ofPod(things, pod)} />` }} />
     <${Faults} faults=${faults} />
@@ -105,36 +108,42 @@ function PodView({ thing }) {
   const choice = html`<select aria-label="Container" value=${container || thing.containers[0]} onChange=${(event) => setContainer(event.target.value)}>
     ${thing.containers.map((each) => html`<option>${each}</option>`)}
   </select>`;
-  const rows = { Node: thing.node, Address: thing.address, Ready: thing.ready, Restarts: thing.restarts, Owner: thing.owner };
-  return html`<${Head} kind="pod in ${namespace}" title=${name} state=${[ofPod(store.things, thing)[0], thing.status]} />
-    <${Facts} rows=${{ ...rows, Container: thing.containers.length > 1 ? choice : "", Message: store.past ? thing.message : "" }} />
+  return html`<${Head} kind="pod in ${namespace}" title=${name} state=${ofPod(store.things, thing)} />
     ${!store.past && ["failing", "waiting"].includes(thing.health) && html`<${WhyPod} pod=${thing} />`}
-    ${!store.hello.isCopy && html`
-      <${Action} label="Logs" action="logs" values=${{ name, namespace, container }} bench="text" />
-      <${Action} label="Exec" action="exec" values=${{ name, namespace, container }} bench="terminal" />`}
-    <${Yaml} ...${thing} />
-    <${Action} label="Delete" action="delete" values=${{ kind, name, namespace }} isHarmful />`;
+    <${PodFacts} pod=${thing} choice=${thing.containers.length > 1 && choice}>
+      ${!store.hello.isCopy && html`
+        <${Action} label="Logs" action="logs" values=${{ name, namespace, container }} bench="text" />
+        <${Action} label="Exec" action="exec" values=${{ name, namespace, container }} bench="terminal" />`}
+      <${Yaml} ...${thing} />
+      <${Action} label="Delete" action="delete" values=${{ kind, name, namespace }} isHarmful />
+    <//>`;
 }
 
 function WorkloadView({ thing }) {
   const [replicas, setReplicas] = useState(String(thing.wanted));
   const values = { kind: thing.kind, name: thing.name, namespace: thing.namespace };
-  return html`<${Head} kind="${thing.kind} in ${thing.namespace}" title=${thing.name} state=${ofWorkload(thing)} />
-    <${Facts} rows=${{ Images: thing.images.join(", ") }} />
+  const pods = store.things.list("pod").filter((pod) => pod.workload === thing.key);
+  return html`<${Head} kind="${thing.kind} in ${thing.namespace}" title=${thing.name} state=${ofWorkload(store.things, thing)} />
+    <${Facts} rows=${{ Images: thing.images.join(", "), Age: ageOf(thing.created) }} />
     ${thing.kind !== "daemonset" && html`<${Action} label="Scale" action="scale" values=${{ ...values, replicas }} isDisabled=${!/^\d+$/.test(replicas)}>
       <input type="number" min="0" aria-label="Replicas" value=${replicas} onInput=${(event) => setReplicas(event.target.value)} />
     <//>`}
     <${Action} label="Restart" action="restart" values=${values} />
     <${Yaml} ...${thing} />
-    <${Action} label="Delete" action="delete" values=${values} isHarmful />`;
+    <${Action} label="Delete" action="delete" values=${values} isHarmful />
+    ${pods.length > 0 && html`<h3>Pods</h3><${Pods} pods=${pods} />`}`;
 }
+
+const BudgetView = ({ thing }) => html`<${Head} kind="disruption budget in ${thing.namespace}" title=${thing.name} state=${ofBudget(store.things, thing)} />
+  <${BudgetFacts} budget=${thing} />
+  <${Yaml} ...${thing} />`;
 
 const ServiceView = ({ thing }) => html`<${Head} kind="service in ${thing.namespace}" title=${thing.name} />
   <${Facts} rows=${{ Type: thing.type, Address: thing.address, Ports: thing.ports.join(", ") }} />
   <${Yaml} ...${thing} />
   <${Action} label="Delete" action="delete" values=${{ kind: "service", name: thing.name, namespace: thing.namespace }} isHarmful />`;
 
-const NodeView = ({ thing }) => html`<${Head} kind="node" title=${thing.name} state=${ofNode(thing)} /><${NodePart} node=${thing} />`;
+const NodeView = ({ thing }) => html`<${Head} kind="node" title=${thing.name} state=${ofNode(store.things, thing)} /><${NodePart} node=${thing} />`;
 
 function Overview() {
   const faults = store.things.list("fault");
@@ -152,7 +161,7 @@ function Overview() {
     </ul>`;
 }
 
-const VIEWS = { machine: MachineView, process: ProcessView, pod: PodView, service: ServiceView, node: NodeView };
+const VIEWS = { machine: MachineView, process: ProcessView, pod: PodView, service: ServiceView, node: NodeView, poddisruptionbudget: BudgetView };
 
 export function Inspector() {
   const { selected, things } = store;

@@ -79,5 +79,3 @@ export function Prose({ text }) {
     return prose && html`<p class="task">${inline(prose)}</p>`;
   });
 }
-
-export const Share = ({ label, value, max, children }) => html`<progress aria-label=${label} value=${value} max=${max}></progress><span class="number">${children}</span>`;

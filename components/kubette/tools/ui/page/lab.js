@@ -2,9 +2,9 @@
 
 import { lineOf } from "./commands.js";
 import { Exam, ExamOffer, Result } from "./exam.js";
-import { Login, Prose, Said, Share, Verb, lab } from "./lab-parts.js";
+import { Login, Prose, Said, Verb, lab } from "./lab-parts.js";
 import { html, useState } from "./vendor/preact.js";
-import { Awaited, Badge, Line, groupBy } from "./widgets.js";
+import { Awaited, Badge, Line, Share, groupBy } from "./widgets.js";
 
 const countDone = (exercises) => exercises.filter((each) => each.state).length;
 

@@ -10,7 +10,8 @@ import { Request, useJourney } from "./request.js";
 import { deselect, start, store, update } from "./store.js";
 import { Timeline } from "./timeline.js";
 import { html, render } from "./vendor/preact.js";
-import { Why, useTroubles } from "./why.js";
+import { Verdict } from "./verdict.js";
+import { Why } from "./why.js";
 import { Badge, Icon, Outcome, clockTime } from "./widgets.js";
 
 const TABS = { cluster: ["Cluster", Inspector], inspect: ["Inspect", Inspector], request: ["Request", Request], why: ["Why", Why], lab: ["Lab", Lab] };
@@ -22,7 +23,7 @@ function switchTheme() {
 }
 
 function Tabs() {
-  const troubles = useTroubles().size;
+  const troubles = store.things.get("verdict/")?.problems.filter((problem) => problem.level !== "busy").length;
   return html`<nav aria-label="Views">
     ${Object.entries(TABS).map(([tab, [label]]) => html`<button class="plain tab-${tab}" aria-current=${store.tab === tab} onClick=${() => update({ tab })}>
       ${label}${tab === "why" && troubles > 0 && html` <span class="counter">${troubles}</span>`}
@@ -43,7 +44,7 @@ function App() {
   useJourney();
   useLab();
   const { hello, past, isConnected, tab, bench } = store;
-  const [health, word] = !isConnected ? ["failing", "Reconnecting"] : past ? ["paused", `As it was at ${clockTime(past.time)}`] : ["ok", "Live"];
+  const [health, word] = !isConnected ? ["failing", "Reconnecting"] : past ? ["paused", `As it was at ${clockTime(past.time)}`] : ["live", "Live"];
   return html`<div class="app on-${tab} ${past ? "past" : ""}">
     <header class="top">
       <img src="icon.svg" alt="" width="26" height="26" />
@@ -55,11 +56,9 @@ function App() {
       <button class="plain" aria-label="Light or dark" title="Light or dark" onClick=${switchTheme}><${Icon} name="theme" /></button>
     </header>
     <${Tabs} />
+    <${Verdict} />
     <main>
-      <div class="stage">
-        ${!isConnected && html`<p class="banner"><${Icon} name="failing" />kubette ui does not respond. If it was stopped, start it again and open the address that it prints.</p>`}
-        <${Picture} />
-      </div>
+      <div class="stage"><${Picture} /></div>
       <section class="panel" aria-label="Details" tabindex="0" onKeyDown=${(event) => event.key === "Escape" && store.selected && deselect()}><${TABS[tab][1]} /></section>
       ${bench && html`<${Bench} key=${bench.opened} />`}
       ${store.commands.length > 0 && html`<${Commands} />`}

@@ -1,13 +1,18 @@
-// The cluster: etcd and the network, machines with their processes and pods, nodes without machines in groups, workloads.
+// The cluster: etcd and the network, machines with their processes and pods, nodes without machines by zone, workloads.
 
+import { Chip, Chips, Pods } from "./chips.js";
+import { Drains } from "./drain.js";
 import { Ring } from "./ring.js";
-import { NETWORK_FAULTS, across, ofMachine, ofMember, ofNode, ofPod, ofProcess, ofWorkload } from "./states.js";
+import { NETWORK_FAULTS, across, machineOf, ofBudget, ofMachine, ofMember, ofNode, ofProcess, ofWorkload } from "./states.js";
 import { select, store, update } from "./store.js";
-import { html, useMemo, useState } from "./vendor/preact.js";
-import { Badge, Icon, byName, count, groupBy } from "./widgets.js";
+import { html, useMemo } from "./vendor/preact.js";
+import { Badge, Icon, age, byName, count, groupBy } from "./widgets.js";
+import { Zones } from "./zones.js";
 
-const CHIPS_MAX = 30; // of one list, until more are asked for
-const NODE_CARDS_MAX = 12; // A larger copy shows its nodes as a pool.
+const NODE_CARDS_MAX = 12; // A larger copy shows its nodes by zone.
+const PODS_OF_A_CARD_MAX = 12;
+const NAMESPACES_UNNAMED_MAX = 4; // With more, a workload's name alone says too little.
+const NOT_THE_SYSTEM = "!kube-system";
 const SHORT = {
   etcd: "etcd",
   "kube-apiserver": "apiserver",
@@ -17,34 +22,24 @@ const SHORT = {
   containerd: "runtime",
   "kube-proxy": "proxy",
 };
-const WORST_FIRST = { failing: 0, unknown: 1, paused: 2, waiting: 2, ok: 3, done: 4 };
 const ROLES = ["control-plane", "etcd", "worker"];
+const LISTED = ["deployment", "statefulset", "daemonset", "poddisruptionbudget", "service"];
 
-export function Chip({ thing, state: [health, word], label = thing.name, note, name = thing.name }) {
-  const classes = ["chip", thing.kind, health, store.lit === thing.key && "lit", thing.namespace === "kube-system" && "system"];
-  return html`<button class=${classes.filter(Boolean).join(" ")} aria-current=${store.selected === thing.key} title="${name}: ${word}" onClick=${() => select(thing.key)}>
-    <${Icon} name=${health} /><span class="label">${label}</span>${note ? html` <span class="note">${note}</span>` : html`<span class="unseen"> ${word}</span>`}
-  </button>`;
+/** A single member has no peers to draw. */
+function LoneEtcd({ member }) {
+  const [health, word] = ofMember(member);
+  return html`<section class="card lone" aria-label="etcd">
+    <header>
+      <h2>etcd</h2>
+      <span class="quiet">on ${member.name}${member.term > 0 && `, term ${member.term}, commit ${member.commit}`}</span>
+      <${Badge} health=${health}>${word}<//>
+    </header>
+  </section>`;
 }
-
-/** A list that may be very long: what is in trouble stands first once it is cut. */
-export function Chips({ items, stateOf, noteOf = (_, [health, word]) => (["ok", "unknown"].includes(health) ? "" : word), limit = CHIPS_MAX }) {
-  const [more, setMore] = useState(0);
-  const isCut = items.length > limit + more;
-  const sorted = useMemo(() => {
-    const named = [...items].sort(byName);
-    return isCut ? named.sort((a, b) => WORST_FIRST[stateOf(a)[0]] - WORST_FIRST[stateOf(b)[0]]) : named;
-  }, [items, isCut]);
-  return html`<div class="chips">
-    ${sorted.slice(0, limit + more).map((thing) => html`<${Chip} key=${thing.key} thing=${thing} state=${stateOf(thing)} note=${noteOf(thing, stateOf(thing))} />`)}
-    ${isCut && html`<button class="chip more" onClick=${() => setMore(more + 100)}>${(items.length - limit - more).toLocaleString("en")} more</button>`}
-  </div>`;
-}
-
-export const Pods = ({ pods }) => html`<${Chips} items=${pods} stateOf=${(pod) => ofPod(store.things, pod)} />`;
 
 function Etcd({ things, machines }) {
   const members = [...things.list("member")].sort(byName);
+  if (members.length < 2) return members.map((member) => html`<${LoneEtcd} member=${member} />`);
   const following = members.filter((member) => ["leader", "follower"].includes(member.role));
   const hasQuorum = following.some((member) => member.role === "leader") && following.length > members.length / 2;
   return html`<section class="card etcd" aria-label="etcd and the network">
@@ -52,7 +47,7 @@ function Etcd({ things, machines }) {
     <div>
       <header>
         <h2>etcd</h2>
-        ${members.length > 0 && html`<${Badge} health=${hasQuorum ? "ok" : "failing"}>${hasQuorum ? "quorum" : "no quorum"}: ${following.length} of ${members.length}<//>`}
+        <${Badge} health=${hasQuorum ? "ok" : "failing"}>${hasQuorum ? "quorum" : "no quorum"}: ${following.length} of ${members.length}<//>
       </header>
       <table>
         <thead><tr><th>Member</th><th>Role</th><th class="number">Term</th><th class="number">Commit</th></tr></thead>
@@ -90,7 +85,7 @@ function Machine({ things, machine, pods }) {
     <div class="chips">
       ${processes.map((process) => {
         const state = ofProcess(things, process);
-        const note = ["failing", "paused"].includes(state[0]) && machine.state === "running" ? state[1] : "";
+        const note = ["failing", "paused", "waiting"].includes(state[0]) && machine.state === "running" ? state[1] : "";
         return html`<${Chip} key=${process.key} thing=${process} state=${state} label=${process.owner ? `${SHORT[process.name]} · ${process.owner}` : SHORT[process.name]} note=${note} />`;
       })}
     </div>
@@ -99,72 +94,91 @@ function Machine({ things, machine, pods }) {
 }
 
 /** A node of a copy, which has pods but no machine. */
-function NodeCard({ node, pods }) {
-  const [health, word] = ofNode(node);
+function NodeCard({ things, node, pods }) {
+  const [health, word] = ofNode(things, node);
   return html`<section class="card machine" aria-label=${node.name}>
     <header>
       <h2><button class="plain" aria-current=${store.selected === node.key} onClick=${() => select(node.key)}>${node.name}</button></h2>
+      <span class="quiet">${node.zone}</span>
       <${Badge} health=${health}>${word}<//>
     </header>
     ${pods && html`<${Pods} pods=${pods} />`}
   </section>`;
 }
 
-/** Nodes without a machine. */
-function Pool({ name, nodes, podsOn }) {
-  const { states, pods, troubled } = useMemo(() => {
-    const all = nodes.flatMap((node) => podsOn.get(node.name) ?? []);
-    return { states: groupBy(nodes, (node) => ofNode(node).join()), pods: all.length, troubled: all.filter((pod) => pod.health === "failing") };
-  }, [nodes, podsOn]);
-  const noteOf = (node, [health, word]) => (health === "ok" ? count(podsOn.get(node.name)?.length ?? 0, "pod") : word);
-  return html`<section class="card pool" aria-label="Nodes of ${name}">
-    <header>
-      <h2>${name}</h2>
-      <span class="quiet">${count(nodes.length, "node")}, ${count(pods, "pod")}</span>
-      ${[...states].map(([state, some]) => html`<${Badge} health=${state.split(",")[0]}>${some.length.toLocaleString("en")} ${state.split(",")[1]}<//>`)}
-    </header>
-    <${Chips} items=${nodes} stateOf=${ofNode} noteOf=${noteOf} limit=${11} />
-    ${troubled.length > 0 && html`<${Pods} pods=${troubled} />`}
+function PodCard({ label, title, kind = "", pods }) {
+  return pods?.length > 0 && html`<section class="card ${kind}" aria-label=${label}>
+    <header><h2>${title}</h2><span class="quiet">${count(pods.length, "pod")}</span></header>
+    <${Pods} pods=${pods} limit=${PODS_OF_A_CARD_MAX} />
   </section>`;
 }
 
+function Workloads({ things, items }) {
+  const isCrowded = useMemo(() => new Set(items.map((each) => each.namespace)).size > NAMESPACES_UNNAMED_MAX, [items]);
+  const stateOf = (each) => (each.kind === "service" ? ["forth", each.type] : (each.kind === "poddisruptionbudget" ? ofBudget : ofWorkload)(things, each));
+  const noteOf = (each, [, word]) => ({ service: "service", poddisruptionbudget: `budget ${word}` })[each.kind] ?? `${each.kind} ${word}`;
+  return html`<section class="card" aria-label="Workloads and services">
+    <header><h2>Workloads and services</h2></header>
+    <${Chips} items=${items} stateOf=${stateOf} noteOf=${noteOf} labelOf=${(each) => (isCrowded ? `${each.namespace}/${each.name}` : each.name)} />
+  </section>`;
+}
+
+function ApiTrouble({ api }) {
+  if (api?.unready) return html`<p class="banner" role="alert"><${Icon} name="failing" /><span>The API server fails these checks of readiness: ${api.unready}</span></p>`;
+  const last = api?.since ? `The API last responded ${age(store.moment - api.since)} ago, so nodes and pods are as they were then.` : "The API has not responded yet, so no nodes and pods are known.";
+  return api?.trouble && html`<p class="banner" role="alert"><${Icon} name="failing" /><span><b>${last}</b> ${api.trouble}</span></p>`;
+}
+
 export function Picture() {
-  const { things, filter, showsSystem } = store;
-  const isShown = (thing) => (showsSystem || thing.namespace !== "kube-system") && `${thing.namespace}/${thing.name}`.includes(filter);
+  const { things, filter, namespace, hello } = store;
+  const isInNamespace = (thing) => (namespace === NOT_THE_SYSTEM ? thing.namespace !== "kube-system" : !namespace || thing.namespace === namespace);
+  const isShown = (thing) => isInNamespace(thing) && `${thing.namespace}/${thing.name}`.includes(filter);
   const machines = [...things.list("machine")].sort((a, b) => ROLES.indexOf(a.role) - ROLES.indexOf(b.role) || byName(a, b));
   const [allPods, nodes, processes] = ["pod", "node", "process"].map((kind) => things.list(kind));
-  const podsOn = useMemo(() => {
+  const allOn = useMemo(() => groupBy(allPods, (pod) => pod.node), [allPods]);
+  const pods = useMemo(() => {
     const drawnAsProcesses = new Set(processes.map((process) => `pod/kube-system/${process.pod}`));
-    return groupBy(allPods.filter((pod) => !drawnAsProcesses.has(pod.key) && (isShown(pod) || (filter && pod.node.includes(filter)))), (pod) => pod.node);
-  }, [allPods, processes, filter, showsSystem]);
-  const pools = useMemo(() => {
-    const found = nodes.filter((node) => !things.get(`machine/${node.name}`) && (node.name.includes(filter) || podsOn.has(node.name)));
-    return groupBy(found, (node) => node.pool || "other nodes");
-  }, [nodes, machines.length, filter && podsOn, filter]);
-  const lists = ["deployment", "statefulset", "daemonset", "service"].map((kind) => things.list(kind));
-  const workloads = useMemo(() => lists.flat().filter(isShown), [...lists, filter, showsSystem]);
+    return allPods.filter((pod) => !drawnAsProcesses.has(pod.key) && (isShown(pod) || (filter && isInNamespace(pod) && pod.node.includes(filter))));
+  }, [allPods, processes, filter, namespace]);
+  const podsOn = useMemo(() => groupBy(pods, (pod) => pod.node), [pods]);
+  const lists = LISTED.map((kind) => things.list(kind));
+  const workloads = useMemo(() => lists.flat().filter(isShown), [...lists, filter, namespace]);
+  const hollow = nodes.filter((node) => !machineOf(things, node.name) && (node.name.includes(filter) || podsOn.has(node.name)));
+  const hasZones = hollow.length > 0 && !(hello.isCopy && nodes.length <= NODE_CARDS_MAX);
+  // A square does not show its pods. So these are listed if they are in trouble, or if the user has asked for them.
+  const unseen = hasZones ? pods.filter((pod) => pod.node && !machineOf(things, pod.node)) : [];
+  const isNarrowed = filter || (namespace && namespace !== NOT_THE_SYSTEM);
   const cards = (isWorker) => {
     const some = machines.filter((machine) => (machine.role === "worker") === isWorker);
-    return some.length > 0 && html`<div class="machines">${some.map((each) => html`<${Machine} key=${each.key} things=${things} machine=${each} pods=${podsOn.get(each.name)} />`)}</div>`;
+    return some.length > 0 && html`<div class="machines">${some.map((each) => html`<${Machine} key=${each.key} things=${things} machine=${each} pods=${podsOn.get(each.node)} />`)}</div>`;
   };
-  const trouble = things.get("api/")?.trouble;
+  const servers = html`<${Etcd} things=${things} machines=${machines} />${cards(false)}${cards(true)}`;
   return html`<div class="picture">
-    ${trouble && html`<p class="banner" role="alert"><${Icon} name="failing" /><span><b>The API does not answer.</b> Nodes and pods are as last seen. ${trouble}</span></p>`}
-    <${Etcd} things=${things} machines=${machines} />
-    ${cards(false)} ${cards(true)}
-    ${store.hello.isCopy && nodes.length <= NODE_CARDS_MAX
-      ? html`<div class="machines">${[...pools.values()].flat().sort(byName).map((node) => html`<${NodeCard} key=${node.key} node=${node} pods=${podsOn.get(node.name)} />`)}</div>`
-      : [...pools].map(([name, some]) => html`<${Pool} key=${name} name=${name} nodes=${some} podsOn=${podsOn} />`)}
-    ${podsOn.has("") && html`<section class="card homeless" aria-label="Pods without a node"><header><h2>No node yet</h2></header><${Pods} pods=${podsOn.get("")} /></section>`}
-    <section class="card" aria-label="Workloads and services">
-      <header><h2>Workloads and services</h2></header>
-      <${Chips} items=${workloads} stateOf=${(each) => (each.kind === "service" ? ["forth", each.type] : ofWorkload(each))}
-        noteOf=${(each, [, word]) => (each.kind === "service" ? "service" : `${each.kind} ${word}`)} />
-    </section>
+    <${ApiTrouble} api=${things.get("api/")} />
+    ${!hello.isCopy && servers}
+    <${Drains} things=${things} podsOn=${allOn} />
+    ${isNarrowed
+      ? html`<${PodCard} label="Pods that were found" title="Pods" pods=${unseen} />`
+      : html`<${PodCard} label="Failing pods" title="Failing pods" pods=${unseen.filter((pod) => pod.health === "failing")} />`}
+    <${PodCard} label="Pods without a node" title="No node yet" kind="homeless" pods=${podsOn.get("")} />
+    ${hasZones
+      ? html`<${Zones} things=${things} nodes=${hollow} podsOn=${allOn} />`
+      : hollow.length > 0 && html`<div class="machines">${hollow.sort(byName).map((node) => html`<${NodeCard} key=${node.key} things=${things} node=${node} pods=${podsOn.get(node.name)} />`)}</div>`}
+    <${Workloads} things=${things} items=${workloads} />
+    ${hello.isCopy && servers}
   </div>`;
 }
 
-export const Filter = () => html`<div class="filter">
-  <input type="search" placeholder="Find pods, nodes" aria-label="Find pods, nodes and workloads by name" value=${store.filter} onInput=${(event) => update({ filter: event.target.value })} />
-  <label><input type="checkbox" checked=${store.showsSystem} onChange=${(event) => update({ showsSystem: event.target.checked })} />kube-system</label>
-</div>`;
+export function Filter() {
+  const lists = ["pod", ...LISTED].map((kind) => store.things.list(kind));
+  const inUse = useMemo(() => new Set(lists.flatMap((list) => list.map((thing) => thing.namespace))), lists);
+  const namespaces = [...new Set([...inUse, store.namespace])].filter((name) => name && name !== NOT_THE_SYSTEM).sort();
+  return html`<div class="filter">
+    <input type="search" placeholder="Find pods, nodes" aria-label="Find pods, nodes and workloads by name" value=${store.filter} onInput=${(event) => update({ filter: event.target.value })} />
+    <select aria-label="Namespace" value=${store.namespace} onChange=${(event) => update({ namespace: event.target.value })}>
+      <option value="">All namespaces</option>
+      <option value=${NOT_THE_SYSTEM}>All but kube-system</option>
+      ${namespaces.map((name) => html`<option key=${name} value=${name}>${name}</option>`)}
+    </select>
+  </div>`;
+}

@@ -4,14 +4,8 @@ import { NETWORK_FAULTS, across, ofMachine } from "./states.js";
 import { html } from "./vendor/preact.js";
 import { pathOf } from "./widgets.js";
 
-const DRAWN_MAX = 12;
-const [WIDTH, RADIUS] = [280, 17];
-
-/** The short names that `kubette chaos` takes too. */
-function shortName(machine, machines) {
-  const number = machines.filter((other) => other.role === machine.role).indexOf(machine) + 1;
-  return { "control-plane": `cp${number}`, worker: `w${number}` }[machine.role] ?? "etcd";
-}
+const DRAWN_MAX = 8;
+const [WIDTH, HALF_HEIGHT, LETTER_WIDTH] = [320, 11, 5.9];
 
 export function Ring({ things, machines }) {
   const faults = things.list("fault").filter((fault) => NETWORK_FAULTS.includes(fault.fault));
@@ -23,7 +17,7 @@ export function Ring({ things, machines }) {
   const places = ring.map((machine, index) => {
     const atTheTop = ring.length === 2 ? 0.5 : (members.length - 1) / 2;
     const angle = ((index - atTheTop) / ring.length) * 2 * Math.PI;
-    return { machine, x: WIDTH / 2 + Math.sin(angle) * (WIDTH / 2 - 26), y: height / 2 + 3 - Math.cos(angle) * (height / 2 - 23) };
+    return { machine, x: WIDTH / 2 + Math.sin(angle) * (WIDTH / 2 - 50), y: height / 2 + 3 - Math.cos(angle) * (height / 2 - 23) };
   });
   const leader = members.filter((member) => member.role === "leader").sort((a, b) => b.term - a.term)[0];
   const links = places.flatMap((a, index) => places.slice(index + 1).map((b) => linkOf(a, b)));
@@ -47,10 +41,10 @@ export function Ring({ things, machines }) {
     ${places.map(({ machine, x, y }) => {
       const [health] = ofMachine(things, machine);
       const sign = machine.name === leader?.name ? "leader" : health === "ok" ? "" : health;
+      const half = (machine.name.length * LETTER_WIDTH) / 2 + 8;
       return html`<g class="host ${sign}" transform="translate(${x} ${y})">
-        <title>${machine.name}</title>
-        <circle r=${RADIUS} /><text y="4">${shortName(machine, machines)}</text>
-        ${sign && html`<g class="sign" transform="translate(7 -20) scale(.85)"><circle cx="8" cy="8" r="9" /><path d=${pathOf(sign)} /></g>`}
+        <rect x=${-half} y=${-HALF_HEIGHT} width=${2 * half} height=${2 * HALF_HEIGHT} rx=${HALF_HEIGHT} /><text y="3.5">${machine.name}</text>
+        ${sign && html`<g class="sign" transform="translate(${half - 9} -20) scale(.85)"><circle cx="8" cy="8" r="9" /><path d=${pathOf(sign)} /></g>`}
       </g>`;
     })}
   </svg>`;

@@ -1,24 +1,47 @@
-// How a thing is, as [health, word]: what it says of itself, and what the faults in force and its machine add to that.
+// How a thing is, as [health, word]: what it says of itself, and what its machine, the leases and the faults in force add to that.
+
+import { store } from "./store.js";
+import { age } from "./widgets.js";
 
 export const NETWORK_FAULTS = ["partition", "link"];
 
+export const machineOf = (things, node) => things.list("machine").find((machine) => machine.node === node);
+export const problemsOf = (things) => things.get("verdict/")?.problems ?? [];
+
+/** A word that was true at the host's time `since`, and that nobody has confirmed after it. */
+const stale = (word, since) => ["stale", since ? `${word} ${age(store.moment - since)} ago` : `${word}, unconfirmed`];
+
 export function ofMachine(things, machine) {
-  const node = things.get(`node/${machine.name}`);
+  const node = things.get(`node/${machine.node}`);
   if (machine.state !== "running") return [{ off: "failing", paused: "paused" }[machine.state] ?? "waiting", machine.state];
-  return node ? ofNode(node) : ["ok", "running"];
+  if (node) return ofNode(things, node);
+  return things.get("api/")?.trouble && machine.role !== "etcd" ? ["stale", "on, status unknown"] : ["ok", "running"];
 }
 
-export function ofNode(node) {
+export function ofNode(things, node) {
   if (!node.ready) return ["failing", "NotReady"];
+  const silence = things.get(`stale/${node.name}`);
+  if (silence) return stale("Ready", silence.since);
   return node.cordoned ? ["paused", "Cordoned"] : ["ok", "Ready"];
 }
 
 export const pauseOf = (things, process) =>
   things.list("fault").find((fault) => fault.fault === "pause" && fault.component === process.name && fault.machines.includes(process.machine));
 
+/** Returns how a running process fails to do its job, if the page can tell. */
+function failureOf(things, process) {
+  const api = things.get("api/");
+  if (process.name === "kube-apiserver") return api?.trouble ? "no response" : api?.unready && "not ready";
+  if (process.name === "etcd") return { silent: "silent", "no leader": "no leader" }[things.get(`member/${process.machine}`)?.role];
+  if (process.name === "kubelet") return things.get(`stale/${things.get(`machine/${process.machine}`)?.node}`)?.isLate && "lease not renewed";
+  return things.get(`expired/${process.name}`) && "lease expired";
+}
+
 export function ofProcess(things, process) {
   if (process.state === "dead") return ["failing", "dead"];
   if (things.get(`machine/${process.machine}`)?.state === "paused" || pauseOf(things, process)) return ["paused", "paused"];
+  const failure = failureOf(things, process);
+  if (failure) return ["waiting", failure];
   const isLeader =
     process.name === "etcd"
       ? things.get(`member/${process.machine}`)?.role === "leader"
@@ -26,14 +49,36 @@ export function ofProcess(things, process) {
   return isLeader ? ["leader", "leader"] : ["ok", "running"];
 }
 
+export const absenceOf = (things, pod) => things.get(`absent/${pod.namespace}/${pod.name}`);
+
 export function ofPod(things, pod) {
-  const state = things.get(`machine/${pod.node}`)?.state;
-  if (pod.health === "ok" && (state === "off" || state === "paused")) return ["unknown", `${pod.status} says the API, but its machine is ${state}`];
-  return [pod.health, pod.health === "waiting" && pod.status === "Running" ? "not Ready" : pod.status];
+  const word = pod.health === "waiting" && pod.status === "Running" ? "not Ready" : pod.status;
+  if (absenceOf(things, pod)) return ["failing", `${pod.status}, but no process`];
+  const silence = things.get(`stale/${pod.node}`);
+  return silence && ["ok", "waiting"].includes(pod.health) ? stale(word, silence.since) : [pod.health, word];
 }
 
 export const ofMember = (member) => [{ leader: "leader", "no leader": "waiting", silent: "failing" }[member.role] ?? "ok", member.role];
-export const ofWorkload = (workload) => [workload.ready >= workload.wanted ? "ok" : "waiting", `${workload.ready}/${workload.wanted}`];
+
+/** The controller manager writes the statuses of workloads and budgets. Returns a stale state if it cannot. */
+function unconfirmed(things, word) {
+  const api = things.get("api/");
+  const silence = api?.trouble ? api : things.get("expired/kube-controller-manager");
+  return silence && stale(word, silence.since);
+}
+
+export function ofWorkload(things, workload) {
+  const word = `${workload.ready}/${workload.wanted}`;
+  const level = problemsOf(things).find((problem) => problem.about === workload.key)?.level;
+  const health = level === "failing" ? "failing" : workload.ready < workload.wanted ? "waiting" : "ok";
+  if (workload.ready >= workload.wanted && level) return [health === "ok" ? "waiting" : health, `${word}, says the API`];
+  return unconfirmed(things, word) || [health, word];
+}
+
+export function ofBudget(things, budget) {
+  const word = `allows ${budget.allowed}`;
+  return unconfirmed(things, word) || [budget.allowed > 0 || !budget.expected ? "ok" : "paused", word];
+}
 
 /** The machines on the other side of a fault of the network; none if `name` is on neither. */
 export const across = (fault, name) => (fault.machines.includes(name) ? fault.peers : fault.peers.includes(name) ? fault.machines : []);

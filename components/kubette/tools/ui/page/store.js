@@ -51,11 +51,19 @@ export const store = {
   isFocusDue: false, // the keyboard follows a choice, not what comes and goes by itself
   lit: "", // the process that a step of a request points at
   filter: "",
-  showsSystem: true,
+  namespace: "", // the one that is shown; all of them if it is empty
   bench: null, // what is open below the picture
   commands: [],
   get things() {
     return this.past?.things ?? this.live;
+  },
+  /** The host's time of what is shown. */
+  get moment() {
+    return this.past?.time ?? this.now;
+  },
+  /** The seconds by which the cluster's clock is ahead of the host's. */
+  get lead() {
+    return this.things.get("clock/")?.lead ?? 0;
   },
 };
 
@@ -75,8 +83,9 @@ export function update(changes = {}) {
 }
 
 export function select(key) {
+  const machine = key.startsWith("node/") && store.things.list("machine").find((each) => `node/${each.node}` === key);
   if (document.activeElement?.closest(".picture")) cameFrom = document.activeElement;
-  update({ selected: key, tab: "inspect", isFocusDue: true });
+  update({ selected: machine ? machine.key : key, tab: "inspect", isFocusDue: true });
 }
 
 export function deselect() {

@@ -5,7 +5,7 @@ import { html, useEffect, useRef, useState } from "./vendor/preact.js";
 import { Icon, clockTime, groupBy } from "./widgets.js";
 
 // The gravest first: it stands for the marks that are too near to each other to be told apart.
-export const MARK_ICONS = { fault: "fault", election: "leader", eviction: "eviction", rollout: "rollout", healed: "ok" };
+export const MARK_ICONS = { crash: "failing", fault: "fault", election: "leader", eviction: "eviction", rollout: "rollout", planned: "planned", healed: "ok" };
 const MARK_PIXELS = 26;
 const STOPS = 10000;
 const KEYS = { ArrowLeft: -1, ArrowDown: -1, ArrowRight: 1, ArrowUp: 1 };
@@ -41,7 +41,8 @@ export function Timeline() {
   // Each click goes to the next of a pile.
   const visit = (pile) => tell({ at: (pile.find((mark) => past && past.time >= pile[0].time && mark.time > past.time) ?? pile[0]).time });
   const latest = marks.findLast((mark) => !past || mark.time <= past.time);
-  const moment = `${clockTime(past?.time ?? now)}, revision ${past?.revision ?? store.revision}`;
+  const revision = past?.revision ?? store.revision; // A moment before a rollback has none.
+  const moment = `${clockTime(store.moment)}${revision ? `, revision ${revision}` : ""}`;
   return html`<footer class="timeline" aria-label="Time line">
     <div class="moment">
       <button class="plain" aria-label="One change back" onClick=${() => step(-1)}><${Icon} name="back" /></button>

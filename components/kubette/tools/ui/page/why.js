@@ -1,13 +1,16 @@
 // Why something does not run: of one pod, and of the whole cluster with one line for each kind of trouble.
 
+import { Chip, Pods } from "./chips.js";
 import { follow, jsonOf, lineOf } from "./commands.js";
-import { Chip, Pods } from "./picture.js";
-import { ofMachine, ofProcess } from "./states.js";
-import { ask, store } from "./store.js";
-import { html, useMemo, useState } from "./vendor/preact.js";
-import { Awaited, Badge, Icon, Line, Text, count, groupBy, useAnswer } from "./widgets.js";
+import { Report } from "./doctor.js";
+import { machineOf, ofMachine, ofPod, ofProcess, problemsOf } from "./states.js";
+import { ask, select, store } from "./store.js";
+import { html, useState } from "./vendor/preact.js";
+import { HEALTH_OF_LEVEL } from "./verdict.js";
+import { Awaited, Icon, Line, Text, count, groupBy, useAnswer } from "./widgets.js";
 
 const NAMED_MAX = 8; // nodes of one reason
+const PROBLEMS_MAX = 12;
 const SAME_TROUBLE = { ErrImagePull: "ImagePullBackOff", Error: "CrashLoopBackOff" }; // each is followed by the other, for ever
 
 const useJson = (action, values, inputs) =>
@@ -39,10 +42,10 @@ function NodeByNode({ pod }) {
 /** What is wrong below the pod. */
 function Beneath({ pod }) {
   const { things } = store;
-  const machine = things.get(`machine/${pod.node}`);
-  const needed = things.list("process").filter((each) => (pod.node ? each.machine === pod.node && ["kubelet", "containerd"].includes(each.name) : each.name === "kube-scheduler"));
+  const machine = machineOf(things, pod.node);
+  const needed = things.list("process").filter((each) => (pod.node ? each.machine === machine?.name && ["kubelet", "containerd"].includes(each.name) : each.name === "kube-scheduler"));
   const states = [...(machine ? [[machine, ofMachine(things, machine)]] : []), ...needed.map((process) => [process, ofProcess(things, process)])];
-  const broken = states.filter(([, [health]]) => ["failing", "paused"].includes(health));
+  const broken = states.filter(([, [health]]) => ["failing", "paused", "waiting"].includes(health));
   return broken.length > 0 && html`<h4>Beneath it</h4><div class="chips">${broken.map(([thing, state]) => html`<${Chip} thing=${thing} state=${state} note=${state[1]} />`)}</div>`;
 }
 
@@ -50,8 +53,8 @@ export function WhyPod({ pod }) {
   // Events come after the status that they explain, and some causes are known only when a pod has waited for a while.
   const answer = useAnswer(() => ask(`why/${pod.namespace}/${pod.name}`), [pod.status, pod.message, pod.restarts, Math.floor(store.now / 5)]);
   const show = ({ events, log, causes }) => html`
-    ${causes.map((cause) => html`<h4>Cause</h4><p class="cause">${cause.why}</p><p class="quiet">What to do: <code>${cause.remedy}</code></p>`)}
-    ${events.length > 0 && html`<h4>Events</h4>`}
+    ${causes.map((cause) => html`<h4>Cause</h4><p class="cause">${cause.why}</p>${cause.remedy && html`<p class="quiet">What to do: <code>${cause.remedy}</code></p>`}`)}
+    ${events.length > 0 && html`<h4>Warnings</h4>`}
     ${events.map((event) => html`<p><b>${event.reason}</b>${event.count > 1 && ` ×${event.count}`}: ${event.message}</p>`)}
     ${log && html`<h4>Last lines of ${log.container}</h4><${Text} label="Last lines of the log">${log.text.trimEnd()}<//>`}
     ${!causes.length && !events.length && !log && html`<p class="quiet">${pod.message || "Nothing has gone wrong so far."}</p>`}`;
@@ -63,43 +66,38 @@ export function WhyPod({ pod }) {
   </section>`;
 }
 
-function Doctor({ round }) {
-  const listed = (findings) => {
-    if (!findings.length) return html`<p><${Badge} health="ok">No failure found<//></p>`;
-    return [...groupBy(findings, (finding) => finding.id)].map(([id, some]) => html`<details class="trouble-kind" key=${id}>
-      <summary><${Icon} name=${some[0].severity === "error" ? "failing" : "waiting"} /><span><b>${id}</b> ${some.length > 1 ? `×${some.length}` : some[0].where}</span></summary>
-      ${[...groupBy(some, (finding) => finding.why).values()].slice(0, NAMED_MAX).map(([first, ...alike]) => html`<dl>
-        <dt>Where</dt><dd>${first.where}${alike.length > 0 && ` and ${alike.length} more`}</dd>
-        <dt>Seen</dt><dd>${first.what}</dd><dt>Why</dt><dd>${first.why}</dd><dt>Do</dt><dd><code>${first.remedy}</code></dd>
-        ${first.cure && html`<dt>On</dt><dd>${first.cure.commands[0].machine || "your computer"}</dd>`}
-        ${first.cure?.caution && html`<dt>Note</dt><dd>${first.cure.caution}</dd>`}
-      </dl>`)}
-    </details>`);
-  };
-  const show = ({ evidence, findings }) => html`
-    ${evidence.length > 0 && html`<${Text} label="What the doctor has seen">${evidence.join("\n")}<//>`}
-    ${listed(findings)}`;
-  return html`<${Awaited} answer=${useJson("doctor", {}, [round])} show=${show} />`;
+const Doctor = () => html`<${Awaited} answer=${useJson("doctor", {}, [])} show=${(report) => html`<${Report} report=${report} />`} />`;
+
+/** Returns the kind of a pod's trouble, if it has any. */
+function troubleOf(things, pod) {
+  const [health, word] = ofPod(things, pod);
+  if (health === "failing") return SAME_TROUBLE[word] ?? word;
+  return pod.health === "waiting" && pod.status === "Running" ? "Running, but not Ready" : "";
 }
 
-/** The failing pods by their kind of trouble. */
-export function useTroubles() {
-  const pods = store.things.list("pod");
-  return useMemo(() => groupBy(pods.filter((pod) => pod.health === "failing"), (pod) => SAME_TROUBLE[pod.status] ?? pod.status), [pods]);
+function Problem({ problem: { level, text, about } }) {
+  const said = html`<${Icon} name=${HEALTH_OF_LEVEL[level]} /><span>${text}</span>`;
+  return html`<li class=${HEALTH_OF_LEVEL[level]}>${about ? html`<button class="plain" onClick=${() => select(about)}>${said}</button>` : html`<p>${said}</p>`}</li>`;
 }
 
 export function Why() {
   const [round, setRound] = useState(0);
-  const troubles = useTroubles();
+  const { things } = store;
+  const verdict = things.get("verdict/");
+  const troubles = groupBy(things.list("pod"), (pod) => troubleOf(things, pod));
+  troubles.delete("");
+  const problems = problemsOf(things);
   return html`<h2>What is wrong, and why</h2>
-    <h3>Pods</h3>
-    ${troubles.size === 0 && html`<p><${Badge} health="ok">No pod fails<//></p>`}
+    ${problems.length === 0 && html`<p class="quiet">${verdict?.headline}</p>`}
+    <ul class="problems" aria-label="Problems">${problems.slice(0, PROBLEMS_MAX).map((problem) => html`<${Problem} problem=${problem} />`)}</ul>
+    ${problems.length > PROBLEMS_MAX && html`<p class="quiet">There are ${verdict.count - PROBLEMS_MAX} more.</p>`}
+    ${troubles.size > 0 && html`<h3>Pods</h3>`}
     ${[...troubles].map(([status, pods]) => html`<details class="trouble-kind" key=${status}>
-      <summary><${Icon} name="failing" /><span><b>${status}</b> ${count(pods.length, "pod")}</span></summary>
+      <summary><${Icon} name=${ofPod(things, pods[0])[0]} /><span><b>${status}</b> ${count(pods.length, "pod")}</span></summary>
       <p class="quiet">${pods[0].message}</p>
       <${Pods} pods=${pods} />
     </details>`)}
-    <h3>Current findings of the doctor</h3>
-    <${Doctor} key=${round} round=${round} />
+    <h3>The doctor's report</h3>
+    <${Doctor} key="${round} ${store.live.get("verdict/")?.level === "ok"}" />
     <div class="action"><div class="controls"><button onClick=${() => setRound(round + 1)}>Ask again</button></div><${Line} text=${lineOf("doctor").replace(" -o json", "")} /></div>`;
 }

@@ -11,7 +11,10 @@ const ICONS = {
   failing: "M4 4l8 8M12 4l-8 8",
   waiting: "M8 2.5a5.5 5.5 0 1 0 0 11 5.5 5.5 0 0 0 0-11M8 5v3l2 1.5",
   paused: "M5.5 3.5v9M10.5 3.5v9",
-  unknown: "M5.5 6a2.5 2.5 0 1 1 3.5 2.3c-.7.4-1 .8-1 1.7M8 12.8v.1",
+  live: "M8 5a3 3 0 1 0 0 6 3 3 0 0 0 0-6",
+  restart: "M13 8a5 5 0 1 1-1.6-3.7M12 1.5v3.3H8.7",
+  planned: "M3 3.5h10v10H3zM3 6.5h10M5.5 2v2M10.5 2v2",
+  stale: "M5.5 6a2.5 2.5 0 1 1 3.5 2.3c-.7.4-1 .8-1 1.7M8 12.8v.1",
   leader: "M8 2l1.8 3.9 4.2.5-3.1 2.9.8 4.2L8 11.4l-3.7 2.1.8-4.2L2 6.4l4.2-.5z",
   cut: "M5.3 10.7L13 2.5M10.7 10.7L3 2.5M4 10a2 2 0 1 0 0 4 2 2 0 0 0 0-4M12 10a2 2 0 1 0 0 4 2 2 0 0 0 0-4",
   fault: "M9 1.5L3.5 9H8l-1 5.5L12.5 7H8z",
@@ -28,6 +31,15 @@ export const Icon = ({ name }) => html`<svg class="icon ${name}" viewBox="0 0 16
 export const Badge = ({ health, children }) => html`<span class="badge ${health}"><${Icon} name=${health} />${children}</span>`;
 export const clockTime = (seconds) => new Date(seconds * 1000).toLocaleTimeString([], { hour12: false });
 export const count = (number, noun) => `${number.toLocaleString("en")} ${noun}${number === 1 ? "" : "s"}`;
+
+/** A duration in the manner of kubectl's column AGE. */
+export function age(seconds) {
+  const whole = Math.max(0, Math.round(seconds));
+  if (whole < 120) return `${whole}s`;
+  if (whole < 2 * 3600) return `${Math.floor(whole / 60)}m`;
+  return whole < 2 * 86400 ? `${Math.floor(whole / 3600)}h` : `${Math.floor(whole / 86400)}d`;
+}
+
 export const byName = (a, b) => (a.name < b.name ? -1 : a.name > b.name ? 1 : 0);
 
 export function groupBy(items, keyOf) {
@@ -63,6 +75,8 @@ export function Action({ label, action, values = {}, bench, isHarmful, isDisable
     <${Line} text=${lineOf(action, values)} />
   </div>`;
 }
+
+export const Share = ({ label, value, max, children }) => html`<progress aria-label=${label} value=${value} max=${max}></progress><span class="number">${children}</span>`;
 
 export const Text = ({ label, children }) => html`<pre tabindex="0" role="group" aria-label=${label}>${children}</pre>`;
 

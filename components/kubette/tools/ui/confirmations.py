@@ -1,0 +1,109 @@
+"""Pure: finds what the API says although nobody has confirmed it lately, or although the machine contradicts it.
+
+The API keeps the last status that it was given, however old that is. So the page adds three kinds of things:
+`stale/NODE` for a node whose kubelet has not reported, `expired/COMPONENT` for a leader's lease, and
+`absent/NAMESPACE/POD` for a pod that is said to run and has no process. Their times are the host's.
+"""
+
+from collections.abc import Collection, Iterator, Mapping
+from typing import NamedTuple
+
+from kubette.apimachinery import meta
+from kubette.apimachinery.objects import Object
+from kubette.stdx.mappings import get_in
+from kubette.tools.ui import summaries
+from kubette.tools.ui.world import Thing
+
+NODE_LEASES = "kube-node-lease"
+ELECTED = ("kube-controller-manager", "kube-scheduler")
+LATE_SHARE = 0.6  # A kubelet renews its lease four times within the duration, so it has then missed two renewals.
+
+
+class Renewal(NamedTuple):
+    written: str
+    seen_at: float
+    duration_s: float
+
+
+class Renewals:
+    """Remembers when each lease was seen to change. As upstream does, it trusts no holder's clock after that."""
+
+    def __init__(self) -> None:
+        self._by_key: dict[str, Renewal] = {}
+
+    def get(self, namespace: str, name: str) -> Renewal | None:
+        return self._by_key.get(f"{namespace}/{name}")
+
+    def note(self, lease: Object, now: float) -> None:
+        written = get_in(lease, "spec", "renewTime") or ""
+        known = self._by_key.get(meta.key(lease))
+        if known is None or known.written != written:
+            duration_s = get_in(lease, "spec", "leaseDurationSeconds") or 0
+            self._by_key[meta.key(lease)] = Renewal(written, now, duration_s)
+
+    def forget(self, lease: Object) -> None:
+        self._by_key.pop(meta.key(lease), None)
+
+    def replace(self, namespace: str, leases: Collection[Object], now: float, cluster_now: float) -> None:
+        """Take a namespace's list. Nobody has seen these leases change, so their own times have to do."""
+        listed = {meta.key(lease) for lease in leases}
+        for key in [key for key in self._by_key if meta.split_key(key)[0] == namespace and key not in listed]:
+            del self._by_key[key]
+        for lease in leases:
+            age_s = max(0.0, cluster_now - summaries.moment(get_in(lease, "spec", "renewTime")))
+            self.note(lease, now - age_s)
+
+
+def of_kind(things: Mapping[str, Thing], *kinds: str) -> Iterator[Thing]:
+    return (thing for thing in things.values() if thing["kind"] in kinds)
+
+
+def stale(things: Mapping[str, Thing], renewals: Renewals, now: float) -> dict[str, Thing]:
+    """Return the nodes whose status, and whose pods' statuses, may be out of date."""
+    machines = {machine["node"]: machine for machine in of_kind(things, "machine")}
+    found = {}
+    for node in of_kind(things, "node"):
+        renewal = renewals.get(NODE_LEASES, node["name"])
+        age_s = now - renewal.seen_at if renewal else 0.0
+        why = _silence(things, machines.get(node["name"]))
+        is_late = bool(renewal and age_s > renewal.duration_s * LATE_SHARE)
+        if renewal and is_late and not why:
+            why = "its lease has expired" if age_s > renewal.duration_s else "its kubelet is late with its lease"
+        if why:
+            since = renewal.seen_at if renewal else None
+            thing = {"kind": "stale", "name": node["name"], "since": since, "why": why, "isLate": is_late}
+            found[f"stale/{node['name']}"] = thing
+    return found
+
+
+def _silence(things: Mapping[str, Thing], machine: Thing | None) -> str:
+    """Return why a node cannot report now, if that is known before its lease shows it."""
+    if machine is not None:
+        if machine["state"] != "running":
+            return f"its machine is {machine['state']}"
+        if things.get(f"process/{machine['name']}/kubelet", {}).get("state") == "dead":
+            return "its kubelet does not run"
+    return "the API does not respond" if things.get("api/", {}).get("trouble") else ""
+
+
+def expired(renewals: Renewals, now: float) -> dict[str, Thing]:
+    found = {}
+    for name in ELECTED:
+        renewal = renewals.get("kube-system", name)
+        if renewal and now - renewal.seen_at > renewal.duration_s:
+            found[f"expired/{name}"] = {"kind": "expired", "name": name, "since": renewal.seen_at}
+    return found
+
+
+def absent(things: Mapping[str, Thing], running: Collection[tuple[str, str, str]]) -> dict[str, Thing]:
+    """Return the pods that lack a process. `running` has the machine, the pod's key and the name of each container."""
+    machines = {machine["node"]: machine["name"] for machine in of_kind(things, "machine")}
+    found = {}
+    for pod in of_kind(things, "pod"):
+        machine = machines.get(pod["node"])
+        if machine is None or pod["status"] == "Terminating":
+            continue
+        key = f"{pod['namespace']}/{pod['name']}"
+        if lacking := [name for name in pod["running"] if (machine, key, name) not in running]:
+            found[f"absent/{key}"] = {"kind": "absent", "name": key, "machine": machine, "containers": lacking}
+    return found

@@ -1,0 +1,79 @@
+"""Reads what a panel shows of one pod or node beyond its summary: its events, its usage and its budgets."""
+
+import asyncio
+from collections.abc import Iterable
+
+from kubette.api import pod_resources
+from kubette.apimachinery import k8s, meta, selectors
+from kubette.client import resources, rest
+from kubette.stdx.mappings import get_in
+from kubette.tools.ui import summaries
+
+EVENTS_MAX = 12
+USAGE_TIMEOUT_S = 3.0
+_METRICS = "/apis/metrics.k8s.io/v1beta1"
+
+
+async def of_pod(api: rest.Client, namespace: str, name: str) -> dict[str, object]:
+    pod = await api.get(resources.PODS, namespace, name)
+    (events, _), (budgets, _), usage = await asyncio.gather(
+        api.list_all(resources.EVENTS, namespace, field_selector=f"involvedObject.uid={meta.uid(pod)}"),
+        api.list_all(resources.PODDISRUPTIONBUDGETS, namespace),
+        _usage(api, f"{_METRICS}/namespaces/{meta.namespace(pod)}/pods/{meta.name(pod)}"),
+    )
+    return {"events": _latest(events), "usage": usage, "budgets": _budgets_by_pod([pod], budgets)}
+
+
+async def of_node(api: rest.Client, name: str) -> dict[str, object]:
+    name = meta.name(await api.get(resources.NODES, "", name))
+    (events, _), (pods, _), (budgets, _), usage = await asyncio.gather(
+        api.list_all(
+            resources.EVENTS, "default", field_selector=f"involvedObject.kind=Node,involvedObject.name={name}"
+        ),
+        api.list_all(resources.PODS, field_selector=f"spec.nodeName={name}", metadata_only=True),
+        api.list_all(resources.PODDISRUPTIONBUDGETS),
+        _usage(api, f"{_METRICS}/nodes/{name}"),
+    )
+    return {"events": _latest(events), "usage": usage, "budgets": _budgets_by_pod(pods, budgets)}
+
+
+async def _usage(api: rest.Client, path: str) -> dict[str, int] | None:
+    """Return what `kubectl top` would show, or None if nothing has measured it."""
+    try:
+        metrics = await api.request("GET", path, timeout_s=USAGE_TIMEOUT_S)
+    except rest.FAILURES:
+        return None
+    total: pod_resources.Amounts = {}
+    for part in metrics.get("containers") or [metrics]:
+        pod_resources.add(total, pod_resources.amounts(part.get("usage")))
+    return summaries.amounts(total)
+
+
+def _latest(events: Iterable[k8s.Event]) -> list[dict[str, object]]:
+    newest_first = sorted(events, key=_seen_at, reverse=True)
+    return [
+        {
+            "type": event.get("type", ""),
+            "reason": event.get("reason", ""),
+            "message": event.get("message", "")[: summaries.MESSAGE_CHARACTERS_MAX],
+            "count": event.get("count") or get_in(event, "series", "count") or 1,
+            "time": _seen_at(event),
+        }
+        for event in newest_first[:EVENTS_MAX]
+    ]
+
+
+def _seen_at(event: k8s.Event) -> float:
+    repeated = get_in(event, "series", "lastObservedTime") or event.get("lastTimestamp")
+    return summaries.moment(repeated or event.get("eventTime") or meta.creation_timestamp(event))
+
+
+def _budgets_by_pod(pods: list[k8s.Pod], budgets: Iterable[k8s.PodDisruptionBudget]) -> dict[str, list[str]]:
+    """Return the keys of the budgets that select each pod, by the pod's key."""
+    found: dict[str, list[str]] = {}
+    for budget in budgets:
+        selector = selectors.from_label_selector(budget["spec"].get("selector"))
+        for pod in pods:
+            if meta.namespace(pod) == meta.namespace(budget) and selector.matches(meta.labels(pod)):
+                found.setdefault(summaries.key("pod", pod), []).append(summaries.key("poddisruptionbudget", budget))
+    return found

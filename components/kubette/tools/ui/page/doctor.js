@@ -1,0 +1,52 @@
+// The doctor's report, laid out as a page: first the findings, then the evidence.
+
+import { html } from "./vendor/preact.js";
+import { Badge, Icon, Line, groupBy } from "./widgets.js";
+
+const CASES_MAX = 8; // of one condition
+
+// The names of programs keep their small letter.
+const sentence = (text) => `${text.replace(/^(?!etcd|kube|containerd)./, (letter) => letter.toUpperCase())}${/[.?]$/.test(text) ? "" : "."}`;
+
+function Advice({ finding: { remedy, cure } }) {
+  if (!cure) return html`<p><span class="quiet">What to do:</span> ${remedy}</p>`;
+  return html`<p class="quiet">Type this on ${cure.commands[0].machine || "your computer"}:</p>
+    <${Line} text=${remedy} />
+    ${cure.caution && html`<p>${sentence(cure.caution)}</p>`}`;
+}
+
+/** The cases of one condition. Those with the same cause share a paragraph. */
+function Finding({ title, cases, isOpen }) {
+  const [{ severity, where }] = cases;
+  return html`<details class="trouble-kind" open=${isOpen}>
+    <summary><${Icon} name=${{ error: "failing", warning: "waiting" }[severity] ?? "done"} /><span><b>${sentence(title)}</b> <span class="quiet">${where}${cases.length > 1 && ` and ${cases.length - 1} more`}</span></span></summary>
+    ${[...groupBy(cases, (each) => each.why).values()].slice(0, CASES_MAX).map(([first, ...alike]) => html`<div class="case">
+      ${cases.length > alike.length + 1 && html`<h4>${first.where}${alike.length > 0 && ` and ${alike.length} more`}</h4>`}
+      <p><span class="quiet">Seen:</span> ${first.what}</p>
+      ${first.why && html`<p><span class="quiet">Why:</span> ${first.why}</p>`}
+      ${first.remedy && html`<${Advice} finding=${first} />`}
+    </div>`)}
+  </details>`;
+}
+
+/** Groups the lines of the evidence. An indented line belongs to the line above it that is indented less. */
+function outline(evidence) {
+  const sections = [];
+  for (const line of evidence) {
+    if (line.startsWith("    ")) sections.at(-1).items.at(-1).quoted.push(line.trim());
+    else if (line.startsWith("  ")) sections.at(-1).items.push({ text: line.trim(), quoted: [] });
+    else if (line) sections.push({ heading: line.replace(" with -o json)", " are not shown)").replace(/:$/, ""), items: [] });
+  }
+  return sections;
+}
+
+const Section = ({ heading, items }) => (items.length === 0 ? html`<p class="quiet">${heading}</p>` : html`<h4>${heading}</h4>
+  <ul class="evidence">${items.map(({ text, quoted }) => html`<li>${text}${quoted.map((line) => html`<code>${line}</code>`)}</li>`)}</ul>`);
+
+export function Report({ report: { findings, notes, evidence, titles } }) {
+  const listed = (some) => [...groupBy(some, (finding) => finding.id)].map(([id, cases], index) => html`<${Finding} key=${id} title=${titles[id] ?? id} cases=${cases} isOpen=${some === findings && index === 0} />`);
+  return html`${findings.length === 0 && html`<p><${Badge} health="ok">The doctor has found no failure<//></p>`}
+    ${listed(findings)}
+    ${outline(evidence).map((section) => html`<${Section} ...${section} />`)}
+    ${notes.length > 0 && html`<h4>Notes</h4>${listed(notes)}`}`;
+}

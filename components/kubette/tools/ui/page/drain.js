@@ -1,0 +1,58 @@
+// A drain as it happens: what is still on a cordoned node, which budget holds it there, and where the replacements go.
+
+import { Pods } from "./chips.js";
+import { ask, select, store } from "./store.js";
+import { html } from "./vendor/preact.js";
+import { count, useAnswer } from "./widgets.js";
+
+const DRAINS_MAX = 3;
+const PODS_MAX = 12;
+
+const isEvictable = (pod) => !/^(daemonset|node)\//.test(pod.owner) && !pod.hasEnded;
+
+/** Returns the marks of the evictions since the node was last cordoned. */
+function evictionsFrom(node) {
+  const marks = store.marks.filter((mark) => mark.time <= store.moment);
+  const cordon = marks.findLastIndex((mark) => mark.about === node.key && mark.kind === "planned");
+  return marks.slice(cordon + 1).filter((mark) => mark.kind === "eviction" && mark.node === node.name);
+}
+
+function Drain({ things, node, pods, evictions }) {
+  const budgetsOf = useAnswer(() => ask(`node/${node.name}`), [things.list("poddisruptionbudget").length]).value?.budgets ?? {};
+  const evicted = new Set(evictions.map((mark) => mark.about));
+  const left = pods.filter((pod) => !evicted.has(pod.key));
+  const workloads = new Set(evictions.map((mark) => mark.workload).filter(Boolean));
+  // A creation time has whole seconds, and follows the cluster's clock.
+  const began = Math.floor(evictions[0]?.time + store.lead) - 1;
+  const replacements = things.list("pod").filter((pod) => pod.created >= began && workloads.has(pod.workload) && pod.node !== node.name);
+  const isHeld = (pod) => budgetsOf[pod.key]?.some((key) => things.get(key)?.allowed === 0);
+  const held = left.filter(isHeld);
+  const ready = replacements.filter((pod) => pod.health === "ok").length;
+  const whereTo = (pod, [health, word]) => [health !== "ok" && word, pod.node && `on ${pod.node.split(".")[0]}`].filter(Boolean).join(" ");
+  return html`<section class="card drain" aria-label="Drain of ${node.name}">
+    <header>
+      <h2><button class="plain" onClick=${() => select(node.key)}>${node.name} is ${left.length ? "cordoned" : "drained"}</button></h2>
+      <span class="quiet">${evicted.size} of ${count(evicted.size + left.length, "pod")} evicted${held.length > 0 && `, ${held.length} held by a budget`}</span>
+    </header>
+    <progress aria-label="Evicted pods" value=${evicted.size} max=${evicted.size + left.length}></progress>
+    <div class="sides">
+      ${pods.length > 0 && html`<div>
+        <h3>Still on the node</h3>
+        <${Pods} pods=${pods} limit=${PODS_MAX} noteOf=${(pod, [health, word]) => (held.includes(pod) ? "its budget allows 0" : health === "ok" ? "" : word)} />
+      </div>`}
+      ${replacements.length > 0 && html`<div>
+        <h3>Replacements, ${ready} of ${replacements.length} ready</h3>
+        <${Pods} pods=${replacements} limit=${PODS_MAX} noteOf=${whereTo} />
+      </div>`}
+    </div>
+  </section>`;
+}
+
+/** Shows the latest drains, and then the cordoned nodes that still have pods. */
+export function Drains({ things, podsOn }) {
+  const cordoned = things.list("node").filter((node) => node.cordoned);
+  const drains = cordoned.map((node) => ({ node, pods: (podsOn.get(node.name) ?? []).filter(isEvictable), evictions: evictionsFrom(node) }));
+  const begun = (drain) => drain.evictions[0]?.time ?? 0;
+  const shown = drains.filter((drain) => drain.pods.length || drain.evictions.length).sort((a, b) => begun(b) - begun(a));
+  return shown.slice(0, DRAINS_MAX).map((drain) => html`<${Drain} key=${drain.node.key} things=${things} ...${drain} />`);
+}

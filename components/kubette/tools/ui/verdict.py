@@ -1,0 +1,45 @@
+"""Pure: decides the page's top line, which says whether the cluster works. It is the thing `verdict/`."""
+
+from collections.abc import Mapping
+
+from kubette.tools.ui import problems
+from kubette.tools.ui.problems import BUSY, DEGRADED, FAILING, Problem
+from kubette.tools.ui.world import Thing
+
+OK = "ok"
+LISTED_MAX = 50
+_GRAVEST_FIRST = (FAILING, DEGRADED, BUSY)
+_HEADLINES = {
+    FAILING: "The cluster does not work.",
+    DEGRADED: "The cluster is degraded.",
+    BUSY: "Not everything is known to work.",
+}
+
+
+class Judge:
+    """Remembers since when each problem has lasted, so that a passing one raises no alarm."""
+
+    def __init__(self) -> None:
+        self._since: dict[str, float] = {}
+        self._level = BUSY
+
+    def judge(self, things: Mapping[str, Thing], now: float, unknown: str = "") -> Thing:
+        """Return the verdict. `unknown` says what has yet to be looked at before the cluster can be said to work."""
+        found = problems.find(things, now)
+        if operation := things.get("operation/"):
+            self._since = {}
+            return self._said(BUSY, f'"kubette {operation["command"]}" is under way.', [])
+        self._since = {each.id: self._since.get(each.id, now) for each in found}
+        counted = [each for each in found if now - self._since[each.id] >= each.patience_s]
+        if counted:
+            counted.sort(key=lambda each: _GRAVEST_FIRST.index(each.level))
+            return self._said(counted[0].level, _HEADLINES[counted[0].level], counted)
+        # Patience keeps a green line green. It must not turn another line green.
+        if unknown or (found and self._level != OK):
+            return self._said(BUSY, unknown or "The cluster is changing.", [])
+        return self._said(OK, "The cluster works.", [])
+
+    def _said(self, level: str, headline: str, counted: list[Problem]) -> Thing:
+        self._level = level
+        listed = [{"level": each.level, "text": each.text, "about": each.about} for each in counted[:LISTED_MAX]]
+        return {"kind": "verdict", "level": level, "headline": headline, "problems": listed, "count": len(counted)}
