@@ -21,6 +21,8 @@ from kubette.component_base import version
 from kubette.machines import layout, spec
 from kubette.tools.ui import actions, server, summaries
 
+ZONE_LABEL = "topology.kubernetes.io/zone"
+
 
 @pytest.fixture(scope="module")
 def stopped(tmp_path_factory: pytest.TempPathFactory) -> Cluster:
@@ -122,15 +124,16 @@ def made_up(nodes: int, pods: int) -> dict[str, Any]:
     for number in range(nodes):
         ready = [{"type": "Ready", "status": str(number % 400 != 399)}]
         node = {
-            "metadata": {"name": f"hollow-{number:04}", "labels": {summaries.POOL_LABEL: f"pool-{number % 2}"}},
-            "status": {"conditions": ready},
+            "metadata": {"name": f"hollow-{number:04}", "labels": {ZONE_LABEL: f"zone-{number % 2}"}},
+            "status": {"conditions": ready, "allocatable": {"cpu": "4", "pods": "110"}},
         }
         things[summaries.key("node", node)] = summaries.of("node", node)
+    container = {"name": "web", "resources": {"requests": {"cpu": "100m"}}}
     for number in range(pods):
         status = {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}
         pod = {
             "metadata": {"name": f"web-{number}", "namespace": "default"},
-            "spec": {"nodeName": f"hollow-{number % nodes:04}"},
+            "spec": {"nodeName": f"hollow-{number % nodes:04}", "containers": [container]},
             "status": status,
         }
         things[summaries.key("pod", pod)] = summaries.of("pod", pod)
@@ -148,12 +151,16 @@ def test_a_thousand_nodes_are_a_few_groups_in_which_each_is_found(url: str) -> N
     with pages.chromium() as browser, pages.opened(browser, url) as page:
         page.route_web_socket("**/world", serve)
         page.reload()
-        pool = page.get_by_role("region", name="Nodes of pool-1")
-        expect(pool).to_contain_text("500 nodes, 5,000 pods")
-        expect(pool.get_by_role("button").first).to_have_accessible_name("hollow-0399 NotReady")
+        zone = page.get_by_role("region", name="Nodes of zone-1")
+        expect(zone).to_contain_text("500 nodes, 5,000 pods")
+        expect(zone.get_by_role("button").first).to_have_accessible_name("hollow-0399 NotReady, 10 pods")
+        expect(zone.get_by_role("button", name="hollow-0001")).to_have_accessible_name(
+            "hollow-0001: Ready, 10 pods, 25% full"
+        )
         assert page.locator("*").count() < 600
         if folder := os.environ.get("KUBETTE_PICTURES"):
             page.screenshot(path=f"{folder}/large.png")
         page.get_by_role("searchbox").fill("web-7777")
-        pool.get_by_role("button", name="hollow-0777").click()
+        zone.get_by_role("button", name="hollow-0777").click()
+        expect(page.get_by_role("region", name="Details")).to_contain_text("1 of 4")
         expect(page.get_by_role("region", name="Details").get_by_role("button", name="web-7777")).to_be_visible()

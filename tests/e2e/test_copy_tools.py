@@ -7,9 +7,11 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 import pytest
+from playwright.sync_api import expect
 
 import kubette
 from harness.clusters.cluster import Cluster
+from harness.documents import page as pages
 from harness.documents.documentation import blocks
 from harness.processes.eventually import eventually
 
@@ -100,6 +102,22 @@ def test_a_hanging_drain_is_explained_and_rolled_back_in_place_again_and_again(c
         assert f"kubectl --context kubette-copy-{copy.name} describe pod/web-" in first["remedy"]
         assert opened.rollback() == ""
         assert uids() == ["uid-Pod-web-a", "uid-Pod-web-b"]
+
+
+@pytest.mark.needs("chromium")
+def test_the_page_follows_a_drain_until_a_budget_holds_it(copy: Cluster) -> None:
+    copy("checkpoint", "undrained")
+    with pages.served(copy) as served, pages.chromium() as browser, pages.opened(browser, served.url) as page:
+        expect(pages.region(page, "Whether the cluster works")).to_contain_text("The cluster works.")
+        copy.kubectl("drain", "a", "--timeout=60s", timeout_s=90)
+        copy.kubectl("cordon", "b")
+        expect(pages.region(page, "Drain of a")).to_contain_text("1 of 1 pod evicted")
+        expect(pages.region(page, "Drain of a")).to_contain_text("Replacements, 0 of 1 ready")
+        pages.region(page, "Drain of b").get_by_role("button", name="web-b its budget allows 0").click()
+        pages.region(page, "Details").get_by_role("button", name="web allows 0").click()
+        expect(pages.region(page, "Details")).to_contain_text("A drain may evict none of its healthy pods now")
+        pages.judge_looks(page, "drain")
+    copy("rollback", "undrained")
 
 
 def test_the_script_of_the_guide_tries_every_node(copy: Cluster) -> None:

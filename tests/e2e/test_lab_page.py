@@ -52,6 +52,7 @@ def open_task(page: Page, number: str) -> None:
 
 
 def test_an_exercise_is_done_beside_the_picture_and_counted(page: Page) -> None:
+    expect(page.get_by_role("list", name="Famous outages").get_by_role("listitem")).to_have_count(8)
     page.get_by_role("button", name="A node gets no new pods").click()
     button(page, "Start").click()
     expect(region(page, "node01")).to_contain_text("Cordoned")
@@ -96,8 +97,9 @@ def test_a_short_exam_is_sat_in_any_order(page: Page, mine: Cluster, tmp_path: P
     button(page, "Finish and show my score").click()
     expect(region(page, "Details")).to_contain_text("You have passed, with a score of 85%")
     expect(page.get_by_role("list", name="Domains").locator(".number")).to_have_text(["100%", "100%", "0%"])
-    page.get_by_text("A claim does not bind").click()
-    expect(page.get_by_role("group", name="Solution")).to_contain_text("delete pvc reports")
+    page.get_by_text("A node gets no new pods").click()
+    expect(page.get_by_role("group", name="Solution")).to_contain_text("kubectl uncordon")
+    expect(region(page, "Details")).not_to_contain_text("delete pvc reports")  # That task was never opened.
     judge_looks(page, "result")
     button(page, "Back to the course").click()
     expect(button(page, "Start an exam")).to_be_enabled(timeout=1000 * TIMEOUT_S)

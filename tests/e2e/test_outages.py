@@ -3,6 +3,7 @@
 test_labs.py starts, solves and resets each of them on kubette's own.
 """
 
+import subprocess
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -54,6 +55,18 @@ def during(cluster: Cluster, name: str) -> Iterator[None]:
         yield
     finally:
         lab(cluster, "reset")
+
+
+@pytest.mark.batch("cures")
+def test_the_task_is_printed_when_its_outage_has_begun(ours: Cluster) -> None:
+    command = ours.command("lab", "start", "outage-grafana")
+    try:
+        with subprocess.Popen(command, env=ours.environment, stdout=subprocess.PIPE, text=True) as start:
+            assert any("You are on call" in line for line in start.stdout)
+            assert "FAILED" in ours.kubectl("-n", "lab", "logs", "customers", "--tail=1")
+            start.communicate()
+    finally:
+        lab(ours, "reset")
 
 
 @pytest.mark.batch("cures")

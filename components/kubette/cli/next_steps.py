@@ -85,6 +85,8 @@ def of_cluster(cluster: spec.Cluster, typed: Typed) -> list[str]:
         f"  {kubectl} get pods -o wide",
         f"  {kubette} ssh{name} {worker}",
         f"  {kubette} status{name}",
+        f"  {kubette} ui{name}",
+        f"  {kubette} lab{name} list",
         f"  {kubette} down{name}",
     ]
 
@@ -98,5 +100,6 @@ def of_copy(cluster: spec.Cluster, typed: Typed) -> list[str]:
         f"  {kubectl} get nodes",
         f"  {kubectl} get poddisruptionbudgets --all-namespaces",
         f"  {kubette} doctor{name}",
+        f"  {kubette} ui{name}",
         f"  {kubette} down{name} --purge",
     ]

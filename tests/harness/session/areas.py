@@ -90,7 +90,8 @@ AREAS = {
         unit/tools/addons/* unit/tools/doctor/* unit/tools/trace/* unit/tools/ui/* unit/tools/test_*
         component/test_the_past component/test_ui_server e2e/test_audit e2e/test_export e2e/test_labs
         e2e/test_lab_* e2e/test_outages e2e/test_export_data e2e/test_move
-        e2e/test_load_balancers_and_addons e2e/test_ui e2e/course/test_mistakes e2e/course/test_trace
+        e2e/test_load_balancers_and_addons e2e/test_ui e2e/test_ui_verdict e2e/course/test_mistakes
+        e2e/course/test_trace
         e2e/test_broken_boots e2e/test_doctor* e2e/test_maintenance e2e/test_copy_tools
     """,
     "base": """

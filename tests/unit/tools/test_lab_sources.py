@@ -14,7 +14,9 @@ from harness.documents.documentation import ROOT
 from kubette.cluster.errors import CommandError
 from kubette.machines import layout, spec
 from kubette.machines.host import ownership
-from kubette.tools.lab import attempt, course, exam_record, from_machine, library, texts
+from kubette.tools.lab import attempt, course, exam_record, from_machine, library, practice_verbs, texts
+from kubette.tools.lab.request import Request
+from kubette.tools.lab.session import Session
 
 EXAMPLE, VARIED_EXAMPLE = re.findall(r"```yaml\n(.*?)```", (ROOT / "docs/teaching.md").read_text(), re.DOTALL)
 
@@ -145,6 +147,26 @@ def test_a_half_right_answer_gets_its_share(missing: str, credit: float) -> None
     task.note_start()
     task.missing = missing.split()
     assert task.credit == pytest.approx(credit)
+
+
+def test_an_exams_result_has_only_the_solutions_of_opened_tasks() -> None:
+    opened = exam_record.Task(library.own("uncordon"), missing_at_first=1)
+    record = exam_record.Record([opened, exam_record.Task(library.own("claim-pending"))], "", 0.0)
+    result = texts.of_result(record.result("kubeadm"))
+    assert "kubectl uncordon" in result
+    assert (result.count("Solution:"), result.count("Explanation:")) == (1, 1)
+    assert "(claim-pending): not opened" in result
+
+
+def test_the_exercise_that_is_offered_next_is_one_that_can_start(
+    cluster_dir: layout.Layout, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def failing(_, checks):
+        return [check.missing for check in checks if "memory limits" in check.missing]
+
+    monkeypatch.setattr(Session, "failing", failing)
+    reddit = library.own("outage-reddit")
+    assert practice_verbs._following(Request(cluster_dir), reddit, [reddit]) == "outage-zalando-jobs"
 
 
 def test_the_manuals_example_with_variants_is_an_exercise(tmp_path: Path) -> None:

@@ -67,8 +67,11 @@ class Record:
         by_topic, total = exam.scores((task.source.exercise().topic, task.credit) for task in counted)
         graded = []
         for task in self.tasks:
-            score = f"{task.credit:.0%}" if task.missing_at_first else task.state
-            graded.append(texts.graded(task.source.exercise(), style, score, task.missing))
+            one = task.source.exercise()
+            if task.missing_at_first:
+                graded.append(texts.graded(one, style, f"{task.credit:.0%}", task.missing))
+            else:  # The learner may still want to try it.
+                graded.append(texts.Graded(one.name, one.title, task.state, [], solution=""))
         domains = [texts.Domain(topic, exam.weight(topic), score) for topic, score in by_topic.items()]
         return texts.Result(texts.verdict(total), domains, graded)
 

@@ -37,6 +37,10 @@ class Source:
     def is_own(self) -> bool:
         return self.key == self.name
 
+    @property
+    def is_outage(self) -> bool:
+        return self.key in _outages.names()
+
     def is_graded(self, step: int) -> bool:
         return not self.is_scenario or self.documents[step]["check"][0]["run"] != killercoda.NO_CHECK
 
@@ -58,6 +62,10 @@ def own(name: str) -> Source:
     directory = _outages.DIRECTORY if name in _outages.names() else _OWN / "exercises"
     text = (directory / f"{name}.yaml").read_bytes()
     return Source(name, name, [yaml.load(text, getattr(yaml, "CSafeLoader", yaml.SafeLoader))])
+
+
+def outages() -> list[Source]:
+    return [own(name) for name in _outages.names()]
 
 
 def load() -> dict[str, Exercise]:

@@ -8,7 +8,7 @@ from kubette.cluster.operations.session import locked
 from kubette.stdx import _shell
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.tables import table
-from kubette.tools.lab import _backends, _outages, attempt, course, exercise, library, texts
+from kubette.tools.lab import _backends, attempt, course, exercise, library, texts
 from kubette.tools.lab.attempt import Attempt
 from kubette.tools.lab.library import Source
 from kubette.tools.lab.request import Request
@@ -21,7 +21,7 @@ def _list(request: Request) -> int:
     sources = request.sources()
     session = attempt.session_after_reset(request.cluster_dir) if request.cluster_dir.exists() else None
     states = course.passed()
-    outages = [] if request.name else _own_outages()
+    outages = [] if request.name else library.outages()
     summary = f"You have done {_share_done(sources, states)}."
     if outages:
         summary += f" The outages are not part of the course, and you have done {_share_done(outages, states)}."
@@ -39,10 +39,6 @@ def _list(request: Request) -> int:
     return 0
 
 
-def _own_outages() -> list[Source]:
-    return [library.own(name) for name in _outages.names()]
-
-
 def _share_done(sources: list[Source], passed: dict[str, str]) -> str:
     return f"{sum(source.key in passed for source in sources)} of {len(sources)}"
 
@@ -57,15 +53,16 @@ def _start(request: Request) -> int:
     previous = _to_be_undone(request)
     space = request.workspace()
     first = sources[0] if len(sources) == 1 else course.remaining(sources, session)[0]
-    # The learner reads the task during the switch. One that may be skipped for lack of a tool has to wait.
-    is_shown = previous is not None and _has_what_it_requires(request, first)
+    # The learner reads the task during the switch. One that may be skipped for lack of a tool has to wait. So does
+    # that of an outage, which tells the learner to look at a failure that has not begun yet.
+    is_shown = previous is not None and not first.is_outage and _has_what_it_requires(request, first)
     if is_shown:
         _announce(request, first)
     if previous:
         space.undo(previous)
     source = _choose(request, sources)
     _check_suits(request, source)  # A checkpoint's record lacks the control planes that the learner has joined by hand.
-    if not is_shown or source is not first:
+    if not first.is_outage and (not is_shown or source is not first):
         _announce(request, source)
     following = _following(request, source, sources)
     begun = Attempt(source, space.starting_point(source), following, started_at=SYSTEM_CLOCK.host_wall())
@@ -74,6 +71,8 @@ def _start(request: Request) -> int:
     except CommandError:
         space.undo(begun)
         raise
+    if first.is_outage:
+        _announce(request, source)
     request.say("The task is ready.")
     return 0
 
@@ -137,15 +136,14 @@ def _with_names(session: Session, advice: str) -> str:
 
 
 def _following(request: Request, source: Source, sources: list[Source]) -> str:
-    if source.key in _outages.names():
-        sources = _own_outages()
+    if source.is_outage:
+        sources = library.outages()
     elif source.is_own:
         sources, _ = library.find("")
     remaining = course.remaining(sources, Session(request.cluster_dir), after=source.key)
-    if not remaining:
-        return ""
-    # A teacher's directory stands for its next exercise, and only it knows the one after that.
-    return remaining[0].key if source.is_own else os.path.realpath(request.name)
+    if not source.is_own:  # A teacher's directory stands for its next exercise, and only it knows the one after that.
+        return os.path.realpath(request.name) if remaining else ""
+    return next((each.key for each in remaining if _has_what_it_requires(request, each)), "")
 
 
 def _show(request: Request, current: Attempt) -> None:
@@ -243,7 +241,7 @@ def _pass(request: Request, current: Attempt) -> None:
     if not current.has_seen_solution and not current.source.is_scenario:
         request.say_explanation(current.exercise.explanation)
     if not current.has_passed:
-        # The result of an exam shows all its solutions.
+        # The result of an exam shows the solution of each task that was opened.
         course.record(current.source, current.has_seen_solution or bool(current.exam_task))
         current.has_passed = True
         current.save(request.cluster_dir)

@@ -131,6 +131,8 @@ def of_result(result: Result) -> str:
         lines += [f"  - {text}" for text in task.missing]
         if task.explanation:
             lines += ["  Explanation:", textwrap.indent(wrapped(task.explanation, _EXPLANATION_COLUMNS), "    ")]
-        lines += ["  Solution:", textwrap.indent(task.solution, "    "), ""]
+        if task.solution:
+            lines += ["  Solution:", textwrap.indent(task.solution, "    ")]
+        lines.append("")
     rows = [(domain.topic, f"{domain.weight}%", f"{domain.score}%") for domain in result.domains]
     return "\n".join([*lines, table([("DOMAIN", "WEIGHT", "SCORE"), *rows]), "", result.verdict])

@@ -82,7 +82,7 @@ def _doctor(cluster_dir: layout.Layout, action: str, values: Values) -> int:
 
     exam_record.refuse_diagnosis(cluster_dir)
     # A trial is not the user's own question, so it must not replace the record with which their next one compares.
-    examination = _examination.run(cluster_dir, operations.load(cluster_dir), remembers=action == "doctor")
+    examination = _examination.run(cluster_dir, operations.load(cluster_dir), remembers="trial" not in values)
     titles = {condition.id: condition.title for condition in (*conditions.TABLE, *copies.TABLE)}
     print(json.dumps({**examination.document(), "titles": titles}, indent=2))
     return 1 if examination.has_failure else 0
@@ -104,7 +104,7 @@ CALLS = {
     **dict.fromkeys(("journal", "container-logs", "ssh"), _on_machine),
     "get-at": _get_at,
     "why": _why,
-    **dict.fromkeys(("doctor", "trial"), _doctor),
+    "doctor": _doctor,
     **dict.fromkeys(("lab", "exam"), _lab),
 }
 

@@ -23,6 +23,12 @@ def document(cluster_dir: layout.Layout) -> dict[str, Any]:
     passed = course.passed()
     for name, one in library.load().items():
         view["exercises"].append({**_of_exercise(one), "state": passed.get(name, ""), "refusal": session.refusal(one)})
+    view["outages"] = []
+    for source in library.outages():
+        one = source.exercise()
+        # Its task describes a failure that has not begun.
+        entry = {**_of_exercise(one), "task": "", "state": passed.get(one.name, ""), "refusal": session.refusal(one)}
+        view["outages"].append(entry)
     return {**view, "usualExam": {"tasks": exam.TASKS, "minutes": round(exam.DURATION_S / 60)}}
 
 
@@ -39,8 +45,10 @@ def _of_exercise(one: Exercise) -> dict[str, Any]:
 
 def _of_attempt(current: attempt.Attempt) -> dict[str, Any]:
     is_explained = current.has_passed and not current.source.is_scenario
+    is_awaited = not current.is_set_up and current.source.is_outage
     return {
         **_of_exercise(current.exercise),
+        **({"task": "The outage has not begun yet."} if is_awaited else {}),
         "givenHints": current.exercise.hints[: current.hints],
         "step": current.step + 1,
         "steps": len(current.source.documents),

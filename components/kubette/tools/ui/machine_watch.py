@@ -24,8 +24,7 @@ from kubette.tools.ui.world import Thing, World
 Unit = dict[str, Any]
 
 ASK_EVERY_S = 0.5  # the supervisor has no events
-# A command may consist of several operations, such as a rollback and a boot. This bridges the gaps between them.
-OPERATION_GAP_S = 2.0
+OPERATION_GAP_S = 2.0  # An operation counts for this long after its end, because the watches report its effects late.
 CRASHES_IN_A_ROW_S = 300.0
 _CONTAINER = "cri container "
 _LOG_OF_THE_SYSTEM = re.compile(r"cri:/var/log/pods/kube-system_(?P<pod>[^_]+)_.*/(?P<attempt>\d+)\.log")
@@ -88,13 +87,12 @@ class MachineWatch:
         now = SYSTEM_CLOCK.wall()
         entries = lock.under_way(self._cluster_dir)
         if not entries:
-            if abs(now - self._operating_at) > OPERATION_GAP_S:
+            is_between_boots = not self.pids and lock.is_held(self._cluster_dir)
+            if abs(now - self._operating_at) > OPERATION_GAP_S and not is_between_boots:
                 self._world.put("operation/", None, now)
             return None
         self._operating_at = now
-        if self._world.things.get("operation/", {}).get("pid") != entries[-1].pid:
-            thing = {"kind": "operation", "command": entries[-1].command, "pid": entries[-1].pid}
-            self._world.put("operation/", thing, now)
+        self._world.put("operation/", {"kind": "operation", "command": entries[-1].command}, now)
         return entries[-1]
 
     def _machine(self, status: Mapping[str, Any]) -> Thing:

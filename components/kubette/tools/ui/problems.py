@@ -34,6 +34,10 @@ class Problem(NamedTuple):
     about: str = ""
     patience_s: float = 0.0
 
+    @property
+    def is_of_application(self) -> bool:
+        return self.about.partition("/")[0] in (*WORKLOADS, "service", "pod")
+
 
 class _View:
     """The things by kind, with the host's time and the cluster's."""
@@ -58,9 +62,10 @@ def find(things: Mapping[str, Thing], now: float) -> list[Problem]:
     if machines and all(machine["state"] == "off" for machine in machines):
         return [Problem("stopped", FAILING, "All machines are off.")]
     found = [*_machines(view), *_etcd(view), *_api(view), *_processes(view), *_faults(view)]
-    if not things.get("api/", {}).get("trouble"):  # Otherwise the objects are as they were last seen.
-        found += [*_leaders(view), *_nodes(view), *_workloads(view), *_balancers(view), *_pods(view)]
-    return [*found, *_trial(view)]
+    if things.get("api/", {}).get("trouble"):  # The objects are then as they were last seen.
+        return found
+    found += [*_leaders(view), *_nodes(view), *_failed_trials(view)]
+    return [*found, *_workloads(view), *_balancers(view), *_pods(view), *_findings(view)]
 
 
 def _machines(view: _View) -> Iterator[Problem]:
@@ -151,7 +156,7 @@ def _workloads(view: _View) -> Iterator[Problem]:
             is_hopeful = not any(pod["health"] == "failing" and not pod["hasEnded"] for pod in pods)
             if is_hopeful and any(pod["dueAt"] > view.cluster_now for pod in pods):
                 if not ready:
-                    yield Problem(f"starting/{key}", BUSY, f"{name} has no ready pod yet.", key, BRIEF_S)
+                    yield Problem(key, BUSY, f"{name} has no ready pod yet.", key, BRIEF_S)
             else:
                 text = f"{name} has {ready} of {workload['wanted']} pods ready."
                 yield Problem(key, DEGRADED if ready else FAILING, text, key, LASTING_S if ready else BRIEF_S)
@@ -185,22 +190,23 @@ def _pods(view: _View) -> Iterator[Problem]:
         yield Problem(several, DEGRADED, _sentence("pod", names, one, several), f"pod/{names[0]}", BRIEF_S)
 
 
-def _trial(view: _View) -> Iterator[Problem]:
+def _failed_trials(view: _View) -> Iterator[Problem]:
+    """A failed trial counts only beside an error, because the doctor excuses the timeouts of a busy computer."""
+    trial = view.things.get("trial/", {})
+    for need, text in _VITAL_NEEDS.items():
+        if trial.get("errors") and need in trial["failed"]:
+            place = f" on {_listed(trial['failed'][need])}" if trial["failed"][need] else ""
+            yield Problem(f"trial/{need}", FAILING, f"{text}{place}.")
+
+
+def _findings(view: _View) -> Iterator[Problem]:
     trial = view.things.get("trial/", {})
     if trial.get("error"):
         yield Problem("trial", BUSY, f"The doctor could not try it: {trial['error']}")
-    if not trial.get("errors"):
-        if trial.get("failed"):
-            yield Problem("trial", BUSY, "Some of the doctor's trials have failed, and it has found no fault.")
-        return
-    vital = [need for need in _VITAL_NEEDS if need in trial["failed"]]
-    for need in vital:
-        machines = trial["failed"][need]
-        place = f" on {_listed(machines)}" if machines else ""
-        yield Problem(f"trial/{need}", FAILING, f"{_VITAL_NEEDS[need]}{place}.")
-    if not vital:
-        errors = "an error" if trial["errors"] == 1 else f"{trial['errors']} errors"
-        yield Problem("trial", DEGRADED, f"The doctor has found {errors}.")
+    elif errors := trial.get("errors"):
+        yield Problem("trial", DEGRADED, f"The doctor has found {'an error' if errors == 1 else f'{errors} errors'}.")
+    elif trial.get("failed"):
+        yield Problem("trial", BUSY, "Some of the doctor's trials have failed, and it has found no fault.")
 
 
 def _sentence(noun: str, names: list[str], one: str, several: str) -> str:

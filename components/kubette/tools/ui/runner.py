@@ -123,10 +123,10 @@ class Runner:
         return await asyncio.create_subprocess_exec(*words, env=environment, start_new_session=True, **streams)
 
 
-async def output_of_call(cluster: str, name: str) -> str:
+async def output_of_call(cluster: str, name: str, values: Mapping[str, str]) -> str:
     """Run one of `calls` for the server itself. A cancellation ends its process."""
     process = await asyncio.create_subprocess_exec(
-        *_call(cluster, name, {}),
+        *_call(cluster, name, values),
         stdin=asyncio.subprocess.DEVNULL,
         stdout=asyncio.subprocess.PIPE,
         stderr=asyncio.subprocess.STDOUT,

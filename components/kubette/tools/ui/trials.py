@@ -9,6 +9,7 @@ import json
 from collections.abc import Callable
 from typing import Any
 
+from kubette.cluster.operations import lock
 from kubette.machines import layout
 from kubette.stdx import polling, tasks
 from kubette.stdx.clock import SYSTEM_CLOCK
@@ -16,8 +17,10 @@ from kubette.tools.lab import exam_record
 from kubette.tools.ui import runner
 from kubette.tools.ui.world import Thing, World
 
-PAUSE_S = 20.0
-SHORT_PAUSE_S = 5.0  # This one follows a failure or a mark on the time line, whose outcome should show soon.
+PAUSE_S = 15.0
+# After a failure, and for a while after a mark on the time line, the outcome should show sooner.
+SHORT_PAUSE_S = 4.0
+UNSETTLED_S = 30.0
 TIMEOUT_S = 120.0
 LOOK_EVERY_S = 0.2
 IN_EXAM = "Nothing is tried during an exam."
@@ -40,10 +43,10 @@ class Trials:
             self._keep(None)
 
     def _is_possible(self) -> bool:
-        """A trial must end when an operation begins, because a checkpoint or a rollback would meet its processes."""
+        """A trial ends when a command takes the cluster's lock. A rollback would meet its processes, and outdate it."""
         api = self._world.things.get("api/")
         is_responding = api is not None and not api["trouble"]
-        return self._is_watched() and is_responding and "operation/" not in self._world.things
+        return self._is_watched() and is_responding and not lock.is_held(self._cluster_dir)
 
     async def _keep_trying(self) -> None:
         while True:
@@ -53,19 +56,18 @@ class Trials:
             took_s = SYSTEM_CLOCK.wall() - began
             await asyncio.sleep(max(SHORT_PAUSE_S, took_s))  # A large cluster gets as much rest as work.
             if trial.get("isHealthy"):
-                await self._rest(began)
+                await polling.until(self._is_unsettled, PAUSE_S - SHORT_PAUSE_S, LOOK_EVERY_S)
 
-    async def _rest(self, began: float) -> None:
-        """Wait for the rest of the long pause, unless something happens that the last trial may have missed."""
+    def _is_unsettled(self) -> bool:
         marks = self._world.marks
-        await polling.until(lambda: marks and marks[-1]["time"] > began, PAUSE_S - SHORT_PAUSE_S, LOOK_EVERY_S)
+        return bool(marks) and SYSTEM_CLOCK.wall() - marks[-1]["time"] < UNSETTLED_S
 
     async def _try(self) -> Thing:
         if await asyncio.to_thread(exam_record.is_being_sat, self._cluster_dir):
             return {"skipped": IN_EXAM}
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(TIMEOUT_S):
-                output = await runner.output_of_call(self._cluster_dir.root.name, "trial")
+                output = await runner.output_of_call(self._cluster_dir.root.name, "doctor", {"trial": "true"})
                 try:
                     return _summary(json.loads(output))
                 except ValueError:

@@ -14,26 +14,37 @@ _HEADLINES = {
     DEGRADED: "The cluster is degraded.",
     BUSY: "Not everything is known to work.",
 }
+_HEADLINES_OF_APPLICATIONS = {
+    FAILING: "An application is down.",
+    DEGRADED: "An application is degraded.",
+    BUSY: "An application is starting.",
+}
 
 
 class Judge:
     """Remembers since when each problem has lasted, so that a passing one raises no alarm."""
 
     def __init__(self) -> None:
-        self._since: dict[str, float] = {}
+        self._since: dict[tuple[str, str], float] = {}
+        self._failures: dict[str, Problem] = {}
         self._level = BUSY
 
     def judge(self, things: Mapping[str, Thing], now: float, unknown: str = "") -> Thing:
         """Return the verdict. `unknown` says what has yet to be looked at before the cluster can be said to work."""
-        found = problems.find(things, now)
         if operation := things.get("operation/"):
             self._since = {}
             return self._said(BUSY, f'"kubette {operation["command"]}" is under way.', [])
-        self._since = {each.id: self._since.get(each.id, now) for each in found}
-        counted = [each for each in found if now - self._since[each.id] >= each.patience_s]
+        # What has failed is not mended by a new attempt to start it.
+        found = [
+            self._failures.get(each.id, each) if each.level == BUSY else each for each in problems.find(things, now)
+        ]
+        self._since = {(each.id, each.level): self._since.get((each.id, each.level), now) for each in found}
+        counted = [each for each in found if now - self._since[each.id, each.level] >= each.patience_s]
         if counted:
             counted.sort(key=lambda each: _GRAVEST_FIRST.index(each.level))
-            return self._said(counted[0].level, _HEADLINES[counted[0].level], counted)
+            gravest = counted[0]
+            headlines = _HEADLINES_OF_APPLICATIONS if gravest.is_of_application else _HEADLINES
+            return self._said(gravest.level, headlines[gravest.level], counted)
         # Patience keeps a green line green. It must not turn another line green.
         if unknown or (found and self._level != OK):
             return self._said(BUSY, unknown or "The cluster is changing.", [])
@@ -41,5 +52,6 @@ class Judge:
 
     def _said(self, level: str, headline: str, counted: list[Problem]) -> Thing:
         self._level = level
+        self._failures = {each.id: each for each in counted if each.level == FAILING}
         listed = [{"level": each.level, "text": each.text, "about": each.about} for each in counted[:LISTED_MAX]]
         return {"kind": "verdict", "level": level, "headline": headline, "problems": listed, "count": len(counted)}

@@ -105,3 +105,22 @@ def test_a_pod_is_summed_up_by_what_holds_it_back() -> None:
     assert [(one["status"], one["health"]) for one in (summaries.of("pod", obj) for obj, *_ in cases)] == [
         tuple(said) for _, *said in cases
     ]
+
+
+def test_a_moment_before_etcds_history_was_replaced_has_no_revision() -> None:
+    world = World(0.0)
+    world.put("service/a", {"value": 1}, 1.0, revision=900)
+    world.rewind(500, 2.0)
+    world.put("service/a", {"value": 2}, 3.0, revision=510)
+    assert [world.at(time)[1] for time in (1.5, 2.5, 3.5)] == [0, 500, 510]
+
+
+def test_an_api_servers_own_lease_is_no_election() -> None:
+    world = World(0.0)
+    for name, labels in (
+        ("apiserver-x", {"apiserver.kubernetes.io/identity": "kube-apiserver"}),
+        ("kube-scheduler", {}),
+    ):
+        lease = {"metadata": {"name": name, "labels": labels}, "spec": {"holderIdentity": "controlplane_1"}}
+        world.put(summaries.key("lease", lease), summaries.of("lease", lease), 1.0)
+    assert [mark["text"] for mark in world.marks] == ["kube-scheduler on controlplane leads"]

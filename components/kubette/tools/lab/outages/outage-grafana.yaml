@@ -221,7 +221,8 @@ explanation:
 
 
     Here, a shop of four replicas stands in for the Ingesters, and the extended resource lab.example/slots for CPU and
-    memory. The catalog that is lost with the last replica is this exercise's own way to make the outage last.
+    memory. The Job search-index, which sets the cascade off, is invented. So is the catalog, which is lost with the
+    last replica and makes the outage last.
   mistake: >
     Once the catalog is loaded, the shop looks safe, because all its pods now have the default priority. The next change
     of that default starts the cascade again. A PodDisruptionBudget does not help either, because the scheduler breaks

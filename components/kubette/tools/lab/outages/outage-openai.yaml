@@ -343,8 +343,8 @@ explanation:
     operations, whose cost grew with the cluster. The API servers of most large clusters were overwhelmed, which testing
     had not shown. DNS depended on the control plane, and its caches hid the failure while the rollout went on. They
     expired over 20 minutes. Removing the service needed the API, so the engineers were locked out. They shrank the
-    clusters, blocked network access to the API and scaled up its servers. OpenAI then planned emergency access to the
-    API servers.
+    clusters, blocked network access to Kubernetes' admin APIs and scaled up the API servers. OpenAI then planned
+    emergency access to those servers.
 
     Three agents stand for thousands here, so the API server has 10 seats for reads instead of 400. The agents occupy
     them by reading slowly, which spares your processor. Priority and fairness is switched off, because its defaults

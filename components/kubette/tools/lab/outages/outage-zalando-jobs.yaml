@@ -204,7 +204,7 @@ explanation:
     nodes, and more waited. The shop kept running until its release gave up its two places, which the waiting pods took
     at once. With Forbid, a run is skipped while another is active, and a deadline ends a run that hangs.
 
-    Zalando's slides of 2018 and 2019 show a CronJob with a schedule of 15 minutes, and these three fields in the pod's
+    Zalando's slides of December 2018 show a CronJob with a schedule of 15 minutes, and these three fields in the pod's
     spec. They connect it with the number of pods, an API server that was killed for lack of memory, and an ingress
     proxy that got its routes from that server. The corrected CronJob has the fields in their place, and a deadline. The
     lessons include a quota for pods, and an ingress that keeps its last routes while the API server has trouble.
@@ -218,4 +218,4 @@ explanation:
     Job that exists. Do not trust the annotation last-applied-configuration, which still shows the dropped fields. A
     ResourceQuota would also contain the next mistake, but if it counts the shop's pods too, a flood can use up their
     share.
-  manual: https://www.slideshare.net/try_except_/running-kubernetes-in-production-a-million-ways-to-crash-your-cluster-container-camp-uk
+  manual: https://www.slideshare.net/try_except_/running-kubernetes-in-production-a-million-ways-to-crash-your-cluster-devopscon-munich-2018

@@ -59,7 +59,7 @@ export function Result({ result }) {
       <summary><${Badge} health=${score === "100%" ? "ok" : "failing"}>${score}<//>${index + 1}. ${title}</summary>
       ${missing.map((text) => html`<p class="trouble">${text}</p>`)}
       <${Prose} text=${explanation} />
-      <${Text} label="Solution">${solution}<//>
+      ${solution ? html`<${Text} label="Solution">${solution}<//>` : html`<p class="quiet">You have not worked on this task, so its solution stays hidden.</p>`}
     </details>`)}
     <div class="controls"><${Verb} verb="reset" kind="primary">Back to the course<//><span class="quiet">This undoes the exam's changes.</span></div>
     ${lab.verb === "reset" && html`<${Said} />`}`;

@@ -42,11 +42,12 @@ function Entry({ exercise, isOpen, toggle }) {
   </li>`;
 }
 
-function Course({ exercises, usualExam }) {
+function Course({ exercises, outages, usualExam }) {
   const [chosen, setChosen] = useState("");
   const [topic, setTopic] = useState("");
   const topics = groupBy(exercises, (each) => each.topic);
   const next = exercises.find((each) => !each.state && !each.refusal);
+  const entries = (some) => some.map((each) => html`<${Entry} key=${each.name} exercise=${each} isOpen=${chosen === each.name} toggle=${() => setChosen(chosen === each.name ? "" : each.name)} />`);
   return html`<h2>Exercises</h2>
     <p class="quiet">Each exercise sets up a problem in this cluster, and grades your solution. You have done ${countDone(exercises)} of ${exercises.length}.</p>
     <ul class="shares" aria-label="Topics">
@@ -58,10 +59,11 @@ function Course({ exercises, usualExam }) {
     ${next && html`<div class="controls"><${Verb} verb="start" kind="primary">Next exercise<//><span>${next.title}</span></div>`}
     <${ExamOffer} usual=${usualExam} />
     ${!lab.last?.line.endsWith(` start ${chosen}`) && html`<${Said} />`}
+    ${!topic && html`<h3>Famous outages</h3>
+      <p class="quiet">Each one puts you on call during an outage that a company has described. You get its task when it has begun.</p>
+      <ul class="exercises" aria-label="Famous outages">${entries(outages)}</ul>`}
     <h3>${topic || "The whole course"}</h3>
-    <ul class="exercises">
-      ${(topics.get(topic) ?? exercises).map((each) => html`<${Entry} key=${each.name} exercise=${each} isOpen=${chosen === each.name} toggle=${() => setChosen(chosen === each.name ? "" : each.name)} />`)}
-    </ul>`;
+    <ul class="exercises">${entries(topics.get(topic) ?? exercises)}</ul>`;
 }
 
 function show(view) {

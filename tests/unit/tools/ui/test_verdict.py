@@ -1,0 +1,217 @@
+"""The page's top line, and what it takes for stale or absent."""
+
+import pytest
+
+from kubette.apimachinery.timestamps import format_time
+from kubette.tools.ui import confirmations, summaries, verdict
+from kubette.tools.ui.world import World
+
+NOW = 1_800_000_000.0
+RUNNING = {"running": {"startedAt": format_time(NOW - 600)}}
+
+
+def pod(name, node="node01", ready=True, state=RUNNING, age_s=600, phase="Running", probe=None, **container):
+    metadata = {
+        "name": name,
+        "namespace": "lab",
+        "creationTimestamp": format_time(NOW - age_s),
+        "labels": {"pod-template-hash": "abc"},
+        "ownerReferences": [{"kind": "ReplicaSet", "name": "shop-abc", "controller": True}],
+    }
+    status = {
+        "phase": phase,
+        "conditions": [{"type": "Ready", "status": str(ready)}],
+        "containerStatuses": [{"name": "shop", "ready": ready, "state": state, **container}],
+    }
+    spec = {"nodeName": node, "containers": [{"name": "shop", "readinessProbe": probe}]}
+    return {"metadata": metadata, "spec": spec, "status": status}
+
+
+def starting(name, age_s=0, **more):
+    return pod(name, ready=False, state={"running": {"startedAt": format_time(NOW - age_s)}}, age_s=age_s, **more)
+
+
+def lease(namespace, name, renewed_at, duration_s):
+    spec = {"renewTime": format_time(renewed_at), "leaseDurationSeconds": duration_s}
+    return {"metadata": {"name": name, "namespace": namespace}, "spec": spec}
+
+
+class Page:
+    """A healthy cluster with two nodes and a shop of two pods, as the page's server sees it."""
+
+    def __init__(self):
+        self.now = NOW
+        self.world = World(NOW)
+        self.renewals = confirmations.Renewals()
+        self.judge = verdict.Judge()
+        self.silent = set()
+        self.put("api/", kind="api", trouble="", unready="")
+        self.put("member/node01", kind="member", name="node01", role="leader", term=2)
+        for name in ("node01", "node02"):
+            self.put(f"machine/{name}", kind="machine", name=name, node=name, state="running", startedAt=NOW - 3600)
+            self.node(name)
+        self.shop(2, pod("shop-1"), pod("shop-2", "node02"))
+        assert self.after(1) == {"ok"}
+
+    def put(self, key, **changes):
+        self.world.put(key, {**self.world.things.get(key, {}), **changes}, self.now)
+
+    def add(self, kind, obj):
+        self.world.put(summaries.key(kind, obj), summaries.of(kind, obj), self.now)
+
+    def node(self, name, ready=True, **labels):
+        status = {"conditions": [{"type": "Ready", "status": str(ready)}]}
+        self.add("node", {"metadata": {"name": name, "labels": labels}, "status": status})
+
+    def shop(self, ready, *pods):
+        self.world.replace("pod/", {summaries.key("pod", one): summaries.of("pod", one) for one in pods}, self.now)
+        metadata = {"name": "shop", "namespace": "lab"}
+        self.add("deployment", {"metadata": metadata, "spec": {"replicas": 2}, "status": {"readyReplicas": ready}})
+
+    def after(self, seconds, unknown=""):
+        """Let time pass, and return the levels that the line has had."""
+        levels = set()
+        for _ in range(seconds):
+            self.now += 1
+            for name in {"node01", "node02"} - self.silent:
+                self.renewals.note(lease("kube-node-lease", name, self.now, 40), self.now)
+            for name in set(confirmations.ELECTED) - self.silent:
+                self.renewals.note(lease("kube-system", name, self.now, 15), self.now)
+            self.world.replace("stale/", confirmations.stale(self.world.things, self.renewals, self.now), self.now)
+            self.world.replace("expired/", confirmations.expired(self.renewals, self.now), self.now)
+            self.said = self.judge.judge(self.world.things, self.now, unknown)
+            levels.add(self.said["level"])
+        return levels
+
+    @property
+    def line(self):
+        return " ".join([self.said["headline"], *(problem["text"] for problem in self.said["problems"])])
+
+
+@pytest.fixture
+def page():
+    return Page()
+
+
+def test_a_rollout_an_election_and_a_failed_attempt_of_a_job_raise_no_alarm(page):
+    page.shop(1, pod("shop-1"), starting("shop-3"), pod("old", phase="Failed", ready=False, state={}))
+    page.put("member/node01", role="no leader")
+    assert page.after(2) == {"ok"}
+    page.put("member/node01", role="leader")
+    assert page.after(25) == {"ok"}
+
+
+def test_a_workload_that_starts_slowly_is_neither_green_nor_an_alarm_until_its_probes_allow_no_more(page):
+    probe = {"initialDelaySeconds": 100, "periodSeconds": 10}
+    page.shop(0, starting("shop-1", probe=probe), starting("shop-2", probe=probe))
+    page.after(4)
+    assert page.after(120) == {"busy"}
+    page.after(30)
+    assert page.line == "An application is down. The deployment lab/shop has 0 of 2 pods ready. 2 pods are not ready."
+
+
+def test_a_workload_that_has_failed_stays_down_while_new_pods_try(page):
+    page.shop(0, pod("shop-1", ready=False), pod("shop-2", ready=False))
+    page.after(4)
+    page.shop(0, starting("shop-3"), starting("shop-4"))
+    assert page.after(10) == {"failing"}
+    page.shop(0, pod("shop-3"), pod("shop-4"))
+    assert page.after(1) == {"ok"}
+
+
+def test_pods_without_processes_do_not_count_as_ready(page):
+    running = {("node02", "lab/shop-2", "shop"), ("node02", "lab/shop-1", "shop")}
+    absent = confirmations.absent(page.world.things, running)
+    assert [(one["name"], one["machine"], one["containers"]) for one in absent.values()] == [
+        ("lab/shop-1", "node01", ["shop"])
+    ]
+    page.world.replace("absent/", confirmations.absent(page.world.things, set()), page.now)
+    page.after(4)
+    assert page.line == (
+        "An application is down. The deployment lab/shop has 0 of 2 pods ready. "
+        "2 pods are said to run, and have no process."
+    )
+
+
+def test_statuses_go_stale_with_their_leases_although_the_api_says_ready(page):
+    page.silent = {"node02"}
+    assert page.after(20) == {"ok"}
+    page.after(10)
+    assert page.line == "The cluster is degraded. The node node02 has not reported lately."
+    assert page.world.things["stale/node02"]["since"] == NOW + 1
+    page.silent = {"node01", "node02", "kube-scheduler"}
+    page.after(45)
+    assert page.line == (
+        "The cluster does not work. No kube-scheduler leads, because its lease has expired. "
+        "The nodes node01 and node02 have not reported lately."
+    )
+    page.silent = set()
+    assert page.after(1) == {"ok"}
+
+
+def test_a_lease_that_was_never_seen_to_change_is_as_old_as_the_clusters_clock_says():
+    renewals = confirmations.Renewals()
+    leases = [
+        lease("kube-system", "kube-scheduler", 9000, 15),
+        lease("kube-system", "kube-controller-manager", 8900, 15),
+    ]
+    for _ in range(2):  # The list after a reconnection is no renewal.
+        renewals.replace("kube-system", leases, now=1000, cluster_now=9001)
+        assert {key: one["since"] for key, one in confirmations.expired(renewals, 1000).items()} == {
+            "expired/kube-controller-manager": 899
+        }
+    renewals.replace("kube-system", [], now=1000, cluster_now=9001)
+    assert confirmations.expired(renewals, 2000) == {}
+
+
+@pytest.mark.parametrize(
+    ("ended", "ago_s", "level"),
+    [("OOMKilled", 5, "degraded"), ("OOMKilled", 300, "ok"), ("Unknown", 5, "ok")],
+)
+def test_a_ready_pod_counts_against_the_cluster_for_a_while_after_a_crash(page, ended, ago_s, level):
+    last = {"terminated": {"exitCode": 137, "reason": ended, "finishedAt": format_time(NOW - ago_s)}}
+    page.shop(2, pod("shop-1", lastState=last), pod("shop-2"))
+    page.after(4)
+    assert page.after(1) == {level}
+
+
+def test_a_load_balancer_whose_nodes_are_all_excluded_is_down(page):
+    page.put("balancer/lab/shop", kind="balancer", name="lab/shop", nodes=["node01", "node02"])
+    page.node("node01", **{"node.kubernetes.io/exclude-from-external-load-balancers": "true"})
+    assert page.after(5) == {"ok"}
+    page.put("balancer/lab/shop", nodes=["node01"])
+    page.after(4)
+    assert page.line.endswith("The load balancer of the service lab/shop has no node to send its clients to.")
+
+
+def test_a_failed_trial_counts_although_every_status_is_fine(page):
+    page.put("trial/", kind="trial", began=NOW, errors=0, failed={"name lookups": ["node02", "node01"]})
+    assert page.after(1) == {"busy"}
+    page.put("trial/", errors=1)
+    page.after(1)
+    assert page.line.startswith("The cluster does not work. Name lookups fail on node01 and node02.")
+
+
+def test_the_line_is_not_green_before_everything_was_looked_at_or_while_a_problem_is_young(page):
+    assert page.after(2, unknown="Checking the cluster.") == {"busy"}
+    page.put("api/", unready="etcd")
+    assert page.after(10) == {"busy", "failing"}
+
+
+def test_an_operation_is_one_planned_mark_and_no_alarm(page):
+    kubelet = {"kind": "process", "name": "kubelet", "machine": "node01", "pod": "", "crashes": 0, "crashedAt": 0}
+    page.put("process/node01/kubelet", **kubelet, state="running")
+    page.world.marks.clear()
+    page.put("operation/", kind="operation", command="checkpoint before")
+    page.put("machine/node01", state="paused")
+    assert page.after(10) == {"busy"}
+    page.put("machine/node01", state="running")
+    page.world.put("operation/", None, page.now)
+    for ended, has_crashed in (("exited with code 0", False), ("was killed by SIGKILL", True)):
+        page.put("process/node01/kubelet", state="dead", ended=ended, hasCrashed=has_crashed)
+        page.put("process/node01/kubelet", state="running")
+    assert [(mark["kind"], mark["text"]) for mark in page.world.marks] == [
+        ("planned", "planned: kubette checkpoint before"),
+        ("planned", "kubelet on node01 was stopped"),
+        ("crash", "kubelet on node01 was killed by SIGKILL"),
+    ]
