@@ -83,7 +83,7 @@ def _silence(things: Mapping[str, Thing], machine: Thing | None) -> str:
             return f"its machine is {machine['state']}"
         if things.get(f"process/{machine['name']}/kubelet", {}).get("state") == "dead":
             return "its kubelet does not run"
-    return "the API does not respond" if things.get("api/", {}).get("trouble") else ""
+    return "the API is unavailable" if things.get("api/", {}).get("trouble") else ""
 
 
 def expired(renewals: Renewals, now: float) -> dict[str, Thing]:

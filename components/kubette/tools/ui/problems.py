@@ -91,7 +91,7 @@ def _etcd(view: _View) -> Iterator[Problem]:
 def _api(view: _View) -> Iterator[Problem]:
     api = view.things.get("api/", {})
     if api.get("trouble"):
-        yield Problem("api", FAILING, "The API does not respond.", patience_s=BRIEF_S)
+        yield Problem("api", FAILING, "The API is unavailable.", patience_s=BRIEF_S)
     elif api.get("unready"):
         yield Problem("api", FAILING, "The API server is not ready.", patience_s=BRIEF_S)
 

@@ -3,10 +3,11 @@
 import { Pods } from "./chips.js";
 import { ask, select, store } from "./store.js";
 import { html } from "./vendor/preact.js";
-import { count, useAnswer } from "./widgets.js";
+import { count, groupBy, useAnswer } from "./widgets.js";
 
 const DRAINS_MAX = 3;
-const PODS_MAX = 12;
+const DETAILED_NODES_MAX = 12;
+const PODS_MAX = 5;
 
 const isEvictable = (pod) => !/^(daemonset|node)\//.test(pod.owner) && !pod.hasEnded;
 
@@ -17,34 +18,43 @@ function evictionsFrom(node) {
   return marks.slice(cordon + 1).filter((mark) => mark.kind === "eviction" && mark.node === node.name);
 }
 
-function Drain({ things, node, pods, evictions }) {
+/** Nothing ties a new pod to the one that it replaces. So take, for each eviction, the next pod of the same workload. */
+function replacementsOf(things, node, evictions) {
+  const byWorkload = groupBy(evictions.filter((mark) => mark.workload), (mark) => mark.workload);
+  // A creation time has whole seconds, and follows the cluster's clock.
+  const isNew = (pod) => byWorkload.has(pod.workload) && pod.node !== node.name && pod.created >= Math.floor(byWorkload.get(pod.workload)[0].time + store.lead) - 1;
+  const candidates = groupBy(things.list("pod").filter(isNew), (pod) => pod.workload);
+  return [...candidates].flatMap(([workload, pods]) => pods.sort((a, b) => a.created - b.created).slice(0, byWorkload.get(workload).length));
+}
+
+function Drain({ things, node, pods, evictions, isBrief }) {
   const budgetsOf = useAnswer(() => ask(`node/${node.name}`), [things.list("poddisruptionbudget").length]).value?.budgets ?? {};
   const evicted = new Set(evictions.map((mark) => mark.about));
   const left = pods.filter((pod) => !evicted.has(pod.key));
-  const workloads = new Set(evictions.map((mark) => mark.workload).filter(Boolean));
-  // A creation time has whole seconds, and follows the cluster's clock.
-  const began = Math.floor(evictions[0]?.time + store.lead) - 1;
-  const replacements = things.list("pod").filter((pod) => pod.created >= began && workloads.has(pod.workload) && pod.node !== node.name);
-  const isHeld = (pod) => budgetsOf[pod.key]?.some((key) => things.get(key)?.allowed === 0);
-  const held = left.filter(isHeld);
+  const held = left.filter((pod) => budgetsOf[pod.key]?.some((key) => things.get(key)?.allowed === 0));
+  const replacements = replacementsOf(things, node, evictions);
   const ready = replacements.filter((pod) => pod.health === "ok").length;
+  const isOver = pods.length === 0 && ready === replacements.length;
+  const stage = pods.length === 0 ? "drained" : evictions.length > 0 ? "being drained" : "cordoned";
   const whereTo = (pod, [health, word]) => [health !== "ok" && word, pod.node && `on ${pod.node.split(".")[0]}`].filter(Boolean).join(" ");
   return html`<section class="card drain" aria-label="Drain of ${node.name}">
     <header>
-      <h2><button class="plain" onClick=${() => select(node.key)}>${node.name} is ${left.length ? "cordoned" : "drained"}</button></h2>
-      <span class="quiet">${evicted.size} of ${count(evicted.size + left.length, "pod")} evicted${held.length > 0 && `, ${held.length} held by a budget`}</span>
+      <h2><button class="plain" onClick=${() => select(node.key)}>${node.name} is ${stage}</button></h2>
+      <span class="quiet">
+        ${evicted.size} of ${count(evicted.size + left.length, "pod")} evicted${held.length > 0 && `, ${held.length} held by a budget`}${isOver && `, ${ready} replaced`}
+      </span>
     </header>
-    <progress aria-label="Evicted pods" value=${evicted.size} max=${evicted.size + left.length}></progress>
-    <div class="sides">
-      ${pods.length > 0 && html`<div>
-        <h3>Still on the node</h3>
-        <${Pods} pods=${pods} limit=${PODS_MAX} noteOf=${(pod, [health, word]) => (held.includes(pod) ? "its budget allows 0" : health === "ok" ? "" : word)} />
+    ${!isOver && !isBrief && html`<progress aria-label="Evicted pods" value=${evicted.size} max=${evicted.size + left.length}></progress>
+      <div class="sides">
+        ${pods.length > 0 && html`<div>
+          <h3>Still on the node</h3>
+          <${Pods} pods=${pods} limit=${PODS_MAX} noteOf=${(pod, [health, word]) => (held.includes(pod) ? "its budget allows 0" : health === "ok" ? "" : word)} />
+        </div>`}
+        ${replacements.length > 0 && html`<div>
+          <h3>Replacements, ${ready} of ${replacements.length} ready</h3>
+          <${Pods} pods=${replacements} limit=${PODS_MAX} noteOf=${whereTo} />
+        </div>`}
       </div>`}
-      ${replacements.length > 0 && html`<div>
-        <h3>Replacements, ${ready} of ${replacements.length} ready</h3>
-        <${Pods} pods=${replacements} limit=${PODS_MAX} noteOf=${whereTo} />
-      </div>`}
-    </div>
   </section>`;
 }
 
@@ -54,5 +64,7 @@ export function Drains({ things, podsOn }) {
   const drains = cordoned.map((node) => ({ node, pods: (podsOn.get(node.name) ?? []).filter(isEvictable), evictions: evictionsFrom(node) }));
   const begun = (drain) => drain.evictions[0]?.time ?? 0;
   const shown = drains.filter((drain) => drain.pods.length || drain.evictions.length).sort((a, b) => begun(b) - begun(a));
-  return shown.slice(0, DRAINS_MAX).map((drain) => html`<${Drain} key=${drain.node.key} things=${things} ...${drain} />`);
+  // In a large cluster, the zones must stay in sight.
+  const isBrief = (index) => index > 0 && things.list("node").length > DETAILED_NODES_MAX;
+  return shown.slice(0, DRAINS_MAX).map((drain, index) => html`<${Drain} key=${drain.node.key} things=${things} isBrief=${isBrief(index)} ...${drain} />`);
 }

@@ -10,7 +10,7 @@ import { Badge, Icon, age, byName, count, groupBy } from "./widgets.js";
 import { Zones } from "./zones.js";
 
 const NODE_CARDS_MAX = 12; // A larger copy shows its nodes by zone.
-const PODS_OF_A_CARD_MAX = 12;
+const CROWDED_CHIPS_MAX = 12;
 const NAMESPACES_UNNAMED_MAX = 4; // With more, a workload's name alone says too little.
 const NOT_THE_SYSTEM = "!kube-system";
 const SHORT = {
@@ -109,7 +109,7 @@ function NodeCard({ things, node, pods }) {
 function PodCard({ label, title, kind = "", pods }) {
   return pods?.length > 0 && html`<section class="card ${kind}" aria-label=${label}>
     <header><h2>${title}</h2><span class="quiet">${count(pods.length, "pod")}</span></header>
-    <${Pods} pods=${pods} limit=${PODS_OF_A_CARD_MAX} />
+    <${Pods} pods=${pods} limit=${CROWDED_CHIPS_MAX} />
   </section>`;
 }
 
@@ -119,13 +119,13 @@ function Workloads({ things, items }) {
   const noteOf = (each, [, word]) => ({ service: "service", poddisruptionbudget: `budget ${word}` })[each.kind] ?? `${each.kind} ${word}`;
   return html`<section class="card" aria-label="Workloads and services">
     <header><h2>Workloads and services</h2></header>
-    <${Chips} items=${items} stateOf=${stateOf} noteOf=${noteOf} labelOf=${(each) => (isCrowded ? `${each.namespace}/${each.name}` : each.name)} />
+    <${Chips} items=${items} limit=${isCrowded ? CROWDED_CHIPS_MAX : undefined} stateOf=${stateOf} noteOf=${noteOf} labelOf=${(each) => (isCrowded ? `${each.namespace}/${each.name}` : each.name)} />
   </section>`;
 }
 
 function ApiTrouble({ api }) {
   if (api?.unready) return html`<p class="banner" role="alert"><${Icon} name="failing" /><span>The API server fails these checks of readiness: ${api.unready}</span></p>`;
-  const last = api?.since ? `The API last responded ${age(store.moment - api.since)} ago, so nodes and pods are as they were then.` : "The API has not responded yet, so no nodes and pods are known.";
+  const last = api?.since ? `The API last served a read ${age(store.moment - api.since)} ago, so nodes and pods are as they were then.` : "The API has served no read yet, so no nodes and pods are known.";
   return api?.trouble && html`<p class="banner" role="alert"><${Icon} name="failing" /><span><b>${last}</b> ${api.trouble}</span></p>`;
 }
 

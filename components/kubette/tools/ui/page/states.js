@@ -31,7 +31,7 @@ export const pauseOf = (things, process) =>
 /** Returns how a running process fails to do its job, if the page can tell. */
 function failureOf(things, process) {
   const api = things.get("api/");
-  if (process.name === "kube-apiserver") return api?.trouble ? "no response" : api?.unready && "not ready";
+  if (process.name === "kube-apiserver") return api?.trouble ? "unavailable" : api?.unready && "not ready";
   if (process.name === "etcd") return { silent: "silent", "no leader": "no leader" }[things.get(`member/${process.machine}`)?.role];
   if (process.name === "kubelet") return things.get(`stale/${things.get(`machine/${process.machine}`)?.node}`)?.isLate && "lease not renewed";
   return things.get(`expired/${process.name}`) && "lease expired";

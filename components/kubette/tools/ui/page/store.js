@@ -3,6 +3,7 @@
 const MARKS_MAX = 500;
 const SILENCE_MS = 20000; // the server says something every five seconds
 const RETRY_MS = 1000;
+const REST_SHARE = 3; // News waits this many times as long as the last drawing took, which leaves time for the user.
 
 /** The things of one moment, by key and by kind. A kind's list stays the same array until one of it changes, so that views can remember what they made of it. */
 class Things {
@@ -69,6 +70,8 @@ export const store = {
 
 let draw = () => {};
 let isDue = false;
+let restsUntil = 0;
+let restTimer = 0;
 let socket = null;
 let cameFrom = null;
 
@@ -78,7 +81,9 @@ export function update(changes = {}) {
   isDue = true;
   requestAnimationFrame(() => {
     isDue = false;
+    const began = performance.now();
     draw();
+    restsUntil = performance.now() + REST_SHARE * (performance.now() - began);
   });
 }
 
@@ -134,5 +139,7 @@ function hear({ things, marks = [], past, ...rest }) {
   store.live.change(things);
   if (marks.length) store.marks = [...store.marks, ...marks].slice(-MARKS_MAX);
   if (past !== undefined) store.past = past && { ...past, things: store.live.copy().change(past.things) };
-  update(rest);
+  Object.assign(store, rest);
+  clearTimeout(restTimer);
+  restTimer = setTimeout(update, restsUntil - performance.now());
 }

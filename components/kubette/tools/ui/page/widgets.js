@@ -29,8 +29,13 @@ const ICONS = {
 export const pathOf = (name) => ICONS[name];
 export const Icon = ({ name }) => html`<svg class="icon ${name}" viewBox="0 0 16 16" aria-hidden="true"><path d=${ICONS[name]} /></svg>`;
 export const Badge = ({ health, children }) => html`<span class="badge ${health}"><${Icon} name=${health} />${children}</span>`;
-export const clockTime = (seconds) => new Date(seconds * 1000).toLocaleTimeString([], { hour12: false });
-export const count = (number, noun) => `${number.toLocaleString("en")} ${noun}${number === 1 ? "" : "s"}`;
+
+// toLocaleString would make a formatter for each call, which is most of a large picture's time.
+const TIMES = new Intl.DateTimeFormat([], { timeStyle: "medium", hourCycle: "h23" });
+const NUMBERS = new Intl.NumberFormat("en");
+
+export const clockTime = (seconds) => TIMES.format(seconds * 1000);
+export const count = (number, noun) => `${NUMBERS.format(number)} ${noun}${number === 1 ? "" : "s"}`;
 
 /** A duration in the manner of kubectl's column AGE. */
 export function age(seconds) {

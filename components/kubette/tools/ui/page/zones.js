@@ -12,8 +12,9 @@ const SQUARES_MAX = 120; // of one zone, until more are asked for
 
 function Square({ node, pods, state: [health, word] }) {
   const full = Math.round(100 * fullness(node, pods));
-  const told = `${node.name}: ${word}, ${count(pods.length, "pod")}, ${full}% full`;
-  return html`<button class="square ${health}" style=${{ "--full": `${Math.min(100, full)}%` }} title=${told} aria-label=${told}
+  const worst = ["failing", "waiting"].find((each) => health === "ok" && pods.some((pod) => pod.health === each && !pod.hasEnded));
+  const told = `${node.name}: ${word}, ${count(pods.length, "pod")}, ${full}% full${worst ? `, with a ${worst} pod` : ""}`;
+  return html`<button class="square ${worst ?? health}" style=${{ "--full": `${Math.min(100, full)}%` }} title=${told} aria-label=${told}
     aria-current=${store.selected === node.key} onClick=${() => select(node.key)}></button>`;
 }
 
@@ -29,7 +30,7 @@ function Zone({ things, name, nodes, podsOn }) {
   const wordOf = (health, some) => (health === "stale" ? "unconfirmed" : stateOf(some[0])[1]);
   return html`<section class="card zone" aria-label="Nodes of ${name}">
     <header>
-      <h2>${name}</h2>
+      <h2>${nodes[0].zone && "Zone "}${name}</h2>
       <span class="quiet">${count(nodes.length, "node")}, ${count(nodes.reduce((sum, node) => sum + podsOf(node).length, 0), "pod")}</span>
     </header>
     <div class="chips">${[...byHealth].sort().map(([health, some]) => html`<${Badge} health=${health}>${some.length.toLocaleString("en")} ${wordOf(health, some)}<//>`)}</div>
@@ -45,5 +46,5 @@ function Zone({ things, name, nodes, podsOn }) {
 export function Zones({ things, nodes, podsOn }) {
   const zones = [...groupBy(nodes, (node) => node.zone || node.pool || "other nodes")].sort(([a], [b]) => a.localeCompare(b));
   return html`<div class="machines">${zones.map(([name, some]) => html`<${Zone} key=${name} things=${things} name=${name} nodes=${some} podsOn=${podsOn} />`)}</div>
-    <p class="quiet legend">Each square is a node. It is filled as far as its pods have requested its scarcest resource.</p>`;
+    <p class="quiet legend">Each square is a node. It is filled as far as its pods have requested its scarcest resource, and has the colour of its worst pod.</p>`;
 }
