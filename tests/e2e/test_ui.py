@@ -270,6 +270,14 @@ def test_faults_are_made_by_click_and_seen_as_they_hit(page: Page, ha: Cluster) 
 
 
 @pytest.mark.long
+def test_the_page_follows_the_members_of_etcd(page: Page, ha: Cluster) -> None:
+    ha("machine", "add", "--control-plane", timeout_s=600)
+    expect(region(page, "etcd and the network")).to_contain_text("quorum: 4 of 4")
+    ha("machine", "remove", "controlplane04", timeout_s=600)
+    expect(region(page, "etcd and the network")).to_contain_text("quorum: 3 of 3")
+
+
+@pytest.mark.long
 @pytest.mark.timeout(0)
 def test_a_page_that_is_left_open_through_faults_reconnects_and_leaks_nothing(
     page: Page, ha: Cluster, served: pages.Served

@@ -1,5 +1,6 @@
 """The top line of `kubette ui` in Chromium, on the default cluster. KUBETTE_PICTURES is as in test_ui.py."""
 
+import json
 import re
 
 import pytest
@@ -79,6 +80,11 @@ def test_ordinary_work_raises_no_alarm(page, mine):
     mine.kubectl("expose", "deployment", "web", "--port=80")
     mine.kubectl("create", "poddisruptionbudget", "web", "--selector=app=web", "--max-unavailable=1")
     mine.kubectl("create", "job", "once", "--image=busybox", "--", "true")
+    # A node agent enters its node, and so hides the mounts by which a container is known.
+    agent = {"name": "agent", "image": "busybox", "securityContext": {"privileged": True}}
+    agent["command"] = ["nsenter", "-t", "1", "-m", "sleep", "3600"]
+    spec = {"hostPID": True, "nodeName": "node02", "terminationGracePeriodSeconds": 0, "containers": [agent]}
+    mine.kubectl("run", "agent", "--image=busybox", f"--overrides={json.dumps({'spec': spec})}")
     mine.kubectl("rollout", "restart", "deployment/web")
     mine.kubectl("rollout", "status", "deployment/web", timeout_s=180)
     mine.kubectl("drain", "node01", "--ignore-daemonsets", timeout_s=180)
@@ -88,7 +94,7 @@ def test_ordinary_work_raises_no_alarm(page, mine):
     expect_level(page, "ok")
     assert lines(page, ALARM) == set()
     expect(region(page, "Details").locator(".mark-fault, .mark-crash")).to_have_count(0)
-    mine.kubectl("delete", "deployment/web", "service/web", "poddisruptionbudget/web", "job/once")
+    mine.kubectl("delete", "deployment/web", "service/web", "poddisruptionbudget/web", "job/once", "pod/agent")
 
 
 def test_a_pod_that_is_said_to_run_without_a_process_is_shown_as_both(page, mine):

@@ -17,6 +17,7 @@ from kubette.tools.ui.machine_ports import MachinePorts
 from kubette.tools.ui.world import Thing, World
 
 ASK_EVERY_S = 0.5
+RELOAD_EVERY_S = 2.0
 # The paths have no extension. A member's certificate also works for a client. If the user may not read it, the API
 # server's is used.
 _OWN_PAIRS = ("etc/kubernetes/pki/etcd/server", "etc/etcd/etcd-server")
@@ -33,10 +34,19 @@ class EtcdWatch:
         self._sessions: dict[str, aiohttp.ClientSession] = {}
 
     async def run(self) -> None:
+        """Follow the members. A user may add or remove one, and a removed one must not count as silent."""
+        following: dict[str, asyncio.Task[None]] = {}
         async with tasks.Scope() as scope:
-            for machine in self._cluster.etcd_members:
-                scope.start(self._follow(machine.name))
-            await scope.wait()
+            while True:
+                names = {machine.name for machine in self._cluster.etcd_members}
+                for name in names - following.keys():
+                    following[name] = scope.start(self._follow(name))
+                for name in following.keys() - names:
+                    following.pop(name).cancel()
+                    self._world.put(f"member/{name}", None, SYSTEM_CLOCK.wall())
+                await asyncio.sleep(RELOAD_EVERY_S)
+                with contextlib.suppress(spec.SpecError, OSError):  # A rollback may be replacing the files.
+                    self._cluster = await asyncio.to_thread(self._cluster_dir.load)
 
     async def entries(self, member: str, after: int) -> list[Entry]:
         """Return when the member wrote and applied each entry since it was first asked, if it reports that."""

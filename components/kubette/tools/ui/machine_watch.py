@@ -52,6 +52,7 @@ class MachineWatch:
         self._faults: tuple[object, list[Thing]] = (None, [])
         self._node_names = {each.name: each.node_name for each in cluster.machines}
         self._operating_at = 0.0
+        self._active_units: dict[str, set[str]] = {}
 
     async def run(self) -> None:
         following: dict[str, asyncio.Task[None]] = {}
@@ -65,6 +66,11 @@ class MachineWatch:
                 with contextlib.suppress(TimeoutError):
                     async with asyncio.timeout(ASK_EVERY_S):
                         await self._wake.wait()
+
+    def runs_container(self, machine: str, short_id: str) -> bool:
+        """Return whether a machine's init has an active unit for a container. Every runtime names it after the ID."""
+        units = self._active_units.get(machine, ()) if machine in self.pids else ()
+        return bool(short_id) and any(short_id in unit for unit in units)
 
     async def look(self) -> None:
         # An operation may begin or end while the supervisor is asked. What it has done must not look like a fault.
@@ -141,9 +147,11 @@ class MachineWatch:
             async with init_client.connect(f"/proc/{pid}/root{init_client.SOCKET_PATH}") as init:
                 await init.call("Subscribe")
                 found = {}
+                self._active_units[machine] = set()
                 for unit in sorted(
                     await init.call("ListUnits"), key=lambda unit: unit.get("ExecMainStartTimestamp") or 0
                 ):
+                    self._note_activity(machine, unit)
                     if process := await self._process(init, machine, unit):
                         found[f"process/{machine}/{process['name']}"] = process
                 prefix = f"process/{machine}/"
@@ -157,7 +165,14 @@ class MachineWatch:
                     await self._unit_changed(init, machine, unit)
             self._wake.set()
 
+    def _note_activity(self, machine: str, unit: Unit) -> None:
+        if unit["ActiveState"] == "active":
+            self._active_units[machine].add(unit["Id"])
+        else:
+            self._active_units[machine].discard(unit["Id"])
+
     async def _unit_changed(self, init: init_client.Connection, machine: str, unit: Unit) -> None:
+        self._note_activity(machine, unit)
         for tap in self.taps:
             tap(machine, unit)
         if process := await self._process(init, machine, unit):

@@ -191,22 +191,21 @@ def _pods(view: _View) -> Iterator[Problem]:
 
 
 def _failed_trials(view: _View) -> Iterator[Problem]:
-    """A failed trial counts only beside an error, because the doctor excuses the timeouts of a busy computer."""
     trial = view.things.get("trial/", {})
-    for need, text in _VITAL_NEEDS.items():
-        if trial.get("errors") and need in trial["failed"]:
-            place = f" on {_listed(trial['failed'][need])}" if trial["failed"][need] else ""
-            yield Problem(f"trial/{need}", FAILING, f"{text}{place}.")
+    for need, machines in trial.get("failed", {}).items():
+        place = f" on {_listed(machines)}" if machines else ""
+        text = _VITAL_NEEDS.get(need, f"The doctor's trial of {need} fails")
+        level = FAILING if need in _VITAL_NEEDS else DEGRADED
+        yield Problem(f"trial/{need}", level if need in trial["confirmed"] else BUSY, f"{text}{place}.")
 
 
 def _findings(view: _View) -> Iterator[Problem]:
+    """An error alone raises no alarm. It may be about something that nobody needs yet, such as a new Service."""
     trial = view.things.get("trial/", {})
     if trial.get("error"):
         yield Problem("trial", BUSY, f"The doctor could not try it: {trial['error']}")
-    elif errors := trial.get("errors"):
-        yield Problem("trial", DEGRADED, f"The doctor has found {'an error' if errors == 1 else f'{errors} errors'}.")
-    elif trial.get("failed"):
-        yield Problem("trial", BUSY, "Some of the doctor's trials have failed, and it has found no fault.")
+    elif (errors := trial.get("errors")) and not trial["failed"]:
+        yield Problem("trial", BUSY, f"The doctor has found {'an error' if errors == 1 else f'{errors} errors'}.")
 
 
 def _sentence(noun: str, names: list[str], one: str, several: str) -> str:

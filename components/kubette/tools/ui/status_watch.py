@@ -38,10 +38,15 @@ class StatusWatch:
         while True:
             running = await asyncio.to_thread(processes.running, self._cluster_dir, dict(self._machines.pids))
             found = confirmations.absent(self._world.things, {(each.machine, each.pod, each.name) for each in running})
-            twice = {key: thing for key, thing in found.items() if key in before}
+            twice = {key: thing for key, thing in found.items() if key in before and not self._has_units(key, thing)}
             self._world.replace("absent/", twice, SYSTEM_CLOCK.wall())
             before = found
             await asyncio.sleep(SCAN_EVERY_S)
+
+    def _has_units(self, key: str, absence: Thing) -> bool:
+        """Ask init too. The scan cannot recognise a container that has changed its root, as node agents do."""
+        ids = self._world.things[key.replace("absent/", "pod/", 1)]["running"]
+        return all(self._machines.runs_container(absence["machine"], ids[name]) for name in absence["containers"])
 
     def _look(self) -> None:
         world = self._world

@@ -23,6 +23,7 @@ MESSAGE_CHARACTERS_MAX = 400
 # A pod may take this long to start its containers, and then to become ready beyond what its probes allow.
 CREATING_S = 120.0
 WARMING_S = 30.0
+_ID_DIGITS = 13
 _ZONE_LABEL = "topology.kubernetes.io/zone"
 _IDENTITY_LABEL = "apiserver.kubernetes.io/identity"
 _ON_ITS_WAY = ("Pending", "ContainerCreating", "PodInitializing", "Terminating", "SchedulingGated")
@@ -82,7 +83,7 @@ def _pod(pod: k8s.Pod, spec: k8s.PodSpec, status: k8s.PodStatus) -> Thing:
         "hasEnded": has_ended,
         "dueAt": _due_at(pod) if health == "waiting" else 0.0,
         "crashedAt": max(map(_crashed_at, statuses), default=0.0),
-        "running": [each["name"] for each in statuses if get_in(each, "state", "running") is not None],
+        "running": {each["name"]: _short_id(each) for each in statuses if get_in(each, "state", "running") is not None},
         "images": [each.get("image", "") for each in spec.get("containers") or ()],
         "requests": {} if has_ended else amounts(pod_resources.held(pod, "requests")),
         "conditions": _conditions(pod),
@@ -93,6 +94,10 @@ def _pod(pod: k8s.Pod, spec: k8s.PodSpec, status: k8s.PodStatus) -> Thing:
         if word == "Evicted"
         else "",
     }
+
+
+def _short_id(container: k8s.ContainerStatus) -> str:
+    return container.get("containerID", "").rpartition("/")[2][:_ID_DIGITS]
 
 
 def _conditions(obj: Mapping[str, object]) -> list[list[str]]:

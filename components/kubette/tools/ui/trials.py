@@ -69,7 +69,7 @@ class Trials:
             async with asyncio.timeout(TIMEOUT_S):
                 output = await runner.output_of_call(self._cluster_dir.root.name, "doctor", {"trial": "true"})
                 try:
-                    return _summary(json.loads(output))
+                    return summary(json.loads(output), self._world.things.get("trial/", {}))
                 except ValueError:
                     return {"error": output.strip().rpartition("\n")[2].removeprefix("error: ") or "it was killed"}
         return {"error": f"it has not ended within {TIMEOUT_S:.0f} seconds"}
@@ -78,8 +78,12 @@ class Trials:
         self._world.put("trial/", trial, SYSTEM_CLOCK.wall(), is_counting=True)
 
 
-def _summary(report: dict[str, Any]) -> Thing:
-    """Reduce the doctor's report to its number of errors, and the machines on which each kind of trial has failed."""
+def summary(report: dict[str, Any], previous: Thing) -> Thing:
+    """Reduce the doctor's report to its number of errors, and the machines on which each kind of trial has failed.
+
+    A trial may meet a pod that is just leaving. So a failure is confirmed only if the previous trial had it too. It
+    also needs an error beside it, because the doctor excuses the timeouts of a busy computer.
+    """
     failed: dict[str, list[str]] = {}
     for probe in report["probes"]:
         if probe["outcome"] == "failed":
@@ -87,4 +91,5 @@ def _summary(report: dict[str, Any]) -> Thing:
             if probe["machine"] and probe["machine"] not in machines:
                 machines.append(probe["machine"])
     errors = sum(finding["severity"] == "error" for finding in report["findings"])
-    return {"errors": errors, "failed": failed, "isHealthy": not errors and not failed}
+    confirmed = [need for need in failed if errors and need in previous.get("failed", ())]
+    return {"errors": errors, "failed": failed, "confirmed": confirmed, "isHealthy": not errors and not failed}

@@ -3,7 +3,7 @@
 import pytest
 
 from kubette.apimachinery.timestamps import format_time
-from kubette.tools.ui import confirmations, summaries, verdict
+from kubette.tools.ui import confirmations, summaries, trials, verdict
 from kubette.tools.ui.world import World
 
 NOW = 1_800_000_000.0
@@ -185,11 +185,17 @@ def test_a_load_balancer_whose_nodes_are_all_excluded_is_down(page):
 
 
 def test_a_failed_trial_counts_although_every_status_is_fine(page):
-    page.put("trial/", kind="trial", began=NOW, errors=0, failed={"name lookups": ["node02", "node01"]})
-    assert page.after(1) == {"busy"}
-    page.put("trial/", errors=1)
-    page.after(1)
-    assert page.line.startswith("The cluster does not work. Name lookups fail on node01 and node02.")
+    def levels_after(findings, probes):
+        report = {"findings": findings, "probes": probes}
+        page.put("trial/", kind="trial", began=NOW, **trials.summary(report, page.world.things.get("trial/", {})))
+        return page.after(1)
+
+    errors = [{"severity": "error"}]
+    probes = [{"need": "name lookups", "outcome": "failed", "machine": name} for name in ("node02", "node01")]
+    assert levels_after(errors, []) == levels_after(errors, probes) == levels_after([], probes) == {"busy"}
+    assert levels_after(errors, probes) == {"failing"}
+    assert page.line == "The cluster does not work. Name lookups fail on node01 and node02."
+    assert levels_after([{"severity": "warning"}], []) == {"ok"}
 
 
 def test_the_line_is_not_green_before_everything_was_looked_at_or_while_a_problem_is_young(page):
