@@ -17,6 +17,7 @@ from kubette.tools.ui.world import Thing
 NODE_LEASES = "kube-node-lease"
 ELECTED = ("kube-controller-manager", "kube-scheduler")
 LATE_SHARE = 0.6  # A kubelet renews its lease four times within the duration, so it has then missed two renewals.
+_NOTICING_S = 3.0  # The API may have worked for this long after its last response to us.
 
 
 class Renewal(NamedTuple):
@@ -65,7 +66,7 @@ def stale(things: Mapping[str, Thing], renewals: Renewals, now: float) -> dict[s
     for node in of_kind(things, "node"):
         renewal = renewals.get(NODE_LEASES, node["name"])
         age_s = now - renewal.seen_at if renewal else 0.0
-        why = _silence(things, machines.get(node["name"]))
+        why = _silence(things, machines.get(node["name"]), renewal)
         is_late = bool(renewal and age_s > renewal.duration_s * LATE_SHARE)
         if renewal and is_late and not why:
             why = "its lease has expired" if age_s > renewal.duration_s else "its kubelet is late with its lease"
@@ -76,14 +77,17 @@ def stale(things: Mapping[str, Thing], renewals: Renewals, now: float) -> dict[s
     return found
 
 
-def _silence(things: Mapping[str, Thing], machine: Thing | None) -> str:
+def _silence(things: Mapping[str, Thing], machine: Thing | None, renewal: Renewal | None) -> str:
     """Return why a node cannot report now, if that is known before its lease shows it."""
     if machine is not None:
         if machine["state"] != "running":
             return f"its machine is {machine['state']}"
         if things.get(f"process/{machine['name']}/kubelet", {}).get("state") == "dead":
             return "its kubelet does not run"
-    return "the API is unavailable" if things.get("api/", {}).get("trouble") else ""
+    api = things.get("api/", {})
+    # An overloaded server refuses reads, and may still take renewals and serve its watches.
+    is_renewed_since = renewal is not None and renewal.seen_at > (api.get("since") or 0.0) + _NOTICING_S
+    return "the API is unavailable" if api.get("trouble") and not is_renewed_since else ""
 
 
 def expired(renewals: Renewals, now: float) -> dict[str, Thing]:

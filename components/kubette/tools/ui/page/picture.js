@@ -125,7 +125,7 @@ function Workloads({ things, items }) {
 
 function ApiTrouble({ api }) {
   if (api?.unready) return html`<p class="banner" role="alert"><${Icon} name="failing" /><span>The API server fails these checks of readiness: ${api.unready}</span></p>`;
-  const last = api?.since ? `The API last served a read ${age(store.moment - api.since)} ago, so nodes and pods are as they were then.` : "The API has served no read yet, so no nodes and pods are known.";
+  const last = api?.since ? `The API last served a read ${age(store.moment - api.since)} ago, so what it has said may be out of date.` : "The API has served no read yet, so no nodes and pods are known.";
   return api?.trouble && html`<p class="banner" role="alert"><${Icon} name="failing" /><span><b>${last}</b> ${api.trouble}</span></p>`;
 }
 
