@@ -180,7 +180,8 @@ def _pods(view: _View) -> Iterator[Problem]:
         if f"absent/{name}" in view.things:
             troubled["is said to run, and has no process", "are said to run, and have no process"].append(name)
         elif pod["health"] == "failing":
-            troubled["fails", "fail"].append(name)
+            has_no_room = pod["status"] == "Unschedulable"
+            troubled[("fits on no node", "fit on no node") if has_no_room else ("fails", "fail")].append(name)
         elif 0 < pod["dueAt"] < view.cluster_now and pod["status"] != "SchedulingGated":
             state = "not ready" if pod["status"] == "Running" else f"still {pod['status']}"
             troubled[f"is {state}", f"are {state}"].append(name)
