@@ -10,6 +10,7 @@ import json
 from pathlib import Path
 from typing import Any
 
+from kubette.kernel import proc_stat
 from kubette.machines import client, layout
 from kubette.stdx import files, polling
 
@@ -67,12 +68,9 @@ def shorten(cluster_dir: layout.Layout) -> None:
 
 
 def boot_of(supervisor_pid: int) -> str:
-    """Return an id for this run of the cluster: the supervisor's pid and its start time, which is field 22 of stat."""
-    try:
-        fields = Path(f"/proc/{supervisor_pid}/stat").read_text(errors="replace").rpartition(")")[2].split()
-    except OSError:  # The process has exited.
-        fields = []
-    return f"{supervisor_pid}:{fields[19] if fields else 0}"
+    """Return an id for this run of the cluster: the supervisor's pid and its start time."""
+    stat = proc_stat.read(supervisor_pid)
+    return f"{supervisor_pid}:{stat.started if stat else 0}"
 
 
 def in_force(cluster_dir: layout.Layout) -> list[Record]:

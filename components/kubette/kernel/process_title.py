@@ -7,9 +7,10 @@ NUL-separated, and its environment, exactly as if it had been executed. Where th
 """
 
 import ctypes
+import errno
 from collections.abc import Mapping, Sequence
 
-from kubette.kernel import libc
+from kubette.kernel import libc, proc_stat
 
 _PR_SET_MM = 35
 _PR_SET_MM_MAP = 14
@@ -61,10 +62,10 @@ def _move_areas(arguments: bytes, variables: bytes) -> None:
     # This memory is never unmapped, because the kernel reads it for as long as the process lives.
     area = libc.call("mmap", None, length, _PROT_READ_WRITE, _MAP_PRIVATE_ANONYMOUS, -1, 0)
     ctypes.memmove(area, arguments + variables, length)
-    with open("/proc/self/stat", "rb") as file:
-        # proc(5) numbers the fields from 1; the third is the first behind the parenthesis of comm.
-        fields = file.read().rpartition(b")")[2].split()
-    field = {number: int(fields[number - 3]) for number in (26, 27, 28, 45, 46, 47)}
+    stat = proc_stat.read("self")
+    if stat is None:
+        raise FileNotFoundError(errno.ENOENT, "/proc is not mounted")
+    field = {number: stat.field(number) for number in (26, 27, 28, 45, 46, 47)}
     memory = _MemoryMap(
         start_code=field[26], end_code=field[27], start_stack=field[28], start_data=field[45], end_data=field[46],
         start_brk=field[47], brk=libc.library().sbrk(0), arg_start=area, arg_end=area + len(arguments),

@@ -10,6 +10,7 @@ import contextlib
 import os
 from collections.abc import AsyncIterator, Callable, Iterable
 
+from kubette.kernel import proc_stat
 from kubette.stdx import polling
 from kubette.stdx.clock import SYSTEM_CLOCK
 
@@ -19,7 +20,6 @@ STRETCH_MAX = 20
 # The pause between two polls is at least this share of the time that has been waited, up to a maximum.
 PAUSE_SHARE = 1 / 20
 PAUSE_S_MAX = 5.0
-_WORKING_STATES = (b"R", b"D")
 
 Processes = Callable[[], Iterable[int]]
 
@@ -31,11 +31,8 @@ def visible_processes() -> list[int]:
 
 def is_working(pid: int) -> bool:
     """Return whether a process runs, or waits for a processor or a disk."""
-    try:
-        with open(f"/proc/{pid}/stat", "rb", buffering=0) as file:
-            return file.read().rpartition(b") ")[2][:1] in _WORKING_STATES
-    except OSError:
-        return False
+    stat = proc_stat.read(pid)
+    return stat is not None and stat.is_working
 
 
 def pause_s(waited_s: float, shortest_s: float) -> float:

@@ -10,6 +10,8 @@ import os
 from collections.abc import Collection
 from dataclasses import dataclass
 
+from kubette.kernel import proc_stat
+
 
 @dataclass(frozen=True, slots=True)
 class Process:
@@ -31,22 +33,13 @@ class Marks:
 
 def read(pid: int) -> Process | None:
     """Read one process from /proc, or return None if it is gone."""
-    try:
-        with open(f"/proc/{pid}/stat", "rb") as file:
-            content = file.read()
-    except OSError:
-        return None
-    head, _, rest = content.rpartition(b")")
-    fields = rest.split()
-    return Process(
-        pid, head.partition(b"(")[2].decode(errors="replace"), fields[0].decode(), int(fields[1]), int(fields[3])
-    )
+    stat = proc_stat.read(pid)
+    return Process(pid, stat.name, stat.state, stat.parent, stat.session) if stat else None
 
 
 def is_alive(pid: int) -> bool:
     """Return whether `pid` is a process that is not merely waiting to be reaped."""
-    process = read(pid)
-    return process is not None and process.state not in ("Z", "X")
+    return proc_stat.read_living(pid) is not None
 
 
 def snapshot() -> dict[int, Process]:

@@ -7,7 +7,6 @@ import math
 import os
 import signal
 from collections.abc import Sequence
-from pathlib import Path
 
 from kubette.cluster import config as cluster_config
 from kubette.cluster import lifecycle
@@ -16,6 +15,7 @@ from kubette.cluster.errors import ClusterError
 from kubette.cluster.operations import session
 from kubette.cluster.progress import Progress
 from kubette.cluster.provision import hollow_nodes, leader_leases
+from kubette.kernel import proc_stat
 from kubette.library import rollbacks, serving
 from kubette.library.api import Api
 from kubette.library.keeper import prepared
@@ -134,7 +134,8 @@ def _stop_leaders(cluster_dir: layout.Layout) -> None:
     machines = host_view.status(cluster_dir)["machines"]
     for pid in (pid for machine in machines for pid in processes.of_machine(machine["pid"])):
         try:
-            if Path(f"/proc/{pid}/comm").read_text().strip() in [name[:15] for name in leader_leases.NAMES]:
+            stat = proc_stat.read(pid)
+            if stat and stat.name in [name[:15] for name in leader_leases.NAMES]:
                 os.kill(pid, signal.SIGSTOP)
-        except (FileNotFoundError, ProcessLookupError):
+        except ProcessLookupError:
             continue

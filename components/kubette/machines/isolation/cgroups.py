@@ -8,7 +8,7 @@ import os
 import stat
 from pathlib import Path
 
-from kubette.kernel import _mount_table
+from kubette.kernel import _mount_table, proc_stat
 from kubette.machines.isolation import cgroup_controllers
 
 # A cgroup cannot hold a file of ours, so the sticky bit marks the ones that we made.
@@ -151,7 +151,7 @@ def remove_leftovers(cluster: str) -> None:
     prefix = f"kubette-{cluster}-"
     for group in [found for parent in _ancestry(base) for found in parent.glob(f"{prefix}[0-9]*")]:
         pid = group.name.removeprefix(prefix)
-        if pid.isdigit() and not _is_alive(int(pid)) and _is_leftover(group):
+        if pid.isdigit() and not proc_stat.read_living(pid) and _is_leftover(group):
             remove(group)
 
 
@@ -164,12 +164,4 @@ def _is_leftover(group: Path) -> bool:
         is_ours = bool(group.stat().st_mode & _MARK) or any(group.glob("*/system.slice"))
         return is_ours and "populated 0" in (group / "cgroup.events").read_text()
     except OSError:
-        return False
-
-
-def _is_alive(pid: int) -> bool:
-    """Return whether a process exists and is not a zombie."""
-    try:
-        return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] != "Z"
-    except (OSError, IndexError):
         return False

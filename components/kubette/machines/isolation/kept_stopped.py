@@ -7,6 +7,7 @@ too, and its SIGCONT would end the fault silently. The chaos daemon writes the l
 from collections.abc import Iterable
 from pathlib import Path
 
+from kubette.kernel import proc_stat
 from kubette.machines import layout
 from kubette.stdx import files
 
@@ -17,11 +18,8 @@ def _path(cluster_dir: layout.Layout) -> Path:
 
 def _identity(pid: int) -> str:
     """Return a process ID with the process's start time, which guards against a reused ID."""
-    try:
-        fields = Path(f"/proc/{pid}/stat").read_text(errors="replace").rpartition(")")[2].split()
-    except OSError:  # The process has ended.
-        return ""
-    return f"{pid}:{fields[19]}" if fields else ""
+    stat = proc_stat.read(pid)
+    return f"{pid}:{stat.started}" if stat else ""
 
 
 def write(cluster_dir: layout.Layout, pids: Iterable[int]) -> None:

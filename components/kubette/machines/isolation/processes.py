@@ -5,6 +5,7 @@ import os
 import signal
 from collections.abc import Iterable
 
+from kubette.kernel import proc_stat
 from kubette.stdx import patience, polling
 
 _STOPS_WITHIN_S = 0.5
@@ -19,33 +20,24 @@ def _pid_namespace(pid: int) -> str:
         return ""
 
 
-def _status(pid: int) -> list[str]:
-    """Return the fields of a process's `stat` from its state on, or none if it has ended."""
-    try:
-        with open(f"/proc/{pid}/stat", "rb", buffering=0) as file:
-            return file.read().rpartition(b")")[2].decode().split()
-    except OSError:
-        return []
-
-
 def _parent(pid: int) -> int:
-    fields = _status(pid)
-    return int(fields[1]) if fields else 0
+    stat = proc_stat.read(pid)
+    return stat.parent if stat else 0
 
 
 def has_terminal(pid: int) -> bool:
-    fields = _status(pid)
-    return bool(fields) and fields[4] != "0"
+    stat = proc_stat.read(pid)
+    return stat is not None and stat.has_terminal
 
 
 def _is_stopped(pid: int) -> bool:
-    fields = _status(pid)
-    return not fields or fields[0] in "TtZ"
+    stat = proc_stat.read_living(pid)
+    return stat is None or stat.is_stopped
 
 
 def _stopped_by_signal() -> set[int]:
     """Return all processes that wait for SIGCONT. One that a tracer holds does not."""
-    return {pid for pid in patience.visible_processes() if _status(pid)[:1] == ["T"]}
+    return {pid for pid in patience.visible_processes() if (stat := proc_stat.read(pid)) and stat.state == "T"}
 
 
 def suspended_jobs(init_pid: int) -> set[int]:

@@ -9,6 +9,7 @@ import re
 from collections.abc import Collection, Iterator
 from pathlib import Path
 
+from kubette.kernel import proc_stat
 from kubette.machines import client
 from kubette.machines.isolation import cgroups, processes
 from kubette.stdx import polling
@@ -79,10 +80,8 @@ def _tasks(pid: int) -> list[Path]:
 
 def _is_stopped(task: Path) -> bool:
     """Return whether a thread is stopped or dead, or waits in vfork for a stopped child."""
-    return _read(task / "stat").rpartition(b") ")[2][:1] in b"TtZX" or _read(task / "wchan") in (
-        b"kernel_clone",
-        b"wait_for_vfork_done",
-    )
+    stat = proc_stat.read_living(task.name, str(task.parent))
+    return stat is None or stat.is_stopped or _read(task / "wchan") in (b"kernel_clone", b"wait_for_vfork_done")
 
 
 def _read(path: Path) -> bytes:

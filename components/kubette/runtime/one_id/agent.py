@@ -11,7 +11,7 @@ import select
 import socket
 from dataclasses import dataclass
 
-from kubette.kernel import descriptors
+from kubette.kernel import descriptors, proc_stat
 from kubette.oci import layers
 from kubette.runtime.launch import accounts
 from kubette.runtime.one_id import interception
@@ -53,7 +53,7 @@ class _Agent:
     def __init__(self) -> None:
         self._calls = interception.CALLS[os.uname().machine]
         self._namespace = os.readlink("/proc/self/ns/user")
-        self._wishes: dict[tuple[int, bytes], _Wish] = {}  # by process and its start time
+        self._wishes: dict[tuple[int, int], _Wish] = {}  # by process and its start time
 
     def serve(self, server: socket.socket) -> None:
         links = {server.accept()[0].detach()}
@@ -143,13 +143,14 @@ def _switch_user(pid: int, wish: _Wish, awaits_exec: bool) -> dict[str, object]:
         os.close(process_fd)
 
 
-def _process(thread: int) -> tuple[tuple[int, bytes], int]:
+def _process(thread: int) -> tuple[tuple[int, int], int]:
     """Return a key for the thread's process that no later process has, and its number of threads."""
     with open(f"/proc/{thread}/status", "rb") as status:
         pid = int(status.read().partition(b"\nTgid:")[2].split()[0])
-    with open(f"/proc/{pid}/stat", "rb") as line:
-        fields = line.read().rpartition(b")")[2].split()
-    return (pid, fields[19]), int(fields[17])
+    stat = proc_stat.read(pid)
+    if stat is None:
+        raise ProcessLookupError(errno.ESRCH, "the process has ended")
+    return (pid, stat.started), stat.threads
 
 
 def _usual_group(pid: int, uid: int) -> int:

@@ -581,7 +581,7 @@ def repair_directory_modes(settings: settings_module.Settings) -> None:
 def _catches(pid: int, number: int) -> bool:
     """Return whether the process has a handler for the signal."""
     try:
-        text = Path(f"/proc/{pid}/status").read_text()
+        text = Path(f"/proc/{pid}/status").read_text(errors="replace")
     except OSError:
         return False
     caught = next((line.split()[1] for line in text.splitlines() if line.startswith("SigCgt:")), "0")

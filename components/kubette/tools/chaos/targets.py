@@ -16,7 +16,7 @@ import psutil
 
 from kubette.cluster.access import cluster_network
 from kubette.cluster.errors import CommandError
-from kubette.kernel import _mount_table
+from kubette.kernel import _mount_table, proc_stat
 from kubette.machines import client, layout, spec
 from kubette.machines.isolation import kept_stopped, namespaces, processes
 from kubette.machines.statuses import MachineStatus
@@ -63,8 +63,8 @@ class Process:
     @property
     def state(self) -> str:
         """Return the state as `ps` shows it, or an empty string if the process has ended."""
-        fields = _stat(self.pid)
-        return fields[0] if fields and int(fields[19]) == self.started and fields[0] not in "ZX" else ""
+        stat = proc_stat.read_living(self.pid)
+        return stat.state if stat and stat.started == self.started else ""
 
     @property
     def has_exited(self) -> bool:
@@ -107,11 +107,6 @@ class Process:
         return read_text(f"/proc/{self.pid}/cmdline").rstrip("\0").split("\0")
 
 
-def _stat(pid: int) -> list[str]:
-    """Return the fields of /proc/PID/stat after the name, beginning with field 3 of proc(5)."""
-    return read_text(f"/proc/{pid}/stat").rpartition(")")[2].split()
-
-
 def pod_uid(mountinfo: str) -> str:
     """Return the UID of the pod whose container has these mounts, or nothing for any other process."""
     return _pod_mounts.uid_and_container(mountinfo)[0]
@@ -122,7 +117,7 @@ def _uid_and_container(pid: int) -> tuple[str, str]:
 
 
 def started_at(pid: int) -> int:
-    return int(fields[19]) if (fields := _stat(pid)) else 0
+    return stat.started if (stat := proc_stat.read(pid)) else 0
 
 
 def _numbers(pid: int) -> list[int]:
@@ -258,7 +253,7 @@ class Site:
     def _paused_by_signals(self) -> list[str]:
         """Return the paused machines that have no cgroup to freeze. Thawing a cgroup continues no stopped process."""
         paused = {name: each["pid"] for name, each in self.machines().items() if each["state"] == "paused"}
-        return [name for name, pid in paused.items() if _stat(pid)[:1] in (["T"], ["t"])]
+        return [name for name, pid in paused.items() if (stat := proc_stat.read(pid)) and stat.is_stopped]
 
     @property
     def cluster(self) -> spec.Cluster:
@@ -330,9 +325,9 @@ def _of_machine(machine: str, init_pid: int) -> list[Process]:
     pods = {words[-1]: Pod(*words) for words in logs if len(words) == 3}
     found = []
     for pid in processes.of_machine(init_pid):
-        fields = _stat(pid)
+        stat = proc_stat.read_living(pid)
         numbers = _numbers(pid)
-        if not fields or fields[0] in "ZX" or not 0 <= depth < len(numbers):
+        if stat is None or not 0 <= depth < len(numbers):
             continue
         # The kernel keeps 15 characters of a name; a script's first word is its interpreter.
         short = read_text(f"/proc/{pid}/comm").strip()
@@ -340,7 +335,7 @@ def _of_machine(machine: str, init_pid: int) -> list[Process]:
         name = next((word for word in map(os.path.basename, words[:3]) if word[:15] == short), short)
         uid, container = _uid_and_container(pid)
         pod = pods.get(uid, Pod("", "", uid)) if uid else None
-        found.append(Process(machine, name, pid, int(fields[19]), numbers[depth], int(fields[1]), pod, container))
+        found.append(Process(machine, name, pid, stat.started, numbers[depth], stat.parent, pod, container))
     return _with_inherited_pods(found)
 
 

@@ -8,7 +8,7 @@ import os
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 
-from kubette.kernel import _mount_table, _mountinfo
+from kubette.kernel import _mount_table, _mountinfo, proc_stat
 from kubette.machines import layout
 from kubette.tools import _pod_mounts, host_view
 from kubette.tools.check.running import Running
@@ -31,14 +31,14 @@ def running(cluster_dir: layout.Layout, inits: Mapping[str, int]) -> list[Runnin
     """
     children: dict[int, list[tuple[int, int]]] = {}
     for pid in (int(name) for name in os.listdir("/proc") if name.isdigit()):
-        if (state := _state(pid)) is not None:
-            children.setdefault(state[0], []).append((pid, state[1]))
+        if stat := proc_stat.read_living(pid):
+            children.setdefault(stat.parent, []).append((pid, stat.started))
     found = [
         each
         for machine, init in inits.items()
         for each in _of_machine(machine, init, children, _pod_names(cluster_dir.machine_root(machine)))
     ]
-    return [each for each in found if (state := _state(each.pid)) is not None and state[1] == each.started]
+    return [each for each in found if (stat := proc_stat.read_living(each.pid)) and stat.started == each.started]
 
 
 def _of_machine(
@@ -67,9 +67,3 @@ def _of_machine(
 def _pod_names(root: Path) -> dict[str, str]:
     folders = (folder.name.split("_") for folder in root.glob("var/log/pods/*_*_*"))
     return {words[2]: f"{words[0]}/{words[1]}" for words in folders}
-
-
-def _state(pid: int) -> tuple[int, int] | None:
-    """Return the parent and the start time of a process, or None if it has ended."""
-    fields = host_view.read_text(f"/proc/{pid}/stat").rpartition(")")[2].split()
-    return (int(fields[1]), int(fields[19])) if fields and fields[0] not in "ZX" else None

@@ -6,12 +6,11 @@ import signal
 from collections.abc import Collection, Iterable, Mapping
 from typing import NamedTuple
 
-from kubette.kernel import _mount_table, descriptors
+from kubette.kernel import _mount_table, descriptors, proc_stat
 from kubette.tools.chaos import targets
 from kubette.tools.checkpoints import facts
 
 _CHUNK_BYTES = 16 << 10
-_WORKING = (b"R", b"D")  # running, waiting for a core, or waiting for the disk
 
 
 class _Status(NamedTuple):
@@ -80,13 +79,11 @@ class Processes:
         return [int(name) for name in os.listdir(self._proc) if name.isdecimal()]
 
     def _status(self, pid: int) -> _Status | None:
-        head, _, tail = read_proc(f"{self._proc}/{pid}/stat").decode(errors="replace").rpartition(") ")
-        fields = tail.split()
-        if not fields:
+        stat = proc_stat.read(pid, self._proc)
+        if stat is None:
             return None
-        name = head.partition("(")[2]
-        scheduling = f"{fields[16]} {fields[38]}"  # the nice value and the policy
-        return _Status(name, fields[0], int(fields[1]), int(fields[3]), int(fields[19]), scheduling, fields[4] != "0")
+        scheduling = f"{stat.nice} {stat.scheduling_policy}"
+        return _Status(stat.name, stat.state, stat.parent, stat.session, stat.started, scheduling, stat.has_terminal)
 
 
 def _of_logins(found: Mapping[int, _Status]) -> set[int]:
@@ -113,7 +110,7 @@ def find_working(directories: Iterable[str]) -> str | None:
     for directory in directories:
         with contextlib.suppress(FileNotFoundError, ProcessLookupError):
             for thread in os.listdir(f"{directory}/task"):
-                if read_proc(f"{directory}/task/{thread}/stat").rpartition(b") ")[2][:1] in _WORKING:
+                if (stat := proc_stat.read(thread, f"{directory}/task")) and stat.is_working:
                     return directory
     return None
 
