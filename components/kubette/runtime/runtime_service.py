@@ -289,40 +289,50 @@ class RuntimeService:
 
     async def ContainerStats(self, request: api_pb2.ContainerStatsRequest) -> api_pb2.ContainerStatsResponse:
         container = self._container(request.container_id)
+        await self._measure_layers([container])
         return api_pb2.ContainerStatsResponse(stats=self._stats.container(container, self._containers.layer(container)))
 
     async def ListContainerStats(
         self, request: api_pb2.ListContainerStatsRequest
     ) -> api_pb2.ListContainerStatsResponse:
         wanted = request.filter
-        found = [
-            self._stats.container(c, self._containers.layer(c))
+        chosen = [
+            c
             for c in self._containers.store
             if c.status.state == api_pb2.CONTAINER_RUNNING
             and c.id.startswith(wanted.id)
             and c.status.sandbox_id.startswith(wanted.pod_sandbox_id)
             and _selected(c.labels, wanted.label_selector)
         ]
+        await self._measure_layers(chosen)
+        found = [self._stats.container(c, self._containers.layer(c)) for c in chosen]
         return api_pb2.ListContainerStatsResponse(stats=found)
 
     async def PodSandboxStats(self, request: api_pb2.PodSandboxStatsRequest) -> api_pb2.PodSandboxStatsResponse:
         sandbox = self._sandbox(request.pod_sandbox_id, "an error occurred when trying to find sandbox")
+        await self._measure_layers(self._running_in(sandbox))
         return api_pb2.PodSandboxStatsResponse(stats=self._pod_stats(sandbox))
 
     async def ListPodSandboxStats(
         self, request: api_pb2.ListPodSandboxStatsRequest
     ) -> api_pb2.ListPodSandboxStatsResponse:
         wanted = request.filter
-        found = [
-            self._pod_stats(s)
+        chosen = [
+            s
             for s in self._sandboxes.store
             if s.status.ready and s.id.startswith(wanted.id) and _selected(s.labels, wanted.label_selector)
         ]
-        return api_pb2.ListPodSandboxStatsResponse(stats=found)
+        await self._measure_layers([c for sandbox in chosen for c in self._running_in(sandbox)])
+        return api_pb2.ListPodSandboxStatsResponse(stats=map(self._pod_stats, chosen))
+
+    async def _measure_layers(self, of: list[records.Container]) -> None:
+        await self._stats.layers.refresh(map(self._containers.layer, of))
+
+    def _running_in(self, sandbox: records.Sandbox) -> list[records.Container]:
+        return [c for c in self._containers.of_sandbox(sandbox.id) if c.status.state == api_pb2.CONTAINER_RUNNING]
 
     def _pod_stats(self, sandbox: records.Sandbox) -> api_pb2.PodSandboxStats:
-        running = [c for c in self._containers.of_sandbox(sandbox.id) if c.status.state == api_pb2.CONTAINER_RUNNING]
-        return self._stats.sandbox(sandbox, [(c, self._containers.layer(c)) for c in running])
+        return self._stats.sandbox(sandbox, [(c, self._containers.layer(c)) for c in self._running_in(sandbox)])
 
     async def ListMetricDescriptors(
         self, request: api_pb2.ListMetricDescriptorsRequest

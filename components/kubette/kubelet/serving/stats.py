@@ -19,6 +19,7 @@ from kubette.kubelet.volumes import usage
 from kubette.kubelet.volumes.stats import FsStats, VolumeStats, fs_stats
 from kubette.stdx.clock import Clock
 
+_RATE_S_MIN = 1.0
 _RATES_MAX = 8192
 _RESOURCE_METRICS = {
     "container_cpu_usage_seconds_total": counter(
@@ -95,7 +96,7 @@ class Statistics:
         self._clock = clock
         self._pod_logs_dir = pod_logs_dir
         self._meter = UsageMeter()
-        self._last: dict[str, tuple[float, float]] = {}
+        self._last: dict[str, tuple[float, float, int]] = {}
 
     async def summary(self, only_cpu_and_memory: bool = False) -> Summary:
         """Return the body of /stats/summary, without the pods' volumes."""
@@ -128,18 +129,24 @@ class Statistics:
         }
 
     def _rate(self, key: str, at: float, used_s: float) -> int:
-        """Return the CPU usage in nanocores since the last reading of the same key."""
-        before = self._last.get(key)
-        self._last[key] = (at, used_s)
-        if before is None or at <= before[0]:
-            return 0
-        return max(0, int((used_s - before[1]) / (at - before[0]) * 1e9))
+        """Return the CPU usage in nanocores since the last reading of the same key.
+
+        CPU time is counted in ticks, so a reading that follows another client's too closely gets that client's rate.
+        """
+        last_at, last_used_s, rate = self._last.setdefault(key, (at, used_s, 0))
+        if at < last_at:  # The clock was set back.
+            self._last[key] = (at, used_s, rate)
+        elif at - last_at >= _RATE_S_MIN:
+            rate = max(0, int((used_s - last_used_s) / (at - last_at) * 1e9))
+            self._last[key] = (at, used_s, rate)
+        return rate
 
     def _container(self, container: api_pb2.Container, stats: api_pb2.ContainerStats) -> Entry:
         at = stats.cpu.timestamp / 1e9 or self._clock.wall()
         stamp = timestamps.format_time(at)
         nanoseconds = stats.cpu.usage_core_nano_seconds.value
-        rate = stats.cpu.usage_nano_cores.value or self._rate(container.id, at, nanoseconds / 1e9)
+        own_rate = self._rate(container.id, at, nanoseconds / 1e9)
+        rate = stats.cpu.usage_nano_cores.value or own_rate
         memory = {
             "time": stamp,
             "usageBytes": stats.memory.usage_bytes.value,

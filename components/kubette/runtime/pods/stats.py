@@ -1,21 +1,23 @@
 """Reads the CPU time, proportional memory and network traffic of containers and pods from /proc.
 
 It does not read cgroups, because there are none without root, and the figures must mean the same on every machine.
-Processes belong to a container by its PID namespace, or, where it shares one, by descent. What a process shares with
-others (a warm-started program shares most of it) counts proportionally.
+A container's processes are those that share the PID and mount namespaces of its first one, with their descendants. What
+a process shares with others (a warm-started program shares most of it) counts proportionally.
 """
 
 import contextlib
 import os
+from collections.abc import Iterable
+from dataclasses import dataclass
 from pathlib import Path
 
 from kubette.cri import api_pb2
-from kubette.kernel import _pid_namespaces
-from kubette.runtime.pods import records
-from kubette.stdx import clock, netlink
+from kubette.kernel import proc_stat
+from kubette.runtime.pods import layer_usage, records
+from kubette.stdx import clock, netlink, process_usage
 
-_TICK_NS = 10**9 // os.sysconf("SC_CLK_TCK")
-# One walk over /proc serves all containers of a list call.
+_TICK_NS = 10**9 // proc_stat.TICKS_PER_S
+# One walk over /proc serves all requests of this time. A rate over a shorter time would be coarse, as it counts ticks.
 SCAN_S = 1.0
 
 _CPU = "container_cpu_usage_seconds_total"
@@ -28,31 +30,66 @@ DESCRIPTORS = [
 ]
 
 
-class _Process:
-    """Holds what /proc says about one process."""
+class _Scan:
+    """Holds all processes of one moment. Their CPU times mean something only together with that moment."""
 
-    __slots__ = ("cpu_ns", "namespace", "parent", "pid")
+    def __init__(self, now: clock.Clock) -> None:
+        self.monotonic_time = now.monotonic()
+        self.wall_ns = int(now.wall() * 1e9)
+        self.stats: dict[int, proc_stat.Stat] = {}
+        self._children: dict[int, list[int]] = {}
+        self._namespaces: dict[int, tuple[int, int] | None] = {}
+        for pid in (int(name) for name in os.listdir("/proc") if name.isdigit()):
+            if stat := proc_stat.read(pid):
+                self.stats[pid] = stat
+                self._children.setdefault(stat.parent, []).append(pid)
+                self._namespaces[pid] = _namespaces(pid)
 
-    def __init__(self, pid: int) -> None:
-        fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
-        self.pid = pid
-        self.parent = int(fields[1])
-        self.cpu_ns = sum(int(fields[i]) for i in (11, 12, 13, 14)) * _TICK_NS
-        self.namespace = os.stat(f"/proc/{pid}/ns/pid").st_ino
+    def members(self, first: int) -> set[int]:
+        """Return the processes of the container with this first process."""
+        if first not in self.stats:
+            return set()
+        waiting = [first]
+        own = self._namespaces[first]
+        # A privileged container may have entered the machine's namespaces.
+        if own not in (None, self._namespaces.get(1), self._namespaces.get(os.getpid())):
+            waiting = [pid for pid, namespaces in self._namespaces.items() if namespaces == own]
+        found: set[int] = set()
+        while waiting:
+            pid = waiting.pop()
+            if pid not in found:
+                found.add(pid)
+                waiting += self._children.get(pid, ())
+        return found
 
 
-def _memory(pid: int) -> tuple[int, int, int]:
-    """Return a process's proportional memory in bytes: resident, anonymous and swapped out."""
-    found = {"Pss": 0, "Pss_Anon": 0, "SwapPss": 0}
+def _namespaces(pid: int) -> tuple[int, int] | None:
     try:
-        with open(f"/proc/{pid}/smaps_rollup") as table:
-            for line in table:
-                name, _, amount = line.partition(":")
-                if name in found:
-                    found[name] = int(amount.split()[0]) * 1024
-    except OSError:
-        pass  # it has ended, or is a zombie
-    return found["Pss"], found["Pss_Anon"], found["SwapPss"]
+        return os.stat(f"/proc/{pid}/ns/pid").st_ino, os.stat(f"/proc/{pid}/ns/mnt").st_ino
+    except OSError:  # The process has ended.
+        return None
+
+
+@dataclass(slots=True)
+class _CpuMeter:
+    """Counts the CPU time of one container or pod. Its rate is that of the last whole interval between two scans."""
+
+    first_pid: int
+    processes: process_usage.Processes
+    ticks: int = 0
+    nano_cores: int = 0
+    interval_began: float | None = None
+    ticks_before_interval: int = 0
+
+    def update(self, processes: process_usage.Processes, now: float) -> None:
+        self.ticks += process_usage.ticks_between(self.processes, processes)
+        self.processes = processes
+        if self.interval_began is not None:
+            if now - self.interval_began < SCAN_S:
+                return
+            self.nano_cores = int((self.ticks - self.ticks_before_interval) * _TICK_NS / (now - self.interval_began))
+        self.interval_began = now
+        self.ticks_before_interval = self.ticks
 
 
 def _value(number: int) -> api_pb2.UInt64Value:
@@ -60,71 +97,66 @@ def _value(number: int) -> api_pb2.UInt64Value:
 
 
 class Collector:
-    """Keeps the last sample of each container, for rates and so that counters never go back."""
+    """Keeps the last sample of each running container and pod, for rates and so that counters never go back."""
 
     def __init__(self, now: clock.Clock) -> None:
+        self.layers = layer_usage.LayerUsage(now)
         self._clock = now
-        self._scan_at = -SCAN_S
-        self._processes: list[_Process] = []
-        self._last: dict[str, tuple[int, int]] = {}
+        self._last_scan: _Scan | None = None
+        self._meters: dict[str, _CpuMeter] = {}
 
-    def _scan(self) -> list[_Process]:
-        if self._clock.monotonic() - self._scan_at >= SCAN_S:
-            self._scan_at = self._clock.monotonic()
-            self._processes = []
-            for name in os.listdir("/proc"):
-                if name.isdigit():
-                    try:
-                        self._processes.append(_Process(int(name)))
-                    except (OSError, IndexError, ValueError):
-                        continue  # it ended while it was looked at
-        return self._processes
-
-    def _members(self, pid: int) -> list[_Process]:
-        processes = self._scan()
-        first = next((p for p in processes if p.pid == pid), None)
-        if first is None:
-            return []
-        if first.namespace != os.stat("/proc/self/ns/pid").st_ino and _pid_namespaces.is_init(pid):
-            return [p for p in processes if p.namespace == first.namespace]
-        members = {pid}
-        for _ in processes:  # descent is at most as deep as there are processes
-            grown = members | {p.pid for p in processes if p.parent in members}
-            if grown == members:
-                break
-            members = grown
-        return [p for p in processes if p.pid in members]
+    def _scan(self, needed: Iterable[int]) -> _Scan:
+        """Return a recent scan. One that lacks a needed process may be older than its container."""
+        last = self._last_scan
+        is_recent = last is not None and self._clock.monotonic() - last.monotonic_time < SCAN_S
+        if last is not None and is_recent and all(pid in last.stats for pid in needed if pid):
+            return last
+        scan = self._last_scan = _Scan(self._clock)
+        self._meters = {key: meter for key, meter in self._meters.items() if meter.first_pid in scan.stats}
+        return scan
 
     def threads(self, pid: int) -> list[int]:
         """Return all threads of the container whose first process this is."""
         found: list[int] = []
-        for process in self._members(pid):
+        for member in self._scan([pid]).members(pid):
             with contextlib.suppress(OSError):  # It has ended.
-                found += map(int, os.listdir(f"/proc/{process.pid}/task"))
+                found += map(int, os.listdir(f"/proc/{member}/task"))
         return found
 
-    def _usage(self, key: str, pid: int) -> tuple[api_pb2.CpuUsage, api_pb2.MemoryUsage, api_pb2.SwapUsage, int]:
-        members = self._members(pid) if pid else []
-        now_ns = int(self._clock.wall() * 1e9)
-        at = int(self._clock.monotonic() * 1e9)
-        last_at, last_cpu = self._last.get(key, (0, 0))
-        cpu_ns = max(sum(p.cpu_ns for p in members), last_cpu)
-        rate = (cpu_ns - last_cpu) * 10**9 // (at - last_at) if last_at and at > last_at else 0
-        self._last[key] = (at, cpu_ns)
-        shares = [_memory(p.pid) for p in members]
-        used = sum(share[0] for share in shares)
-        anonymous = sum(share[1] for share in shares)
-        swapped = sum(share[2] for share in shares)
-        cpu = api_pb2.CpuUsage(timestamp=now_ns, usage_core_nano_seconds=_value(cpu_ns), usage_nano_cores=_value(rate))
-        memory = api_pb2.MemoryUsage(
-            timestamp=now_ns, working_set_bytes=_value(used), usage_bytes=_value(used), rss_bytes=_value(anonymous)
+    def _usage(
+        self, key: str, first_pids: list[int]
+    ) -> tuple[api_pb2.CpuUsage, api_pb2.MemoryUsage, api_pb2.SwapUsage, int]:
+        """Measure the containers with these first processes together, so that a shared process counts once."""
+        scan = self._scan(first_pids)
+        members = set[int]().union(*map(scan.members, first_pids))
+        meter = self._meters.setdefault(key, _CpuMeter(first_pids[0], {}))
+        meter.update(process_usage.cpu_times({pid: scan.stats[pid] for pid in members}), scan.monotonic_time)
+        cpu = api_pb2.CpuUsage(
+            timestamp=scan.wall_ns,
+            usage_core_nano_seconds=_value(meter.ticks * _TICK_NS),
+            usage_nano_cores=_value(meter.nano_cores),
         )
-        return cpu, memory, api_pb2.SwapUsage(timestamp=now_ns, swap_usage_bytes=_value(swapped)), len(members)
+        now_ns = int(self._clock.wall() * 1e9)
+        used = process_usage.memory(members)
+        memory = api_pb2.MemoryUsage(
+            timestamp=now_ns,
+            working_set_bytes=_value(used.resident),
+            usage_bytes=_value(used.resident),
+            rss_bytes=_value(used.anonymous),
+        )
+        return cpu, memory, api_pb2.SwapUsage(timestamp=now_ns, swap_usage_bytes=_value(used.swapped)), len(members)
 
     def container(self, container: records.Container, layer: Path) -> api_pb2.ContainerStats:
-        """Return the ContainerStats, which are zero for a container that is not running."""
-        cpu, memory, swap, _ = self._usage(container.id, container.status.pid)
-        used, inodes = _layer_usage(layer)
+        """Return the ContainerStats, which are zero for a container that is not running.
+
+        The writable layer is as `layers` has last measured it.
+        """
+        cpu, memory, swap, _ = self._usage(container.id, [container.status.pid])
+        writable = api_pb2.FilesystemUsage(fs_id=api_pb2.FilesystemIdentifier(mountpoint=str(layer.parent)))
+        if measured := self.layers.last(layer):
+            writable.timestamp = int(measured.wall_time * 1e9)
+            writable.used_bytes.value = measured.used_bytes
+            writable.inodes_used.value = measured.inodes
         return api_pb2.ContainerStats(
             attributes=api_pb2.ContainerAttributes(
                 id=container.id,
@@ -135,35 +167,25 @@ class Collector:
             cpu=cpu,
             memory=memory,
             swap=swap,
-            writable_layer=api_pb2.FilesystemUsage(
-                timestamp=cpu.timestamp,
-                fs_id=api_pb2.FilesystemIdentifier(mountpoint=str(layer.parent)),
-                used_bytes=_value(used),
-                inodes_used=_value(inodes),
-            ),
+            writable_layer=writable,
         )
 
     def sandbox(
         self, sandbox: records.Sandbox, containers: list[tuple[records.Container, Path]]
     ) -> api_pb2.PodSandboxStats:
         """Return the PodSandboxStats, which cover the pause process and the pod's containers."""
-        cpu, memory, _, count = self._usage(sandbox.id, sandbox.status.pid)
-        parts = [self.container(container, layer) for container, layer in containers]
-        cpu.usage_core_nano_seconds.value += sum(p.cpu.usage_core_nano_seconds.value for p in parts)
-        cpu.usage_nano_cores.value += sum(p.cpu.usage_nano_cores.value for p in parts)
-        for name in ("working_set_bytes", "usage_bytes", "rss_bytes"):
-            getattr(memory, name).value += sum(getattr(p.memory, name).value for p in parts)
-        count += sum(len(self._members(c.status.pid)) for c, _ in containers)
+        first_pids = [sandbox.status.pid, *(container.status.pid for container, _ in containers)]
+        cpu, memory, _, count = self._usage(sandbox.id, first_pids)
         linux = api_pb2.LinuxPodSandboxStats(
             cpu=cpu,
             memory=memory,
             process=api_pb2.ProcessUsage(timestamp=cpu.timestamp, process_count=_value(count)),
-            containers=parts,
+            containers=[self.container(container, layer) for container, layer in containers],
         )
         interface = _interface(sandbox)
         if interface is not None:
             linux.network.CopyFrom(
-                api_pb2.NetworkUsage(timestamp=cpu.timestamp, default_interface=interface, interfaces=[interface])
+                api_pb2.NetworkUsage(timestamp=memory.timestamp, default_interface=interface, interfaces=[interface])
             )
         return api_pb2.PodSandboxStats(
             attributes=api_pb2.PodSandboxAttributes(
@@ -174,18 +196,6 @@ class Collector:
             ),
             linux=linux,
         )
-
-
-def _layer_usage(layer: Path) -> tuple[int, int]:
-    used = inodes = 0
-    for directory, directories, names in os.walk(layer):
-        for name in (*names, *directories):
-            try:
-                used += os.lstat(os.path.join(directory, name)).st_blocks * 512
-                inodes += 1
-            except OSError:
-                continue
-    return used, inodes
 
 
 def _interface(sandbox: records.Sandbox) -> api_pb2.NetworkInterfaceUsage | None:
