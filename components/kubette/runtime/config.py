@@ -82,7 +82,7 @@ class Settings:
 def launcher_command() -> list[str]:
     """Return the command for the launcher. It names the script, which init can start warm."""
     script = shutil.which("kubette-runc") or str(Path(sys.executable).with_name("kubette-runc"))
-    return [script] if Path(script).exists() else [sys.executable, "-m", "kubette.runtime.launcher"]
+    return [script] if Path(script).exists() else [sys.executable, "-I", "-m", "kubette.runtime.launcher"]
 
 
 def interpreter_paths() -> list[str]:

@@ -42,12 +42,15 @@ HEAD_BYTES = 4096
 
 
 def shebang(python: str) -> str:
-    """Return the first lines of a script for `python`. A long path, or one with a space, must go through sh."""
-    line = f"#!{python} -P"
+    """Return the first lines of a script for `python`. A long path, or one with a space, must go through sh.
+
+    -I ignores variables such as PYTHONHOME, which a pod brings along into its node. The real programs read none.
+    """
+    line = f"#!{python} -I"
     if " " not in python and len(line.encode()) <= SHEBANG_BYTES_MAX:
         return line
     # For sh this is a command, for Python a string.
-    return f"#!/bin/sh\n'''exec' {shlex.quote(python)} -P \"$0\" \"$@\"\n' '''"
+    return f"#!/bin/sh\n'''exec' {shlex.quote(python)} -I \"$0\" \"$@\"\n' '''"
 
 
 def script(target: str, python: str) -> str:

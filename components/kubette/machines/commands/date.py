@@ -26,7 +26,7 @@ def script(real: str, python: str) -> str:
     date = shlex.quote(real)
     return (
         f'#!/bin/sh\n[ -e {FOLDER}/{SETTING} ] && [ -z "$FAKETIME_TIMESTAMP_FILE" ] || exec {date} "$@"\n'
-        f'exec {shlex.quote(python)} -P -m {__name__} {date} "$@"\n'
+        f'exec {shlex.quote(python)} -I -m {__name__} {date} "$@"\n'
     )
 
 

@@ -99,10 +99,10 @@ def end(where: str, mode: str, flags: Sequence[str], paths: Iterable[str]) -> li
     """Return the command for one end of a copy."""
     words = [f"-{mode}", *flags, "--", *paths]
     if not where:
-        return [sys.executable, "-P", "-m", "kubette.machines.commands.scp", *words]
+        return [sys.executable, "-I", "-m", "kubette.machines.commands.scp", *words]
     return [
         sys.executable,
-        "-P",
+        "-I",
         "-m",
         "kubette.machines.commands.ssh",
         *(["-n"] if mode == "f" else []),

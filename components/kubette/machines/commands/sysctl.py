@@ -29,7 +29,7 @@ real=${{0%/*}}/{HOSTS_COPY}
 own=(/etc/sysctl.d/*.conf)
 [[ -w {COVERS.parent} && " $*" =~ =|\\ -[a-z]*[pf]|--load|--system ]] || exec -a sysctl "$real" "$@"
 [[ $PPID != 1 || $* != --system || -s /etc/sysctl.conf || -e $own ]] || exec -a sysctl "$real" "$@"
-exec {shlex.quote(python)} -P -m {__name__} "$real" "$@"
+exec {shlex.quote(python)} -I -m {__name__} "$real" "$@"
 """
 
 

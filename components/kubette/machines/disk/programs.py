@@ -90,12 +90,12 @@ def write_layer(target: Path, hosts_own: Collection[str] = ()) -> None:
     _write_script(usr_bin / "kubette-python", f'#!/bin/sh\nexec {python} "$@"\n')
     for name in POWER_COMMANDS:
         _write_script(
-            usr_sbin / name, f'#!/bin/sh\nexec {python} -P -m kubette.init.commands.power_commands {name} "$@"\n'
+            usr_sbin / name, f'#!/bin/sh\nexec {python} -I -m kubette.init.commands.power_commands {name} "$@"\n'
         )
     _write_package_commands(target, python)
     missing = {name: module for name, module in STAND_INS.items() if host_program(name) is None}
     for name, module in (missing | SSH_CLIENTS | _LAB_CLIENT).items():
-        _write_script(usr_bin / name, f'#!/bin/sh\nexec {python} -P -m {module} "$@"\n')
+        _write_script(usr_bin / name, f'#!/bin/sh\nexec {python} -I -m {module} "$@"\n')
     if real_date := host_program("date"):
         # Ours calls the host's, so it must come earlier on the PATH and must not cover it.
         _write_script((usr_sbin if has_sbin else local_bin) / "date", date.script(real_date, sys.executable))
@@ -111,13 +111,13 @@ def _write_package_commands(layer: Path, python: str) -> None:
         directory = layer / usr_layers.IF_READ_ONLY / "usr/bin"
         directory.mkdir(parents=True)
     for name in PACKAGE_COMMANDS:
-        _write_script(directory / name, f'#!/bin/sh\nexec {python} -P -m kubette.machines.packages {name} "$@"\n')
+        _write_script(directory / name, f'#!/bin/sh\nexec {python} -I -m kubette.machines.packages {name} "$@"\n')
 
 
 def _write_administration(usr_bin: Path, usr_sbin: Path, python: str) -> None:
     """Write sudo, and the commands whose originals would act on the host's kernel."""
     _write_script(usr_bin / "sudo", SUDO.format(python=python))
-    start = f"#!/bin/sh\nexec {python} -P -m kubette.machines.commands"
+    start = f"#!/bin/sh\nexec {python} -I -m kubette.machines.commands"
     scripts = {name: f'{start}.kmod {name} "$@"\n' for name in MODULE_COMMANDS}
     scripts |= {name: f'{start}.swap {name} "$@"\n' for name in ("swapon", "swapoff")}
     # Debian's maintainer scripts ask for it, and the host's is a link to systemctl.

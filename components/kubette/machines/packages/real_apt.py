@@ -44,7 +44,7 @@ _PLACEHOLDER_KEY = base64.b64decode(
     "LcvOJey+JtCYDI34/UaaBA/rvj3/A0C1AP4h+KNmNZ7Rxe2lIYOdCJE7gHPzZVeiLbqZGrI4ZMmiAQ=="
 )
 SCRIPTS = {
-    _METHOD: "#!/bin/sh\nexec /usr/bin/kubette-python -P -m kubette.machines.packages.apt_method\n",
+    _METHOD: "#!/bin/sh\nexec /usr/bin/kubette-python -I -m kubette.machines.packages.apt_method\n",
     _HOOK: _HOOK_SCRIPT,
 }
 

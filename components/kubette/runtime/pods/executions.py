@@ -156,7 +156,9 @@ class Executor:
             with theirs:
                 self._helper = (
                     subprocess.Popen(
-                        [sys.executable, "-m", exec_helper.__name__], stdin=theirs.fileno(), start_new_session=True
+                        [sys.executable, "-I", "-m", exec_helper.__name__],
+                        stdin=theirs.fileno(),
+                        start_new_session=True,
                     ),
                     ours,
                 )

@@ -32,7 +32,7 @@ async def create(request: api_pb2.UserNamespace, user_path: Path, network_path: 
 async def _holder() -> AsyncIterator[Path]:
     """Yield the directory in /proc of a process that is in new namespaces."""
     pipe = asyncio.subprocess.PIPE
-    process = await asyncio.create_subprocess_exec(sys.executable, "-P", "-m", _HOLDER, stdin=pipe, stdout=pipe)
+    process = await asyncio.create_subprocess_exec(sys.executable, "-I", "-m", _HOLDER, stdin=pipe, stdout=pipe)
     assert process.stdin is not None
     assert process.stdout is not None
     try:
