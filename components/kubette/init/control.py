@@ -145,6 +145,9 @@ class Connection:
         try:
             async with self._scope as scope:
                 while line := await self._reader.readline():
+                    if line.startswith(b"\0"):
+                        self._refuse_dbus()
+                        return
                     if self._calls >= CALLS_MAX:
                         return
                     self._calls += 1
@@ -155,6 +158,13 @@ class Connection:
             for close in self._closers:
                 close()
             self._writer.close()
+
+    def _refuse_dbus(self) -> None:
+        """Log why the connection ends. A client of the real systemd would wait 90 seconds for D-Bus's handshake."""
+        pid = peers.credentials(self._writer.get_extra_info("socket")).pid
+        client = f"process {pid} ({processes.name_of(pid)})"
+        advice = "This init has no D-Bus, so run the machine's own systemctl, for example with chroot or nsenter."
+        self.manager.journal.manager(priorities.NOTICE, f"Closed the D-Bus connection of {client}. {advice}")
 
     async def _call(self, line: bytes) -> None:
         answer: dict[str, object] = {"id": None}
