@@ -88,12 +88,18 @@ async def _run(ready: Callable[[], None]) -> int:
         await control.serve(init, scope)
         ready()
         init.reap(read_messages)  # Children may have exited before the handler was installed.
-        scope.start(init.boot())
+        scope.start(_boot(init, is_machine))
         await init.asked_down.wait()
         await init.wait_down()
     if is_machine:
         boot_records.record_shutdown()
     return EXIT_REBOOT if init.going_down == "reboot" else EXIT_POWER_OFF
+
+
+async def _boot(init: manager.Manager, is_machine: bool) -> None:
+    await init.boot()
+    if is_machine:  # This comes last, because it waits for the supervisor, which is busy with the other boots.
+        init.kernel_log.follow()
 
 
 def base_environment() -> dict[str, str]:

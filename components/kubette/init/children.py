@@ -1,7 +1,9 @@
 """Reaps init's children, which include all orphans of the machine, and knows which service each belongs to."""
 
 import collections
+import contextlib
 import os
+import signal
 import weakref
 from collections.abc import Callable
 from typing import Generic, Protocol, TypeVar
@@ -25,7 +27,11 @@ _Owner = TypeVar("_Owner", bound=ProcessOwner)
 
 
 class Children(Generic[_Owner]):
-    def __init__(self) -> None:
+    """`on_sigkill` gets each adopted child that somebody else has killed, while /proc still shows it."""
+
+    def __init__(self, on_sigkill: Callable[[int], None] = lambda pid: None) -> None:
+        self._on_sigkill = on_sigkill
+        self._killed_by_us: set[int] = set()
         self._owners: dict[int, _Owner] = {}
         self._all_owners: weakref.WeakSet[_Owner] = weakref.WeakSet()
         self._unclaimed: collections.OrderedDict[int, tuple[str, int]] = collections.OrderedDict()
@@ -39,6 +45,13 @@ class Children(Generic[_Owner]):
         for other in self._all_owners:
             if other is not runner:
                 other.forget_session(pid)
+
+    def send(self, pid: int, number: int) -> None:
+        """Signal a process, unless it has ended."""
+        if number == signal.SIGKILL and pid in self._owners:
+            self._killed_by_us.add(pid)
+        with contextlib.suppress(ProcessLookupError, PermissionError):
+            os.kill(pid, number)
 
     def take_exit(self, pid: int) -> tuple[str, int] | None:
         """Return the exit of a child that was reaped before any unit claimed it."""
@@ -61,7 +74,12 @@ class Children(Generic[_Owner]):
     def maybe_reap(self, read_messages: Callable[[], None] = lambda: None) -> bool:
         """Collect every dead child, and tell its owner. Return whether there was one."""
         has_reaped = False
-        while pid := _dead_child():
+        while child := _dead_child():
+            pid = child.si_pid
+            is_killed = child.si_code == os.CLD_KILLED and child.si_status == signal.SIGKILL
+            if is_killed and pid in self._owners and pid not in self._killed_by_us:
+                self._on_sigkill(pid)
+            self._killed_by_us.discard(pid)
             # The child can send nothing more, and its unit is known only until it has been reaped.
             read_messages()
             try:
@@ -78,13 +96,12 @@ class Children(Generic[_Owner]):
         return has_reaped
 
 
-def _dead_child() -> int | None:
-    """Return the ID of a child that has ended, without reaping it."""
+def _dead_child() -> os.waitid_result | None:
+    """Return a child that has ended, without reaping it."""
     try:
-        child = os.waitid(os.P_ALL, 0, os.WEXITED | os.WNOHANG | os.WNOWAIT)
+        return os.waitid(os.P_ALL, 0, os.WEXITED | os.WNOHANG | os.WNOWAIT)
     except ChildProcessError:
         return None
-    return child.si_pid if child else None
 
 
 def _ending(status: int) -> tuple[str, int]:

@@ -17,6 +17,7 @@ from kubette.init.execution import processes
 from kubette.init.job_queue import JobQueue
 from kubette.init.method_error import MethodError
 from kubette.init.output.journal import Journal
+from kubette.init.output.kernel_log import KernelLog
 from kubette.init.unit_files.loader import Loader
 from kubette.init.units import unit_events, unit_graph
 from kubette.init.units.jobs import Job, Jobs
@@ -62,8 +63,9 @@ class Manager:
         self._preparing = ""  # This is the verb of a shutdown that waits for the inhibitors.
         self._shutdown = Shutdown(clock)
         self._stops_with_cluster = False
-        self._children = Children[ServiceRunner]()
         self._settings = ExecSettings(cgroup_root, control_groups.Tree.of_machine(), known_programs)
+        self.kernel_log = KernelLog(journal, self._settings.controlled)
+        self._children = Children[ServiceRunner](self.kernel_log.report_if_out_of_memory)
         self._jobs = Jobs()
         services = ServiceContext(
             clock,

@@ -42,8 +42,6 @@ _MS_BIND = 1 << 12
 _MS_MOVE = 1 << 13
 _MS_PROPAGATION = 0b1111 << 17
 _MNT_FORCE = 1
-# These actions of syslog(2) clear the kernel's log, or choose what reaches the host's console.
-_LOG_CHANGES = (4, 5, 6, 7, 8)
 
 # An ioctl is known here by its type and number, because the size of its argument grows between kernels.
 IOCTL_MASK = 0xFFFF
@@ -84,7 +82,7 @@ _REFUSED = (
     _Rule("swapoff"),
     _Rule("kexec_load"),
     _Rule("kexec_file_load"),
-    _Rule("syslog", 0, 0xFFFFFFFF, _LOG_CHANGES),
+    _Rule("syslog"),  # It reads or clears the host's log, and not the machine's.
 )
 _ASKED = (
     _Rule("ioctl", 1, IOCTL_MASK, (*_FILE_SYSTEM_IOCTLS, *LOOP_IOCTLS)),

@@ -21,6 +21,7 @@ def protect_on_machine() -> None:
         _protect(f"/proc/{name}")
     if os.path.exists("/proc/sysrq-trigger"):
         syscalls.bind("/dev/null", "/proc/sysrq-trigger")
+    _hide_hosts_log("")
 
 
 def protect_in_container(root: str) -> None:
@@ -30,7 +31,14 @@ def protect_in_container(root: str) -> None:
         _protect(f"{root}/proc/sys", but=(*_OF_NETWORK, *_OF_IPC, *_OF_OTHER_NAMESPACES))
         for name in (*_HARDWARE, "sysrq-trigger"):
             _protect(f"{root}/proc/{name}")
+        _hide_hosts_log(root)
     _protect(f"{root}/sys", but=["devices/virtual/net"])
+
+
+def _hide_hosts_log(root: str) -> None:
+    """Cover /proc/kmsg. Its reader, such as rsyslog, would take the records away from the host's."""
+    if os.path.exists(f"{root}/proc/kmsg"):
+        syscalls.bind("/dev/null", f"{root}/proc/kmsg")
 
 
 def _is_writable(path: str) -> bool:

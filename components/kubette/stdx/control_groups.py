@@ -244,6 +244,13 @@ class Tree:
                 names.update(entry.name for entry in entries if entry.is_dir())
         return names
 
+    def named(self, name: str) -> list[str]:
+        """Return the cgroups of the memory controller whose path ends with this name."""
+        if "memory" not in self._roots:
+            return []
+        root = self._roots["memory"]
+        return [os.path.relpath(folder, root) for folder, _, _ in os.walk(root) if os.path.basename(folder) == name]
+
     def group_of(self, pid: int) -> str:
         """Return the cgroup of a process, or an empty string if the process is gone."""
         wanted = "" if self.version == 2 else "memory"

@@ -78,7 +78,7 @@ Options that select lines:
      --after-cursor=CURSOR  Those behind such a position
      --cursor-file=FILE     Those that are new since the last call with this file
   -D --directory=DIR        Those of a journal in another place, such as a copy
-  -k --dmesg                Fails, because the kernel's log is the host's
+  -k --dmesg                Show the kernel's log of this boot
 
 Options for the output:
   -f --follow               Keep printing new lines, until Ctrl-C

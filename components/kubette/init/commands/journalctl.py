@@ -158,10 +158,6 @@ def _run(options: dict[str, list[str]], matches: list[str]) -> int:
     if any(Path(directory).glob("*.jsonl")) and not journal.files(directory):
         raise UsageError("No journal files were opened due to insufficient permissions.")
     zone = datetime.UTC if "utc" in options else None
-    if "dmesg" in options:
-        raise UsageError(
-            "journalctl: a machine has no kernel log of its own: its kernel is the host's (run dmesg there)"
-        )
     mode = options.get("output", ["short"])[-1]
     if mode not in journal_text.OUTPUT_MODES:
         raise UsageError(f"Unknown output format '{mode}'.")
@@ -340,15 +336,17 @@ def _filter(options: dict[str, list[str]], matches: list[str], directory: str) -
         )
     except (ValueError, re.error) as error:
         raise UsageError(str(error)) from None
+    boots = options.get("boot", ["0"] if "dmesg" in options else [])
     return Filter(
         units=tuple(mangle(name) for name in options.get("unit", [])),
         identifiers=tuple(options.get("identifier", [])),
-        boot_id=_boot(options["boot"][-1], directory) if "boot" in options else "",
+        boot_id=_boot(boots[-1], directory) if boots else "",
         since_us=journal_text.parse_time(options["since"][-1], now, spans) if "since" in options else 0,
         until_us=journal_text.parse_time(options["until"][-1], now, spans) if "until" in options else 0,
         priorities=priorities,
         pattern=pattern,
         fields=tuple(fields),
+        is_kernel_only="dmesg" in options,
     )
 
 

@@ -71,6 +71,8 @@ class Record:
             "_TRANSPORT": "journal" if from_manager else "stdout",
             "MESSAGE": self.message,
         }
+        if not self.pid:  # The kernel's records have no process.
+            del fields["_PID"]
         if self.unit:
             fields["UNIT" if from_manager else "_SYSTEMD_UNIT"] = self.unit
         if self.invocation_id:
@@ -122,6 +124,7 @@ class Filter:
     priorities: frozenset[int] = frozenset()
     pattern: re.Pattern[str] | None = None
     fields: tuple[tuple[str, str], ...] = ()  # The name "+" separates alternatives.
+    is_kernel_only: bool = False
 
     def accepts(self, record: Record) -> bool:
         return (
@@ -132,6 +135,7 @@ class Filter:
             and (not self.until_us or record.time_us <= self.until_us)
             and (not self.priorities or record.priority in self.priorities)
             and (self.pattern is None or self.pattern.search(record.message) is not None)
+            and (not self.is_kernel_only or ("_TRANSPORT", "kernel") in record.more_fields)
             and (not self.fields or self._has_fields(record.fields()))
         )
 
@@ -164,7 +168,8 @@ def render(record: Record, mode: str, zone: datetime.tzinfo | None = None, only:
             [when, *(f"    {name}={value}" for name, value in sorted(fields.items()) if not name.startswith("__"))]
         )
     name = record.unit if mode == "with-unit" and record.unit else record.identifier
-    head = f"{stamp(record, mode, zone)} {record.hostname} {name}[{record.pid}]: "
+    sender = f"{name}[{record.pid}]" if record.pid else name
+    head = f"{stamp(record, mode, zone)} {record.hostname} {sender}: "
     # Further lines of a message are indented to its beginning, as journalctl does.
     return head + record.message.replace("\n", "\n" + " " * len(head))
 

@@ -6,7 +6,7 @@ from pathlib import Path
 
 from kubette.apimachinery import k8s
 from kubette.kubelet.volumes.payloads import VolumeError
-from kubette.stdx import host_paths
+from kubette.stdx import host_paths, kmsg
 
 _CHECKS = {
     "Directory": (stat.S_ISDIR, "directory"),
@@ -42,6 +42,8 @@ def prepare(source: k8s.HostPathVolumeSource) -> Path:
         mode = os.stat(path).st_mode
     except FileNotFoundError:
         raise VolumeError(f"hostPath type check failed: {path} is not a {noun}") from None
+    if str(path) == kmsg.PATH and stat.S_ISREG(mode):  # A machine's kernel log is a file that acts as the device.
+        mode = stat.S_IFCHR
     if not check(mode):
         raise VolumeError(f"hostPath type check failed: {path} is not a {noun}")
     return path

@@ -21,9 +21,10 @@ from kubette.machines._guard import loop_devices
 from kubette.machines.disk import system_directories
 from kubette.machines.disk.seeding import IMAGE_STORE as IMAGE_STORE
 from kubette.machines.isolation import namespaces
+from kubette.machines.kernel_log import server as kernel_log
 from kubette.machines.packages import host_packages
 from kubette.oci import layers
-from kubette.stdx import _host_settings, boot_id, clock, files, system_errors
+from kubette.stdx import _host_settings, boot_id, clock, files, kmsg, system_errors
 
 _ALWAYS_WANTED = {
     "kubette-fstab.service": "sysinit.target",
@@ -97,6 +98,20 @@ def assemble(
         namespaces.mount("none", "/", flags=syscalls.MS_REC | syscalls.MS_SHARED)
 
 
+def add_kernel_log(fuse_fd: int | None) -> None:
+    """Give the assembled machine its /dev/kmsg, or else tell its users that it has none."""
+    path = Path(kmsg.PATH)
+    path.touch()
+    if fuse_fd is not None:
+        with contextlib.suppress(OSError):
+            kernel_log.mount(fuse_fd, path)
+            return
+    # Upstream's kubelet must be able to open the path, and a write must not create a file that looks like a log.
+    namespaces.bind("/dev/null", path)
+    with open(Path("/", system_directories.NOTICE), "a") as notice:
+        notice.write(f"{kmsg.MISSING}\n")
+
+
 def _bind_replacements(root: Path, source: Path) -> None:
     """Mount the directory of replacement programs. Every machine has it, so that `kubette swap` can fill it later."""
     source.mkdir(parents=True, exist_ok=True)
@@ -151,9 +166,7 @@ def _devices(root: Path, cluster_dir: layout.Layout) -> None:
             continue
         _add_device(Path("/dev", name), dev / name)
     if namespaces.is_hosts_root():
-        # Upstream's kubelet and node agents in privileged pods read the kernel's log.
         with contextlib.suppress(PermissionError):  # The host is a container without CAP_MKNOD.
-            os.mknod(dev / "kmsg", stat.S_IFCHR | 0o644, os.makedev(1, 11))
             # Loop devices are the only disks that a machine can have.
             if Path("/dev/loop-control").exists():
                 loop_devices.LoopDevices(cluster_dir, root.name).make_nodes(dev)

@@ -43,6 +43,7 @@ class Boot:
     switch_fd: int
     cgroup: Path | None
     init: str  # "module:function". It is called with its arguments and a callback that reports readiness.
+    kernel_log_fd: int | None = None  # PID 1 mounts this descriptor of /dev/fuse as /dev/kmsg.
 
 
 def fork_builder(boot: Boot) -> tuple[int, socket.socket]:
@@ -51,7 +52,7 @@ def fork_builder(boot: Boot) -> tuple[int, socket.socket]:
 
     def build() -> None:
         try:
-            forking.reset({theirs.fileno(), boot.switch_fd})
+            forking.reset({fd for fd in (theirs.fileno(), boot.switch_fd, boot.kernel_log_fd) if fd is not None})
             _build(boot, theirs)
         except BaseException as error:
             _report_error(theirs, error)
@@ -135,6 +136,7 @@ def _pid_1(boot: Boot, channel: socket.socket, mount_groups: Callable[[], None])
         sockets[_guard_client.ON_MACHINE] = _guard_server.socket_path(boot.layout, boot.machine.name)
     own_clock = clocks.prepare(boot.layout, boot.machine.name)
     root_tree.assemble(root, boot.layout, sockets, own_clock, boot.cluster.mounts + boot.machine.mounts)
+    root_tree.add_kernel_log(boot.kernel_log_fd)
     mount_groups()
     if boot.cluster.has_containerd:
         real_node.equip()

@@ -27,6 +27,7 @@ from kubette.machines._guard import server as _guard_server
 from kubette.machines.disk import clock_errors, damage, lost_writes, programs, root_tree, usr_layers
 from kubette.machines.errors import ControlError
 from kubette.machines.isolation import cgroups, kept_stopped, namespaces, processes
+from kubette.machines.kernel_log.server import KernelLog
 from kubette.machines.packages import host_packages
 from kubette.machines.statuses import MachineStatus, SupervisorStatus
 from kubette.machines.supervision import (
@@ -76,6 +77,7 @@ class Slot:
     waiters: list[tuple[Call, State | None]] = field(default_factory=list)  # None accepts any state at rest
     timer: Timer | None = None
     clock_activator: tracers.Activator | None = None
+    kernel_log: KernelLog | None = None
     suspended_jobs: set[int] = field(default_factory=set)  # They stay stopped when a pause ends.
 
     def status(self) -> MachineStatus:
@@ -343,13 +345,17 @@ class Supervisor:
         self._close_down(float(params.get("timeout", power.DOWN_TIMEOUT_S)))
 
     def _boot(self, slot: Slot) -> None:
+        cgroup = None if self._cgroup is None else self._cgroup / slot.machine.name
+        with contextlib.suppress(OSError):  # The machine then has no kernel log, and says so at each login.
+            slot.kernel_log = KernelLog(self._loop, cgroup)
         boot = machine.Boot(
             machine=slot.machine,
             cluster=self._cluster,
             layout=self._layout,
             switch_fd=self._switch.namespace_fd,
-            cgroup=None if self._cgroup is None else self._cgroup / slot.machine.name,
+            cgroup=cgroup,
             init=self._init,
+            kernel_log_fd=slot.kernel_log.fuse_fd if slot.kernel_log else None,
         )
         slot.state = State.STARTING
         slot.reason = ""
@@ -391,6 +397,8 @@ class Supervisor:
                 slot.started = SYSTEM_CLOCK.wall()
                 if guard is not None:
                     guard.follow_loop_devices()
+                if slot.kernel_log is not None:
+                    slot.kernel_log.open(slot.pid)
                 log.info("Started machine", machine=slot.machine.name, pid=slot.pid)
                 self._settle(slot)
         if not data:
@@ -444,6 +452,9 @@ class Supervisor:
         if slot.clock_activator is not None:
             slot.clock_activator.close()
             slot.clock_activator = None
+        if slot.kernel_log is not None:
+            slot.kernel_log.close()
+            slot.kernel_log = None
         if guard := self._guards.pop(slot.machine.name, None):
             guard.close()
         failed_boot = slot.state is State.STARTING

@@ -15,7 +15,7 @@ from pathlib import Path
 from kubette.cri import api_pb2
 from kubette.kernel import bpf
 from kubette.runtime.errors import CriError
-from kubette.stdx import system_errors
+from kubette.stdx import kmsg, system_errors
 
 
 @dataclass(frozen=True, slots=True)
@@ -66,7 +66,8 @@ def find(device: api_pb2.Device) -> Granted:
     failure = f'failed to generate container spec: device "{device.host_path}"'
     source = os.path.realpath(device.host_path)
     try:
-        status = os.stat(source)
+        # A machine's kernel log is a file that needs no rule, so it gets that of a harmless device.
+        status = os.stat(os.devnull if source == kmsg.PATH else source)
     except OSError as error:
         raise CriError("UNKNOWN", f"{failure}: {system_errors.by_number(error)}") from error
     if not stat.S_ISBLK(status.st_mode) and not stat.S_ISCHR(status.st_mode):

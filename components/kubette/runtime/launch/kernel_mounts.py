@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 from kubette.kernel import syscalls
 from kubette.runtime.user_namespaces import membership
 from kubette.runtime.user_namespaces.membership import UserNamespace
+from kubette.stdx import kmsg
 
 if TYPE_CHECKING:
     from kubette.runtime.launch import specs
@@ -103,6 +104,8 @@ def _mount_dev(dev: str, privileged: bool, has_terminal: bool, users: UserNamesp
     for name in _devices_of_machine() if privileged else DEVICES:
         if os.path.exists(f"/dev/{name}"):
             provide(f"/dev/{name}", f"{dev}/{name}")
+    if privileged and os.path.lexists(kmsg.PATH):
+        _bind_file(kmsg.PATH, f"{dev}/kmsg")
     for name, target in _LINKS.items():
         os.symlink(target, f"{dev}/{name}")
     if os.path.exists("/proc/kcore"):
@@ -123,7 +126,7 @@ def add_device(source: str, target: str) -> None:
     if os.path.lexists(target):
         # What is there may belong to a volume, so it is covered and not replaced.
         syscalls.bind(source, target)
-    elif os.statvfs(directory).f_flag & os.ST_NODEV:
+    elif source == kmsg.PATH or os.statvfs(directory).f_flag & os.ST_NODEV:
         _bind_file(source, target)
     else:
         _copy_device(source, target)
@@ -138,7 +141,7 @@ def _devices_of_machine() -> list[str]:
     found = []
     for directory, subdirectories, names in os.walk("/dev"):
         subdirectories[:] = set(subdirectories) - {"pts", "shm", "mqueue"}
-        for name in set(names) - {"console", "ptmx"}:
+        for name in set(names) - {"console", "kmsg", "ptmx"}:
             path = f"{directory}/{name}"
             mode = os.lstat(path).st_mode
             if stat.S_ISCHR(mode) or stat.S_ISBLK(mode):
