@@ -151,6 +151,9 @@ class ServiceRunner:
                 self._spawn(which, key, index)
             case unit_events.Kill(number, to, until):
                 self._kill(number, to, until)
+            case unit_events.KillControl() if self.control_pid:
+                self._context.children.send(self.control_pid, signal.SIGKILL)
+                self.control_pid = 0  # Its exit must not count as that of the next command.
             case unit_events.FindMain() if self.scope_pid:
                 self._enter_scope()
             case unit_events.FindMain():
@@ -215,7 +218,7 @@ class ServiceRunner:
         else:
             self.control_pid = pid
         self._reports[report] = (which, command.path, pid)
-        self.command_runs[key, index] = ExecInfo(pid)
+        self.command_runs[key, index] = ExecInfo(pid, self._context.clock.wall())
         asyncio.get_running_loop().add_reader(report, self._reported, report)
 
     def _environment(self, which: str, key: str) -> dict[str, str]:
@@ -338,6 +341,7 @@ class ServiceRunner:
         self.streams.drain()  # The process's last output must be logged before its exit.
         for run in self.command_runs.values():
             if run.pid == pid:
+                run.exited = self._context.clock.wall()
                 run.code = code
                 run.status = status
         if pid == self.main_pid:
@@ -487,11 +491,11 @@ class ServiceRunner:
         """Signal the main and control process, or all; returns how many there were."""
         targets = self._targets(to)
         for pid in targets:
-            _send(pid, number)
+            self._context.children.send(pid, number)
             if number in (signal.SIGTERM, signal.SIGHUP):
-                _send(pid, signal.SIGCONT)  # A stopped process could not handle the signal.
+                self._context.children.send(pid, signal.SIGCONT)  # A stopped process could not handle the signal.
             if self.spec.send_sighup and number == self.spec.kill_signal and number != signal.SIGHUP:
-                _send(pid, signal.SIGHUP)
+                self._context.children.send(pid, signal.SIGHUP)
         return len(targets)
 
     def _check_gone(self) -> None:
@@ -547,10 +551,3 @@ class ServiceRunner:
         if self._watchdog is not None:
             self._watchdog.cancel()
             self._watchdog = None
-
-
-def _send(pid: int, number: int) -> None:
-    try:
-        os.kill(pid, number)
-    except (ProcessLookupError, PermissionError):
-        return

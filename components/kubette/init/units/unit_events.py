@@ -98,6 +98,11 @@ class Kill:
 
 
 @dataclass(frozen=True, slots=True)
+class KillControl:
+    """Send SIGKILL to the control process, and report nothing more of it."""
+
+
+@dataclass(frozen=True, slots=True)
 class SetTimer:
     """Report Timeout after so many seconds; None or infinity stops the timer."""
 
@@ -133,4 +138,4 @@ Event = (
     | Gone
     | WatchdogExpired
 )
-Action = Spawn | FindMain | Kill | SetTimer | Log | Release | RestartJob
+Action = Spawn | FindMain | Kill | KillControl | SetTimer | Log | Release | RestartJob

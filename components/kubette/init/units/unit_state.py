@@ -29,6 +29,7 @@ from kubette.init.units.unit_events import (
     FindMain,
     Gone,
     Kill,
+    KillControl,
     Log,
     MainFound,
     Ready,
@@ -395,7 +396,8 @@ class ServiceMachine:
                 return True
         return self.result in RESTART_ON[self.spec.restart]
 
-    def _stop_before_running(self, event: StopRequested, now: float) -> list[Action]:
+    def _stop_during_command(self, event: StopRequested, now: float) -> list[Action]:
+        """Skip ExecStop, because the command that still runs would outlive it."""
         self._forbid_restart = True
         return [self._stopping_log(), *self._enter_kill(SubState.STOP_SIGTERM)]
 
@@ -512,26 +514,26 @@ class ServiceMachine:
 
     def _reload_exited(self, event: Exited, now: float) -> list[Action]:
         if event.which == MAIN:
-            return self._enter_running(self._main_result(event))
-        self._reload_result = self.judge(event, self._ignores_failure())
-        if self._reload_result == "success":
-            more = self._run_next(CONTROL, "ExecReload", self._index + 1)
-            if more:
-                return more
-        # A failing reload leaves the service running (systemd: only the reload job fails).
-        log = (
-            Log(INFO, f"Reloaded {self.unit.title}.")
-            if self._reload_result == "success"
-            else Log(ERR, f"Reload failed for {self.unit.title}.")
-        )
-        return [*self._enter_running("success"), log]
+            self._note(self._main_result(event))  # The service goes down when the reload's command has ended.
+            return []
+        result = self.judge(event, self._ignores_failure())
+        if result == "success" and (more := self._run_next(CONTROL, "ExecReload", self._index + 1)):
+            return more
+        return self._end_reload(result)
 
     def _reload_timeout(self, event: Timeout, now: float) -> list[Action]:
-        self._reload_result = "timeout"
-        return [
-            Log(WARNING, f"{self.unit.name}: Reload operation timed out. Killing reload process."),
-            *self._enter_running("success"),
-        ]
+        log = Log(WARNING, f"{self.unit.name}: Reload operation timed out. Killing reload process.")
+        return [log, KillControl(), *self._end_reload("timeout")]
+
+    def _reload_spawn_failed(self, event: SpawnFailed, now: float) -> list[Action]:
+        return [Log(WARNING, f"{self.unit.name}: {event.text}"), *self._end_reload("resources")]
+
+    def _end_reload(self, result: str) -> list[Action]:
+        """Go on running. A failed reload fails only its job."""
+        self._reload_result = result
+        title = self.unit.title
+        log = Log(INFO, f"Reloaded {title}.") if result == "success" else Log(ERR, f"Reload failed for {title}.")
+        return [*self._enter_running("success"), log]
 
     @property
     def reload_result(self) -> str:
@@ -623,7 +625,7 @@ Handler = Callable[[ServiceMachine, Any, float], list[Action]]
 _M = ServiceMachine
 _KILLING: dict[type, Handler] = {Exited: _M._killed_exited, StopRequested: _M._stop_stopping}
 _ACTIVATING: dict[type, Handler] = {
-    StopRequested: _M._stop_before_running,
+    StopRequested: _M._stop_during_command,
     SpawnFailed: _M._spawn_failed,
     Timeout: _M._start_timeout,
 }
@@ -641,7 +643,7 @@ HANDLERS: dict[SubState, dict[type, Handler]] = {
     SubState.CONDITION: {**_ACTIVATING, Exited: _M._condition_exited},
     SubState.START_PRE: {**_ACTIVATING, Exited: _M._start_pre_exited},
     SubState.START: {**_ACTIVATING, Exited: _M._start_exited, Ready: _M._ready, MainFound: _M._main_found},
-    SubState.START_POST: {**_ACTIVATING, StopRequested: _M._stop_running, Exited: _M._start_post_exited},
+    SubState.START_POST: {**_ACTIVATING, Exited: _M._start_post_exited, WatchdogExpired: _M._watchdog},
     SubState.RUNNING: {
         StopRequested: _M._stop_running,
         SpawnFailed: _M._spawn_failed,
@@ -652,7 +654,13 @@ HANDLERS: dict[SubState, dict[type, Handler]] = {
         WatchdogExpired: _M._watchdog,
     },
     SubState.EXITED: {StopRequested: _M._stop_running, ReloadRequested: _M._reload},
-    SubState.RELOAD: {StopRequested: _M._stop_running, Exited: _M._reload_exited, Timeout: _M._reload_timeout},
+    SubState.RELOAD: {
+        StopRequested: _M._stop_during_command,
+        Exited: _M._reload_exited,
+        Timeout: _M._reload_timeout,
+        SpawnFailed: _M._reload_spawn_failed,
+        WatchdogExpired: _M._watchdog,
+    },
     SubState.STOP: {
         StopRequested: _M._stop_stopping,
         Exited: _M._stop_exited,
