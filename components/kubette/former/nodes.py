@@ -1,10 +1,11 @@
-"""Retired code of the kubelet, kube-proxy and the scheduler."""
+"""Retired code of init, the kubelet, kube-proxy and the scheduler."""
 
 import contextlib
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import TypeVar
 
 from kubette.apimachinery import k8s
+from kubette.init.commands import show_text
 from kubette.kubelet.cri.cri_client import CriClient, CriError
 from kubette.kubelet.decisions.eviction import rank
 from kubette.stdx.ip_family import IPV4
@@ -33,3 +34,7 @@ ADDRESS = address_kind(IPV4)
 
 
 SERVICE = service_kind(IPV4)
+
+
+def show_unit(unit: Mapping[str, object], wanted: Sequence[str], values_only: bool = False) -> str:
+    return "\n".join(show_text.lines(unit, wanted, values_only, with_empty=True))

@@ -127,7 +127,7 @@ class JobQueue:
             self._fail_for_dependency(job)
             return
         unmet = conditions.first_unmet(unit.loaded.unit.conditions)
-        unit.condition_result = unmet is None
+        self._table.note_conditions(unit, are_met=unmet is None)
         title = unit.loaded.unit.title
         if unmet is not None:
             if unmet.is_assert:

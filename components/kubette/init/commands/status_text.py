@@ -1,4 +1,4 @@
-"""Pure: formats the properties of units (`properties.details`) for `systemctl status`, `list-units` and `show`."""
+"""Pure: formats the properties of units (`properties.details`) for `systemctl status` and the lists."""
 
 import datetime
 from collections.abc import Mapping, Sequence
@@ -313,44 +313,3 @@ def list_units(units: Sequence[Unit], show_all: bool, legend: bool, plain: bool,
         return "\n".join([*lines, count])
     count += "" if show_all else " Pass --all to see loaded but inactive units, too."
     return "\n".join([*lines, count, "To show all installed unit files use 'systemctl list-unit-files'."])
-
-
-def show(unit: Mapping[str, object], wanted: Sequence[str], values_only: bool = False) -> str:
-    """Format the Key=value lines of `systemctl show`."""
-    names = wanted or list(unit)
-    lines = [(name, _value(name, unit[name])) for name in names if name in unit and name != "Processes"]
-    return "\n".join(value if values_only else f"{name}={value}" for name, value in lines)
-
-
-def _format_span(microseconds: int) -> str:
-    """Format a setting's time span, such as `1min 30s` or `100ms`."""
-    parts = []
-    for unit, size in (("d", 86_400_000_000), ("h", 3_600_000_000), ("min", 60_000_000)):
-        count, microseconds = divmod(microseconds, size)
-        parts += [f"{count}{unit}"] if count else []
-    for unit, digits in (("s", 6), ("ms", 3), ("us", 0)):
-        count, rest = divmod(microseconds, 10**digits)
-        if count:
-            parts.append(f"{count}.{rest:0{digits}}{unit}" if rest else f"{count}{unit}")
-            break
-    return " ".join(parts) or "0"
-
-
-def _value(name: str, value: Any) -> str:
-    if isinstance(value, bool):
-        return "yes" if value else "no"
-    if name.endswith("Timestamp"):
-        return format_time(value) if value else ""
-    if name.endswith("USec") and isinstance(value, int):
-        return _format_span(value)
-    if name == "ExecMainCode":
-        return {"exited": "1", "killed": "2", "dumped": "3"}.get(value, "0")
-    if name.startswith("Exec") and isinstance(value, list):
-        return " ".join(
-            (
-                f"{{ path={entry['path']} ; argv[]={' '.join(entry['argv'])} ; "
-                f"ignore_errors={'yes' if entry['ignore_errors'] else 'no'} }}"
-            )
-            for entry in value
-        )
-    return " ".join(str(item) for item in value) if isinstance(value, list) else str(value)

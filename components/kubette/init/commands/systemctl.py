@@ -8,7 +8,7 @@ import os
 import sys
 from collections.abc import Callable, Sequence
 
-from kubette.init.commands import help_texts, status_text, unit_file_commands
+from kubette.init.commands import help_texts, show_text, status_text, unit_file_commands
 from kubette.init.commands.bus import Bus, BusError, NotBooted
 from kubette.init.commands.systemctl_options import Options, UsageError, escaped, mangle, need
 from kubette.stdx.clock import SYSTEM_CLOCK
@@ -334,8 +334,17 @@ def _cat(bus: Bus, names: list[str], options: Options) -> int:
 
 def _show(bus: Bus, names: list[str], options: Options) -> int:
     wanted = options.list("property")
+    # Without -p, empty properties are left out. Ansible takes even an empty LoadError= for an error.
+    with_empty = options.has("property") or options.has("all")
+
+    def print_properties(properties: dict[str, object]) -> None:
+        if wanted or not options.has("property"):
+            for line in show_text.lines(properties, wanted, options.has("value"), with_empty):
+                print(line)
+
     if not names:
-        print(status_text.show({"Version": "252", **bus.call("GetSystemState")}, wanted, options.has("value")))
+        variables = [f"{name}={value}" for name, value in sorted(bus.call("GetEnvironment").items())]
+        print_properties({"Version": "252", "Environment": variables, **bus.call("GetSystemState")})
         return 0
     for index, name in enumerate(_expand(bus, need(names))):
         if "@." in name:
@@ -344,21 +353,13 @@ def _show(bus: Bus, names: list[str], options: Options) -> int:
             )
         if index:
             print()
-        unit = bus.call("GetUnit", name=name)
-        if not wanted and not options.has("all"):
-            unit = _without_empty(unit)
-        _print_lines(status_text.show(unit, wanted, options.has("value")), even_empty=options.has("value"))
+        print_properties(bus.call("GetUnit", name=name))
     return 0
 
 
-def _without_empty(unit: dict[str, object]) -> dict[str, object]:
-    """Leave out empty properties, as systemd does. Ansible takes even an empty LoadError= for an error."""
-    return {name: value for name, value in unit.items() if status_text.show(unit, [name], values_only=True)}
-
-
-def _print_lines(text: str, even_empty: bool = False) -> None:
+def _print_lines(text: str) -> None:
     """Print nothing for an empty list, because scripts count its lines."""
-    if text or even_empty:
+    if text:
         print(text)
 
 

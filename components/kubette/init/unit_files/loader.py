@@ -106,6 +106,11 @@ class Loader:
             chain.append(target)
         return chain[-1]
 
+    def aliases(self, name: str) -> list[str]:
+        """Return a unit's other names."""
+        links = [other for other, path in self.all_files().items() if other != name and path.is_symlink()]
+        return [other for other in links if self.resolve(other) == name]
+
     def _alias_target(self, name: str) -> str:
         path = self.find_fragment(name)
         if path is None or not path.is_symlink():

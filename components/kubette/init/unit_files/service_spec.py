@@ -307,6 +307,14 @@ def _add_default_dependencies(name: str, suffix: str, dependencies: dict[str, tu
         add("Before", "shutdown.target")
 
 
+def _default_slice(specifiers: Mapping[str, str]) -> str:
+    """Return system.slice, or the slice in it that the instances of a template share."""
+    if not specifiers.get("i"):
+        return "system.slice"
+    template = specifiers["p"].replace("\\", r"\x5c").replace("-", r"\x2d")
+    return f"system-{template}.slice"
+
+
 def _conditions(unit: unit_file.UnitFile) -> list[Condition]:
     found: list[Condition] = []
     for entry in unit.assignments:
@@ -451,7 +459,7 @@ def read_unverified(unit: unit_file.UnitFile, specifiers: Mapping[str, str]) -> 
         preserve_runtime_directory=reader.value(
             "RuntimeDirectoryPreserve", _preserve, "no", "Failed to parse runtime directory preserve mode, ignoring: {}"
         ),
-        slice=unit.value("Service", "Slice", "system.slice"),
+        slice=unit.value("Service", "Slice", _default_slice(specifiers)),
         ignore_sigpipe=reader.boolean("IgnoreSIGPIPE", True),
         cpus=reader.value("CPUAffinity", _cpus, frozenset(), "Failed to parse CPU affinity '{}'"),
         resources=_resources(reader),

@@ -18,6 +18,7 @@ class Timestamps:
     active_exit: float = 0.0
     inactive_enter: float = 0.0
     inactive_exit: float = 0.0
+    condition: float = 0.0
 
 
 @dataclass(slots=True)

@@ -13,7 +13,7 @@ from kubette.init.units import unit_graph
 from kubette.init.units.service_runner import ServiceContext, ServiceRunner
 from kubette.init.units.sockets import Socket, SocketContext
 from kubette.init.units.timers import Timer
-from kubette.init.units.unit import Unit
+from kubette.init.units.unit import Timestamps, Unit
 
 UNITS_MAX = 5000  # Every container is a unit too, and a machine runs up to 110 pods.
 _WITHOUT_FILE = ("not-found", "masked")
@@ -90,6 +90,8 @@ class UnitTable:
         is_unused = self._is_idle(unit) and not self._is_referenced(name)
         if is_unused and unit.runner is not None:
             unit.runner.forget_last_run()
+            unit.times = Timestamps()
+            unit.condition_result = True
         if (is_unused or unit.loaded.load_state == "not-found") and self._loader.changed_on_disk(unit.loaded):
             self._set_loaded(unit, self._loader.load(name))
 
@@ -142,6 +144,10 @@ class UnitTable:
     def remove(self, unit: Unit) -> None:
         del self.units[unit.name]
         self._journal.invocation_ids.pop(unit.name, None)
+
+    def note_conditions(self, unit: Unit, are_met: bool) -> None:
+        unit.condition_result = are_met
+        unit.times.condition = self._clock.wall()
 
     def refresh_timers(self, name: str) -> None:
         """Let the timers that trigger this unit compute their next time."""
