@@ -10,6 +10,9 @@ SUBSTITUTES = "/var/lib/kubette/host-paths"
 # A machine shows these directories of the host.
 SYSTEM_DIRECTORIES = ("usr", "bin", "sbin", "lib", "lib32", "lib64", "libx32", "nix")
 USR_LAYERS = "/run/kubette-usr"
+# Monitoring would take each writable mount from the host for one more disk, and raise its alerts again. node-exporter
+# and its charts leave out /dev, and containerd skips this directory when it searches /dev for devices.
+UNLISTED_MOUNTS = "/dev/.udev"
 # This file exists if no further overlay can be stacked on the machine's /usr.
 USR_LOWERDIR = f"{USR_LAYERS}/lowerdir"
 

@@ -24,7 +24,7 @@ from kubette.machines.isolation import namespaces
 from kubette.machines.kernel_log import server as kernel_log
 from kubette.machines.packages import host_packages
 from kubette.oci import layers
-from kubette.stdx import _host_settings, boot_id, clock, files, kmsg, system_errors
+from kubette.stdx import _host_settings, boot_id, clock, files, host_paths, kmsg, system_errors
 
 _ALWAYS_WANTED = {
     "kubette-fstab.service": "sysinit.target",
@@ -84,10 +84,8 @@ def assemble(
     namespaces.bind(own_clock, root / clock.FOLDER.lstrip("/"), read_only=True)
     namespaces.bind(cluster_dir.image_store, root / IMAGE_STORE, read_only=True)
     _bind_replacements(root, cluster_dir.replacements(root.name))
-    cluster_dir.shared_volumes.mkdir(exist_ok=True)
-    cluster_dir.shared_volumes.chmod(0o755)
     # An outer mount comes first, or it would hide the inner one.
-    for mount in sorted((cluster_dir.shared_mount, *mounts), key=lambda mount: mount.machine_path):
+    for mount in sorted((_shared_volumes(root, cluster_dir, mounts), *mounts), key=lambda mount: mount.machine_path):
         _mount_from_host(root, mount)
     namespaces.pivot_root(root)
     if namespaces.is_hosts_root():  # No user namespace protects the host's settings.
@@ -121,6 +119,27 @@ def _bind_replacements(root: Path, source: Path) -> None:
     namespaces.bind(source, target, read_only=True)
 
 
+def _shared_volumes(root: Path, cluster_dir: layout.Layout, mounts: Sequence[spec.Mount]) -> spec.Mount:
+    """Return the mount of the shared volumes. Their usual path becomes a link to it, unless the user has taken that."""
+    cluster_dir.shared_volumes.mkdir(exist_ok=True)
+    cluster_dir.shared_volumes.chmod(0o755)
+    if any(Path(spec.SHARED_VOLUMES).is_relative_to(mount.machine_path) for mount in mounts):
+        return cluster_dir.shared_mount
+    link = root / spec.SHARED_VOLUMES.lstrip("/")
+    point = f"{host_paths.UNLISTED_MOUNTS}/{link.name}"
+    target = os.path.relpath(point, os.path.dirname(spec.SHARED_VOLUMES))
+    if link.parent.is_symlink():  # It could lead to a directory of the host.
+        return cluster_dir.shared_mount
+    if not link.is_symlink():
+        with contextlib.suppress(OSError):  # It may be missing, or have files of the user's.
+            link.rmdir()
+        with contextlib.suppress(OSError):
+            link.symlink_to(target)
+    if not link.is_symlink() or os.readlink(link) != target:
+        return cluster_dir.shared_mount
+    return spec.Mount(str(cluster_dir.shared_volumes), point)
+
+
 def _mount_from_host(root: Path, mount: spec.Mount) -> None:
     try:
         # A link on the machine must lead to a path of the machine, not of the host.
@@ -151,11 +170,16 @@ def _fresh_directories(root: Path) -> None:
 
 def _bind_sockets(root: Path, sockets: dict[str, Path]) -> None:
     """Mount the supervisor's sockets on the machine, in a directory that only root may enter."""
+    directory = root / host_paths.UNLISTED_MOUNTS.lstrip("/") / "sockets"
+    directory.mkdir(mode=0o700, parents=True)
+    directory.parent.chmod(0o755)
     for path, source in sockets.items():
-        target = root / path.lstrip("/")
-        target.parent.mkdir(mode=0o700, exist_ok=True)
-        target.touch()
-        namespaces.bind(source, target)
+        link = root / path.lstrip("/")
+        point = directory / link.name
+        point.touch()
+        namespaces.bind(source, point)
+        link.parent.mkdir(mode=0o700, exist_ok=True)
+        link.symlink_to(os.path.relpath(point, link.parent))  # The host's tools follow it too.
 
 
 def _devices(root: Path, cluster_dir: layout.Layout) -> None:

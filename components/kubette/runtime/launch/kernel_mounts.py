@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 from kubette.kernel import syscalls
 from kubette.runtime.user_namespaces import membership
 from kubette.runtime.user_namespaces.membership import UserNamespace
-from kubette.stdx import kmsg
+from kubette.stdx import host_paths, kmsg
 
 if TYPE_CHECKING:
     from kubette.runtime.launch import specs
@@ -140,7 +140,7 @@ def _devices_of_machine() -> list[str]:
     """Return the device nodes below the machine's /dev, except those that each container has for itself."""
     found = []
     for directory, subdirectories, names in os.walk("/dev"):
-        subdirectories[:] = set(subdirectories) - {"pts", "shm", "mqueue"}
+        subdirectories[:] = set(subdirectories) - {"pts", "shm", "mqueue", os.path.basename(host_paths.UNLISTED_MOUNTS)}
         for name in set(names) - {"console", "kmsg", "ptmx"}:
             path = f"{directory}/{name}"
             mode = os.lstat(path).st_mode

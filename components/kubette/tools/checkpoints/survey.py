@@ -143,6 +143,10 @@ def _entries(directory: str, is_one_device: bool) -> list[tuple[str, os.stat_res
                 found.append((name, os.lstat(name, dir_fd=fd)))
             except FileNotFoundError:
                 continue
+            except PermissionError:
+                if not is_one_device:
+                    raise
+                # A FUSE mount, such as /dev/kmsg, is closed to all who are outside of its user namespace.
         if is_one_device:
             device = os.fstat(fd).st_dev
             return [entry for entry in found if entry[1].st_dev == device]
