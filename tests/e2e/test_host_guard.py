@@ -159,10 +159,12 @@ def test_the_whole_kernel_cannot_be_changed(shell: Shell) -> None:
         "swapon(b'/no/such', 0)",
         "swapoff(b'/no/such')",
         "klogctl(8, None, 99)",  # There is no such level for the console.
+        "klogctl(10, None, 0)",  # This asks for the size of the host's log.
         "mount(b'none', b'/no/such', b'binfmt_misc', 0, None)",
     ):
         assert shell(call(expression)).stdout == "EPERM\n", expression
     assert shell("! test -w /proc/sys/vm/swappiness && ! test -w /sys/class/mem/null/uevent").returncode == 0
+    assert shell("! test -f /proc/kmsg && test $(stat -c %t:%T /dev/kmsg) != 1:b").returncode == 0
     assert shell("test -w /proc/sys/net/ipv4/ip_forward").returncode == 0
     assert "settings of the host's kernel" in shell("mount -o remount,rw /proc/sys").stderr
 

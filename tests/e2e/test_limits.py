@@ -118,7 +118,7 @@ def test_an_ordinary_container_creates_devices_but_opens_only_the_harmless_ones(
 @pytest.mark.needs("runc")
 def test_a_privileged_container_runs_runc(kubectl: Kubectl) -> None:
     script = """
-        set -e; test -c /dev/kmsg
+        set -e; test -e /dev/kmsg
         mkdir -p /tmp/bundle/rootfs/usr; cd /tmp/bundle; cp -P /bin /lib* rootfs; mount --rbind /usr rootfs/usr
         runc spec; sed -i 's/"terminal": true/"terminal": false/; s/"sh"/"hostname"/' config.json
         runc run inner
@@ -223,3 +223,19 @@ def test_a_component_is_killed_at_a_limit_that_a_stand_in_may_exceed_with_a_warn
     assert own_limits(kubectl, "stand-in")[-1] == str(48 << 20)
     warning = "The memory limit of 4Mi is raised to 48Mi"
     eventually(lambda: kubectl("events", "--for=pod/stand-in", "--types=Warning"), lambda told: warning in told)
+
+
+@pytest.mark.skipif(not Path("/dev/fuse").exists(), reason="this computer has no FUSE")
+def test_a_kill_for_memory_is_in_the_kernel_log_of_its_machine_alone(cluster: Cluster) -> None:
+    def log_after_kill() -> str:
+        """The kernel limits how many kills it describes, so other tests' kills may hide one of ours."""
+        glutton = GREEDY.replace("dd", "/run/glutton")
+        return cluster.typed("node01", f"systemd-run -q --wait --collect -p MemoryMax=30M {glutton}; dmesg")
+
+    cluster.typed("node01", "cp $(command -v dd) /run/glutton")
+    try:
+        eventually(log_after_kill, lambda log: re.search(r"Killed process \d+ \(glutton\) total-vm:", log))
+    finally:
+        cluster.typed("node01", "rm /run/glutton")
+    eventually(lambda: "(glutton) total-vm:" in cluster.typed("node01", "journalctl -k -p err"))
+    assert "glutton" not in cluster.typed("controlplane", "dmesg")

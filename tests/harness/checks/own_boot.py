@@ -1,5 +1,6 @@
 """Checks that a machine and its pods show the machine's own boot, however a program asks."""
 
+import re
 import time
 
 from harness.clusters.cluster import Cluster
@@ -30,6 +31,7 @@ print(info[0], time.monotonic(), time.clock_gettime(time.CLOCK_BOOTTIME))
 def check_reboot(cluster: Cluster, machine: str, reboot: str = "reboot") -> None:
     """Reboot the machine, or with `kill` cut its power and start it again."""
     others = {cluster.on(name, "cat", BOOT_ID).strip() for name in (machine, "controlplane")}
+    has_kernel_log = _maybe_write_kernel_log(cluster, machine, "of the old boot")
     began = time.time() - ROUNDING_S
     cluster("machine", reboot, machine)
     if reboot == "kill":
@@ -48,10 +50,23 @@ def check_reboot(cluster: Cluster, machine: str, reboot: str = "reboot") -> None
     assert began - 60 <= int(cluster.on(machine, "date", "+%s", "-d", minute)) <= time.time()
     history = [line.split()[0] for line in cluster.on(machine, "who", "-a", "/var/log/wtmp").splitlines()]
     assert history[-2:] == ["system" if reboot == "kill" else "run-level", "system"]
+    if has_kernel_log:
+        _maybe_write_kernel_log(cluster, machine, "of the new boot")
+        log = cluster.on(machine, "dmesg")
+        assert "of the old boot" not in log
+        (stamp,) = re.findall(r"\[ *([\d.]+)\] of the new boot", log)
+        assert float(uptimes[1]) <= float(stamp) <= time.time() - began
+    else:
+        eventually(lambda: "has no kernel log" in cluster.on(machine, "journalctl", "-k"))
 
     cluster.kubectl.wait(f"jsonpath={{.status.nodeInfo.bootID}}={boot_id}", f"node/{machine}")
     reboots = ("get", "events", "--namespace=default", "--field-selector=reason=Rebooted")
     eventually(lambda: f"Node {machine} has been rebooted, boot id: {boot_id}" in cluster.kubectl(*reboots))
+
+
+def _maybe_write_kernel_log(cluster: Cluster, machine: str, text: str) -> bool:
+    """Write to the machine's own log, which is a regular file. A device could be the host's log."""
+    return cluster.typed(machine, f"if test -f /dev/kmsg; then echo {text} >>/dev/kmsg; echo yes; fi") == "yes\n"
 
 
 def _answers(cluster: Cluster, machine: str) -> dict[str, str]:

@@ -31,6 +31,14 @@ def typed(tmp_path, capsys):
     return run
 
 
+def test_the_kernels_log_is_that_of_one_boot(typed, tmp_path):
+    with open(tmp_path / "system.jsonl", "ab") as journal:
+        for boot, text in ((OLD, "before"), (NEW, "now")):
+            journal.write(Record(0, boot, "node", "", "kernel", 0, 3, text, "", (("_TRANSPORT", "kernel"),)).encode())
+    assert typed("-k") == (0, "Jan 01 00:00:00 node kernel: now\n")
+    assert typed("--dmesg -b -1 -o cat") == (0, "before\n")
+
+
 def test_options_select_records(typed):
     selections = {
         "": "one Two three four",
@@ -121,7 +129,6 @@ def test_a_mistake_is_named(typed, tmp_path):
         "-u": "journalctl: option requires an argument -- 'u'",
         "--unit": "journalctl: option '--unit' requires an argument",
         "--all=yes": "journalctl: option '--all' doesn't allow an argument",
-        "-k": "journalctl: a machine has no kernel log of its own…",
         "-o poem": "Unknown output format 'poem'.",
         "-nx": "Failed to parse lines 'x'",
         "-": "Failed to add match '-': Invalid argument",

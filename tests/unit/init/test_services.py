@@ -389,7 +389,7 @@ def test_status_tells_how_a_unit_was_loaded_and_what_it_is_set_to(box):
     start(box, "shown", SLEEP, "CPUQuota=100%", "CPUWeight=7", "TimeoutStartSec=infinity", "KillSignal=RTMIN+1")
     (box.root / "units/other-name.service").symlink_to("shown.service")
     (box.root / "units/garbled.service").write_bytes(b"[Service]\nExecStart=/bin/true\nUser=\xff\n")
-    expected = {"Id": "shown.service", "CPUQuotaPerSecUSec": "1s", "CPUWeight": 7, "MemoryMax": "infinity"}
+    expected = {"Id": "shown.service", "CPUQuotaPerSecUSec": 10**6, "CPUWeight": 7, "MemoryMax": "infinity"}
     expected |= {"TasksMax": "infinity", "TimeoutStartUSec": "infinity", "KillSignal": signal.SIGRTMIN + 1}
     assert expected.items() <= box.get("other-name.service").items()
     box.check("""
@@ -442,3 +442,32 @@ async def test_a_shutdown_waits_for_its_inhibitor_and_then_refuses_starts(tmp_pa
         await asyncio.to_thread(wait_for, box, "last", SubState="stop")
         with pytest.raises(bus.BusError, match="going down"):
             box.call("StartUnit", name="last.service")
+
+
+def test_a_reload_that_hangs_is_killed_and_one_that_cannot_start_fails(box):
+    start(box, "hanging", SLEEP, "ExecReload=/bin/sleep 777", "TimeoutStartSec=100ms")
+    (box.root / "log/variables").touch()
+    start(box, "bereft", SLEEP, "ExecReload=/bin/true", "EnvironmentFile=/var/log/variables", "TimeoutSec=infinity")
+    (box.root / "log/variables").unlink()
+    box.check("""
+        $ for name in hanging hanging bereft; do systemctl reload $name 2>&1 | head -1; done
+        Job for hanging.service failed.
+        Job for hanging.service failed.
+        Job for bereft.service failed.
+        ? pgrep -f '^/bin/sleep 777'
+        [exit 1]
+        $ systemctl is-active hanging bereft; journalctl -u hanging -o cat -n 2
+        active
+        active
+        hanging.service: Reload operation timed out. Killing reload process.
+        Reload failed for hanging.service.
+    """)
+
+
+def test_a_client_of_dbus_is_sent_away(box):
+    with socket.socket(socket.AF_UNIX) as client:
+        client.settimeout(TIMEOUT_S)
+        client.connect(box.socket)
+        client.sendall(b"\0AUTH EXTERNAL\r\n")
+        assert client.recv(100) == b""
+    assert "This init has no D-Bus" in box.run("journalctl", "-t", "systemd").stdout

@@ -134,11 +134,11 @@ def test_units_and_their_files_are_listed_by_name_type_and_state(box):
         [exit 3]
         $ systemctl show -p ExecMainCode,ExecStart,InactiveEnterTimestamp bad web
         ExecMainCode=1
-        ExecStart={ path=/bin/false ; argv[]=/bin/false ; ignore_errors=no }
+        ExecStart={ path=/bin/false ; argv[]=/bin/false ; ignore_errors=no ; … UTC] ; pid=… ; code=exited ; status=1 }
         InactiveEnterTimestamp=… UTC
 
         ExecMainCode=0
-        ExecStart={ path=/bin/sleep ; argv[]=/bin/sleep 1000 ; ignore_errors=no }
+        ExecStart={ path=/bin/sleep ; argv[]=/bin/sleep 1000 ; … ; stop_time=[n/a] ; pid=… ; code=(null) ; status=0/0 }
         InactiveEnterTimestamp=
         $ systemctl list-automounts
         0 automounts listed.
@@ -297,3 +297,55 @@ def test_a_power_command_stops_the_units_and_tells_whether_to_boot_again(box, co
     assert box.process.wait(60) == code
     journal = "".join(path.read_text() for path in box.root.rglob("system.jsonl"))
     assert "Stopped web.service - Web." in journal
+
+
+def test_show_prints_what_systemd_prints(box):
+    settings = (
+        'Environment="A=a b" B=$x C=1', "EnvironmentFile=-/one", "EnvironmentFile=-/two", "ExecStartPre=/bin/true",
+        "ExecStartPre=-/bin/false", "WorkingDirectory=-/tmp", "StandardOutput=append:/run/out", "TimeoutStopSec=8d",
+        "CPUQuota=150%",
+    )  # fmt: skip
+    box.unit("full.service", "[Unit]\nAfter=web.service\n" + SLEEPS + "\n".join(settings))
+    box.unit("job@.service", SLEEPS)
+    box.unit("daily.timer", "[Timer]\nOnCalendar=2099-01-02\nUnit=job@a.service\n")
+    box.unit("later.timer", "[Timer]\nOnActiveSec=2w\nUnit=job@a.service\n")
+    box.unit("two.socket", "[Socket]\nListenStream=/run/one\nListenDatagram=/run/two\n")
+    (box.root / "units/other.service").symlink_to("full.service")
+    box.check(r"""
+        $ systemctl start full daily.timer later.timer; systemctl show -p SubState,Id,Names -p Type,Id,Unknown full
+        Type=simple
+        Id=full.service
+        Names=full.service other.service
+        SubState=running
+        $ systemctl show full | grep -E '^(Exec(StartPre|Stop)|Env|Work|StandardOut|TimeoutStop|CPUQuota)'
+        TimeoutStopUSec=1w 1d
+        ExecStartPre={ path=/bin/true ; argv[]=/bin/true ; ignore_errors=no ; … ; code=exited ; status=0 }
+        ExecStartPre={ path=/bin/false ; argv[]=/bin/false ; ignore_errors=yes ; … ; code=exited ; status=1 }
+        CPUQuotaPerSecUSec=1.500000s
+        Environment="A=a b" "B=\$x" C=1
+        EnvironmentFiles=/one (ignore_errors=yes)
+        EnvironmentFiles=/two (ignore_errors=yes)
+        WorkingDirectory=!/tmp
+        StandardOutput=append
+        $ systemctl show -P Before web | grep -o full.service; systemctl show -P ExecStop,Unknown web
+        full.service
+        $ systemctl show -p Slice,ControlGroup,MemoryCurrent,TriggeredBy,ConditionResult job@a
+        Slice=system-job.slice
+        ControlGroup=
+        MemoryCurrent=[not set]
+        TriggeredBy=daily.timer later.timer
+        ConditionResult=no
+        $ systemctl show -p NextElapseUSecRealtime,LastTriggerUSec,Triggers,MainPID daily.timer
+        NextElapseUSecRealtime=Fri 2099-01-02 00:00:00 UTC
+        LastTriggerUSec=
+        Triggers=job@a.service
+        $ systemctl show -p NextElapseUSecRealtime,NextElapseUSecMonotonic later.timer
+        NextElapseUSecRealtime=
+        NextElapseUSecMonotonic=…
+        $ systemctl show -p Listen,ActiveState two.socket system.slice
+        Listen=/run/one (Stream)
+        Listen=/run/two (Datagram)
+        ActiveState=inactive
+
+        ActiveState=active
+    """)

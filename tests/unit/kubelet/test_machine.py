@@ -1,13 +1,15 @@
 """What the kubelet reads about its machine and its containers, from a made-up /proc."""
 
+import functools
 import os
 
 import pytest
 
+from kubette.kernel import proc_stat
 from kubette.kubelet.decisions.eviction import Signal
 from kubette.kubelet.node import machine, usage_meter
 from kubette.kubelet.serving import kernel_counters
-from kubette.stdx import control_groups
+from kubette.stdx import control_groups, process_usage
 
 TICKS_PER_S = os.sysconf("SC_CLK_TCK")
 
@@ -18,8 +20,9 @@ def write(tmp_path, monkeypatch):
         (tmp_path / path).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / path).write_text(text)
 
-    for module in (machine, usage_meter, kernel_counters):
+    for module in (machine, process_usage, kernel_counters):
         monkeypatch.setattr(module, "Path", lambda path: tmp_path / path.lstrip("/"))
+    monkeypatch.setattr(proc_stat, "read", functools.partial(proc_stat.read, proc=f"{tmp_path}/proc"))
     written("proc/stat", "cpu 100 20 30 4000 500 50\nbtime 77\n")
     written(
         "proc/meminfo", "MemTotal: 100 kB\nMemFree: 10\nMemAvailable: 40\nAnonPages: 5\nSwapTotal: 9\nSwapFree: 2\n"

@@ -71,3 +71,13 @@ def test_sudo_refuses_options_it_does_not_have(layer: Path) -> None:
     code, output, error = sudo(layer, "-Z", "true")
     assert (code, output) == (1, "")
     assert error.startswith("sudo: invalid option -- 'Z'\nusage: sudo")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("command", ["systemctl --version", "crictl --version", "shutdown --help"])
+def test_a_command_ignores_the_python_variables_of_a_pod(layer: Path, tmp_path: Path, command: str) -> None:
+    (tmp_path / "typing.py").write_text("raise SystemExit(9)")
+    path = f"{layer}/usr/sbin:{layer}/usr/bin"
+    variables = {"PATH": path, "PYTHONHOME": str(tmp_path), "PYTHONPATH": str(tmp_path), "PYTHONINSPECT": "1"}
+    done = subprocess.run(command.split(), env=variables, input="", capture_output=True, text=True, check=False)
+    assert (done.returncode, done.stderr) == (0, "")
