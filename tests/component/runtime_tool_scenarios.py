@@ -3,6 +3,7 @@
 They follow those of `runtime_scenarios`, which leave no pods behind. `python -m` on this module runs them all.
 """
 
+import concurrent.futures
 import contextlib
 import errno
 import functools
@@ -71,17 +72,16 @@ def crictl_takes_a_container_through_its_life(node):
         FATA… is reserved for "{pod}"
         [exit 1]
         $ crictl exec {one} true
-        FATA… container is in CONTAINER_CREATED state
+        execing command in container {one}: … container is in CONTAINER_CREATED state
         [exit 1]
         $ crictl ps -q
         $ crictl start {one} {one}
         {one}
-        ERRO… container is in CONTAINER_RUNNING state
-        FATA[0000] unable to start container(s)
+        FATA[0000] starting the container "{one}": … container is in CONTAINER_RUNNING state
         [exit 1]
         $ crictl ps -r --image busybox
         CONTAINER IMAGE CREATED STATE NAME ATTEMPT POD ID POD NAMESPACE
-        {one[:13]} docker.io/library/busybox:latest … ago Running main 1 {pod[:13]} life demo
+        {one[:13]} docker.io/library/busybox:latest … ago Running main 1 {pod[:13]} unknown unknown
         $ crictl ps -q --image nginx
         $ crictl ps -v --last 1
         ID: {one}
@@ -93,14 +93,15 @@ def crictl_takes_a_container_through_its_life(node):
         $ crictl pods --no-trunc --state ready
         POD ID CREATED STATE NAME NAMESPACE ATTEMPT RUNTIME
         {pod} … ago Ready life demo 0 (default)
-        $ crictl inspectp -o table
+        $ crictl inspectp -q -o table
         ID: {pod}
         Name: life
         UID: u
         Namespace: demo
+        Attempt: 0
         Status: SANDBOX_READY
+        Created: … +0000 UTC
         IP Addresses: {node.address(pod)}
-        Created: … ago
         Labels:
         app -> life
         $ crictl inspectp -o go-template --template '{{{{.info.processStatus}}}} {{{{.info.netNsClosed}}}}' {pod}
@@ -118,14 +119,23 @@ def crictl_takes_a_container_through_its_life(node):
         …
         $ crictl exec --label tier=back sh -c 'exit 3'
         {one}:
-        FATA[0000] execing command in container: command terminated with exit code 3
+        execing command in container {one}: command terminated with exit code 3
         [exit 1]
         $ crictl exec -s {one} false
-        FATA… synchronously: command terminated with exit code 1
+        execing command in container {one} synchronously: command 'false' exited with 1:
         [exit 1]
-        $ crictl exec -s -e -x {one} false
+        $ crictl exec -s -e -q -x {one} false
+        $ crictl exec -ti {one} true
+        execing command in container {one}: input is not a terminal
+        [exit 1]
+        $ crictl exec -t {one} true
+        execing command in container {one}: tty=true must be specified with interactive=true
+        [exit 1]
+        $ crictl attach -ti {one}
+        FATA[0000] attaching running container failed: input is not a terminal
+        [exit 1]
         $ crictl exec {one} gone
-        FATA[0000] execing command in container: Internal error occurred: error executing … not found in $PATH…
+        execing command in container {one}: Internal error occurred: error executing … not found in $PATH…
         [exit 1]
         $ crictl update --cpu-share 512 {one}
         {one}
@@ -134,6 +144,8 @@ def crictl_takes_a_container_through_its_life(node):
         $ crictl exec -s {one} sh -c 'nproc; grep -c "Cpus_allowed_list:.[0-9]*$" /proc/1/status'
         1
         1
+
+
         $ crictl inspect -o go-template --template {{{{.status.resources.linux.cpuShares}}}}
         512
         $ ctr -n k8s.io tasks ls -q
@@ -153,6 +165,9 @@ def crictl_takes_a_container_through_its_life(node):
         $ crictl inspect -o table {one}
         …
         State: CONTAINER_EXITED
+        Created: … ago
+        Started: … ago
+        Finished: … ago
         Exit Code: 137
         …
         $ ctr -n k8s.io tasks kill {one}
@@ -181,7 +196,7 @@ def _terminal_as_output(rows, columns):
     termios.tcsetwinsize(ends[1], (rows, columns))
     os.dup2(ends[1], 1)
     try:
-        yield
+        yield ends
     finally:
         os.dup2(before, 1)
         for fd in (before, *ends):
@@ -199,9 +214,15 @@ def crictl_attaches_and_reads_logs(node):
     )
     assert typed(f"crictl logs --reopen {one}") == (0, "INFO[0000] Container logs reopened\n")
     assert typed(f"crictl exec -i {one} wc -c", "a" * 200_000) == (0, "200000\n")
-    with _terminal_as_output(rows=11, columns=22):
+    with _terminal_as_output(rows=11, columns=22) as (keyboard, terminal):
         script = 'until [ "$(stty size)" = "11 22" ]; do sleep 0.01; done; echo $TERM'
-        assert typed(f"crictl exec -it --timeout 60 {one} sh -c '{script}'") == (0, "xterm\r\n")
+        line = f"crictl exec -it {one} timeout --foreground 60 sh -c '{script}'"
+        assert typed(line, terminal=terminal) == (0, "xterm\r\n")
+        # Ctrl-P and Ctrl-Q detach. crictl discards what was typed before it began, so they are typed until it ends.
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            session = pool.submit(typed, f"crictl exec -it {one} sleep 1000", terminal=terminal)
+            eventually(lambda: os.write(keyboard, b"\x10\x11") and session.done())
+        assert session.result() == (0, "")
     assert typed(f"crictl attach -i {one}", "hello\n") == (0, "HELLO\n")
     assert node.output(one) == "HELLO"
     check(f"""
@@ -221,14 +242,21 @@ def a_wrong_command_line_says_what_is_wrong(node):
     Path("/run/empty.json").write_text("{}")
     Path("/run/list.json").write_text("[1]")
     mistakes = {
-        **{f"crictl {command}": "ID cannot be empty" for command in ("logs", "rm", "rmi", "attach")},
-        "crictl stop zz": 'could not find container "zz": not found',
+        **{f"crictl {command}": "ID cannot be empty" for command in ("logs", "start", "attach")},
+        "crictl start zz": 'could not find container "zz": not found',
+        "crictl stop": "you must specify at least one CONTAINER-ID or use --all",
+        "crictl stop -a zz": "cannot specify CONTAINER-ID(s) when using --all",
+        "crictl pull --creds :b busybox": "username can't be empty",
+        "crictl pull -u me busybox": "input is not a terminal",
+        "crictl events --template x": 'template can\'t be used with "json" format',
         "crictl ps --name": "flag needs an argument: -name",
         "crictl info -o go-template --template {{": "failed to template data: …",
+        "crictl info -o go-template --template {{.gone}}": 'map has no entry for key "gone"',
+        "crictl ps -o go-template": 'unsupported output format "go-template"',
         "crictl pull": "image name cannot be empty",
         "crictl pull --creds a:b --auth c busybox": "both `--creds` and `--auth` are specified",
         "crictl pull UPPER": "code = InvalidArgument desc = failed to parse image reference …",
-        "crictl rmi gone": 'no such image "gone"',
+        "crictl rmi gone": "no such image gone",
         "crictl inspecti gone": 'no such image "gone" present',
         "crictl images -f since=gone": 'no such image "gone"',
         "crictl images -f colour=red": "unknown filter flag: colour=red",
@@ -237,13 +265,9 @@ def a_wrong_command_line_says_what_is_wrong(node):
         "crictl ps -o poem": 'unsupported output format "poem"',
         "crictl logs --stream stdin a": 'invalid stream "stdin"…',
         "crictl logs --stream stdout --tail 1 a": "--tail and --stream are mutually exclusive",
-        "crictl exec a": "ID and command are required",
-        "crictl exec --name gone true": "No containers found per filter flags",
         "crictl exec --transport post a b": "unknown transport: post",
         "crictl exec --tls-ca f a b": "the --tls flags are not supported…",
-        "crictl port-forward a": "the arguments must be: POD-ID …",
         "crictl run --no-pull --with-pull a b": "no-pull and with-pull are both set",
-        "crictl runp": "the arguments must be: POD-CONFIG",
         "crictl runp jsonschema": "jsonschema is not supported…",
         "crictl runp /run/empty.json": "name or namespace is not in metadata",
         "crictl run /run/empty.json a": "name is not in metadata",
@@ -255,7 +279,6 @@ def a_wrong_command_line_says_what_is_wrong(node):
         "crictl config --set timeout=soon": "parse timeout value 'soon'…",
         "crictl config --get colour": "no configuration option named colour",
         "crictl completion csh": "only bash, zsh or fish are supported",
-        "crictl update-runtime-config": "use --pod-cidr",
         "crictl checkpoint a": "containers cannot be checkpointed",
         "crictl -r /run/gone ps": "validate CRI v1 runtime API …dial unix /run/gone: connect: no such file…",
         "crictl -i /run/gone images": "validate CRI v1 image API …code = Unavailable …",
@@ -285,6 +308,7 @@ def crictl_and_ctr_show_the_runtime_and_its_images(node):
         application/vnd.oci.image.manifest.v1+json sha256:…
         Pulling from OCI Registry (docker.io/library/alpine:latest) elapsed: …
         $ crictl images --digests --pinned alpine
+        WARN… would show all images…
         IMAGE TAG DIGEST IMAGE ID SIZE PINNED
         docker.io/library/alpine latest … … …B false
         $ crictl images -f since=busybox -f dangling=false
@@ -294,16 +318,18 @@ def crictl_and_ctr_show_the_runtime_and_its_images(node):
         IMAGE TAG IMAGE ID SIZE
         docker.io/library/busybox latest …
         $ crictl images -q alpine:latest
+        WARN… would show all images…
         sha256:…
         $ crictl inspecti -o table alpine
         ID: sha256:…
-        RepoTags: docker.io/library/alpine:latest
-        RepoDigests: docker.io/library/alpine@sha256:…
-        Size: …
-        Uid: 0
+        Tag: docker.io/library/alpine:latest
+        Digest: docker.io/library/alpine@sha256:…
+        Size: …MB
+        Info: map[…]
         $ crictl rmi alpine
         Deleted: docker.io/library/alpine:latest
         $ crictl images -q alpine
+        WARN… would show all images…
         $ crictl imagefsinfo -o table
         Container Filesystem
         …
@@ -424,6 +450,7 @@ def an_imported_image_runs_alike_as_an_overlay_and_as_a_copy(node):
             WARN[0000] gone: image not found
             {name}
             $ crictl images -v images.test/app
+            WARN… would show all images…
             ID: sha256:…
             RepoTags: images.test/app:2
             Size: …
@@ -432,6 +459,7 @@ def an_imported_image_runs_alike_as_an_overlay_and_as_a_copy(node):
             $ ctr -n k8s.io images rm images.test/app:2
             images.test/app:2
             $ crictl images -q images.test/app
+            WARN… would show all images…
             $ crictl images -q -f dangling=true
         """)
 

@@ -26,9 +26,10 @@ class Here:
 
     dot: Any
     names: dict[str, Any]
+    needs_keys: bool = False
 
     def inside(self, dot: object, **names: object) -> "Here":
-        return Here(dot, self.names | names)
+        return Here(dot, self.names | names, self.needs_keys)
 
 
 Value = Callable[[Here], Any]
@@ -49,14 +50,17 @@ def render(template: str, document: object) -> str:
     return parse(template, FUNCTIONS)(document)
 
 
-def parse(template: str, functions: Functions) -> Callable[[Any], str]:
-    """Return a function that fills the template with a document. Both raise GoTemplateError."""
+def parse(template: str, functions: Functions, needs_keys: bool = False) -> Callable[[Any], str]:
+    """Return a function that fills the template with a document. Both raise GoTemplateError.
+
+    `needs_keys` is Go's option missingkey=error.
+    """
     with _limited_depth():
         body = _Body(template, functions).whole()
 
     def fill(document: object) -> str:
         with _limited_depth():
-            return body(Here(document, {"$": document}))
+            return body(Here(document, {"$": document}, needs_keys))
 
     return fill
 
@@ -300,6 +304,8 @@ def _member(value: Value, path: str) -> Value:
         for name in names:
             if found is not None and not isinstance(found, dict):
                 raise GoTemplateError(f"can't evaluate field {name}")
+            if here.needs_keys and name not in (found or {}):
+                raise GoTemplateError(f'map has no entry for key "{name}"')
             found = (found or {}).get(name)
         return found
 

@@ -27,7 +27,7 @@ _Owner = TypeVar("_Owner", bound=ProcessOwner)
 
 
 class Children(Generic[_Owner]):
-    """`on_sigkill` gets each adopted child that somebody else has killed, while /proc still shows it."""
+    """`on_sigkill` gets each child that somebody else has killed, while /proc still shows it."""
 
     def __init__(self, on_sigkill: Callable[[int], None] = lambda pid: None) -> None:
         self._on_sigkill = on_sigkill
@@ -77,7 +77,7 @@ class Children(Generic[_Owner]):
         while child := _dead_child():
             pid = child.si_pid
             is_killed = child.si_code == os.CLD_KILLED and child.si_status == signal.SIGKILL
-            if is_killed and pid in self._owners and pid not in self._killed_by_us:
+            if is_killed and pid not in self._killed_by_us:
                 self._on_sigkill(pid)
             self._killed_by_us.discard(pid)
             # The child can send nothing more, and its unit is known only until it has been reaped.

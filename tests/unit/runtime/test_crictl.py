@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+import re
 import tempfile
 from collections.abc import AsyncIterator
 from dataclasses import dataclass
@@ -49,7 +50,7 @@ async def test_a_pod_is_run_found_inspected_and_removed(typed: Crictl) -> None:
     web = await typed.run("web", "exec sleep 1000")
     other = await typed.run("web-2", "exec sleep 1000")
     assert (await typed("ps -q --name web")).split() == [other, web]
-    assert await typed("ps -aq -name=^web$ --namespace dem.") == web
+    assert await typed("ps -aq -name=^web$ --namespace unkn.") == web
     pods = json.loads(await typed("pods --label run=web -o json"))["items"]
     assert [pod["metadata"]["name"] for pod in pods] == ["web"]
     assert await typed(f"inspect -o go-template --template {{{{.status.metadata.name}}}} {web}") == "web"
@@ -86,3 +87,16 @@ async def test_mistakes_are_named(typed: Crictl) -> None:
         assert text in typed.errors
     for command in commands.COMMANDS:
         assert "OPTIONS:" in await typed(f"{command} -h")
+
+
+async def test_a_wrong_number_of_arguments_only_shows_the_help(typed: Crictl) -> None:
+    web = await typed.run("web", "exec sleep 1000")
+    for line in ("rm", "rmp", "rmi", "stopp", "runp", "ps extra", f"exec {web}", "exec --name gone true"):
+        assert (await typed(line)).startswith("NAME:"), line
+    assert await typed("stop gone") == "gone"
+    assert await typed("ps -q") == web
+
+
+async def test_a_log_line_without_a_terminal_has_logrus_other_form(typed: Crictl) -> None:
+    await typed("logs -s x a", 1)
+    assert re.fullmatch(r'time="\S+" level=fatal msg="invalid stream \\"x\\", must be .*"\n', typed.errors)

@@ -6,6 +6,7 @@
 import asyncio
 import contextlib
 import os
+import re
 
 from kubette.init import priorities
 from kubette.init.execution import processes
@@ -39,9 +40,10 @@ class KernelLog:
         The kernel counts a cgroup's kills, and does not say whom they hit. So we may blame a process that a user has
         killed after its child ran out of memory. The sizes are 0, because a dead process has no memory left to measure.
         """
-        # With cgroup v1, a dead process shows only its unit's cgroup v2. The one with the limit has the same name.
-        names = processes.cgroup_names(pid)
-        if not names or not any(map(self._cgroups.has_killed_for_memory, self._cgroups.named(names[0]))):
+        # With cgroup v1, a dead process shows only its unit's cgroup v2, so the one with the limit is found by name.
+        unit = next(iter(processes.cgroup_names(pid)), "")
+        name = re.sub(r"^cri-(?!containerd-)", "cri-containerd-", unit)
+        if not name or not any(map(self._cgroups.has_killed_for_memory, self._cgroups.named(name))):
             return
         victim = f"{pid} ({processes.name_of(pid)})"
         text = f"Memory cgroup out of memory: Killed process {victim} total-vm:0kB, anon-rss:0kB, file-rss:0kB"

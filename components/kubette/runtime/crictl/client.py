@@ -1,28 +1,91 @@
 """crictl's connection to the two CRI services, and the errors that it shows."""
 
+import contextlib
+import datetime
 import sys
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any, TypeVar
 
 from kubette.cri import api_pb2, dialing, services
+from kubette.stdx import _go_quoting
+from kubette.stdx.clock import SYSTEM_CLOCK
 
 _IMAGE_METHODS = frozenset(method.name for method in services.methods(services.IMAGE_SERVICE))
-
+_LEVELS = {
+    "DEBU": ("debug", 37), "INFO": ("info", 36), "WARN": ("warning", 33), "ERRO": ("error", 31), "FATA": ("fatal", 31),
+}  # fmt: skip
 
 _Item = TypeVar("_Item", api_pb2.Container, api_pb2.PodSandbox)
 
 
 class Failure(Exception):
-    """A command has failed. The message is printed after FATA."""
+    """A command has failed. The message is logged as fatal, or printed as it is if it `is_plain`."""
 
-    def __init__(self, message: str, exit_code: int = 1) -> None:
+    def __init__(self, message: str, exit_code: int = 1, is_plain: bool = False) -> None:
         super().__init__(message)
         self.exit_code = exit_code
+        self.is_plain = is_plain
+
+
+class WrongArguments(Exception):
+    """The command has too few or too many arguments. cri-tools then prints the command's help, and succeeds.
+
+    Scripts rely on that, as in `crictl rm $(crictl ps -q --state exited)`.
+    """
 
 
 def log(level: str, message: str) -> None:
-    """Write a line in the form of logrus: `level` is DEBU, INFO, WARN, ERRO or FATA."""
-    print(f"{level}[0000] {message}", file=sys.stderr)
+    """Write a line in one of logrus's two forms: `level` is DEBU, INFO, WARN, ERRO or FATA."""
+    name, color = _LEVELS[level]
+    if sys.stderr.isatty():
+        print(f"\x1b[{color}m{level}\x1b[0m[0000] {message}", file=sys.stderr)
+        return
+    now = datetime.datetime.fromtimestamp(int(SYSTEM_CLOCK.wall())).astimezone().isoformat().replace("+00:00", "Z")
+    print(f'time="{now}" level={name} msg={_go_quoting.quoted(message)}', file=sys.stderr)
+
+
+def warn_of_difference(difference: str) -> None:
+    """Say that a command line which works here would not do the same on a real server."""
+    log("WARN", f"The crictl of cri-tools {difference}")
+
+
+@contextlib.contextmanager
+def doing(activity: str) -> Iterator[None]:
+    """Put the activity in front of a failure's message."""
+    try:
+        yield
+    except Failure as error:
+        raise Failure(f"{activity}: {error}", error.exit_code) from None
+
+
+def until_failure(names: Sequence[str], act: Callable[[str], str], activity: str) -> str:
+    """Act on each name and print the result. A failure leaves the remaining names untouched."""
+    for name in names:
+        with doing(f'{activity} "{name}"'):
+            print(act(name), flush=True)
+    return ""
+
+
+def despite_failures(names: Sequence[str], act: Callable[[str], str]) -> str:
+    """Act on each name and print the result. The failures are raised together at the end."""
+    failures = []
+    for name in names:
+        try:
+            if text := act(name):
+                print(text, flush=True)
+        except Failure as error:
+            failures.append(str(error))
+    if failures:
+        raise Failure("\n".join(failures), is_plain=True)
+    return ""
+
+
+def remove_each(names: Sequence[str], remove: Callable[[str], str], things: str, takes_all: bool) -> str:
+    if not names and not takes_all:
+        raise WrongArguments
+    if not names:
+        log("INFO", f"No {things} to remove")
+    return despite_failures(names, remove)
 
 
 def for_each(names: Sequence[str], act: Callable[[str], str], summary: str) -> str:

@@ -52,6 +52,11 @@ COMMANDS: dict[str, tuple[Callable[[Client, Options], str], str]] = {
     "update-runtime-config": (lifecycle.update_runtime_config, "pod-cidr,p"),
     "version": (inspection.version, "output,o"),
 }
+# With more arguments than these, a command only prints its help.
+ARGUMENTS_MAX = {
+    **dict.fromkeys(("events", "info", "metricdescs", "metricsp", "ps", "update-runtime-config", "version"), 0),
+    **dict.fromkeys(("attach", "images", "stats", "statsp"), 1),
+}
 # These commands need no runtime.
 LOCAL_FLAGS = {"completion": "", "config": "get list set"}
 ALIASES = {"event": "events", "h": "help", "image": "images", "img": "images", "p": "pods"}

@@ -11,7 +11,7 @@ from typing import BinaryIO
 
 from kubette.component_base.cli import flags
 from kubette.cri import api_pb2
-from kubette.runtime.crictl.client import Client, Failure, for_each, log
+from kubette.runtime.crictl.client import Client, Failure, for_each, log, warn_of_difference
 from kubette.runtime.crictl_options import Options
 from kubette.stdx.clock import SYSTEM_CLOCK
 
@@ -25,6 +25,8 @@ def logs(client: Client, options: Options) -> str:
         raise Failure(f'invalid stream "{options.stream}", must be "stdout" or "stderr"')
     if {"tail", "stream"} <= options.changed:
         raise Failure("--tail and --stream are mutually exclusive")
+    if options.args[1:]:
+        warn_of_difference("shows no log if it gets several containers")
     return for_each(options.args, lambda prefix: _show(client, options, prefix), "unable to read the log(s)")
 
 

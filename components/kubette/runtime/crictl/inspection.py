@@ -1,10 +1,11 @@
 """The crictl commands that show one thing in full: a container, a pod, an image or the runtime."""
 
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from kubette.cri import api_pb2
-from kubette.runtime.crictl import listing, output, selection
-from kubette.runtime.crictl.client import Client, Failure
+from kubette.runtime.crictl import output, selection
+from kubette.runtime.crictl.client import Client, Failure, WrongArguments, log, warn_of_difference
 from kubette.runtime.crictl_options import Options
 
 _TIMES = {"createdAt": "created_at", "startedAt": "started_at", "finishedAt": "finished_at"}
@@ -19,68 +20,97 @@ def _shown(options: Options, statuses: list[Any], responses: list[Any]) -> str:
             if name in fields:
                 fields[name] = output.timestamp(getattr(status, attribute))
         documents.append({**output.verbose_info(response.info), "status": fields})
-    if not documents:
-        return ""
     return output.formatted(options, documents[0] if len(documents) == 1 else documents, sort_keys=True)
 
 
-def _details(status: api_pb2.ContainerStatus | api_pb2.PodSandboxStatus, *lines: str) -> str:
+def _details(
+    status: api_pb2.ContainerStatus | api_pb2.PodSandboxStatus, lines: list[str], info: Mapping[str, str]
+) -> str:
     head = [f"ID: {status.id}", f"Name: {status.metadata.name}"]
-    created = f"Created: {output.age(status.created_at, output.now_ns())}"
-    return "\n".join([*head, *lines, created, *output.metadata_lines(status)])
+    return "\n".join([*head, *lines, *output.metadata_lines(status), *_info_lines(info)])
+
+
+def _info_lines(info: Mapping[str, str]) -> list[str]:
+    pairs = " ".join(f"{key}:{info[key]}" for key in sorted(info))
+    return [f"Info: map[{pairs}]"] if info else []
+
+
+def _require(found: Sequence[object]) -> None:
+    if not found:
+        log("ERRO", "No IDs provided or nothing found per filter")
+        raise WrongArguments
 
 
 def inspect(client: Client, options: Options) -> str:
+    if not options.args and (options.name or options.namespace):
+        warn_of_difference("ignores --name and --namespace here, and shows all containers")
     found = [client.container(prefix) for prefix in options.args] or selection.containers(client, options)
+    _require(found)
     responses = []
     for container in found:
         request = api_pb2.ContainerStatusRequest(container_id=container.id, verbose=not options.quiet)
         responses.append(client.call("ContainerStatus", request))
-    statuses = [response.status for response in responses]
     if not output.wants_table(options):
-        return _shown(options, statuses, responses)
-    blocks = []
-    for status in statuses:
-        lines = [f"State: {api_pb2.ContainerState.Name(status.state)}"]
-        if status.state == api_pb2.CONTAINER_EXITED:
-            lines.append(f"Exit Code: {status.exit_code}")
-        blocks.append(_details(status, *lines))
-    return "\n".join(blocks)
+        return _shown(options, [response.status for response in responses], responses)
+    return "\n".join(_details(each.status, _container_lines(each.status), each.info) for each in responses)
+
+
+def _container_lines(status: api_pb2.ContainerStatus) -> list[str]:
+    now = output.now_ns()
+    lines = [f"Attempt: {status.metadata.attempt}"] if status.metadata.attempt else []
+    lines.append(f"State: {api_pb2.ContainerState.Name(status.state)}")
+    lines.append(f"Created: {output.age(status.created_at, now)}")
+    if status.state != api_pb2.CONTAINER_CREATED:
+        lines.append(f"Started: {output.age(status.started_at, now)}")
+    if status.state == api_pb2.CONTAINER_EXITED:
+        lines.append(f"Finished: {output.age(status.finished_at, now)}")
+        lines.append(f"Exit Code: {status.exit_code}")
+    return lines
 
 
 def inspectp(client: Client, options: Options) -> str:
     found = [client.sandbox(prefix) for prefix in options.args] or selection.pods(client, options)
+    _require(found)
     responses = []
     for pod in found:
         request = api_pb2.PodSandboxStatusRequest(pod_sandbox_id=pod.id, verbose=not options.quiet)
         responses.append(client.call("PodSandboxStatus", request))
-    statuses = [response.status for response in responses]
     if not output.wants_table(options):
-        return _shown(options, statuses, responses)
-    blocks = []
-    for status in statuses:
-        lines = [
-            f"UID: {status.metadata.uid}",
-            f"Namespace: {status.metadata.namespace}",
-            f"Status: {api_pb2.PodSandboxState.Name(status.state)}",
-            f"IP Addresses: {status.network.ip}",
-        ]
-        blocks.append(_details(status, *lines))
-    return "\n".join(blocks)
+        return _shown(options, [response.status for response in responses], responses)
+    return "\n".join(_details(each.status, _pod_lines(each.status), each.info) for each in responses)
+
+
+def _pod_lines(status: api_pb2.PodSandboxStatus) -> list[str]:
+    return [
+        f"UID: {status.metadata.uid}",
+        f"Namespace: {status.metadata.namespace}",
+        f"Attempt: {status.metadata.attempt}",
+        f"Status: {api_pb2.PodSandboxState.Name(status.state)}",
+        f"Created: {output.go_time(status.created_at)}",
+        f"IP Addresses: {status.network.ip}",
+        *(f"Additional IP: {each.ip}" for each in status.network.additional_ips),
+    ]
 
 
 def inspecti(client: Client, options: Options) -> str:
     names = options.args or [image.id for image in selection.images(client, options.name, options.filter)]
+    _require(names)
     responses = []
     for name in names:
         request = api_pb2.ImageStatusRequest(image=api_pb2.ImageSpec(image=name), verbose=not options.quiet)
         responses.append(client.call("ImageStatus", request))
         if not responses[-1].HasField("image"):
             raise Failure(f'no such image "{name}" present')
-    found = [response.image for response in responses]
-    if output.wants_table(options):
-        return "\n".join(listing.image_details(image) for image in found)
-    return _shown(options, found, responses)
+    if not output.wants_table(options):
+        return _shown(options, [response.image for response in responses], responses)
+    lines = []
+    for response in responses:
+        image = response.image
+        lines.append(f"ID: {image.id}")
+        lines += [f"Tag: {tag}" for tag in image.repo_tags]
+        lines += [f"Digest: {digest}" for digest in image.repo_digests]
+        lines += [f"Size: {output.size(image.size)}", *_info_lines(response.info)]
+    return "\n".join(lines)
 
 
 def imagefsinfo(client: Client, options: Options) -> str:
@@ -107,6 +137,8 @@ def info(client: Client, options: Options) -> str:
 
 
 def version(client: Client, options: Options) -> str:
+    if "output" in options.changed:
+        warn_of_difference("has no --output for its version")
     found = client.call("Version", api_pb2.VersionRequest(version="v1"))
     lines = (
         f"Version:  {found.version}",
@@ -125,6 +157,11 @@ def runtime_config(client: Client, options: Options) -> str:
 
 
 def events(client: Client, options: Options) -> str:
+    form = options.output if "output" in options.changed else "json"
+    if form not in ("json", "yaml", "go-template"):
+        raise Failure(f'don\'t support "{form}" format')
+    if options.template and form != "go-template":
+        raise Failure(f'template can\'t be used with "{form}" format')
     for event in client.events():
         print(output.formatted(options, output.document(event)), flush=True)
     return ""

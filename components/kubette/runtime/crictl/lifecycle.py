@@ -5,8 +5,8 @@ import glob
 import os
 
 from kubette.cri import api_pb2
-from kubette.runtime.crictl import config_files, images
-from kubette.runtime.crictl.client import Client, Failure, for_each
+from kubette.runtime.crictl import config_files, images, selection
+from kubette.runtime.crictl.client import Client, Failure, WrongArguments, doing, log, remove_each, until_failure
 from kubette.runtime.crictl_options import Options
 
 _CHANGE_S_MAX = 60.0
@@ -18,11 +18,11 @@ def _ids(options: Options) -> list[str]:
     return options.args
 
 
-def _arguments(options: Options, *names: str) -> list[str]:
+def _arguments(options: Options, count: int) -> list[str]:
     if options.args[:1] in (["jsonschema"], ["js"]):
         raise Failure("jsonschema is not supported by kubette: the fields are those of CRI's api.proto")
-    if len(options.args) != len(names):
-        raise Failure(f"the arguments must be: {' '.join(names)}")
+    if len(options.args) != count:
+        raise WrongArguments
     return options.args
 
 
@@ -48,25 +48,30 @@ def _start(client: Client, prefix: str) -> str:
 
 
 def runp(client: Client, options: Options) -> str:
-    (path,) = _arguments(options, "POD-CONFIG")
-    return _run_pod(client, options, config_files.pod(path))
+    (path,) = _arguments(options, 1)
+    with doing("load podSandboxConfig"):
+        pod = config_files.pod(path)
+    with doing("run pod sandbox"):
+        return _run_pod(client, options, pod)
 
 
 def create(client: Client, options: Options) -> str:
-    prefix, container_path, pod_path = _arguments(options, "POD", "CONTAINER-CONFIG", "POD-CONFIG")
-    container = config_files.container(container_path)
-    return _create(client, options, client.sandbox(prefix).id, container, config_files.pod(pod_path))
+    prefix, container_path, pod_path = _arguments(options, 3)
+    with doing("creating container"):
+        container = config_files.container(container_path)
+        return _create(client, options, client.sandbox(prefix).id, container, config_files.pod(pod_path))
 
 
 def run(client: Client, options: Options) -> str:
-    container_path, pod_path = _arguments(options, "CONTAINER-CONFIG", "POD-CONFIG")
-    container = config_files.container(container_path)
-    pod = config_files.pod(pod_path)
-    return _start(client, _create(client, options, _run_pod(client, options, pod), container, pod))
+    container_path, pod_path = _arguments(options, 2)
+    with doing("running container"):
+        container = config_files.container(container_path)
+        pod = config_files.pod(pod_path)
+        return _start(client, _create(client, options, _run_pod(client, options, pod), container, pod))
 
 
 def start(client: Client, options: Options) -> str:
-    return for_each(_ids(options), lambda prefix: _start(client, prefix), "unable to start container(s)")
+    return until_failure(_ids(options), lambda prefix: _start(client, prefix), "starting the container")
 
 
 def update(client: Client, options: Options) -> str:
@@ -85,34 +90,56 @@ def update(client: Client, options: Options) -> str:
         client.call("UpdateContainerResources", request)
         return prefix
 
-    return for_each(_ids(options), one, "unable to update container(s)")
+    return until_failure(_ids(options), one, "updating container resources for")
 
 
 def update_runtime_config(client: Client, options: Options) -> str:
     if not options.pod_cidr:
-        raise Failure("no runtime config update provided: use --pod-cidr")
+        raise WrongArguments
     config = api_pb2.RuntimeConfig(network_config=api_pb2.NetworkConfig(pod_cidr=options.pod_cidr))
     client.call("UpdateRuntimeConfig", api_pb2.UpdateRuntimeConfigRequest(runtime_config=config))
+    log("INFO", "Runtime config successfully updated")
     return ""
 
 
-def stop(client: Client, options: Options) -> str:
-    def one(prefix: str) -> str:
-        request = api_pb2.StopContainerRequest(container_id=client.container(prefix).id, timeout=options.timeout)
-        client.call("StopContainer", request, options.timeout + _CHANGE_S_MAX)
-        return prefix
+def _stop(client: Client, prefix: str, timeout_s: int) -> str:
+    """Stop a container. CRI counts it as a success if there is none."""
+    if any(each.id.startswith(prefix) for each in client.containers()):
+        request = api_pb2.StopContainerRequest(container_id=client.container(prefix).id, timeout=timeout_s)
+        client.call("StopContainer", request, timeout_s + _CHANGE_S_MAX)
+    return prefix
 
-    if not options.all:
-        return for_each(_ids(options), one, "unable to stop container(s)")
-    running = [each.id for each in client.containers() if each.state == api_pb2.CONTAINER_RUNNING]
-    return for_each(running, one, "unable to stop container(s)")
+
+def _stop_pod(client: Client, prefix: str) -> str:
+    if any(each.id.startswith(prefix) for each in client.sandboxes()):
+        request = api_pb2.StopPodSandboxRequest(pod_sandbox_id=client.sandbox(prefix).id)
+        client.call("StopPodSandbox", request, _CHANGE_S_MAX)
+    return f"Stopped sandbox {prefix}"
+
+
+def stop(client: Client, options: Options) -> str:
+    if options.all and options.args:
+        raise Failure("cannot specify CONTAINER-ID(s) when using --all", is_plain=True)
+    if not options.all and not options.args:
+        raise Failure("you must specify at least one CONTAINER-ID or use --all", is_plain=True)
+    names = options.args or [each.id for each in selection.containers(client, options) if _is_running(each)]
+    if not names:
+        return "No running containers found."
+    return until_failure(names, lambda prefix: _stop(client, prefix, options.timeout), "stopping the container")
+
+
+def _is_running(container: api_pb2.Container | api_pb2.ContainerStatus) -> bool:
+    return container.state == api_pb2.CONTAINER_RUNNING
 
 
 def rm(client: Client, options: Options) -> str:
     def one(prefix: str) -> str:
-        status = client.container_status(prefix)
-        if status.state == api_pb2.CONTAINER_RUNNING and not options.force:
-            raise Failure(f'removing container "{prefix}": container is running, please stop it first')
+        with doing(f'getting container status "{prefix}"'):
+            status = client.container_status(prefix)
+        if _is_running(status) and not options.force:
+            raise Failure(f'container "{prefix}" is running, please stop it first')
+        if _is_running(status):
+            print(_stop(client, prefix, 0), flush=True)
         client.call("RemoveContainer", api_pb2.RemoveContainerRequest(container_id=status.id), _CHANGE_S_MAX)
         if status.log_path and not options.keep_logs:
             for path in (status.log_path, *glob.glob(f"{glob.escape(status.log_path)}.*")):
@@ -120,29 +147,30 @@ def rm(client: Client, options: Options) -> str:
                     os.remove(path)
         return prefix
 
-    names = [each.id for each in client.containers()] if options.all else _ids(options)
-    return for_each(names, one, "unable to remove container(s)")
+    names = [each.id for each in client.containers()] if options.all else options.args
+    return remove_each(names, one, "containers", takes_all=options.all)
 
 
 def stopp(client: Client, options: Options) -> str:
-    def one(prefix: str) -> str:
-        request = api_pb2.StopPodSandboxRequest(pod_sandbox_id=client.sandbox(prefix).id)
-        client.call("StopPodSandbox", request, _CHANGE_S_MAX)
-        return f"Stopped sandbox {prefix}"
-
-    return for_each(_ids(options), one, "unable to stop sandbox(es)")
+    if not options.args:
+        raise WrongArguments
+    return until_failure(options.args, lambda prefix: _stop_pod(client, prefix), "stopping the pod sandbox")
 
 
 def rmp(client: Client, options: Options) -> str:
     def one(prefix: str) -> str:
-        sandbox = client.sandbox(prefix)
-        if sandbox.state == api_pb2.SANDBOX_READY and not options.force:
-            raise Failure(f'removing the pod sandbox "{prefix}": pod sandbox is still running, please stop it first')
+        with doing(f'getting sandbox status of pod "{prefix}"'):
+            sandbox = client.sandbox(prefix)
+        is_running = sandbox.state == api_pb2.SANDBOX_READY
+        if is_running and not options.force:
+            raise Failure(f'pod sandbox "{prefix}" is running, please stop it first')
+        if is_running:
+            print(_stop_pod(client, prefix), flush=True)
         client.call("RemovePodSandbox", api_pb2.RemovePodSandboxRequest(pod_sandbox_id=sandbox.id), _CHANGE_S_MAX)
         return f"Removed sandbox {prefix}"
 
-    names = [each.id for each in client.sandboxes()] if options.all else _ids(options)
-    return for_each(names, one, "unable to remove sandbox(es)")
+    names = [each.id for each in client.sandboxes()] if options.all else options.args
+    return remove_each(names, one, "pods", takes_all=options.all)
 
 
 def checkpoint(client: Client, options: Options) -> str:

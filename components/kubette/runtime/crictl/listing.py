@@ -15,16 +15,17 @@ def ps(client: Client, options: Options) -> str:
 def _container_table(client: Client, options: Options, found: list[api_pb2.Container]) -> str:
     if options.quiet:
         return "\n".join(container.id for container in found)
-    sandboxes = {pod.id: pod for pod in client.sandboxes()}
     now = output.now_ns()  # one reading for every row
     rows = []
     details = []
     for container in found:
-        pod = sandboxes.get(container.pod_sandbox_id, api_pb2.PodSandbox()).metadata
+        pod_name, namespace = selection.pod_of(container)
         state = api_pb2.ContainerState.Name(container.state).removeprefix("CONTAINER_").title()
         created = output.age(container.created_at, now)
         image_id = container.image_id or container.image_ref
-        image = output.short(image_id, options.no_trunc)
+        image = container.image.image
+        if image.startswith("sha256:"):
+            image = output.short(image, options.no_trunc)
         if options.resolve_image_path:
             image = next(iter(client.image(image_id).repo_tags), image)
         rows.append(
@@ -36,14 +37,14 @@ def _container_table(client: Client, options: Options, found: list[api_pb2.Conta
                 container.metadata.name,
                 str(container.metadata.attempt),
                 output.short(container.pod_sandbox_id, options.no_trunc),
-                pod.name,
-                pod.namespace,
+                pod_name,
+                namespace,
             ]
         )
         details += [
             f"ID: {container.id}",
             f"PodID: {container.pod_sandbox_id}",
-            f"Namespace: {pod.namespace}",
+            f"Namespace: {namespace}",
             f"Name: {container.metadata.name}",
             f"Attempt: {container.metadata.attempt}",
             f"State: {state}",
@@ -81,7 +82,7 @@ def _pod_table(options: Options, found: list[api_pb2.PodSandbox]) -> str:
             f"Namespace: {metadata.namespace}",
             *([f"Attempt: {metadata.attempt}"] if metadata.attempt else []),
             f"Status: {state}",
-            f"Created: {output.timestamp(pod.created_at)}",
+            f"Created: {output.go_time(pod.created_at)}",
             *output.metadata_lines(pod),
             f"Runtime: {handler}",
             "",

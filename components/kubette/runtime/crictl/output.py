@@ -73,6 +73,11 @@ def timestamp(nanoseconds: int) -> str:
     return f"{moment:%Y-%m-%dT%H:%M:%S}" + f".{fraction:09d}".rstrip("0").rstrip(".") + "Z"
 
 
+def go_time(nanoseconds: int) -> str:
+    """Format a time as Go prints it by default, in UTC."""
+    return timestamp(nanoseconds).replace("T", " ").replace("Z", " +0000 UTC")
+
+
 def short(identifier: str, is_whole: bool = False) -> str:
     return identifier if is_whole else identifier.removeprefix("sha256:")[:ID_DIGITS]
 
@@ -105,6 +110,8 @@ def verbose_info(info: Mapping[str, str]) -> dict[str, object]:
 
 def listed(options: Options, message: Message, as_table: Callable[[], str]) -> str:
     """Return the output of a command that prints a table by default."""
+    if options.output == "go-template":  # These commands have no flag for a template.
+        raise Failure(f'unsupported output format "{options.output}"')
     return as_table() if options.output == "table" else formatted(options, document(message))
 
 
@@ -121,7 +128,7 @@ def formatted(options: Options, data: object, sort_keys: bool = False) -> str:
     if form == "yaml":
         import yaml
 
-        return yaml.safe_dump(data).rstrip()
+        return yaml.safe_dump(json.loads(json.dumps(data)))  # A part that occurs twice would get an anchor.
     if form == "go-template":
         return _filled(options.template, data)
     raise Failure(f'unsupported output format "{form}"')
@@ -138,6 +145,6 @@ def _filled(template: str, data: object) -> str:
         "upper": lambda value: str(value).upper(),
     }
     try:
-        return go_template.parse(template, functions)(data)
+        return go_template.parse(template, functions, needs_keys=True)(data)
     except go_template.GoTemplateError as error:
         raise Failure(f"failed to template data: {error}") from None

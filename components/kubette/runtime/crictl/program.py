@@ -9,9 +9,9 @@ from kubette.component_base import version
 from kubette.component_base.cli import flags
 from kubette.oci import reference as image_reference
 from kubette.runtime.crictl import settings
-from kubette.runtime.crictl.client import Client, Failure, log
+from kubette.runtime.crictl.client import Client, Failure, WrongArguments, log, warn_of_difference
 from kubette.runtime.crictl.command_line import Parser
-from kubette.runtime.crictl.commands import ALIASES, COMMANDS, DESCRIPTIONS, LOCAL_FLAGS
+from kubette.runtime.crictl.commands import ALIASES, ARGUMENTS_MAX, COMMANDS, DESCRIPTIONS, LOCAL_FLAGS
 from kubette.runtime.crictl.settings import GlobalOptions
 from kubette.runtime.crictl_options import Options
 from kubette.stdx import unusable_text
@@ -40,9 +40,15 @@ def main(argv: Sequence[str] | None = None) -> int:
         # `crictl logs ID | head`: the interpreter must not complain when it flushes.
         os.dup2(os.open(os.devnull, os.O_WRONLY), 1)
         return 1
-    except (flags.FlagError, Failure, image_reference.InvalidReference, OSError) as error:
+    except Failure as error:
+        if error.is_plain:
+            print(error, file=sys.stderr)
+        else:
+            log("FATA", str(error))
+        return error.exit_code
+    except (flags.FlagError, image_reference.InvalidReference, OSError) as error:
         log("FATA", str(error))
-        return error.exit_code if isinstance(error, Failure) else 1
+        return 1
     except UnicodeError as error:
         if not (problem := unusable_text.encoding_problem(error, words, os.environ)):
             raise
@@ -69,6 +75,8 @@ def _run(words: Sequence[str]) -> str:
         options = _options(command, rest[1:])
     except flags.HelpRequested:
         return _command_help(command)
+    if len(options.args) > ARGUMENTS_MAX.get(command, len(options.args)):
+        return _command_help(command)
     if command == "completion":
         return _completion(next(iter(options.args), "bash"))
     if command == "config":
@@ -77,12 +85,15 @@ def _run(words: Sequence[str]) -> str:
     settings.complete(chosen, stored)
     _complete(command, options, stored)
     client = Client(chosen.runtime_endpoint, chosen.timeout, chosen.image_endpoint, chosen.debug)
-    return COMMANDS[command][0](client, options)
+    try:
+        return COMMANDS[command][0](client, options)
+    except WrongArguments:
+        return _command_help(command)
 
 
 def _parser(command: str) -> Parser:
     if command not in DESCRIPTIONS:
-        raise Failure(f"No help topic for '{command}'", _NO_HELP_TOPIC)
+        raise Failure(f"No help topic for '{command}'", _NO_HELP_TOPIC, is_plain=True)
     return Parser(Options, LOCAL_FLAGS[command] if command in LOCAL_FLAGS else COMMANDS[command][1])
 
 
@@ -97,14 +108,14 @@ def _options(command: str, words: Sequence[str]) -> Options:
         args.append(rest[0])
         late, rest = parser.split(rest[1:])
         if late:
-            log("WARN", "The crictl of cri-tools reads flags only before the arguments")
+            warn_of_difference("reads flags only before the arguments")
         found += late
     return parser.parse(Options, found, args)
 
 
 def _complete(command: str, options: Options, stored: dict[str, Any]) -> None:
     """Check the flags that several commands share, and decide whether an image is pulled."""
-    if options.transport not in ("spdy", "websocket"):
+    if not options.sync and options.transport not in ("spdy", "websocket"):
         raise Failure(f"unknown transport: {options.transport}")
     if not _TLS_FLAGS.isdisjoint(options.changed):
         raise Failure("the --tls flags are not supported by kubette: its streaming servers do not use TLS")

@@ -6,7 +6,7 @@ from typing import TypeVar
 
 from kubette.cri import api_pb2
 from kubette.oci import reference as image_reference
-from kubette.runtime.crictl.client import Client, Failure
+from kubette.runtime.crictl.client import Client, Failure, warn_of_difference
 from kubette.runtime.crictl_options import Options
 
 _Item = TypeVar("_Item", api_pb2.Container, api_pb2.PodSandbox)
@@ -31,7 +31,6 @@ def containers(client: Client, options: Options) -> list[api_pb2.Container]:
     name = _pattern(options.name)
     namespace = _pattern(options.namespace)
     image_id = (client.image(options.image).id or "none") if options.image else ""
-    namespaces = {pod.id: pod.metadata.namespace for pod in client.sandboxes()} if options.namespace else {}
 
     def is_selected(container: api_pb2.Container) -> bool:
         return (
@@ -40,11 +39,17 @@ def containers(client: Client, options: Options) -> list[api_pb2.Container]:
             and (not state or container.state == _CONTAINER_STATES[state])
             and has_labels(container.labels, labels)
             and name.search(container.metadata.name) is not None
-            and namespace.search(namespaces.get(container.pod_sandbox_id, "")) is not None
+            and namespace.search(pod_of(container)[1]) is not None
             and (not image_id or image_id == image_id_of(client, container))
         )
 
     return _newest([container for container in client.containers() if is_selected(container)], options)
+
+
+def pod_of(container: api_pb2.Container) -> tuple[str, str]:
+    """Return the name and the namespace of a container's pod, from the labels that the kubelet has given it."""
+    labels = container.labels
+    return labels.get("io.kubernetes.pod.name", "unknown"), labels.get("io.kubernetes.pod.namespace", "unknown")
 
 
 def pods(client: Client, options: Options) -> list[api_pb2.PodSandbox]:
@@ -72,6 +77,8 @@ def images(client: Client, name: str, filters: Sequence[str]) -> list[api_pb2.Im
     """Return the images by name. A name without a tag selects all tags of the repository."""
     found = list(client.call("ListImages", api_pb2.ListImagesRequest()).images)
     found.sort(key=lambda image: (list(image.repo_tags), image.id))
+    if name:
+        warn_of_difference("would show all images, because containerd ignores the name; use --filter reference=")
     if name and ":" in name.rpartition("/")[2]:
         wanted = client.image(name).id
         found = [image for image in found if image.id == wanted]
@@ -90,7 +97,7 @@ def _has_tag_starting(image: api_pb2.Image, prefix: str) -> bool:
 def _filtered(client: Client, found: list[api_pb2.Image], condition: str) -> list[api_pb2.Image]:
     kind, _, value = condition.partition("=")
     if kind == "dangling":
-        return [image for image in found if (not image.repo_tags) == (value == "true")]
+        return [image for image in found if value == ("false" if image.repo_tags else "true")]
     if kind == "reference":
         return [image for image in found if any(map(_pattern(value).search, image.repo_tags))]
     if kind not in ("before", "since"):

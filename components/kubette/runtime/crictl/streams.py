@@ -32,6 +32,7 @@ _V4 = "v4.channel.k8s.io"
 _V5 = "v5.channel.k8s.io"
 _PORT_DATA = b"\0"
 _PORT_ERROR = b"\1"
+_DETACH_KEYS = b"\x10\x11"  # Ctrl-P, Ctrl-Q
 _CHUNK_BYTES = 32 << 10
 
 Socket = aiohttp.ClientWebSocketResponse
@@ -60,7 +61,7 @@ def converse(url: str, *, has_stdin: bool, has_tty: bool, timeout_s: float = 0.0
             if has_tty and os.isatty(1):
                 scope.start(_send_sizes(socket))
             if has_stdin:
-                scope.start(_send_input(socket))
+                scope.start(_send_input(socket, may_detach=has_tty))
             return await _show_output(socket)
 
     try:
@@ -100,7 +101,7 @@ async def _show_output(socket: Socket) -> str:
     return ""
 
 
-async def _send_input(socket: Socket) -> None:
+async def _send_input(socket: Socket, may_detach: bool) -> None:
     loop = asyncio.get_running_loop()
     chunks: asyncio.Queue[bytes] = asyncio.Queue()
     room = threading.Semaphore()
@@ -112,9 +113,20 @@ async def _send_input(socket: Socket) -> None:
                 loop.call_soon_threadsafe(chunks.put_nowait, os.read(0, _CHUNK_BYTES))
 
     threading.Thread(target=read, daemon=True).start()
+    held = b""  # This is the first of the two keys, while the second may follow.
     with contextlib.suppress(ConnectionError):
         while chunk := await chunks.get():
-            await socket.send_bytes(_STDIN + chunk)
+            is_detaching = False
+            if may_detach:
+                chunk, keys, _ = (held + chunk).partition(_DETACH_KEYS)
+                is_detaching = bool(keys)
+                held = _DETACH_KEYS[:1] if chunk.endswith(_DETACH_KEYS[:1]) and not is_detaching else b""
+                chunk = chunk.removesuffix(held)
+            if chunk:
+                await socket.send_bytes(_STDIN + chunk)
+            if is_detaching:
+                await socket.close()
+                return
             room.release()
         if socket.protocol == _V5:
             await socket.send_bytes(_CLOSE + _STDIN)
