@@ -337,6 +337,7 @@ def crictl_and_ctr_show_the_runtime_and_its_images(node):
         $ crictl info -o go-template --template '{{.config.podCIDR}} {{.features.supplementalGroupsPolicy}}'
         10.244.7.0/24 true
         $ crictl -c /run/crictl.yaml config debug true
+        WARN… refuses a --config file that does not exist
         INFO… setting key "debug" to value "true"
         $ crictl -c /run/crictl.yaml config --get debug
         true

@@ -355,3 +355,9 @@ def test_every_script_and_document_that_is_named_exists() -> None:
         if not (ROOT / name).exists()
     ]
     assert missing == []
+
+
+def test_one_module_reads_the_stat_file_of_a_process() -> None:
+    path_of_stat = re.compile(r'(\}|/self)/stat"|/ "stat"')
+    readers = [name for name, path in MODULES.items() if path_of_stat.search(path.read_text())]
+    assert readers == ["kubette.kernel.proc_stat"], "use kernel/proc_stat.py, which copes with any name of a process"

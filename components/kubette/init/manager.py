@@ -65,7 +65,7 @@ class Manager:
         self._stops_with_cluster = False
         self._settings = ExecSettings(cgroup_root, control_groups.Tree.of_machine(), known_programs)
         self.kernel_log = KernelLog(journal, self._settings.controlled)
-        self._children = Children[ServiceRunner](self.kernel_log.report_if_out_of_memory)
+        self._children = Children[ServiceRunner](self._child_killed)
         self._jobs = Jobs()
         services = ServiceContext(
             clock,
@@ -227,6 +227,10 @@ class Manager:
             for unit in list(self.table.units.values()):
                 if unit.runner is not None:
                     unit.runner.something_died()
+
+    def _child_killed(self, pid: int) -> None:
+        if cgroups := processes.cgroup_names(pid):
+            self.kernel_log.report_if_out_of_memory(pid, processes.name_of(pid), cgroups[0])
 
     def unit_of_pid(self, pid: int) -> ServiceRunner | None:
         """Return the service that a process belongs to, such as the sender of a notification."""

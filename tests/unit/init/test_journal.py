@@ -6,6 +6,8 @@ import socket
 from harness.processes.eventually import eventually_async
 from kubette.init.output import journal, syslog
 from kubette.init.output.journal_text import Filter
+from kubette.init.output.kernel_log import KernelLog
+from kubette.stdx import control_groups
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 
@@ -38,4 +40,24 @@ async def test_each_part_of_a_syslog_header_is_optional(tmp_path, monkeypatch):
     assert [(one.identifier, one.pid, one.priority, one.message) for one in records] == [
         ("haproxy", os.getpid(), 3, "is down"),
         ("syslog", os.getpid(), 6, "plain text"),
+    ]
+
+
+def test_init_reports_a_kill_only_from_a_cgroup_that_has_run_out_of_memory(tmp_path):
+    for name in ("controllers", "subtree_control", "procs"):
+        (tmp_path / f"cgroup.{name}").write_text("memory")
+    for group, kills in (
+        ("a.slice/greedy.service", 1),
+        ("a.slice/modest.service", 0),
+        ("pod/cri-containerd-1.scope", 2),
+    ):
+        (tmp_path / group).mkdir(parents=True)
+        (tmp_path / group / "memory.events").write_text(f"oom_kill {kills}\n")
+    directory = str(tmp_path / "journal")
+    log = KernelLog(journal.Journal(directory, SYSTEM_CLOCK, "node"), control_groups.Tree(tmp_path))
+    for pid, unit in enumerate(("greedy.service", "modest.service", "cri-1.scope", "cri-2.scope")):
+        log.report_if_out_of_memory(pid, "dd", unit)
+    assert [record.message for record in journal.read(Filter(is_kernel_only=True), directory)] == [
+        f"Memory cgroup out of memory: Killed process {pid} (dd) total-vm:0kB, anon-rss:0kB, file-rss:0kB"
+        for pid in (0, 2)
     ]

@@ -9,7 +9,6 @@ import os
 import re
 
 from kubette.init import priorities
-from kubette.init.execution import processes
 from kubette.init.output import syslog
 from kubette.init.output.journal import Journal
 from kubette.stdx import control_groups, kmsg
@@ -34,19 +33,17 @@ class KernelLog:
             self._fd = os.open(kmsg.PATH, os.O_RDWR | os.O_NONBLOCK)
             asyncio.get_running_loop().add_reader(self._fd, self._read, self._fd)
 
-    def report_if_out_of_memory(self, pid: int) -> None:
-        """Look at a child that SIGKILL has ended, before it is reaped.
+    def report_if_out_of_memory(self, pid: int, program: str, unit: str) -> None:
+        """Report a process that SIGKILL has ended, if its cgroup has run out of memory. `unit` names its cgroup v2.
 
         The kernel counts a cgroup's kills, and does not say whom they hit. So we may blame a process that a user has
         killed after its child ran out of memory. The sizes are 0, because a dead process has no memory left to measure.
         """
         # With cgroup v1, a dead process shows only its unit's cgroup v2, so the one with the limit is found by name.
-        unit = next(iter(processes.cgroup_names(pid)), "")
         name = re.sub(r"^cri-(?!containerd-)", "cri-containerd-", unit)
-        if not name or not any(map(self._cgroups.has_killed_for_memory, self._cgroups.named(name))):
+        if not any(map(self._cgroups.has_killed_for_memory, self._cgroups.named(name))):
             return
-        victim = f"{pid} ({processes.name_of(pid)})"
-        text = f"Memory cgroup out of memory: Killed process {victim} total-vm:0kB, anon-rss:0kB, file-rss:0kB"
+        text = f"Memory cgroup out of memory: Killed process {pid} ({program}) total-vm:0kB, anon-rss:0kB, file-rss:0kB"
         if self._fd is None:
             self._copy(kmsg.KERNEL, priorities.ERR, text)
             return

@@ -114,5 +114,8 @@ def port_forward(client: Client, options: Options) -> str:
     def url_of(port: int) -> str:
         return str(client.call("PortForward", api_pb2.PortForwardRequest(pod_sandbox_id=identifier, port=[port])).url)
 
-    streams.forward([streams.PortPair.parse(text) for text in options.args[1:]], url_of)
+    with doing("port forward"):
+        pairs = [streams.PortPair.parse(text) for text in options.args[1:]]
+        url_of(pairs[0].remote)  # The runtime refuses a stopped pod, and we must not listen for it.
+        streams.forward(pairs, url_of)
     return ""

@@ -8,7 +8,7 @@ from kubette.component_base.cli import flags, option
 from kubette.component_base.configuration import config_file
 from kubette.cri import services
 from kubette.runtime.crictl import output
-from kubette.runtime.crictl.client import Failure, log
+from kubette.runtime.crictl.client import Failure, log, warn_of_difference
 from kubette.runtime.crictl_options import Options
 from kubette.stdx import _go_integers
 
@@ -74,6 +74,8 @@ def complete(options: GlobalOptions, stored: dict[str, Any]) -> None:
 
 def configure(path: str, options: Options) -> str:
     """Run `crictl config`."""
+    if path != DEFAULT_FILE and not os.path.exists(path):
+        warn_of_difference("refuses a --config file that does not exist")
     stored = read(path) if os.path.exists(path) else dict(_DEFAULTS)
     if "get" in options.changed:
         _check_name(options.get)
