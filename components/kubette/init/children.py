@@ -1,7 +1,6 @@
 """Reaps init's children, which include all orphans of the machine, and knows which service each belongs to."""
 
 import collections
-import contextlib
 import os
 import signal
 import weakref
@@ -27,11 +26,10 @@ _Owner = TypeVar("_Owner", bound=ProcessOwner)
 
 
 class Children(Generic[_Owner]):
-    """`on_sigkill` gets each child that somebody else has killed, while /proc still shows it."""
+    """Knows each child's owner. `on_sigkill` gets a child that SIGKILL has ended, while /proc still shows it."""
 
     def __init__(self, on_sigkill: Callable[[int], None] = lambda pid: None) -> None:
         self._on_sigkill = on_sigkill
-        self._killed_by_us: set[int] = set()
         self._owners: dict[int, _Owner] = {}
         self._all_owners: weakref.WeakSet[_Owner] = weakref.WeakSet()
         self._unclaimed: collections.OrderedDict[int, tuple[str, int]] = collections.OrderedDict()
@@ -45,13 +43,6 @@ class Children(Generic[_Owner]):
         for other in self._all_owners:
             if other is not runner:
                 other.forget_session(pid)
-
-    def send(self, pid: int, number: int) -> None:
-        """Signal a process, unless it has ended."""
-        if number == signal.SIGKILL and pid in self._owners:
-            self._killed_by_us.add(pid)
-        with contextlib.suppress(ProcessLookupError, PermissionError):
-            os.kill(pid, number)
 
     def take_exit(self, pid: int) -> tuple[str, int] | None:
         """Return the exit of a child that was reaped before any unit claimed it."""
@@ -76,10 +67,8 @@ class Children(Generic[_Owner]):
         has_reaped = False
         while child := _dead_child():
             pid = child.si_pid
-            is_killed = child.si_code == os.CLD_KILLED and child.si_status == signal.SIGKILL
-            if is_killed and pid not in self._killed_by_us:
+            if child.si_code == os.CLD_KILLED and child.si_status == signal.SIGKILL:
                 self._on_sigkill(pid)
-            self._killed_by_us.discard(pid)
             # The child can send nothing more, and its unit is known only until it has been reaped.
             read_messages()
             try:

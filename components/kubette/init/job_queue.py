@@ -15,12 +15,21 @@ from kubette.init.units.sockets import Socket
 from kubette.init.units.unit import Unit
 from kubette.init.units.unit_graph import RELOAD, RESTART, START, STOP
 from kubette.init.units.unit_table import UnitTable
+from kubette.stdx.clock import SYSTEM_CLOCK, Clock
 
 
 class JobQueue:
     """Runs the jobs. It calls `on_change` for a unit that it has changed, unless that unit reports this itself."""
 
-    def __init__(self, table: UnitTable, jobs: Jobs, journal: Journal, on_change: Callable[[str], None]) -> None:
+    def __init__(
+        self,
+        table: UnitTable,
+        jobs: Jobs,
+        journal: Journal,
+        on_change: Callable[[str], None],
+        clock: Clock = SYSTEM_CLOCK,
+    ) -> None:
+        self._clock = clock
         self._table = table
         self._jobs = jobs
         self._journal = journal
@@ -127,7 +136,8 @@ class JobQueue:
             self._fail_for_dependency(job)
             return
         unmet = conditions.first_unmet(unit.loaded.unit.conditions)
-        self._table.note_conditions(unit, are_met=unmet is None)
+        unit.condition_result = unmet is None
+        unit.times.condition = self._clock.wall()
         title = unit.loaded.unit.title
         if unmet is not None:
             if unmet.is_assert:

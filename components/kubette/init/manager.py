@@ -79,7 +79,7 @@ class Manager:
             on_restart_due=self.restart_due,
         )
         self.table = UnitTable(loader, services, self.activate, self._trigger)
-        self._queue = JobQueue(self.table, self._jobs, journal, self.changed)
+        self._queue = JobQueue(self.table, self._jobs, journal, self.changed, clock)
         self.transient_files = TransientFiles(self.table, self._jobs)
 
     @property
@@ -229,6 +229,9 @@ class Manager:
                     unit.runner.something_died()
 
     def _child_killed(self, pid: int) -> None:
+        runner = self.unit_of_pid(pid)
+        if runner is not None and runner.has_sent_sigkill:
+            return
         if cgroups := processes.cgroup_names(pid):
             self.kernel_log.report_if_out_of_memory(pid, processes.name_of(pid), cgroups[0])
 

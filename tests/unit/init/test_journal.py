@@ -46,11 +46,7 @@ async def test_each_part_of_a_syslog_header_is_optional(tmp_path, monkeypatch):
 def test_init_reports_a_kill_only_from_a_cgroup_that_has_run_out_of_memory(tmp_path):
     for name in ("controllers", "subtree_control", "procs"):
         (tmp_path / f"cgroup.{name}").write_text("memory")
-    for group, kills in (
-        ("a.slice/greedy.service", 1),
-        ("a.slice/modest.service", 0),
-        ("pod/cri-containerd-1.scope", 2),
-    ):
+    for group, kills in (("a/greedy.service", 1), ("a/modest.service", 0), ("pod/cri-containerd-1.scope", 2)):
         (tmp_path / group).mkdir(parents=True)
         (tmp_path / group / "memory.events").write_text(f"oom_kill {kills}\n")
     directory = str(tmp_path / "journal")

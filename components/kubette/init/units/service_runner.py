@@ -90,6 +90,7 @@ class ServiceRunner:
         self.scope_pid = 0  # A scope starts no process, and takes this one instead.
         self.status_text = ""
         self.invocation_id = ""
+        self.has_sent_sigkill = False  # in this run
         self.streams = ServiceStreams(name, self.machine, context.sockets, context.journal, context.clock)
         self._context = context
         self._events: collections.deque[unit_events.Event] = collections.deque()
@@ -152,7 +153,7 @@ class ServiceRunner:
             case unit_events.Kill(number, to, until):
                 self._kill(number, to, until)
             case unit_events.KillControl() if self.control_pid:
-                self._context.children.send(self.control_pid, signal.SIGKILL)
+                _send(self.control_pid, signal.SIGKILL)
                 self.control_pid = 0  # Its exit must not count as that of the next command.
             case unit_events.FindMain() if self.scope_pid:
                 self._enter_scope()
@@ -236,6 +237,7 @@ class ServiceRunner:
     def _begin_run(self) -> None:
         """Give a new run of the service its directories and its cgroup."""
         self.status_text = ""
+        self.has_sent_sigkill = False
         self._forget_namespace()
         self.exec_info = ExecInfo()
         self.command_runs.clear()
@@ -490,12 +492,13 @@ class ServiceRunner:
     def signal(self, number: int, to: str) -> int:
         """Signal the main and control process, or all; returns how many there were."""
         targets = self._targets(to)
+        self.has_sent_sigkill |= number == signal.SIGKILL
         for pid in targets:
-            self._context.children.send(pid, number)
+            _send(pid, number)
             if number in (signal.SIGTERM, signal.SIGHUP):
-                self._context.children.send(pid, signal.SIGCONT)  # A stopped process could not handle the signal.
+                _send(pid, signal.SIGCONT)  # A stopped process could not handle the signal.
             if self.spec.send_sighup and number == self.spec.kill_signal and number != signal.SIGHUP:
-                self._context.children.send(pid, signal.SIGHUP)
+                _send(pid, signal.SIGHUP)
         return len(targets)
 
     def _check_gone(self) -> None:
@@ -551,3 +554,10 @@ class ServiceRunner:
         if self._watchdog is not None:
             self._watchdog.cancel()
             self._watchdog = None
+
+
+def _send(pid: int, number: int) -> None:
+    try:
+        os.kill(pid, number)
+    except (ProcessLookupError, PermissionError):
+        return

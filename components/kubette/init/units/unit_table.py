@@ -145,10 +145,6 @@ class UnitTable:
         del self.units[unit.name]
         self._journal.invocation_ids.pop(unit.name, None)
 
-    def note_conditions(self, unit: Unit, are_met: bool) -> None:
-        unit.condition_result = are_met
-        unit.times.condition = self._clock.wall()
-
     def refresh_timers(self, name: str) -> None:
         """Let the timers that trigger this unit compute their next time."""
         for unit in self.units.values():
