@@ -77,8 +77,8 @@ class Slot:
     waiters: list[tuple[Call, State | None]] = field(default_factory=list)  # None accepts any state at rest
     timer: Timer | None = None
     clock_activator: tracers.Activator | None = None
-    kernel_log: KernelLog | None = None
     suspended_jobs: set[int] = field(default_factory=set)  # They stay stopped when a pause ends.
+    kernel_log: KernelLog | None = None
 
     def status(self) -> MachineStatus:
         return {
