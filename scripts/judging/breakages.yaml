@@ -548,6 +548,10 @@ host:
   machine: node01
   script: kubette machine pause node01 --name $cluster
   cure: machine-off resume-machine
+- name: fault-unhealed
+  machine: node01
+  script: kubette chaos pause kubelet node01 --name $cluster
+  cure: fault-injected heal-faults
 - name: cluster-stopped
   script: kubette down --name $cluster
   cure: cluster-stopped start-cluster

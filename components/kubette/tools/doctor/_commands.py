@@ -30,6 +30,11 @@ def ref(kind: str, obj: k8s.KubeObject | Object) -> Ref:
     return Ref(kind, meta.name(obj), meta.namespace(obj))
 
 
+def subject(event: k8s.Event) -> Ref:
+    about = event.get("involvedObject") or {}
+    return Ref(about.get("kind", "").lower(), about.get("name", ""), about.get("namespace", ""))
+
+
 def several(kind: str, objects: Sequence[k8s.KubeObject]) -> str:
     return str(Ref(kind, ", ".join(map(meta.name, objects)), meta.namespace(objects[0])))
 

@@ -6,21 +6,26 @@ No program says that an error is over. So an error counts as over when its next 
 import itertools
 import json
 import re
+import statistics
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from typing import NamedTuple
 
+from kubette.api import caveats
 from kubette.apimachinery import meta
 from kubette.client import resources
-from kubette.stdx.mappings import get_in
-from kubette.tools.doctor import log_causes, reading
-from kubette.tools.doctor.facts import Facts
+from kubette.tools.doctor import log_causes, pod_states, reading
+from kubette.tools.doctor._commands import subject
+from kubette.tools.doctor.facts import Facts, Need
+from kubette.tools.doctor.finding import Finding, faults
 from kubette.tools.log_export import redaction
 
 LAST_WORDS = ", with the last words: "
 _PAUSE_S_MAX = 150.0  # After a longer pause, the same text begins a new series.
 _OVERDUE_S = 3.0
-_EVENT_BURST = 25
+_EVENT_AGE_S_MAX = 600.0
+# Every pod and every node has these events.
+_ROUTINE = re.compile(r"Scheduled|Pull(ing|ed)|Created|Start(ed|ing)|Killing|Node(Has.*|Alloc.*|Ready)|RegisteredNode")
 # Programs complain about each other while they start, so a cluster that works is held to these limits too.
 _SPAN_S_MIN = 10.0
 _SETTLING_S = 20.0
@@ -29,8 +34,11 @@ _ERROR = re.compile(
     r"^[WEF]\d{4} |^I\d{4} .*( err=|handshake error)|\blevel=(warning|error|fatal)\b"
     r'|^\{.*"(level":"(warn|error|fatal|panic)"|err":)|(?i:\[(warning|error|fatal|crit|alert|emerg)\]|^(error|fatal|panic)\b)'
 )
-# A server logs this for every check of its port, such as the doctor's own or a load balancer's.
-_PORT_CHECK = re.compile(r"(TLS handshake error|rejected connection).*(EOF|connection reset)")
+# A server logs the first for every check of its port. etcd warns of the others when a request is slow, but succeeds.
+HARMLESS = re.compile(
+    r'(TLS handshake error|rejected connection).*(EOF|connection reset)|"(request stats|apply request took too long)"'
+    r'(?!.*"error")'
+)
 # These only say that a program has exited. The exit has its own entry, with the last words.
 _AFTERMATH = re.compile(
     r"with CrashLoopBackOff|Back-off restarting|\.service: Failed with result|^Failed to start \S+\.service"
@@ -69,7 +77,7 @@ class Entry:
 
 
 def is_error(line: Line) -> bool:
-    return (line.is_error or bool(_ERROR.search(line.text))) and not _PORT_CHECK.search(line.text)
+    return (line.is_error or bool(_ERROR.search(line.text))) and not HARMLESS.search(line.text)
 
 
 def repeating(lines: Iterable[Line]) -> list[Entry]:
@@ -82,10 +90,15 @@ def repeating(lines: Iterable[Line]) -> list[Entry]:
                 break
             series.append(earlier)
         moments = sorted({round(line.age_s) for line in series})  # Many lines at once are one attempt.
-        pauses = [later - sooner for sooner, later in itertools.pairwise(moments[:4])]
-        if pauses and not _is_overdue(series[0].age_s, max(pauses)):
+        if len(moments) > 2 and series[0].age_s <= 2 * _rhythm_s(moments) + _OVERDUE_S:  # A back-off doubles.
             entries.append(_entry(series))
     return entries
+
+
+def _rhythm_s(ages_s: Sequence[int]) -> float:
+    """Return the pause between an error's latest lines. One long gap lies between two incidents, and is no rhythm."""
+    pauses = [later - sooner for sooner, later in itertools.pairwise(ages_s[:6])]
+    return max(statistics.median(pauses), min(pauses[0], 2 * pauses[1]))
 
 
 def exits(lines: Iterable[Line], is_workload: bool = False) -> list[Entry]:
@@ -93,35 +106,33 @@ def exits(lines: Iterable[Line], is_workload: bool = False) -> list[Entry]:
     return [_entry(alike, True, is_workload) for alike in _by_text(lines)]
 
 
-def of_events(facts: Facts) -> list[Entry]:
-    """Return the Warning events that repeat. Their writers count them, but after a burst they send only a few."""
-    pods = {meta.uid(pod) for pod in facts.all(resources.PODS)}
-    series = {}
+def of_events(facts: Facts, findings: Sequence[Finding]) -> list[Entry]:
+    """Return what has lately happened to the failing objects, and to the pods that the failing pods have replaced."""
+    places = {finding.where for finding in faults(findings)}
+    quoted = "\n".join(f"{finding.what} {finding.why}" for finding in findings)
+    unready = [pod for pod in facts.all(resources.PODS) if pod_states.is_active(pod) and not pod_states.is_serving(pod)]
+    # The pods of one owner share the beginning of their names.
+    families = tuple(f"{meta.namespace(p)}/{p['metadata'].get('generateName') or meta.name(p)}" for p in unready)
+    lines = []
     for event in facts.all(resources.EVENTS):
-        about = event.get("involvedObject") or {}
-        count = get_in(event, "series", "count") or event.get("count") or 1
-        if event.get("type") != "Warning" or count < 2 or (about.get("kind") == "Pod" and about.get("uid") not in pods):
-            continue
-        first_s = facts.now - reading.moment(event.get("firstTimestamp") or event.get("eventTime"))
-        last_s = facts.now - reading.moment(get_in(event, "series", "lastObservedTime") or event.get("lastTimestamp"))
-        pause_s = _PAUSE_S_MAX if count >= _EVENT_BURST else min(_PAUSE_S_MAX, (first_s - last_s) / (count - 1))
-        if not _is_overdue(last_s, pause_s):
-            source = f"{about.get('kind', '').lower()} {about.get('name')}"
-            series[Line(source, "", last_s, f"{event.get('reason')}: {event.get('message')}")] = (count, first_s)
-    entries = []
-    for alike in _by_text(series):
-        count, first_s = max(series[line] for line in alike)
-        entries.append(replace(_entry(alike, is_workload=True), count=count, first_age_s=round(first_s, 1)))
-    return entries
+        about = subject(event)
+        age_s = facts.now - reading.event_time(event)
+        is_failing = str(about) in places or f"{about.namespace}/{about.name}".startswith(families)
+        is_routine = _ROUTINE.fullmatch(event.get("reason", "")) or caveats.LABEL in meta.labels(event)
+        if is_failing and age_s < _EVENT_AGE_S_MAX and not is_routine and event.get("message", "") not in quoted:
+            lines.append(Line(str(about), "", age_s, f"{event.get('reason')}: {event.get('message')}"))
+    return sorted(map(_entry, _by_text(lines)), key=lambda entry: -entry.first_age_s)
 
 
-def _is_overdue(silent_s: float, pause_s: float) -> bool:
-    return silent_s > 2 * pause_s + _OVERDUE_S  # A back-off doubles.
+def is_disproved(entry: Entry, facts: Facts, probed_age_s: float) -> bool:
+    """Return whether an error is a failed call of the API server that the doctor's own calls have since outlived."""
+    is_call = _ECHO.search(entry.text) and any(f":{machine.api_port}" in entry.text for machine in facts.control_planes)
+    return bool(is_call) and entry.last_age_s > probed_age_s and facts.works(Need.CLIENT)
 
 
 def persists(entry: Entry, started_age_s: float, probed_age_s: float) -> bool:
     """Return whether an error has outlasted the latest start of a component, or the doctor's successful requests."""
-    if entry.count < 3 or entry.first_age_s - entry.last_age_s < _SPAN_S_MIN:
+    if entry.first_age_s - entry.last_age_s < _SPAN_S_MIN:
         return False
     return entry.last_age_s < max(probed_age_s, started_age_s - _SETTLING_S)
 

@@ -4,10 +4,12 @@ import dataclasses
 from collections.abc import Mapping
 
 from kubette.machines import layout, spec
+from kubette.machines.isolation import processes
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.tools import host_view
 from kubette.tools.doctor import (
     _changes,
+    _errors,
     _last_healthy,
     _logs,
     _plumbing,
@@ -36,12 +38,15 @@ class Examination:
     def has_failure(self) -> bool:
         return bool(finding.faults(self.findings))
 
+    @property
+    def _checked(self) -> int:
+        return len(copies.TABLE if self.facts.copy else conditions.TABLE)
+
     def text(self) -> str:
-        checked = len(copies.TABLE if self.facts.copy else conditions.TABLE)
-        return report.text(self.cluster, self.findings, checked, self.facts.probes, self.observed)
+        return report.text(self.cluster, self.findings, self._checked, self.facts.probes, self.observed)
 
     def document(self) -> dict[str, object]:
-        return report.document(self.cluster, self.findings, self.facts.probes, self.observed)
+        return report.document(self.cluster, self.findings, self.facts.probes, self.observed, self._checked)
 
 
 def run(
@@ -63,9 +68,9 @@ def run(
     has_failure = bool(finding.faults(findings))
     entries = _logs.read(cluster_dir, facts, has_failure, SYSTEM_CLOCK.monotonic() - began)
     present = _last_healthy.look(cluster_dir, cluster, facts.objects or {})
-    observed = _with_changes(report._Observed(entries), cluster_dir, facts, present)
-    if facts.is_running and facts.objects is None:
-        observed = dataclasses.replace(observed, api_error=facts.api_error)
+    api_error = facts.api_error if facts.is_running and facts.objects is None else ""
+    events = _errors.of_events(facts, findings) if has_failure else []
+    observed = _with_changes(report._Observed(entries, api_error, events=events), cluster_dir, facts, present)
     is_busy = any(each.id == host.BUSY for each in findings)  # That note also hides the timeouts of a firewall.
     if (has_failure or is_busy) and any(facts.powered):
         obstacles = machine_report._obstacles(host_view.running_machines(cluster_dir), facts.machines[0].address)
@@ -86,16 +91,21 @@ def _gather(cluster_dir: layout.Layout, cluster: spec.Cluster) -> Facts:
         silent[_plumbing.SUPERVISOR] = "a request for its status has timed out"
         return Facts(SYSTEM_CLOCK.host_wall(), stopped=stopped, silent=silent)
     init_pids = host_view.running_machines(cluster_dir)
-    stopped.update(_plumbing.on_machines(cluster_dir, init_pids))
+    before = _plumbing.components(init_pids)
+    paused = {before[pid]: pid for pid in sorted(processes._stopped_by_signal() & before.keys())}
+    stopped |= {_plumbing.name(*component): pid for component, pid in paused.items()}
     began = SYSTEM_CLOCK.monotonic()
-    facts = gather.gather(cluster_dir, cluster, [name for name in init_pids if _plumbing.init_of(name) in stopped])
+    facts = gather.gather(cluster_dir, cluster, [name for program, name in paused if program == _plumbing.INIT])
+    changed = before.items() ^ _plumbing.components(init_pids).items()
+    restarted = tuple(sorted({machine for _, (program, machine) in changed if program == "kube-apiserver"}))
     if facts.objects is None and _plumbing.has_waiting_connections(cluster.api_port):
         silent[GATEWAY] = f"it accepts no connections on port {cluster.api_port}"
     # A busy host would slow down all machines alike.
     is_host_excused = facts.threads_per_cpu < host.BUSY_THREADS_PER_CPU or any(each.units for each in facts.powered)
     if is_host_excused and SYSTEM_CLOCK.monotonic() - began >= gather.SCRIPT_TIMEOUT_S:
-        silent |= {_plumbing.init_of(m.name): "systemctl show did not return" for m in facts.powered if not m.units}
-    return dataclasses.replace(facts, stopped=stopped, silent=silent)
+        inits = [_plumbing.name(_plumbing.INIT, machine.name) for machine in facts.powered if not machine.units]
+        silent |= dict.fromkeys(inits, "systemctl show did not return")
+    return dataclasses.replace(facts, stopped=stopped, silent=silent, restarted_servers=restarted)
 
 
 def _with_changes(
@@ -109,4 +119,8 @@ def _with_changes(
     earlier = _changes.between(records[-1].files, present) if not changes else []
     if rebooted := tuple(machine.name for machine in facts.powered if machine.started_at > records[0].time):
         changes.append(_changes.Change(rebooted, "", "rebooted"))
-    return dataclasses.replace(observed, healthy_age_s=age_s, changes=changes, earlier_changes=earlier)
+    compared = records[0].files.keys() & present.keys()
+    uncompared = [name or "the API's objects" for name in sorted({_changes.API, *present} - compared)]
+    return dataclasses.replace(
+        observed, healthy_age_s=age_s, changes=changes, earlier_changes=earlier, uncompared=uncompared
+    )

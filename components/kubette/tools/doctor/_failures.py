@@ -12,7 +12,6 @@ NO_POD = "no pod runs there"
 NO_SERVER = "nothing in the pod listens on any TCP port"
 ON_LOOPBACK = "which only the pod itself can reach"
 OBSTACLES = "; this node has "
-UNKNOWN = "the cause is unknown"
 
 
 class Failure(Enum):
@@ -42,9 +41,10 @@ class Failure(Enum):
     ANONYMOUS = "system:anonymous"
     UNAUTHORIZED = "Unauthorized|logged in|provide credentials"
     FORBIDDEN = "[Ff]orbidden"
+    OVERLOADED = "Too many requests"
     UNRESOLVED = "dial tcp: lookup "
     REFUSED = "connection refused"
-    NO_ROUTE = "no route to host|is unreachable"
+    NO_ROUTE = "no route to host|is unreachable|: operation not permitted$"
     TIMEOUT = f"{re.escape(NO_RESPONSE)}|(i/o|handshake) timeout|Timeout|deadline exceeded"
     CLOSED = "EOF|connection reset"
     OTHER = ""

@@ -24,6 +24,19 @@ ETCD_OUTAGES = (
 )
 RUNTIME_OUTAGES = ("container-runtime-not-running", "runtime-cri-disabled", "runtime-plugin-failed")
 EXITS = ("static-pod-crash-loop", "unit-not-running")
+# These rest on the doctor's own requests.
+PROBED = (
+    *("client-refused", "list-failed", "write-failed", "logs-unavailable", "lookup-failed", "service-unreachable"),
+    *("pod-network-broken", "load-balancer-broken", "etcd-unavailable", "etcd-member-unreachable"),
+)
+# These say that something fails, and mostly not why.
+SYMPTOMS = (
+    *PROBED,
+    *("apiserver-unreachable", "controller-behind", "kubelet-not-registered", "leader-lost", "node-not-ready"),
+    *("static-pod-probe-failing", "pod-not-noticed", "pod-not-ready", "process-unresponsive", "rollout-stuck"),
+    *("service-without-endpoints", "dns-down", "kube-proxy-missing", "apiservice-unavailable"),
+    "service-account-missing",
+)
 GATEWAY = "the gateway"
 DNS = Ref("deployment", "coredns", "kube-system")
 PROXY = Ref("daemonset", "kube-proxy", "kube-system")

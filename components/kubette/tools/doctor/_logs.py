@@ -24,7 +24,8 @@ _TAIL_BYTES = 256 << 10
 _POD_TAIL_BYTES = 16 << 10  # A stack trace often follows the line that has the cause.
 _LAST_WORDS_S = 2.0
 _PRIORITY_WARNING = 4
-_UNIT_EXIT = re.compile(r"Main process exited, (code=\w+, status=[1-9].*)")
+_UNIT_EXIT = re.compile(r"Main process exited, (code=\w+, status=(?!15/TERM|143\b)[1-9].*)")
+_PLANNED_CODES = (0, 143)  # A program ends with one of these when it is asked to.
 
 
 def read(cluster_dir: layout.Layout, facts: Facts, has_failure: bool, probed_age_s: float) -> list[Entry]:
@@ -46,7 +47,7 @@ def read(cluster_dir: layout.Layout, facts: Facts, has_failure: bool, probed_age
             pod = pods.get(f"{container.namespace}/{container.pod}", {})
             if container.namespace == "kube-system":
                 runs = _runs(root, machine, container)
-                lines += [*runs[0], *runs[1]]
+                lines += runs[1]  # The errors of an earlier run have ended with it.
                 exits += _container_exits(pod, container, runs, now)
                 started_age_s = min(started_age_s, now - container.created)
             elif has_failure or pod_states._is_addon(pod):
@@ -55,9 +56,8 @@ def read(cluster_dir: layout.Layout, facts: Facts, has_failure: bool, probed_age
                 workload_exits += _container_exits(pod, container, runs, now)
     errors = _errors.repeating(line for line in lines if line.age_s < _RECENT_S)
     errors += [replace(entry, is_workload=True) for entry in _errors.repeating(workload_lines)]
-    if has_failure:
-        errors += _errors.of_events(facts)
-    else:
+    errors = [entry for entry in errors if not _errors.is_disproved(entry, facts, probed_age_s)]
+    if not has_failure:
         errors = [entry for entry in errors if _errors.persists(entry, started_age_s, probed_age_s)]
     entries = [*_errors.exits(exits), *_errors.exits(workload_exits, is_workload=True)]
     last_words = "\n".join(entry.text for entry in entries)
@@ -155,13 +155,15 @@ def _container_exits(pod: k8s.Pod, container: Container, runs: Sequence[Sequence
     fitting = [end for end in ends if now - reading.moment(end.get("finishedAt")) < run[-1].age_s + _LAST_WORDS_S]
     how = f"exit code {fitting[-1].get('exitCode')}, {fitting[-1].get('reason')}" if fitting else ""
     age_s = run[-1].age_s if is_down else now - container.created
-    if age_s < _RECENT_S:
+    is_planned = fitting[-1].get("exitCode") in _PLANNED_CODES if fitting else not any(map(_errors.is_error, run[-3:]))
+    if age_s < _RECENT_S and (is_down or not is_planned):
         yield run[-1]._replace(age_s=age_s, text=_ending(how, run))
 
 
 def _ending(how: str, run: Sequence[Line]) -> str:
     """Describe an exit with the program's last words. Its very last line is often only a part of its shutdown."""
     last = [line for line in run if line.age_s <= run[-1].age_s + _LAST_WORDS_S]
-    telling = [line for line in last if _errors.is_error(line)] or last
+    telling = [line for line in last if _errors.is_error(line)]
+    telling = telling or [line for line in last if not _errors.HARMLESS.search(line.text)]
     words = _errors.message(log_causes._most_telling([line.text for line in telling]))
     return "exited" + (f" ({how})" if how else "") + (_errors.LAST_WORDS + words if words else "")

@@ -8,7 +8,7 @@ import re
 from collections.abc import Iterator
 
 from kubette.machines import _stopped_processes, layout
-from kubette.machines.isolation import kept_stopped, processes
+from kubette.machines.isolation import processes
 from kubette.stdx import json_lines, unix_sockets
 from kubette.tools import host_view
 from kubette.tools.chaos.names import COMPONENTS
@@ -16,6 +16,7 @@ from kubette.tools.doctor._links import GATEWAY
 from kubette.tools.doctor.facts import BALANCERS
 
 SUPERVISOR = "the supervisor"
+INIT = "PID 1"
 _SUPERVISOR_TIMEOUT_S = 10.0
 _TITLES = {"cluster": SUPERVISOR, "gateway": GATEWAY, "tracer": "a tracer", "chaos": "the chaos daemon"}
 
@@ -38,20 +39,21 @@ def is_supervisor_silent(cluster_dir: layout.Layout) -> bool:
     return False
 
 
-def on_machines(cluster_dir: layout.Layout, init_pids: dict[str, int]) -> Iterator[tuple[str, int]]:
-    """Yield the stopped components, except those that an injected fault has paused, because a note names that."""
-    stopped = processes._stopped_by_signal() - kept_stopped.read(cluster_dir)
+def components(init_pids: dict[str, int]) -> dict[int, tuple[str, str]]:
+    """Return the program and the machine of each component's process, by its PID on the host."""
+    found = {}
     for machine, init_pid in init_pids.items():
-        for pid in sorted(stopped and stopped.intersection(processes.of_machine(init_pid))):
+        for pid in processes.of_machine(init_pid):
             program = os.path.basename(re.split("[\0 ]", host_view.read_text(f"/proc/{pid}/cmdline"))[0])
             if pid == init_pid:
-                yield init_of(machine), pid
+                found[pid] = (INIT, machine)
             elif program in (*COMPONENTS, *BALANCERS) and not processes.has_terminal(pid):
-                yield f"{program} on {machine}", pid
+                found[pid] = (program, machine)
+    return found
 
 
-def init_of(machine: str) -> str:
-    return f"PID 1 of {machine}"
+def name(program: str, machine: str) -> str:
+    return f"{program} {'of' if program == INIT else 'on'} {machine}"
 
 
 def has_waiting_connections(port: int) -> bool:

@@ -38,9 +38,8 @@ def _errors(facts: Facts, machine: Machine) -> Iterator[str]:
         yield machine.etcd.error
     for component in ("kubelet", *CONTROL_PLANE):
         is_stuck = machine.has_ended(component) or (facts.objects is None and component in ("etcd", "kube-apiserver"))
-        for line in reversed(machine.log(component)):
-            if is_stuck or reading.is_recent(line, facts.now):
-                yield reading.last_error([line]) or line
+        for line in reversed(machine.log(component) if is_stuck else reading.recent(facts, machine.log(component))):
+            yield reading.last_error([line]) or line
 
 
 def weighed(seen: Seen, proof: str | None) -> Seen:

@@ -1,11 +1,12 @@
 """Pure: the facts from which the doctor diagnoses a cluster. `gather` collects them, and tests build them directly.
 
-Anything that could not be read is absent, and a condition that needs it finds nothing. A cluster whose API server is
-down has no `objects`, and a machine that is off has files but no units.
+Anything that could not be read is unknown, and a condition that needs it finds nothing. A cluster whose API server is
+down has no `objects`, and a machine that is off has files but no units. A rule may conclude something from an absence
+only if it could look, which `Facts.knows` and `Machine.is_down` tell.
 """
 
 import math
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Any, cast
@@ -195,6 +196,7 @@ class Machine:
     # path of a file with several public keys → all their fingerprints
     key_bundles: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     started_at: float = 0.0  # by the host's clock
+    knows_containers: bool = True  # Otherwise its runtime has not listed them, and they may well run.
 
     @property
     def node_name(self) -> str:
@@ -254,6 +256,15 @@ class Machine:
             return container.state == "CONTAINER_RUNNING"
         return get_in(self.units, component, "SubState") == "running"
 
+    def is_down(self, component: str) -> bool:
+        """Return whether a component is known not to run."""
+        is_known = self.state != "running" or self.knows_containers or (self.units and not self.manifest(component))
+        return bool(is_known) and not self.runs(component)
+
+
+class NotListedError(Exception):
+    """A rule has asked for a list that has failed. Next to the other lists, it would look like deleted objects."""
+
 
 @dataclass(frozen=True, slots=True)
 class Copy:
@@ -305,6 +316,11 @@ class Facts:
     restored: tuple[Restored, ...] = ()  # the snapshots that were not known to be this cluster's
     client_authorities: tuple[str, ...] = ()  # the keys of the client CAs that API servers have ever published in etcd
     copy: Copy | None = None
+    fault_proofs: Mapping[str, str] = field(default_factory=dict)  # a fault in force that has hit → what it has done
+    ended_faults: tuple[str, ...] = ()  # the commands of those that have only just ended
+    restarted_servers: tuple[str, ...] = ()  # the machines whose API server ended or started during the probes
+    utc_offset_s: float = 0.0  # of the host's time zone, which the machines share
+    unlisted: Collection[str] = ()  # the resources for which `listed` raises NotListedError
 
     def tried(self, need: Need, outcome: Outcome, machine: str | None = None) -> list[Probe]:
         """Return the probes with this outcome, of all machines or of one."""
@@ -336,6 +352,8 @@ class Facts:
 
     def listed(self, resource: str) -> list[Object]:
         """Return the objects of a resource, or none if the API server did not list them."""
+        if resource in self.unlisted:
+            raise NotListedError(resource)
         return list((self.objects or {}).get(resource) or [])
 
     def all(self, resource: Resource[Kind]) -> list[Kind]:

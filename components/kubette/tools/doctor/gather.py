@@ -10,6 +10,7 @@ import dataclasses
 import math
 import os
 import re
+import time
 from collections.abc import Collection
 
 from kubette.client import kubeconfig, resources, rest
@@ -25,6 +26,8 @@ from kubette.stdx import system_errors
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.tools import host_view
 from kubette.tools.doctor import copy_facts, machine_files, machine_report, manifests, pki, pod_logs, settings
+from kubette.tools.doctor._failures import Failure, classify
+from kubette.tools.doctor.conditions.host import BUSY_THREADS_PER_CPU
 from kubette.tools.doctor.facts import MANIFESTS, Facts, Machine, Need, Outcome, Probe
 from kubette.tools.doctor.probes import from_host, from_machines, lists, targets
 from kubette.tools.log_check import reader
@@ -34,6 +37,8 @@ SCRIPT_TIMEOUT_S = 30.0
 # The second round gets what the first has left of the whole time, but enough for a slow computer.
 WHOLE_S = 12.5
 SECOND_ROUND_S_MIN = 6.0
+BUSY_TIMEOUT_S = 12.0  # On a busy computer, a silent API server gets this long before it counts as down.
+RECOVERY_S = 90.0  # For this long after a fault, leases, back-offs and the nodes' statuses may still show it.
 
 
 def gather(cluster_dir: layout.Layout, cluster: spec.Cluster, silent: Collection[str] = ()) -> Facts:
@@ -61,6 +66,9 @@ def gather(cluster_dir: layout.Layout, cluster: spec.Cluster, silent: Collection
     started = machine_report.start_all({name: pid for name, pid in pids.items() if name not in silent}, wanted)
     try:
         listing = _listing(cluster_dir, cluster) if states else lists.Listing(error="the cluster is stopped")
+        is_late = Failure.TIMEOUT in (classify(listing.error), *(probe.failure for probe in listing.probes))
+        if is_late and max(load_before, _threads_per_cpu()) >= BUSY_THREADS_PER_CPU:
+            listing = _listing(cluster_dir, cluster, BUSY_TIMEOUT_S)
         # Ages are counted from here, so that slow probes do not make a lease look old.
         now = clocks.now(cluster_dir)
     finally:
@@ -84,7 +92,7 @@ def gather(cluster_dir: layout.Layout, cluster: spec.Cluster, silent: Collection
         dns_domain=cluster.dns_domain,
         being_deleted=listing.being_deleted(),
         custom_objects=listing.custom_objects(),
-        injected_faults=tuple(each["command"] for each in fault_journal.in_force(cluster_dir)),
+        utc_offset_s=time.localtime(now).tm_gmtoff,
         own_faults=tuple(reader.recent_faults(cluster_dir)),
         disk_fault=f"{cluster_dir.root}: {system_errors.cause(unusable)}" if unusable else "",
         disk_remedy=os_errors.remedy(unusable, cluster_dir.root) if unusable else "",
@@ -99,7 +107,24 @@ def gather(cluster_dir: layout.Layout, cluster: spec.Cluster, silent: Collection
     facts = dataclasses.replace(facts, logs=pod_logs.read(cluster_dir, facts), client_authorities=_client_cas(facts))
     left_s = max(SECOND_ROUND_S_MIN, began + WHOLE_S - SYSTEM_CLOCK.monotonic())
     probes = tuple(_probes(facts, listing, pids, left_s))
-    return dataclasses.replace(facts, probes=probes, threads_per_cpu=(load_before + _threads_per_cpu()) / 2)
+    facts = dataclasses.replace(facts, probes=probes, threads_per_cpu=(load_before + _threads_per_cpu()) / 2)
+    return _with_faults(cluster_dir, cluster, facts)
+
+
+def _with_faults(cluster_dir: layout.Layout, cluster: spec.Cluster, facts: Facts) -> Facts:
+    def command(record: fault_journal.Record) -> str:
+        """Return the command with the machines' own names. The user may have typed cp1 or w1."""
+        return re.sub(r"(?<=[ ,])\w+(?![^ ,])", lambda word: cluster.full_name(word[0]), record["command"])
+
+    in_force = [each for each in fault_journal.in_force(cluster_dir) if each["event"] != fault_journal.LAPSED]
+    recent = [each for each in fault_journal.read(cluster_dir) if each["time"] > SYSTEM_CLOCK.host_wall() - RECOVERY_S]
+    ended = [each for each in recent if each["event"] in (fault_journal.HEALED, fault_journal.LAPSED)]
+    return dataclasses.replace(
+        facts,
+        injected_faults=tuple(map(command, in_force)),
+        fault_proofs={command(each): each["proof"] for each in in_force if each["event"] == fault_journal.HIT},
+        ended_faults=tuple(map(command, ended)) if facts.is_running else (),
+    )
 
 
 def _client_cas(facts: Facts) -> tuple[str, ...]:
@@ -169,14 +194,15 @@ def _machine(
         uptime_s=uptime_s,
         started_at=state["startedAt"] if state else 0.0,
         inotify_error=report.inotify_error,
+        knows_containers=report.knows_containers,
         key_bundles=pki.key_bundles(texts),
     )
 
 
-def _listing(cluster_dir: layout.Layout, cluster: spec.Cluster) -> lists.Listing:
+def _listing(cluster_dir: layout.Layout, cluster: spec.Cluster, timeout_s: float = lists.TIMEOUT_S) -> lists.Listing:
     try:
         config = kubeconfig.from_file(str(admin_kubeconfig.of_cluster(cluster_dir, cluster)))
-        return asyncio.run(lists.run(config, discovers=not cluster.is_copy))
+        return asyncio.run(lists.run(config, not cluster.is_copy, timeout_s))
     except (*rest.FAILURES, CommandError) as error:
         return lists.Listing(error=str(error))
     except (OSError, ValueError, LookupError, kubeconfig.KubeconfigError) as error:

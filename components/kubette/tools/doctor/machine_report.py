@@ -53,6 +53,7 @@ class Report:
     inotify_error: str = ""
     files: Mapping[str, File] = field(default_factory=dict)
     folders: Mapping[str, File] = field(default_factory=dict)
+    knows_containers: bool = False
 
 
 def of_this_boot(containers: tuple[Container, ...], booted: float) -> tuple[Container, ...]:
@@ -159,6 +160,7 @@ def read(output: str) -> Report:
         inotify_error="".join(sections.get("inotify", ())),
         files=_files(sections.get("files", [])),
         folders=_files(sections.get("folders", [])),
+        knows_containers=_json(sections.get("containers", [])) is not None,
     )
 
 

@@ -39,9 +39,15 @@ def _is_addon(pod: k8s.Pod) -> bool:
     return has_own_account or meta.namespace(pod).startswith("kube-") or meta.namespace(pod).endswith("-system")
 
 
+def reported(facts: Facts) -> list[k8s.Pod]:
+    """Return the pods that should be running, except those whose status is old because their kubelet is silent."""
+    nodes = facts.all(resources.NODES)
+    silent = {meta.name(node) for node in nodes if reading.condition(node, "Ready").get("status") == "Unknown"}
+    return [pod for pod in facts.all(resources.PODS) if is_active(pod) and pod["spec"].get("nodeName") not in silent]
+
+
 def containers(facts: Facts) -> Iterator[tuple[k8s.Pod, k8s.ContainerStatus]]:
-    """Yield the containers of the pods that should be running."""
-    for pod in filter(is_active, facts.all(resources.PODS)):
+    for pod in reported(facts):
         for status in reading.container_statuses(pod):
             yield pod, status
 

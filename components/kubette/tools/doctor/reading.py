@@ -103,10 +103,15 @@ def undeclared_ports(facts: Facts, service: k8s.Service) -> list[k8s.ServicePort
     return [port for port in numbered if numbers and port["targetPort"] not in numbers]
 
 
+def event_time(event: k8s.Event) -> float:
+    """Return when an event last happened."""
+    return moment(get_in(event, "series", "lastObservedTime") or event.get("lastTimestamp") or event.get("eventTime"))
+
+
 def _events(facts: Facts, uid: str, *reasons: str) -> list[k8s.Event]:
     """Return an object's events with these reasons, the newest first."""
     events = [each for each in facts.all(resources.EVENTS) if get_in(each, "involvedObject", "uid") == uid]
-    events.sort(key=lambda each: moment(each.get("lastTimestamp") or each.get("eventTime")))
+    events.sort(key=event_time)
     return [each for each in reversed(events) if each.get("reason") in reasons]
 
 
@@ -136,9 +141,15 @@ def awaits_cni(facts: Facts) -> bool:
 
 
 def is_recent(line: str, now: float) -> bool:
-    """Return whether a klog line is from the last half minute. It has no time zone, so compare modulo 15 minutes."""
-    stamp = re.match(r"[IWEF]\d{4} \d\d:(\d\d):(\d\d)", line)
-    return stamp is not None and (now + _RECENT_S - int(stamp[1]) * 60 - int(stamp[2])) % 900 < 2 * _RECENT_S
+    """Return whether a klog line has a time of day in the last half minute."""
+    stamp = re.match(r"[IWEF]\d{4} (\d\d):(\d\d):(\d\d)", line)
+    logged_s = int(stamp[1]) * 3600 + int(stamp[2]) * 60 + int(stamp[3]) if stamp else math.nan
+    return (now + _RECENT_S - logged_s) % 86400 < 2 * _RECENT_S
+
+
+def recent(facts: Facts, lines: Iterable[str]) -> list[str]:
+    """Return the klog lines of the last half minute. They name no time zone, and a container may have UTC."""
+    return [line for line in lines if is_recent(line, facts.now) or is_recent(line, facts.now + facts.utc_offset_s)]
 
 
 def last_run(journal: Sequence[str]) -> Sequence[str]:

@@ -103,6 +103,10 @@ def resume_machine(facts: Facts, machine: Machine) -> Remedy:
     return _kubette(facts, "resume-machine", "machine resume", machine.name)
 
 
+def heal_faults(facts: Facts) -> Remedy:
+    return _kubette(facts, "heal-faults", "chaos heal")
+
+
 def start_unit(machine: Machine, unit: str) -> Remedy:
     return _on(machine.name, "start-unit", command("systemctl start", unit))
 

@@ -1,16 +1,15 @@
 """Pure: the report. It says what fails, which errors repeat, what has changed, and then what the rules have found.
 
-The first three sections are cut short, so that the first finding is on the first screen too. The JSON has everything.
+The evidence is cut short, so that the first finding is on the first screen too. The JSON has everything.
 """
 
-import itertools
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass, field, replace
-from typing import Any
+from typing import Any, NamedTuple
 
 from kubette.apimachinery import timestamps
 from kubette.stdx._printable import printable
-from kubette.tools.doctor import _errors, conditions
+from kubette.tools.doctor import _errors
 from kubette.tools.doctor._changes import Change
 from kubette.tools.doctor._commands import listed
 from kubette.tools.doctor.conditions import foreign_data, host
@@ -29,10 +28,12 @@ _TRIED = {
     Need.LOGS: "reads of pods' logs",
     Need.CONTROLLERS: "checks of leases and statuses",
 }
-_FAILURES_MAX = 3
-# The lines for errors and changes together. Without a known cause they may fill the first screen.
-_EVIDENCE_LINES = 10
-_EVIDENCE_LINES_WITHOUT_CAUSE = 17
+_LINES_MAX = 3  # of a short section, or of the symptoms in one paragraph
+# The lines for errors, events and changes together. Without a known cause they may fill the first screen.
+_EVIDENCE_LINES = 9
+_EVIDENCE_LINES_WITHOUT_CAUSE = 16
+_UNCUT = 1_000_000
+_BACKGROUND = ("stand-in-image", "caveat")  # A cluster that works has these notes too.
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,6 +46,17 @@ class _Observed:
     changes: Sequence[Change] = ()
     earlier_changes: Sequence[Change] = ()  # the last ones before that, if no file has changed since
     obstacles: Mapping[str, str] = field(default_factory=dict)  # machine → its settings that can stop packets
+    events: Sequence[_errors.Entry] = ()
+    uncompared: Sequence[str] = ()  # what could not be read, now or for the record
+
+
+class _Section(NamedTuple):
+    """A part of the evidence. One without lines is a single sentence."""
+
+    id: str
+    heading: str
+    lines: Sequence[str] = ()
+    left_out: int = 0
 
 
 def text(
@@ -54,20 +66,35 @@ def text(
     probes: Sequence[Probe] = (),
     observed: _Observed | None = None,
 ) -> str:
-    """Return the evidence, then a paragraph for each fault, then each note with its remedy."""
-    lines = [f'Cluster "{cluster}": {_verdict(findings, checked)}.', *_evidence(findings, probes, observed)]
-    # Findings that differ only in their symptom share a paragraph.
-    for finding, alike in itertools.groupby(faults(findings), lambda each: replace(each, what="")):
-        mark = "✗" if finding.severity == ERROR else "!"
-        lines += ["", f"{mark} {finding.where}  [{finding.id}]", *(f"    seen: {each.what}" for each in alike)]
-        lines += [f"    why:  {finding.why}", *_advice(finding)]
+    """Return the evidence, then a paragraph for each fault, then the notes."""
+    lines = [_verdict(cluster, findings, checked), *_evidence(findings, probes, observed or _Observed())]
+    for alike in _alike(faults(findings)):
+        first = alike[0]
+        symptoms = list(dict.fromkeys(each.what for each in alike))
+        places = listed(each.where for each in alike)
+        lines += ["", f"{'✗' if first.severity == ERROR else '!'} {places}  [{first.id}]"]
+        lines += [f"    seen: {what}" for what in (symptoms if places == first.where else symptoms[:_LINES_MAX])]
+        lines += [f"    why:  {first.why}", *_advice(first)]
     notes = [finding for finding in findings if finding.severity == NOTE]
     if notes and faults(findings):
         lines.append("")
-    for note in notes:
-        lines += [f"note: {note.where}: {note.what}  [{note.id}]", *_advice(note)]
+    background = [note for note in notes if faults(findings) and note.id in _BACKGROUND]
+    for alike in _alike([note for note in notes if note not in background]):
+        lines += [*(f"note: {note.where}: {note.what}  [{note.id}]" for note in alike), *_advice(alike[0])]
+    if background:
+        lines.append(f"note: -o json lists the stand-ins and caveats of {listed(note.where for note in background)}")
     # A line feed in a quotation could forge a line of advice.
     return "\n".join(line.replace("\n", " ") for line in _printable(lines))
+
+
+def _alike(findings: Sequence[Finding]) -> list[list[Finding]]:
+    """Group the findings that have the same cause and advice, as the pods of one workload do."""
+    groups: dict[Finding, list[Finding]] = {}
+    for each in findings:
+        pod = each.where.removeprefix("pod/").partition(" ")[0] if each.where.startswith("pod/") else ""
+        key = replace(each, where=pod.partition("-")[0], what="", remedy=each.remedy.replace(pod, ""))
+        groups.setdefault(key, []).append(each)
+    return list(groups.values())
 
 
 def _printable(value: Any) -> Any:
@@ -79,53 +106,69 @@ def _printable(value: Any) -> Any:
     return printable(value) if isinstance(value, str) else value
 
 
-def _verdict(findings: Sequence[Finding], checked: int) -> str:
+def _verdict(cluster: str, findings: Sequence[Finding], checked: int) -> str:
+    verdict = f"no failure found ({checked} conditions looked for)"
     if faults(findings):
         errors = sum(1 for finding in findings if finding.severity == ERROR)
-        return f"{_count(errors, 'error')}, {_count(len(faults(findings)) - errors, 'warning')}"
-    if any(finding.id == host.BUSY for finding in findings):
-        return "no fault was found, but the doctor could not tell whether everything works"
-    return f"no failure found ({checked} conditions looked for)"
+        verdict = f"{_count(errors, 'error')}, {_count(len(faults(findings)) - errors, 'warning')}"
+    elif any(finding.id == host.BUSY for finding in findings):
+        verdict = "no fault was found, but the doctor could not tell whether everything works"
+    return f'Cluster "{cluster}": {verdict}.'
 
 
 def _has_cause(findings: Sequence[Finding]) -> bool:
     """Return whether a rule has proved a cause. A warning does not explain an error."""
     gravest = [finding for finding in findings if finding.severity == ERROR] or faults(findings)
-    return any(finding.cure or finding.id not in conditions._SYMPTOMS for finding in gravest)
+    return not all(finding.is_symptom for finding in gravest)
 
 
-def _evidence(findings: Sequence[Finding], probes: Sequence[Probe], observed: _Observed | None) -> list[str]:
-    # The user must read this finding first, and the errors of the other cluster's objects would only invite repairs.
-    if any(finding.id == foreign_data.ID for finding in findings):
-        return []
-    observed = observed or _Observed()
-    has_failure = bool(faults(findings))
+def _evidence(findings: Sequence[Finding], probes: Sequence[Probe], observed: _Observed) -> list[str]:
     room = _EVIDENCE_LINES if _has_cause(findings) else _EVIDENCE_LINES_WITHOUT_CAUSE
-    if _has_cause(findings) or not (has_failure or observed.entries):
-        observed = replace(observed, earlier_changes=())
-    obstacles = [f"{machine} has {shortened(text)}" for machine, text in observed.obstacles.items()]
-    obstacles = _section("Settings that can stop packets", obstacles[:_FAILURES_MAX], len(obstacles) - _FAILURES_MAX)
-    room -= len(obstacles)
-    changes = _changed(observed, has_failure, room - min(len(observed.entries), room // 2 + 1))
-    entries = _errors.most_telling(observed.entries, room - len(changes[1:]))
-    lines = _failed(probes, observed.api_error) if has_failure else _worked(probes)
-    heading = "Errors that still repeat, and recent restarts, the oldest first"
-    lines += _section(heading, [_entry(entry) for entry in entries], len(observed.entries) - len(entries))
-    lines += [*changes, *obstacles]
-    if (has_failure or entries) and not _has_cause(findings):
-        lines.append("The cause is unknown." + (" These findings only say what was seen:" if has_failure else ""))
+    lines = []
+    for section in _sections(findings, probes, observed, room, _LINES_MAX):
+        more = f" ({section.left_out} more with -o json)" if section.left_out > 0 else ""
+        lines.append(f"{section.heading}{more}:" if section.lines else section.heading)
+        lines += [f"  {line}" for line in section.lines]
     return lines
 
 
-def _section(heading: str, lines: Sequence[str], left_out: int) -> list[str]:
-    more = f" ({left_out} more with -o json)" if left_out > 0 else ""
-    return [f"{heading}{more}:", *(f"  {line}" for line in lines)] if lines else []
+def _sections(
+    findings: Sequence[Finding], probes: Sequence[Probe], observed: _Observed, room: int, lines_max: int
+) -> list[_Section]:
+    # The user must read this finding first, and the errors of the other cluster's objects would only invite repairs.
+    if any(finding.id == foreign_data.ID for finding in findings):
+        return []
+    has_failure = bool(faults(findings))
+    if _has_cause(findings) or not (has_failure or observed.entries):
+        observed = replace(observed, earlier_changes=())
+    obstacles = [f"{machine} has {shortened(text)}" for machine, text in observed.obstacles.items()]
+    events = [_entry(event) for event in observed.events]
+    room -= len(obstacles[:lines_max]) + len(events[:lines_max])
+    changes = _changed(observed, has_failure, max(2, room - min(len(observed.entries), room // 2 + 1)))
+    shown = _errors.most_telling(observed.entries, max(2, room - sum(len(each.lines) for each in changes)))
+    sections = _cut("fails", "What fails", _failed(probes, observed.api_error), lines_max)
+    if not has_failure:
+        sections = _worked(probes)
+    for name, heading in (("errors", "Errors that still repeat"), ("exits", "Recent crashes")):
+        entries = [entry for entry in observed.entries if entry.is_exit == (name == "exits")]
+        lines = [_entry(entry) for entry in entries if entry in shown]
+        sections += [_Section(name, heading, lines, len(entries) - len(lines))] if lines else []
+    sections += _cut("events", "Recent events of what fails", events, lines_max)
+    sections += [*changes, *_cut("obstacles", "Settings that can stop packets", obstacles, lines_max)]
+    if has_failure and all(finding.is_symptom for finding in faults(findings)) and not events:
+        sections.append(_Section("cause", "The cause is unknown. These findings only say what was seen:"))
+    return sections
 
 
-def _worked(probes: Sequence[Probe]) -> list[str]:
+def _cut(name: str, heading: str, lines: Sequence[str], lines_max: int) -> list[_Section]:
+    return [_Section(name, heading, lines[:lines_max], len(lines) - lines_max)] if lines else []
+
+
+def _worked(probes: Sequence[Probe]) -> list[_Section]:
     worked = {probe.need for probe in probes if probe.outcome is Outcome.WORKED}
     worked -= {probe.need for probe in probes if probe.outcome is Outcome.FAILED}
-    return [f"These were tried and work: {', '.join(_TRIED[n] for n in Need if n in worked)}."] if worked else []
+    named = ", ".join(_TRIED[need] for need in Need if need in worked)
+    return [_Section("works", f"These were tried and work: {named}.")] if worked else []
 
 
 def _failed(probes: Sequence[Probe], api_error: str) -> list[str]:
@@ -135,7 +178,7 @@ def _failed(probes: Sequence[Probe], api_error: str) -> list[str]:
         if failed := [probe for probe in tried if probe.outcome is Outcome.FAILED]:
             first = " on ".join(filter(None, (failed[0].subject, failed[0].machine)))
             lines.append(f"{len(failed)} of {len(tried)} {_TRIED[need]}; {first}: {shortened(failed[0].detail)}")
-    return _section("What fails", lines[:_FAILURES_MAX], len(lines) - _FAILURES_MAX)
+    return lines
 
 
 def _entry(entry: _errors.Entry) -> str:
@@ -146,13 +189,17 @@ def _entry(entry: _errors.Entry) -> str:
     return f"{where}, {when}: {entry.text}"
 
 
-def _changed(observed: _Observed, has_failure: bool, room: int) -> list[str]:
-    if observed.healthy_age_s is None:
-        return ["There is no record of this cluster in a healthy state to compare with."] if has_failure else []
-    since = f"since the cluster was last seen healthy, {_ago(observed.healthy_age_s)}"
+def _changed(observed: _Observed, has_failure: bool, room: int) -> list[_Section]:
     changes = [*observed.changes, *observed.earlier_changes]
+    if not changes and not has_failure:
+        return []
+    if observed.healthy_age_s is None:
+        return [_Section("changes", "There is no record of this cluster in a healthy state to compare with.")]
+    since = f"since the cluster was last seen healthy, {_ago(observed.healthy_age_s)}"
+    unknown = f"The doctor could not compare {listed(observed.uncompared)}."
     if not changes:
-        return [f"Nothing that the doctor records has changed {since}."] if has_failure else []
+        subject = f"{unknown} Nothing else that it" if observed.uncompared else "Nothing that the doctor"
+        return [_Section("changes", f"{subject} records has changed {since}.")]
     share = max(2, room // len(changes) - 1)  # One rewritten file must not push the others out.
     lines = []
     for change in changes:
@@ -160,7 +207,8 @@ def _changed(observed: _Observed, has_failure: bool, room: int) -> list[str]:
         lines.append(f"{' on '.join(filter(None, (change.path, listed(change.machines))))}: {change.what}{when}")
         lines += [f"  {shortened(line)}" for line in change.lines[:share]]
     left_out = sum(1 + len(change.lines) for change in changes) - len(lines[:room])
-    return _section(f"What has changed {since}", lines[:room], left_out)
+    section = _Section("changes", f"What has changed {since}", lines[:room], left_out)
+    return [section, _Section("uncompared", unknown)] if observed.uncompared else [section]
 
 
 def _ago(age_s: float) -> str:
@@ -168,7 +216,7 @@ def _ago(age_s: float) -> str:
 
 
 def _advice(finding: Finding) -> list[str]:
-    lines = [f"    do:   {finding.remedy}"]
+    lines = [f"    do:   {finding.remedy}"] if finding.remedy else []
     if cure := finding.cure:
         lines.append(f"    on:   {cure.commands[0].machine or 'your computer'}")
         if cure.caution:
@@ -181,9 +229,14 @@ def _count(number: int, noun: str) -> str:
 
 
 def document(
-    cluster: str, findings: Sequence[Finding], probes: Sequence[Probe] = (), observed: _Observed | None = None
+    cluster: str,
+    findings: Sequence[Finding],
+    probes: Sequence[Probe] = (),
+    observed: _Observed | None = None,
+    checked: int = 0,
 ) -> dict[str, object]:
     observed = observed or _Observed()
+    sections = _sections(findings, probes, observed, _UNCUT, _UNCUT)
     fields = {
         "cluster": cluster,
         "healthy": not faults(findings),
@@ -197,6 +250,10 @@ def document(
         "obstacles": dict(observed.obstacles),
         "has_cause": _has_cause(findings),
         "evidence": _evidence(findings, probes, observed),
+        "verdict": _verdict(cluster, findings, checked),
+        "sections": [{"id": each.id, "heading": each.heading, "lines": each.lines} for each in sections],
+        "events": [asdict(event) for event in observed.events],
+        "uncompared": observed.uncompared,
     }
     return dict(_printable(fields))
 

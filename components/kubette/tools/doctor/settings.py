@@ -33,7 +33,7 @@ def field(document: object, *keys: str) -> Any:
 
 def of_kubeadm(facts: Facts) -> dict[str, Any]:
     """Return the ClusterConfiguration that kubeadm has stored, if the API server lists it."""
-    stored = facts.find(resources.CONFIGMAPS, "kube-system/kubeadm-config")
+    stored = facts.find(resources.CONFIGMAPS, "kube-system/kubeadm-config") if facts.knows("configmaps") else None
     return _mapping(get_in(stored, "data", "ClusterConfiguration") or "")
 
 

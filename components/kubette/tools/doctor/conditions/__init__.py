@@ -79,14 +79,3 @@ TABLE = _rules_of(
     stand_ins,
     caveats,
 )
-
-# These say that something fails. They do not prove why, unless they come with commands that cure it.
-_SYMPTOMS = (
-    *("apiserver-unreachable", "client-refused", "controller-behind", "etcd-member-unreachable", "etcd-unavailable"),
-    *("kubelet-not-registered", "kubelet-not-running", "container-runtime-not-running", "unit-not-running"),
-    *("leader-lost", "list-failed", "logs-unavailable", "lookup-failed", "node-not-ready", "write-failed"),
-    *("pod-crash-loop", "kube-proxy-crash-loop", "static-pod-crash-loop", "static-pod-probe-failing"),
-    *("pod-network-broken", "pod-not-noticed", "pod-not-ready", "process-unresponsive", "rollout-stuck"),
-    *("service-unreachable", "service-without-endpoints", "dns-down", "kube-proxy-missing"),
-    *("apiservice-unavailable", "load-balancer-broken", "service-account-missing"),
-)

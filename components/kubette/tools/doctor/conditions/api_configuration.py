@@ -128,7 +128,7 @@ def _written_in_the_clear(text: str) -> list[str]:
 def oidc_unreachable(facts: Facts) -> Iterator[Seen]:
     for machine in facts.control_planes:
         flags = machine.flags(_SERVER)
-        told = [line for line in machine.log(_SERVER) if _OIDC_FAILURE in line and reading.is_recent(line, facts.now)]
+        told = [line for line in reading.recent(facts, machine.log(_SERVER)) if _OIDC_FAILURE in line]
         if told and ("oidc-issuer-url" in flags or "authentication-config" in flags):
             path = flags.get("authentication-config") or machine.file_to_edit(_SERVER, "--oidc-")
             why = "the API server cannot read the issuer's discovery document, so it refuses all of its tokens"

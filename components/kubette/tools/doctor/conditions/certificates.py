@@ -219,7 +219,7 @@ def not_restarted(facts: Facts) -> Iterator[Seen]:
 
 def _is_stale(facts: Facts, machine: Machine, component: str) -> bool:
     refusals = [line for line in machine.log(component) if "Unauthorized" in line]
-    if not refusals or refusals[-1] != machine.log(component)[-1] or not reading.is_recent(refusals[-1], facts.now):
+    if not refusals or refusals[-1] != machine.log(component)[-1] or not reading.recent(facts, refusals[-1:]):
         return False
     # The controllers use tokens, but the lease is read with the kubeconfig.
     is_for_lease = any(" lock" in line for line in refusals)
@@ -380,7 +380,7 @@ def kubeconfig_server(facts: Facts) -> Iterator[Seen]:
             if not server or server.rstrip("/").removeprefix("https://") in allowed:
                 continue
             why = f"the other clients use https://{facts.endpoint}, and this file names {server}"
-            remedy = remedies.set_server(facts, machine, path) or f"find out what should respond at {server}"
+            remedy = remedies.set_server(facts, machine, path) or ""
             # While no API server runs, the right address fails too.
             probe = evidence.of_kubeconfig(facts, machine, path) if facts.objects is not None else None
             proof = probe.detail if probe and probe.failure in (*_failures.OF_CONNECTION, Failure.NOT_TLS) else None

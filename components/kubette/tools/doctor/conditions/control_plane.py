@@ -1,5 +1,6 @@
 """Pure: checks the API server's response, leader election and version skew."""
 
+import re
 from collections.abc import Iterator
 
 from kubette.api import releases
@@ -9,7 +10,7 @@ from kubette.client import resources
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import _commands, _links, reading, remedies
 from kubette.tools.doctor._commands import ref
-from kubette.tools.doctor._failures import UNKNOWN, Failure
+from kubette.tools.doctor._failures import Failure
 from kubette.tools.doctor._links import Link, Webhook, link
 from kubette.tools.doctor.facts import Facts, Need, Outcome
 from kubette.tools.doctor.finding import ERROR, WARNING, Seen, _rule
@@ -23,18 +24,35 @@ AGGREGATION_S = 60.0
 
 @_rule("apiserver-unreachable", ERROR, "the API server does not respond")
 def apiserver_down(facts: Facts) -> Iterator[Seen]:
-    if not facts.is_running or facts.objects is not None:
+    """Report the server once, in place of each request that it has failed, even if that began during the probes."""
+    error = facts.api_error if facts.objects is None else _interruption(facts)
+    if not facts.is_running or (facts.objects is not None and not error):
         return
+    about = _links.of_error(error)
     running = [machine.name for machine in facts.control_planes if machine.runs("kube-apiserver")]
-    why = f"it runs on {', '.join(running) or 'no control plane'}; {UNKNOWN}"
+    why = f"it was seen running on {', '.join(running) or 'no control plane'}"
     remedy = f"on a control plane: {_look_at(facts, 'kube-apiserver')}"
-    about = _links.of_error(facts.api_error)
-    if facts.tried(Need.CLIENT, Outcome.WORKED):
-        why = "it responds to some requests from the machines, but this request from your computer has failed"
-        remedy = "compare its address, port and CA with those in your kubeconfig: kubette status"
+    if Failure.OVERLOADED in about:
+        why = "it is overloaded, and refuses the requests that exceed its limits"
+        remedy = "find the client that sends so many; the server never refuses the group system:masters"
+    elif facts.restarted_servers:
+        why = f"it has ended or started on {', '.join(facts.restarted_servers)} while the doctor was trying it"
     # Without its RBAC rules, a running API server refuses even the request for its version.
     causes = (link("etcd-emptied", "etcd-data-dir-not-mounted", "etcd-split"),) if Failure.FORBIDDEN in about else ()
-    yield Seen("kube-apiserver", facts.api_error, why, remedy, causes=causes, about=about)
+    of_requests = (*_links.PROBED, "administrator-forbidden", "controller-behind", "leader-lost")
+    effects = (link(*of_requests, sparing=_links.ETCD_OUTAGES),)
+    yield Seen("kube-apiserver", error, why, remedy, causes=causes, effects=effects, about=about)
+
+
+def _interruption(facts: Facts) -> str:
+    """Return an error which shows that the server has stopped serving after it had told its version."""
+    failed = [probe for probe in facts.probes if probe.outcome is Outcome.FAILED]
+    for probe in failed:
+        # The server's own errors may quote a failed connection too, such as that to a webhook.
+        is_ours = probe.need in (Need.LIST, Need.WRITE) and re.match(r'\w+ "https://', probe.detail)
+        if probe.failure is Failure.OVERLOADED or (is_ours and probe.failure in (Failure.REFUSED, Failure.CLOSED)):
+            return probe.detail
+    return failed[0].detail if failed and facts.restarted_servers else ""
 
 
 def _look_at(facts: Facts, component: str) -> str:
@@ -45,7 +63,7 @@ def _look_at(facts: Facts, component: str) -> str:
 def administrator_forbidden(facts: Facts) -> Iterator[Seen]:
     if facts.objects is not None and "is forbidden: User" in facts.api_error and not facts.is_emptied:
         why = "the API server knows the administrator, but its authorizers do not allow this request"
-        remedy = remedies.bind_administrators(facts) or "look for the ClusterRoleBinding kubeadm:cluster-admins"
+        remedy = remedies.bind_administrators(facts) or ""
         yield Seen("kube-apiserver", facts.api_error, why, remedy, about=(Failure.FORBIDDEN,))
 
 
@@ -64,9 +82,8 @@ def leader_lost(facts: Facts) -> Iterator[Seen]:
         if holder and silent_s <= 2 * (spec.get("leaseDurationSeconds") or 15):
             continue
         state = f"held by {holder}, not renewed for {int(silent_s)} s" if holder else "nobody holds it"
-        recent = [line for m in facts.powered for line in m.log(name) if reading.is_recent(line, facts.now)]
-        told = reading.last_error(recent)
-        why = f"no {name} is active; " + (f"it says: {told}" if told else UNKNOWN)
+        told = reading.last_error(line for m in facts.powered for line in reading.recent(facts, m.log(name)))
+        why = f"no {name} is active" + (f"; it says: {told}" if told else "")
         yield Seen(name, f"lease kube-system/{name}: {state}", why, _look_at(facts, name), about=_links.of_error(told))
 
 
@@ -157,8 +174,7 @@ def apiservice_unavailable(facts: Facts) -> Iterator[Seen]:
             effects = (link("list-failed", about=ref("apiservice", service)),)
             yield Seen(where, f"it is not available yet: {what}", why, "wait a moment", is_note=True, effects=effects)
         else:
-            remedy = f"bring its Service up, unless it was uninstalled: {ref('apiservice', service).describe()}"
-            yield Seen(where, what, why, remedy)
+            yield Seen(where, what, why, ref("apiservice", service).describe())
 
 
 def webhooks(facts: Facts) -> Iterator[tuple[str, str, Object]]:

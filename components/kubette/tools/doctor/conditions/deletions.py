@@ -9,7 +9,6 @@ from kubette.stdx import _shell
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import reading
 from kubette.tools.doctor._commands import listed, ref
-from kubette.tools.doctor._failures import UNKNOWN
 from kubette.tools.doctor._links import link
 from kubette.tools.doctor.conditions import storage
 from kubette.tools.doctor.facts import Facts
@@ -53,13 +52,9 @@ def definition_stuck(facts: Facts) -> Iterator[Seen]:
         name = meta.name(definition)
         told = reading.condition(definition, "Terminating").get("message") or "its deletion does not finish"
         instances = [(resource, obj) for resource, obj in _with_finalizers(facts) if resource == name]
-        if instances:
-            why = f"a definition is deleted after its objects, and {_held(instances)}"
-            remedy = _release(*instances[0])
-        else:
-            why = f"{_held([(_DEFINITIONS, definition)])}, and {UNKNOWN}"
-            remedy = ref("crd", definition).describe()
-        yield Seen(f"crd/{name}", f"Terminating: {told}", why, remedy)
+        held = instances or [(_DEFINITIONS, definition)]
+        why = f"a definition is deleted after its objects, and {_held(held)}"
+        yield Seen(f"crd/{name}", f"Terminating: {told}", why, _release(*instances[0]) if instances else "")
 
 
 @_rule("namespace-stuck", WARNING, "a namespace is stuck in Terminating")
@@ -72,16 +67,11 @@ def namespace_stuck(facts: Facts) -> Iterator[Seen]:
         messages = [str(each.get("message")) for each in told if each.get("status") == "True"]
         contents = [(resource, obj) for resource, obj in _with_finalizers(facts) if meta.namespace(obj) == name]
         remedy = _shell.command("kubectl get namespace", name, flags=["-o", "yaml"])
-        if contents:
-            why = _held(contents)
-        elif meta.is_condition_true(namespace, "NamespaceDeletionDiscoveryFailure"):
+        own = [*(get_in(namespace, "spec", "finalizers") or ()), *meta.finalizers(namespace)]
+        why = _held(contents) if contents else f"it still has these finalizers: {', '.join(own)}"
+        if not contents and meta.is_condition_true(namespace, "NamespaceDeletionDiscoveryFailure"):
             why = "the controller waits for an API that does not respond, because that may still have objects in it"
             remedy = "repair that API, or delete its APIService if it was uninstalled: kubectl get apiservices"
-        elif messages:
-            why = "the controller could not delete all objects in it"
-        else:
-            own = [*(get_in(namespace, "spec", "finalizers") or ()), *meta.finalizers(namespace)]
-            why = f"no controller has removed its finalizers: {', '.join(own)}"
         what = ": ".join(("Terminating", *messages[-1:]))
         yield Seen(f"namespace/{name}", what, why, remedy)
 

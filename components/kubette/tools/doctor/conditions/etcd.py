@@ -9,7 +9,7 @@ from kubette.apimachinery.objects import Object
 from kubette.cluster.upstream import etcd_support
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import _commands, _links, _mounts, etcd_view, evidence, remedies
-from kubette.tools.doctor._failures import UNKNOWN, Failure, classify
+from kubette.tools.doctor._failures import Failure, classify
 from kubette.tools.doctor._links import Address, Topic, link
 from kubette.tools.doctor.conditions import etcd_members
 from kubette.tools.doctor.facts import NO_RESPONSE, UNLISTED, Etcd, Facts, Machine, Need
@@ -59,7 +59,7 @@ def down(facts: Facts) -> Iterator[Seen]:
             what = f"the doctor could not ask etcd, although the API server works: {etcd.error}"
             yield Seen(machine.name, what, why, remedy, is_note=True, about=about)
         else:
-            yield Seen(machine.name, etcd.error, f"{why}; {UNKNOWN}", remedy, about=about)
+            yield Seen(machine.name, etcd.error, why, remedy, about=about)
 
 
 def _waiting_for_quorum(facts: Facts) -> Iterator[Seen]:
@@ -83,9 +83,8 @@ def _without_quorum(facts: Facts, etcd: Etcd) -> Seen:
     what = "etcdserver: no leader" if is_leaderless else etcd.read_error
     about = () if is_leaderless else _links.of_error(etcd.read_error)
     if left >= quorum:
-        why = f"{left} of {len(voters)} members run, but they cannot agree on a read; {UNKNOWN}"
-        remedy = "look for errors about peers or disks in each member's log"
-        return Seen("etcd", what, why, remedy, about=about)
+        why = f"{left} of {len(voters)} members run, but they cannot agree on a read"
+        return Seen("etcd", what, why, about=about)
     return replace(_too_few(facts, what, voters, missing), about=about)
 
 
@@ -99,10 +98,10 @@ def _too_few(facts: Facts, what: str, voters: list[Object], missing: list[Object
         "once with --force-new-cluster, and remove that flag again; or restore a snapshot"
     )
     silent = filter(None, (etcd_view.machine_of(facts, member) for member in missing))
-    if running := [machine.name for machine in silent if machine.runs("etcd")]:
+    if running := [machine.name for machine in silent if not machine.is_down("etcd")]:
         remedy = f"etcd runs on {', '.join(running)}, so look in its log there for why it does not respond"
     effects = tuple(match for machine in facts.control_planes for match in etcd_view.effects_on_api(machine))
-    return Seen("etcd", what, why, remedy, effects=effects)
+    return Seen("etcd", what, why, remedy, effects=effects, names_cause=not running)
 
 
 @_rule("etcd-data-dir-wrong", ERROR, "etcd's data directory is missing or empty, or has the wrong owner")
@@ -290,6 +289,8 @@ def unstarted(facts: Facts) -> Iterator[Seen]:
         if not member.get("name"):
             peers = member.get("peerURLs") or ()
             why = f"a member was added for {', '.join(peers)} and has not started"
+            if member.get("isLearner"):
+                why += "; it is a learner, and by default etcd refuses a second one, which a control plane's join needs"
             remedy = f"start it with --initial-cluster-state=existing, or take the member {member['ID']:x} out again"
             yield Seen("etcd", f"{member['ID']:x}, unstarted", why, remedy, about=tuple(map(Address, peers)))
 

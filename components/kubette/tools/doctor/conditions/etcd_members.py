@@ -10,9 +10,9 @@ from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.stdx import go_booleans
 from kubette.tools.doctor import _commands, _failures, etcd_view, reading, settings
-from kubette.tools.doctor._failures import UNKNOWN, Failure, classify
+from kubette.tools.doctor._failures import Failure, classify
 from kubette.tools.doctor._links import Component, link
-from kubette.tools.doctor.conditions.host import BUSY_THREADS_PER_CPU
+from kubette.tools.doctor.conditions.host import is_busy
 from kubette.tools.doctor.facts import Etcd, Facts, Machine
 from kubette.tools.doctor.finding import ERROR, WARNING, Seen, _rule
 
@@ -133,7 +133,7 @@ def _broken_links(facts: Facts) -> Iterator[tuple[Machine, Machine, str, str]]:
                 continue
             own = called.etcd.peers.get(url, {}).get("error", "")
             is_starting = classify(own) is Failure.REFUSED and _listens_at(called, url) and called.etcd.error
-            is_only_late = classify(error) is Failure.TIMEOUT and facts.threads_per_cpu >= BUSY_THREADS_PER_CPU
+            is_only_late = classify(error) is Failure.TIMEOUT and is_busy(facts)
             if not is_starting and (not is_only_late or _is_ailing(caller) or _is_ailing(called)):
                 yield caller, called, url, error
 
@@ -163,8 +163,7 @@ def _blame(caller: Machine, called: Machine, url: str, error: str) -> tuple[Mach
     if classify(error) in _failures.OF_CERTIFICATE:
         return called, "its peers do not accept its peer certificate", _show_certificate(called)
     suspect = called if error.startswith("dial tcp") else caller
-    why = f"both members run, and {called.name} is set to listen at that URL; {UNKNOWN}"
-    return suspect, why, 'look for a firewall between them, and for "rejected connection" in their logs'
+    return suspect, f"both members run, and {called.name} is set to listen at that URL", ""
 
 
 @_rule("etcd-peer-unreachable", ERROR, "running members of etcd cannot connect to each other")

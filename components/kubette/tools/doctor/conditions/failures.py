@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterable, Iterator
 from kubette.stdx import _shell
 from kubette.tools.doctor import _failures, _links, remedies
 from kubette.tools.doctor._commands import Ref, listed
-from kubette.tools.doctor._failures import UNKNOWN, Failure
+from kubette.tools.doctor._failures import Failure
 from kubette.tools.doctor._links import Component, FilePath, Link, Webhook, link
 from kubette.tools.doctor.conditions import control_plane, kubelet_access
 from kubette.tools.doctor.facts import Facts, Need, Outcome, Probe
@@ -54,7 +54,7 @@ def client_refused(facts: Facts) -> Iterator[Seen]:
         if probe.failure in _failures.OF_CERTIFICATE:
             causes.append(link(*_OF_CERTIFICATES))
         if probe.failure in _failures.OF_CONNECTION:
-            causes.append(link(about=Component("kube-apiserver")))
+            causes += [link(about=Component("kube-apiserver")), link("list-failed", about=probe.failure)]
         if "kubelet" in probe.subject:
             causes.append(link("kubelet-not-running", "kubelet-not-registered", at=here))
         if probe.subject.startswith("pod/"):
@@ -62,10 +62,9 @@ def client_refused(facts: Facts) -> Iterator[Seen]:
         else:
             why = f"a request to the API server with {probe.subject} has failed"
             request = _shell.command("kubectl get --raw=/api", flags=[f"--kubeconfig={probe.subject}"])
-            remedy = f"on {probe.machine}: {request}"
             what = f"{probe.subject}: {probe.detail}"
             about = (file, *_links.of_error(probe.detail))
-            yield Seen(probe.machine, what, why, remedy, causes=tuple(causes), about=about)
+            yield Seen(probe.machine, what, why, f"on {probe.machine}: {request}", causes=tuple(causes), about=about)
 
 
 def _pod_refused(facts: Facts, probe: Probe, causes: tuple[Link, ...]) -> Seen:
@@ -91,16 +90,9 @@ def list_failed(facts: Facts) -> Iterator[Seen]:
             causes.append(link("objects-undecryptable"))
         why = f"the API server cannot list {listed(probe.subject for probe in probes)}"
         remedy = _shell.command("kubectl get", first.subject, flags=["--all-namespaces"])
-        if version:
-            remedy = service.describe()
-        yield Seen(
-            "kube-apiserver",
-            first.detail,
-            why,
-            remedy,
-            causes=tuple(causes),
-            about=(service, *_links.of_error(first.detail)),
-        )
+        remedy = service.describe() if version else remedy
+        about = (service, *_links.of_error(first.detail))
+        yield Seen("kube-apiserver", first.detail, why, remedy, causes=tuple(causes), about=about)
 
 
 @_rule("webhook-failing", ERROR, "a dry run fails because a webhook cannot be called")
@@ -122,12 +114,10 @@ def webhook_failing(facts: Facts) -> Iterator[Seen]:
 def write_failed(facts: Facts) -> Iterator[Seen]:
     for probes in _grouped(facts.tried(Need.WRITE, Outcome.FAILED), _gate_or_error):
         detail = probes[0].detail
-        causes = [_OF_STORAGE]
-        if probes[0].failure is Failure.NOT_CONVERTED:
-            causes.append(link("list-failed", about=Failure.NOT_CONVERTED))
+        alike = () if probes[0].failure is Failure.OTHER else (link("list-failed", about=probes[0].failure),)
+        causes = (_OF_STORAGE, *alike)
         why = f"a dry run has failed; it was meant for: {listed(p.subject for p in probes)}"
-        remedy = "look at the API server's log, and at the webhooks and admission policies that match"
-        yield Seen("kube-apiserver", detail, why, remedy, causes=tuple(causes), about=_links.of_error(probes[0].detail))
+        yield Seen("kube-apiserver", detail, why, causes=causes, about=_links.of_error(detail))
 
 
 def _gate_or_error(probe: Probe) -> str:
@@ -145,7 +135,7 @@ def controller_behind(facts: Facts) -> Iterator[Seen]:
     )
     for first, *others in _grouped(facts.tried(Need.CONTROLLERS, Outcome.FAILED), lambda probe: probe.subject):
         what = first.detail + (f", and {len(others)} more are waiting" if others else "")
-        why = f"the {first.subject} controller has not done this work; {UNKNOWN}"
+        why = f"the {first.subject} controller has not done this work"
         remedy = "look for its errors in the log of kube-controller-manager"
         yield Seen("kube-controller-manager", what, why, remedy, causes=causes, about=(Component(first.subject),))
 
@@ -162,10 +152,10 @@ def logs_unavailable(facts: Facts) -> Iterator[Seen]:
             *(link(*_OF_CERTIFICATES, about=FilePath(path)) for path in shown),
             _OF_STORAGE,
         )
-        cause = f"the API server cannot get logs from this node's kubelet, and {UNKNOWN}"
-        remedy = f"on {probe.machine}: journalctl -u kubelet -n 20"
-        why, remedy = kubelet_access.explain(facts, probe) or (cause, remedy)
-        yield Seen(probe.machine, probe.detail, why, remedy, causes=causes, about=_links.of_error(probe.detail))
+        known = kubelet_access.explain(facts, probe)
+        why, remedy = known or ("the API server cannot get logs from this node's kubelet", "")
+        about = _links.of_error(probe.detail)
+        yield Seen(probe.machine, probe.detail, why, remedy, causes=causes, about=about, names_cause=bool(known))
 
 
 def _proxy_causes(facts: Facts, machine: str) -> list[Link]:
@@ -182,12 +172,9 @@ def _proxy_causes(facts: Facts, machine: str) -> list[Link]:
 def service_unreachable(facts: Facts) -> Iterator[Seen]:
     for probes in _grouped(facts.tried(Need.SERVICE, Outcome.FAILED), lambda probe: probe.machine):
         first = probes[0]
-        why = f"this node gets no good response from {listed(probe.subject for probe in probes)}; {UNKNOWN}"
-        remedy = f"on {first.machine}: journalctl -u kube-proxy -n 20"
-        if facts.style == "kubeadm":
-            remedy = "kubectl -n kube-system logs -l k8s-app=kube-proxy --prefix"
+        why = f"this node gets no good response from {listed(probe.subject for probe in probes)}"
         causes = tuple(_proxy_causes(facts, first.machine))
-        yield Seen(first.machine, first.detail, why, remedy, causes=causes, about=_links.of_error(first.detail))
+        yield Seen(first.machine, first.detail, why, causes=causes, about=_links.of_error(first.detail))
 
 
 @_rule("lookup-failed", ERROR, "a node cannot resolve the name of a Service")
@@ -203,6 +190,8 @@ def lookup_failed(facts: Facts) -> Iterator[Seen]:
         ]
         why = "the DNS server that this node gives to its pods does not resolve the name of a Service"
         remedy = "kubectl -n kube-system logs -l k8s-app=kube-dns; kubectl -n kube-system get configmap coredns -o yaml"
+        if first.failure in _failures.OF_CONNECTION:  # No server has seen the query.
+            remedy = ""
         yield Seen(first.machine, first.detail, why, remedy, causes=tuple(causes), about=_links.of_error(first.detail))
 
 
@@ -213,6 +202,8 @@ def untried(facts: Facts) -> Iterator[Seen]:
         needs = ", ".join(dict.fromkeys(probe.need for probe in probes))
         which = listed(probe.machine or probe.subject for probe in probes)
         what = f"{needs} ({which})" if which else needs
-        why = probes[0].detail
-        remedy = "run kubette doctor again when that has changed"
-        yield Seen("not tried", f"{what}, because {why}", why, remedy, about=(probes[0].failure,))
+        yield Seen("not tried", f"{what}, because {probes[0].detail}", probes[0].detail, about=(probes[0].failure,))
+    for machine in facts.powered:
+        if not machine.knows_containers and (machine.runs("containerd") or not machine.units):
+            why = "its runtime has not listed them"
+            yield Seen("not tried", f"the containers of {machine.name}, because {why}", why)

@@ -2,17 +2,22 @@
 
 from collections.abc import Iterator
 
+from kubette.tools.doctor import _links, remedies
 from kubette.tools.doctor._failures import Failure, classify
 from kubette.tools.doctor._links import GATEWAY, link
-from kubette.tools.doctor.facts import Facts, Outcome
+from kubette.tools.doctor.facts import Facts, Need, Outcome
 from kubette.tools.doctor.finding import ERROR, NOTE, Seen, _rule
 
 BUSY = "host-busy"
 # With this many runnable threads per CPU, healthy components miss the doctor's short timeouts.
 BUSY_THREADS_PER_CPU = 4
-_OF_PROBES = (
-    *("apiserver-unreachable", "etcd-unavailable", "etcd-member-unreachable", "client-refused", "list-failed"),
-    *("write-failed", "lookup-failed", "logs-unavailable", "service-unreachable", "pod-network-broken"),
+_AFTERMATH = (*_links.SYMPTOMS, "static-pod-crash-loop", "pod-crash-loop", "pod-unschedulable")
+# An injected fault breaks what runs. It edits no configuration, so findings about that keep their advice.
+_OF_FAULTS = (
+    *(*_AFTERMATH, *_links.ETCD_OUTAGES, "unit-not-running", "kubelet-not-running", "container-runtime-not-running"),
+    *("process-stopped", "machine-off", "machine-disk-full", "machine-clock-wrong", "kube-proxy-crash-loop"),
+    *("static-pod-not-started", "load-balancer-bypassed", "webhook-unavailable", "webhook-failing", "cni-broken"),
+    *("pod-liveness-failing", "pod-volume-missing", "pod-stuck-terminating", "service-target-port-wrong"),
 )
 # These conditions rest on requests that the gateway forwards.
 _OF_GATEWAY = link(
@@ -51,11 +56,17 @@ def moved(facts: Facts) -> Iterator[Seen]:
         yield Seen("host", what, why, "stop the cluster and start it again from the new place")
 
 
-@_rule("fault-injected", NOTE, "an injected fault has not been healed")
+@_rule("fault-injected", NOTE, "a fault was injected")
 def _fault_injected(facts: Facts) -> Iterator[Seen]:
     for command in facts.injected_faults:
-        why = "other findings may come from it"
-        yield Seen("cluster", f"this fault has not been healed: {command}", why, "see kubette chaos --help")
+        proof = facts.fault_proofs.get(command)
+        what = f"this fault has not been healed: {command}"
+        suspects = link(*_OF_FAULTS) if proof else None
+        yield Seen("cluster", what, proof or "it has not hit yet", remedies.heal_faults(facts), suspects=suspects)
+    if facts.ended_faults and not facts.fault_proofs:
+        what = f"this fault has only just ended: {facts.ended_faults[-1]}"
+        why = "the cluster may still be recovering from it"
+        yield Seen("cluster", what, why, "wait a minute, and run kubette doctor again", suspects=link(*_AFTERMATH))
 
 
 @_rule("kubectl-misconfigured", NOTE, "your kubeconfig does not lead to this cluster")
@@ -66,25 +77,30 @@ def _kubectl_astray(facts: Facts) -> Iterator[Seen]:
         yield Seen("kubectl", facts.kubectl_complaint, why, remedy, about=(classify(facts.kubectl_complaint),))
 
 
+def is_busy(facts: Facts) -> bool:
+    """Return whether the host's load excuses a timeout. During an injected fault, that is the likelier cause."""
+    return facts.threads_per_cpu >= BUSY_THREADS_PER_CPU and not facts.fault_proofs
+
+
 @_rule(BUSY, NOTE, "the computer is too busy to tell a timeout from a fault")
 def busy(facts: Facts) -> Iterator[Seen]:
     """Say that the doctor cannot tell, in place of the findings that rest on its own timeouts."""
-    if facts.threads_per_cpu < BUSY_THREADS_PER_CPU:
+    if not is_busy(facts):
         return
     late = [subject for subject, error in _errors(facts) if classify(error) is Failure.TIMEOUT]
     if late:
         why = f"this computer is busy, with {facts.threads_per_cpu:.0f} threads for each processor"
         what = f"{why}, so these timeouts may be no fault: {', '.join(dict.fromkeys(late))}"
-        effects = (link(*_OF_PROBES, about=Failure.TIMEOUT),)
+        # The lists have had a second, longer attempt.
+        effects = (link(*_links.PROBED, about=Failure.TIMEOUT, sparing=("list-failed",)),)
         yield Seen("host", what, why, "run kubette doctor again when the computer has less to do", effects=effects)
 
 
 def _errors(facts: Facts) -> Iterator[tuple[str, str]]:
-    yield "the API server", facts.api_error
     for machine in facts.powered:
         if etcd := machine.etcd:
             for error in (etcd.error, etcd.read_error, *etcd.unreached.values()):
                 yield "etcd", error
     for probe in facts.probes:
-        if probe.outcome is Outcome.FAILED:
+        if probe.outcome is Outcome.FAILED and probe.need is not Need.LIST:
             yield probe.need, probe.detail

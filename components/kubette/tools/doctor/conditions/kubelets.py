@@ -10,13 +10,14 @@ from kubette.stdx import go_booleans
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import _links, reading, remedies, settings
 from kubette.tools.doctor._commands import ref
-from kubette.tools.doctor._failures import Failure, classify
+from kubette.tools.doctor._failures import OF_CONNECTION, Failure, classify
 from kubette.tools.doctor._links import Component, link
 from kubette.tools.doctor.facts import Facts, Machine, Need, Outcome
 from kubette.tools.doctor.finding import ERROR, WARNING, Seen, _rule
 
 _NO_STREAMS = "kubectl logs and kubectl exec fail for the pods of this node"
 _BOOTSTRAP_STEP = re.compile(r"cannot create certificate signing request|signing request was sent|skipping bootstrap")
+_REGISTRATION = re.compile(r"Unable to register|(Successfully|previously) registered")
 _POD_FAILURE = re.compile(r"Error syncing pod|MountVolume\.SetUp failed")
 
 
@@ -32,11 +33,11 @@ def _edit(path: str) -> str:
     return f"correct {path}, and restart the kubelet"
 
 
-def _recent_error(machine: Machine, now: float, *words: str) -> str:
+def _recent_error(facts: Facts, machine: Machine, *words: str) -> str:
     """Return an error that the running kubelet keeps repeating."""
     journal = machine.journals.get("kubelet", ())
     start = max((index for index, line in enumerate(journal) if line.startswith("Started kubelet.service")), default=0)
-    told = [line for line in journal[start:] if reading.is_recent(line, now)]
+    told = reading.recent(facts, journal[start:])
     for word in words:
         told = [line for line in told if word in line]
     return reading.last_error(told)
@@ -45,7 +46,7 @@ def _recent_error(machine: Machine, now: float, *words: str) -> str:
 @_rule("kubelet-node-ip-wrong", WARNING, "a kubelet's --node-ip is not an address of its machine")
 def node_ip_wrong(facts: Facts) -> Iterator[Seen]:
     for machine in facts.powered:
-        if told := _recent_error(machine, facts.now, "failed to validate nodeIP"):
+        if told := _recent_error(facts, machine, "failed to validate nodeIP"):
             why = f"the kubelet has a wrong --node-ip; this machine's address is {machine.address}"
             yield Seen(machine.name, told, why, _edit("/etc/default/kubelet or /var/lib/kubelet/kubeadm-flags.env"))
 
@@ -103,7 +104,7 @@ def _bootstrap_obstacle(facts: Facts, line: str) -> tuple[str, str, str] | None:
         why = "the kubelet waits for its client certificate, and nobody has approved the request"
         pending = ref("csr", request)
         return f"{pending} is Pending", why, f"check the request, and approve it: {pending.describe()}"
-    told = reading.last_error([line]) if reading.is_recent(line, facts.now) else ""
+    told = reading.last_error(reading.recent(facts, [line]))
     if classify(told) in (Failure.UNAUTHORIZED, Failure.ANONYMOUS):
         why = "the API server does not accept the token of the kubelet's bootstrap kubeconfig"
         return told, why, "check that the token exists and has not expired, and look for --enable-bootstrap-token-auth"
@@ -144,15 +145,12 @@ def _is_not_reached(facts: Facts, machine: Machine) -> bool:
 @_rule("kubelet-not-registered", ERROR, "a kubelet runs, but cannot register its node")
 def not_registered(facts: Facts) -> Iterator[Seen]:
     for machine in facts.powered if facts.knows("nodes") else ():
-        journal = machine.journals.get("kubelet", ())
-        outcomes = [
-            line for line in journal if re.search(r"Unable to register|(Successfully|previously) registered", line)
-        ]
-        if outcomes and "Unable" in outcomes[-1] and reading.is_recent(outcomes[-1], facts.now):
+        outcomes = [line for line in machine.log("kubelet") if _REGISTRATION.search(line)]
+        told = reading.last_error(reading.recent(facts, outcomes[-1:]))
+        is_over = classify(told) in OF_CONNECTION and facts.works(Need.CLIENT, machine.name)
+        if told and not is_over:
             why = "the API server is up, but the kubelet gets this error each time it tries to register its node"
-            remedy = "look at its flags: systemctl cat kubelet"
-            told = reading.last_error(outcomes)
-            yield Seen(machine.name, told, why, remedy, about=_links.of_error(told))
+            yield Seen(machine.name, told, why, about=_links.of_error(told))
 
 
 @_rule("kubelet-certificate-pending", ERROR, "a kubelet waits for its serving certificate")
@@ -217,18 +215,17 @@ def static_pod_not_started(facts: Facts) -> Iterator[Seen]:
     for machine in facts.powered:
         for manifest in machine.manifests:
             pod = f"{manifest.name}-{machine.node_name}"
-            if manifest.error or any(c.pod == pod and c.state == "CONTAINER_RUNNING" for c in machine.containers):
+            is_running = any(c.pod == pod and c.state == "CONTAINER_RUNNING" for c in machine.containers)
+            if manifest.error or is_running or not machine.knows_containers:
                 continue
             journal = machine.journals.get("kubelet", ())
             of_file = f'path="{manifest.path}"'
             latest = next((line for line in reversed(journal) if of_file in line or f'{pod}"' in line), "")
-            refusal = _recent_error(machine, facts.now, "Could not process manifest", of_file)
+            refusal = _recent_error(facts, machine, "Could not process manifest", of_file)
             if cause := (refusal if of_file in latest else _start_failure(journal, pod)):
                 why = f"the kubelet cannot start the pod of {manifest.path}"
                 about = (Component(manifest.component), *_links.of_error(cause))
-                yield Seen(
-                    machine.name, cause, why, f"look for its cause in {manifest.path} or the runtime", about=about
-                )
+                yield Seen(machine.name, cause, why, about=about)
 
 
 def _start_failure(journal: Sequence[str], pod: str) -> str:

@@ -7,7 +7,6 @@ from collections.abc import Iterator
 from kubette.tools.doctor import _commands, _failures, _links, etcd_view, settings
 from kubette.tools.doctor._failures import Failure, classify
 from kubette.tools.doctor._links import Address, FilePath, Link, link
-from kubette.tools.doctor.conditions.host import BUSY_THREADS_PER_CPU
 from kubette.tools.doctor.facts import BALANCERS, Facts, Machine, Need, Outcome, Probe
 from kubette.tools.doctor.finding import ERROR, WARNING, Seen, _rule
 
@@ -58,7 +57,7 @@ def _balancers(facts: Facts) -> Iterator[tuple[Machine, str]]:
 @_rule("load-balancer-port-taken", ERROR, "a load balancer and an API server want one port")
 def _port_taken(facts: Facts) -> Iterator[Seen]:
     for machine, unit in _balancers(facts):
-        is_clash_possible = machine.runs(unit) != machine.runs("kube-apiserver") and machine.is_control_plane
+        is_clash_possible = machine.runs(unit) == machine.is_down("kube-apiserver") and machine.is_control_plane
         if not is_clash_possible or not (machine.runs(unit) or machine.has_ended(unit)):
             continue
         own = machine.flags("kube-apiserver").get("bind-address", "")
@@ -113,15 +112,13 @@ def _broken(facts: Facts) -> Iterator[Seen]:
     failure = first.failure
     if failure not in _OF_THE_WAY or any(probe.failure is not failure for _, probe in failed):
         return
-    if failure is Failure.TIMEOUT and facts.threads_per_cpu >= BUSY_THREADS_PER_CPU:
-        return
     balancers = list(_balancers(facts))
     if failure in (Failure.UNVERIFIED, Failure.ANONYMOUS) and not balancers:
         return  # The kubeconfigs are more likely to be wrong.
     states = filter(None, (_state(machine, unit) for machine, unit in balancers))
     why = "; ".join(["an API server works at its own address, but the endpoint fails for all its clients", *states])
     looks = [f"on {machine.name}: {_commands.journal(unit)}" for machine, unit in balancers]
-    remedy = "; ".join(looks) or f"find out what should lead from {facts.endpoint} to the API servers"
+    remedy = "; ".join(looks)
     effects = [match for machine, probe in failed for match in _effects_on(machine, probe)]
     effects.append(link("client-refused", about=Address(facts.endpoint)))
     causes = (link("load-balancer-failed", "load-balancer-port-taken"),) if failure is Failure.REFUSED else ()
@@ -132,7 +129,7 @@ def _broken(facts: Facts) -> Iterator[Seen]:
 @_rule("load-balancer-bypassed", ERROR, "a client depends on one control plane, which is down")
 def _bypassed(facts: Facts) -> Iterator[Seen]:
     """Find the clients that depend on one control plane, which is down while another one serves."""
-    lost = {settings._own_server(each): each for each in facts.control_planes if not each.runs("kube-apiserver")}
+    lost = {settings._own_server(each): each for each in facts.control_planes if each.is_down("kube-apiserver")}
     for machine, probe, server in _requests(facts, Outcome.FAILED) if facts.knows("nodes") else ():
         if lost.get(server, machine) is machine:
             continue

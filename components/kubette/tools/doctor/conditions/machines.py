@@ -9,7 +9,7 @@ from kubette.client import resources
 from kubette.stdx import _shell, ip_family
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import _commands, _links, reading, remedies, settings
-from kubette.tools.doctor._failures import UNKNOWN, Failure, classify
+from kubette.tools.doctor._failures import Failure, classify
 from kubette.tools.doctor._links import Component, link
 from kubette.tools.doctor.facts import CONTROL_PLANE, HOLLOW_NODES, MANIFESTS, Facts, Machine, Need, Outcome
 from kubette.tools.doctor.finding import ERROR, WARNING, Remedy, Seen, _rule
@@ -160,7 +160,7 @@ def _last_error(machine: Machine, name: str) -> str:
 
 def _cause(machine: Machine, name: str, unit: dict[str, str]) -> str:
     """Return a unit's last error, and what lies behind the errors that mislead."""
-    told = _last_error(machine, name) or UNKNOWN
+    told = _last_error(machine, name) or "its journal has no error"
     if "unable to load bootstrap kubeconfig" in told:
         run = reading.last_run(machine.journals.get(name, ()))
         if first := reading.last_error(line for line in run if "existing bootstrap client" in line):
@@ -185,7 +185,7 @@ def _stopped(machine: Machine, name: str, unit: dict[str, str]) -> Seen:
         return Seen(machine.name, _state(name, unit), why, remedies.start_unit(machine, name), about=(Component(name),))
     told = _last_error(machine, name)
     why = f"it does not stay up: {_cause(machine, name, unit)}"
-    remedy = f"repair what its journal names, and restart it: {_commands.journal(name)}"
+    remedy = f"repair what its journal names, and restart it: {_commands.journal(name)}" if told else ""
     about = (Component(name), *_links.of_error(told))
     causes = {
         Failure.LOST_LEASE: (link(*_links.ETCD_OUTAGES, "apiserver-unreachable"),),
@@ -275,7 +275,7 @@ def static_pod_path(facts: Facts) -> Iterator[Seen]:
         if not machine.is_control_plane or not settings.in_file(machine, settings.kubelet_file(machine)):
             continue
         path = settings.static_pod_path(machine)
-        is_missed = any(machine.manifest(name) and not machine.runs(name) for name in CONTROL_PLANE)
+        is_missed = any(machine.manifest(name) and machine.is_down(name) for name in CONTROL_PLANE)
         if path != MANIFESTS and is_missed:
             what = f'staticPodPath: "{path}"' if path else "staticPodPath is not set"
             why = f"the control plane's manifests are in {MANIFESTS}, but this kubelet does not look there"

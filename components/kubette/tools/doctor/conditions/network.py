@@ -7,7 +7,7 @@ from kubette.apimachinery import meta
 from kubette.client import resources
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import _links, log_causes, pod_states, reading, settings
-from kubette.tools.doctor._failures import UNKNOWN, Failure
+from kubette.tools.doctor._failures import Failure
 from kubette.tools.doctor._links import link
 from kubette.tools.doctor.facts import Container, Facts, Need, Outcome, Probe
 from kubette.tools.doctor.finding import ERROR, NOTE, Seen, _rule
@@ -42,10 +42,10 @@ def cni_broken(facts: Facts) -> Iterator[Seen]:
         message = str(reading.condition(node, "Ready").get("message") or "")
         if _CNI_FAILURE.search(message) and (get_in(node, "spec", "podCIDR") or not facts.wants_cni):
             failures[meta.key(node)] = message
-    for pod in facts.all(resources.PODS):
-        if not get_in(pod, "status", "podIP"):
-            for message in filter(_CNI_FAILURE.search, reading.event_messages(facts, pod, "FailedCreatePodSandBox")):
-                failures.setdefault(str(get_in(pod, "spec", "nodeName")), message)
+    for pod in pod_states.reported(facts):
+        newest = "".join(reading.event_messages(facts, pod, "FailedCreatePodSandBox")[:1])
+        if not get_in(pod, "status", "podIP") and _CNI_FAILURE.search(newest):
+            failures.setdefault(str(get_in(pod, "spec", "nodeName")), newest)
     for name, message in failures.items():
         machine = facts.machine_of(name)
         first = min(filter(_CNI_FILE.fullmatch, machine.files if machine else ()), default="")
@@ -79,10 +79,9 @@ def _network_broken(facts: Facts) -> Iterator[Seen]:
         link("kube-proxy-missing", "kube-proxy-crash-loop", "apiserver-unreachable", "apiserver-etcd-endpoint-wrong"),
     )
     for probe in {one.machine: one for one in _lost_traffic(facts)}.values():
-        why = f"no NetworkPolicy of Kubernetes forbids it, and {UNKNOWN}"
-        remedy = "look at the network plugin, and at the nodes' routes and firewalls"
+        why = "no NetworkPolicy of Kubernetes forbids it"
         what = f"a pod cannot reach {probe.subject}: {probe.detail}"
-        yield Seen(probe.machine, what, why, remedy, causes=causes, about=(probe.failure,))
+        yield Seen(probe.machine, what, why, causes=causes, about=(probe.failure,))
 
 
 @_rule("corefile-invalid", ERROR, "CoreDNS refuses its Corefile, or detects a loop")

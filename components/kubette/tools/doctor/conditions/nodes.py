@@ -9,12 +9,13 @@ from kubette.stdx import go_booleans
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import _links, reading, remedies, settings
 from kubette.tools.doctor._commands import ref
-from kubette.tools.doctor._failures import UNKNOWN, Failure, classify
+from kubette.tools.doctor._failures import Failure, classify
 from kubette.tools.doctor._links import Topic, link
 from kubette.tools.doctor.facts import Facts, Need
 from kubette.tools.doctor.finding import ERROR, WARNING, Remedy, Seen, _rule
 
 _PRESSURES = ("MemoryPressure", "DiskPressure", "PIDPressure", "NetworkUnavailable")
+_NO_REPORT = "no report of its kubelet arrives"
 STARTING_S = 20.0  # the time that a new pod, DaemonSet or namespace gets to start
 
 
@@ -40,26 +41,22 @@ def not_ready(facts: Facts) -> Iterator[Seen]:
         ready = reading.condition(node, "Ready")
         if ready.get("status") == "True":
             continue
-        what = (
-            f"NotReady: {ready.get('reason', 'no condition')}: "
-            f"{ready.get('message', 'the kubelet has not reported yet')}"
-        )
+        message = ready.get("message", "the kubelet has not reported yet")
+        what = f"NotReady: {ready.get('reason', 'no condition')}: {message}"
         machine = facts.machine_of(name)
-        why = "its kubelet reports this itself"
-        if ready.get("status") != "False":
-            why = f"no report of its kubelet arrives, and {UNKNOWN}"
+        why = "its kubelet reports this itself" if ready.get("status") == "False" else _NO_REPORT
         remedy = ref("node", node).describe()
         if machine and machine.state == "running":
             remedy += f"; on {machine.name}: journalctl -u kubelet -n 20"
         elif machine:
-            why = f"its machine {machine.name} is {machine.state}"
+            why = f"its machine is {machine.state}"
         elif state := meta.annotations(node).get(hollow_nodes.STATE_ANNOTATION):
             why = f"it has the annotation {hollow_nodes.STATE_ANNOTATION}={state}"
         elif facts.copy:
             why = "it was not Ready in the original, unless the unit hollow-nodes has stopped"
         elif hollow_nodes.LABEL not in meta.labels(node):
             why = "no machine has this node name"
-        yield Seen(f"node/{name}", what, why, remedy, about=(classify(ready.get("message") or ""),))
+        yield Seen(f"node/{name}", what, why, remedy, about=(classify(message),), names_cause=why != _NO_REPORT)
 
 
 @_rule("node-cordoned", WARNING, "a node is cordoned")
@@ -117,7 +114,7 @@ def _why_no_pod_cidr(facts: Facts, node: k8s.Node, allocates: bool) -> tuple[str
             "CIDRNotAvailable: the other nodes have taken all ranges of kube-controller-manager's --cluster-cidr",
             f"set a larger network that contains the present one as --cluster-cidr{stored}",
         )
-    return "kube-controller-manager has not given it a range of pod addresses", "look at kube-controller-manager's log"
+    return "kube-controller-manager has not given it a range of pod addresses", ""
 
 
 @_rule("dns-down", ERROR, "the cluster's DNS is missing, scaled to 0 or not available")
@@ -146,7 +143,7 @@ def dns_down(facts: Facts) -> Iterator[Seen]:
         remedy = remedies.scale_dns(facts) or remedy
     elif not get_in(deployment, "status", "availableReplicas") and reading.age_s(deployment, facts.now) > STARTING_S:
         what = f"coredns 0/{deployment['spec'].get('replicas', 1)} available"
-        why = f"its pods do not become Ready, and {UNKNOWN}"
+        why = "its pods do not become Ready"
         about = (_links.DNS,)  # Only this case can follow from another fault.
     is_installed = service is not None and deployment is not None
     if what and is_installed and not facts.wants_proxy and not facts.works(Need.SERVICE):
@@ -154,7 +151,7 @@ def dns_down(facts: Facts) -> Iterator[Seen]:
         effects = (link("pod-not-ready", "rollout-stuck", at=_links.addon_places(facts, _links.DNS)),)
         yield Seen("kube-system/coredns", what, why, "install a Service proxy", is_note=True, effects=effects)
     elif what:
-        yield Seen("kube-system/coredns", what, why, remedy, about=about)
+        yield Seen("kube-system/coredns", what, why, remedy, about=about, names_cause=not about)
 
 
 @_rule("kube-proxy-crash-loop", ERROR, "kube-proxy exits at each start")
@@ -179,7 +176,7 @@ def proxy_missing(facts: Facts) -> Iterator[Seen]:
             return
         why = "nothing was found that keeps the nodes' rules for Services up to date"
         remedy = remedies.install_proxy(facts) or "install it; see kubeadm init phase addon kube-proxy --help"
-        yield Seen("kube-system/kube-proxy", 'daemonsets.apps "kube-proxy" not found', why, remedy)
+        yield Seen("kube-system/kube-proxy", 'daemonsets.apps "kube-proxy" not found', why, remedy, names_cause=True)
         return
     pods = reading._system_pods(facts, "kube-proxy")
     running = {get_in(pod, "spec", "nodeName") for pod in pods if get_in(pod, "status", "phase") == "Running"}
@@ -188,7 +185,7 @@ def proxy_missing(facts: Facts) -> Iterator[Seen]:
         name = meta.key(node)
         is_old = reading.age_s(node, facts.now) > STARTING_S
         if name in lacking and is_old and meta.is_condition_true(node, "Ready"):
-            why = f"this node's rules do not follow the Services, and {UNKNOWN}"
+            why = "this node's rules do not follow the Services"
             yield Seen(f"node/{name}", "kube-proxy: no running pod", why, _links.PROXY.describe())
 
 

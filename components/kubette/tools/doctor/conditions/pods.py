@@ -5,10 +5,9 @@ from collections.abc import Iterator
 
 from kubette.apimachinery import k8s, meta
 from kubette.client import resources
-from kubette.stdx import _shell
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import pod_states, reading
-from kubette.tools.doctor._failures import UNKNOWN, classify
+from kubette.tools.doctor._failures import classify
 from kubette.tools.doctor.conditions import references
 from kubette.tools.doctor.facts import Facts
 from kubette.tools.doctor.finding import ERROR, WARNING, Seen, _rule
@@ -89,6 +88,8 @@ def mount(facts: Facts) -> Iterator[Seen]:
     pending = {meta.key(pod): pod for pod, _, waiting in _waiting(facts) if waiting.get("reason") in _STARTING}
     seen = {}
     for pod in pending.values():
+        if meta.is_condition_true(pod, "PodReadyToStartContainers"):
+            continue  # Its volumes and its sandbox are there by now.
         for event in reversed(reading._events(facts, meta.uid(pod), *_SETUP_FAILURES)):
             message = str(event.get("message"))
             why = _missing_object(facts, pod, message) or "its containers wait for this, and the kubelet keeps trying"
@@ -122,6 +123,6 @@ def stuck_terminating(facts: Facts) -> Iterator[Seen]:
                     "with the effect NoExecute releases its pods and their volumes"
                 )
             else:
-                why = f"its node is Ready and no finalizer holds it, so {UNKNOWN}"
-                remedy = f"on {_shell.quote(str(node))}: journalctl -u kubelet -n 20"
+                why = "its node is Ready, and no finalizer holds it"
+                remedy = ""
             yield Seen(pod_states.where(pod), "Terminating", why, remedy)

@@ -8,7 +8,6 @@ from kubette.stdx import _shell
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import _commands, log_causes, pod_states, reading
 from kubette.tools.doctor._commands import ref
-from kubette.tools.doctor._failures import UNKNOWN
 from kubette.tools.doctor._links import link
 from kubette.tools.doctor.facts import CONTROL_PLANE, Facts, LogLine
 from kubette.tools.doctor.finding import ERROR, NOTE, WARNING, Seen, _rule
@@ -89,7 +88,7 @@ def _why_ended(facts: Facts, pod: k8s.Pod, status: k8s.ContainerStatus) -> log_c
         return log_causes.Cause(why, f"give it a command that keeps running, or use a Job: {command}")
     log = _log(facts, pod, status, runs_ago=1 if "running" in status.get("state", {}) else 0)
     line = log_causes.telling_line(log) or log_causes.shortened(message)
-    return _with_quote(facts, pod, line, log_causes.Cause(UNKNOWN, command))
+    return _with_quote(facts, pod, line, log_causes.Cause("its program has failed", command))
 
 
 def _with_quote(facts: Facts, pod: k8s.Pod, line: str, known: log_causes.Cause) -> log_causes.Cause:
@@ -155,7 +154,7 @@ def _is_control_plane(facts: Facts, pod: k8s.Pod) -> bool:
 
 @_rule("pod-not-ready", WARNING, "a pod's readiness probe fails")
 def not_ready(facts: Facts) -> Iterator[Seen]:
-    for pod in filter(pod_states.is_active, facts.all(resources.PODS)):
+    for pod in pod_states.reported(facts):
         ready = reading.condition(pod, "Ready")
         waits = any(get_in(status, "state", "waiting") for status in reading.container_statuses(pod))
         if get_in(pod, "status", "phase") != "Running" or ready.get("status") != "False" or waits:
@@ -165,7 +164,9 @@ def not_ready(facts: Facts) -> Iterator[Seen]:
         if ready.get("reason") == "ReadinessGatesNotReady":
             told = ready.get("message", "")
             why = "its containers are ready, but no controller has set the condition of its readiness gate"
-        elif facts.copy and not told and not meta.is_condition_true(pod, "ContainersReady"):
+        elif meta.is_condition_true(pod, "ContainersReady"):
+            continue  # Its probes succeed, so that event is old.
+        elif facts.copy and not told:
             told = ready.get("message", "")  # Nothing probes the pod here, and a dump has no events.
         if told:
             where = pod_states.where(pod)
@@ -201,7 +202,7 @@ def _why_failed(facts: Facts, pod: k8s.Pod) -> log_causes.Cause:
         if get_in(status, "state", "terminated", "exitCode"):
             cause = _why_ended(facts, pod, status)
             return log_causes.Cause(f"{_ending(status)}: {cause.why}", cause.advice)
-    return log_causes.Cause(UNKNOWN, pod_states.describe(pod))
+    return log_causes.Cause("its status gives no reason", pod_states.describe(pod))
 
 
 def _failed_pods(facts: Facts) -> list[k8s.Pod]:
@@ -221,7 +222,7 @@ def _job_failed(facts: Facts) -> Iterator[Seen]:
             continue
         failure = reading.condition(job, "Failed")
         name = ref("job", job)
-        cause = log_causes.Cause(f"none of its failed pods is left, so {UNKNOWN}", name.describe())
+        cause = log_causes.Cause("none of its failed pods is left", name.describe())
         if pod := pods.get(meta.uid(job)):
             cause = _why_failed(facts, pod)
         yield Seen(str(name), f"{failure.get('reason')}: {failure.get('message')}", cause.why, cause.advice)

@@ -41,6 +41,5 @@ def _sandbox_errors(facts: Facts, machine: Machine) -> Iterator[str]:
         if is_waiting and get_in(pod, "spec", "nodeName") == machine.node_name:
             yield from reading.event_messages(facts, pod, "FailedCreatePodSandBox")[:1]
     # Without its sandboxes, the control plane is not there to record events.
-    for line in reversed(machine.log("kubelet")) if facts.objects is None else ():
-        if reading.is_recent(line, facts.now):
-            yield reading.last_error([line])
+    if facts.objects is None:
+        yield from (reading.last_error([line]) for line in reversed(reading.recent(facts, machine.log("kubelet"))))

@@ -38,7 +38,7 @@ def unschedulable(facts: Facts) -> Iterator[Seen]:
             reasons.append(f"it does not tolerate these taints: {', '.join(keys)}")
         if re.search(_OF_ROOM, message) and (deployment := _surging(facts, pod)):
             reasons.append(f"deployment/{deployment} still has all its old pods")
-        why = "; ".join([*reasons, f"the scheduler says: {', '.join(_reasons(message))}"])
+        why = "; ".join([f"the scheduler says: {', '.join(_reasons(message))}", *reasons])
         where = pod_states.where(pod)
         if "free ports" in message and (winner := _outranking(facts, pod)):
             what = f"it is Pending, and {pod_states.where(winner)} has its hostPort and a higher priority"

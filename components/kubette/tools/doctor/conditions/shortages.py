@@ -11,7 +11,7 @@ from kubette.tools.doctor.finding import ERROR, WARNING, Seen, _rule
 # A full disk can cause almost anything, and can even truncate a file that the user has just saved.
 _UNRELATED = (
     *("operation-interrupted", "operation-under-way", "cluster-stopped", "machine-off"),
-    *("host-inotify-exhausted", "process-stopped", "process-unresponsive"),
+    *("host-inotify-exhausted", "process-stopped", "process-unresponsive", "fault-injected"),
 )
 _ALL_CONSEQUENCES = (link(sparing=_UNRELATED),)
 _HELD_BACK = "other findings are left out until the disk has room"

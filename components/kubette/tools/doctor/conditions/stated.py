@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Iterator
+from dataclasses import replace
 from itertools import islice
 
 from kubette.apimachinery import k8s, meta
@@ -9,7 +10,7 @@ from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import _links, log_causes, reading
-from kubette.tools.doctor._commands import Ref, ref
+from kubette.tools.doctor._commands import Ref, ref, subject
 from kubette.tools.doctor._links import link
 from kubette.tools.doctor.facts import Facts
 from kubette.tools.doctor.finding import NOTE, WARNING, Seen, _rule
@@ -19,7 +20,7 @@ _RECENT_S = 120.0
 _BURST = 25
 _THROTTLED_S = 330.0
 # Other conditions judge these by the present state, which an event outlasts.
-_JUDGED_KIND = "HorizontalPodAutoscaler"
+_JUDGED_KIND = "horizontalpodautoscaler"
 _JUDGED_REASONS = (
     *("BackOff", "Failed", "FailedCreate", "FailedCreatePodSandBox", "FailedMount", "FailedScheduling"),
     *("NetworkNotReady", "NodeNotReady", "ProvisioningFailed", "Unhealthy"),
@@ -80,14 +81,11 @@ def _release_pending(facts: Facts) -> Iterator[Seen]:
 
 def _is_repeating(event: k8s.Event, now: float) -> bool:
     count = get_in(event, "series", "count") or event.get("count") or 1
-    last = get_in(event, "series", "lastObservedTime") or event.get("lastTimestamp") or event.get("eventTime")
-    return count > 1 and now - reading.moment(last) < (_RECENT_S if count < _BURST else _THROTTLED_S)
+    return count > 1 and now - reading.event_time(event) < (_RECENT_S if count < _BURST else _THROTTLED_S)
 
 
-def _has_gone(facts: Facts, about: k8s.ObjectReference) -> bool:
-    resource = f"{about.get('kind', '').lower()}s"
-    key = "/".join(filter(None, (about.get("namespace"), about.get("name"))))
-    return facts.knows(resource) and key not in map(meta.key, facts.listed(resource))
+def _has_gone(facts: Facts, name: Ref) -> bool:
+    return facts.knows(f"{name.kind}s") and all(ref(name.kind, each) != name for each in facts.listed(f"{name.kind}s"))
 
 
 @_rule("warning-repeats", NOTE, "a component keeps warning about an object")
@@ -95,16 +93,12 @@ def _warning_repeats(facts: Facts) -> Iterator[Seen]:
     """Quote the warnings for which the doctor has no rule, such as those of an operator."""
     found = {}
     for event in facts.all(resources.EVENTS):
-        about = event.get("involvedObject") or {}
+        name = subject(event)
         reason = event.get("reason")
-        if event.get("type") != "Warning" or reason in _JUDGED_REASONS or about.get("kind") == _JUDGED_KIND:
+        if event.get("type") != "Warning" or reason in _JUDGED_REASONS or name.kind == _JUDGED_KIND:
             continue
-        if _is_repeating(event, facts.now) and not _has_gone(facts, about):
-            name = Ref(about.get("kind", "").lower(), about.get("name", ""), about.get("namespace", ""))
+        if _is_repeating(event, facts.now) and not _has_gone(facts, name):
             what = f"{reason}: {log_causes.shortened(event.get('message') or '')}"
-            causes = (link(at=(str(name),)),)
-            topics = _links.of_error(event.get("message") or "")
-            found[name, reason] = Seen(
-                str(name), what, "this warning repeats", name.describe(), causes=causes, about=topics
-            )
+            seen = Seen(str(name), what, "this warning repeats", name.describe(), causes=(link(at=(str(name),)),))
+            found[name, reason] = replace(seen, about=_links.of_error(event.get("message") or ""))
     yield from found.values()

@@ -94,7 +94,7 @@ def missing(facts: Facts) -> Iterator[Seen]:
             if component not in present and not is_unit and not (component == "etcd" and external):
                 what = f"{MANIFESTS}/{component}.yaml: no such file or directory"
                 why = f"without a manifest or a unit, nothing starts {component}"
-                remedy = remedies.write_manifest(facts, machine, component) or "move the file back"
+                remedy = remedies.write_manifest(facts, machine, component) or ""
                 yield Seen(machine.name, what, why, remedy, about=(Component(component),))
 
 
@@ -111,7 +111,7 @@ def image(facts: Facts) -> Iterator[Seen]:
             failed_pulls = [line for line in machine.log("kubelet") if "ailed" in line and "ull" in line]
             told = [line for line in failed_pulls if wanted and f'"{wanted}"' in line.replace("\\", "")]
             name = str(manifest.container.get("name") or manifest.name)
-            if manifest.error or not told or machine.runs(name):
+            if manifest.error or not told or not machine.is_down(name):
                 continue
             cause = (reading.last_error(told) or told[-1]).rpartition('": ')[2].rstrip('"')
             why = f"{manifest.path} names an image that cannot be pulled: {cause}"
@@ -195,7 +195,7 @@ def crash_loop(facts: Facts) -> Iterator[Seen]:
     for machine in facts.machines:
         for container in _exited(machine):
             told = reading.last_error(container.log) or (container.log[-1] if container.log else "it wrote nothing")
-            why = f"its container has exited in attempt {container.attempt}, and only its log can say why"
+            why = f"its container has exited in attempt {container.attempt}"
             remedy = f"{_commands.containers(container.name)}; crictl logs ID"
             about = (Component(container.name), *_links.of_error(told))
             causes = [link(*_OF_SETTINGS, at=(machine.name,), about=Component(container.name))]
@@ -231,6 +231,8 @@ def etcd_endpoint(facts: Facts) -> Iterator[Seen]:
         own = _etcd_urls(machine)
         for url in filter(None, machine.flags("kube-apiserver").get("etcd-servers", "").split(",")):
             is_local = _is_local(url)
+            if is_local and not own:
+                continue  # The URL may be right for the etcd that is missing here.
             meanings = {url.replace("//localhost:", f"//{host}:").rstrip("/") for host in ("127.0.0.1", "[::1]")}
             is_only_one = "," not in machine.flags("kube-apiserver")["etcd-servers"]
             is_shown_to_work = is_only_one and facts.works(Need.LIST) and len(list(facts.control_planes)) == 1

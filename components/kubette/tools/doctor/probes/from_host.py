@@ -1,7 +1,6 @@
 """Runs the probes that go through the API server: dry runs, logs, and a second look at the controllers' work."""
 
 import asyncio
-import contextlib
 import dataclasses
 from collections.abc import Iterator
 
@@ -124,7 +123,10 @@ async def _controllers(api: rest.Client, facts: Facts) -> list[Probe]:
     later = facts
     if lags or doubtful:
         await asyncio.sleep(SECOND_LOOK_S)
-        later = await _listed_again(api, facts, {resources.LEASES}.union(*(lag.sources for lag in lags)))
+        try:
+            later = await _listed_again(api, facts, {resources.LEASES}.union(*(lag.sources for lag in lags)))
+        except (*rest.FAILURES, TimeoutError) as error:
+            return [Probe(Need.CONTROLLERS, "", Outcome.UNTRIED, f"a second list has failed: {lists.describe(error)}")]
     remaining = set(progress.lags(later)) if lags else set()
     probes = [Probe(Need.CONTROLLERS, lag.controller, Outcome.FAILED, lag.what) for lag in lags if lag in remaining]
     if not probes:
@@ -140,13 +142,6 @@ async def _controllers(api: rest.Client, facts: Facts) -> list[Probe]:
 
 async def _listed_again(api: rest.Client, facts: Facts, wanted: set[Resource]) -> Facts:
     objects = dict(facts.objects or {})
-    patience = lists.Patience()
-
-    async def refresh(resource: Resource) -> None:
-        with contextlib.suppress(*rest.FAILURES, TimeoutError):  # If this fails, the first result stands.
-            objects[resource.resource] = await lists.fetch(api, patience, resource)
-
-    async with asyncio.TaskGroup() as group:
-        for resource in wanted:
-            group.create_task(refresh(resource))
+    for resource in wanted:
+        objects[resource.resource] = await lists.fetch(api, lists.Patience(), resource)
     return dataclasses.replace(facts, objects=objects)

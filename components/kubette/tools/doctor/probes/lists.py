@@ -94,12 +94,13 @@ class Listing:
 class Patience:
     """Ends requests when none of them has had a response for a while. So a busy server is not taken for a hung one."""
 
-    def __init__(self) -> None:
+    def __init__(self, timeout_s: float = TIMEOUT_S) -> None:
+        self._timeout_s = timeout_s
         self._waiting: set[asyncio.Timeout] = set()
 
     @contextlib.asynccontextmanager
     async def limit(self) -> AsyncIterator[None]:
-        async with asyncio.timeout(TIMEOUT_S) as own:
+        async with asyncio.timeout(self._timeout_s) as own:
             self._waiting.add(own)
             try:
                 yield
@@ -107,7 +108,7 @@ class Patience:
                 self._waiting.remove(own)
         for other in self._waiting:
             if not other.expired():
-                other.reschedule(asyncio.get_running_loop().time() + TIMEOUT_S)
+                other.reschedule(asyncio.get_running_loop().time() + self._timeout_s)
 
 
 def _is_whole(resource: Resource) -> bool:
@@ -119,24 +120,24 @@ def _is_custom(resource: Resource) -> bool:
     return resource.group not in _BUILT_IN_GROUPS
 
 
-async def run(config: ClientConfig, discovers: bool = True) -> Listing:
+async def run(config: ClientConfig, discovers: bool = True, timeout_s: float = TIMEOUT_S) -> Listing:
     """Return all lists. Raises one of `rest.FAILURES` if the API server does not respond at all.
 
     Without `discovers` only `LISTED` is asked for, which needs no aggregated API and no conversion webhook.
     """
     try:
-        return await _run(config, discovers)
+        return await _run(config, discovers, timeout_s)
     except TransportError as error:
         if "certificate is valid for" not in str(error) or config.tls_server_name:
             raise
     # A certificate that the user has made again has no reason to name the host's loopback address.
-    return await _run(dataclasses.replace(config, tls_server_name="kubernetes"), discovers)
+    return await _run(dataclasses.replace(config, tls_server_name="kubernetes"), discovers, timeout_s)
 
 
-async def _run(config: ClientConfig, discovers: bool) -> Listing:
+async def _run(config: ClientConfig, discovers: bool, timeout_s: float) -> Listing:
     async with rest.Client(config, user_agent="kubette") as api:
-        version = await api.request("GET", "/version", timeout_s=TIMEOUT_S)
-        patience = Patience()
+        version = await api.request("GET", "/version", timeout_s=timeout_s)
+        patience = Patience(timeout_s)
         listing = Listing(config, str(version.get("gitVersion", "")))
         async with asyncio.TaskGroup() as group:
             known = [group.create_task(_list(api, patience, resource, listing)) for resource in LISTED]

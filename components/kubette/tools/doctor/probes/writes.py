@@ -33,7 +33,7 @@ _PERMANENT_NAMESPACES = ("default", "kube-system", "kube-public")  # Their delet
 _BROKEN_GATE = re.compile(
     r"failed calling webhook|conversion webhook|failed to configure (policy|binding)|compilation (error|failed)"
 )
-_NO_PERMISSION = re.compile(r'is forbidden: User "[^"]*" cannot')
+_NOT_SERVED = re.compile(r'is forbidden: User "[^"]*" cannot|^Too many requests')
 _AFTER_ALL_GATES = re.compile(r"(exceeded|failed) quota|already exists|disruption budget")
 
 
@@ -209,7 +209,7 @@ def _matches(gate: Gate, operation: str, resource: Resource, subresource: str, n
 def judge(gate: Gate | None, code: int, message: str) -> Outcome:
     """Return what a refusal says. A deliberate one is no fault, but it may come before the gate is called."""
     is_denial = "denied the request" in message  # A webhook may choose any code for that.
-    if _BROKEN_GATE.search(message) or _NO_PERMISSION.search(message) or code == 401 or (code >= 500 and not is_denial):
+    if _BROKEN_GATE.search(message) or _NOT_SERVED.search(message) or code == 401 or (code >= 500 and not is_denial):
         return Outcome.FAILED
     if gate is None or f'"{gate.name}"' in message or f"'{gate.name}'" in message:
         return Outcome.UNTRIED if "does not support dry run" in message else Outcome.WORKED
