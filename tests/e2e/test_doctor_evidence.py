@@ -58,7 +58,7 @@ def test_an_unknown_unit_that_crashes_has_one_entry_with_its_last_words(patient:
         patient.typed(machine, "systemctl start ledger")
     said = eventually(lambda: first_screen(patient), lambda said: "ledger on controlplane, node01" in said)
     assert said.count("with the last words: fatal: the ledger is locked") == 1
-    assert "The cause is unknown." in said
+    assert "The cause is unknown" not in said
     patient("logs", f"--export={tmp_path}")
     assert "the ledger is locked" in (tmp_path / "doctor.txt").read_text()
     for machine in MACHINES:

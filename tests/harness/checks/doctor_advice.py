@@ -38,7 +38,7 @@ def _wrong_findings(report: Report) -> Iterator[str]:
         yield "kubette itself has failed"
     if "apiserver-unreachable" in ids and _OF_REQUESTS.intersection(ids):
         yield "each request that the API server has failed has a finding of its own"
-    if "fault-injected" in ids[1:]:
+    if "fault-injected" in ids and ids[0] != "fault-injected":
         yield "the injected fault is not the first finding"
     if re.search(r"\b(cp|w)\d\b", str([report["findings"], report["notes"], report["sections"]])):
         yield "a machine has a second name"

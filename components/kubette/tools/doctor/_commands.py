@@ -7,8 +7,7 @@ from kubette.api import caveats
 from kubette.apimachinery import k8s, meta
 from kubette.apimachinery.objects import Object
 from kubette.stdx import _shell
-
-NAMED_MAX = caveats._OBJECTS_NAMED
+from kubette.tools.doctor.facts import Facts
 
 
 @dataclass(frozen=True, slots=True)
@@ -55,6 +54,10 @@ def journal(unit: str) -> str:
 
 def containers(component: str) -> str:
     return _shell.command("crictl ps -a", flags=["--name", component])
+
+
+def look_at(facts: Facts, component: str) -> str:
+    return containers(component) if any(each.manifest(component) for each in facts.machines) else journal(component)
 
 
 def certificate(path: str) -> str:

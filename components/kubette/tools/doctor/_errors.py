@@ -25,7 +25,7 @@ _PAUSE_S_MAX = 150.0  # After a longer pause, the same text begins a new series.
 _OVERDUE_S = 3.0
 _EVENT_AGE_S_MAX = 600.0
 # Every pod and every node has these events.
-_ROUTINE = re.compile(r"Scheduled|Pull(ing|ed)|Created|Start(ed|ing)|Killing|Node(Has.*|Alloc.*|Ready)|RegisteredNode")
+_ROUTINE = re.compile(r"Scheduled|Pull\w+|Created|Start\w+|Killing|Successful\w+|Node(Has|Alloc|Ready).*|Registered.*")
 # Programs complain about each other while they start, so a cluster that works is held to these limits too.
 _SPAN_S_MIN = 10.0
 _SETTLING_S = 20.0
@@ -109,7 +109,6 @@ def exits(lines: Iterable[Line], is_workload: bool = False) -> list[Entry]:
 def of_events(facts: Facts, findings: Sequence[Finding]) -> list[Entry]:
     """Return what has lately happened to the failing objects, and to the pods that the failing pods have replaced."""
     places = {finding.where for finding in faults(findings)}
-    quoted = "\n".join(f"{finding.what} {finding.why}" for finding in findings)
     unready = [pod for pod in facts.all(resources.PODS) if pod_states.is_active(pod) and not pod_states.is_serving(pod)]
     # The pods of one owner share the beginning of their names.
     families = tuple(f"{meta.namespace(p)}/{p['metadata'].get('generateName') or meta.name(p)}" for p in unready)
@@ -118,10 +117,12 @@ def of_events(facts: Facts, findings: Sequence[Finding]) -> list[Entry]:
         about = subject(event)
         age_s = facts.now - reading.event_time(event)
         is_failing = str(about) in places or f"{about.namespace}/{about.name}".startswith(families)
-        is_routine = _ROUTINE.fullmatch(event.get("reason", "")) or caveats.LABEL in meta.labels(event)
-        if is_failing and age_s < _EVENT_AGE_S_MAX and not is_routine and event.get("message", "") not in quoted:
-            lines.append(Line(str(about), "", age_s, f"{event.get('reason')}: {event.get('message')}"))
-    return sorted(map(_entry, _by_text(lines)), key=lambda entry: -entry.first_age_s)
+        reason = event.get("reason", "")
+        is_known = _ROUTINE.fullmatch(reason) or reason in reading.JUDGED_REASONS or caveats.LABEL in meta.labels(event)
+        if is_failing and age_s < _EVENT_AGE_S_MAX and not is_known:
+            lines.append(Line(str(about), "", age_s, f"{reason}: {event.get('message')}"))
+    lines.sort(key=lambda line: line.age_s)
+    return [_entry(alike) for alike in reading.grouped(lines, lambda line: line.text.partition(":")[0]).values()]
 
 
 def is_disproved(entry: Entry, facts: Facts, probed_age_s: float) -> bool:
@@ -142,9 +143,7 @@ def most_telling(entries: Sequence[Entry], count_max: int) -> list[Entry]:
     ranks = {}
     for index, entry in enumerate(entries):
         is_echo = not entry.is_exit and bool(_ECHO.search(entry.text))
-        earlier = [
-            other for other in entries[:index] if (other.sources, other.is_exit) == (entry.sources, entry.is_exit)
-        ]
+        earlier = [one for one in entries[:index] if (one.sources, one.is_exit) == (entry.sources, entry.is_exit)]
         ranks[entry] = (is_echo, entry.is_workload, not entry.is_exit, len(earlier))
     chosen = sorted(entries, key=ranks.__getitem__)[:count_max]
     return [entry for entry in entries if entry in chosen]
@@ -164,11 +163,9 @@ def message(text: str) -> str:
 
 def _by_text(lines: Iterable[Line]) -> Iterable[list[Line]]:
     """Group the lines, each group with the newest first."""
-    groups: dict[str, list[Line]] = {}
-    for line in sorted(lines, key=lambda line: line.age_s):
-        if not _AFTERMATH.search(line.text) or line.text.startswith("exited"):
-            groups.setdefault(_gist(message(line.text).replace(line.machine, "")), []).append(line)
-    return groups.values()
+    kept = [line for line in lines if not _AFTERMATH.search(line.text) or line.text.startswith("exited")]
+    kept.sort(key=lambda line: line.age_s)
+    return reading.grouped(kept, lambda line: _gist(message(line.text).replace(line.machine, ""))).values()
 
 
 def _gist(text: str) -> str:

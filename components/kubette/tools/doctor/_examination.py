@@ -1,7 +1,7 @@
 """Examines a cluster from beginning to end, for every command that shows the doctor's report."""
 
-import dataclasses
 from collections.abc import Mapping
+from dataclasses import dataclass, replace
 
 from kubette.machines import layout, spec
 from kubette.machines.isolation import processes
@@ -27,26 +27,23 @@ from kubette.tools.doctor.facts import Facts
 from kubette.tools.doctor.finding import Finding
 
 
-@dataclasses.dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True)
 class Examination:
     cluster: str
     facts: Facts
     findings: list[Finding]
     observed: report._Observed
+    checked: int  # the number of conditions that were looked for
 
     @property
     def has_failure(self) -> bool:
         return bool(finding.faults(self.findings))
 
-    @property
-    def _checked(self) -> int:
-        return len(copies.TABLE if self.facts.copy else conditions.TABLE)
-
     def text(self) -> str:
-        return report.text(self.cluster, self.findings, self._checked, self.facts.probes, self.observed)
+        return report.text(self.cluster, self.findings, self.checked, self.facts.probes, self.observed)
 
     def document(self) -> dict[str, object]:
-        return report.document(self.cluster, self.findings, self.facts.probes, self.observed, self._checked)
+        return report.document(self.cluster, self.findings, self.facts.probes, self.observed, self.checked)
 
 
 def run(
@@ -60,11 +57,9 @@ def run(
     facts = _gather(cluster_dir, cluster)
     if user_env is not None and facts.knows("namespaces") and not cluster.by_hand:
         complaint = user_kubeconfig.complaint(dict(user_env), cluster.api_port, facts)
-        facts = dataclasses.replace(facts, kubectl_complaint=complaint)
-    if facts.copy:
-        findings = copies.examine(facts)
-    else:
-        findings = finding.examine(facts, conditions.TABLE if facts.machines else finding._rules_of(host))
+        facts = replace(facts, kubectl_complaint=complaint)
+    table = conditions.TABLE if facts.machines else conditions.rules_in("host")
+    findings = copies.examine(facts) if facts.copy else finding.examine(facts, table)
     has_failure = bool(finding.faults(findings))
     entries = _logs.read(cluster_dir, facts, has_failure, SYSTEM_CLOCK.monotonic() - began)
     present = _last_healthy.look(cluster_dir, cluster, facts.objects or {})
@@ -74,11 +69,11 @@ def run(
     is_busy = any(each.id == host.BUSY for each in findings)  # That note also hides the timeouts of a firewall.
     if (has_failure or is_busy) and any(facts.powered):
         obstacles = machine_report._obstacles(host_view.running_machines(cluster_dir), facts.machines[0].address)
-        observed = dataclasses.replace(observed, obstacles=obstacles)
+        observed = replace(observed, obstacles=obstacles)
     is_doubtful = facts.injected_faults or facts.operations or is_busy
     if remembers and not has_failure and not is_doubtful:
         _last_healthy.remember(cluster_dir, cluster, present)
-    return Examination(cluster_dir.root.name, facts, findings, observed)
+    return Examination(cluster_dir.root.name, facts, findings, observed, len(copies.TABLE if facts.copy else table))
 
 
 def _gather(cluster_dir: layout.Layout, cluster: spec.Cluster) -> Facts:
@@ -105,7 +100,7 @@ def _gather(cluster_dir: layout.Layout, cluster: spec.Cluster) -> Facts:
     if is_host_excused and SYSTEM_CLOCK.monotonic() - began >= gather.SCRIPT_TIMEOUT_S:
         inits = [_plumbing.name(_plumbing.INIT, machine.name) for machine in facts.powered if not machine.units]
         silent |= dict.fromkeys(inits, "systemctl show did not return")
-    return dataclasses.replace(facts, stopped=stopped, silent=silent, restarted_servers=restarted)
+    return replace(facts, stopped=stopped, silent=silent, restarted_servers=restarted)
 
 
 def _with_changes(
@@ -121,6 +116,4 @@ def _with_changes(
         changes.append(_changes.Change(rebooted, "", "rebooted"))
     compared = records[0].files.keys() & present.keys()
     uncompared = [name or "the API's objects" for name in sorted({_changes.API, *present} - compared)]
-    return dataclasses.replace(
-        observed, healthy_age_s=age_s, changes=changes, earlier_changes=earlier, uncompared=uncompared
-    )
+    return replace(observed, healthy_age_s=age_s, changes=changes, earlier_changes=earlier, uncompared=uncompared)

@@ -80,7 +80,7 @@ class Link:
     def _covers(self, finding: "Finding", about: tuple[Topic, ...]) -> bool:
         is_kind = finding.id not in self.sparing and (not self.ids or finding.id in self.ids)
         is_there = not self.at or finding.where in map(one_line, self.at)
-        return is_kind and is_there and (self.about is None or self.about in about)
+        return is_kind and is_there and self.about in (None, *about)
 
 
 def link(*ids: str, at: tuple[str, ...] = (), about: Topic | None = None, sparing: tuple[str, ...] = ()) -> Link:

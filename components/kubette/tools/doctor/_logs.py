@@ -20,11 +20,13 @@ from kubette.tools.doctor._errors import Entry, Line
 from kubette.tools.doctor.facts import CONTROL_PLANE, Container, Facts, Machine
 
 _RECENT_S = 600.0  # A container in a crash loop waits up to five minutes for its next start.
+_RECOVERED_S = 120.0  # One that has run for this long since is well again.
 _TAIL_BYTES = 256 << 10
 _POD_TAIL_BYTES = 16 << 10  # A stack trace often follows the line that has the cause.
 _LAST_WORDS_S = 2.0
 _PRIORITY_WARNING = 4
 _UNIT_EXIT = re.compile(r"Main process exited, (code=\w+, status=(?!15/TERM|143\b)[1-9].*)")
+_KILLED = re.compile("exit code 137|status=9/KILL")  # Such a program has had no time for last words.
 _PLANNED_CODES = (0, 143)  # A program ends with one of these when it is asked to.
 
 
@@ -107,7 +109,8 @@ def _unit_exits(journal: Sequence[Line]) -> Iterator[Line]:
     exits: dict[str, list[Line]] = {}
     for line in journal:
         unit = f"{line.source}.service"
-        if line.text.startswith((f"Stopped {unit}", f"Stopping {unit}")) and not _is_automatic(runs.get(unit, [])):
+        is_automatic = unit in runs and "Scheduled restart job" in runs[unit][-1].text
+        if line.text.startswith((f"Stopped {unit}", f"Stopping {unit}")) and not is_automatic:
             exits.pop(unit, None)  # Someone has dealt with it, as kubeadm does with a kubelet that has no settings yet.
         elif line.text.startswith(f"{unit}: ") and (ended := _UNIT_EXIT.search(line.text)):
             own = [each for each in runs.pop(unit, []) if each.is_error or unit not in each.text]
@@ -116,10 +119,6 @@ def _unit_exits(journal: Sequence[Line]) -> Iterator[Line]:
             runs.setdefault(unit, []).append(line)
     for lines in exits.values():
         yield from (line for line in lines if line.age_s < _RECENT_S)
-
-
-def _is_automatic(run: Sequence[Line]) -> bool:
-    return bool(run) and "Scheduled restart job" in run[-1].text
 
 
 def _runs(root: Path, machine: Machine, container: Container) -> list[list[Line]]:
@@ -156,7 +155,7 @@ def _container_exits(pod: k8s.Pod, container: Container, runs: Sequence[Sequence
     how = f"exit code {fitting[-1].get('exitCode')}, {fitting[-1].get('reason')}" if fitting else ""
     age_s = run[-1].age_s if is_down else now - container.created
     is_planned = fitting[-1].get("exitCode") in _PLANNED_CODES if fitting else not any(map(_errors.is_error, run[-3:]))
-    if age_s < _RECENT_S and (is_down or not is_planned):
+    if (is_down and age_s < _RECENT_S) or (not is_planned and age_s < _RECOVERED_S):
         yield run[-1]._replace(age_s=age_s, text=_ending(how, run))
 
 
@@ -164,6 +163,7 @@ def _ending(how: str, run: Sequence[Line]) -> str:
     """Describe an exit with the program's last words. Its very last line is often only a part of its shutdown."""
     last = [line for line in run if line.age_s <= run[-1].age_s + _LAST_WORDS_S]
     telling = [line for line in last if _errors.is_error(line)]
-    telling = telling or [line for line in last if not _errors.HARMLESS.search(line.text)]
+    if not telling and not _KILLED.search(how):
+        telling = [line for line in last if not _errors.HARMLESS.search(line.text)]
     words = _errors.message(log_causes._most_telling([line.text for line in telling]))
     return "exited" + (f" ({how})" if how else "") + (_errors.LAST_WORDS + words if words else "")

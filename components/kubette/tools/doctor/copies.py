@@ -9,45 +9,25 @@ from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
 from kubette.api import caveats
-from kubette.tools.doctor import _commands, conditions, finding
-from kubette.tools.doctor.conditions import (
-    budgets,
-    certificates,
-    control_plane,
-    deletions,
-    etcd,
-    failures,
-    host,
-    machines,
-    nodes,
-    operations,
-    own_faults,
-    pods,
-    programs,
-    references,
-    scheduling,
-    services,
-    shortages,
-    stated,
-    storage,
-    workloads,
-)
+from kubette.tools.doctor import _commands, conditions, finding, reading
+from kubette.tools.doctor.conditions import control_plane, failures, nodes
 from kubette.tools.doctor.conditions.caveats import recorded
 from kubette.tools.doctor.facts import Facts
-from kubette.tools.doctor.finding import NOTE, Condition, Finding, Seen, _rule, _rules_of
+from kubette.tools.doctor.finding import NOTE, Condition, Finding, Seen, _rule
 
 _OF_MACHINE = (
-    *_rules_of(host, operations, own_faults, shortages, machines, certificates, etcd),
+    *conditions.rules_in("host", "machines", "certificates", "etcd"),
     *(control_plane.apiserver_down, failures.client_refused, failures.list_failed),
 )
 _OF_OBJECTS = (
     *(nodes.not_ready, nodes.cordoned, nodes.pressure, control_plane.webhook_down),
-    *_rules_of(references, services, workloads, budgets, deletions, storage, scheduling, pods, programs, stated),
+    *conditions.rules_in("references", "services", "workloads", "budgets", "deletions", "storage", "scheduling"),
+    *conditions.rules_in("pods", "programs", "stated"),
 )
 # Advice that needs a container, a node's machine or an image, and what a user can do in its place.
 _SUBSTITUTES = {
     r"kubectl logs (\S+) -c \S+( --previous)?": r"kubectl describe pod/\1",
-    r"on \S+: journalctl -u kubelet .*|the journal of its node's kubelet .*": "look at its kubelet in the original",
+    r"the journal of its node's kubelet .*": "look at its kubelet in the original",
     r"; for an image that you have built, .*": "",
 }
 _KUBECTL = re.compile(r"(^|[:;] )kubectl ")
@@ -63,10 +43,7 @@ def _untried(_: Facts) -> Iterator[Seen]:
 @_rule("caveat", NOTE, "a copy has guessed something")
 def _guesses(facts: Facts) -> Iterator[Seen]:
     """Give each reason one note, because a large cluster has hundreds of caveats."""
-    by_reason: dict[str, list[caveats.Caveat]] = {}
-    for caveat in recorded(facts):
-        by_reason.setdefault(caveat.reason, []).append(caveat)
-    for reason, alike in sorted(by_reason.items()):
+    for reason, alike in sorted(reading.grouped(recorded(facts), lambda caveat: caveat.reason).items()):
         objects = _commands.listed(caveat.object for caveat in alike)
         is_uniform = len({caveat.message for caveat in alike}) == 1
         what = f"{reason}: {alike[0].message if is_uniform else f'{len(alike)} caveats'}"

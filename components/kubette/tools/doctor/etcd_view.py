@@ -63,6 +63,10 @@ def machine_at(facts: Facts, url: str) -> Machine | None:
     return None
 
 
+def name_of(member: Object) -> str:
+    return str(member.get("name") or f"{member['ID']:x}")
+
+
 def machine_of(facts: Facts, member: Object) -> Machine | None:
     urls = (*(member.get("clientURLs") or ()), *(member.get("peerURLs") or ()))
     return next(filter(None, (machine_at(facts, url) for url in urls)), None)

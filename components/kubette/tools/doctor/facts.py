@@ -229,9 +229,8 @@ class Machine:
         if self.manifest(component):
             return f"{MANIFESTS}/{component}.yaml"
         unit = f"/etc/systemd/system/{component}.service"
-        return next(
-            (path for path, file in sorted(self.files.items()) if path.startswith(unit) and text in file.text), unit
-        )
+        paths = (path for path, file in sorted(self.files.items()) if path.startswith(unit) and text in file.text)
+        return next(paths, unit)
 
     def _certificate(self, path: str) -> Certificate | None:
         return next((each for each in self.certificates if each.path == path), None)

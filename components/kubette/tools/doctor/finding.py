@@ -1,10 +1,13 @@
 """Pure: the doctor's results. A condition is a kind of problem, and a finding is one case of it."""
 
+import functools
 from collections.abc import Callable, Iterable
 from dataclasses import asdict, dataclass, replace
+from operator import attrgetter
 from types import ModuleType
 from typing import Any
 
+from kubette.client.resources import Resource
 from kubette.stdx._printable import one_line
 from kubette.tools.doctor._failures import OF_CONNECTION, Failure
 from kubette.tools.doctor._links import SYMPTOMS, Link, Topic
@@ -47,7 +50,7 @@ class Seen:
 
     where: str
     what: str
-    why: str
+    why: str = ""  # A note is printed without it, so its `what` has the reason too.
     remedy: Remedy | str = ""  # Text may name only commands that change nothing.
     is_note: bool = False  # This case is no fault, whatever its condition's severity.
     causes: tuple[Link, ...] = ()
@@ -72,9 +75,28 @@ class Condition:
         return self.find(facts)
 
 
-def _rule(name: str, severity: str, title: str) -> Callable[[Callable[[Facts], Iterable[Seen]]], Condition]:
-    """Make a condition of the function that finds its cases."""
-    return lambda find: Condition(name, severity, title, find)
+_Judge = Callable[..., Iterable[Seen]]
+_Subjects = Resource[Any] | Callable[[Facts], Iterable[object]]
+MACHINES = attrgetter("machines")
+POWERED = attrgetter("powered")
+CONTROL_PLANES = attrgetter("control_planes")
+
+
+def _rule(name: str, severity: str, title: str, over: _Subjects = lambda _: [()]) -> Callable[[_Judge], Condition]:
+    """Make a condition of the function that finds its cases.
+
+    With `over`, the function judges one subject at a time: an object of that resource, or what that function yields.
+    """
+
+    def make(judge: _Judge) -> Condition:
+        @functools.wraps(judge)
+        def find(facts: Facts) -> Iterable[Seen]:
+            for subject in facts.all(over) if isinstance(over, Resource) else over(facts):
+                yield from judge(facts, *subject) if isinstance(subject, tuple) else judge(facts, subject)
+
+        return Condition(name, severity, title, find)
+
+    return make
 
 
 def _rules_of(*modules: ModuleType) -> tuple[Condition, ...]:
@@ -148,13 +170,12 @@ def _finding(condition: Condition, seen: Seen) -> Finding:
     """Make a case fit for any report. Its texts quote the cluster, so they may contain anything."""
     where, what, why, remedy = map(one_line, (seen.where, seen.what, seen.why, str(seen.remedy)))
     severity = ERROR if seen.is_error else condition.severity
+    severity = NOTE if seen.is_note else severity
     cure = seen.remedy if isinstance(seen.remedy, Remedy) else None
     # A failed connection is an echo of something else, but an error such as "certificate has expired" is a cause.
     has_telling_error = set(Failure).intersection(seen.about) - {*OF_CONNECTION, Failure.OTHER}
     is_symptom = condition.id in SYMPTOMS and not (cure or seen.names_cause or has_telling_error)
-    return Finding(
-        condition.id, NOTE if seen.is_note else severity, where, what, why, remedy, cure, condition.title, is_symptom
-    )
+    return Finding(condition.id, severity, where, what, why, remedy, cure, condition.title, is_symptom)
 
 
 def faults(findings: Iterable[Finding]) -> list[Finding]:

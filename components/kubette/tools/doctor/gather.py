@@ -21,7 +21,7 @@ from kubette.cluster.operations import report as operations
 from kubette.cluster.upstream import etcd_support
 from kubette.machines import layout, os_errors, spec
 from kubette.machines.disk import clocks
-from kubette.machines.statuses import GatewayStatus, MachineStatus
+from kubette.machines.statuses import MachineStatus
 from kubette.stdx import system_errors
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.tools import host_view
@@ -47,15 +47,10 @@ def gather(cluster_dir: layout.Layout, cluster: spec.Cluster, silent: Collection
     The machines in `silent` are not asked for a report, because their PID 1 would not respond.
     """
     began = SYSTEM_CLOCK.monotonic()
-    states: dict[str, MachineStatus] = {}
-    surroundings: GatewayStatus = {}
-    installation: list[str] = []
     load_before = _threads_per_cpu()
-    if cluster_dir.is_running():
-        status = host_view.status(cluster_dir)
-        states = {each["name"]: each for each in status["machines"]}
-        surroundings = status.get("gateway") or {}
-        installation = status.get("installation", [])
+    status = host_view.status(cluster_dir) if cluster_dir.is_running() else None
+    states = {each["name"]: each for each in status["machines"]} if status else {}
+    installation = status.get("installation", []) if status else []
     wanted = {
         m.name: machine_report.Wanted(
             cluster.style, m.role == "control-plane", m in cluster.etcd_members, cluster.is_copy
@@ -84,7 +79,7 @@ def gather(cluster_dir: layout.Layout, cluster: spec.Cluster, silent: Collection
         machines,
         listing.objects(),
         listing.error,
-        surroundings,
+        (status.get("gateway") if status else None) or {},
         operations=tuple(operations.unfinished(cluster_dir)),
         wants_proxy=cluster.components.proxy_mode != "none",
         wants_cni=cluster.has_default_cni,
@@ -104,7 +99,9 @@ def gather(cluster_dir: layout.Layout, cluster: spec.Cluster, silent: Collection
     )
     named = tuple(dataclasses.replace(each, node=settings.node_name(facts, each)) for each in machines)
     facts = dataclasses.replace(facts, machines=named, endpoint=settings.endpoint(facts))
-    facts = dataclasses.replace(facts, logs=pod_logs.read(cluster_dir, facts), client_authorities=_client_cas(facts))
+    published = facts.find(resources.CONFIGMAPS, "kube-system/extension-apiserver-authentication")
+    authorities = pki.certificate_keys(settings.field(published, "data", "client-ca-file") or "")
+    facts = dataclasses.replace(facts, logs=pod_logs.read(cluster_dir, facts), client_authorities=authorities)
     left_s = max(SECOND_ROUND_S_MIN, began + WHOLE_S - SYSTEM_CLOCK.monotonic())
     probes = tuple(_probes(facts, listing, pids, left_s))
     facts = dataclasses.replace(facts, probes=probes, threads_per_cpu=(load_before + _threads_per_cpu()) / 2)
@@ -125,11 +122,6 @@ def _with_faults(cluster_dir: layout.Layout, cluster: spec.Cluster, facts: Facts
         fault_proofs={command(each): each["proof"] for each in in_force if each["event"] == fault_journal.HIT},
         ended_faults=tuple(map(command, ended)) if facts.is_running else (),
     )
-
-
-def _client_cas(facts: Facts) -> tuple[str, ...]:
-    published = facts.find(resources.CONFIGMAPS, "kube-system/extension-apiserver-authentication")
-    return pki.certificate_keys(settings.field(published, "data", "client-ca-file") or "")
 
 
 def _threads_per_cpu() -> float:
@@ -167,6 +159,7 @@ def _machine(
     certificates, keys = pki.read(texts)
     uptime_s = SYSTEM_CLOCK.host_wall() - state["startedAt"] if state else math.inf
     booted = clocks.now(cluster_dir, machine.name) - uptime_s
+    static_pods = sorted(path for path in files if path.startswith(MANIFESTS + "/") and "/." not in path)
     return Machine(
         machine.name,
         machine.role,
@@ -175,11 +168,7 @@ def _machine(
         str(state["reason"] or "") if state else "",
         files,
         report.folders or machine_files.read_folders(root),
-        tuple(
-            manifests.read(path, file.text)
-            for path, file in sorted(files.items())
-            if path.startswith(MANIFESTS + "/") and "/." not in path
-        ),
+        tuple(manifests.read(path, files[path].text) for path in static_pods),
         certificates,
         keys,
         report.units,

@@ -18,24 +18,12 @@ from kubette.tools.doctor.facts import UNLISTED, File
 FILE_BYTES_MAX = 1 << 20
 # Read whole, by pattern below a machine's root; units may be replaced in /etc.
 PATTERNS = (
-    *(
-        "etc/kubernetes/*",
-        "etc/kubernetes/*/*",
-        "etc/kubernetes/pki/etcd/*",
-        "etc/cni/net.d/*",
-        "etc/containerd/config.toml",
-    ),
-    *(
-        "var/lib/kubelet/*.yaml",
-        "var/lib/kubelet/*.env",
-        "var/lib/kubelet/*.crt",
-        "var/lib/kubelet/*.key",
-        "var/lib/kubelet/kubeconfig",
-    ),
-    *("var/lib/kubelet/pki/*", "var/lib/kubernetes/*", "var/lib/kube-proxy/*", "etc/etcd/*"),
+    *("etc/kubernetes/*", "etc/kubernetes/*/*", "etc/kubernetes/pki/etcd/*"),
+    *("etc/cni/net.d/*", "etc/containerd/config.toml"),
+    *(f"var/lib/kubelet/{name}" for name in ("*.yaml", "*.env", "*.crt", "*.key", "kubeconfig", "pki/*")),
+    *("var/lib/kubernetes/*", "var/lib/kube-proxy/*", "etc/etcd/*"),
     *("etc/systemd/system/*.service", "etc/systemd/system/*.service.d/*.conf", "usr/lib/systemd/system/kube*.service"),
-    *("usr/lib/systemd/system/kubelet.service.d/*.conf", "etc/default/*", "root/.kube/config"),
-    "etc/hostname",
+    *("usr/lib/systemd/system/kubelet.service.d/*.conf", "etc/default/*", "root/.kube/config", "etc/hostname"),
     *("etc/haproxy/*.cfg", "etc/keepalived/*.conf", "etc/nginx/*.conf"),
 )
 _NAMED_BY_FLAG = re.compile(r"--[\w-]*(?:file|certificate|authority|key|config)[= ](/\S+)")

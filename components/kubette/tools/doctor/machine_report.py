@@ -15,7 +15,7 @@ from kubette.cluster.access.calls import Programs
 from kubette.stdx import inotify
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.mappings import get_in
-from kubette.tools.doctor import etcd_processes, machine_files
+from kubette.tools.doctor import etcd_processes, machine_files, manifests
 from kubette.tools.doctor.facts import BALANCERS, CONTROL_PLANE, HOLLOW_NODES, Container, Etcd, File
 from kubette.tools.doctor.probes import etcd, pod_networks
 
@@ -68,8 +68,7 @@ def tell(wanted: Wanted, programs: Programs) -> int:
     _section("units")
     units = _UNITS_OF_COPY if wanted.is_copy else UNITS
     programs.call(["systemctl", "show", *(f"{unit}.service" for unit in units), "-p", PROPERTIES])
-    added = [unit for unit in ("etcd", *BALANCERS) if os.path.exists(f"/etc/systemd/system/{unit}.service")]
-    for unit in dict.fromkeys(("containerd", *_asked(wanted), *added)):
+    for unit in filter(_is_installed, units):
         _section(f"journal {unit}")
         # What an earlier boot has logged says nothing about this one.
         programs.call(["journalctl", "-b", "-u", unit, f"-n{JOURNAL_LINES}", "--no-pager", "-o", "cat"], silent=True)
@@ -99,12 +98,8 @@ def _section(name: str) -> None:
     print(f"{_MARK}{name}", flush=True)  # Programs may bypass the buffer of sys.stdout.
 
 
-def _asked(wanted: Wanted) -> tuple[str, ...]:
-    if wanted.is_copy:
-        return _UNITS_OF_COPY
-    if wanted.style == "kubeadm":
-        return ("kubelet",)
-    return ("kubelet", "kube-proxy", *CONTROL_PLANE) if wanted.is_control_plane else ("kubelet", "kube-proxy")
+def _is_installed(unit: str) -> bool:
+    return any(os.path.exists(f"{folder}/{unit}.service") for folder in manifests.UNIT_FOLDERS)
 
 
 def start_all(pids: Mapping[str, int], wanted: Mapping[str, Wanted]) -> dict[str, on_machines.Started]:
@@ -147,13 +142,10 @@ def read(output: str) -> Report:
     units = []
     for block in "\n".join(sections.get("units", [])).split("\n\n"):
         units.append(dict(pair.partition("=")[::2] for pair in block.splitlines()))
+    journals = [name for name in sections if name.startswith("journal ")]
     return Report(
         units={unit["Id"].removesuffix(".service"): unit for unit in units if unit.get("Id")},
-        journals={
-            name.removeprefix("journal "): tuple(lines)
-            for name, lines in sections.items()
-            if name.startswith("journal ")
-        },
+        journals={name.removeprefix("journal "): tuple(sections[name]) for name in journals},
         containers=_containers(sections),
         command_lines={"kubelet": tuple(sections["kubelet"])} if any(sections.get("kubelet", ())) else {},
         etcd=_etcd(sections.get("etcd", [])),

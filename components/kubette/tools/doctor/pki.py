@@ -35,8 +35,9 @@ def read(texts: Mapping[str, str]) -> tuple[tuple[Certificate, ...], dict[str, s
             continue
         pems[path] = text
         if "PRIVATE KEY-----" in text or "-----BEGIN PUBLIC KEY-----" in text:
-            keys[path] = _key_of(text)
-    bundles = {path: bundle for path, text in sorted(pems.items()) if (bundle := _load_all(text))}
+            keys[path] = next(iter(_keys_in(text)), "")
+    loaded = {path: certificates.readable_in(text.encode(errors="replace")) for path, text in sorted(pems.items())}
+    bundles = {path: bundle for path, bundle in loaded.items() if bundle}
     authorities: list[tuple[str, Parsed]] = []
     for path, bundle in bundles.items():
         if bundle[0].is_ca and "(" not in path:
@@ -52,11 +53,7 @@ def key_bundles(texts: Mapping[str, str]) -> dict[str, tuple[str, ...]]:
 
 def certificate_keys(text: str) -> tuple[str, ...]:
     """Return the fingerprints of the public keys of all certificates in a PEM text."""
-    return tuple(_fingerprint(each.key_info) for each in _load_all(text))
-
-
-def _load_all(text: str) -> list[Parsed]:
-    return certificates.readable_in(text.encode(errors="replace"))
+    return tuple(_fingerprint(each.key_info) for each in certificates.readable_in(text.encode(errors="replace")))
 
 
 def _of_kubeconfig(path: str, text: str, keys: dict[str, str]) -> dict[str, str]:
@@ -71,7 +68,7 @@ def _of_kubeconfig(path: str, text: str, keys: dict[str, str]) -> dict[str, str]
             if data := user.get("client-certificate-data"):
                 found[f"{path} (client certificate)"] = base64.b64decode(data).decode()
             if data := user.get("client-key-data"):
-                keys[f"{path} (client key)"] = _key_of(base64.b64decode(data).decode())
+                keys[f"{path} (client key)"] = next(iter(_keys_in(base64.b64decode(data).decode())), "")
     except (*_UNREADABLE, AttributeError, go_yaml.YamlError):
         pass
     return found
@@ -81,12 +78,8 @@ def _fingerprint(key_info: bytes) -> str:
     return hashlib.sha256(key_info).hexdigest()
 
 
-def _key_of(text: str) -> str:
-    """Return the fingerprint of a text's first key, or an empty string if that cannot be read."""
-    return next(iter(_keys_in(text)), "")
-
-
 def _keys_in(text: str) -> tuple[str, ...]:
+    """Return the fingerprint of each key. That of a key which cannot be read is empty."""
     found = []
     for block in go_pem.blocks(text.encode(errors="replace")):
         if not block.type.endswith("KEY"):

@@ -70,13 +70,14 @@ def is_selected(pod: k8s.Pod, owner: k8s.KubeObject, selector: k8s.LabelSelector
     return is_near and selectors.from_label_selector(selector).matches(meta.labels(pod))
 
 
-def _directions(policy: k8s.NetworkPolicy) -> list[str]:
-    return get_in(policy, "spec", "policyTypes") or []
+def scheduler_says(pod: k8s.Pod) -> str:
+    return reading.condition(pod, "PodScheduled").get("message") or ""
 
 
 def policies(facts: Facts, pod: k8s.Pod, direction: str) -> list[k8s.NetworkPolicy]:
     """Return the network policies that limit a pod's `Ingress` or `Egress`."""
     if pod["spec"].get("hostNetwork"):
         return []
-    limiting = [one for one in facts.all(resources.NETWORKPOLICIES) if direction in _directions(one)]
+    every = facts.all(resources.NETWORKPOLICIES)
+    limiting = [one for one in every if direction in (get_in(one, "spec", "policyTypes") or ())]
     return [one for one in limiting if is_selected(pod, one, one["spec"].get("podSelector") or {})]

@@ -4,9 +4,11 @@ import base64
 import difflib
 import math
 import re
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
+from typing import TypeVar
 
+from kubette.api import pod_containers
 from kubette.apimachinery import k8s, meta
 from kubette.apimachinery.objects import Object
 from kubette.client import resources
@@ -14,10 +16,28 @@ from kubette.stdx import go_time, go_yaml
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor.facts import Facts
 
+_Item = TypeVar("_Item")
+_Key = TypeVar("_Key")
 _ERR = re.compile(r'\berr="((?:[^"\\]|\\.)*)"')
 _OF_ZAP = re.compile(r'"(?:msg|error|environment-variable)":"((?:[^"\\]|\\.)*)"')
+_FAILURE = re.compile(
+    r"\A([EF]\d{4} |(?i:error|fatal|panic)\b|containerd: |\S+\.service: Failed (at step|to load environment))"
+    r'|"level":"(error|panic|fatal)"|"msg":"failed to verify flags"'
+)
+# Rules judge these by the present state, which an event outlasts.
+JUDGED_REASONS = (
+    *("BackOff", "Failed", "FailedCreate", "FailedCreatePodSandBox", "FailedMount", "FailedScheduling"),
+    *("NetworkNotReady", "NodeNotReady", "ProvisioningFailed", "Unhealthy"),
+)
 _RECENT_S = 30
 _KLOG = re.compile(r'^[IWEF]\d{4} \S+ +\d+ \S+\] "?')
+
+
+def grouped(items: Iterable[_Item], key: Callable[[_Item], _Key]) -> dict[_Key, list[_Item]]:
+    groups: dict[_Key, list[_Item]] = {}
+    for item in items:
+        groups.setdefault(key(item), []).append(item)
+    return groups
 
 
 def container_statuses(pod: k8s.Pod) -> list[k8s.ContainerStatus]:
@@ -56,9 +76,7 @@ class BootstrapToken:
 
 def bootstrap_tokens(secrets: Iterable[k8s.Secret]) -> list[BootstrapToken]:
     found = []
-    for data in (
-        secret.get("data") or {} for secret in secrets if secret.get("type") == "bootstrap.kubernetes.io/token"
-    ):
+    for data in (each.get("data") or {} for each in secrets if each.get("type") == "bootstrap.kubernetes.io/token"):
         identity = base64.b64decode(data.get("token-id") or "").decode(errors="replace")
         expiration = base64.b64decode(data.get("expiration") or "").decode(errors="replace")
         found.append(BootstrapToken(identity, moment(expiration) if expiration else math.inf))
@@ -89,11 +107,8 @@ def _system_pods(facts: Facts, app: str) -> list[k8s.Pod]:
 
 
 def declared_ports(pods: Iterable[k8s.Pod]) -> list[k8s.ContainerPort]:
-    ports: list[k8s.ContainerPort] = []
-    for pod in pods:
-        for container in (*pod["spec"].get("containers", ()), *pod["spec"].get("initContainers", ())):
-            ports += container.get("ports") or ()
-    return ports
+    containers = [container for pod in pods for container in pod_containers.without_ephemeral(pod["spec"])]
+    return [port for container in containers for port in container.get("ports") or ()]
 
 
 def undeclared_ports(facts: Facts, service: k8s.Service) -> list[k8s.ServicePort]:
@@ -122,11 +137,7 @@ def event_messages(facts: Facts, obj: k8s.KubeObject, *reasons: str) -> list[str
 
 def slices_by_service(slices: Iterable[k8s.EndpointSlice]) -> dict[str, list[k8s.EndpointSlice]]:
     """Return the EndpointSlices by the key of their Service."""
-    found: dict[str, list[k8s.EndpointSlice]] = {}
-    for each in slices:
-        service = meta.labels(each).get("kubernetes.io/service-name")
-        found.setdefault(f"{meta.namespace(each)}/{service}", []).append(each)
-    return found
+    return grouped(slices, lambda each: f"{meta.namespace(each)}/{meta.labels(each).get('kubernetes.io/service-name')}")
 
 
 def ready_endpoints(slices: Iterable[k8s.EndpointSlice]) -> list[k8s.Endpoint]:
@@ -165,12 +176,7 @@ def last_error(lines: Iterable[str]) -> str:
     """Return the last line that reports a failure. For a klog line with an `err`, return that value unquoted."""
     told = ""
     for line in re.split(r"\n(?!\t| >)", "\n".join(lines)):  # klog indents the lines of a long value.
-        if (
-            re.match(r"^[EF]\d{4} ", line)
-            or re.match(r"(?i)(error|fatal|panic)\b", line)
-            or re.match(r"containerd: |\S+\.service: Failed (at step|to load environment)", line)
-            or re.search(r'"level":"(error|panic|fatal)"|"msg":"failed to verify flags"', line)
-        ):
+        if _FAILURE.search(line):
             told = line
     if " err=<\n" in told:
         return told.split("\n")[1].strip()

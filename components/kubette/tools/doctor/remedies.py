@@ -48,14 +48,10 @@ def _kubectl(facts: Facts, name: str, verb: str, operand: str, *flags: str, caut
         working = settings.working_kubeconfigs(facts, machine)
         for path in (ADMIN_KUBECONFIG, "/var/lib/kubernetes/admin.kubeconfig"):
             if path in working:
-                is_default = ROOT_KUBECONFIG in working and _are_equal(machine, path, ROOT_KUBECONFIG)
-                chosen = flags if is_default else (*flags, f"--kubeconfig={path}")
+                is_default = settings.in_file(machine, path) == settings.in_file(machine, ROOT_KUBECONFIG)
+                chosen = flags if is_default and ROOT_KUBECONFIG in working else (*flags, f"--kubeconfig={path}")
                 return _on(machine.name, name, command(f"kubectl {verb}", operand, flags=chosen), caution=caution)
     return None
-
-
-def _are_equal(machine: Machine, one: str, other: str) -> bool:
-    return settings.in_file(machine, one) == settings.in_file(machine, other)
 
 
 def _with_kubeadm(facts: Facts) -> list[Machine]:
@@ -113,9 +109,8 @@ def start_unit(machine: Machine, unit: str) -> Remedy:
 
 def reload_unit(machine: Machine, unit: str) -> Remedy:
     caution = f"this puts the edit into effect, so read it first: {command('systemctl cat', unit)}"
-    return _on(
-        machine.name, "reload-unit", "systemctl daemon-reload", command("systemctl restart", unit), caution=caution
-    )
+    lines = ("systemctl daemon-reload", command("systemctl restart", unit))
+    return _on(machine.name, "reload-unit", *lines, caution=caution)
 
 
 def enable_unit(machine: Machine, unit: str) -> Remedy:
@@ -294,9 +289,8 @@ def sign_worker_kubelet(facts: Facts, machine: Machine) -> Remedy | None:
     signer = next((each for each in _with_kubeadm(facts) if _can_sign(facts, each)), None)
     if signer is None:
         return None
-    sign = command(
-        "kubeadm kubeconfig user --org=system:nodes", flags=[f"--client-name=system:node:{machine.node_name}"]
-    )
+    user = f"--client-name=system:node:{machine.node_name}"
+    sign = command("kubeadm kubeconfig user --org=system:nodes", flags=[user])
     remote = command("ssh", signer.name, sign)  # The signer's shell reads the line again, so it is quoted twice.
     return _with_new_kubelet_conf(machine, "sign-worker-kubelet", f"{remote} >$aside/new/kubelet.conf")
 

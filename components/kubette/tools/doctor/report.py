@@ -16,6 +16,7 @@ from kubette.tools.doctor.conditions import foreign_data, host
 from kubette.tools.doctor.facts import Need, Outcome, Probe
 from kubette.tools.doctor.finding import ERROR, NOTE, Condition, Finding, faults
 from kubette.tools.doctor.log_causes import shortened
+from kubette.tools.doctor.reading import grouped
 
 _TRIED = {
     Need.WRITE: "dry runs of writes",
@@ -68,7 +69,7 @@ def text(
 ) -> str:
     """Return the evidence, then a paragraph for each fault, then the notes."""
     lines = [_verdict(cluster, findings, checked), *_evidence(findings, probes, observed or _Observed())]
-    for alike in _alike(faults(findings)):
+    for alike in grouped(faults(findings), _kind).values():
         first = alike[0]
         symptoms = list(dict.fromkeys(each.what for each in alike))
         places = listed(each.where for each in alike)
@@ -79,7 +80,7 @@ def text(
     if notes and faults(findings):
         lines.append("")
     background = [note for note in notes if faults(findings) and note.id in _BACKGROUND]
-    for alike in _alike([note for note in notes if note not in background]):
+    for alike in grouped((note for note in notes if note not in background), _kind).values():
         lines += [*(f"note: {note.where}: {note.what}  [{note.id}]" for note in alike), *_advice(alike[0])]
     if background:
         lines.append(f"note: -o json lists the stand-ins and caveats of {listed(note.where for note in background)}")
@@ -87,14 +88,10 @@ def text(
     return "\n".join(line.replace("\n", " ") for line in _printable(lines))
 
 
-def _alike(findings: Sequence[Finding]) -> list[list[Finding]]:
-    """Group the findings that have the same cause and advice, as the pods of one workload do."""
-    groups: dict[Finding, list[Finding]] = {}
-    for each in findings:
-        pod = each.where.removeprefix("pod/").partition(" ")[0] if each.where.startswith("pod/") else ""
-        key = replace(each, where=pod.partition("-")[0], what="", remedy=each.remedy.replace(pod, ""))
-        groups.setdefault(key, []).append(each)
-    return list(groups.values())
+def _kind(finding: Finding) -> Finding:
+    """Return what the findings of one paragraph share: their cause and their advice, and for pods their workload."""
+    pod = finding.where.removeprefix("pod/").partition(" ")[0] if finding.where.startswith("pod/") else ""
+    return replace(finding, where=pod.partition("-")[0], what="", remedy=finding.remedy.replace(pod, ""))
 
 
 def _printable(value: Any) -> Any:

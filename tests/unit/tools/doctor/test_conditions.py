@@ -15,7 +15,7 @@ from typing import Any
 import pytest
 
 from kubette.tools.doctor import _links, conditions, finding, machine_report, report
-from kubette.tools.doctor.conditions import failures, static_pods
+from kubette.tools.doctor.conditions import failures, host, static_pods
 from kubette.tools.doctor.facts import (
     Etcd,
     Facts,
@@ -97,7 +97,7 @@ def test_what_is_broken_is_named(condition: str, broken: Break, words: str) -> N
     assert findings
     assert {one.severity for one in findings} == {each.severity for each in conditions.TABLE if each.id == condition}
     assert any(words in f"{one.what}\n{one.why}\n{one.remedy}\n{one.where}" for one in findings), findings
-    assert all(one.where and one.what and one.why and one.remedy for one in findings)
+    assert all(one.where and one.what and (one.why or one.severity == finding.NOTE) for one in findings)
     assert [one.remedy for one in findings if not one.cure and changing_commands(one.remedy)] == []
 
 
@@ -179,7 +179,7 @@ def test_every_link_names_conditions_that_exist() -> None:
                 case ast.Call(ast.Name("link"), words) | ast.keyword("sparing", ast.Tuple(words)):
                     named.update(word.value for word in words if isinstance(word, ast.Constant))
     shared = (_links.ETCD_OUTAGES, _links.RUNTIME_OUTAGES, _links.EXITS, failures._OF_CERTIFICATES, failures._OF_NODE)
-    named.update(conditions.host._OF_GATEWAY.ids, conditions.shortages._UNRELATED, conditions._SYMPTOMS)
+    named.update(host._OF_GATEWAY.ids, host._UNRELATED, host._OF_FAULTS, _links.SYMPTOMS)
     assert named.union(*shared, failures._OF_KUBECONFIGS, static_pods._OF_SETTINGS) <= {
         condition.id for condition in conditions.TABLE
     }
@@ -390,7 +390,7 @@ def test_a_webhook_that_refuses_leases_is_named_in_place_of_the_leader() -> None
 
 def test_only_what_has_worked_is_said_to_work() -> None:
     probes = (Probe(Need.WRITE, "a", Outcome.WORKED), Probe(Need.LOOKUP, "b", Outcome.UNTRIED, "DNS is starting"))
-    _, worked, note, _ = report.text("a", found(replace(healthy.facts(), probes=probes)), 1, probes).splitlines()
+    _, worked, note = report.text("a", found(replace(healthy.facts(), probes=probes)), 1, probes).splitlines()
     assert worked == "These were tried and work: dry runs of writes."
     assert note.startswith("note: not tried: name lookups (b), because DNS is starting")
 

@@ -22,8 +22,10 @@ FORMATS = (
     "[ERROR] plugin/errors: 2 a.example. A: read udp 10.244.0.2:{0}: i/o timeout",
     "[WARNING] ({0}) : Server api/one is DOWN",
 )
-SYMPTOM = Finding("leader-lost", ERROR, "kube-scheduler", "no leader", "none is active", "look at its log")
-CAUSE = replace(SYMPTOM, id="manifest-missing")
+SYMPTOM = Finding(
+    "leader-lost", ERROR, "kube-scheduler", "no leader", "none is active", "look at its log", is_symptom=True
+)
+CAUSE = replace(SYMPTOM, id="manifest-missing", is_symptom=False)
 
 
 def logged(form: str, *ages_s: int, machine: str = "node01") -> list[Line]:

@@ -4,6 +4,7 @@ These tests read the source, so they also see the branches that no other test ta
 """
 
 import ast
+import inspect
 from collections.abc import Iterator
 from functools import cache
 from pathlib import Path
@@ -64,9 +65,8 @@ def remedies_of(path: Path, function: str) -> frozenset[str]:
 def test_each_remedy_of_each_condition_has_a_breakage() -> None:
     offered = set()
     for each in conditions.TABLE:
-        offered |= {
-            f"{each.id} {name}" for name in remedies_of(Path(each.find.__code__.co_filename), each.find.__name__)
-        }
+        rule = inspect.unwrap(each.find)
+        offered |= {f"{each.id} {name}" for name in remedies_of(Path(rule.__code__.co_filename), rule.__name__)}
     assert offered == {breakage.cure for breakage in breakages.with_cures()}
     defined = {name.replace("_", "-") for name in functions(DOCTOR / "remedies.py") if not name.startswith("_")}
     assert defined == {cure.split()[1] for cure in offered}

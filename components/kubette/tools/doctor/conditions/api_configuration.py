@@ -4,12 +4,11 @@ import re
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from kubette.stdx import go_yaml
-from kubette.tools.doctor import _mounts, reading
+from kubette.tools.doctor import reading, settings
 from kubette.tools.doctor._failures import Failure, classify
 from kubette.tools.doctor._links import Component
 from kubette.tools.doctor.facts import Facts, Machine, Need, Outcome
-from kubette.tools.doctor.finding import ERROR, WARNING, Seen, _rule
+from kubette.tools.doctor.finding import CONTROL_PLANES, ERROR, WARNING, Seen, _rule
 
 _SERVER = "kube-apiserver"
 # Each flag that names a configuration file, and how the API server's errors speak of that file.
@@ -50,37 +49,35 @@ def refusals(facts: Facts) -> Iterator[Refusal]:
                 yield Refusal(machine, flag, error)
 
 
-@_rule("component-config-invalid", ERROR, "the API server refuses one of its configuration files")
-def invalid(facts: Facts) -> Iterator[Seen]:
-    for refusal in refusals(facts):
-        path = refusal.machine.flags(_SERVER)[refusal.flag]
-        why = f"{_SERVER} exits at each start, because it refuses the file of --{refusal.flag}"
-        remedy = f"correct {path}; the next start reads it again"
-        yield Seen(refusal.machine.name, refusal.error, why, remedy, about=(Component(_SERVER),))
+@_rule("component-config-invalid", ERROR, "the API server refuses one of its configuration files", refusals)
+def invalid(_: Facts, refusal: Refusal) -> Iterator[Seen]:
+    path = refusal.machine.flags(_SERVER)[refusal.flag]
+    why = f"{_SERVER} exits at each start, because it refuses the file of --{refusal.flag}"
+    remedy = f"correct {path}; the next start reads it again"
+    yield Seen(refusal.machine.name, refusal.error, why, remedy, about=(Component(_SERVER),))
 
 
-@_rule("audit-without-effect", WARNING, "auditing is set up, but no log is kept")
-def audit_without_effect(facts: Facts) -> Iterator[Seen]:
-    for machine in facts.control_planes:
-        flags = machine.flags(_SERVER)
-        has_backend = flags.get("audit-log-path") or flags.get("audit-webhook-config-file")
-        remedy = f"correct {machine.file_to_edit(_SERVER, '--audit-')}"
-        if flags.get("audit-policy-file") and not has_backend:
-            why = "no event is recorded without --audit-log-path or --audit-webhook-config-file"
-            yield Seen(machine.name, f"{_SERVER}: --audit-policy-file={flags['audit-policy-file']}", why, remedy)
-        elif has_backend and not flags.get("audit-policy-file"):
-            what = "No audit policy file provided, no events will be recorded"
-            yield Seen(machine.name, what, f"{_SERVER} has no --audit-policy-file", remedy)
-        elif _is_lost_with_container(machine, flags.get("audit-log-path", "")):
-            why = "no volume is mounted there, so the log stays inside the container and is lost at its next start"
-            yield Seen(machine.name, f"{_SERVER}: --audit-log-path={flags['audit-log-path']}", why, remedy)
+@_rule("audit-without-effect", WARNING, "auditing is set up, but no log is kept", CONTROL_PLANES)
+def audit_without_effect(_: Facts, machine: Machine) -> Iterator[Seen]:
+    flags = machine.flags(_SERVER)
+    has_backend = flags.get("audit-log-path") or flags.get("audit-webhook-config-file")
+    remedy = f"correct {machine.file_to_edit(_SERVER, '--audit-')}"
+    if flags.get("audit-policy-file") and not has_backend:
+        why = "no event is recorded without --audit-log-path or --audit-webhook-config-file"
+        yield Seen(machine.name, f"{_SERVER}: --audit-policy-file={flags['audit-policy-file']}", why, remedy)
+    elif has_backend and not flags.get("audit-policy-file"):
+        what = "No audit policy file provided, no events will be recorded"
+        yield Seen(machine.name, what, f"{_SERVER} has no --audit-policy-file", remedy)
+    elif _is_lost_with_container(machine, flags.get("audit-log-path", "")):
+        why = "no volume is mounted there, so the log stays inside the container and is lost at its next start"
+        yield Seen(machine.name, f"{_SERVER}: --audit-log-path={flags['audit-log-path']}", why, remedy)
 
 
 def _is_lost_with_container(machine: Machine, path: str) -> bool:
     manifest = machine.manifest(_SERVER)
     if manifest is None or manifest.error or not path.startswith("/") or path.startswith("/dev/"):
         return False
-    return _mounts.point_of(manifest, path) is None
+    return settings.mount_point_of(manifest, path) is None
 
 
 @_rule("objects-undecryptable", ERROR, "the API server lacks the key of objects in etcd")
@@ -104,33 +101,25 @@ def undecryptable(facts: Facts) -> Iterator[Seen]:
         yield Seen(machine.name, reading.last_error([told]) or told, why, remedy)
 
 
-@_rule("encryption-without-effect", WARNING, "encryption at rest is set up, but not used")
-def identity_first(facts: Facts) -> Iterator[Seen]:
-    for machine in facts.control_planes:
-        path = machine.flags(_SERVER).get("encryption-provider-config", "")
-        for names in _written_in_the_clear(machine.files[path].text if path in machine.files else ""):
-            why = "the first provider writes, and identity does not encrypt"
-            remedy = f"to encrypt, put identity last in {path}, restart {_SERVER}, and write the objects again"
-            yield Seen(machine.name, f"{names} are stored in the clear", why, remedy)
+@_rule("encryption-without-effect", WARNING, "encryption at rest is set up, but not used", CONTROL_PLANES)
+def identity_first(_: Facts, machine: Machine) -> Iterator[Seen]:
+    path = machine.flags(_SERVER).get("encryption-provider-config", "")
+    for entry in settings.mappings_in(settings.in_file(machine, path).get("resources")):
+        providers = settings.mappings_in(entry.get("providers"))
+        if len(providers) < 2 or "identity" not in providers[0] or not isinstance(entry.get("resources"), list):
+            continue
+        names = ", ".join(map(str, entry["resources"]))
+        why = "the first provider writes, and identity does not encrypt"
+        remedy = f"to encrypt, put identity last in {path}, restart {_SERVER}, and write the objects again"
+        yield Seen(machine.name, f"{names} are stored in the clear", why, remedy)
 
 
-def _written_in_the_clear(text: str) -> list[str]:
-    """Return the resources of each entry that has a key, but begins with the provider identity."""
-    try:
-        entries = go_yaml.load(text)["resources"]
-        unused = [entry for entry in entries if len(entry["providers"]) > 1 and "identity" in entry["providers"][0]]
-        return [", ".join(entry["resources"]) for entry in unused]
-    except (go_yaml.YamlError, LookupError, TypeError):
-        return []  # The API server refuses such a file, and says why.
-
-
-@_rule("oidc-provider-unreachable", ERROR, "the API server cannot reach an OIDC issuer")
-def oidc_unreachable(facts: Facts) -> Iterator[Seen]:
-    for machine in facts.control_planes:
-        flags = machine.flags(_SERVER)
-        told = [line for line in reading.recent(facts, machine.log(_SERVER)) if _OIDC_FAILURE in line]
-        if told and ("oidc-issuer-url" in flags or "authentication-config" in flags):
-            path = flags.get("authentication-config") or machine.file_to_edit(_SERVER, "--oidc-")
-            why = "the API server cannot read the issuer's discovery document, so it refuses all of its tokens"
-            remedy = f"compare the issuer's URL and CA in {path} with ISSUER/.well-known/openid-configuration"
-            yield Seen(machine.name, (reading.last_error(told) or told[-1]).removesuffix('"'), why, remedy)
+@_rule("oidc-provider-unreachable", ERROR, "the API server cannot reach an OIDC issuer", CONTROL_PLANES)
+def oidc_unreachable(facts: Facts, machine: Machine) -> Iterator[Seen]:
+    flags = machine.flags(_SERVER)
+    told = [line for line in reading.recent(facts, machine.log(_SERVER)) if _OIDC_FAILURE in line]
+    if told and ("oidc-issuer-url" in flags or "authentication-config" in flags):
+        path = flags.get("authentication-config") or machine.file_to_edit(_SERVER, "--oidc-")
+        why = "the API server cannot read the issuer's discovery document, so it refuses all of its tokens"
+        remedy = f"compare the issuer's URL and CA in {path} with ISSUER/.well-known/openid-configuration"
+        yield Seen(machine.name, (reading.last_error(told) or told[-1]).removesuffix('"'), why, remedy)

@@ -1,5 +1,6 @@
 """Pure: finds the PodDisruptionBudgets that stop a drain."""
 
+import functools
 from collections.abc import Iterator, Mapping
 
 from kubette.apimachinery import k8s, meta
@@ -17,10 +18,6 @@ _EXPLAINING = (
     *(scheduling.unschedulable, scheduling.unnoticed, pods.image, pods.config_error, pods.mount),
     *(programs.crash_loop, programs.not_ready, workloads.create_refused),
 )
-
-
-def _selector(budget: k8s.PodDisruptionBudget) -> k8s.LabelSelector:
-    return budget["spec"].get("selector") or {}
 
 
 def _guards(budget: k8s.PodDisruptionBudget, pod: k8s.Pod) -> bool:
@@ -47,18 +44,12 @@ def _explanations(facts: Facts) -> dict[str, str]:
     found: dict[str, str] = {}
     for rule in _EXPLAINING:
         for seen in rule(facts):
-            # The scheduler's later sentences are about preemption.
-            found.setdefault(
-                seen.where, seen.what.partition(". ")[0] if rule is scheduling.unschedulable else seen.what
-            )
+            is_schedulers = rule is scheduling.unschedulable  # Its later sentences are about preemption.
+            found.setdefault(seen.where, seen.what.partition(". ")[0] if is_schedulers else seen.what)
     return found
 
 
-def _why_unready(pod: k8s.Pod, explanations: Mapping[str, str]) -> str:
-    if meta.is_being_deleted(pod):
-        return "it is still Terminating"
-    if told := explanations.get(pod_states.where(pod)):
-        return told
+def _state(pod: k8s.Pod) -> str:
     for status in reading.container_statuses(pod):
         if reason := get_in(status, "state", "waiting", "reason"):
             return f"container {status['name']} waits with {reason}"
@@ -69,7 +60,8 @@ def _shortfall(
     facts: Facts, budget: k8s.PodDisruptionBudget, held: k8s.Pod, explanations: Mapping[str, str]
 ) -> tuple[str, str]:
     """Return why a budget lacks ready pods, and the command that shows more."""
-    selected = [pod for pod in facts.all(resources.PODS) if pod_states.is_selected(pod, budget, _selector(budget))]
+    selector = budget["spec"].get("selector") or {}
+    selected = [pod for pod in facts.all(resources.PODS) if pod_states.is_selected(pod, budget, selector)]
     unready = [pod for pod in selected if pod_states.is_active(pod) and not pod_states.is_serving(pod)]
     if unready:
         # A replacement is the newest pod. The held one is to blame only if there is no other.
@@ -77,7 +69,8 @@ def _shortfall(
         is_replacement = meta.creation_timestamp(pod) > meta.creation_timestamp(held)
         subject = f"the replacement {meta.name(pod)}" if is_replacement else meta.name(pod)
         others = f" (nor are {len(unready) - 1} more)" if len(unready) > 1 else ""
-        return f"{subject} is not ready{others}: {_why_unready(pod, explanations)}", pod_states.describe(pod)
+        why = explanations.get(pod_states.where(pod)) or _state(pod)
+        return f"{subject} is not ready{others}: {why}", pod_states.describe(pod)
     for owner in filter(None, map(meta.controller_of, selected)):
         name = _commands.Ref(owner["kind"].lower(), owner["name"], meta.namespace(budget))
         if refusal := explanations.get(str(name)):
@@ -90,7 +83,7 @@ def _shortfall(
 @_rule("budget-blocks-drain", WARNING, "a PodDisruptionBudget allows no disruption")
 def budget_blocks(facts: Facts) -> Iterator[Seen]:
     """Find budgets that no drain can ever satisfy. One that is only tight at the moment matters only during a drain."""
-    explanations = None
+    explanations = functools.cache(lambda: _explanations(facts))
     for budget in facts.all(resources.PODDISRUPTIONBUDGETS):
         status = budget.get("status")
         if not status or status.get("disruptionsAllowed"):
@@ -111,10 +104,7 @@ def budget_blocks(facts: Facts) -> Iterator[Seen]:
             continue
         if 0 < expected <= desired:
             field = "minAvailable" if "minAvailable" in spec else "maxUnavailable"
-            why = (
-                f"{field} {spec.get(field)} of {expected} pods ({healthy} healthy) allows no disruption at all, so "
-                f"kubectl drain retries for ever on the nodes of these pods{stays}"
-            )
+            why = f"{field} {spec.get(field)} of {expected} pods ({healthy} healthy) allows no disruption at all{stays}"
             remedy = f"add replicas, or loosen its {field}"
         elif held:
             why = f"it needs {desired} ready pods and has {healthy}{stays}"
@@ -122,8 +112,7 @@ def budget_blocks(facts: Facts) -> Iterator[Seen]:
         else:
             continue
         if held and (healthy < expected or healthy < desired):
-            explanations = _explanations(facts) if explanations is None else explanations
-            cause, look = _shortfall(facts, budget, held, explanations)
+            cause, look = _shortfall(facts, budget, held, explanations())
             why += f"; {cause}"
             if not meta.is_condition_true(held, "Ready"):
                 remedy += ", or let unready pods go with unhealthyPodEvictionPolicy: AlwaysAllow"
@@ -131,16 +120,11 @@ def budget_blocks(facts: Facts) -> Iterator[Seen]:
         yield Seen(where, _REFUSAL, why, remedy, is_error=is_error)
 
 
-@_rule("budgets-overlap", WARNING, "a pod has several PodDisruptionBudgets")
-def _overlap(facts: Facts) -> Iterator[Seen]:
-    for pod in facts.all(resources.PODS):
-        budgets = [each for each in facts.all(resources.PODDISRUPTIONBUDGETS) if _guards(each, pod)]
-        if len(budgets) > 1:
-            what = "This pod has more than one PodDisruptionBudget, which the eviction subresource does not support."
-            why = "these budgets select the same pods, so the nodes of those pods cannot be drained"
-            yield Seen(
-                _commands.several("poddisruptionbudget", budgets),
-                what,
-                why,
-                "keep one of the budgets, or narrow their selectors",
-            )
+@_rule("budgets-overlap", WARNING, "a pod has several PodDisruptionBudgets", resources.PODS)
+def _overlap(facts: Facts, pod: k8s.Pod) -> Iterator[Seen]:
+    budgets = [each for each in facts.all(resources.PODDISRUPTIONBUDGETS) if _guards(each, pod)]
+    if len(budgets) > 1:
+        what = "This pod has more than one PodDisruptionBudget, which the eviction subresource does not support."
+        why = "these budgets select the same pods, so the nodes of those pods cannot be drained"
+        where = _commands.several("poddisruptionbudget", budgets)
+        yield Seen(where, what, why, "keep one of the budgets, or narrow their selectors")

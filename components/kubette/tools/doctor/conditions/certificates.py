@@ -3,8 +3,9 @@
 Most remedies here overwrite a file, so most conditions ask `evidence` whether anything fails.
 """
 
+import functools
 import re
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import replace
 
 from kubette.apimachinery import timestamps
@@ -14,7 +15,7 @@ from kubette.tools.doctor import _commands, _failures, _links, etcd_view, eviden
 from kubette.tools.doctor._failures import Failure
 from kubette.tools.doctor._links import Address, FilePath, link
 from kubette.tools.doctor.facts import Certificate, Facts, Machine, Need, Outcome
-from kubette.tools.doctor.finding import ERROR, WARNING, Remedy, Seen, _rule
+from kubette.tools.doctor.finding import CONTROL_PLANES, ERROR, MACHINES, POWERED, WARNING, Remedy, Seen, _rule
 from kubette.tools.doctor.probes import targets
 
 SOON_S = 30 * 86400.0  # kubeadm's certificates live a year; a month is time enough to notice
@@ -61,9 +62,7 @@ def _by_path(machine: Machine) -> dict[str, Certificate]:
 
 def _inspection(path: str) -> str:
     file, _, part = path.partition(" (")
-    if part:
-        return f"compare {file} with a kubeconfig that works"
-    return _commands.certificate(file)
+    return f"compare {file} with a kubeconfig that works" if part else _commands.certificate(file)
 
 
 def _by_hand(certificate: Certificate) -> str:
@@ -90,12 +89,10 @@ def _in_use(machine: Machine) -> Iterator[Certificate]:
     for component in machine.commands:
         named.update(machine.flags(component).values())
     # A kubeconfig or the kubelet's configuration may name a file too.
-    configurations = "".join(
-        file.text for path, file in machine.files.items() if path.endswith(("conf", "config", "yaml"))
-    )
+    texts = "".join(file.text for path, file in machine.files.items() if path.endswith(("conf", "config", "yaml")))
     for certificate in machine.certificates:
         path = certificate.path.partition(" (")[0]
-        if path in named or path in configurations or path.endswith(("-current.pem", _KUBELET_SERVING)):
+        if path in named or path in texts or path.endswith(("-current.pem", _KUBELET_SERVING)):
             yield certificate
 
 
@@ -106,11 +103,10 @@ def _is_the_kubelets(path: str) -> bool:
 def _proof(facts: Facts, machine: Machine, path: str, pattern: str = evidence.UNTRUSTED) -> str | None:
     """Return an error that a wrong certificate at this path would cause. A probe that has used it has the last word."""
     kubeconfig = "/etc/kubernetes/kubelet.conf" if path == _KUBELET_CLIENT else path.partition(" (")[0]
-    if probe := evidence.of_kubeconfig(facts, machine, kubeconfig):
-        if probe.outcome is Outcome.WORKED:
-            return None
-        if re.search(pattern, probe.detail):
-            return probe.detail
+    if kubeconfig in settings.working_kubeconfigs(facts, machine):
+        return None
+    if refusal := _refusal(facts, machine, kubeconfig, pattern):
+        return refusal
     if path.startswith("/var/lib/kubelet/kubelet.") and facts.works(Need.LOGS, machine.name):
         return None
     if path == _KUBELET_SERVING and "x509" in pattern:
@@ -120,25 +116,25 @@ def _proof(facts: Facts, machine: Machine, path: str, pattern: str = evidence.UN
     return evidence.failure(facts, machine, pattern)
 
 
+def _merged(find: Callable[[Facts], Iterator[Seen]]) -> Callable[[Facts], Iterator[Seen]]:
+    """Make one case of those that the same commands cure. kubeadm's eleven certificates all end on the same day."""
+
+    @functools.wraps(find)
+    def merged(facts: Facts) -> Iterator[Seen]:
+        groups = reading.grouped(find(facts), lambda seen: seen.remedy if isinstance(seen.remedy, Remedy) else seen)
+        for first, *others in groups.values():
+            about = sum((each.about for each in others), first.about)
+            files = [topic.path for topic in dict.fromkeys(about) if isinstance(topic, FilePath)]
+            more = f"; the same goes for {', '.join(files[1:])}" if files[1:] else ""
+            yield replace(first, why=first.why + more, about=about)
+
+    return merged
+
+
 @_rule("certificate-expired", ERROR, "a certificate has expired")
+@_merged
 def expired(facts: Facts) -> Iterator[Seen]:
     """Report expired certificates that are in use. The cluster's clock proves that their next handshake fails."""
-    return _merged(_each_expired(facts))
-
-
-def _merged(cases: Iterator[Seen]) -> Iterator[Seen]:
-    """Make one case of those that the same commands cure. kubeadm's eleven certificates all end on the same day."""
-    groups: dict[Remedy | Seen, list[Seen]] = {}
-    for seen in cases:
-        groups.setdefault(seen.remedy if isinstance(seen.remedy, Remedy) else seen, []).append(seen)
-    for first, *others in groups.values():
-        about = sum((each.about for each in others), first.about)
-        files = [topic.path for topic in dict.fromkeys(about) if isinstance(topic, FilePath)]
-        more = f"; the same goes for {', '.join(files[1:])}" if files[1:] else ""
-        yield replace(first, why=first.why + more, about=about)
-
-
-def _each_expired(facts: Facts) -> Iterator[Seen]:
     for machine in facts.machines:
         for certificate in _in_use(machine):
             if certificate.not_after <= facts.now:
@@ -181,11 +177,8 @@ def _expired_authorities(facts: Facts, machine: Machine, bundle: Certificate) ->
 
 
 @_rule("certificate-expiring", WARNING, "a certificate expires soon")
+@_merged
 def expiring(facts: Facts) -> Iterator[Seen]:
-    return _merged(_each_expiring(facts))
-
-
-def _each_expiring(facts: Facts) -> Iterator[Seen]:
     for machine in facts.machines:
         for certificate in _in_use(machine):
             left = certificate.not_after - facts.now
@@ -201,20 +194,19 @@ def _each_expiring(facts: Facts) -> Iterator[Seen]:
                     yield Seen(machine.name, what, why, remedy)
 
 
-@_rule("certificate-not-loaded", ERROR, "a component was not restarted after a renewal")
-def not_restarted(facts: Facts) -> Iterator[Seen]:
+@_rule("certificate-not-loaded", ERROR, "a component was not restarted after a renewal", POWERED)
+def not_restarted(facts: Facts, machine: Machine) -> Iterator[Seen]:
     """Report components that are refused although their files are good. They have read them before a renewal."""
-    for machine in facts.powered:
-        names = [name for name in ("kube-controller-manager", "kube-scheduler") if _is_stale(facts, machine, name)]
-        effects = [link("leader-lost", "controller-behind", at=(name,)) for name in names]
-        is_refused = any(each.failure is Failure.UNAUTHORIZED for each in facts.tried(Need.LOGS, Outcome.FAILED))
-        if names and is_refused:  # The API server's certificate for kubelets was renewed at the same time.
-            names.append("kube-apiserver")
-            effects.append(link("logs-unavailable", about=Failure.UNAUTHORIZED))
-        if names:
-            why = "the running process is refused, although its kubeconfig on disk works"
-            remedy = remedies.restart_components(machine, names) or "restart them"
-            yield Seen(machine.name, f"{', '.join(names)}: Unauthorized", why, remedy, effects=tuple(effects))
+    names = [name for name in ("kube-controller-manager", "kube-scheduler") if _is_stale(facts, machine, name)]
+    effects = [link("leader-lost", "controller-behind", at=(name,)) for name in names]
+    is_refused = any(each.failure is Failure.UNAUTHORIZED for each in facts.tried(Need.LOGS, Outcome.FAILED))
+    if names and is_refused:  # The API server's certificate for kubelets was renewed at the same time.
+        names.append("kube-apiserver")
+        effects.append(link("logs-unavailable", about=Failure.UNAUTHORIZED))
+    if names:
+        why = "the running process is refused, although its kubeconfig on disk works"
+        remedy = remedies.restart_components(machine, names) or "restart them"
+        yield Seen(machine.name, f"{', '.join(names)}: Unauthorized", why, remedy, effects=tuple(effects))
 
 
 def _is_stale(facts: Facts, machine: Machine, component: str) -> bool:
@@ -227,18 +219,17 @@ def _is_stale(facts: Facts, machine: Machine, component: str) -> bool:
     return is_for_lease and machine.runs(component) and kubeconfig in settings.working_kubeconfigs(facts, machine)
 
 
-@_rule("certificate-signer-wrong", ERROR, "a certificate is signed by a CA that its peers do not trust")
-def wrong_signer(facts: Facts) -> Iterator[Seen]:
-    for machine in facts.machines:
-        known = _by_path(machine)
-        for path, authority in _SIGNERS.items():
-            if _is_foreign(path, authority, known):
-                what = f"{path}: x509: certificate signed by unknown authority"
-                why = f"it was signed by {known[path].signer or known[path].issuer}, and not by {authority}"
-                remedy = f"find out which of the two was replaced: {_inspection(path)}; {_inspection(authority)}"
-                signing = remedies.sign_worker_kubelet(facts, machine) if path == _KUBELET_CLIENT else None
-                seen = Seen(machine.name, what, why, signing or remedy, about=_links.of_file(machine, path))
-                yield evidence.weighed(seen, _proof(facts, machine, path))
+@_rule("certificate-signer-wrong", ERROR, "a certificate is signed by a CA that its peers do not trust", MACHINES)
+def wrong_signer(facts: Facts, machine: Machine) -> Iterator[Seen]:
+    known = _by_path(machine)
+    for path, authority in _SIGNERS.items():
+        if _is_foreign(path, authority, known):
+            what = f"{path}: x509: certificate signed by unknown authority"
+            why = f"it was signed by {known[path].signer or known[path].issuer}, and not by {authority}"
+            remedy = f"find out which of the two was replaced: {_inspection(path)}; {_inspection(authority)}"
+            signing = remedies.sign_worker_kubelet(facts, machine) if path == _KUBELET_CLIENT else None
+            seen = Seen(machine.name, what, why, signing or remedy, about=_links.of_file(machine, path))
+            yield evidence.weighed(seen, _proof(facts, machine, path))
 
 
 def _is_foreign(path: str, authority: str, known: dict[str, Certificate]) -> bool:
@@ -250,96 +241,84 @@ def _signer_key(leaf: Certificate, known: dict[str, Certificate]) -> str:
     return leaf.signer_key or (known[leaf.signer].key if leaf.signer in known else "")
 
 
-@_rule("certificate-not-trusted", ERROR, "a flag names a certificate that the other side does not trust")
-def trust(facts: Facts) -> Iterator[Seen]:
+@_rule("certificate-not-trusted", ERROR, "a flag names a certificate that the peer does not trust", CONTROL_PLANES)
+def trust(facts: Facts, machine: Machine) -> Iterator[Seen]:
     """Report certificates that the peer's CA has not signed. They are found by flags, whatever their file names."""
-    for machine in facts.control_planes:
-        known = _by_path(machine)
-        for component, flag, judge, judge_flag in _TRUST:
-            # The files may mislead, because of an intermediate CA or because the kubelets have a CA of their own.
-            need = Need.WRITE if "etcd" in (component, judge) else Need.LOGS
-            if facts.works(need) and not evidence.failure(facts, machine, evidence.UNTRUSTED):
-                continue
-            path = machine.flags(component).get(flag, "")
-            authority = machine.flags(judge).get(judge_flag, "")
-            if _is_foreign(path, authority, known):
-                what = f"{component}: --{flag}={path}"
-                why = f"this certificate was not signed by the CA of {judge} --{judge_flag}={authority}"
-                remedy = f"correct one of these flags; the first is in {machine.file_to_edit(component, path)}"
-                yield Seen(machine.name, what, why, remedy, about=_links.of_file(machine, path))
-
-
-@_rule("certificate-key-mismatch", ERROR, "a certificate and its private key do not belong together")
-def key_mismatch(facts: Facts) -> Iterator[Seen]:
-    for machine in facts.machines:
-        known = _by_path(machine)
-        pairs = {(path, path.removesuffix(".crt") + ".key") for path in known if path.endswith(".crt")}
-        pairs |= {
-            (p, p.replace("(client certificate)", "(client key)")) for p in known if p.endswith("(client certificate)")
-        }
-        for component in ("etcd", "kube-apiserver"):
-            flags = machine.flags(component)
-            pairs |= {(flags.get(certificate, ""), flags.get(key, "")) for certificate, key in _PAIRS}
-        for certificate, key in sorted(pairs):
-            if certificate in known and machine.keys.get(key) and machine.keys[key] not in known[certificate].all_keys:
-                what = f"{certificate}, {key}: tls: private key does not match public key"
-                why = "the certificate and the key belong to different key pairs"
-                remedy = f"put back the one that was replaced, or sign a new pair; {_inspection(certificate)}"
-                seen = Seen(machine.name, what, why, remedy, about=_links.of_file(machine, certificate))
-                proof = _proof(facts, machine, certificate, r"(?i)private key|key.values.mismatch")
-                yield evidence.weighed(seen, proof)
-
-
-@_rule(
-    "service-account-key-mismatch", ERROR, "service account tokens are signed with one key and verified with another"
-)
-def service_account_key(facts: Facts) -> Iterator[Seen]:
-    for machine in facts.control_planes:
-        known = dict(machine.keys) | {c.path: c.key for c in machine.certificates if c.path not in machine.keys}
-        # During a rotation the flag is repeated, or its file has several keys.
-        files = machine.flag_values("kube-apiserver", "service-account-key-file")
-        if not files or not all(map(known.get, files)):
+    known = _by_path(machine)
+    for component, flag, judge, judge_flag in _TRUST:
+        # The files may mislead, because of an intermediate CA or because the kubelets have a CA of their own.
+        need = Need.WRITE if "etcd" in (component, judge) else Need.LOGS
+        if facts.works(need) and not evidence.failure(facts, machine, evidence.UNTRUSTED):
             continue
-        accepted = {key for path in files for key in machine.key_bundles.get(path, (known[path],))}
-        for who, flag in (
-            ("kube-apiserver", "service-account-signing-key-file"),
-            ("kube-controller-manager", "service-account-private-key-file"),
-        ):
-            signing = machine.flags(who).get(flag, "")
-            if known.get(signing) and known[signing] not in accepted:
-                what = f"{' or '.join(files)} is not the public key of {signing}"
-                why = f"tokens that {who} signs are refused: Unauthorized"
-                remedy = f"give kube-apiserver the public key of {signing} as another --service-account-key-file"
-                proof = evidence.failure(facts, machine, "Unauthorized|invalid bearer token")
-                yield evidence.weighed(Seen(machine.name, what, why, remedy), proof)
+        path = machine.flags(component).get(flag, "")
+        authority = machine.flags(judge).get(judge_flag, "")
+        if _is_foreign(path, authority, known):
+            what = f"{component}: --{flag}={path}"
+            why = f"this certificate was not signed by the CA of {judge} --{judge_flag}={authority}"
+            remedy = f"correct one of these flags; the first is in {machine.file_to_edit(component, path)}"
+            yield Seen(machine.name, what, why, remedy, about=_links.of_file(machine, path))
 
 
-@_rule("apiserver-certificate-names", ERROR, "kube-apiserver's certificate lacks an address that clients use")
-def serving_names(facts: Facts) -> Iterator[Seen]:
-    """Report an address that the API server's certificate lacks, if a client has refused the server for it."""
-    for machine in facts.control_planes:
-        path = machine.flags("kube-apiserver").get("tls-cert-file", "")
-        certificate = _by_path(machine).get(path)
-        if certificate is None:
-            continue
-        # Another control plane's own address need not be in this one's certificate.
-        foreign = {each for other in facts.control_planes if other is not machine for each in _own_names(other)}
-        refused = _refused_names(facts)
-        missing = [name for name in refused if name not in certificate.names and name not in foreign]
-        if missing:
-            why = f"{path} lacks {', '.join(missing)} among its SANs, so clients that connect there refuse the server"
-            remedy = remedies.add_serving_names(facts, machine, certificate, missing)
-            by_hand = f"sign a new one that also keeps all its present names: {', '.join(certificate.names)}"
-            effects = [link("kubeconfig-server-wrong", about=Address(name)) for name in missing]
-            effects.append(link("list-failed", about=Failure.WRONG_NAME))
-            if settings.field(facts.find(resources.SERVICES, "default/kubernetes"), "spec", "clusterIP") in missing:
-                effects.append(link("dns-down", about=_links.DNS))
-                effects.append(link("pod-not-ready", at=_links.addon_places(facts, _links.DNS)))
-            yield Seen(machine.name, refused[missing[0]], why, remedy or by_hand, effects=tuple(effects))
+@_rule("certificate-key-mismatch", ERROR, "a certificate and its private key do not belong together", MACHINES)
+def key_mismatch(facts: Facts, machine: Machine) -> Iterator[Seen]:
+    known = _by_path(machine)
+    pairs = {(path, path.removesuffix(".crt") + ".key") for path in known if path.endswith(".crt")}
+    pairs |= {(path, path.replace("certificate)", "key)")) for path in known if path.endswith("certificate)")}
+    for component in ("etcd", "kube-apiserver"):
+        flags = machine.flags(component)
+        pairs |= {(flags.get(certificate, ""), flags.get(key, "")) for certificate, key in _PAIRS}
+    for certificate, key in sorted(pairs):
+        if certificate in known and machine.keys.get(key) and machine.keys[key] not in known[certificate].all_keys:
+            what = f"{certificate}, {key}: tls: private key does not match public key"
+            why = "the certificate and the key belong to different key pairs"
+            remedy = f"put back the one that was replaced, or sign a new pair; {_inspection(certificate)}"
+            seen = Seen(machine.name, what, why, remedy, about=_links.of_file(machine, certificate))
+            proof = _proof(facts, machine, certificate, r"(?i)private key|key.values.mismatch")
+            yield evidence.weighed(seen, proof)
 
 
-def _own_names(machine: Machine) -> set[str]:
-    return {machine.name, machine.node_name, machine.address, settings.api_address(machine)}
+@_rule("service-account-key-mismatch", ERROR, "tokens are signed with a key that is not accepted", CONTROL_PLANES)
+def service_account_key(facts: Facts, machine: Machine) -> Iterator[Seen]:
+    known = dict(machine.keys) | {c.path: c.key for c in machine.certificates if c.path not in machine.keys}
+    # During a rotation the flag is repeated, or its file has several keys.
+    files = machine.flag_values("kube-apiserver", "service-account-key-file")
+    if not files or not all(map(known.get, files)):
+        return
+    accepted = {key for path in files for key in machine.key_bundles.get(path, (known[path],))}
+    for who, flag in (
+        ("kube-apiserver", "service-account-signing-key-file"),
+        ("kube-controller-manager", "service-account-private-key-file"),
+    ):
+        signing = machine.flags(who).get(flag, "")
+        if known.get(signing) and known[signing] not in accepted:
+            what = f"{' or '.join(files)} is not the public key of {signing}"
+            why = f"tokens that {who} signs are refused: Unauthorized"
+            remedy = f"give kube-apiserver the public key of {signing} as another --service-account-key-file"
+            proof = evidence.failure(facts, machine, "Unauthorized|invalid bearer token")
+            yield evidence.weighed(Seen(machine.name, what, why, remedy), proof)
+
+
+@_rule("apiserver-certificate-names", ERROR, "kube-apiserver's certificate lacks an address in use", CONTROL_PLANES)
+def serving_names(facts: Facts, machine: Machine) -> Iterator[Seen]:
+    path = machine.flags("kube-apiserver").get("tls-cert-file", "")
+    certificate = machine._certificate(path)
+    if certificate is None:
+        return
+    # Another control plane's own address need not be in this one's certificate.
+    others = [other for other in facts.control_planes if other is not machine]
+    foreign = {name for one in others for name in (one.name, one.node_name, one.address, settings.api_address(one))}
+    refused = _refused_names(facts)
+    missing = [name for name in refused if name not in certificate.names and name not in foreign]
+    if missing:
+        why = f"{path} lacks {', '.join(missing)} among its SANs, so clients that connect there refuse the server"
+        remedy = remedies.add_serving_names(facts, machine, certificate, missing)
+        by_hand = f"sign a new one that also keeps all its present names: {', '.join(certificate.names)}"
+        effects = [link("kubeconfig-server-wrong", about=Address(name)) for name in missing]
+        effects.append(link("list-failed", about=Failure.WRONG_NAME))
+        if settings.field(facts.find(resources.SERVICES, "default/kubernetes"), "spec", "clusterIP") in missing:
+            effects.append(link("dns-down", about=_links.DNS))
+            effects.append(link("pod-not-ready", at=_links.addon_places(facts, _links.DNS)))
+        yield Seen(machine.name, refused[missing[0]], why, remedy or by_hand, effects=tuple(effects))
 
 
 def _refused_names(facts: Facts) -> dict[str, str]:
@@ -350,20 +329,18 @@ def _refused_names(facts: Facts) -> dict[str, str]:
     return {each[1]: each[0] for each in found if each}
 
 
-@_rule("key-permissions", WARNING, "others can read a private key or a kubeconfig")
-def permissions(facts: Facts) -> Iterator[Seen]:
-    for machine in facts.machines:
-        # A component that is not root may read its key through the file's group.
-        forbidden = 0o007 if settings.has_other_users(machine) else 0o077
-        for path, file in machine.files.items():
-            if _PRIVATE.search(path) and file.text and file.mode & forbidden:
-                what = f"{path}: permissions 0{file.mode:o} are too open"
-                remedy = remedies.make_private(machine, path) or "let only the user of its component read it"
-                yield Seen(machine.name, what, "whoever reads this private key can act in its name", remedy)
+@_rule("key-permissions", WARNING, "others can read a private key or a kubeconfig", MACHINES)
+def permissions(_: Facts, machine: Machine) -> Iterator[Seen]:
+    # A component that is not root may read its key through the file's group.
+    forbidden = 0o007 if settings.has_other_users(machine) else 0o077
+    for path, file in machine.files.items():
+        if _PRIVATE.search(path) and file.text and file.mode & forbidden:
+            what = f"{path}: permissions 0{file.mode:o} are too open"
+            remedy = remedies.make_private(machine, path) or "let only the user of its component read it"
+            yield Seen(machine.name, what, "whoever reads this private key can act in its name", remedy)
 
 
 def _refusal(facts: Facts, machine: Machine, path: str, pattern: str) -> str | None:
-    """Return the error of a request with this kubeconfig, if it matches the pattern."""
     probe = evidence.of_kubeconfig(facts, machine, path)
     return probe.detail if probe and probe.outcome is Outcome.FAILED and re.search(pattern, probe.detail) else None
 
@@ -406,7 +383,6 @@ def _authority_keys(facts: Facts) -> set[str]:
 
 @_rule("kubeconfig-ca-mismatch", ERROR, "a kubeconfig trusts another CA than this cluster's")
 def kubeconfig_authority(facts: Facts) -> Iterator[Seen]:
-    """Report a kubeconfig whose CA is that of another cluster, or an earlier CA of this one."""
     keys = _authority_keys(facts)
     for machine in facts.machines if keys else ():
         for path, certificate in _embedded(facts, machine, "certificate authority"):

@@ -1,4 +1,4 @@
-"""Pure: checks the API server's response, leader election and version skew."""
+"""Pure: checks the API server's response, leader election, version skew, webhooks and signing requests."""
 
 import re
 from collections.abc import Iterator
@@ -12,14 +12,16 @@ from kubette.tools.doctor import _commands, _links, reading, remedies
 from kubette.tools.doctor._commands import ref
 from kubette.tools.doctor._failures import Failure
 from kubette.tools.doctor._links import Link, Webhook, link
-from kubette.tools.doctor.facts import Facts, Need, Outcome
-from kubette.tools.doctor.finding import ERROR, WARNING, Seen, _rule
+from kubette.tools.doctor.facts import Facts, Machine, Need, Outcome
+from kubette.tools.doctor.finding import CONTROL_PLANES, ERROR, NOTE, WARNING, Seen, _rule
 from kubette.tools.doctor.probes import progress, writes
 
 LEADERS = progress.LEADERS
 ELECTION_S = 25.0  # A lease lasts 15 s, and the API server needs some more to start.
 # Upstream's first check of an aggregated API may come before kube-proxy's rules, and the next comes after 30 s.
 AGGREGATION_S = 60.0
+_MANAGER = "kube-controller-manager"
+_SIGNING_S = 10.0
 
 
 @_rule("apiserver-unreachable", ERROR, "the API server does not respond")
@@ -31,7 +33,7 @@ def apiserver_down(facts: Facts) -> Iterator[Seen]:
     about = _links.of_error(error)
     running = [machine.name for machine in facts.control_planes if machine.runs("kube-apiserver")]
     why = f"it was seen running on {', '.join(running) or 'no control plane'}"
-    remedy = f"on a control plane: {_look_at(facts, 'kube-apiserver')}"
+    remedy = f"on a control plane: {_commands.look_at(facts, 'kube-apiserver')}"
     if Failure.OVERLOADED in about:
         why = "it is overloaded, and refuses the requests that exceed its limits"
         remedy = "find the client that sends so many; the server never refuses the group system:masters"
@@ -55,10 +57,6 @@ def _interruption(facts: Facts) -> str:
     return failed[0].detail if failed and facts.restarted_servers else ""
 
 
-def _look_at(facts: Facts, component: str) -> str:
-    return _commands.containers(component) if facts.style == "kubeadm" else _commands.journal(component)
-
-
 @_rule("administrator-forbidden", ERROR, "the administrator has no permissions")
 def administrator_forbidden(facts: Facts) -> Iterator[Seen]:
     if facts.objects is not None and "is forbidden: User" in facts.api_error and not facts.is_emptied:
@@ -69,14 +67,13 @@ def administrator_forbidden(facts: Facts) -> Iterator[Seen]:
 
 @_rule("leader-lost", ERROR, "no scheduler or no controller manager is active")
 def leader_lost(facts: Facts) -> Iterator[Seen]:
-    leases = {meta.key(lease): lease.get("spec") or {} for lease in facts.all(resources.LEASES)}
     renewing = {probe.subject for probe in facts.tried(Need.CONTROLLERS, Outcome.WORKED)}
     for name in progress.elected(facts) if facts.knows("leases") else ():
         # After a boot, the new process must wait until the lease of the old one has run out.
         is_campaigning = any(m.uptime_s < ELECTION_S and m.runs(name) for m in facts.control_planes)
         if name in renewing or is_campaigning:
             continue
-        spec = leases.get(f"kube-system/{name}", {})
+        spec = (facts.find(resources.LEASES, f"kube-system/{name}") or {}).get("spec") or {}
         holder = spec.get("holderIdentity")
         silent_s = facts.now - reading.moment(spec.get("renewTime"))
         if holder and silent_s <= 2 * (spec.get("leaseDurationSeconds") or 15):
@@ -84,7 +81,8 @@ def leader_lost(facts: Facts) -> Iterator[Seen]:
         state = f"held by {holder}, not renewed for {int(silent_s)} s" if holder else "nobody holds it"
         told = reading.last_error(line for m in facts.powered for line in reading.recent(facts, m.log(name)))
         why = f"no {name} is active" + (f"; it says: {told}" if told else "")
-        yield Seen(name, f"lease kube-system/{name}: {state}", why, _look_at(facts, name), about=_links.of_error(told))
+        what = f"lease kube-system/{name}: {state}"
+        yield Seen(name, what, why, _commands.look_at(facts, name), about=_links.of_error(told))
 
 
 def _version(text: str) -> releases.Release | None:
@@ -108,11 +106,7 @@ def _servers(facts: Facts) -> dict[str, releases.Release]:
     return {node: version for _, node, version in _versions(facts, "component", "kube-apiserver")}
 
 
-@_rule(
-    "component-version-skew",
-    ERROR,
-    "a controller manager or scheduler has a version that the API server does not support",
-)
+@_rule("component-version-skew", ERROR, "the API server does not support a controller manager's or scheduler's version")
 def component_skew(facts: Facts) -> Iterator[Seen]:
     for pod, node, version in _versions(facts, "component", *LEADERS):
         # The server on its own machine is the only one that it is sure to use.
@@ -125,7 +119,7 @@ def component_skew(facts: Facts) -> Iterator[Seen]:
 
 @_rule("apiserver-version-skew", ERROR, "API servers are more than one minor version apart")
 def apiservers_skew(facts: Facts) -> Iterator[Seen]:
-    versions = {version: node for _, node, version in _versions(facts, "component", "kube-apiserver")}
+    versions = {version: node for node, version in _servers(facts).items()}
     if versions and max(versions).minor - min(versions).minor > 1:
         oldest = min(versions)
         newest = max(versions)
@@ -135,7 +129,6 @@ def apiservers_skew(facts: Facts) -> Iterator[Seen]:
 
 
 def _node_skew(facts: Facts, node: str, component: str, version: releases.Release) -> Iterator[Seen]:
-    """Report a kubelet or a kube-proxy that fits none of the API servers."""
     servers = sorted(filter(None, (*_servers(facts).values(), _version(facts.version))))
     if servers and releases.is_newer_line(version, servers[-1]):
         what = f"{component} {version} beside kube-apiserver {servers[-1]}"
@@ -146,11 +139,10 @@ def _node_skew(facts: Facts, node: str, component: str, version: releases.Releas
         yield Seen(node, what, why, f"upgrade it to at most {servers[0]}")
 
 
-@_rule("kubelet-version-skew", ERROR, "a kubelet is newer, or much older, than the API server")
-def kubelet_skew(facts: Facts) -> Iterator[Seen]:
-    for node in facts.all(resources.NODES):
-        if version := _version(str(get_in(node, "status", "nodeInfo", "kubeletVersion") or "")):
-            yield from _node_skew(facts, meta.name(node), "kubelet", version)
+@_rule("kubelet-version-skew", ERROR, "a kubelet is newer, or much older, than the API server", resources.NODES)
+def kubelet_skew(facts: Facts, node: k8s.Node) -> Iterator[Seen]:
+    if version := _version(str(get_in(node, "status", "nodeInfo", "kubeletVersion") or "")):
+        yield from _node_skew(facts, meta.name(node), "kubelet", version)
 
 
 @_rule("kube-proxy-version-skew", ERROR, "a kube-proxy is newer, or much older, than the API server")
@@ -159,22 +151,19 @@ def proxy_skew(facts: Facts) -> Iterator[Seen]:
         yield from _node_skew(facts, node, "kube-proxy", version)
 
 
-@_rule("apiservice-unavailable", ERROR, "an aggregated API cannot be reached")
-def apiservice_unavailable(facts: Facts) -> Iterator[Seen]:
-    for service in facts.all(resources.APISERVICES):
-        condition = reading.condition(service, "Available")
-        if condition.get("status") != "False":
-            continue
-        name = meta.key(service)
-        where = f"apiservice/{name}"
-        what = f"{condition.get('reason')}: {condition.get('message')}"
-        why = "the API server cannot use this aggregated API"
-        is_booting = any(machine.uptime_s < AGGREGATION_S for machine in facts.control_planes)
-        if is_booting and condition.get("reason") == "FailedDiscoveryCheck":
-            effects = (link("list-failed", about=ref("apiservice", service)),)
-            yield Seen(where, f"it is not available yet: {what}", why, "wait a moment", is_note=True, effects=effects)
-        else:
-            yield Seen(where, what, why, ref("apiservice", service).describe())
+@_rule("apiservice-unavailable", ERROR, "an aggregated API cannot be reached", resources.APISERVICES)
+def apiservice_unavailable(facts: Facts, service: k8s.APIService) -> Iterator[Seen]:
+    condition = reading.condition(service, "Available")
+    if condition.get("status") != "False":
+        return
+    name = ref("apiservice", service)
+    what = f"{condition.get('reason')}: {condition.get('message')}"
+    is_booting = any(machine.uptime_s < AGGREGATION_S for machine in facts.control_planes)
+    if is_booting and condition.get("reason") == "FailedDiscoveryCheck":
+        effects = (link("list-failed", about=name),)
+        yield Seen(str(name), f"it is not available yet: {what}", is_note=True, effects=effects)
+    else:
+        yield Seen(str(name), what, "the API server cannot use this aggregated API", name.describe())
 
 
 def webhooks(facts: Facts) -> Iterator[tuple[str, str, Object]]:
@@ -188,18 +177,14 @@ def webhooks(facts: Facts) -> Iterator[tuple[str, str, Object]]:
 def webhook_effects(facts: Facts, name: str) -> tuple[Link, ...]:
     """Return what a broken webhook causes. Components log its name when it refuses their leases and their status."""
     webhook = Webhook(name)
-
-    def is_refused(log: tuple[str, ...]) -> bool:
-        return webhook in map(_links.webhook_in, log)
-
     effects = [link(about=webhook, sparing=("webhook-unavailable", "webhook-failing"))]
     for machine in facts.powered:
-        if is_refused(machine.log("kubelet")):
+        if webhook in map(_links.webhook_in, machine.log("kubelet")):
             effects.append(link("node-not-ready", "kube-proxy-missing", at=(f"node/{machine.node_name}",)))
             # Pods that cannot report their new addresses leave the Services with old endpoints.
             effects.append(link("lookup-failed", "dns-down"))
         for leader in LEADERS:
-            if is_refused(machine.log(leader)):
+            if webhook in map(_links.webhook_in, machine.log(leader)):
                 effects.append(link("leader-lost", at=(leader,)))
                 effects.append(link(*_links.EXITS, at=(machine.name,), about=Failure.LOST_LEASE))
     return tuple(effects)
@@ -207,16 +192,16 @@ def webhook_effects(facts: Facts, name: str) -> tuple[Link, ...]:
 
 @_rule("webhook-unavailable", ERROR, "requests are refused because a webhook does not respond")
 def webhook_down(facts: Facts) -> Iterator[Seen]:
-    services = {meta.key(service): service for service in facts.all(resources.SERVICES)}
     slices = reading.slices_by_service(facts.all(resources.ENDPOINTSLICES))
     for resource, configuration, webhook in webhooks(facts) if facts.knows("services") else ():
         service = get_in(webhook, "clientConfig", "service")
         if service is None or webhook.get("failurePolicy", "Fail") != "Fail":
             continue
         key = f"{service.get('namespace')}/{service.get('name')}"
-        if key not in services:
+        found = facts.find(resources.SERVICES, key)
+        if found is None:
             told = f'service "{service.get("name")}" not found'
-        elif reading.ready_endpoints(slices.get(key, ())) or get_in(services[key], "spec", "type") == "ExternalName":
+        elif reading.ready_endpoints(slices.get(key, ())) or get_in(found, "spec", "type") == "ExternalName":
             continue
         else:
             told = f'no endpoints available for service "{service.get("name")}"'
@@ -227,16 +212,15 @@ def webhook_down(facts: Facts) -> Iterator[Seen]:
         yield Seen(f"{resource}/{configuration}", what, why, remedy, effects=effects, about=(Webhook(webhook["name"]),))
 
 
-@_rule("csr-pending", WARNING, "a certificate signing request waits for approval")
-def csr_pending(facts: Facts) -> Iterator[Seen]:
-    for csr in facts.all(resources.CERTIFICATESIGNINGREQUESTS):
-        conditions = get_in(csr, "status", "conditions") or []
-        # If anything approves a request automatically, it does so at once.
-        if not conditions and reading.age_s(csr, facts.now) > 30:
-            request = ref("csr", csr)
-            why = f"nobody has approved or denied this request of {get_in(csr, 'spec', 'username')}"
-            remedy = f"see what it asks for before you approve it: {request.describe()}"
-            yield Seen(str(request), "Pending", why, remedy)
+@_rule("csr-pending", WARNING, "a certificate signing request waits for approval", resources.CERTIFICATESIGNINGREQUESTS)
+def csr_pending(facts: Facts, csr: k8s.CertificateSigningRequest) -> Iterator[Seen]:
+    conditions = get_in(csr, "status", "conditions") or []
+    # If anything approves a request automatically, it does so at once.
+    if not conditions and reading.age_s(csr, facts.now) > 30:
+        request = ref("csr", csr)
+        why = f"nobody has approved or denied this request of {get_in(csr, 'spec', 'username')}"
+        remedy = f"see what it asks for before you approve it: {request.describe()}"
+        yield Seen(str(request), "Pending", why, remedy)
 
 
 @_rule("bootstrap-token-expired", WARNING, "a bootstrap token has expired")
@@ -246,3 +230,37 @@ def token_expired(facts: Facts) -> Iterator[Seen]:
             what = f"bootstrap token {token.id} has expired"
             why = f'a join with the token ID "{token.id}" fails'
             yield Seen(f"secret/bootstrap-token-{token.id}", what, why, "join with another token: kubeadm token list")
+
+
+def _unsigned(facts: Facts) -> Iterator[k8s.CertificateSigningRequest]:
+    for request in facts.all(resources.CERTIFICATESIGNINGREQUESTS):
+        if meta.is_condition_true(request, "Approved") and not get_in(request, "status", "certificate"):
+            yield request
+
+
+@_rule("csr-signer-off", ERROR, "kube-controller-manager has no CA to sign requests with", CONTROL_PLANES)
+def signer_off(facts: Facts, machine: Machine) -> Iterator[Seen]:
+    flags = machine.flags(_MANAGER)
+    if not flags or flags.get("cluster-signing-cert-file") or "$" in "".join(machine.commands[_MANAGER]):
+        return
+    signers = [signer for signer, flag in progress._SIGNER_FLAGS.items() if not flags.get(flag)]
+    waiting = [each for each in _unsigned(facts) if each["spec"].get("signerName") in signers]
+    if waiting:
+        what = f"csr/{meta.name(waiting[0])} is approved, but has no certificate"
+        why = f"{_MANAGER} has been given no CA, so it signs nothing"
+        path = machine.file_to_edit(_MANAGER, "ExecStart")
+        remedy = f"set --cluster-signing-cert-file and --cluster-signing-key-file in {path}, or sign it yourself"
+        effects = (link("controller-behind", about=_links.SIGNER),)
+        yield Seen(machine.name, what, why, remedy, effects=effects)
+
+
+@_rule("csr-not-issued", NOTE, "an approved request has got no certificate", _unsigned)
+def not_issued(facts: Facts, request: k8s.CertificateSigningRequest) -> Iterator[Seen]:
+    where = f"csr/{meta.name(request)}"
+    signer = request["spec"].get("signerName")
+    if failed := reading.condition(request, "Failed"):
+        what = f"Approved,Failed, because the signer {signer} refuses it: {failed.get('message')}"
+        yield Seen(where, what, remedy="send a new request that fits the signer's rules")
+    elif signer not in progress._SIGNER_FLAGS and reading.age_s(request, facts.now) > _SIGNING_S:
+        what = f"it is approved but not issued, and {signer} is not a signer of {_MANAGER}"
+        yield Seen(where, what, remedy="sign it yourself, or run that signer")

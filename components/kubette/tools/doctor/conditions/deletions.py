@@ -30,7 +30,6 @@ def _waited_s(facts: Facts, obj: Object) -> float:
 
 
 def _held(objects: list[tuple[str, Object]]) -> str:
-    """Return the first few objects with their finalizers."""
     named = [f"{ref(resource, obj)} ({', '.join(meta.finalizers(obj))})" for resource, obj in objects]
     return f"finalizers hold {listed(named)}"
 
@@ -100,10 +99,7 @@ def object_stuck(facts: Facts) -> Iterator[Seen]:
         remedy = _release(resource, obj)
         if is_protected:
             remedy = f"it goes when nothing uses it any more: {name.describe()}"
-        causes = (
-            link("crd-stuck", at=(f"crd/{resource}",)),
-            link("namespace-stuck", at=(f"namespace/{meta.namespace(obj)}",)),
-        )
+        causes = (link("crd-stuck", "namespace-stuck", at=(f"crd/{resource}", f"namespace/{meta.namespace(obj)}")),)
         why = f"finalizers hold it: {', '.join(sorted(finalizers))}"
         if users := _users(facts, resource, obj):
             why += f"; it is still used by {listed(users)}"

@@ -2,18 +2,18 @@
 
 import posixpath
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
 from kubette.apimachinery.objects import Object
 from kubette.cluster.upstream import etcd_support
 from kubette.stdx.mappings import get_in
-from kubette.tools.doctor import _commands, _links, _mounts, etcd_view, evidence, remedies
+from kubette.tools.doctor import _commands, _links, etcd_view, evidence, remedies, settings
 from kubette.tools.doctor._failures import Failure, classify
 from kubette.tools.doctor._links import Address, Topic, link
 from kubette.tools.doctor.conditions import etcd_members
 from kubette.tools.doctor.facts import NO_RESPONSE, UNLISTED, Etcd, Facts, Machine, Need
-from kubette.tools.doctor.finding import ERROR, WARNING, Seen, _rule
+from kubette.tools.doctor.finding import ERROR, POWERED, WARNING, Seen, _rule
 
 QUOTA_BYTES = 2 << 30  # etcd's own default
 NEAR_QUOTA = 0.8
@@ -21,8 +21,8 @@ _MAKE_ROOM = "compact the history and defragment each member, or raise the quota
 _DEFAULT_DATA_DIR = "/var/lib/etcd"
 
 
-def _voters(etcd: Etcd) -> list[dict[str, object]]:
-    return [m for m in etcd.members if not m.get("isLearner")]
+def _voters(members: Iterable[Object]) -> list[Object]:
+    return [member for member in members if not member.get("isLearner")]
 
 
 def _statuses(facts: Facts) -> dict[int, Object]:
@@ -38,7 +38,6 @@ def _statuses(facts: Facts) -> dict[int, Object]:
 
 @_rule("etcd-unavailable", ERROR, "etcd does not respond, or has no quorum")
 def down(facts: Facts) -> Iterator[Seen]:
-    """Report that no member can read, because none responds or the quorum is lost."""
     if told := etcd_view.best(facts):
         if told.read_error:
             yield _without_quorum(facts, told)
@@ -49,23 +48,20 @@ def down(facts: Facts) -> Iterator[Seen]:
     for machine, etcd in etcd_view.answers(facts):
         if etcd.is_local:
             why = "etcd does not respond on this machine"
-            remedy = _look_at(facts, machine.name)
+            remedy = f"on {machine.name}: {_commands.look_at(facts, 'etcd')}"
         else:
             why = f"the external etcd does not respond at {machine.flags('kube-apiserver').get('etcd-servers')}"
             remedy = "on the machine of etcd: systemctl status etcd; journalctl -u etcd -n 20"
-        about = _links.of_error(etcd.error)
         # An API server that writes has reached etcd, so only the doctor's own connection has failed.
-        if facts.works(Need.WRITE):
-            what = f"the doctor could not ask etcd, although the API server works: {etcd.error}"
-            yield Seen(machine.name, what, why, remedy, is_note=True, about=about)
-        else:
-            yield Seen(machine.name, etcd.error, why, remedy, about=about)
+        is_note = facts.works(Need.WRITE)
+        what = f"the doctor could not ask etcd, although the API server works: {etcd.error}" if is_note else etcd.error
+        yield Seen(machine.name, what, why, remedy, is_note=is_note, about=_links.of_error(etcd.error))
 
 
 def _waiting_for_quorum(facts: Facts) -> Iterator[Seen]:
     """Find a member that has started without a quorum. Unlike one that has lost it later, it responds to no client."""
     for machine, etcd in etcd_view.answers(facts):
-        voters = [each for each in etcd_view.own_answer(machine).get("members", ()) if not each.get("isLearner")]
+        voters = _voters(etcd_view.own_answer(machine).get("members", ()))
         failed = {url for url, answer in etcd.peers.items() if "error" in answer}
         missing = [each for each in voters if failed.issuperset(each["peerURLs"])]
         if voters and len(voters) - len(missing) <= len(voters) // 2:
@@ -75,16 +71,14 @@ def _waiting_for_quorum(facts: Facts) -> Iterator[Seen]:
 
 def _without_quorum(facts: Facts, etcd: Etcd) -> Seen:
     statuses = _statuses(facts)
-    voters = _voters(etcd)
-    quorum = len(voters) // 2 + 1
+    voters = _voters(etcd.members)
     missing = [member for member in voters if member["ID"] not in statuses]
     left = len(voters) - len(missing)
     is_leaderless = any(status.get("leader") == 0 for status in statuses.values())
     what = "etcdserver: no leader" if is_leaderless else etcd.read_error
     about = () if is_leaderless else _links.of_error(etcd.read_error)
-    if left >= quorum:
-        why = f"{left} of {len(voters)} members run, but they cannot agree on a read"
-        return Seen("etcd", what, why, about=about)
+    if left > len(voters) // 2:
+        return Seen("etcd", what, f"{left} of {len(voters)} members run, but they cannot agree on a read", about=about)
     return replace(_too_few(facts, what, voters, missing), about=about)
 
 
@@ -104,65 +98,57 @@ def _too_few(facts: Facts, what: str, voters: list[Object], missing: list[Object
     return Seen("etcd", what, why, remedy, effects=effects, names_cause=not running)
 
 
-@_rule("etcd-data-dir-wrong", ERROR, "etcd's data directory is missing or empty, or has the wrong owner")
-def data_dir(facts: Facts) -> Iterator[Seen]:
-    """Report an etcd data directory that is missing or empty on its machine, or has the wrong owner."""
-    for machine in facts.powered:
-        path = _host_path(machine) or ""
-        if not re.fullmatch(r"/(var/lib|opt)/etcd[^/]*", path):  # The facts have no other directories.
-            continue
-        folder = machine.folders.get(path)
-        user = get_in(machine.units, "etcd", "User") or "root"
-        answered = machine.etcd is not None and not machine.etcd.error
-        if folder is None and answered:
-            what = f"--data-dir {path}: no such directory, but etcd still responds"
-            remedy = "put the directory back before etcd restarts"
-            yield Seen(machine.name, what, "the directory was moved or removed", remedy, is_note=True)
-        elif folder is None or (not answered and {"member", UNLISTED}.isdisjoint(folder.text.split())):
-            what = f"--data-dir {path}: {'no such directory' if folder is None else 'it is empty'}"
-            remedy = "point --data-dir (or the hostPath) to the directory with the data: ls -d /var/lib/etcd*/member"
-            yield Seen(machine.name, what, "etcd does not respond, and its directory has no data", remedy)
-        elif not answered and folder.owner == 0 and user not in ("root", "0") and not machine.manifest("etcd"):
-            why = f"the unit runs as {user}, but {path} belongs to root"
-            yield Seen(machine.name, "etcd does not respond", why, remedies.give_data_to_etcd(machine, user, path))
+@_rule("etcd-data-dir-wrong", ERROR, "etcd's data directory is missing or empty, or has the wrong owner", POWERED)
+def data_dir(_: Facts, machine: Machine) -> Iterator[Seen]:
+    path = _host_path(machine) or ""
+    if not re.fullmatch(r"/(var/lib|opt)/etcd[^/]*", path):  # The facts have no other directories.
+        return
+    folder = machine.folders.get(path)
+    user = get_in(machine.units, "etcd", "User") or "root"
+    answered = machine.etcd is not None and not machine.etcd.error
+    if folder is None and answered:
+        what = f"--data-dir {path}: no such directory, but etcd still responds"
+        remedy = "put the directory back before etcd restarts"
+        yield Seen(machine.name, what, "the directory was moved or removed", remedy, is_note=True)
+    elif folder is None or (not answered and {"member", UNLISTED}.isdisjoint(folder.text.split())):
+        what = f"--data-dir {path}: {'no such directory' if folder is None else 'it is empty'}"
+        remedy = "point --data-dir (or the hostPath) to the directory with the data: ls -d /var/lib/etcd*/member"
+        yield Seen(machine.name, what, "etcd does not respond, and its directory has no data", remedy)
+    elif not answered and folder.owner == 0 and user not in ("root", "0") and not machine.manifest("etcd"):
+        why = f"the unit runs as {user}, but {path} belongs to root"
+        yield Seen(machine.name, "etcd does not respond", why, remedies.give_data_to_etcd(machine, user, path))
 
 
-@_rule("etcd-data-dir-not-mounted", ERROR, "no volume gives etcd's pod its data directory")
-def data_dir_not_mounted(facts: Facts) -> Iterator[Seen]:
-    """Report a --data-dir that was changed without the volume of etcd's pod, as often happens after a restore."""
-    for machine in facts.powered:
-        inside = _data_dir(machine)
-        on_machine = _host_path(machine)
-        is_unused = inside in _with_data(machine) and on_machine != inside
-        remedy = (
-            f"in {machine.file_to_edit('etcd', '')}, give the data volume the mountPath {inside}, and as its "
-            f"hostPath the machine's directory with the data ({' or '.join(_with_data(machine)) or inside})"
-        )
-        if on_machine is None:
-            what = f"--data-dir={inside}: no hostPath volume of etcd's pod is mounted there"
-            why = "etcd does not see the machine's data, and what it writes does not outlive its pod"
-            yield Seen(machine.name, what, why, remedy)
-        elif is_unused and inside != _DEFAULT_DATA_DIR:  # After a correct restore, the old data stays in the default.
-            what = f"etcd does not use the data in {inside}, because its volume's hostPath leads to {on_machine}"
-            yield Seen(machine.name, what, "a restore into that directory has no effect", remedy, is_note=True)
+@_rule("etcd-data-dir-not-mounted", ERROR, "no volume gives etcd's pod its data directory", POWERED)
+def data_dir_not_mounted(_: Facts, machine: Machine) -> Iterator[Seen]:
+    inside = _data_dir(machine)
+    on_machine = _host_path(machine)
+    is_unused = inside in _with_data(machine) and on_machine != inside
+    remedy = (
+        f"in {machine.file_to_edit('etcd', '')}, give the data volume the mountPath {inside}, and as its "
+        f"hostPath the machine's directory with the data ({' or '.join(_with_data(machine)) or inside})"
+    )
+    if on_machine is None:
+        what = f"--data-dir={inside}: no hostPath volume of etcd's pod is mounted there"
+        why = "etcd does not see the machine's data, and what it writes does not outlive its pod"
+        yield Seen(machine.name, what, why, remedy)
+    elif is_unused and inside != _DEFAULT_DATA_DIR:  # After a correct restore, the old data stays in the default.
+        what = f"etcd does not use the data in {inside}, because its volume's hostPath leads to {on_machine}"
+        yield Seen(machine.name, what, "a restore into that directory has no effect", remedy, is_note=True)
 
 
-@_rule("etcd-emptied", ERROR, "etcd has lost the cluster's data")
-def emptied(facts: Facts) -> Iterator[Seen]:
-    """Find an etcd that works, but has none of this cluster's data."""
-    for machine, etcd in etcd_view.answers(facts):
-        if not etcd.lacks or not facts.is_emptied:
-            continue
-        why = "etcd works, but has neither this key from the cluster's setup nor any workload"
-        remedy = "restore a snapshot into a new directory, and let etcd use that directory"
-        used = _host_path(machine)
-        if others := [path for path in _with_data(machine) if path != used]:
-            remedy = (
-                f"etcd uses the machine's {used}, but there is other data of etcd in {' and '.join(others)}; point "
-                f"the volume's hostPath or --data-dir to the right one. Without such data: {remedy}"
-            )
-        causes = (link("etcd-data-dir-not-mounted", at=(machine.name,)),)
-        yield Seen(machine.name, f"etcdctl get {etcd.lacks}: no such key", why, remedy, causes=causes)
+@_rule("etcd-emptied", ERROR, "etcd has lost the cluster's data", etcd_view.answers)
+def emptied(facts: Facts, machine: Machine, etcd: Etcd) -> Iterator[Seen]:
+    if not etcd.lacks or not facts.is_emptied:
+        return
+    why = "etcd works, but has neither this key from the cluster's setup nor any workload"
+    remedy = "restore a snapshot into a new directory, and let etcd use that directory"
+    used = _host_path(machine)
+    if others := [path for path in _with_data(machine) if path != used]:
+        choice = f"etcd uses the machine's {used}, but there is other data of etcd in {' and '.join(others)}"
+        remedy = f"{choice}; point the volume's hostPath or --data-dir to the right one. Without such data: {remedy}"
+    causes = (link("etcd-data-dir-not-mounted", at=(machine.name,)),)
+    yield Seen(machine.name, f"etcdctl get {etcd.lacks}: no such key", why, remedy, causes=causes)
 
 
 def _are_peers(one: Etcd, other: Etcd) -> bool:
@@ -172,16 +158,12 @@ def _are_peers(one: Etcd, other: Etcd) -> bool:
     # A founding member that starts empty gets its old IDs again, so the others still list it.
     if any(len(each.members) == 1 and not each.read_error for each in (one, other)):
         return False
-    return _knows(one, other) or _knows(other, one)
-
-
-def _knows(one: Etcd, other: Etcd) -> bool:
-    return any(member["ID"] == other.member_id for member in one.members)
+    is_listed = any(member["ID"] == other.member_id for member in one.members)
+    return is_listed or any(member["ID"] == one.member_id for member in other.members)
 
 
 @_rule("etcd-split", ERROR, "etcd's members belong to different clusters")
 def split(facts: Facts) -> Iterator[Seen]:
-    """Report members that respond but belong to different clusters, because one was restored alone or began anew."""
     clusters: list[tuple[Etcd, list[str]]] = []
     for machine, etcd in etcd_view.answers(facts):
         if etcd.error or not etcd.is_local:
@@ -194,7 +176,7 @@ def split(facts: Facts) -> Iterator[Seen]:
         return
     seen = []
     for etcd, names in clusters:
-        members = ", ".join(str(member.get("name") or f"{member['ID']:x}") for member in etcd.members)
+        members = ", ".join(map(etcd_view.name_of, etcd.members))
         seen.append(f"{', '.join(names)}: cluster {etcd.cluster_id:x}, whose member list is {members}")
     why = f"these are {len(clusters)} separate clusters, so their data drift apart"
     remedy = (
@@ -219,19 +201,15 @@ def _api_server_denied(facts: Facts) -> Iterator[Seen]:
         path = machine.flags("kube-apiserver").get("etcd-certfile", "its client certificate")
         why = f"etcd's own authentication is on, and refuses the user that the common name of {path} stands for"
         remedy = "as etcd's user root, give a user of that name the role root, or turn authentication off again"
-        effects = (
-            link(about=Failure.DENIED_BY_ETCD),
-            link("list-failed", "apiserver-unreachable"),
-            link(*_links.EXITS, about=Failure.LOST_LEASE),
-        )
+        of_requests = (link(about=Failure.DENIED_BY_ETCD), link("list-failed", "apiserver-unreachable"))
+        effects = (*of_requests, link(*_links.EXITS, about=Failure.LOST_LEASE))
         yield Seen("etcd", error, why, remedy, effects=effects)
         return
 
 
 @_rule("etcd-alarm", ERROR, "etcd has raised an alarm (NOSPACE, CORRUPT)")
 def alarm(facts: Facts) -> Iterator[Seen]:
-    etcd = etcd_view.best(facts)
-    alarms = etcd.alarms if etcd else ()
+    alarms = (etcd_view.best(facts) or Etcd()).alarms
     for kind in ("NOSPACE", "CORRUPT"):
         line = ", ".join(each.strip() for each in alarms if kind in each)
         if "NOSPACE" in line:
@@ -246,12 +224,10 @@ def alarm(facts: Facts) -> Iterator[Seen]:
 
 @_rule("etcd-member-unreachable", ERROR, "a member of etcd does not respond")
 def member_unreachable(facts: Facts) -> Iterator[Seen]:
-    etcd = etcd_view.best(facts)
-    if etcd is None or etcd.read_error:
-        return
+    etcd = etcd_view.with_quorum(facts) or Etcd()
     statuses = _statuses(facts)
     working = {member_id for member_id, status in statuses.items() if status.get("leader") != 0}
-    voters = _voters(etcd)
+    voters = _voters(etcd.members)
     quorum = len(voters) // 2 + 1
     left = sum(1 for member in voters if member["ID"] in working)
     for member in etcd.members:
@@ -267,25 +243,21 @@ def member_unreachable(facts: Facts) -> Iterator[Seen]:
             about = ()
         if left < quorum:
             # The read has worked, so more members are there than have responded to the doctor.
-            why = "etcd has a quorum, and the doctor could not tell whether this member is part of it"
-            yield Seen(name, f"{why}: {what}", why, "run kubette doctor again", is_note=True, about=about)
+            what = f"etcd has a quorum, and the doctor could not tell whether this member is part of it: {what}"
+            yield Seen(name, what, is_note=True, about=about)
             continue
-        why = (
-            f"{left} of {len(voters)} voting members respond, and the quorum is {quorum}, so "
-            f"{left - quorum or 'no'} more may be lost"
-        )
+        why = f"{left} of {len(voters)} voting members respond, and the quorum is {quorum}"
+        why += f", so {left - quorum or 'no'} more may be lost"
         machine = etcd_view.machine_of(facts, member)
-        look = _look_at(facts, machine.name if machine else name)
-        if machine and machine.state != "running":
-            look = f"see the finding about {machine.name}, which is {machine.state}"
-        remedy = f"{look}. If it is gone for good, take the member {member['ID']:x} out of etcd"
+        remedy = f"if it is gone for good, take the member {member['ID']:x} out of etcd"
+        if machine and machine.state == "running":
+            remedy = f"on {machine.name}: {_commands.look_at(facts, 'etcd')}"
         yield Seen(name, what, why, remedy, effects=etcd_view.effects_on_api(machine) if machine else (), about=about)
 
 
 @_rule("etcd-member-unstarted", ERROR, "a member was added and never started")
 def unstarted(facts: Facts) -> Iterator[Seen]:
-    etcd = etcd_view.with_quorum(facts)  # Without one, no member can be removed.
-    for member in etcd.members if etcd else ():
+    for member in (etcd_view.with_quorum(facts) or Etcd()).members:  # Without a quorum, no member can be removed.
         if not member.get("name"):
             peers = member.get("peerURLs") or ()
             why = f"a member was added for {', '.join(peers)} and has not started"
@@ -297,8 +269,7 @@ def unstarted(facts: Facts) -> Iterator[Seen]:
 
 @_rule("etcd-learner-not-promoted", WARNING, "a learner waits to be promoted")
 def learner(facts: Facts) -> Iterator[Seen]:
-    etcd = etcd_view.best(facts)
-    for member in etcd.members if etcd else ():
+    for member in (etcd_view.best(facts) or Etcd()).members:
         if member.get("isLearner") and member.get("name"):
             remedy = "promote it when its RAFT INDEX is the leader's: etcdctl endpoint status --cluster"
             yield Seen(member["name"], f"{member['ID']:x}: learner, not promoted", "a learner has no vote", remedy)
@@ -306,8 +277,7 @@ def learner(facts: Facts) -> Iterator[Seen]:
 
 @_rule("etcd-members-even", WARNING, "an even number of members")
 def even(facts: Facts) -> Iterator[Seen]:
-    etcd = etcd_view.best(facts)
-    count = len(_voters(etcd)) if etcd and not etcd.read_error else 0
+    count = len(_voters((etcd_view.with_quorum(facts) or Etcd()).members))
     if count and count % 2 == 0:
         why = f"they tolerate the loss of {count // 2 - 1}, and so would {count - 1} members"
         yield Seen("etcd", f"{count} voting members", why, "add one more control plane, or remove one member")
@@ -337,14 +307,13 @@ def near_quota(facts: Facts) -> Iterator[Seen]:
             yield Seen("etcd", what, why, _MAKE_ROOM)
 
 
-@_rule("etcd-data-dir-open", WARNING, "others can read etcd's data directory")
-def data_dir_open(facts: Facts) -> Iterator[Seen]:
-    for machine in facts.powered:
-        path = _host_path(machine) or ""
-        folder = machine.folders.get(path)
-        if folder is not None and folder.mode & 0o077:
-            remedy = remedies.make_private(machine, path) or "let only etcd's user enter it"
-            yield Seen(machine.name, f"{path}: Mode is 0{folder.mode:o}", "it holds all objects and Secrets", remedy)
+@_rule("etcd-data-dir-open", WARNING, "others can read etcd's data directory", POWERED)
+def data_dir_open(_: Facts, machine: Machine) -> Iterator[Seen]:
+    path = _host_path(machine) or ""
+    folder = machine.folders.get(path)
+    if folder is not None and folder.mode & 0o077:
+        remedy = remedies.make_private(machine, path) or "let only etcd's user enter it"
+        yield Seen(machine.name, f"{path}: Mode is 0{folder.mode:o}", "it holds all objects and Secrets", remedy)
 
 
 def _with_data(machine: Machine) -> list[str]:
@@ -365,9 +334,4 @@ def _host_path(machine: Machine) -> str | None:
     manifest = machine.manifest("etcd")
     if not inside or manifest is None or manifest.error or not manifest.document:
         return inside
-    return _mounts.on_machine(manifest, inside)
-
-
-def _look_at(facts: Facts, name: str) -> str:
-    is_pod = any(machine.manifest("etcd") for machine in facts.machines)
-    return f"on {name}: {_commands.containers('etcd') if is_pod else _commands.journal('etcd')}"
+    return settings.on_machine(manifest, inside)

@@ -6,7 +6,6 @@ No finding has commands, because every change of the members can lose data or th
 import re
 from collections.abc import Iterator
 
-from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.stdx import go_booleans
 from kubette.tools.doctor import _commands, _failures, etcd_view, reading, settings
@@ -14,7 +13,7 @@ from kubette.tools.doctor._failures import Failure, classify
 from kubette.tools.doctor._links import Component, link
 from kubette.tools.doctor.conditions.host import is_busy
 from kubette.tools.doctor.facts import Etcd, Facts, Machine
-from kubette.tools.doctor.finding import ERROR, WARNING, Seen, _rule
+from kubette.tools.doctor.finding import ERROR, POWERED, WARNING, Seen, _rule
 
 _LINES_OF_A_RESTART = 8
 _REMOVED = "the member has been permanently removed from the cluster"
@@ -46,10 +45,7 @@ def rejoining(facts: Facts, machine: Machine) -> str:
     """Say which steps are left until a machine has a new member."""
     cluster = etcd_view.with_quorum(facts)
     if cluster is None:
-        return (
-            "keep a copy of its data directory. No other members have a quorum from which it could get the data, so "
-            "bring them back first if there are any, or else restore a snapshot"
-        )
+        return "keep a copy of its data directory. Bring other members back to a quorum, or else restore a snapshot"
     own = etcd_view.member_on(facts, machine)
     name = etcd_view.flags(machine).get("name", machine.name)
     urls = etcd_view.peer_urls(machine) or (own or {}).get("peerURLs") or ["PEER_URL"]
@@ -58,65 +54,55 @@ def rejoining(facts: Facts, machine: Machine) -> str:
         steps.append(f"remove the member {own['ID']:x}")
     if not own or own.get("name"):
         steps.append(f"add a member with the peer URL {','.join(urls)}")
-    others = [pair for member in cluster.members if member is not own for pair in _pairs(member)]
+    peers = [member for member in cluster.members if member is not own]
+    others = [f"{etcd_view.name_of(member)}={url}" for member in peers for url in member.get("peerURLs", ())]
     initial = ",".join([*others, *(f"{name}={url}" for url in urls)])
     steps.append(f"start etcd with --initial-cluster-state=existing and --initial-cluster={initial}")
     return f"the other members have a quorum, and will send it their data: {'; '.join(steps)}"
 
 
-def _pairs(member: Object) -> list[str]:
-    name = member.get("name") or f"{member['ID']:x}"
-    return [f"{name}={url}" for url in member.get("peerURLs", ())]
-
-
-@_rule("etcd-peer-url-wrong", ERROR, "etcd's member list has a wrong peer URL")
-def _wrong_peer_url(facts: Facts) -> Iterator[Seen]:
+@_rule("etcd-peer-url-wrong", ERROR, "etcd's member list has a wrong peer URL", etcd_view.answers)
+def _wrong_peer_url(facts: Facts, machine: Machine, etcd: Etcd) -> Iterator[Seen]:
     """Find a member whose listed peer URL leads nowhere. That does no harm until a second member is added."""
-    for machine, etcd in etcd_view.answers(facts):
-        own = next((each for each in etcd.members if each["ID"] == etcd.member_id), {})
-        listed = own.get("peerURLs") or ()
-        wanted = etcd_view.peer_urls(machine)
-        is_lost = all(etcd_view.machine_at(facts, url) is not machine for url in listed)
-        if len(etcd.members) < 2 or not (listed and wanted and is_lost):
-            continue
-        what = f"etcd's member list has the peer URL {','.join(listed)} for this member"
-        if set(listed) == set(wanted) or not any(_is_dead_end(etcd, url) for url in listed):
-            continue
-        why = "that URL does not lead to it; the list is stored with the data, so it does not follow the flags"
-        remedy = f"update the member {own['ID']:x} to the peer URL {','.join(wanted)}, and then repeat a failed join"
-        joining = [each for each in facts.powered if "cannot fetch cluster info" in _last_words(each)]
-        effects = tuple(match for each in joining for match in etcd_view.effects_of_absence(facts, each))
-        yield Seen(machine.name, what, why, remedy, effects=effects)
+    own = next((each for each in etcd.members if each["ID"] == etcd.member_id), {})
+    listed = own.get("peerURLs") or ()
+    wanted = etcd_view.peer_urls(machine)
+    is_lost = all(etcd_view.machine_at(facts, url) is not machine for url in listed)
+    if len(etcd.members) < 2 or not (listed and wanted and is_lost):
+        return
+    what = f"etcd's member list has the peer URL {','.join(listed)} for this member"
+    is_dead_end = any(etcd_view.is_loopback(url) or "error" in etcd.peers.get(url, {}) for url in listed)
+    if set(listed) == set(wanted) or not is_dead_end:
+        return
+    why = "that URL does not lead to it; the list is stored with the data, so it does not follow the flags"
+    remedy = f"update the member {own['ID']:x} to the peer URL {','.join(wanted)}, and then repeat a failed join"
+    joining = [each for each in facts.powered if "cannot fetch cluster info" in _last_words(each)]
+    effects = tuple(match for each in joining for match in etcd_view.effects_of_absence(facts, each))
+    yield Seen(machine.name, what, why, remedy, effects=effects)
 
 
-def _is_dead_end(etcd: Etcd, url: str) -> bool:
-    return etcd_view.is_loopback(url) or "error" in etcd.peers.get(url, {})
+@_rule("etcd-member-refused", ERROR, "a member of etcd cannot start with its data, or without it", POWERED)
+def _refused(facts: Facts, machine: Machine) -> Iterator[Seen]:
+    told = _last_words(machine)
+    if why := next((why for words, why in _REFUSALS.items() if re.search(words, told)), None):
+        effects = (*etcd_view.effects_of_absence(facts, machine), link("etcd-members-even"))
+        if "tocommit" in told:  # Until its panic, the empty member has served an API server without RBAC rules.
+            effects += (etcd_view.FORBIDDEN,)
+        yield Seen(machine.name, f"etcd: {told}", why, rejoining(facts, machine), effects=effects)
 
 
-@_rule("etcd-member-refused", ERROR, "a member of etcd cannot start with its data, or without it")
-def _refused(facts: Facts) -> Iterator[Seen]:
-    for machine in facts.powered:
-        told = _last_words(machine)
-        if why := next((why for words, why in _REFUSALS.items() if re.search(words, told)), None):
-            effects = (*etcd_view.effects_of_absence(facts, machine), link("etcd-members-even"))
-            if "tocommit" in told:  # Until its panic, the empty member has served an API server without RBAC rules.
-                effects += (etcd_view.FORBIDDEN,)
-            yield Seen(machine.name, f"etcd: {told}", why, rejoining(facts, machine), effects=effects)
-
-
-@_rule("etcd-cluster-id-mismatch", ERROR, "a member of etcd has another cluster's ID")
-def _foreign(facts: Facts) -> Iterator[Seen]:
+@_rule("etcd-cluster-id-mismatch", ERROR, "a member of etcd has another cluster's ID", etcd_view.answers)
+def _foreign(facts: Facts, machine: Machine, etcd: Etcd) -> Iterator[Seen]:
     """Find a member that waits for the peers of a cluster that does not exist. It serves no clients meanwhile."""
-    for machine, etcd in etcd_view.answers(facts):
-        ids = {url: answer["cluster_id"] for url, answer in etcd.peers.items() if "cluster_id" in answer}
-        own = etcd_view.own_answer(machine).get("cluster_id")
-        other = next((url for url in ids if ids[url] != own), None)
-        if not etcd.error or own is None or other is None:
-            continue
-        what = f"cluster ID mismatch: this member has {own:x}, and {other} has {ids[other]:x}"
-        why = "they belong to different clusters; the ID is stored with the data, so no flag can correct it"
-        remedy = rejoining(facts, machine)
-        yield Seen(machine.name, what, why, remedy, effects=etcd_view.effects_of_absence(facts, machine))
+    ids = {url: answer["cluster_id"] for url, answer in etcd.peers.items() if "cluster_id" in answer}
+    own = etcd_view.own_answer(machine).get("cluster_id")
+    other = next((url for url in ids if ids[url] != own), None)
+    if not etcd.error or own is None or other is None:
+        return
+    what = f"cluster ID mismatch: this member has {own:x}, and {other} has {ids[other]:x}"
+    why = "they belong to different clusters; the ID is stored with the data, so no flag can correct it"
+    remedy = rejoining(facts, machine)
+    yield Seen(machine.name, what, why, remedy, effects=etcd_view.effects_of_absence(facts, machine))
 
 
 def _is_ailing(machine: Machine) -> bool:
@@ -141,17 +127,8 @@ def _broken_links(facts: Facts) -> Iterator[tuple[Machine, Machine, str, str]]:
 def _listens_at(machine: Machine, url: str) -> bool:
     listening = etcd_view.flags(machine).get("listen-peer-urls", "").split(",")
     hosts = (etcd_view.host(url), machine.address, "0.0.0.0", "::")
-    return any(etcd_view.host(each) in hosts and _ends(each) == _ends(url) for each in listening)
-
-
-def _ends(url: str) -> tuple[str, str]:
-    """Return the scheme and the port."""
-    return url.partition(":")[0], url.rpartition(":")[2]
-
-
-def _show_certificate(machine: Machine) -> str:
-    path = etcd_view.flags(machine).get("peer-cert-file", "FILE")
-    return f"on {machine.name}: {_commands.certificate(path)}"
+    ends = {(each.partition(":")[0], each.rpartition(":")[2]) for each in listening if etcd_view.host(each) in hosts}
+    return (url.partition(":")[0], url.rpartition(":")[2]) in ends  # These are the scheme and the port.
 
 
 def _blame(caller: Machine, called: Machine, url: str, error: str) -> tuple[Machine, str, str]:
@@ -161,7 +138,8 @@ def _blame(caller: Machine, called: Machine, url: str, error: str) -> tuple[Mach
         why = f"the cluster knows this member as {url}, but it listens for peers at {listening}"
         return called, why, "correct its --listen-peer-urls, or update its peer URL in etcd's member list"
     if classify(error) in _failures.OF_CERTIFICATE:
-        return called, "its peers do not accept its peer certificate", _show_certificate(called)
+        look = _commands.certificate(etcd_view.flags(called).get("peer-cert-file", "FILE"))
+        return called, "its peers do not accept its peer certificate", f"on {called.name}: {look}"
     suspect = called if error.startswith("dial tcp") else caller
     return suspect, f"both members run, and {called.name} is set to listen at that URL", ""
 
@@ -176,10 +154,9 @@ def _unreachable(facts: Facts) -> Iterator[Seen]:
         if machine.name in blamed:
             continue
         blamed.add(machine.name)
-        causes = (
-            link("etcd-member-refused", "etcd-cluster-id-mismatch", at=(caller.name, called.name)),
-            link("certificate-expired", at=(caller.name, called.name), about=Component("etcd")),
-        )
+        both = (caller.name, called.name)
+        of_data = link("etcd-member-refused", "etcd-cluster-id-mismatch", at=both)
+        causes = (of_data, link("certificate-expired", at=both, about=Component("etcd")))
         effects = etcd_view.effects_of_absence(facts, machine) if _is_ailing(machine) else ()
         what = f'from {caller.name}: Get "{url}/members": {error}'
         yield Seen(machine.name, what, why, remedy, causes=causes, effects=effects)
@@ -194,7 +171,6 @@ def _is_wiped(machine: Machine) -> bool:
 
 @_rule("etcd-member-left-behind", WARNING, "a retired control plane is still a member of etcd")
 def _left_behind(facts: Facts) -> Iterator[Seen]:
-    """Find the member of a control plane that has been retired only in part."""
     cluster = etcd_view.with_quorum(facts)
     for member in cluster.members if cluster and len(cluster.members) > 1 else ():
         machine = etcd_view.machine_of(facts, member)
@@ -205,9 +181,7 @@ def _left_behind(facts: Facts) -> Iterator[Seen]:
         has_no_node = facts.knows("nodes") and not facts.find(resources.NODES, machine.node_name)
         if _is_wiped(machine):
             why = "the machine was wiped, but its member still counts for the quorum"
-            of_failed_join = link(
-                "node-not-joined", "apiserver-etcd-endpoint-wrong", "manifest-missing", at=(machine.name,)
-            )
+            of_failed_join = link("node-not-joined", "manifest-missing", at=(machine.name,))
             effects = (*etcd_view.effects_of_absence(facts, machine), of_failed_join)
             remedy = f"{remove}; then reset the machine if a join has failed on it, and join it as a control plane"
             yield Seen(machine.name, what, why, remedy, effects=effects)
@@ -216,10 +190,9 @@ def _left_behind(facts: Facts) -> Iterator[Seen]:
             yield Seen(machine.name, what, why, f"if you are retiring the machine, {remove} before you turn it off")
 
 
-@_rule("etcd-still-forced", WARNING, "--force-new-cluster was left in place")
-def _still_forced(facts: Facts) -> Iterator[Seen]:
-    for machine, etcd in etcd_view.answers(facts):
-        if not etcd.error and go_booleans.of_flag(machine.flags("etcd").get("force-new-cluster")):
-            what = "etcd still has --force-new-cluster, so it drops all other members at each start"
-            remedy = f"take the flag out of {machine.file_to_edit('etcd', 'force-new-cluster')}"
-            yield Seen(machine.name, what, "the flag is meant for one start", remedy, is_note=len(etcd.members) < 2)
+@_rule("etcd-still-forced", WARNING, "--force-new-cluster was left in place", etcd_view.answers)
+def _still_forced(_: Facts, machine: Machine, etcd: Etcd) -> Iterator[Seen]:
+    if not etcd.error and go_booleans.of_flag(machine.flags("etcd").get("force-new-cluster")):
+        what = "etcd still has --force-new-cluster, so it drops all other members at each start"
+        remedy = f"take the flag out of {machine.file_to_edit('etcd', 'force-new-cluster')}"
+        yield Seen(machine.name, what, "the flag is meant for one start", remedy, is_note=len(etcd.members) < 2)

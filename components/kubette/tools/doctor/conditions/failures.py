@@ -7,11 +7,11 @@ import re
 from collections.abc import Callable, Iterable, Iterator
 
 from kubette.stdx import _shell
-from kubette.tools.doctor import _failures, _links, remedies
+from kubette.tools.doctor import _commands, _failures, _links, reading, remedies, settings
 from kubette.tools.doctor._commands import Ref, listed
 from kubette.tools.doctor._failures import Failure
 from kubette.tools.doctor._links import Component, FilePath, Link, Webhook, link
-from kubette.tools.doctor.conditions import control_plane, kubelet_access
+from kubette.tools.doctor.conditions import control_plane
 from kubette.tools.doctor.facts import Facts, Need, Outcome, Probe
 from kubette.tools.doctor.finding import ERROR, NOTE, Remedy, Seen, _rule
 
@@ -29,30 +29,27 @@ _OF_NODE = (
 )
 
 
-def _grouped(probes: Iterable[Probe], key: Callable[[Probe], str]) -> Iterable[list[Probe]]:
-    groups: dict[str, list[Probe]] = {}
-    for probe in probes:
-        groups.setdefault(key(probe), []).append(probe)
-    return groups.values()
+def _failed(facts: Facts, need: Need, key: Callable[[Probe], str]) -> Iterable[list[Probe]]:
+    return reading.grouped(facts.tried(need, Outcome.FAILED), key).values()
 
 
 def _places(facts: Facts, name: str) -> tuple[str, ...]:
     return next((_links.places(machine) for machine in facts.machines if machine.name == name), (name,))
 
 
-def _without_path(probe: Probe) -> str:
-    return re.sub(r'"https://[^"]*"', "", probe.detail)
+def _error_of(probe: Probe) -> str:
+    """Return the webhook or the policy that has failed, or else the error without the request's URL."""
+    gate = re.search(r"""calling webhook "[^"]+"|[Pp]olicy '[^']+'""", probe.detail)
+    return gate[0] if gate else re.sub(r'"https://[^"]*"', "", probe.detail)
 
 
 @_rule("client-refused", ERROR, "a kubeconfig, kube-proxy or DNS cannot use the API server")
 def client_refused(facts: Facts) -> Iterator[Seen]:
     for probe in facts.tried(Need.CLIENT, Outcome.FAILED):
         here = _places(facts, probe.machine)
-        causes = [link("apiserver-unreachable", "service-account-key-mismatch"), _OF_STORAGE]
         file = FilePath(probe.subject)
-        causes += [link(*_OF_CERTIFICATES, at=here), link(*_OF_KUBECONFIGS, at=here, about=file)]
-        if probe.failure in _failures.OF_CERTIFICATE:
-            causes.append(link(*_OF_CERTIFICATES))
+        causes = [link("service-account-key-mismatch"), _OF_STORAGE, link(*_OF_KUBECONFIGS, at=here, about=file)]
+        causes.append(link(*_OF_CERTIFICATES, at=() if probe.failure in _failures.OF_CERTIFICATE else here))
         if probe.failure in _failures.OF_CONNECTION:
             causes += [link(about=Component("kube-apiserver")), link("list-failed", about=probe.failure)]
         if "kubelet" in probe.subject:
@@ -81,7 +78,7 @@ def _pod_refused(facts: Facts, probe: Probe, causes: tuple[Link, ...]) -> Seen:
 
 @_rule("list-failed", ERROR, "the objects of a kind cannot be listed")
 def list_failed(facts: Facts) -> Iterator[Seen]:
-    for probes in _grouped(facts.tried(Need.LIST, Outcome.FAILED), _without_path):
+    for probes in _failed(facts, Need.LIST, _error_of):
         first = probes[0]
         group, _, version = first.subject.partition("/")
         service = Ref("apiservice", f"{version}.{group}" if version else first.subject.partition(".")[2])
@@ -112,17 +109,12 @@ def webhook_failing(facts: Facts) -> Iterator[Seen]:
 
 @_rule("write-failed", ERROR, "a dry run of a write fails")
 def write_failed(facts: Facts) -> Iterator[Seen]:
-    for probes in _grouped(facts.tried(Need.WRITE, Outcome.FAILED), _gate_or_error):
-        detail = probes[0].detail
-        alike = () if probes[0].failure is Failure.OTHER else (link("list-failed", about=probes[0].failure),)
-        causes = (_OF_STORAGE, *alike)
+    for probes in _failed(facts, Need.WRITE, _error_of):
+        first = probes[0]
+        alike = () if first.failure is Failure.OTHER else (link("list-failed", about=first.failure),)
         why = f"a dry run has failed; it was meant for: {listed(p.subject for p in probes)}"
-        yield Seen("kube-apiserver", detail, why, causes=causes, about=_links.of_error(detail))
-
-
-def _gate_or_error(probe: Probe) -> str:
-    found = re.search(r"""calling webhook "[^"]+"|[Pp]olicy '[^']+'""", probe.detail)
-    return found[0] if found else _without_path(probe)
+        about = _links.of_error(first.detail)
+        yield Seen("kube-apiserver", first.detail, why, causes=(_OF_STORAGE, *alike), about=about)
 
 
 @_rule("controller-behind", ERROR, "a controller leaves its work undone")
@@ -133,7 +125,7 @@ def controller_behind(facts: Facts) -> Iterator[Seen]:
         link("controllers-disabled", "webhook-unavailable", "webhook-failing", "write-failed"),
         _OF_STORAGE,
     )
-    for first, *others in _grouped(facts.tried(Need.CONTROLLERS, Outcome.FAILED), lambda probe: probe.subject):
+    for first, *others in _failed(facts, Need.CONTROLLERS, lambda probe: probe.subject):
         what = first.detail + (f", and {len(others)} more are waiting" if others else "")
         why = f"the {first.subject} controller has not done this work"
         remedy = "look for its errors in the log of kube-controller-manager"
@@ -146,40 +138,40 @@ def logs_unavailable(facts: Facts) -> Iterator[Seen]:
     for probe in facts.tried(Need.LOGS, Outcome.FAILED):
         here = _places(facts, probe.machine)
         causes = (
-            link(*_OF_NODE, "kubelet-node-ip-wrong", at=here),
+            link(*_OF_NODE, "kubelet-node-ip-wrong", "node-address-wrong", at=here),
             link("kubelet-certificate-pending", "kubelet-client-ca-wrong", "kubelet-server-closed", at=here),
             link(*_OF_CERTIFICATES, *_OF_KUBECONFIGS, at=here, about=Component("kubelet")),
             *(link(*_OF_CERTIFICATES, about=FilePath(path)) for path in shown),
             _OF_STORAGE,
         )
-        known = kubelet_access.explain(facts, probe)
+        known = explain(facts, probe)
         why, remedy = known or ("the API server cannot get logs from this node's kubelet", "")
         about = _links.of_error(probe.detail)
         yield Seen(probe.machine, probe.detail, why, remedy, causes=causes, about=about, names_cause=bool(known))
 
 
-def _proxy_causes(facts: Facts, machine: str) -> list[Link]:
+def _proxy_causes(facts: Facts, machine: str) -> tuple[Link, ...]:
     here = _places(facts, machine)
-    return [
+    return (
         link(*_OF_NODE, "kube-proxy-missing", "kube-proxy-crash-loop", at=(*here, "kube-system/kube-proxy")),
         link(at=here, about=Component("kube-proxy")),
         link(at=_links.addon_places(facts, _links.PROXY)),
         link("service-account-key-mismatch"),
-    ]
+    )
 
 
 @_rule("service-unreachable", ERROR, "a node cannot reach a Service")
 def service_unreachable(facts: Facts) -> Iterator[Seen]:
-    for probes in _grouped(facts.tried(Need.SERVICE, Outcome.FAILED), lambda probe: probe.machine):
+    for probes in _failed(facts, Need.SERVICE, lambda probe: probe.machine):
         first = probes[0]
         why = f"this node gets no good response from {listed(probe.subject for probe in probes)}"
-        causes = tuple(_proxy_causes(facts, first.machine))
+        causes = _proxy_causes(facts, first.machine)
         yield Seen(first.machine, first.detail, why, causes=causes, about=_links.of_error(first.detail))
 
 
 @_rule("lookup-failed", ERROR, "a node cannot resolve the name of a Service")
 def lookup_failed(facts: Facts) -> Iterator[Seen]:
-    for first, *_ in _grouped(facts.tried(Need.LOOKUP, Outcome.FAILED), lambda probe: probe.machine):
+    for first, *_ in _failed(facts, Need.LOOKUP, lambda probe: probe.machine):
         causes = [
             *_proxy_causes(facts, first.machine),
             link("service-unreachable", "kubelet-cluster-dns-wrong", at=(first.machine,)),
@@ -198,12 +190,48 @@ def lookup_failed(facts: Facts) -> Iterator[Seen]:
 @_rule("probe-untried", NOTE, "something that a user needs could not be tried")
 def untried(facts: Facts) -> Iterator[Seen]:
     skipped = (probe for probe in facts.probes if probe.outcome is Outcome.UNTRIED)
-    for probes in _grouped(skipped, lambda probe: probe.detail):
+    for probes in reading.grouped(skipped, lambda probe: probe.detail).values():
         needs = ", ".join(dict.fromkeys(probe.need for probe in probes))
         which = listed(probe.machine or probe.subject for probe in probes)
         what = f"{needs} ({which})" if which else needs
-        yield Seen("not tried", f"{what}, because {probes[0].detail}", probes[0].detail, about=(probes[0].failure,))
+        yield Seen("not tried", f"{what}, because {probes[0].detail}", about=(probes[0].failure,))
     for machine in facts.powered:
         if not machine.knows_containers and (machine.runs("containerd") or not machine.units):
-            why = "its runtime has not listed them"
-            yield Seen("not tried", f"the containers of {machine.name}, because {why}", why)
+            yield Seen("not tried", f"the containers of {machine.name}, because its runtime has not listed them")
+
+
+def explain(facts: Facts, probe: Probe) -> tuple[str, str] | None:
+    """Return the cause and the advice, if the error shows them."""
+    authority = _server_flag(facts, "kubelet-certificate-authority")
+    if probe.failure in _failures.OF_CERTIFICATE and authority:
+        return _not_verified(facts, probe, authority)
+    if probe.failure is Failure.UNRESOLVED:
+        advice = "let the control planes resolve it, or set --kubelet-preferred-address-types=InternalIP"
+        return "kube-apiserver dials the node by its host name, which it cannot resolve", advice
+    is_anonymous = probe.failure in (Failure.UNAUTHORIZED, Failure.ANONYMOUS)
+    if is_anonymous and not _server_flag(facts, "kubelet-client-certificate"):
+        advice = "give kube-apiserver --kubelet-client-certificate and --kubelet-client-key"
+        return "kube-apiserver shows the kubelet no client certificate", advice
+    if user := re.search(r"Forbidden \(user=(?!system:anonymous)([^,]+),", probe.detail):
+        advice = "bind the ClusterRole system:kubelet-api-admin to that user"
+        return f'kube-apiserver\'s client certificate is for the user "{user[1]}", who may not use nodes/proxy', advice
+    return None
+
+
+def _server_flag(facts: Facts, flag: str) -> str:
+    values = (machine.flags("kube-apiserver").get(flag) for machine in facts.control_planes)
+    return next(filter(None, values), "")
+
+
+def _not_verified(facts: Facts, probe: Probe, authority: str) -> tuple[str, str]:
+    machine = next(each for each in facts.machines if each.name == probe.machine)
+    verifies = f"kube-apiserver has --kubelet-certificate-authority={authority}"
+    own = settings.of_kubelet(machine, "tls-cert-file", "tlsCertFile")
+    is_requested = settings.of_kubelet(machine, "rotate-server-certificates", "serverTLSBootstrap")
+    if not own and not is_requested:
+        path = settings.kubelet_file(machine) or "the kubelet's configuration"
+        advice = f"set serverTLSBootstrap: true in {path}, restart the kubelet, and approve its signing request"
+        return f"{verifies}, but this kubelet has signed its own serving certificate", advice
+    path = "/var/lib/kubelet/pki/kubelet-server-current.pem" if is_requested else own
+    why = f"{verifies}, and {path} must be from that CA and have the address that the API server dials"
+    return why, f"on {machine.name}: {_commands.certificate(str(path))}"

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from kubette.apimachinery import meta
 from kubette.client import resources
 from kubette.tools.doctor._links import link
-from kubette.tools.doctor.conditions import host, nodes, operations, own_faults
+from kubette.tools.doctor.conditions import host, nodes
 from kubette.tools.doctor.facts import Facts
 from kubette.tools.doctor.finding import ERROR, Seen, _rule, _rules_of
 from kubette.tools.snapshots.origin import HISTORY, Origin
@@ -21,7 +21,8 @@ _WHY = (
 )
 _WAY_BACK = "do not repair this cluster, but restore one of its own backups (see kubette restore --help)"
 _COPY = "to look at the snapshot safely, make a copy with --from (see kubette up --help)"
-_OTHERS = link(sparing=tuple(each.id for each in _rules_of(host, operations, own_faults)))
+_ACCEPTANCE = f"if you do want those pods to run here, delete {HISTORY} on etcd's machines"
+_OTHERS = link(sparing=tuple(each.id for each in _rules_of(host)))
 
 
 @_rule(ID, ERROR, "etcd holds another cluster's data")
@@ -30,18 +31,14 @@ def foreign_data(facts: Facts) -> Iterator[Seen]:
     for restored in facts.restored:
         if restored.origin is not Origin.FOREIGN:
             continue
-        remedy = (
-            f"{_WAY_BACK}, or point etcd at its previous data in {restored.previous}; {_COPY}; "
-            f"if you do want those pods to run here, delete {HISTORY} on etcd's machines"
-        )
+        remedy = f"{_WAY_BACK}, or point etcd at its previous data in {restored.previous}; {_COPY}; {_ACCEPTANCE}"
+        what = f"another cluster's data, from {restored.file}"
         if namespace and meta.uid(namespace) == restored.uid:
-            yield Seen(
-                "etcd", f"it holds another cluster's data, from {restored.file}", _WHY, remedy, effects=(_OTHERS,)
-            )
+            yield Seen("etcd", f"it holds {what}", _WHY, remedy, effects=(_OTHERS,))
             return
         # The user may have gone back by hand, so the other findings stay.
         if not namespace and restored.is_latest:
-            yield Seen("etcd", f"the last restore gave it another cluster's data, from {restored.file}", _WHY, remedy)
+            yield Seen("etcd", f"the last restore gave it {what}", _WHY, remedy)
             return
     if _is_restored_by_hand(facts):
         what = "it holds another cluster's data, with a CA and Nodes that belong to none of the machines"

@@ -8,7 +8,7 @@ from kubette.stdx import ip_family
 from kubette.tools.doctor import joining, settings
 from kubette.tools.doctor._links import Address, link
 from kubette.tools.doctor.facts import Facts, Machine, Need, Outcome
-from kubette.tools.doctor.finding import ERROR, WARNING, Seen, _rule
+from kubette.tools.doctor.finding import ERROR, POWERED, WARNING, Seen, _rule
 
 _KUBEADM_CONFIG = "kube-system/kubeadm-config"
 _ROTATED_CERTIFICATE = "/var/lib/kubelet/pki/kubelet-client-current.pem"
@@ -25,21 +25,20 @@ def _proof_of_absence(facts: Facts, machine: Machine, address: str) -> str:
     return found[0] if found else ""
 
 
-@_rule("advertise-address-wrong", ERROR, "a control plane lacks the address that it advertises")
-def _foreign_address(facts: Facts) -> Iterator[Seen]:
-    for machine in facts.powered:
-        address = settings.api_address(machine)
-        if address == machine.address or not (proof := _proof_of_absence(facts, machine, address)):
-            continue
-        why = f"the control plane was set up for the address {address}, but this machine has {machine.address}"
-        remedy = f"give the machine {address} again; or, if it has never worked, set it up anew for {machine.address}"
-        effects = (
-            link("static-pod-crash-loop", "etcd-unavailable", "kubelet-not-registered", at=(machine.name,)),
-            link("apiserver-unreachable"),
-            link("client-refused", "kubeconfig-server-wrong", "etcd-member-unreachable", about=Address(address)),
-            link("leader-lost", "logs-unavailable", "load-balancer-broken", about=Address(address)),
-        )
-        yield Seen(machine.name, proof, why, remedy, effects=effects)
+@_rule("advertise-address-wrong", ERROR, "a control plane lacks the address that it advertises", POWERED)
+def _foreign_address(facts: Facts, machine: Machine) -> Iterator[Seen]:
+    address = settings.api_address(machine)
+    if address == machine.address or not (proof := _proof_of_absence(facts, machine, address)):
+        return
+    why = f"the control plane was set up for the address {address}, but this machine has {machine.address}"
+    remedy = f"give the machine {address} again; or, if it has never worked, set it up anew for {machine.address}"
+    effects = (
+        link("static-pod-crash-loop", "etcd-unavailable", "kubelet-not-registered", at=(machine.name,)),
+        link("apiserver-unreachable"),
+        link("client-refused", "kubeconfig-server-wrong", "etcd-member-unreachable", about=Address(address)),
+        link("leader-lost", "logs-unavailable", "load-balancer-broken", about=Address(address)),
+    )
+    yield Seen(machine.name, proof, why, remedy, effects=effects)
 
 
 @_rule("kubelet-identity-wrong", WARNING, "a kubelet has another user's certificate")
@@ -97,22 +96,19 @@ def _published_address(facts: Facts) -> Iterator[Seen]:
         yield _against_joins(facts, joining.CLUSTER_INFO, what, why, remedy)
 
 
-@_rule("join-blocked", WARNING, "a machine that has yet to join cannot reach the API")
-def _join_blocked(facts: Facts) -> Iterator[Seen]:
-    for machine in _unjoined(facts):
-        server = joining.server(facts, machine)
-        for probe in facts.tried(Need.SERVICE, Outcome.FAILED, machine.name):
-            if probe.subject != joining.SUBJECT or server is None:
-                continue
-            why = f"the API server works, but this machine does not reach it at {ip_family.host_port(*server)}"
-            remedy = "check that this address leads to the API server, and look at this machine's routes and firewall"
-            effects = (link("node-not-joined", "service-unreachable", at=(machine.name,)),)
-            causes = (
-                link("cluster-info-outdated", "advertise-address-wrong"),
-                link("load-balancer-port-taken", "load-balancer-failed", "load-balancer-broken"),
-            )
-            what = f"this machine cannot join: {probe.detail}"
-            yield Seen(machine.name, what, why, remedy, causes=causes, effects=effects)
+@_rule("join-blocked", WARNING, "a machine that has yet to join cannot reach the API", _unjoined)
+def _join_blocked(facts: Facts, machine: Machine) -> Iterator[Seen]:
+    server = joining.server(facts, machine)
+    for probe in facts.tried(Need.SERVICE, Outcome.FAILED, machine.name):
+        if probe.subject != joining.SUBJECT or server is None:
+            continue
+        why = f"the API server works, but this machine does not reach it at {ip_family.host_port(*server)}"
+        remedy = "check that this address leads to the API server, and look at this machine's routes and firewall"
+        effects = (link("node-not-joined", "service-unreachable", at=(machine.name,)),)
+        of_balancers = link("load-balancer-port-taken", "load-balancer-failed", "load-balancer-broken")
+        causes = (link("cluster-info-outdated", "advertise-address-wrong"), of_balancers)
+        what = f"this machine cannot join: {probe.detail}"
+        yield Seen(machine.name, what, why, remedy, causes=causes, effects=effects)
 
 
 @_rule("kubeadm-config-unusable", WARNING, "one of kubeadm's ConfigMaps is missing or invalid")
@@ -130,12 +126,8 @@ def _stored_settings(facts: Facts) -> Iterator[Seen]:
         remedy = "correct it; kubectl -n kube-system get configmap kubeadm-config -o yaml"
         yield _against_joins(facts, _KUBEADM_CONFIG, what, "every join and every upgrade reads it", remedy)
     elif _KUBEADM_CONFIG not in missing and not settings.of_kubeadm(facts).get("controlPlaneEndpoint"):
-        yield from _without_endpoint(facts)
-
-
-def _without_endpoint(facts: Facts) -> Iterator[Seen]:
-    for machine in _unjoined(facts):
-        if machine.is_control_plane or "/etc/kubernetes/pki/ca.key" in machine.files:
-            what = "it cannot join as a control plane, because the cluster has no controlPlaneEndpoint"
-            remedy = "add one to the ConfigMap kubeadm-config; the API server's certificate must have its host"
-            yield Seen(machine.name, what, "the cluster was set up without one", remedy, is_note=True)
+        for machine in _unjoined(facts):
+            if machine.is_control_plane or "/etc/kubernetes/pki/ca.key" in machine.files:
+                what = "it cannot join as a control plane, because the cluster has no controlPlaneEndpoint"
+                remedy = "add one to the ConfigMap kubeadm-config; the API server's certificate must have its host"
+                yield Seen(machine.name, what, remedy=remedy, is_note=True)

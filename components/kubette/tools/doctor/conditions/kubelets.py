@@ -1,4 +1,4 @@
-"""Pure: finds kubelets that run but cannot register, cannot serve the API server, or cannot start a static pod."""
+"""Pure: finds kubelets and runtimes that run, but cannot register, serve the API server or start a pod."""
 
 import re
 from collections.abc import Iterator, Sequence
@@ -13,24 +13,50 @@ from kubette.tools.doctor._commands import ref
 from kubette.tools.doctor._failures import OF_CONNECTION, Failure, classify
 from kubette.tools.doctor._links import Component, link
 from kubette.tools.doctor.facts import Facts, Machine, Need, Outcome
-from kubette.tools.doctor.finding import ERROR, WARNING, Seen, _rule
+from kubette.tools.doctor.finding import ERROR, POWERED, WARNING, Seen, _rule
 
 _NO_STREAMS = "kubectl logs and kubectl exec fail for the pods of this node"
 _BOOTSTRAP_STEP = re.compile(r"cannot create certificate signing request|signing request was sent|skipping bootstrap")
 _REGISTRATION = re.compile(r"Unable to register|(Successfully|previously) registered")
+_FLAG_FILES = "/etc/default/kubelet or /var/lib/kubelet/kubeadm-flags.env"
 _POD_FAILURE = re.compile(r"Error syncing pod|MountVolume\.SetUp failed")
+_EDIT_RUNTIME = "correct /etc/containerd/config.toml, and restart containerd"
+_PLUGIN_FAILURE = re.compile(r'failed to load plugin.* error="(invalid (?:[^"\\]|\\.)*)"')
 
 
-def _configured(facts: Facts) -> Iterator[tuple[Machine, str, dict[str, Any]]]:
-    """Yield each node with the path and the content of its kubelet's configuration file."""
+@_rule("runtime-plugin-failed", ERROR, "containerd refuses the settings of its CRI plugin", POWERED)
+def plugin_failed(_: Facts, machine: Machine) -> Iterator[Seen]:
+    latest_run = "\n".join(machine.journals.get("containerd", ())).rpartition("Starting containerd.service")[2]
+    if (found := _PLUGIN_FAILURE.search(latest_run)) and not machine.containers:
+        what = "failed to load plugin: " + found[1].replace('\\"', '"')
+        why = "containerd refuses its CRI settings and runs on without CRI, so the kubelet cannot use it"
+        yield Seen(machine.name, what, why, _EDIT_RUNTIME)
+
+
+@_rule("runtime-sandbox-image", ERROR, "the runtime cannot pull the pause image", POWERED)
+def sandbox_image_missing(facts: Facts, machine: Machine) -> Iterator[Seen]:
+    errors = _sandbox_errors(facts, machine)
+    if told := next((error for error in errors if classify(error) is Failure.NO_SANDBOX_IMAGE), None):
+        why = "every pod needs the image that containerd's setting sandbox (or sandbox_image) names"
+        effects = (link(about=Failure.NO_SANDBOX_IMAGE),)
+        yield Seen(machine.name, told, why, f"make that image available, or {_EDIT_RUNTIME}", effects=effects)
+
+
+def _sandbox_errors(facts: Facts, machine: Machine) -> Iterator[str]:
+    for pod in facts.all(resources.PODS):
+        is_waiting = reading.condition(pod, "PodReadyToStartContainers").get("status") == "False"
+        if is_waiting and get_in(pod, "spec", "nodeName") == machine.node_name:
+            yield from reading.event_messages(facts, pod, "FailedCreatePodSandBox")[:1]
+    # Without its sandboxes, the control plane is not there to record events.
+    if facts.objects is None:
+        yield from (reading.last_error([line]) for line in reversed(reading.recent(facts, machine.log("kubelet"))))
+
+
+def _configured(facts: Facts) -> Iterator[tuple[Machine, dict[str, Any]]]:
     for machine in facts.powered:
-        path = settings.kubelet_file(machine)
-        if not settings.is_standalone(machine) and (document := settings.in_file(machine, path)):
-            yield machine, path, document
-
-
-def _edit(path: str) -> str:
-    return f"correct {path}, and restart the kubelet"
+        document = settings.in_file(machine, settings.kubelet_file(machine))
+        if document and not settings.is_standalone(machine):
+            yield machine, document
 
 
 def _recent_error(facts: Facts, machine: Machine, *words: str) -> str:
@@ -43,12 +69,11 @@ def _recent_error(facts: Facts, machine: Machine, *words: str) -> str:
     return reading.last_error(told)
 
 
-@_rule("kubelet-node-ip-wrong", WARNING, "a kubelet's --node-ip is not an address of its machine")
-def node_ip_wrong(facts: Facts) -> Iterator[Seen]:
-    for machine in facts.powered:
-        if told := _recent_error(facts, machine, "failed to validate nodeIP"):
-            why = f"the kubelet has a wrong --node-ip; this machine's address is {machine.address}"
-            yield Seen(machine.name, told, why, _edit("/etc/default/kubelet or /var/lib/kubelet/kubeadm-flags.env"))
+@_rule("kubelet-node-ip-wrong", WARNING, "a kubelet's --node-ip is not an address of its machine", POWERED)
+def node_ip_wrong(facts: Facts, machine: Machine) -> Iterator[Seen]:
+    if told := _recent_error(facts, machine, "failed to validate nodeIP"):
+        why = f"the kubelet has a wrong --node-ip; this machine's address is {machine.address}"
+        yield Seen(machine.name, told, why, f"correct {_FLAG_FILES}, and restart the kubelet")
 
 
 @_rule("runtime-cri-disabled", ERROR, "containerd's CRI plugin is disabled")
@@ -62,25 +87,20 @@ def cri_disabled(facts: Facts) -> Iterator[Seen]:
             yield Seen(machine.name, " ".join(found[0].split()), why, f"correct {path}, and restart containerd")
 
 
-@_rule("machine-clock-wrong", ERROR, "a machine's clock makes it refuse valid certificates")
-def clock_wrong(facts: Facts) -> Iterator[Seen]:
-    """Report a machine that refuses a certificate for its dates, although they are right by the cluster's clock."""
-    for machine in facts.powered:
-        errors = "\n".join(each.detail for each in facts.tried(Need.CLIENT, Outcome.FAILED, machine.name))
-        found = re.search(r"x509: .*current time (\S+) is (before|after) (\S+)", errors)
-        if found is None:
-            continue
-        is_behind = found[2] == "before"
-        minutes = round(abs(reading.moment(found[1]) - facts.now) / 60)
-        if minutes > 1 and is_behind == (reading.moment(found[3]) < facts.now):
-            why = f"this machine's clock is {minutes} minutes {'behind' if is_behind else 'ahead of'} the cluster's"
-            effects = (
-                link("kubelet-not-registered", "kubelet-not-running", "node-not-ready", at=_links.places(machine)),
-                link("client-refused", "logs-unavailable", at=(machine.name,)),
-                link("client-refused", at=(str(_links.DNS), str(_links.PROXY)), about=Failure.WRONG_DATE),
-            )
-            remedy = "correct its clock; if a fault has moved it, see kubette chaos heal --help"
-            yield Seen(machine.name, found[0], why, remedy, effects=effects)
+@_rule("machine-clock-wrong", ERROR, "a machine's clock makes it refuse valid certificates", POWERED)
+def clock_wrong(facts: Facts, machine: Machine) -> Iterator[Seen]:
+    errors = "\n".join(each.detail for each in facts.tried(Need.CLIENT, Outcome.FAILED, machine.name))
+    found = re.search(r"x509: .*current time (\S+) is (before|after) (\S+)", errors)
+    if found is None:
+        return
+    is_behind = found[2] == "before"
+    minutes = round(abs(reading.moment(found[1]) - facts.now) / 60)
+    if minutes > 1 and is_behind == (reading.moment(found[3]) < facts.now):
+        why = f"this machine's clock is {minutes} minutes {'behind' if is_behind else 'ahead of'} the cluster's"
+        here = link("kubelet-not-running", *_links.SYMPTOMS, at=_links.places(machine))
+        effects = (here, link("client-refused", at=(str(_links.DNS), str(_links.PROXY)), about=Failure.WRONG_DATE))
+        remedy = "correct its clock"
+        yield Seen(machine.name, found[0], why, remedy, effects=effects)
 
 
 @_rule("kubelet-bootstrap-stuck", ERROR, "a kubelet gets no client certificate")
@@ -114,20 +134,16 @@ def _bootstrap_obstacle(facts: Facts, line: str) -> tuple[str, str, str] | None:
     return None
 
 
-@_rule("node-address-wrong", ERROR, "a Node's address does not lead to its kubelet")
-def node_address_wrong(facts: Facts) -> Iterator[Seen]:
+@_rule("node-address-wrong", ERROR, "a Node's address does not lead to its kubelet", POWERED)
+def node_address_wrong(facts: Facts, machine: Machine) -> Iterator[Seen]:
     """Report a Node whose address leads nowhere or to another kubelet, as with Vagrant's first interface."""
-    for machine in facts.powered:
-        reported = get_in(facts.find(resources.NODES, machine.node_name), "status", "addresses") or ()
-        addresses = [each["address"] for each in reported if each["type"] == "InternalIP"]
-        if addresses and machine.address not in addresses and _is_not_reached(facts, machine):
-            why = f"the API server does not reach this kubelet at the address that it reports, so {_NO_STREAMS}"
-            remedy = f"give the kubelet --node-ip={machine.address}, and restart it"
-            effects = (
-                link("logs-unavailable", at=(machine.name,)),
-                link("probe-untried", about=Failure.NOTHING_TO_TRY),
-            )
-            yield Seen(machine.name, f"InternalIP: {addresses[0]}", why, remedy, effects=effects)
+    reported = get_in(facts.find(resources.NODES, machine.node_name), "status", "addresses") or ()
+    addresses = [each["address"] for each in reported if each["type"] == "InternalIP"]
+    if addresses and machine.address not in addresses and _is_not_reached(facts, machine):
+        why = f"the API server does not reach this kubelet at the address that it reports, so {_NO_STREAMS}"
+        remedy = f"give the kubelet --node-ip={machine.address}, and restart it"
+        effects = (link("probe-untried", about=Failure.NOTHING_TO_TRY),)
+        yield Seen(machine.name, f"InternalIP: {addresses[0]}", why, remedy, effects=effects)
 
 
 def _is_not_reached(facts: Facts, machine: Machine) -> bool:
@@ -153,16 +169,15 @@ def not_registered(facts: Facts) -> Iterator[Seen]:
             yield Seen(machine.name, told, why, about=_links.of_error(told))
 
 
-@_rule("kubelet-certificate-pending", ERROR, "a kubelet waits for its serving certificate")
-def no_serving_certificate(facts: Facts) -> Iterator[Seen]:
-    for machine, _, config in _configured(facts):
-        flags = machine.flags("kubelet")
-        asks = config.get("serverTLSBootstrap") or go_booleans.of_flag(flags.get("rotate-server-certificates"))
-        if asks and "cert-dir" not in flags and "/var/lib/kubelet/pki/kubelet-server-current.pem" not in machine.files:
-            why = "with serverTLSBootstrap, it gets none until its request is approved and signed"
-            request = _serving_request(facts, machine)
-            remedy = remedies.approve_serving_request(facts, request) if request else None
-            yield Seen(machine.name, "the kubelet has no serving certificate", why, remedy or "kubectl get csr")
+@_rule("kubelet-certificate-pending", ERROR, "a kubelet waits for its serving certificate", _configured)
+def no_serving_certificate(facts: Facts, machine: Machine, config: dict[str, Any]) -> Iterator[Seen]:
+    flags = machine.flags("kubelet")
+    asks = config.get("serverTLSBootstrap") or go_booleans.of_flag(flags.get("rotate-server-certificates"))
+    if asks and "cert-dir" not in flags and "/var/lib/kubelet/pki/kubelet-server-current.pem" not in machine.files:
+        why = "with serverTLSBootstrap, it gets none until its request is approved and signed"
+        request = _serving_request(facts, machine)
+        remedy = remedies.approve_serving_request(facts, request) if request else None
+        yield Seen(machine.name, "the kubelet has no serving certificate", why, remedy or "kubectl get csr")
 
 
 def _serving_request(facts: Facts, machine: Machine) -> str | None:
@@ -174,21 +189,20 @@ def _serving_request(facts: Facts, machine: Machine) -> str | None:
     return meta.name(newest) if newest and not get_in(newest, "status", "conditions") else None
 
 
-@_rule("kubelet-server-closed", WARNING, "a kubelet does not serve logs and exec")
-def server_closed(facts: Facts) -> Iterator[Seen]:
-    for machine, path, config in _configured(facts):
-        if facts.works(Need.LOGS, machine.name):
-            continue
-        remedy = _edit("the flag --address" if "address" in machine.flags("kubelet") else path)
-        if settings.of_kubelet(machine, "authorization-mode", "authorization", "mode") == "AlwaysAllow":
-            remedy = "leave it closed as long as its authorization mode is AlwaysAllow, which lets every client in"
-        address = str(machine.flags("kubelet").get("address") or config.get("address"))
-        if address.startswith("127.") or address == "::1":
-            why = f"the kubelet listens only on the loopback, so {_NO_STREAMS}"
-            yield Seen(machine.name, f"address: {address}", why, remedy)
-        for field in ("enableServer", "enableDebuggingHandlers"):
-            if config.get(field) is False:
-                yield Seen(machine.name, f"{field}: false", _NO_STREAMS, remedy)
+@_rule("kubelet-server-closed", WARNING, "a kubelet does not serve logs and exec", _configured)
+def server_closed(facts: Facts, machine: Machine, config: dict[str, Any]) -> Iterator[Seen]:
+    if facts.works(Need.LOGS, machine.name):
+        return
+    remedy = settings._correction(machine, "address", "this setting")
+    if settings.of_kubelet(machine, "authorization-mode", "authorization", "mode") == "AlwaysAllow":
+        remedy = "leave it closed as long as its authorization mode is AlwaysAllow, which lets every client in"
+    address = str(machine.flags("kubelet").get("address") or config.get("address"))
+    if address.startswith("127.") or address == "::1":
+        why = f"the kubelet listens only on the loopback, so {_NO_STREAMS}"
+        yield Seen(machine.name, f"address: {address}", why, remedy)
+    for field in ("enableServer", "enableDebuggingHandlers"):
+        if config.get(field) is False:
+            yield Seen(machine.name, f"{field}: false", _NO_STREAMS, remedy)
 
 
 @_rule("kubelet-client-ca-wrong", ERROR, "a kubelet does not trust the API server")
@@ -197,7 +211,7 @@ def client_ca_wrong(facts: Facts) -> Iterator[Seen]:
     for server in facts.control_planes:
         shown = server.flags("kube-apiserver").get("kubelet-client-certificate")
         issuers |= {each.issuer for each in server.certificates if each.path == shown}
-    for machine, _, _ in _configured(facts) if issuers else ():
+    for machine, _ in _configured(facts) if issuers else ():
         if facts.works(Need.LOGS, machine.name):
             continue
         file = settings.of_kubelet(machine, "client-ca-file", "authentication", "x509", "clientCAFile")
@@ -209,23 +223,22 @@ def client_ca_wrong(facts: Facts) -> Iterator[Seen]:
             yield Seen(machine.name, f"clientCAFile: {file}", why, remedy)
 
 
-@_rule("static-pod-not-started", ERROR, "a static pod's container cannot be started")
-def static_pod_not_started(facts: Facts) -> Iterator[Seen]:
+@_rule("static-pod-not-started", ERROR, "a static pod's container cannot be started", POWERED)
+def static_pod_not_started(facts: Facts, machine: Machine) -> Iterator[Seen]:
     """Report a container that never ran. It has no log, so only the kubelet's journal has the cause."""
-    for machine in facts.powered:
-        for manifest in machine.manifests:
-            pod = f"{manifest.name}-{machine.node_name}"
-            is_running = any(c.pod == pod and c.state == "CONTAINER_RUNNING" for c in machine.containers)
-            if manifest.error or is_running or not machine.knows_containers:
-                continue
-            journal = machine.journals.get("kubelet", ())
-            of_file = f'path="{manifest.path}"'
-            latest = next((line for line in reversed(journal) if of_file in line or f'{pod}"' in line), "")
-            refusal = _recent_error(facts, machine, "Could not process manifest", of_file)
-            if cause := (refusal if of_file in latest else _start_failure(journal, pod)):
-                why = f"the kubelet cannot start the pod of {manifest.path}"
-                about = (Component(manifest.component), *_links.of_error(cause))
-                yield Seen(machine.name, cause, why, about=about)
+    for manifest in machine.manifests:
+        pod = f"{manifest.name}-{machine.node_name}"
+        is_running = any(c.pod == pod and c.state == "CONTAINER_RUNNING" for c in machine.containers)
+        if manifest.error or is_running or not machine.knows_containers:
+            continue
+        journal = machine.journals.get("kubelet", ())
+        of_file = f'path="{manifest.path}"'
+        latest = next((line for line in reversed(journal) if of_file in line or f'{pod}"' in line), "")
+        refusal = _recent_error(facts, machine, "Could not process manifest", of_file)
+        if cause := (refusal if of_file in latest else _start_failure(journal, pod)):
+            why = f"the kubelet cannot start the pod of {manifest.path}"
+            about = (Component(manifest.component), *_links.of_error(cause))
+            yield Seen(machine.name, cause, why, about=about)
 
 
 def _start_failure(journal: Sequence[str], pod: str) -> str:

@@ -54,21 +54,20 @@ def _balancers(facts: Facts) -> Iterator[tuple[Machine, str]]:
                 yield machine, unit
 
 
-@_rule("load-balancer-port-taken", ERROR, "a load balancer and an API server want one port")
-def _port_taken(facts: Facts) -> Iterator[Seen]:
-    for machine, unit in _balancers(facts):
-        is_clash_possible = machine.runs(unit) == machine.is_down("kube-apiserver") and machine.is_control_plane
-        if not is_clash_possible or not (machine.runs(unit) or machine.has_ended(unit)):
-            continue
-        own = machine.flags("kube-apiserver").get("bind-address", "")
-        for path, text in _configurations(machine, unit).items():
-            hosts = [host for host, port in _LISTENS.findall(text) if int(port) == machine.api_port]
-            if any(own in _WILDCARDS or host in (own, *_WILDCARDS) for host in hosts):
-                what = f"{path}: {unit} and kube-apiserver both want port {machine.api_port}"
-                why = "whichever comes second fails: Port is in use, or address already in use"
-                remedy = f"give {unit} another port, such as 8443, and name that port in the control plane's endpoint"
-                effects = (link("load-balancer-failed", *_links.EXITS, at=(machine.name,), about=Failure.PORT_IN_USE),)
-                yield Seen(machine.name, what, why, remedy, effects=effects)
+@_rule("load-balancer-port-taken", ERROR, "a load balancer and an API server want one port", _balancers)
+def _port_taken(_: Facts, machine: Machine, unit: str) -> Iterator[Seen]:
+    is_clash_possible = machine.runs(unit) == machine.is_down("kube-apiserver") and machine.is_control_plane
+    if not is_clash_possible or not (machine.runs(unit) or machine.has_ended(unit)):
+        return
+    own = machine.flags("kube-apiserver").get("bind-address", "")
+    for path, text in _configurations(machine, unit).items():
+        hosts = [host for host, port in _LISTENS.findall(text) if int(port) == machine.api_port]
+        if any(own in _WILDCARDS or host in (own, *_WILDCARDS) for host in hosts):
+            what = f"{path}: {unit} and kube-apiserver both want port {machine.api_port}"
+            why = "whichever comes second fails: Port is in use, or address already in use"
+            remedy = f"give {unit} another port, such as 8443, and name that port in the control plane's endpoint"
+            effects = (link("load-balancer-failed", *_links.EXITS, at=(machine.name,), about=Failure.PORT_IN_USE),)
+            yield Seen(machine.name, what, why, remedy, effects=effects)
 
 
 def _complaint(machine: Machine, unit: str) -> str:
@@ -79,15 +78,14 @@ def _complaint(machine: Machine, unit: str) -> str:
     return "it has failed"
 
 
-@_rule("load-balancer-failed", ERROR, "the unit of the API's load balancer has failed")
-def _failed(facts: Facts) -> Iterator[Seen]:
-    for machine, unit in _balancers(facts):
-        if not machine.has_ended(unit):
-            continue
-        told = _complaint(machine, unit)
-        why = "this part of the API's load balancer exits as soon as it starts"
-        remedy = f"repair its file in {_FOLDERS[unit]}, and start it again: {_commands.journal(unit)}"
-        yield Seen(machine.name, f"{unit}: {told}", why, remedy, about=(classify(told),))
+@_rule("load-balancer-failed", ERROR, "the unit of the API's load balancer has failed", _balancers)
+def _failed(_: Facts, machine: Machine, unit: str) -> Iterator[Seen]:
+    if not machine.has_ended(unit):
+        return
+    told = _complaint(machine, unit)
+    why = "this part of the API's load balancer exits as soon as it starts"
+    remedy = f"repair its file in {_FOLDERS[unit]}, and start it again: {_commands.journal(unit)}"
+    yield Seen(machine.name, f"{unit}: {told}", why, remedy, about=(classify(told),))
 
 
 def _state(machine: Machine, unit: str) -> str:
@@ -101,7 +99,6 @@ def _state(machine: Machine, unit: str) -> str:
 
 @_rule("load-balancer-broken", ERROR, "the control plane's endpoint leads to no API server")
 def _broken(facts: Facts) -> Iterator[Seen]:
-    """Report an endpoint that fails for every client, although an API server works at its own address."""
     endpoint = f"https://{facts.endpoint}"
     own = set(map(settings._own_server, facts.control_planes))
     working = {server for _, _, server in _requests(facts, Outcome.WORKED)}
@@ -128,7 +125,6 @@ def _broken(facts: Facts) -> Iterator[Seen]:
 
 @_rule("load-balancer-bypassed", ERROR, "a client depends on one control plane, which is down")
 def _bypassed(facts: Facts) -> Iterator[Seen]:
-    """Find the clients that depend on one control plane, which is down while another one serves."""
     lost = {settings._own_server(each): each for each in facts.control_planes if each.is_down("kube-apiserver")}
     for machine, probe, server in _requests(facts, Outcome.FAILED) if facts.knows("nodes") else ():
         if lost.get(server, machine) is machine:
@@ -150,13 +146,12 @@ def _idle_limit_s(unit: str, text: str) -> float:
     return longest.get("tunnel") or min(longest.values(), default=math.inf)
 
 
-@_rule("load-balancer-timeout-short", WARNING, "the API's load balancer cuts quiet streams")
-def _impatient(facts: Facts) -> Iterator[Seen]:
-    for machine, unit in _balancers(facts):
-        for path, text in _configurations(machine, unit).items():
-            limit_s = _idle_limit_s(unit, text)
-            if limit_s <= _PING_S and machine.runs(unit):
-                what = f"{path}: {unit} closes a connection that is silent for {limit_s:g} s"
-                why = "watches and followed logs are often silent for longer, and then end with unexpected EOF"
-                remedy = "raise its timeouts for clients and servers, for example to an hour"
-                yield Seen(machine.name, what, why, remedy)
+@_rule("load-balancer-timeout-short", WARNING, "the API's load balancer cuts quiet streams", _balancers)
+def _impatient(_: Facts, machine: Machine, unit: str) -> Iterator[Seen]:
+    for path, text in _configurations(machine, unit).items():
+        limit_s = _idle_limit_s(unit, text)
+        if limit_s <= _PING_S and machine.runs(unit):
+            what = f"{path}: {unit} closes a connection that is silent for {limit_s:g} s"
+            why = "watches and followed logs are often silent for longer, and then end with unexpected EOF"
+            remedy = "raise its timeouts for clients and servers, for example to an hour"
+            yield Seen(machine.name, what, why, remedy)

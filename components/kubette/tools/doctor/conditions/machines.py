@@ -12,7 +12,7 @@ from kubette.tools.doctor import _commands, _links, reading, remedies, settings
 from kubette.tools.doctor._failures import Failure, classify
 from kubette.tools.doctor._links import Component, link
 from kubette.tools.doctor.facts import CONTROL_PLANE, HOLLOW_NODES, MANIFESTS, Facts, Machine, Need, Outcome
-from kubette.tools.doctor.finding import ERROR, WARNING, Remedy, Seen, _rule
+from kubette.tools.doctor.finding import ERROR, MACHINES, POWERED, WARNING, Remedy, Seen, _rule
 
 _CONFIG_ERROR = re.compile(r"(failed to load [Kk]ubelet config file.*|.*KubeletConfiguration.*)")
 _FOUND_CLUSTER = "set up the first control plane; see kubeadm init --help"
@@ -26,22 +26,18 @@ def cluster_stopped(facts: Facts) -> Iterator[Seen]:
         yield Seen("cluster", "the cluster is stopped", why, remedies.start_cluster(facts))
 
 
-@_rule("machine-off", ERROR, "a machine is off or paused")
-def machine_off(facts: Facts) -> Iterator[Seen]:
-    if not facts.is_running:
-        return
-    for machine in facts.machines:
-        if machine.state != "running":
-            power_on = remedies.resume_machine if machine.state == "paused" else remedies.start_machine
-            reason = f" ({machine.reason})" if machine.reason else ""
-            what = f"the machine is {machine.state}{reason}"
-            yield Seen(machine.name, what, "nothing on it runs", power_on(facts, machine))
+@_rule("machine-off", ERROR, "a machine is off or paused", MACHINES)
+def machine_off(facts: Facts, machine: Machine) -> Iterator[Seen]:
+    if facts.is_running and machine.state != "running":
+        power_on = remedies.resume_machine if machine.state == "paused" else remedies.start_machine
+        what = f"the machine is {machine.state}" + (f" ({machine.reason})" if machine.reason else "")
+        yield Seen(machine.name, what, "nothing on it runs", power_on(facts, machine))
 
 
 @_rule("node-not-joined", ERROR, "a machine never became a node, or was reset")
 def not_joined(facts: Facts) -> Iterator[Seen]:
-    """Report a machine that is powered on but has not joined as a node."""
-    if facts.by_hand and facts.is_running and not any(map(_has_begun, facts.machines)):
+    has_begun = any(component in machine.commands for machine in facts.machines for component in CONTROL_PLANE)
+    if facts.by_hand and facts.is_running and not has_begun:
         what = "Kubernetes is not set up yet, because the cluster was created with --machines-only"
         remedy = _FOUND_CLUSTER if facts.style == "kubeadm" else "install etcd and the other components as units"
         of_units = link("kubelet-not-running", "container-runtime-not-running", "unit-disabled")
@@ -53,7 +49,10 @@ def not_joined(facts: Facts) -> Iterator[Seen]:
         if facts.style != "kubeadm" or {"/etc/kubernetes/kubelet.conf", kubeconfig} & machine.files.keys():
             continue
         is_node = facts.find(resources.NODES, machine.node_name) is not None
-        if is_node or not (settings.is_standalone(machine) or _serves_only_etcd(machine)):
+        # kubeadm's guide to an external etcd runs each member under a kubelet that joins no cluster.
+        is_member = machine.etcd is not None and machine.etcd.is_local and "etcd" in machine.commands
+        serves_only_etcd = is_member and "kube-apiserver" not in machine.commands
+        if is_node or not (settings.is_standalone(machine) or serves_only_etcd):
             yield _without_kubeconfig(facts, machine)
 
 
@@ -61,9 +60,9 @@ def _without_kubeconfig(facts: Facts, machine: Machine) -> Seen:
     what = "open /etc/kubernetes/kubelet.conf: no such file or directory"
     node = facts.find(resources.NODES, machine.node_name)
     is_ready = node is not None and meta.is_condition_true(node, "Ready")
-    if is_ready and _is_steady(machine) and not machine.is_reset:
-        why = "the kubelet still works, but needs a kubeconfig for its next start"
-        return Seen(machine.name, f"{what}; {why}", why, "put the file back", is_note=True)
+    if is_ready and machine.runs("kubelet") and not _is_between_failures(machine, "kubelet") and not machine.is_reset:
+        what += "; the kubelet still works, but needs a kubeconfig for its next start"
+        return Seen(machine.name, what, remedy="put the file back", is_note=True)
     is_server = settings.ADMIN_KUBECONFIG in machine.files and machine.manifest("kube-apiserver")
     if is_server or (node and "/var/lib/kubelet/pki/kubelet-client-current.pem" in machine.files):
         why = "this machine was set up, but its kubelet has lost its kubeconfig"
@@ -93,25 +92,7 @@ def _joining(facts: Facts, machine: Machine, is_ready: bool) -> Remedy | str:
         return f"join {machine.name} as a control plane, with a token and a certificate key; see kubeadm join --help"
     if is_ready:
         return "a join is refused while the old Node is Ready, so run kubette doctor again in a minute"
-    return remedies.join_worker(facts, machine) or "see kubeadm join --help"
-
-
-def _serves_only_etcd(machine: Machine) -> bool:
-    """Return whether a machine runs etcd but no API server.
-
-    kubeadm's guide to an external etcd runs each member under a kubelet that joins no cluster.
-    """
-    is_member = machine.etcd is not None and machine.etcd.is_local and "etcd" in machine.commands
-    return is_member and "kube-apiserver" not in machine.commands
-
-
-def _has_begun(machine: Machine) -> bool:
-    """Return whether the user has installed any part of a control plane."""
-    return any(component in machine.commands for component in CONTROL_PLANE)
-
-
-def _is_steady(machine: Machine) -> bool:
-    return machine.runs("kubelet") and not _is_between_failures(machine, "kubelet")
+    return remedies.join_worker(facts, machine) or ""
 
 
 def _what_a_join_needs(facts: Facts) -> str:
@@ -125,15 +106,14 @@ def _what_a_join_needs(facts: Facts) -> str:
     return f"; the --discovery-token-ca-cert-hash of this cluster is {' or '.join(sorted(pins))}, and {valid}"
 
 
-@_rule("unit-not-loaded", ERROR, "systemd cannot load a component's unit")
-def unit_not_loaded(facts: Facts) -> Iterator[Seen]:
-    for machine in facts.powered:
-        for name, unit in machine.units.items():
-            if unit.get("LoadState") in ("bad-setting", "error"):
-                what = f"{name}.service: Loaded: {unit['LoadState']}"
-                why = f"systemd refuses its files, so it cannot be started or restarted: {unit.get('LoadError', '')}"
-                remedy = f"repair its files, and let systemd reload them: {_shell.command('systemctl cat', name)}"
-                yield Seen(machine.name, what, why, remedy)
+@_rule("unit-not-loaded", ERROR, "systemd cannot load a component's unit", POWERED)
+def unit_not_loaded(_: Facts, machine: Machine) -> Iterator[Seen]:
+    for name, unit in machine.units.items():
+        if unit.get("LoadState") in ("bad-setting", "error"):
+            what = f"{name}.service: Loaded: {unit['LoadState']}"
+            why = f"systemd refuses its files, so it cannot be started or restarted: {unit.get('LoadError', '')}"
+            remedy = f"repair its files, and let systemd reload them: {_shell.command('systemctl cat', name)}"
+            yield Seen(machine.name, what, why, remedy)
 
 
 def _units(facts: Facts, *names: str) -> Iterator[tuple[Machine, str, dict[str, str]]]:
@@ -172,17 +152,13 @@ def _cause(machine: Machine, name: str, unit: dict[str, str]) -> str:
     return told
 
 
-def _state(name: str, unit: dict[str, str]) -> str:
-    state = f"Active: {unit['ActiveState']} ({unit.get('SubState', '')})"
+def _stopped(machine: Machine, name: str, unit: dict[str, str]) -> Seen:
+    state = f"{name}.service: Active: {unit['ActiveState']} ({unit.get('SubState', '')})"
     if unit.get("Result") not in ("", "success", None):
         state += f", Result: {unit['Result']}, status={unit.get('ExecMainStatus', '?')}"
-    return f"{name}.service: {state}"
-
-
-def _stopped(machine: Machine, name: str, unit: dict[str, str]) -> Seen:
     if unit["ActiveState"] == "inactive":
         why = "it was stopped, or never started"
-        return Seen(machine.name, _state(name, unit), why, remedies.start_unit(machine, name), about=(Component(name),))
+        return Seen(machine.name, state, why, remedies.start_unit(machine, name), about=(Component(name),))
     told = _last_error(machine, name)
     why = f"it does not stay up: {_cause(machine, name, unit)}"
     remedy = f"repair what its journal names, and restart it: {_commands.journal(name)}" if told else ""
@@ -191,7 +167,7 @@ def _stopped(machine: Machine, name: str, unit: dict[str, str]) -> Seen:
         Failure.LOST_LEASE: (link(*_links.ETCD_OUTAGES, "apiserver-unreachable"),),
         Failure.NO_RUNTIME: (link(*_links.RUNTIME_OUTAGES, at=(machine.name,)),),
     }
-    return Seen(machine.name, _state(name, unit), why, remedy, causes=causes.get(classify(told), ()), about=about)
+    return Seen(machine.name, state, why, remedy, causes=causes.get(classify(told), ()), about=about)
 
 
 @_rule("kubelet-config-invalid", ERROR, "the kubelet refuses its configuration file")
@@ -236,51 +212,44 @@ def runtime_down(facts: Facts) -> Iterator[Seen]:
 
 @_rule("unit-not-running", ERROR, "a component that is a unit does not run")
 def unit_down(facts: Facts) -> Iterator[Seen]:
-    """Report the stopped component units of a cluster that was set up by hand."""
     for machine, name, unit in _units(facts, *CONTROL_PLANE, "kube-proxy", HOLLOW_NODES):
         # A package may bring a unit that the cluster does not use. It would compete with the pod for its ports.
         is_spare = facts.style == "kubeadm" and unit["ActiveState"] == "inactive" and name not in machine.commands
-        if is_spare or machine.manifest(name) or machine.container(name):
-            continue
-        yield _stopped(machine, name, unit)
+        if not (is_spare or machine.manifest(name) or machine.container(name)):
+            yield _stopped(machine, name, unit)
 
 
-@_rule("unit-file-changed", WARNING, "a unit file has changed, and systemd has not reloaded it")
-def unit_not_reloaded(facts: Facts) -> Iterator[Seen]:
-    for machine in facts.powered:
-        for name, unit in machine.units.items():
-            if unit.get("NeedDaemonReload") == "yes" and not machine.manifest(name):
-                what = (
-                    f"Warning: The unit file, source configuration file or drop-ins of {name}.service changed on disk."
-                )
-                why = "systemd has not reloaded the files, so a restart alone uses the old command line"
-                yield Seen(machine.name, what, why, remedies.reload_unit(machine, name))
+@_rule("unit-file-changed", WARNING, "a unit file has changed, and systemd has not reloaded it", POWERED)
+def unit_not_reloaded(_: Facts, machine: Machine) -> Iterator[Seen]:
+    for name, unit in machine.units.items():
+        if unit.get("NeedDaemonReload") == "yes" and not machine.manifest(name):
+            what = f"The unit file, source configuration file or drop-ins of {name}.service changed on disk."
+            why = "systemd has not reloaded the files, so a restart alone uses the old command line"
+            yield Seen(machine.name, what, why, remedies.reload_unit(machine, name))
 
 
-@_rule("unit-disabled", WARNING, "a unit that must be there after a reboot is disabled or masked")
-def unit_disabled(facts: Facts) -> Iterator[Seen]:
-    for machine in facts.powered:
-        for name in ("kubelet", "containerd", *(CONTROL_PLANE if facts.style == "systemd" else ())):
-            unit = machine.units.get(name) or {}
-            if unit.get("LoadState") == "masked" or unit.get("UnitFileState") in ("disabled", "masked"):
-                state = unit.get("UnitFileState") or "masked"
-                enable = remedies.unmask_unit if state == "masked" else remedies.enable_unit
-                why = "a reboot of this machine does not start it by itself"
-                yield Seen(machine.name, f"{name}.service: {state}", why, enable(machine, name))
+@_rule("unit-disabled", WARNING, "a unit that must be there after a reboot is disabled or masked", POWERED)
+def unit_disabled(facts: Facts, machine: Machine) -> Iterator[Seen]:
+    for name in ("kubelet", "containerd", *(CONTROL_PLANE if facts.style == "systemd" else ())):
+        unit = machine.units.get(name) or {}
+        if unit.get("LoadState") == "masked" or unit.get("UnitFileState") in ("disabled", "masked"):
+            state = unit.get("UnitFileState") or "masked"
+            enable = remedies.unmask_unit if state == "masked" else remedies.enable_unit
+            why = "a reboot of this machine does not start it by itself"
+            yield Seen(machine.name, f"{name}.service: {state}", why, enable(machine, name))
 
 
-@_rule("static-pod-path-wrong", ERROR, "the kubelet of a control plane looks for static pods elsewhere")
-def static_pod_path(facts: Facts) -> Iterator[Seen]:
-    for machine in facts.machines:
-        if not machine.is_control_plane or not settings.in_file(machine, settings.kubelet_file(machine)):
-            continue
-        path = settings.static_pod_path(machine)
-        is_missed = any(machine.manifest(name) and machine.is_down(name) for name in CONTROL_PLANE)
-        if path != MANIFESTS and is_missed:
-            what = f'staticPodPath: "{path}"' if path else "staticPodPath is not set"
-            why = f"the control plane's manifests are in {MANIFESTS}, but this kubelet does not look there"
-            remedy = settings._correction(machine, "pod-manifest-path", "staticPodPath")
-            yield Seen(machine.name, what, why, remedy)
+@_rule("static-pod-path-wrong", ERROR, "the kubelet of a control plane looks for static pods elsewhere", MACHINES)
+def static_pod_path(_: Facts, machine: Machine) -> Iterator[Seen]:
+    if not machine.is_control_plane or not settings.in_file(machine, settings.kubelet_file(machine)):
+        return
+    path = settings.static_pod_path(machine)
+    is_missed = any(machine.manifest(name) and machine.is_down(name) for name in CONTROL_PLANE)
+    if path != MANIFESTS and is_missed:
+        what = f'staticPodPath: "{path}"' if path else "staticPodPath is not set"
+        why = f"the control plane's manifests are in {MANIFESTS}, but this kubelet does not look there"
+        remedy = settings._correction(machine, "pod-manifest-path", "staticPodPath")
+        yield Seen(machine.name, what, why, remedy)
 
 
 @_rule("kubelet-cluster-dns-wrong", ERROR, "pods are given a DNS server that is not the cluster's")

@@ -1,16 +1,21 @@
-"""Pure: what breaks the pods' network: the Corefile, CNI plugins and the nodes' firewalls."""
+"""Pure: what breaks the pods' network: the Corefile, CNI plugins, firewalls, network policies and the host.
 
+A policy without any rule is meant to allow nothing, so it gets only a note.
+"""
+
+import ipaddress
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
-from kubette.apimachinery import meta
+from kubette.apimachinery import k8s, meta, selectors
 from kubette.client import resources
 from kubette.stdx.mappings import get_in
-from kubette.tools.doctor import _links, log_causes, pod_states, reading, settings
+from kubette.tools.doctor import _commands, _links, log_causes, pod_states, reading, settings
+from kubette.tools.doctor._commands import ref
 from kubette.tools.doctor._failures import Failure
 from kubette.tools.doctor._links import link
-from kubette.tools.doctor.facts import Container, Facts, Need, Outcome, Probe
-from kubette.tools.doctor.finding import ERROR, NOTE, Seen, _rule
+from kubette.tools.doctor.facts import Container, Facts, Machine, Need, Outcome, Probe
+from kubette.tools.doctor.finding import ERROR, NOTE, POWERED, WARNING, Seen, _rule
 
 _COREFILE = "configmap/coredns -n kube-system"
 _EDIT_COREFILE = "correct the Corefile: kubectl -n kube-system get configmap coredns -o yaml"
@@ -22,6 +27,7 @@ _RECENT_S = 60.0
 _RELOAD = re.compile(r"reload failed|Corefile parse failed|Reloading complete")
 _CNI_FILE = re.compile(r"/etc/cni/net\.d/.*\.(conf|conflist|json)")
 _CNI_FAILURE = re.compile(r"failed to setup network for sandbox|cni plugin not initialized|cni config")
+_DNS_PORT = 53
 
 
 @_rule("cni-broken", ERROR, "a node's network plugin is missing or fails")
@@ -34,8 +40,7 @@ def cni_broken(facts: Facts) -> Iterator[Seen]:
             link("pod-unschedulable", about=Failure.TAINTED),
             link("rollout-stuck", at=(str(_links.DNS),)),
         )
-        why = "/etc/cni/net.d has no configuration"
-        yield Seen("cluster", what, why, "install a CNI plugin", is_note=True, effects=effects)
+        yield Seen("cluster", what, remedy="install a CNI plugin", is_note=True, effects=effects)
         return
     failures = {}
     for node in facts.all(resources.NODES):
@@ -84,12 +89,11 @@ def _network_broken(facts: Facts) -> Iterator[Seen]:
         yield Seen(probe.machine, what, why, causes=causes, about=(probe.failure,))
 
 
-@_rule("corefile-invalid", ERROR, "CoreDNS refuses its Corefile, or detects a loop")
-def corefile_invalid(facts: Facts) -> Iterator[Seen]:
-    for machine in facts.powered:
-        for container in machine.containers:
-            if container.name == "coredns" and container.namespace == "kube-system":
-                yield from _corefile_fault(facts, container)
+@_rule("corefile-invalid", ERROR, "CoreDNS refuses its Corefile, or detects a loop", POWERED)
+def corefile_invalid(facts: Facts, machine: Machine) -> Iterator[Seen]:
+    for container in machine.containers:
+        if container.name == "coredns" and container.namespace == "kube-system":
+            yield from _corefile_fault(facts, container)
 
 
 def _corefile_fault(facts: Facts, container: Container) -> Iterator[Seen]:
@@ -132,3 +136,98 @@ def _upstream_failing(facts: Facts) -> Iterator[Seen]:
         why = "the cluster's DNS gets no response from the server that it asks for outside names"
         remedy = "check the Corefile's forward lines, and the nameservers in the nodes' /etc/resolv.conf"
         yield Seen("kube-system/coredns", f"{why}: {failures[-1].text}", why, remedy)
+
+
+@_rule("node-port-taken", WARNING, "a node port is in use on the host")
+def port_taken(facts: Facts) -> Iterator[Seen]:
+    for port in facts.surroundings.get("failedNodePorts") or ():
+        where = f"node port {port['port']}/{port['protocol']}"
+        remedy = "stop the other program, and the port opens as soon as it is free; or choose another nodePort"
+        yield Seen(where, "it does not respond on the host", port["error"], remedy)
+
+
+@_rule("network-policies-without-effect", WARNING, "the kernel cannot enforce network policies")
+def policies_without_effect(facts: Facts) -> Iterator[Seen]:
+    refusal = facts.surroundings.get("policyRefusal")
+    if refusal and facts.all(resources.NETWORKPOLICIES):
+        remedy = "kubette doctor --host says what the kernel lacks; kube-proxy must be restarted once it has that"
+        what = "the policies are stored but not enforced, so every pod can reach every other"
+        yield Seen("networkpolicies", what, refusal, remedy)
+
+
+def _is_peer(facts: Facts, peer: k8s.NetworkPolicyPeer, home: str, pod: k8s.Pod) -> bool:
+    """Return whether a peer of a policy in the namespace `home` stands for this pod."""
+    if block := peer.get("ipBlock"):
+        address = get_in(pod, "status", "podIP") or ""
+        return _is_in(address, block["cidr"]) and not any(_is_in(address, each) for each in block.get("except") or ())
+    is_near = meta.namespace(pod) == home
+    if (wanted := peer.get("namespaceSelector")) is not None:
+        namespace = facts.find(resources.NAMESPACES, meta.namespace(pod))
+        is_near = namespace is not None and selectors.from_label_selector(wanted).matches(meta.labels(namespace))
+    return is_near and selectors.from_label_selector(peer.get("podSelector") or {}).matches(meta.labels(pod))
+
+
+def _is_in(address: str, network: str) -> bool:
+    try:
+        return ipaddress.ip_address(address) in ipaddress.ip_network(network, strict=False)
+    except ValueError:  # The pod has no address yet.
+        return False
+
+
+def _admits(facts: Facts, peers: Sequence[k8s.NetworkPolicyPeer] | None, home: str, pods: Sequence[k8s.Pod]) -> bool:
+    return not peers or any(_is_peer(facts, peer, home, pod) for peer in peers for pod in pods)
+
+
+def _covers(ports: Sequence[k8s.NetworkPolicyPort] | None, server: k8s.Pod, protocol: str, number: int) -> bool:
+    for port in ports or ():
+        first = pod_states.port_number(server, port.get("port", number))
+        if port.get("protocol", "TCP") == protocol and first and first <= number <= (port.get("endPort") or first):
+            return True
+    return not ports
+
+
+@_rule("network-policy-blocks-dns", WARNING, "an egress policy does not allow DNS")
+def policy_blocks_dns(facts: Facts) -> Iterator[Seen]:
+    service = settings.dns_service(facts)
+    servers = reading.pods_of(facts, service) if service else []
+    for pod in filter(pod_states.is_active, facts.all(resources.PODS)) if servers else ():
+        policies = pod_states.policies(facts, pod, "Egress")
+        if not policies or not pod["spec"].get("dnsPolicy", "ClusterFirst").startswith("ClusterFirst"):
+            continue
+        rules = [rule for policy in policies for rule in policy["spec"].get("egress") or ()]
+        for_dns = [rule for rule in rules if _covers(rule.get("ports"), servers[0], "UDP", _DNS_PORT)]
+        if any(_admits(facts, rule.get("to"), meta.namespace(pod), servers) for rule in for_dns):
+            continue
+        why = "the rules that allow UDP port 53 select no DNS pod" if for_dns else "no egress rule allows UDP port 53"
+        label = f"kubernetes.io/metadata.name={meta.namespace(servers[0])}"
+        remedy = f"add an egress rule for port 53, UDP and TCP, to the namespace with the label {label}"
+        what = "DNS queries are dropped, so the pods that it selects cannot resolve any name"
+        yield Seen(_commands.several("networkpolicy", policies), what, why, remedy, is_note=not rules)
+
+
+def _why_closed(facts: Facts, server: k8s.Pod, port: k8s.ServicePort) -> str | None:
+    """Return why the policies of a pod let no other pod use a port of its Service."""
+    number = pod_states.port_number(server, port.get("targetPort", port["port"]))
+    if number is None:
+        return None
+    policies = pod_states.policies(facts, server, "Ingress")
+    rules = [rule for policy in policies for rule in policy["spec"].get("ingress") or ()]
+    for_port = [rule for rule in rules if _covers(rule.get("ports"), server, port.get("protocol", "TCP"), number)]
+    if not for_port:
+        return f"no ingress rule allows the pods' own port {number}"
+    clients = [pod for pod in facts.all(resources.PODS) if pod_states.is_active(pod) and pod is not server]
+    if any(_admits(facts, rule.get("from"), meta.namespace(server), clients) for rule in for_port):
+        return None
+    return "its ingress rules match no pod that exists"
+
+
+@_rule("network-policy-blocks-service", NOTE, "network policies let no pod use a Service", resources.SERVICES)
+def _blocks_service(facts: Facts, service: k8s.Service) -> Iterator[Seen]:
+    server = next(filter(pod_states.is_serving, reading.pods_of(facts, service)), None)
+    if server is None or not (policies := pod_states.policies(facts, server, "Ingress")):
+        return
+    for port in service["spec"].get("ports") or ():
+        if why := _why_closed(facts, server, port):
+            what = f"no pod may use port {port['port']} of service/{meta.name(service)}, because {why}"
+            remedy = ref("networkpolicy", policies[0]).describe()
+            yield Seen(_commands.several("networkpolicy", policies), what, remedy=remedy)

@@ -8,11 +8,11 @@ from kubette.client import resources
 from kubette.stdx import go_booleans
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import _links, reading, remedies, settings
-from kubette.tools.doctor._commands import ref
+from kubette.tools.doctor._commands import ref, subject
 from kubette.tools.doctor._failures import Failure, classify
 from kubette.tools.doctor._links import Topic, link
-from kubette.tools.doctor.facts import Facts, Need
-from kubette.tools.doctor.finding import ERROR, WARNING, Remedy, Seen, _rule
+from kubette.tools.doctor.facts import Facts, Machine, Need
+from kubette.tools.doctor.finding import ERROR, POWERED, WARNING, Remedy, Seen, _rule
 
 _PRESSURES = ("MemoryPressure", "DiskPressure", "PIDPressure", "NetworkUnavailable")
 _NO_REPORT = "no report of its kubelet arrives"
@@ -21,12 +21,10 @@ STARTING_S = 20.0  # the time that a new pod, DaemonSet or namespace gets to sta
 
 @_rule("node-missing", ERROR, "a machine has joined, but has no Node")
 def missing(facts: Facts) -> Iterator[Seen]:
-    """Find machines that have joined, but have no Node."""
-    known = {meta.key(node) for node in facts.all(resources.NODES)}
     for machine in facts.powered if facts.knows("nodes") else ():
         own = machine.flags("kubelet").get("kubeconfig")
         kubeconfigs = {own} if own else {settings.KUBELET_KUBECONFIG, "/var/lib/kubelet/kubeconfig"}
-        if kubeconfigs & machine.files.keys() and machine.node_name not in known:
+        if kubeconfigs & machine.files.keys() and not facts.find(resources.NODES, machine.node_name):
             is_refused = any("Unable to register" in line for line in machine.log("kubelet")[-20:])
             can_register = kubeconfigs & settings.working_kubeconfigs(facts, machine) and not is_refused
             why = "this machine has joined, but has no Node; a kubelet registers its node only when it starts"
@@ -34,51 +32,48 @@ def missing(facts: Facts) -> Iterator[Seen]:
             yield Seen(machine.name, f'nodes "{machine.node_name}" not found', why, remedy)
 
 
-@_rule("node-not-ready", ERROR, "a node is NotReady")
-def not_ready(facts: Facts) -> Iterator[Seen]:
-    for node in facts.all(resources.NODES):
+@_rule("node-not-ready", ERROR, "a node is NotReady", resources.NODES)
+def not_ready(facts: Facts, node: k8s.Node) -> Iterator[Seen]:
+    name = meta.key(node)
+    ready = reading.condition(node, "Ready")
+    if ready.get("status") == "True":
+        return
+    message = ready.get("message", "the kubelet has not reported yet")
+    what = f"NotReady: {ready.get('reason', 'no condition')}: {message}"
+    machine = facts.machine_of(name)
+    why = "its kubelet reports this itself" if ready.get("status") == "False" else _NO_REPORT
+    remedy = ref("node", node).describe()
+    if machine and machine.state == "running":
+        remedy += f"; on {machine.name}: journalctl -u kubelet -n 20"
+    elif machine:
+        why = f"its machine is {machine.state}"
+    elif state := meta.annotations(node).get(hollow_nodes.STATE_ANNOTATION):
+        why = f"it has the annotation {hollow_nodes.STATE_ANNOTATION}={state}"
+    elif facts.copy:
+        why = "it was not Ready in the original, unless the unit hollow-nodes has stopped"
+    elif hollow_nodes.LABEL not in meta.labels(node):
+        why = "no machine has this node name"
+    yield Seen(f"node/{name}", what, why, remedy, about=(classify(message),), names_cause=why != _NO_REPORT)
+
+
+@_rule("node-cordoned", WARNING, "a node is cordoned", resources.NODES)
+def cordoned(facts: Facts, node: k8s.Node) -> Iterator[Seen]:
+    if get_in(node, "spec", "unschedulable"):
         name = meta.key(node)
-        ready = reading.condition(node, "Ready")
-        if ready.get("status") == "True":
-            continue
-        message = ready.get("message", "the kubelet has not reported yet")
-        what = f"NotReady: {ready.get('reason', 'no condition')}: {message}"
-        machine = facts.machine_of(name)
-        why = "its kubelet reports this itself" if ready.get("status") == "False" else _NO_REPORT
-        remedy = ref("node", node).describe()
-        if machine and machine.state == "running":
-            remedy += f"; on {machine.name}: journalctl -u kubelet -n 20"
-        elif machine:
-            why = f"its machine is {machine.state}"
-        elif state := meta.annotations(node).get(hollow_nodes.STATE_ANNOTATION):
-            why = f"it has the annotation {hollow_nodes.STATE_ANNOTATION}={state}"
-        elif facts.copy:
-            why = "it was not Ready in the original, unless the unit hollow-nodes has stopped"
-        elif hollow_nodes.LABEL not in meta.labels(node):
-            why = "no machine has this node name"
-        yield Seen(f"node/{name}", what, why, remedy, about=(classify(message),), names_cause=why != _NO_REPORT)
+        why = "it was cordoned or drained, so no new pods are scheduled on it"
+        what = "Ready,SchedulingDisabled" if meta.is_condition_true(node, "Ready") else "SchedulingDisabled"
+        remedy = remedies.uncordon(facts, name) or "uncordon it when its maintenance is over"
+        yield Seen(f"node/{name}", what, why, remedy)
 
 
-@_rule("node-cordoned", WARNING, "a node is cordoned")
-def cordoned(facts: Facts) -> Iterator[Seen]:
-    for node in facts.all(resources.NODES):
-        if get_in(node, "spec", "unschedulable"):
-            name = meta.key(node)
-            why = "it was cordoned or drained, so no new pods are scheduled on it"
-            what = "Ready,SchedulingDisabled" if meta.is_condition_true(node, "Ready") else "SchedulingDisabled"
-            remedy = remedies.uncordon(facts, name) or "uncordon it when its maintenance is over"
-            yield Seen(f"node/{name}", what, why, remedy)
-
-
-@_rule("node-pressure", ERROR, "a node is short of memory, disk, processes or network")
-def pressure(facts: Facts) -> Iterator[Seen]:
-    for node in facts.all(resources.NODES):
-        for kind in _PRESSURES:
-            condition = reading.condition(node, kind)
-            if condition.get("status") == "True":
-                where = ref("node", node)
-                what = f"{kind}: {condition.get('reason')}: {condition.get('message')}"
-                yield Seen(str(where), what, "the node reports this itself", where.describe())
+@_rule("node-pressure", ERROR, "a node is short of memory, disk, processes or network", resources.NODES)
+def pressure(_: Facts, node: k8s.Node) -> Iterator[Seen]:
+    for kind in _PRESSURES:
+        condition = reading.condition(node, kind)
+        if condition.get("status") == "True":
+            where = ref("node", node)
+            what = f"{kind}: {condition.get('reason')}: {condition.get('message')}"
+            yield Seen(str(where), what, "the node reports this itself", where.describe())
 
 
 @_rule("node-without-pod-cidr", ERROR, "a node has no range of pod addresses")
@@ -102,18 +97,12 @@ def pod_cidr(facts: Facts) -> Iterator[Seen]:
 def _why_no_pod_cidr(facts: Facts, node: k8s.Node, allocates: bool) -> tuple[str, str]:
     stored = ", and as networking.podSubnet in the ConfigMap kubeadm-config" if settings.of_kubeadm(facts) else ""
     if not allocates:
-        return (
-            "kube-controller-manager lacks --allocate-node-cidrs, so no node gets a range of pod addresses",
-            f"add that flag and set a network as --cluster-cidr{stored}; or use a plugin that assigns addresses itself",
-        )
-    of_node = (
-        each for each in facts.all(resources.EVENTS) if get_in(each, "involvedObject", "name") == meta.name(node)
-    )
-    if any(event.get("reason") == "CIDRNotAvailable" for event in of_node):
-        return (
-            "CIDRNotAvailable: the other nodes have taken all ranges of kube-controller-manager's --cluster-cidr",
-            f"set a larger network that contains the present one as --cluster-cidr{stored}",
-        )
+        why = "kube-controller-manager lacks --allocate-node-cidrs, so no node gets a range of pod addresses"
+        return why, f"add that flag and set a network as --cluster-cidr{stored}; or use a plugin that assigns addresses"
+    events = facts.all(resources.EVENTS)
+    if any(each.get("reason") == "CIDRNotAvailable" and subject(each).name == meta.name(node) for each in events):
+        why = "CIDRNotAvailable: the other nodes have taken all ranges of kube-controller-manager's --cluster-cidr"
+        return why, f"set a larger network that contains the present one as --cluster-cidr{stored}"
     return "kube-controller-manager has not given it a range of pod addresses", ""
 
 
@@ -129,13 +118,9 @@ def dns_down(facts: Facts) -> Iterator[Seen]:
     deployment = facts.find(resources.DEPLOYMENTS, "kube-system/coredns")
     service = settings.dns_service(facts)
     remedy: Remedy | str = "kubectl -n kube-system describe deployment coredns"
-    if service is None:
-        what = 'services "kube-dns" not found'
-        why = "pods send DNS queries to an address that no Service has"
-        remedy = remedies.install_dns(facts) or "apply the manifest of the cluster's DNS"
-    elif deployment is None:
-        what = 'deployments.apps "coredns" not found'
-        why = "no Deployment of that name serves the Service of the cluster's DNS"
+    if service is None or deployment is None:
+        what = 'deployments.apps "coredns" not found' if service else 'services "kube-dns" not found'
+        why = "the cluster's DNS needs both a Service and the pods behind it"
         remedy = remedies.install_dns(facts) or "apply the manifest of the cluster's DNS"
     elif get_in(deployment, "spec", "replicas", default=1) == 0:
         what = "coredns 0/0"
@@ -154,24 +139,23 @@ def dns_down(facts: Facts) -> Iterator[Seen]:
         yield Seen("kube-system/coredns", what, why, remedy, about=about, names_cause=not about)
 
 
-@_rule("kube-proxy-crash-loop", ERROR, "kube-proxy exits at each start")
-def proxy_crashing(facts: Facts) -> Iterator[Seen]:
-    for machine in facts.powered:
-        container = machine.container("kube-proxy")
-        if container and container.state == "CONTAINER_EXITED":
-            # A first run also ends when its pod is deleted, and its last error may then be an old one.
-            is_crash = container.attempt or "command failed" in "".join(container.log[-1:])
-            if is_crash and (told := reading.last_error(container.log[-2:])):
-                why = "kube-proxy has exited with this error, so the rules of this node no longer follow the Services"
-                remedy = "kubectl -n kube-system get configmap/kube-proxy daemonset/kube-proxy -o yaml"
-                yield Seen(machine.name, told, why, remedy, about=(classify(told),))
+@_rule("kube-proxy-crash-loop", ERROR, "kube-proxy exits at each start", POWERED)
+def proxy_crashing(_: Facts, machine: Machine) -> Iterator[Seen]:
+    container = machine.container("kube-proxy")
+    if container and container.state == "CONTAINER_EXITED":
+        # A first run also ends when its pod is deleted, and its last error may then be an old one.
+        is_crash = container.attempt or "command failed" in "".join(container.log[-1:])
+        if is_crash and (told := reading.last_error(container.log[-2:])):
+            why = "kube-proxy has exited with this error, so the rules of this node no longer follow the Services"
+            remedy = "kubectl -n kube-system get configmap/kube-proxy daemonset/kube-proxy -o yaml"
+            yield Seen(machine.name, told, why, remedy, about=(classify(told),))
 
 
 @_rule("kube-proxy-missing", ERROR, "no kube-proxy runs on a node")
 def proxy_missing(facts: Facts) -> Iterator[Seen]:
     if not facts.knows("daemonsets") or facts.style != "kubeadm" or not facts.wants_proxy:
         return
-    if not any(meta.key(d) == "kube-system/kube-proxy" for d in facts.all(resources.DAEMONSETS)):
+    if not facts.find(resources.DAEMONSETS, "kube-system/kube-proxy"):
         if _has_own_proxy(facts) or settings.field(settings.of_kubeadm(facts), "proxy", "disabled"):
             return
         why = "nothing was found that keeps the nodes' rules for Services up to date"

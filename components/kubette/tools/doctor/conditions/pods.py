@@ -13,6 +13,7 @@ from kubette.tools.doctor.facts import Facts
 from kubette.tools.doctor.finding import ERROR, WARNING, Seen, _rule
 
 _STUCK_S = 30.0
+_OUT_OF_SERVICE = "node.kubernetes.io/out-of-service with the effect NoExecute, which releases its pods and volumes"
 _SETUP_FAILURES = ("FailedMount", "FailedAttachVolume", "FailedCreatePodSandBox")
 _STARTING = ("ContainerCreating", "PodInitializing")
 _SANDBOX_ID = re.compile(r"[0-9a-f]{64}")
@@ -20,19 +21,20 @@ _PULL_FAILURES = ("ErrImagePull", "ImagePullBackOff", "InvalidImageName", "ErrIm
 _CHECK_IMAGE = "check the image's name and its registry; for an image that you have built, see kubette load --help"
 
 
-def _waiting(facts: Facts) -> Iterator[tuple[k8s.Pod, k8s.ContainerStatus, k8s.ContainerStateWaiting]]:
+def _waiting(facts: Facts, *reasons: str) -> Iterator[tuple[k8s.Pod, k8s.ContainerStatus, k8s.ContainerStateWaiting]]:
     for pod, status in pod_states.containers(facts):
-        if waiting := get_in(status, "state", "waiting"):
+        if (waiting := get_in(status, "state", "waiting")) and waiting.get("reason") in reasons:
             yield pod, status, waiting
 
 
 @_rule("pod-image-not-found", ERROR, "a pod's image cannot be pulled")
 def image(facts: Facts) -> Iterator[Seen]:
-    for pod, status, waiting in _waiting(facts):
-        if waiting.get("reason") not in _PULL_FAILURES:
-            continue
+    for pod, status, waiting in _waiting(facts, *_PULL_FAILURES):
         wanted = status.get("image") or ""
-        told = _pull_error(facts, pod, wanted, waiting.get("message") or "")
+        # During a back-off, an older kubelet has the runtime's error only in an event.
+        events = (each for each in reading.event_messages(facts, pod, "Failed") if f'"{wanted}"' in each)
+        message = waiting.get("message") or ""
+        told = re.sub(r'^Back-off pulling image "[^"]*"(: )?', "", message) or next(events, message)
         cause = told.rpartition('": ')[2]  # What comes before it only repeats the image and its URL.
         why = f'the image "{wanted}" cannot be pulled: {cause}'
         for secret in pod["spec"].get("imagePullSecrets") or ():
@@ -41,15 +43,7 @@ def image(facts: Facts) -> Iterator[Seen]:
         yield Seen(pod_states.where(pod), f"{waiting['reason']}: {told}", why, _CHECK_IMAGE)
 
 
-def _pull_error(facts: Facts, pod: k8s.Pod, image: str, message: str) -> str:
-    """Return the runtime's error. During a back-off, an older kubelet has it only in an event."""
-    if told := re.sub(r'^Back-off pulling image "[^"]*"(: )?', "", message):
-        return told
-    return next((each for each in reading.event_messages(facts, pod, "Failed") if f'"{image}"' in each), message)
-
-
 def _missing_object(facts: Facts, pod: k8s.Pod, message: str) -> str | None:
-    """Explain an error of the kubelet about a ConfigMap or a Secret."""
     if found := re.search(r'(configmap|secret) "(\S+?)" not found', message):
         kind = "Secret" if found[1] == "secret" else "ConfigMap"
         mended = f"the {kind} exists by now, and the kubelet will try again"
@@ -63,29 +57,26 @@ def _missing_object(facts: Facts, pod: k8s.Pod, message: str) -> str | None:
 
 @_rule("pod-config-missing", ERROR, "a container lacks a ConfigMap, a Secret or a setting")
 def config_error(facts: Facts) -> Iterator[Seen]:
-    for pod, status, waiting in _waiting(facts):
-        if waiting.get("reason") in ("CreateContainerConfigError", "CreateContainerError"):
-            message = waiting.get("message") or ""
-            why = _missing_object(facts, pod, message) or f"the kubelet cannot prepare container {status['name']}"
-            yield Seen(pod_states.where(pod), f"{waiting['reason']}: {message}", why, pod_states.describe(pod))
+    for pod, status, waiting in _waiting(facts, "CreateContainerConfigError", "CreateContainerError"):
+        message = waiting.get("message") or ""
+        why = _missing_object(facts, pod, message) or f"the kubelet cannot prepare container {status['name']}"
+        yield Seen(pod_states.where(pod), f"{waiting['reason']}: {message}", why, pod_states.describe(pod))
 
 
 @_rule("pod-hook-waiting", WARNING, "a postStart hook does not return")
 def _hook_waiting(facts: Facts) -> Iterator[Seen]:
-    running = {
-        (c.namespace, c.pod, c.name) for m in facts.powered for c in m.containers if c.state == "CONTAINER_RUNNING"
-    }
-    for pod, status, waiting in _waiting(facts):
+    for pod, status, waiting in _waiting(facts, *_STARTING):
         has_hook = get_in(pod_states.container_of(pod, status), "lifecycle", "postStart")
-        is_late = waiting.get("reason") in _STARTING and reading.age_s(pod, facts.now) > _STUCK_S
-        if has_hook and is_late and (meta.namespace(pod), meta.name(pod), status["name"]) in running:
+        is_late = reading.age_s(pod, facts.now) > _STUCK_S
+        running = ((c.pod, c.name) for m in facts.powered for c in m.containers if c.state == "CONTAINER_RUNNING")
+        if has_hook and is_late and (meta.name(pod), status["name"]) in running:
             why = f"container {status['name']} runs, but counts as started only when its postStart hook has returned"
             yield Seen(pod_states.where(pod), waiting["reason"], why, "let the hook return")
 
 
 @_rule("pod-volume-missing", ERROR, "a pod's volume or sandbox cannot be set up")
 def mount(facts: Facts) -> Iterator[Seen]:
-    pending = {meta.key(pod): pod for pod, _, waiting in _waiting(facts) if waiting.get("reason") in _STARTING}
+    pending = {meta.key(pod): pod for pod, _, _ in _waiting(facts, *_STARTING)}
     seen = {}
     for pod in pending.values():
         if meta.is_condition_true(pod, "PodReadyToStartContainers"):
@@ -100,29 +91,24 @@ def mount(facts: Facts) -> Iterator[Seen]:
     yield from seen.values()
 
 
-@_rule("pod-stuck-terminating", WARNING, "a pod is stuck in Terminating")
-def stuck_terminating(facts: Facts) -> Iterator[Seen]:
-    for pod in facts.all(resources.PODS):
-        metadata = pod["metadata"]
-        due = reading.moment(metadata.get("deletionTimestamp"))
-        waited_s = facts.now - due + metadata.get("deletionGracePeriodSeconds", 0)
-        if due > facts.now and waited_s > _STUCK_S:
-            why = f"its grace period lasts another {due - facts.now:.0f} s"
-            remedy = "check that its program exits on SIGTERM, and that its preStop hook returns"
-            yield Seen(pod_states.where(pod), f"it is Terminating, and {why}", why, remedy, is_note=True)
-        elif due and facts.now - due > _STUCK_S:
-            node = get_in(pod, "spec", "nodeName")
-            ready = reading.condition(facts.find(resources.NODES, node or "") or {}, "Ready")
-            if metadata.get("finalizers"):
-                why = f"finalizers hold it: {', '.join(metadata['finalizers'])}"
-                remedy = "the controller that set them must remove them"
-            elif ready.get("status") != "True":
-                why = f"its node {node} is not Ready: only its kubelet can say that the containers have ended"
-                remedy = (
-                    "bring that node back; only if it is surely off, the taint node.kubernetes.io/out-of-service "
-                    "with the effect NoExecute releases its pods and their volumes"
-                )
-            else:
-                why = "its node is Ready, and no finalizer holds it"
-                remedy = ""
-            yield Seen(pod_states.where(pod), "Terminating", why, remedy)
+@_rule("pod-stuck-terminating", WARNING, "a pod is stuck in Terminating", resources.PODS)
+def stuck_terminating(facts: Facts, pod: k8s.Pod) -> Iterator[Seen]:
+    metadata = pod["metadata"]
+    due = reading.moment(metadata.get("deletionTimestamp"))
+    waited_s = facts.now - due + metadata.get("deletionGracePeriodSeconds", 0)
+    if due > facts.now and waited_s > _STUCK_S:
+        why = f"its grace period lasts another {due - facts.now:.0f} s"
+        remedy = "check that its program exits on SIGTERM, and that its preStop hook returns"
+        yield Seen(pod_states.where(pod), f"it is Terminating, and {why}", why, remedy, is_note=True)
+    elif due and facts.now - due > _STUCK_S:
+        node = get_in(pod, "spec", "nodeName")
+        ready = reading.condition(facts.find(resources.NODES, node or "") or {}, "Ready")
+        why = "its node is Ready, and no finalizer holds it"
+        remedy = ""
+        if metadata.get("finalizers"):
+            why = f"finalizers hold it: {', '.join(metadata['finalizers'])}"
+            remedy = "the controller that set them must remove them"
+        elif ready.get("status") != "True":
+            why = f"its node {node} is not Ready: only its kubelet can say that the containers have ended"
+            remedy = f"bring that node back; only if it is surely off, give it the taint {_OUT_OF_SERVICE}"
+        yield Seen(pod_states.where(pod), "Terminating", why, remedy)

@@ -137,62 +137,55 @@ def _is_init(pod: k8s.Pod, status: k8s.ContainerStatus) -> bool:
     return any(each.get("restartPolicy") != "Always" for each in own)
 
 
-@_rule("pod-crash-loop", ERROR, "a container exits after each start")
-def crash_loop(facts: Facts) -> Iterator[Seen]:
-    for pod, status in pod_states.containers(facts):
-        if _is_looping(facts, pod, status) and not _is_control_plane(facts, pod):
-            reason = get_in(status, "state", "waiting", "reason") or "Restarting"
-            what = f"{reason}: {_ending(status)}; it was started {status.get('restartCount', 0) + 1} times"
-            cause = _why_ended(facts, pod, status)
-            yield Seen(pod_states.where(pod), what, cause.why, cause.advice)
+@_rule("pod-crash-loop", ERROR, "a container exits after each start", pod_states.containers)
+def crash_loop(facts: Facts, pod: k8s.Pod, status: k8s.ContainerStatus) -> Iterator[Seen]:
+    # The control plane's pods are diagnosed from their machine's files, which show more.
+    is_control_plane = facts.style == "kubeadm" and meta.labels(pod).get("component") in CONTROL_PLANE
+    if _is_looping(facts, pod, status) and not is_control_plane:
+        reason = get_in(status, "state", "waiting", "reason") or "Restarting"
+        what = f"{reason}: {_ending(status)}; it was started {status.get('restartCount', 0) + 1} times"
+        cause = _why_ended(facts, pod, status)
+        yield Seen(pod_states.where(pod), what, cause.why, cause.advice)
 
 
-def _is_control_plane(facts: Facts, pod: k8s.Pod) -> bool:
-    """Return whether this is a control plane pod. Those are diagnosed from their machine's files, which show more."""
-    return facts.style == "kubeadm" and meta.labels(pod).get("component") in CONTROL_PLANE
+@_rule("pod-not-ready", WARNING, "a pod's readiness probe fails", pod_states.reported)
+def not_ready(facts: Facts, pod: k8s.Pod) -> Iterator[Seen]:
+    ready = reading.condition(pod, "Ready")
+    waits = any(get_in(status, "state", "waiting") for status in reading.container_statuses(pod))
+    if get_in(pod, "status", "phase") != "Running" or ready.get("status") != "False" or waits:
+        return
+    told = _probe_error(facts, pod, "readiness") or _probe_error(facts, pod, "startup")
+    why = "no Service sends it requests until that probe succeeds"
+    if ready.get("reason") == "ReadinessGatesNotReady":
+        told = ready.get("message", "")
+        why = "its containers are ready, but no controller has set the condition of its readiness gate"
+    elif meta.is_condition_true(pod, "ContainersReady"):
+        return  # Its probes succeed, so that event is old.
+    elif facts.copy and not told:
+        told = ready.get("message", "")  # Nothing probes the pod here, and a dump has no events.
+    if told:
+        where = pod_states.where(pod)
+        causes = (link("pod-crash-loop", "pod-liveness-failing", at=(where,)),)
+        yield Seen(where, f"Running, not Ready: {told}", why, pod_states.describe(pod), causes=causes)
 
 
-@_rule("pod-not-ready", WARNING, "a pod's readiness probe fails")
-def not_ready(facts: Facts) -> Iterator[Seen]:
-    for pod in pod_states.reported(facts):
-        ready = reading.condition(pod, "Ready")
-        waits = any(get_in(status, "state", "waiting") for status in reading.container_statuses(pod))
-        if get_in(pod, "status", "phase") != "Running" or ready.get("status") != "False" or waits:
-            continue
-        told = _probe_error(facts, pod, "readiness") or _probe_error(facts, pod, "startup")
-        why = "no Service sends it requests until that probe succeeds"
-        if ready.get("reason") == "ReadinessGatesNotReady":
-            told = ready.get("message", "")
-            why = "its containers are ready, but no controller has set the condition of its readiness gate"
-        elif meta.is_condition_true(pod, "ContainersReady"):
-            continue  # Its probes succeed, so that event is old.
-        elif facts.copy and not told:
-            told = ready.get("message", "")  # Nothing probes the pod here, and a dump has no events.
-        if told:
-            where = pod_states.where(pod)
-            causes = (link("pod-crash-loop", "pod-liveness-failing", at=(where,)),)
-            yield Seen(where, f"Running, not Ready: {told}", why, pod_states.describe(pod), causes=causes)
-
-
-@_rule("pod-liveness-failing", WARNING, "a pod is killed by its liveness or startup probe")
-def restarting(facts: Facts) -> Iterator[Seen]:
+@_rule("pod-liveness-failing", WARNING, "a pod is killed by its liveness or startup probe", pod_states.containers)
+def restarting(facts: Facts, pod: k8s.Pod, status: k8s.ContainerStatus) -> Iterator[Seen]:
     """Report a container that a probe has killed, until it has lived twice as long as the last time."""
-    for pod, status in pod_states.containers(facts):
-        if _is_looping(facts, pod, status) or meta.namespace(pod) == "kube-system":
-            continue
-        is_young = _running_s(facts, status) <= min(2 * _lived_s(status), _TRIAL_S)
-        if is_young and (cause := _killing_probe(facts, pod, status)):
-            yield Seen(pod_states.where(pod), f"{_ending(status)}, and was restarted", cause.why, cause.advice)
+    if _is_looping(facts, pod, status) or meta.namespace(pod) == "kube-system":
+        return
+    is_young = _running_s(facts, status) <= min(2 * _lived_s(status), _TRIAL_S)
+    if is_young and (cause := _killing_probe(facts, pod, status)):
+        yield Seen(pod_states.where(pod), f"{_ending(status)}, and was restarted", cause.why, cause.advice)
 
 
-@_rule("pod-init-waiting", WARNING, "an init container does not finish")
-def _init_waiting(facts: Facts) -> Iterator[Seen]:
-    for pod, status in pod_states.containers(facts):
-        if _is_init(pod, status) and _running_s(facts, status) > _WAITING_S:
-            what = f"Init: {status['name']} has been running for {_running_s(facts, status):.0f} s"
-            known = log_causes.Cause("the other containers start when it has finished", _logs_command(pod, status))
-            cause = _with_quote(facts, pod, log_causes.telling_line(_log(facts, pod, status)), known)
-            yield Seen(pod_states.where(pod), what, cause.why, cause.advice)
+@_rule("pod-init-waiting", WARNING, "an init container does not finish", pod_states.containers)
+def _init_waiting(facts: Facts, pod: k8s.Pod, status: k8s.ContainerStatus) -> Iterator[Seen]:
+    if _is_init(pod, status) and _running_s(facts, status) > _WAITING_S:
+        what = f"Init: {status['name']} has been running for {_running_s(facts, status):.0f} s"
+        known = log_causes.Cause("the other containers start when it has finished", _logs_command(pod, status))
+        cause = _with_quote(facts, pod, log_causes.telling_line(_log(facts, pod, status)), known)
+        yield Seen(pod_states.where(pod), what, cause.why, cause.advice)
 
 
 def _why_failed(facts: Facts, pod: k8s.Pod) -> log_causes.Cause:
@@ -228,18 +221,16 @@ def _job_failed(facts: Facts) -> Iterator[Seen]:
         yield Seen(str(name), f"{failure.get('reason')}: {failure.get('message')}", cause.why, cause.advice)
 
 
-@_rule("pod-held-by-sidecar", NOTE, "one container keeps a pod from completing")
-def _held_by_sidecar(facts: Facts) -> Iterator[Seen]:
-    for pod, status in pod_states.containers(facts):
-        ended = get_in(status, "state", "terminated") or {}
-        is_done = (
-            ended.get("reason") == "Completed" and facts.now - reading.moment(ended.get("finishedAt")) > _WAITING_S
-        )
-        others = [each["name"] for each in pod["status"].get("containerStatuses", ()) if _running_s(facts, each)]
-        if is_done and others and not _is_init(pod, status) and pod["spec"].get("restartPolicy") != "Always":
-            why = f"container {others[0]} still runs"
-            remedy = "if that is a sidecar, move it to initContainers, with restartPolicy: Always"
-            yield Seen(pod_states.where(pod), f"container {status['name']} has completed, but {why}", why, remedy)
+@_rule("pod-held-by-sidecar", NOTE, "one container keeps a pod from completing", pod_states.containers)
+def _held_by_sidecar(facts: Facts, pod: k8s.Pod, status: k8s.ContainerStatus) -> Iterator[Seen]:
+    ended = get_in(status, "state", "terminated") or {}
+    done_s = facts.now - reading.moment(ended.get("finishedAt")) if ended.get("reason") == "Completed" else 0
+    others = [each["name"] for each in pod["status"].get("containerStatuses", ()) if _running_s(facts, each)]
+    may_end = not _is_init(pod, status) and pod["spec"].get("restartPolicy") != "Always"
+    if done_s > _WAITING_S and others and may_end:
+        what = f"container {status['name']} has completed, but container {others[0]} still runs"
+        remedy = "if that is a sidecar, move it to initContainers, with restartPolicy: Always"
+        yield Seen(pod_states.where(pod), what, remedy=remedy)
 
 
 @_rule("pod-failed", NOTE, "a pod has failed or was evicted")
@@ -252,15 +243,14 @@ def _pod_failed(facts: Facts) -> Iterator[Seen]:
             yield Seen(pod_states.where(pod), f"it has failed: {cause.why}", cause.why, cause.advice)
 
 
-@_rule("pod-logs-error", NOTE, "a running program lacks a permission or a Service")
-def _logs_error(facts: Facts) -> Iterator[Seen]:
+@_rule("pod-logs-error", NOTE, "a running program lacks a permission or a Service", pod_states.containers)
+def _logs_error(facts: Facts, pod: k8s.Pod, status: k8s.ContainerStatus) -> Iterator[Seen]:
     """Mention a running program that the cluster refuses something. The refusal may be intended, or already mended."""
-    for pod, status in pod_states.containers(facts):
-        if "running" not in status.get("state", {}) or _is_init(pod, status) or _is_looping(facts, pod, status):
-            continue
-        for line in reversed(_log(facts, pod, status)):
-            if line.age_s < _RECENT_S and (cause := log_causes.in_cluster(facts, pod, line.text)):
-                what = f"{cause.why}; {line.age_s:.0f} s ago its log said: {log_causes.shortened(line.text)}"
-                causes = (link("client-refused"),) if meta.namespace(pod) == "kube-system" else ()
-                yield Seen(pod_states.where(pod), what, cause.why, cause.advice, causes=causes)
-                break
+    if "running" not in status.get("state", {}) or _is_init(pod, status) or _is_looping(facts, pod, status):
+        return
+    for line in reversed(_log(facts, pod, status)):
+        if line.age_s < _RECENT_S and (cause := log_causes.in_cluster(facts, pod, line.text)):
+            what = f"{cause.why}; {line.age_s:.0f} s ago its log said: {log_causes.shortened(line.text)}"
+            causes = (link("client-refused"),) if meta.namespace(pod) == "kube-system" else ()
+            yield Seen(pod_states.where(pod), what, cause.why, cause.advice, causes=causes)
+            break

@@ -45,9 +45,8 @@ def _ingress_unserved(facts: Facts) -> Iterator[Seen]:
             continue
         where = ref("ingress", ingress)
         if not classes:
-            why = "the cluster has no IngressClass"
             remedy = "install an ingress controller; see kubette addon enable --help"
-            yield Seen(str(where), f"it has no address; {why}", why, remedy, is_note=True)
+            yield Seen(str(where), "it has no address; the cluster has no IngressClass", remedy=remedy, is_note=True)
             continue
         why = f"its class {wanted} does not exist" if wanted else "it names no class"
         remedy = f"set its ingressClassName to {' or '.join(classes)}"
@@ -73,27 +72,20 @@ def _backend_fault(facts: Facts, namespace: str, backend: k8s.IngressServiceBack
     return f"the Service {backend['name']} has no port {wanted}, but only {offered}"
 
 
-@_rule("ingress-broken", WARNING, "an Ingress names a missing Service, port or Secret")
-def _ingress_broken(facts: Facts) -> Iterator[Seen]:
-    for ingress in _ingresses(facts):
-        where = ref("ingress", ingress)
-        namespace = meta.namespace(ingress)
-        for backend in _backends(ingress):
-            if why := _backend_fault(facts, namespace, backend):
-                yield Seen(str(where), "one of its backends gets no requests", why, where.describe())
-        for name in filter(None, (each.get("secretName") for each in ingress["spec"].get("tls") or ())):
-            if why := absence(facts, "Secret", namespace, name):
-                yield Seen(str(where), "it cannot be served with its own certificate", why, where.describe())
+@_rule("ingress-broken", WARNING, "an Ingress names a missing Service, port or Secret", _ingresses)
+def _ingress_broken(facts: Facts, ingress: k8s.Ingress) -> Iterator[Seen]:
+    where = ref("ingress", ingress)
+    namespace = meta.namespace(ingress)
+    for backend in _backends(ingress):
+        if why := _backend_fault(facts, namespace, backend):
+            yield Seen(str(where), "one of its backends gets no requests", why, where.describe())
+    for name in filter(None, (each.get("secretName") for each in ingress["spec"].get("tls") or ())):
+        if why := absence(facts, "Secret", namespace, name):
+            yield Seen(str(where), "it cannot be served with its own certificate", why, where.describe())
 
 
 def _is_built_in(obj: Object) -> bool:
     return "kubernetes.io/bootstrapping" in meta.labels(obj)
-
-
-def _absent_account(facts: Facts, namespace: str, subject: Object) -> str | None:
-    if subject["kind"] != "ServiceAccount":
-        return None
-    return absence(facts, "ServiceAccount", subject.get("namespace") or namespace, subject["name"])
 
 
 @_rule("binding-dangling", NOTE, "a binding names a missing role or service account")
@@ -106,8 +98,10 @@ def _binding_dangling(facts: Facts) -> Iterator[Seen]:
             namespace = meta.namespace(binding)
             role = binding["roleRef"]
             faults = [absence(facts, role["kind"], namespace if role["kind"] == "Role" else "", role["name"])]
-            absent = [_absent_account(facts, namespace, subject) for subject in binding.get("subjects") or ()]
-            if all(absent):  # A binding may list several subjects to fit several kinds of installation.
+            subjects = binding.get("subjects") or ()
+            accounts = [each for each in subjects if each["kind"] == "ServiceAccount"]
+            absent = [absence(facts, one["kind"], one.get("namespace") or namespace, one["name"]) for one in accounts]
+            if len(accounts) == len(subjects) and all(absent):  # Several subjects may serve several installations.
                 faults += absent
             where = ref(kind, binding)
             for why in filter(None, faults):
@@ -121,9 +115,8 @@ def _misspelt(groups: Sequence[str], resource: str) -> str | None:
     is_foreign = any(group not in ("v1", "core", *_GROUPS) and "/" not in group for group in groups)
     if not meant or is_foreign or any(each.resource == name and each.group in groups for each in meant):
         return None
-    return (
-        f'its rule for "{name}" grants nothing, because that is "{meant[0].resource}" in the group "{meant[0].group}"'
-    )
+    right = meant[0]
+    return f'its rule for "{name}" grants nothing, because that is "{right.resource}" in the group "{right.group}"'
 
 
 @_rule("role-rule-void", NOTE, "a role misspells a resource or its API group")
@@ -133,20 +126,19 @@ def _rule_void(facts: Facts) -> Iterator[Seen]:
             for rule in () if _is_built_in(role) else role.get("rules") or ():
                 faults = (_misspelt(rule.get("apiGroups") or (), resource) for resource in rule.get("resources") or ())
                 if why := next(filter(None, faults), None):
-                    yield Seen(str(ref(kind, role)), why, why, "correct the rule's resources or apiGroups")
+                    yield Seen(str(ref(kind, role)), why, remedy="correct the rule's resources or apiGroups")
 
 
-@_rule("sub-path-missing", WARNING, "a subPath names no key of its ConfigMap or Secret")
-def _sub_path_missing(facts: Facts) -> Iterator[Seen]:
-    for pod, status in pod_states.containers(facts):
-        volumes = {volume["name"]: volume for volume in pod["spec"].get("volumes") or ()}
-        for mount in pod_states.container_of(pod, status).get("volumeMounts") or ():
-            name = mount.get("subPath", "").partition("/")[0]
-            files = _files(facts, meta.namespace(pod), volumes.get(mount["name"], {})) if name.strip(".") else []
-            if files and name not in files:
-                why = f"its volume {mount['name']} has no file {name}{reading.near(name, files)}"
-                what = f"it gets an empty directory at {mount['mountPath']}"
-                yield Seen(pod_states.where(pod), what, why, f"make the subPath one of these: {', '.join(files)}")
+@_rule("sub-path-missing", WARNING, "a subPath names no key of its ConfigMap or Secret", pod_states.containers)
+def _sub_path_missing(facts: Facts, pod: k8s.Pod, status: k8s.ContainerStatus) -> Iterator[Seen]:
+    volumes = {volume["name"]: volume for volume in pod["spec"].get("volumes") or ()}
+    for mount in pod_states.container_of(pod, status).get("volumeMounts") or ():
+        name = mount.get("subPath", "").partition("/")[0]
+        files = _files(facts, meta.namespace(pod), volumes.get(mount["name"], {})) if name.strip(".") else []
+        if files and name not in files:
+            why = f"its volume {mount['name']} has no file {name}{reading.near(name, files)}"
+            what = f"it gets an empty directory at {mount['mountPath']}"
+            yield Seen(pod_states.where(pod), what, why, f"make the subPath one of these: {', '.join(files)}")
 
 
 def _files(facts: Facts, namespace: str, volume: k8s.Volume) -> list[str]:
@@ -159,10 +151,9 @@ def _files(facts: Facts, namespace: str, volume: k8s.Volume) -> list[str]:
     return list(secret.get("data", ())) if secret else []
 
 
-@_rule("pod-names-missing", NOTE, "a StatefulSet names a missing Service")
-def _pod_names_missing(facts: Facts) -> Iterator[Seen]:
-    for owner in facts.all(resources.STATEFULSETS):
-        name = owner["spec"].get("serviceName")
-        if name and _settled(facts, owner) and (why := absence(facts, "Service", meta.namespace(owner), name)):
-            remedy = "if they need names, create a headless Service with the name that serviceName gives"
-            yield Seen(str(ref("statefulset", owner)), f"its pods have no names in DNS, because {why}", why, remedy)
+@_rule("pod-names-missing", NOTE, "a StatefulSet names a missing Service", resources.STATEFULSETS)
+def _pod_names_missing(facts: Facts, owner: k8s.StatefulSet) -> Iterator[Seen]:
+    name = owner["spec"].get("serviceName")
+    if name and _settled(facts, owner) and (why := absence(facts, "Service", meta.namespace(owner), name)):
+        remedy = "if they need names, create a headless Service with the name that serviceName gives"
+        yield Seen(str(ref("statefulset", owner)), f"its pods have no names in DNS, because {why}", remedy=remedy)

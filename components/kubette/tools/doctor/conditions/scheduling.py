@@ -18,54 +18,43 @@ _USER_PRIORITY_MAX = 1_000_000_000
 _OF_ROOM = "anti-affinity|free ports|Insufficient|Too many pods|ReadWriteOncePod"
 
 
-def _untolerated(pod: k8s.Pod, nodes: list[k8s.Node]) -> list[str]:
-    """Return the keys of the taints that keep the pod off nodes. Newer schedulers do not name them."""
-    found = (taint for node in nodes for taint in get_in(node, "spec", "taints") or ())
-    return sorted(
-        {taint["key"] for taint in found if taint["effect"] != "PreferNoSchedule" and not taints.tolerates(pod, taint)}
-    )
-
-
-@_rule("pod-unschedulable", ERROR, "a pod fits on no node")
-def unschedulable(facts: Facts) -> Iterator[Seen]:
-    for pod in facts.all(resources.PODS):
-        scheduled = reading.condition(pod, "PodScheduled")
-        if get_in(pod, "status", "phase") != "Pending" or scheduled.get("reason") != "Unschedulable":
-            continue
-        message = scheduled.get("message") or ""
-        reasons = [*_impossible_wishes(facts, pod), *_volume_places(facts, pod)]
-        if keys := _untolerated(pod, facts.all(resources.NODES)):
-            reasons.append(f"it does not tolerate these taints: {', '.join(keys)}")
-        if re.search(_OF_ROOM, message) and (deployment := _surging(facts, pod)):
-            reasons.append(f"deployment/{deployment} still has all its old pods")
-        why = "; ".join([f"the scheduler says: {', '.join(_reasons(message))}", *reasons])
-        where = pod_states.where(pod)
-        if "free ports" in message and (winner := _outranking(facts, pod)):
-            what = f"it is Pending, and {pod_states.where(winner)} has its hostPort and a higher priority"
-            yield Seen(where, what, why, "kubectl get priorityclasses", is_note=True)
-        else:
-            yield Seen(where, f"Pending: {message}", why, pod_states.describe(pod), about=(classify(message),))
+@_rule("pod-unschedulable", ERROR, "a pod fits on no node", resources.PODS)
+def unschedulable(facts: Facts, pod: k8s.Pod) -> Iterator[Seen]:
+    scheduled = reading.condition(pod, "PodScheduled")
+    if get_in(pod, "status", "phase") != "Pending" or scheduled.get("reason") != "Unschedulable":
+        return
+    message = pod_states.scheduler_says(pod)
+    reasons = [*_impossible_wishes(facts, pod), *_volume_places(facts, pod)]
+    # Newer schedulers do not name the taints.
+    found = [taint for node in facts.all(resources.NODES) for taint in get_in(node, "spec", "taints") or ()]
+    strict = [taint for taint in found if taint["effect"] != "PreferNoSchedule"]
+    if keys := sorted({taint["key"] for taint in strict if not taints.tolerates(pod, taint)}):
+        reasons.append(f"it does not tolerate these taints: {', '.join(keys)}")
+    if re.search(_OF_ROOM, message) and (deployment := _surging(facts, pod)):
+        reasons.append(f"deployment/{deployment} still has all its old pods")
+    why = "; ".join([f"the scheduler says: {', '.join(_reasons(message))}", *reasons])
+    where = pod_states.where(pod)
+    if "free ports" in message and (winner := _outranking(facts, pod)):
+        what = f"it is Pending, and {pod_states.where(winner)} has its hostPort and a higher priority"
+        yield Seen(where, what, why, "kubectl get priorityclasses", is_note=True)
+    else:
+        yield Seen(where, f"Pending: {message}", why, pod_states.describe(pod), about=(classify(message),))
 
 
 @_rule("replicas-exceed-nodes", WARNING, "a workload has more replicas than nodes")
 def _replicas_exceed_nodes(facts: Facts) -> Iterator[Seen]:
-    """Report a workload that runs, but has more replicas than its own anti-affinity allows."""
     serving = {pod_states.owner_uid(pod) for pod in facts.all(resources.PODS) if pod_states.is_serving(pod)}
     for pod in facts.all(resources.PODS):
-        message = reading.condition(pod, "PodScheduled").get("message") or ""
+        message = pod_states.scheduler_says(pod)
         reasons = [reason for reason in _reasons(message) if not re.search("taint|node affinity/selector", reason)]
         is_only_reason = reasons and all("anti-affinity" in reason for reason in reasons)
-        if is_only_reason and _repels_itself(pod) and pod_states.owner_uid(pod) in serving and not _surging(facts, pod):
+        rules = get_in(pod, "spec", "affinity", "podAntiAffinity", "requiredDuringSchedulingIgnoredDuringExecution")
+        repels_itself = any(pod_states.is_selected(pod, pod, term.get("labelSelector") or {}) for term in rules or ())
+        if is_only_reason and repels_itself and pod_states.owner_uid(pod) in serving and not _surging(facts, pod):
             where = pod_states.where(pod)
             why = "its replicas must keep apart, and anti-affinity rules out every node that could take it"
             remedy = "add a node, lower the replicas, or make the anti-affinity a preferred one"
             yield Seen(where, f"Pending: {message}", why, remedy, effects=(link("pod-unschedulable", at=(where,)),))
-
-
-def _repels_itself(pod: k8s.Pod) -> bool:
-    rules = get_in(pod, "spec", "affinity", "podAntiAffinity") or {}
-    terms = rules.get("requiredDuringSchedulingIgnoredDuringExecution") or ()
-    return any(pod_states.is_selected(pod, pod, term.get("labelSelector") or {}) for term in terms)
 
 
 def _surging(facts: Facts, pod: k8s.Pod) -> str | None:
@@ -115,13 +104,12 @@ def _volume_places(facts: Facts, pod: k8s.Pod) -> Iterator[str]:
     for name in volumes.claims_of(pod):
         claim = facts.find(resources.PERSISTENTVOLUMECLAIMS, f"{meta.namespace(pod)}/{name}")
         volume = facts.find(resources.PERSISTENTVOLUMES, get_in(claim, "spec", "volumeName") or "")
-        if required := get_in(volume, "spec", "nodeAffinity", "required"):
-            nodes = [_with_state(node) for node in facts.all(resources.NODES) if _is_selected(node, required)]
+        if terms := get_in(volume, "spec", "nodeAffinity", "required", "nodeSelectorTerms"):
+            nodes = [_with_state(node) for node in facts.all(resources.NODES) if _is_selected(node, terms)]
             yield f"the volume of its claim {name} is only on {', '.join(nodes) or 'a node that does not exist'}"
 
 
-def _is_selected(node: k8s.Node, selector: k8s.NodeSelector) -> bool:
-    terms = selector.get("nodeSelectorTerms") or ()
+def _is_selected(node: k8s.Node, terms: list[k8s.NodeSelectorTerm]) -> bool:
     return any(node_selectors.term_matches(term, meta.labels(node), meta.name(node)) for term in terms)
 
 
@@ -131,19 +119,15 @@ def _with_state(node: k8s.Node) -> str:
     return meta.name(node) if meta.is_condition_true(node, "Ready") else f"{meta.name(node)} (NotReady)"
 
 
-@_rule("pod-not-noticed", ERROR, "no scheduler processes a pod")
-def unnoticed(facts: Facts) -> Iterator[Seen]:
-    """Report a pod that no scheduler has tried to schedule."""
-    for pod in facts.all(resources.PODS):
-        spec = pod.get("spec") or {}
-        status = pod.get("status") or {}
-        if gates := spec.get("schedulingGates"):
-            why = f"it waits until these gates are removed: {', '.join(gate['name'] for gate in gates)}"
-            remedy = "look at spec.schedulingGates"
-            yield Seen(pod_states.where(pod), f"SchedulingGated: {why}", why, remedy, is_note=True)
-            continue
-        is_tried = spec.get("nodeName") or reading.condition(pod, "PodScheduled")
-        if status.get("phase") == "Pending" and not is_tried and reading.age_s(pod, facts.now) > UNSCHEDULED_S:
-            why = f'no scheduler has tried to place it; its schedulerName is "{spec.get("schedulerName", "")}"'
-            remedy = "check that a scheduler of that name runs, and look at its log"
-            yield Seen(pod_states.where(pod), "Pending, without the condition PodScheduled", why, remedy)
+@_rule("pod-not-noticed", ERROR, "no scheduler processes a pod", resources.PODS)
+def unnoticed(facts: Facts, pod: k8s.Pod) -> Iterator[Seen]:
+    spec = pod.get("spec") or {}
+    if gates := spec.get("schedulingGates"):
+        what = f"SchedulingGated: it waits until these gates are removed: {', '.join(g['name'] for g in gates)}"
+        yield Seen(pod_states.where(pod), what, is_note=True)
+        return
+    is_tried = spec.get("nodeName") or reading.condition(pod, "PodScheduled")
+    if pod_states.is_active(pod) and not is_tried and reading.age_s(pod, facts.now) > UNSCHEDULED_S:
+        why = f'no scheduler has tried to place it; its schedulerName is "{spec.get("schedulerName", "")}"'
+        remedy = "check that a scheduler of that name runs, and look at its log"
+        yield Seen(pod_states.where(pod), "Pending, without the condition PodScheduled", why, remedy)

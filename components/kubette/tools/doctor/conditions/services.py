@@ -33,31 +33,27 @@ def _list_pods(service: k8s.Service) -> str:
     return _shell.command("kubectl get pods --show-labels", flags=_commands.in_namespace(meta.namespace(service)))
 
 
-@_rule("service-selects-nothing", ERROR, "a Service's selector matches no pod")
-def selects_nothing(facts: Facts) -> Iterator[Seen]:
-    for service, pods in _selecting(facts):
-        # The cluster's own DNS has a condition of its own.
-        if pods or service is settings.dns_service(facts):
-            continue
-        if found := _workload_of(facts, service):
-            name, is_idle = found
-            if is_idle:
-                why = f"{name} is scaled to 0"
-                what = f"it has no endpoints, because {why}"
-                yield Seen(_where(service), what, why, "scale it up when you need it", is_note=True)
-            else:
-                why = f"it selects the pods of {name}, which has none"
-                remedy = name.describe()
-                causes = (link("pods-refused", about=name),)
-                yield Seen(_where(service), "Endpoints: <none>", why, remedy, causes=causes)
-            continue
-        wanted = [f"{key}={value}" for key, value in service["spec"]["selector"].items()]
-        inside = [pod for pod in facts.all(resources.PODS) if meta.namespace(pod) == meta.namespace(service)]
-        labels = {f"{key}={value}" for pod in inside for key, value in meta.labels(pod).items()}
-        why = f"no pod in namespace {meta.namespace(service)} has the labels {','.join(wanted)}"
-        if absent := [label for label in wanted if label not in labels]:
-            why += f"; none has {absent[0]}{reading.near(absent[0], labels)}"
-        yield Seen(_where(service), "Endpoints: <none>", why, _list_pods(service))
+@_rule("service-selects-nothing", ERROR, "a Service's selector matches no pod", _selecting)
+def selects_nothing(facts: Facts, service: k8s.Service, pods: list[k8s.Pod]) -> Iterator[Seen]:
+    # The cluster's own DNS has a condition of its own.
+    if pods or service is settings.dns_service(facts):
+        return
+    if found := _workload_of(facts, service):
+        name, is_idle = found
+        if is_idle:
+            yield Seen(_where(service), f"it has no endpoints, because {name} is scaled to 0", is_note=True)
+        else:
+            why = f"it selects the pods of {name}, which has none"
+            causes = (link("pods-refused", about=name),)
+            yield Seen(_where(service), "Endpoints: <none>", why, name.describe(), causes=causes)
+        return
+    wanted = [f"{key}={value}" for key, value in service["spec"]["selector"].items()]
+    inside = [pod for pod in facts.all(resources.PODS) if meta.namespace(pod) == meta.namespace(service)]
+    labels = {f"{key}={value}" for pod in inside for key, value in meta.labels(pod).items()}
+    why = f"no pod in namespace {meta.namespace(service)} has the labels {','.join(wanted)}"
+    if absent := [label for label in wanted if label not in labels]:
+        why += f"; none has {absent[0]}{reading.near(absent[0], labels)}"
+    yield Seen(_where(service), "Endpoints: <none>", why, _list_pods(service))
 
 
 def _workload_of(facts: Facts, service: k8s.Service) -> tuple[Ref, bool] | None:
@@ -71,18 +67,17 @@ def _workload_of(facts: Facts, service: k8s.Service) -> tuple[Ref, bool] | None:
     return None
 
 
-@_rule("service-target-port-wrong", ERROR, "a Service's pods do not listen on its targetPort")
-def target_port(facts: Facts) -> Iterator[Seen]:
-    for service, pods in _selecting(facts):
-        declared = reading.declared_ports(pods)
-        names = {port["name"] for port in declared if port.get("name")}
-        remedy = f"compare the targetPort with the port of the pods' server: {ref('service', service).describe()}"
-        for port in service["spec"].get("ports") or []:
-            target = port.get("targetPort")
-            if isinstance(target, str) and not target.isdigit() and pods and target not in names:
-                why = f"no container port of its pods is named {target}{reading.near(target, names)}"
-                yield Seen(_where(service), f"targetPort: {target}", why, remedy)
-        yield from _closed_ports(facts, service, remedy)
+@_rule("service-target-port-wrong", ERROR, "a Service's pods do not listen on its targetPort", _selecting)
+def target_port(facts: Facts, service: k8s.Service, pods: list[k8s.Pod]) -> Iterator[Seen]:
+    declared = reading.declared_ports(pods)
+    names = {port["name"] for port in declared if port.get("name")}
+    remedy = f"compare the targetPort with the port of the pods' server: {ref('service', service).describe()}"
+    for port in service["spec"].get("ports") or []:
+        target = port.get("targetPort")
+        if isinstance(target, str) and not target.isdigit() and pods and target not in names:
+            why = f"no container port of its pods is named {target}{reading.near(target, names)}"
+            yield Seen(_where(service), f"targetPort: {target}", why, remedy)
+    yield from _closed_ports(facts, service, remedy)
 
 
 def _closed_ports(facts: Facts, service: k8s.Service, remedy: str) -> Iterator[Seen]:
@@ -132,29 +127,25 @@ def _limited(facts: Facts) -> Iterator[Seen]:
     for service in facts.all(resources.SERVICES) if facts.knows("endpointslices") else ():
         limit = _limit(facts, service, slices.get(meta.key(service), []))
         if limit and reading.age_s(service, facts.now) > _YOUNG_S:
-            why, remedy = limit
-            yield Seen(_where(service), why, why, f"if that is not intended, {remedy}")
+            what, remedy = limit
+            yield Seen(_where(service), what, remedy=f"if that is not intended, {remedy}")
 
 
-@_rule("service-address-pending", WARNING, "a LoadBalancer Service has no address")
-def _load_balancer_pending(facts: Facts) -> Iterator[Seen]:
-    for service in facts.all(resources.SERVICES):
-        is_pending = service["spec"].get("type") == "LoadBalancer" and not get_in(
-            service, "status", "loadBalancer", "ingress"
-        )
-        if is_pending and reading.age_s(service, facts.now) > 2 * _YOUNG_S:
-            owner = service["spec"].get("loadBalancerClass")
-            why = "nothing has given it an address" + (f"; it has the loadBalancerClass {owner}" if owner else "")
-            told = reading.event_messages(facts, service, "SyncLoadBalancerFailed", "AllocationFailed")
-            where = ref("service", service)
-            yield Seen(str(where), "EXTERNAL-IP: <pending>", told[0] if told else why, where.describe())
+@_rule("service-address-pending", WARNING, "a LoadBalancer Service has no address", resources.SERVICES)
+def _load_balancer_pending(facts: Facts, service: k8s.Service) -> Iterator[Seen]:
+    is_due = service["spec"].get("type") == "LoadBalancer" and reading.age_s(service, facts.now) > 2 * _YOUNG_S
+    if is_due and not get_in(service, "status", "loadBalancer", "ingress"):
+        owner = service["spec"].get("loadBalancerClass")
+        why = "nothing has given it an address" + (f"; it has the loadBalancerClass {owner}" if owner else "")
+        told = reading.event_messages(facts, service, "SyncLoadBalancerFailed", "AllocationFailed")
+        where = ref("service", service)
+        yield Seen(str(where), "EXTERNAL-IP: <pending>", told[0] if told else why, where.describe())
 
 
-@_rule("service-without-endpoints", WARNING, "none of a Service's pods is Ready")
-def no_ready_endpoints(facts: Facts) -> Iterator[Seen]:
-    for service, pods in _selecting(facts):
-        alive = [pod for pod in pods if not meta.is_being_deleted(pod)]
-        is_hopeful = any(meta.is_condition_true(pod, "Ready") or reading.age_s(pod, facts.now) <= 20 for pod in alive)
-        if alive and not is_hopeful and service is not settings.dns_service(facts):
-            why = f"{len(alive)} pods have its labels, none of them is Ready"
-            yield Seen(_where(service), "no endpoint is ready", why, _list_pods(service))
+@_rule("service-without-endpoints", WARNING, "none of a Service's pods is Ready", _selecting)
+def no_ready_endpoints(facts: Facts, service: k8s.Service, pods: list[k8s.Pod]) -> Iterator[Seen]:
+    alive = [pod for pod in pods if not meta.is_being_deleted(pod)]
+    is_hopeful = any(meta.is_condition_true(pod, "Ready") or reading.age_s(pod, facts.now) <= 20 for pod in alive)
+    if alive and not is_hopeful and service is not settings.dns_service(facts):
+        why = f"{len(alive)} pods have its labels, none of them is Ready"
+        yield Seen(_where(service), "no endpoint is ready", why, _list_pods(service))

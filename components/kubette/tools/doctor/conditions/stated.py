@@ -10,8 +10,9 @@ from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import _links, log_causes, reading
-from kubette.tools.doctor._commands import Ref, ref, subject
+from kubette.tools.doctor._commands import ref, subject
 from kubette.tools.doctor._links import link
+from kubette.tools.doctor.conditions import references
 from kubette.tools.doctor.facts import Facts
 from kubette.tools.doctor.finding import NOTE, WARNING, Seen, _rule
 
@@ -19,28 +20,22 @@ _RECENT_S = 120.0
 # After a burst of events about one object, a component sends only one in five minutes.
 _BURST = 25
 _THROTTLED_S = 330.0
-# Other conditions judge these by the present state, which an event outlasts.
-_JUDGED_KIND = "horizontalpodautoscaler"
-_JUDGED_REASONS = (
-    *("BackOff", "Failed", "FailedCreate", "FailedCreatePodSandBox", "FailedMount", "FailedScheduling"),
-    *("NetworkNotReady", "NodeNotReady", "ProvisioningFailed", "Unhealthy"),
-)
+_JUDGED_KIND = "horizontalpodautoscaler"  # A rule judges it by its present state.
 _OF_SUCCESS = ("Ready", "Available", "Accepted", "Programmed", "ResolvedRefs", "Synced")
 
 
-@_rule("autoscaler-failing", WARNING, "a HorizontalPodAutoscaler cannot scale")
-def _autoscaler_failing(facts: Facts) -> Iterator[Seen]:
-    for autoscaler in facts.all(resources.HORIZONTALPODAUTOSCALERS):
-        conditions = [reading.condition(autoscaler, kind) for kind in ("AbleToScale", "ScalingActive")]
-        failure = next((each for each in conditions if each.get("status") == "False"), None)
-        if failure is None or failure.get("reason") == "ScalingDisabled":
-            continue
-        name = ref("hpa", autoscaler)
-        what = f"{failure.get('reason')}: {failure.get('message')}"
-        why = "it does not scale until that is mended"
-        # New pods have no metrics yet.
-        is_early = re.search("no metrics returned from resource|did not receive metrics", failure.get("message") or "")
-        yield Seen(str(name), what, why, name.describe(), is_note=bool(is_early))
+@_rule("autoscaler-failing", WARNING, "a HorizontalPodAutoscaler cannot scale", resources.HORIZONTALPODAUTOSCALERS)
+def _autoscaler_failing(_: Facts, autoscaler: k8s.HorizontalPodAutoscaler) -> Iterator[Seen]:
+    conditions = [reading.condition(autoscaler, kind) for kind in ("AbleToScale", "ScalingActive")]
+    failure = next((each for each in conditions if each.get("status") == "False"), None)
+    if failure is None or failure.get("reason") == "ScalingDisabled":
+        return
+    name = ref("hpa", autoscaler)
+    what = f"{failure.get('reason')}: {failure.get('message')}"
+    why = "it does not scale until that is mended"
+    # New pods have no metrics yet.
+    is_early = re.search("no metrics returned from resource|did not receive metrics", failure.get("message") or "")
+    yield Seen(str(name), what, why, name.describe(), is_note=bool(is_early))
 
 
 def _unmet(status: object) -> Iterator[Object]:
@@ -79,15 +74,6 @@ def _release_pending(facts: Facts) -> Iterator[Seen]:
             yield Seen(where, f"Helm refuses other operations on it, because {why}", why, remedy)
 
 
-def _is_repeating(event: k8s.Event, now: float) -> bool:
-    count = get_in(event, "series", "count") or event.get("count") or 1
-    return count > 1 and now - reading.event_time(event) < (_RECENT_S if count < _BURST else _THROTTLED_S)
-
-
-def _has_gone(facts: Facts, name: Ref) -> bool:
-    return facts.knows(f"{name.kind}s") and all(ref(name.kind, each) != name for each in facts.listed(f"{name.kind}s"))
-
-
 @_rule("warning-repeats", NOTE, "a component keeps warning about an object")
 def _warning_repeats(facts: Facts) -> Iterator[Seen]:
     """Quote the warnings for which the doctor has no rule, such as those of an operator."""
@@ -95,9 +81,11 @@ def _warning_repeats(facts: Facts) -> Iterator[Seen]:
     for event in facts.all(resources.EVENTS):
         name = subject(event)
         reason = event.get("reason")
-        if event.get("type") != "Warning" or reason in _JUDGED_REASONS or name.kind == _JUDGED_KIND:
+        if event.get("type") != "Warning" or reason in reading.JUDGED_REASONS or name.kind == _JUDGED_KIND:
             continue
-        if _is_repeating(event, facts.now) and not _has_gone(facts, name):
+        count = get_in(event, "series", "count") or event.get("count") or 1
+        is_recent = facts.now - reading.event_time(event) < (_RECENT_S if count < _BURST else _THROTTLED_S)
+        if count > 1 and is_recent and not references.absence(facts, name.kind, name.namespace, name.name):
             what = f"{reason}: {log_causes.shortened(event.get('message') or '')}"
             seen = Seen(str(name), what, "this warning repeats", name.describe(), causes=(link(at=(str(name),)),))
             found[name, reason] = replace(seen, about=_links.of_error(event.get("message") or ""))

@@ -65,34 +65,28 @@ def _waits_for_pod(facts: Facts, claim: k8s.PersistentVolumeClaim) -> bool:
     return not facts.knows("storageclasses") or volumes.waits_for_consumer(facts.find(resources.STORAGECLASSES, name))
 
 
-@_rule("claim-pending", ERROR, "a claim finds no volume")
-def claim_pending(facts: Facts) -> Iterator[Seen]:
-    for claim in facts.all(resources.PERSISTENTVOLUMECLAIMS):
-        is_late = get_in(claim, "status", "phase") == "Pending" and reading.age_s(claim, facts.now) > _PENDING_S
-        if not is_late or _waits_for_pod(facts, claim):
-            continue
-        told = reading.event_messages(facts, claim, "ProvisioningFailed", "VolumeMismatch", "FailedBinding")
-        told += reading.event_messages(facts, claim, "ExternalProvisioning")
-        reasons = list(_misfits(facts, claim))[:_NAMED_MAX]
-        if not (reasons and claim["spec"].get("volumeName")):
-            reasons.insert(0, _why_not_provisioned(facts, claim))
-        # A claim that waits for its pod's node is not to blame if no node would take the pod anyway.
-        blocked = [pod for pod in users(facts, claim) if "volume" not in _scheduler_says(pod).lower()]
-        causes = tuple(link("pod-unschedulable", "pod-not-noticed", at=(pod_states.where(pod),)) for pod in blocked)
+@_rule("claim-pending", ERROR, "a claim finds no volume", resources.PERSISTENTVOLUMECLAIMS)
+def claim_pending(facts: Facts, claim: k8s.PersistentVolumeClaim) -> Iterator[Seen]:
+    is_late = get_in(claim, "status", "phase") == "Pending" and reading.age_s(claim, facts.now) > _PENDING_S
+    if not is_late or _waits_for_pod(facts, claim):
+        return
+    told = reading.event_messages(facts, claim, "ProvisioningFailed", "VolumeMismatch", "FailedBinding")
+    told += reading.event_messages(facts, claim, "ExternalProvisioning")
+    reasons = list(_misfits(facts, claim))[:_NAMED_MAX]
+    if not (reasons and claim["spec"].get("volumeName")):
+        reasons.insert(0, _why_not_provisioned(facts, claim))
+    # A claim that waits for its pod's node is not to blame if no node would take the pod anyway.
+    blocked = [pod for pod in users(facts, claim) if "volume" not in pod_states.scheduler_says(pod).lower()]
+    causes = tuple(link("pod-unschedulable", "pod-not-noticed", at=(pod_states.where(pod),)) for pod in blocked)
+    where = ref("persistentvolumeclaim", claim)
+    remedy = f"{where.describe()}; kubectl get pv,storageclass"
+    what = ": ".join(["Pending", *told[:1]])
+    yield Seen(str(where), what, "; ".join(reasons), remedy, causes=causes)
+
+
+@_rule("claim-lost", ERROR, "a claim has lost its volume", resources.PERSISTENTVOLUMECLAIMS)
+def _claim_lost(facts: Facts, claim: k8s.PersistentVolumeClaim) -> Iterator[Seen]:
+    if get_in(claim, "status", "phase") == "Lost":
+        why = "; ".join(_misfits(facts, claim)) or "it was bound, but its volume no longer belongs to it"
         where = ref("persistentvolumeclaim", claim)
-        remedy = f"{where.describe()}; kubectl get pv,storageclass"
-        what = ": ".join(["Pending", *told[:1]])
-        yield Seen(str(where), what, "; ".join(reasons), remedy, causes=causes)
-
-
-def _scheduler_says(pod: k8s.Pod) -> str:
-    return reading.condition(pod, "PodScheduled").get("message") or ""
-
-
-@_rule("claim-lost", ERROR, "a claim has lost its volume")
-def _claim_lost(facts: Facts) -> Iterator[Seen]:
-    for claim in facts.all(resources.PERSISTENTVOLUMECLAIMS):
-        if get_in(claim, "status", "phase") == "Lost":
-            why = "; ".join(_misfits(facts, claim)) or "it was bound, but its volume no longer belongs to it"
-            where = ref("persistentvolumeclaim", claim)
-            yield Seen(str(where), "Lost", why, where.describe())
+        yield Seen(str(where), "Lost", why, where.describe())

@@ -40,72 +40,62 @@ def _refusal(facts: Facts, kind: str, owner: Object) -> str | None:
     return None
 
 
-def _workload(name: Ref, owner: Object) -> Ref:
-    """Return the object that the user has made, such as the Deployment of a ReplicaSet."""
-    above = meta.controller_of(owner)
-    return Ref(above["kind"].lower(), above["name"], name.namespace) if above else name
-
-
 @_rule("pods-refused", ERROR, "a workload may not make its pods (quota, service account, admission)")
 def create_refused(facts: Facts) -> Iterator[Seen]:
-    """Report controllers that are not allowed to create their pods."""
     for kind in ("replicaset", "replicationcontroller", "statefulset", "daemonset", "job"):
         for owner in facts.listed(f"{kind}s"):
             if message := _refusal(facts, kind, owner):
                 name = ref(kind, owner)
                 why = "the API server has refused to create its pods"
-                about = (_workload(name, owner), *_links.of_error(message))
+                above = meta.controller_of(owner)  # The user has made the Deployment, and not its ReplicaSet.
+                workload = Ref(above["kind"].lower(), above["name"], name.namespace) if above else name
+                about = (workload, *_links.of_error(message))
                 yield Seen(str(name), f"FailedCreate: {message}", why, name.describe(), about=about)
 
 
-@_rule("rollout-stuck", ERROR, "a rollout exceeded its deadline")
-def progress(facts: Facts) -> Iterator[Seen]:
-    for deployment in facts.all(resources.DEPLOYMENTS):
-        condition = reading.condition(deployment, "Progressing")
-        if condition.get("reason") == "ProgressDeadlineExceeded":
-            name = ref("deployment", deployment)
-            why = "the new pods did not become available in time (progressDeadlineSeconds)"
-            revision = _serving_revision(facts, deployment)
-            remedy = None
-            if revision and not deployment["spec"].get("paused"):
-                remedy = remedies.undo_rollout(facts, meta.namespace(deployment), meta.name(deployment), revision)
-            yield Seen(str(name), str(condition.get("message")), why, remedy or name.describe())
+@_rule("rollout-stuck", ERROR, "a rollout exceeded its deadline", resources.DEPLOYMENTS)
+def progress(facts: Facts, deployment: k8s.Deployment) -> Iterator[Seen]:
+    condition = reading.condition(deployment, "Progressing")
+    if condition.get("reason") == "ProgressDeadlineExceeded":
+        name = ref("deployment", deployment)
+        why = "the new pods did not become available in time (progressDeadlineSeconds)"
+        revision = _serving_revision(facts, deployment)
+        remedy = None
+        if revision and not deployment["spec"].get("paused"):
+            remedy = remedies.undo_rollout(facts, meta.namespace(deployment), meta.name(deployment), revision)
+        yield Seen(str(name), str(condition.get("message")), why, remedy or name.describe())
 
 
-@_rule("rollout-paused", NOTE, "a paused Deployment has outdated pods")
-def _paused(facts: Facts) -> Iterator[Seen]:
-    for deployment in facts.all(resources.DEPLOYMENTS):
-        spec = deployment["spec"]
-        if spec.get("paused") and (get_in(deployment, "status", "updatedReplicas") or 0) < spec.get("replicas", 1):
-            name = ref("deployment", deployment)
-            why = "its rollout is paused"
-            yield Seen(str(name), f"its pods do not follow its template, because {why}", why, "resume the rollout")
+@_rule("rollout-paused", NOTE, "a paused Deployment has outdated pods", resources.DEPLOYMENTS)
+def _paused(_: Facts, deployment: k8s.Deployment) -> Iterator[Seen]:
+    spec = deployment["spec"]
+    if spec.get("paused") and (get_in(deployment, "status", "updatedReplicas") or 0) < spec.get("replicas", 1):
+        what = "its pods do not follow its template, because its rollout is paused"
+        yield Seen(str(ref("deployment", deployment)), what, remedy="resume the rollout")
 
 
 def _serving_revision(facts: Facts, deployment: k8s.Deployment) -> int | None:
     """Return the newest earlier revision that has available pods. The previous one may be broken too."""
     serving = []
     for replica_set in facts.all(resources.REPLICASETS):
-        is_own = any(owner["uid"] == meta.uid(deployment) for owner in meta.owner_references(replica_set))
         revision = meta.annotations(replica_set).get(_REVISION, "")
         is_earlier = revision.isdecimal() and revision != meta.annotations(deployment).get(_REVISION)
-        if is_own and is_earlier and get_in(replica_set, "status", "availableReplicas"):
+        is_serving = get_in(replica_set, "status", "availableReplicas")
+        if pod_states.owner_uid(replica_set) == meta.uid(deployment) and is_earlier and is_serving:
             serving.append(int(revision))
     return max(serving, default=None)
 
 
 @_rule("pod-outdated", ERROR, "a broken pod is not replaced after its template has changed")
 def _outdated_pod(facts: Facts) -> Iterator[Seen]:
-    """Report a broken pod that its controller will not replace, although the template has changed since."""
     for pod in filter(pod_states.is_active, facts.all(resources.PODS)):
         if meta.is_condition_true(pod, "Ready") or reading.age_s(pod, facts.now) < 2 * _YOUNG_S:
             continue
         node = facts.find(resources.NODES, pod["spec"].get("nodeName", ""))
         if (why := _why_kept(facts, pod)) and (node is None or meta.is_condition_true(node, "Ready")):
-            where = pod_states.where(pod)
             what = "it is not Ready, and was made from an earlier template"
             remedy = "if the present template is right, delete the pod, so that it is made again from that"
-            yield Seen(where, what, why, remedy)
+            yield Seen(pod_states.where(pod), what, why, remedy)
 
 
 def _why_kept(facts: Facts, pod: k8s.Pod) -> str | None:
@@ -126,29 +116,24 @@ def _why_kept(facts: Facts, pod: k8s.Pod) -> str | None:
     return None
 
 
-@_rule("daemonset-without-nodes", NOTE, "a DaemonSet fits no node")
-def _daemons_nowhere(facts: Facts) -> Iterator[Seen]:
-    for daemons in facts.all(resources.DAEMONSETS):
-        status = daemons.get("status") or {}
-        if status.get("observedGeneration") and not status.get("desiredNumberScheduled"):
-            name = ref("daemonset", daemons)
-            why = "every node lacks a label that it selects, or has a taint that it does not tolerate"
-            yield Seen(str(name), f"it wants no pods, because {why}", why, name.describe())
+@_rule("daemonset-without-nodes", NOTE, "a DaemonSet fits no node", resources.DAEMONSETS)
+def _daemons_nowhere(_: Facts, daemons: k8s.DaemonSet) -> Iterator[Seen]:
+    status = daemons.get("status") or {}
+    if status.get("observedGeneration") and not status.get("desiredNumberScheduled"):
+        name = ref("daemonset", daemons)
+        why = "every node lacks a label that it selects, or has a taint that it does not tolerate"
+        yield Seen(str(name), f"it wants no pods, because {why}", why, name.describe())
 
 
-@_rule("quota-used-up", WARNING, "a ResourceQuota is used up")
-def quota_full(facts: Facts) -> Iterator[Seen]:
-    for quota in facts.all(resources.RESOURCEQUOTAS):
-        status = quota.get("status") or {}
-        hard = status.get("hard") or {}
-        used = status.get("used") or {}
-        full = [
-            key for key, limit in hard.items() if str(limit) not in ("0", "0m") and str(used.get(key)) == str(limit)
-        ]
-        if full:
-            name = ref("resourcequota", quota)
-            what = ", ".join(f"{key}: used {used[key]} of {hard[key]}" for key in full)
-            yield Seen(str(name), what, "the next object of this kind is refused: exceeded quota", name.describe())
+@_rule("quota-used-up", WARNING, "a ResourceQuota is used up", resources.RESOURCEQUOTAS)
+def quota_full(_: Facts, quota: k8s.ResourceQuota) -> Iterator[Seen]:
+    status = quota.get("status") or {}
+    hard = status.get("hard") or {}
+    used = status.get("used") or {}
+    if full := [key for key in hard if str(hard[key]) not in ("0", "0m") and str(used.get(key)) == str(hard[key])]:
+        name = ref("resourcequota", quota)
+        what = ", ".join(f"{key}: used {used[key]} of {hard[key]}" for key in full)
+        yield Seen(str(name), what, "the next object of this kind is refused: exceeded quota", name.describe())
 
 
 @_rule("service-account-missing", ERROR, "a namespace has no default service account")

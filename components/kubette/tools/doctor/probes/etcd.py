@@ -89,17 +89,13 @@ async def _ask(ways: Sequence[_Way], origin: str, process: etcd_processes.Proces
     for way, result in zip(ways, results, strict=True):
         if not isinstance(result, str):
             urls = [url for member in result.members for url in member.peerURLs if len(result.members) > 1]
-            found, peers = await asyncio.gather(_examine(way, result, origin), _ask_peers(process, urls))
+            found, peers = await asyncio.gather(_examine(way, result, origin), etcd_peers.ask(process, urls))
             return replace(found, peers=peers)
-    peers = await _ask_peers(process, process.initial_peer_urls() if process else [])
+    peers = await etcd_peers.ask(process, process.initial_peer_urls() if process else [])
     # The flags lack the members that were added later.
     members = [member for answer in peers.values() for member in answer.get("members", ())]
-    peers |= await _ask_peers(process, [url for member in members for url in member["peerURLs"] if url not in peers])
+    peers |= await etcd_peers.ask(process, [url for each in members for url in each["peerURLs"] if url not in peers])
     return Etcd(error=str(results[0]) if results else "no etcd process is running", peers=peers)
-
-
-async def _ask_peers(process: etcd_processes.Process | None, urls: Sequence[str]) -> dict[str, Object]:
-    return await etcd_peers.ask(process, urls) if process and urls else {}
 
 
 async def _list_members(way: _Way) -> pb.MemberListResponse | str:

@@ -21,8 +21,10 @@ from kubette.tools.doctor.probes import from_machines
 _TIMEOUT_S = 2.0
 
 
-async def ask(process: Process, urls: Iterable[str]) -> dict[str, Object]:
+async def ask(process: Process | None, urls: Iterable[str]) -> dict[str, Object]:
     """Return each URL's cluster or error. A peer that accepts the connection and is then slow is left out."""
+    if process is None:
+        return {}
     prefix = "peer-client-" if process.file("peer-client-cert-file") else "peer-"
     ca, certificate, key = map(process.file, ("peer-trusted-ca-file", f"{prefix}cert-file", f"{prefix}key-file"))
     try:

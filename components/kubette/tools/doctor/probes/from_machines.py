@@ -114,9 +114,8 @@ def _of_pod(target: Request) -> kubeconfig.ClientConfig:
     volumes = Path("/var/lib/kubelet/pods", target.pod_uid, "volumes/kubernetes.io~projected")
     for volume in volumes.glob("kube-api-access-*"):
         token = (volume / "token").read_text().strip()
-        return kubeconfig.ClientConfig(
-            target.server, ca_file=str(volume / "ca.crt"), token=token, tls_server_name=target.server_name
-        )
+        ca_file = str(volume / "ca.crt")
+        return kubeconfig.ClientConfig(target.server, ca_file=ca_file, token=token, tls_server_name=target.server_name)
     raise kubeconfig.KubeconfigError("the pod has no service account token")
 
 

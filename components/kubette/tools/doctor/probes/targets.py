@@ -110,7 +110,8 @@ Target = Request | Connection | ProxyHealth | Lookup | PodPort | FromPod
 
 
 def plan(facts: Facts, machine: Machine) -> list[Target]:
-    found: list[Target] = [*_kubeconfig_requests(machine)]
+    paths = [] if machine.is_reset else kubeconfigs(machine)
+    found: list[Target] = [Request(path, _OF_PROXY_AND_DNS if PROXY in path else _ANY_USER, path) for path in paths]
     if facts.copy:  # All other targets come from objects, which describe the original.
         return found
     if server := joining.server(facts, machine):
@@ -131,35 +132,19 @@ def kubeconfigs(machine: Machine) -> list[str]:
     return [path for path in dict.fromkeys((*named, *_KUBECONFIGS)) if path in machine.files]
 
 
-def _kubeconfig_requests(machine: Machine) -> Iterator[Request]:
-    for path in () if machine.is_reset else kubeconfigs(machine):
-        yield Request(path, _OF_PROXY_AND_DNS if PROXY in path else _ANY_USER, kubeconfig=path)
-
-
 def _pod_requests(facts: Facts, machine: Machine) -> Iterator[Request]:
     running = {c.pod for c in machine.containers if c.namespace == "kube-system" and c.state == "CONTAINER_RUNNING"}
+    of_proxy = get_in(facts.find(resources.CONFIGMAPS, f"kube-system/{PROXY}"), "data", "kubeconfig.conf") or ""
     # DNS pods go through the Service, which has a probe of its own. This way tests only their credentials.
-    servers = {PROXY: _proxy_server(facts), "kube-dns": f"https://{settings.running_server(facts)}"}
+    servers = {PROXY: reading.kubeconfig_server(of_proxy), "kube-dns": f"https://{settings.running_server(facts)}"}
     service_address = get_in(facts.find(resources.SERVICES, "default/kubernetes"), "spec", "clusterIP") or ""
     for app, server in servers.items():
         for pod in reading._system_pods(facts, app):
             is_ours = app == PROXY or any("coredns" in each["image"] for each in pod["spec"]["containers"])
             if is_ours and server and meta.name(pod) in running:
-                subject = f"pod/{meta.name(pod)}"
                 name = "" if app == PROXY else service_address
-                yield Request(
-                    subject,
-                    _OF_PROXY_AND_DNS,
-                    pod_uid=meta.uid(pod),
-                    server=server,
-                    excuse=_boot(machine),
-                    server_name=name,
-                )
-
-
-def _proxy_server(facts: Facts) -> str:
-    text = get_in(facts.find(resources.CONFIGMAPS, f"kube-system/{PROXY}"), "data", "kubeconfig.conf") or ""
-    return reading.kubeconfig_server(text)
+                subject = f"pod/{meta.name(pod)}"
+                yield Request(subject, _OF_PROXY_AND_DNS, "", meta.uid(pod), server, _boot(machine), name)
 
 
 def _boot(machine: Machine) -> str:
@@ -198,9 +183,10 @@ def _connections(facts: Facts, machine: Machine) -> Iterator[Connection | ProxyH
         port = next((port for port in spec.get("ports") or () if port.get("protocol", "TCP") == "TCP"), None)
         if port is None:
             continue
+        is_foreign = "service.kubernetes.io/service-proxy-name" in meta.labels(service)
         if _is_api(service):
             yield Connection(subject, address, port["port"], excuse=excuse)
-        elif not has_newest and _is_proxied_everywhere(service):
+        elif not has_newest and not is_foreign and spec.get("internalTrafficPolicy") != "Local":
             endpoints = _endpoints(slices.get(meta.key(service), []), port.get("name") or "", address)
             if 0 < len(endpoints) <= ENDPOINTS_MAX and not _is_guarded(facts, service):
                 has_newest = True
@@ -257,11 +243,6 @@ def _from_pod(facts: Facts, machine: Machine, of_node: Iterable[Target]) -> Iter
         if other is not machine and (peer := _unrestricted_pod(facts, other, "Ingress")):
             subject = f"{pod_states.where(peer)} on {other.name}"
             yield FromPod(subject, address, peer["status"]["podIP"], _boot(machine) or _boot(other))
-
-
-def _is_proxied_everywhere(service: k8s.Service) -> bool:
-    is_foreign = "service.kubernetes.io/service-proxy-name" in meta.labels(service)
-    return not is_foreign and service["spec"].get("internalTrafficPolicy") != "Local"
 
 
 def _endpoints(slices: list[k8s.EndpointSlice], port_name: str, address: str) -> tuple[tuple[str, int], ...]:

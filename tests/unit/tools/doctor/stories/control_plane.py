@@ -88,13 +88,17 @@ STORIES: list[tuple[str, Break, str]] = [
     ("etcd-too-old", old_etcd, "etcd 3.5.12 is too old"),
     ("etcd-near-quota", flag("etcd", "quota-backend-bytes", "1100000"), "1100000"),
     ("apiserver-unreachable", without_api, "connection refused"),
-    ("apiserver-unreachable", both(without_api, probed(Need.CLIENT, "a", "", "node01")), "some requests from"),
+    (
+        "apiserver-unreachable",
+        both(without_api, probed(Need.CLIENT, "a", "", "node01")),
+        "it was seen running on controlplane",
+    ),
     (
         "administrator-forbidden",
         lambda facts: replace(
             facts, objects={}, api_error='nodes is forbidden: User "kubernetes-admin" cannot list resource "nodes"'
         ),
-        "kubeadm:cluster-admins",
+        "do not allow this request",
     ),
     ("leader-lost", spec("leases", "kube-scheduler", renewTime=stamp(90)), "not renewed for 90 s"),
     ("leader-lost", listed("leases", keep=False), "nobody holds it"),

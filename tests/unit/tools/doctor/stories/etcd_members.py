@@ -87,7 +87,7 @@ ALONE: list[tuple[str, Break, str]] = [
         both(ADDED, says(2, error=NO_RESPONSE, statuses=()), hears(2, 2, cluster_id=8)),
         f"this member has 8, and {URLS[0]} has 7",
     ),
-    ("etcd-peer-unreachable", both(trio, hears(0, 2, error=TIMEOUT), hears(1, 2, error=TIMEOUT)), "a firewall"),
+    ("etcd-peer-unreachable", both(trio, hears(0, 2, error=TIMEOUT), hears(1, 2, error=TIMEOUT)), "both members run"),
     ("etcd-peer-unreachable", both(trio, hears(2, 0, error="EOF"), hears(1, 2, error="x509: no")), "on cp2: openssl"),
     (
         "etcd-peer-unreachable",

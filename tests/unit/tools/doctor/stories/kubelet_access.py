@@ -48,7 +48,7 @@ STORIES = [
         "/a.crt must be from that CA",
     ),
     ("logs-unavailable", no_logs("Unauthorized"), "--kubelet-client-certificate"),
-    ("logs-unavailable", both(no_logs("no route to host"), probed(Need.CLIENT, "a", machine="node01")), "unknown"),
+    ("logs-unavailable", both(no_logs("no route to host"), probed(Need.CLIENT, "a", machine="node01")), "cannot get"),
     (
         "static-pod-probe-failing",
         both(

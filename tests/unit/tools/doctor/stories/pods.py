@@ -87,7 +87,7 @@ STORIES: list[tuple[str, Break, str]] = [
                 WEB, "CrashLoopBackOff", lastState={"terminated": {"exitCode": 127, "reason": "Error"}}, restartCount=4
             ),
         ),
-        "it was started 5 times\nthe cause is unknown",
+        "it was started 5 times\nits program has failed",
     ),
     (
         "pod-crash-loop",

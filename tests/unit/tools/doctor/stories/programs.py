@@ -55,7 +55,7 @@ STORIES = [
     (
         "pod-crash-loop",
         program(BACK_OFF, "exec /app/a.sh: no such file or directory"),
-        "unknown; its log says: exec /app/a.sh",
+        "has failed; its log says: exec /app/a.sh",
     ),
     (
         "pod-crash-loop",

@@ -37,7 +37,7 @@ STORIES: list[tuple[str, Break, str]] = [
     (
         "manifest-missing",
         on(0, manifests=lambda m: tuple(x for x in m.manifests if "scheduler" not in x.path)),
-        "move the file back",
+        "nothing starts kube-scheduler",
     ),
     (
         "static-pod-image-not-found",
