@@ -9,14 +9,14 @@ import random
 import shutil
 import tempfile
 import time
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Collection, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
 
 from harness.checks import doctor_advice, log_check
-from harness.clusters import doctor_visits, lab_errors
+from harness.clusters import doctor_visits
 from harness.clusters.cluster import Cluster
 from harness.clusters.learner import lab
 from harness.session import rotation
@@ -46,7 +46,7 @@ FAULTS = (
     *("dns app=web fail", "dns app=web hang", "clock w1 -2h", "clock cp1 +9000h"),
     *("disk cp1 full", "disk w1 read-only", "disk cp1 fsync-fails", "disk cp1 slow --delay=2s"),
     *("disk cp1 lose-unsynced; kill cp1", "kill cp1; disk cp1 flip", "kill cp1; disk cp1 cut"),
-    *("limit apiserver --cpu=5%", "limit etcd --memory=10Mi", "limit kubelet w1 --descriptors=10"),
+    *("limit apiserver --cpu=5%", "limit etcd --memory=10Mi", "limit app=web --descriptors=3"),
     *("fail scheduler 500 --resource=pods/binding", "delay controller-manager", "hide scheduler"),
     "stale scheduler REVISION",
 )
@@ -76,40 +76,42 @@ def moments(situation: str, count: int, span_s: float) -> Iterator[None]:
 
 
 @contextlib.contextmanager
-def serving_cluster(name: str, *flags: str) -> Iterator[Cluster]:
-    """These faults provoke too many kinds of error to list. So only crashes and internal errors count in the logs."""
+def running_cluster(name: str, *flags: str) -> Iterator[Cluster]:
+    """Faults and outages provoke too many kinds of error to list. So only crashes and internal errors count."""
     folder = Path(tempfile.mkdtemp(prefix="kubette-e2e-"))
     cluster = Cluster(name, folder)
     try:
         with log_check.no_faults_in(cluster.home):
             cluster.up(*flags)
-            cluster.kubectl("create", "deployment", "web", "--image=nginx", "--replicas=2", "--port=80")
-            cluster.kubectl("expose", "deployment", "web")
-            cluster.kubectl.wait("condition=Available", "deployment/web")
             yield cluster
     finally:
         cluster.run("down", "--purge")
         shutil.rmtree(folder, ignore_errors=True)
 
 
+def serving(cluster: Cluster) -> Cluster:
+    cluster.kubectl("create", "deployment", "web", "--image=nginx", "--replicas=2", "--port=80")
+    cluster.kubectl("expose", "deployment", "web")
+    cluster.kubectl.wait("condition=Available", "deployment/web")
+    return cluster
+
+
 @pytest.fixture(scope="module")
 def small() -> Iterator[Cluster]:
-    with serving_cluster("moments", "--workers=1") as cluster:
-        yield cluster
+    with running_cluster("moments", "--workers=1") as cluster:
+        yield serving(cluster)
 
 
 @pytest.fixture(scope="module")
 def replicated() -> Iterator[Cluster]:
-    with serving_cluster("members", "--control-planes=3", "--workers=1") as cluster:
-        yield cluster
+    with running_cluster("members", "--control-planes=3", "--workers=1") as cluster:
+        yield serving(cluster)
 
 
 @pytest.fixture(scope="module")
-def on_call(new_cluster: Callable[..., Cluster]) -> Iterator[Cluster]:
-    cluster = new_cluster("on-call")
-    cluster.up()
-    yield cluster
-    cluster.remove()
+def on_call() -> Iterator[Cluster]:
+    with running_cluster("on-call") as cluster:
+        yield cluster
 
 
 def ask_during_and_after(cluster: Cluster, fault: str, count: int = MOMENTS, span_s: float = SPAN_S) -> None:
@@ -118,9 +120,10 @@ def ask_during_and_after(cluster: Cluster, fault: str, count: int = MOMENTS, spa
     try:
         for command in fault.replace("REVISION", revision).split(";"):
             cluster("chaos", *command.split())
+        if fault.split()[0] in request.ON_CLIENTS:  # Such a fault waits for its client to have work.
+            cluster.kubectl("rollout", "restart", "deployment/web")
         for _ in moments(fault, count, span_s):
-            report = ask(cluster, right=["fault-injected"])
-            assert "cause" not in [section["id"] for section in report["sections"]]
+            ask(cluster, right=["fault-injected"])
     finally:
         cluster("chaos", "heal", timeout_s=600)
     for _ in moments(f"healed {fault}", 1, span_s / 10):
@@ -166,7 +169,6 @@ def test_a_restart_of_the_api_server_during_a_run_is_one_finding(small: Cluster,
 
 @pytest.mark.long
 @pytest.mark.batch("outages")
-@lab_errors.marker(*OUTAGES)
 @pytest.mark.parametrize("outage", OUTAGES)
 def test_no_advice_is_wrong_during_an_outage(on_call: Cluster, outage: str) -> None:
     try:

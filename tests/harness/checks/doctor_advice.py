@@ -44,10 +44,16 @@ def _wrong_findings(report: Report) -> Iterator[str]:
         yield "a machine has a second name"
 
 
+def _is_fault_in_force(note: Report) -> bool:
+    return "has not been healed" in note["what"] and "has not hit" not in note["why"]
+
+
 def _wrong_evidence(report: Report) -> Iterator[str]:
     sections = {section["id"]: section for section in report["sections"]}
     if "cause" in sections and (report["healthy"] or report["has_cause"]):
         yield "the cause is called unknown, although there is no failure or a rule has named it"
+    if "cause" in sections and any(_is_fault_in_force(note) for note in report["notes"]):
+        yield "the cause is called unknown, although a fault has hit"
     has_listed = any(probe["subject"] == "configmaps" and probe["outcome"] == "worked" for probe in report["probes"])
     if not has_listed and sections.get("changes", {}).get("heading", "").startswith("Nothing that"):
         yield "nothing is said to have changed, although the objects were not listed"

@@ -50,12 +50,12 @@ def read(cluster_dir: layout.Layout, facts: Facts, has_failure: bool, probed_age
             if container.namespace == "kube-system":
                 runs = _runs(root, machine, container)
                 lines += runs[1]  # The errors of an earlier run have ended with it.
-                exits += _container_exits(pod, container, runs, now)
+                exits += _container_exits(machine, pod, container, runs, now)
                 started_age_s = min(started_age_s, now - container.created)
             elif has_failure or pod_states._is_addon(pod):
                 runs = _runs(root, machine, container)
                 workload_lines += runs[1]
-                workload_exits += _container_exits(pod, container, runs, now)
+                workload_exits += _container_exits(machine, pod, container, runs, now)
     errors = _errors.repeating(line for line in lines if line.age_s < _RECENT_S)
     errors += [replace(entry, is_workload=True) for entry in _errors.repeating(workload_lines)]
     errors = [entry for entry in errors if not _errors.is_disproved(entry, facts, probed_age_s)]
@@ -140,7 +140,9 @@ def of_run(path: Path, source: str, machine: Machine, size: int = _POD_TAIL_BYTE
     return _aged(lines, silent_s)
 
 
-def _container_exits(pod: k8s.Pod, container: Container, runs: Sequence[Sequence[Line]], now: float) -> Iterator[Line]:
+def _container_exits(
+    machine: Machine, pod: k8s.Pod, container: Container, runs: Sequence[Sequence[Line]], now: float
+) -> Iterator[Line]:
     ends: list[k8s.ContainerStateTerminated] = []
     for status in reading.container_statuses(pod):
         if status["name"] == container.name:
@@ -155,7 +157,8 @@ def _container_exits(pod: k8s.Pod, container: Container, runs: Sequence[Sequence
     how = f"exit code {fitting[-1].get('exitCode')}, {fitting[-1].get('reason')}" if fitting else ""
     age_s = run[-1].age_s if is_down else now - container.created
     is_planned = fitting[-1].get("exitCode") in _PLANNED_CODES if fitting else not any(map(_errors.is_error, run[-3:]))
-    if (is_down and age_s < _RECENT_S) or (not is_planned and age_s < _RECOVERED_S):
+    has_failed_probe = any(f"Container {container.name} failed" in line for line in machine.log("kubelet"))
+    if (is_down and age_s < _RECENT_S) or ((has_failed_probe or not is_planned) and age_s < _RECOVERED_S):
         yield run[-1]._replace(age_s=age_s, text=_ending(how, run))
 
 

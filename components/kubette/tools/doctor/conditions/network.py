@@ -133,9 +133,8 @@ def _upstream_failing(facts: Facts) -> Iterator[Seen]:
     lines = (line for (uid, _, _), log in facts.logs.items() if uid in servers for line in log)
     failures = [line for line in lines if line.age_s < _RECENT_S and _FORWARD_ERROR.search(line.text)]
     if failures:
-        why = "the cluster's DNS gets no response from the server that it asks for outside names"
-        remedy = "check the Corefile's forward lines, and the nameservers in the nodes' /etc/resolv.conf"
-        yield Seen("kube-system/coredns", f"{why}: {failures[-1].text}", why, remedy)
+        what = f"the cluster's DNS gets no response from a server that it asks for outside names: {failures[-1].text}"
+        yield Seen("kube-system/coredns", what)
 
 
 @_rule("node-port-taken", WARNING, "a node port is in use on the host")

@@ -63,7 +63,8 @@ def unknown_field(_: Facts, machine: Machine) -> Iterator[Seen]:
 def duplicate(_: Facts, machine: Machine) -> Iterator[Seen]:
     valid = [manifest for manifest in machine.manifests if manifest.name and not manifest.error]
     pods = reading.grouped(valid, lambda each: (str(meta.namespace(each.document or {}) or "default"), each.name))
-    for (_, name), manifests in pods.items():
+    for manifests in pods.values():
+        name = manifests[0].name
         paths = sorted(manifest.path for manifest in manifests)
         *hidden, used = paths
         if hidden:
