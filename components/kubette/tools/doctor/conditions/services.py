@@ -96,7 +96,8 @@ def _closed_ports(facts: Facts, service: k8s.Service, remedy: str) -> Iterator[S
             continue
         is_doubtful = may_be_unused or probe.failure is Failure.NOT_LISTENING
         is_note = is_doubtful and port not in reading.undeclared_ports(facts, service)
-        yield Seen(_where(service), what, why, remedy, is_note=is_note)
+        is_serverless = is_note and probe.failure is Failure.NOT_LISTENING  # No other port would work either.
+        yield Seen(_where(service), what, why, "" if is_serverless else remedy, is_note=is_note)
 
 
 def _limit(facts: Facts, service: k8s.Service, slices: list[k8s.EndpointSlice]) -> tuple[str, str] | None:
