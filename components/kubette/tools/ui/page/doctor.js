@@ -4,6 +4,7 @@ import { html } from "./vendor/preact.js";
 import { Badge, Icon, Line, groupBy } from "./widgets.js";
 
 const CASES_MAX = 8; // of one condition
+const LINES_MAX = 5; // of one section, until it is opened
 
 // The names of programs keep their small letter.
 const sentence = (text) => `${text.replace(/^(?!etcd|kube|containerd)./, (letter) => letter.toUpperCase())}${/[.?]$/.test(text) ? "" : "."}`;
@@ -16,8 +17,8 @@ function Advice({ finding: { remedy, cure } }) {
 }
 
 /** The cases of one condition. Those with the same cause share a paragraph. */
-function Finding({ title, cases, isOpen }) {
-  const [{ severity, where }] = cases;
+function Finding({ cases, isOpen }) {
+  const [{ severity, title, where }] = cases;
   return html`<details class="trouble-kind" open=${isOpen}>
     <summary><${Icon} name=${{ error: "failing", warning: "waiting" }[severity] ?? "done"} /><span><b>${sentence(title)}</b> <span class="quiet">${where}${cases.length > 1 && ` and ${cases.length - 1} more`}</span></span></summary>
     ${[...groupBy(cases, (each) => each.why).values()].slice(0, CASES_MAX).map(([first, ...alike]) => html`<div class="case">
@@ -29,24 +30,22 @@ function Finding({ title, cases, isOpen }) {
   </details>`;
 }
 
-/** Groups the lines of the evidence. An indented line belongs to the line above it that is indented less. */
-function outline(evidence) {
-  const sections = [];
-  for (const line of evidence) {
-    if (line.startsWith("    ")) sections.at(-1).items.at(-1).quoted.push(line.trim());
-    else if (line.startsWith("  ")) sections.at(-1).items.push({ text: line.trim(), quoted: [] });
-    else if (line) sections.push({ heading: line.replace(" with -o json)", " are not shown)").replace(/:$/, ""), items: [] });
-  }
-  return sections;
+/** An indented line quotes a changed file. */
+const Lines = ({ lines }) => html`<ul class="evidence">${lines.map((line) => html`<li>${line.startsWith(" ") ? html`<code>${line.trim()}</code>` : line}</li>`)}</ul>`;
+
+function Section({ heading, lines }) {
+  if (lines.length === 0) return html`<p class="quiet">${heading}</p>`;
+  const rest = lines.slice(LINES_MAX);
+  return html`<h4>${heading}</h4>
+    <${Lines} lines=${lines.slice(0, LINES_MAX)} />
+    ${rest.length > 0 && html`<details><summary class="quiet">${rest.length} more</summary><${Lines} lines=${rest} /></details>`}`;
 }
 
-const Section = ({ heading, items }) => (items.length === 0 ? html`<p class="quiet">${heading}</p>` : html`<h4>${heading}</h4>
-  <ul class="evidence">${items.map(({ text, quoted }) => html`<li>${text}${quoted.map((line) => html`<code>${line}</code>`)}</li>`)}</ul>`);
-
-export function Report({ report: { findings, notes, evidence, titles } }) {
-  const listed = (some) => [...groupBy(some, (finding) => finding.id)].map(([id, cases], index) => html`<${Finding} key=${id} title=${titles[id] ?? id} cases=${cases} isOpen=${some === findings && index === 0} />`);
+export function Report({ report: { findings, notes, sections } }) {
+  const listed = (some) => [...groupBy(some, (finding) => finding.id)].map(([id, cases], index) => html`<${Finding} key=${id} cases=${cases} isOpen=${some === findings && index === 0} />`);
   return html`${findings.length === 0 && html`<p><${Badge} health="ok">The doctor has found no failure<//></p>`}
+    ${sections.filter((section) => section.id === "cause").map((section) => html`<${Section} ...${section} />`)}
     ${listed(findings)}
-    ${outline(evidence).map((section) => html`<${Section} ...${section} />`)}
+    ${sections.filter((section) => section.id !== "cause").map((section) => html`<${Section} ...${section} />`)}
     ${notes.length > 0 && html`<h4>Notes</h4>${listed(notes)}`}`;
 }
