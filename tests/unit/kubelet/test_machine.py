@@ -93,3 +93,9 @@ def test_the_nodes_address_is_that_of_the_default_route_or_else_of_the_first_int
     assert machine.default_address() == "10.0.0.1"
     write("proc/net/route", "Iface\neth2 00000000 0 0 0 0 0 00000080\neth3 00000000 0 0 0 0 0 00000000\n")
     assert machine.default_address() == "10.0.0.3"
+
+
+def test_memory_that_cannot_be_read_is_no_signal(write, tmp_path):
+    assert "memory.available" not in machine.signals(str(tmp_path))
+    write("proc/meminfo", "MemTotal: 8 kB\nMemAvailable: 2 kB\n")
+    assert machine.signals(str(tmp_path))["memory.available"] == Signal(2048, 8192)

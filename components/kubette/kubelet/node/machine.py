@@ -101,11 +101,9 @@ def signals(root_dir: str) -> dict[str, Signal]:
     memory = memory_info()
     disk = os.statvfs(root_dir)
     nodefs = Signal(disk.f_bavail * disk.f_frsize, disk.f_blocks * disk.f_frsize)
-    found = {
-        "memory.available": Signal(memory.get("MemAvailable", 0), memory.get("MemTotal", 0)),
-        "nodefs.available": nodefs,
-        "imagefs.available": nodefs,
-    }
+    found = {"nodefs.available": nodefs, "imagefs.available": nodefs}
+    if "MemAvailable" in memory:  # A kubelet without a free descriptor cannot tell, and must not evict for that.
+        found["memory.available"] = Signal(memory["MemAvailable"], memory.get("MemTotal", 0))
     if disk.f_files:
         found["nodefs.inodesFree"] = found["imagefs.inodesFree"] = Signal(disk.f_favail, disk.f_files)
     threads = _read("/proc/loadavg").split()[3:4]
