@@ -16,6 +16,7 @@ pytestmark = pytest.mark.needs("kubectl")
 CREATE = ("create", "deployment", "web", "--image=nginx", "--image=busybox:1", "--replicas=4", "--dry-run=client")
 BETWEEN = "\n====\n"
 CONTAINERS = ".spec.template.spec.containers"
+POD_SPEC = {"containers": [{"name": "nginx"}, {"name": "busybox"}]}
 JSONPATH = (
     "{.kind}",
     "of {.metadata.name}, {.spec.replicas}",
@@ -34,6 +35,11 @@ JSONPATH = (
     "{.metadata}",
     ".kind",
     f"{{.metadata.labels.*}} {{{CONTAINERS}[-2].name}}",
+    r"{.metadata['labels.app']}|{.metadata['labels\.app']}|{.metadata .name}",
+    f"{{range {CONTAINERS}[*]}}{{$.name}}{{$.kind}}{{end}}",
+    f"{{{CONTAINERS}[?( @.name < 'c' )].name}} {{{CONTAINERS}[::2].name}} {{{CONTAINERS}[1:1].name}}",
+    f"{{{CONTAINERS}[*]['name','image']}}",
+    r'{"\x41\u00e9"}{1.5}{12345678.5}{true}',
 )
 GO_TEMPLATES = (
     "{{.metadata.name}} {{.spec.replicas}} {{.nothing}}",
@@ -101,10 +107,25 @@ def test_kyaml_is_kubectls(tmp_path: Path) -> None:
     assert kyaml.dump(json.loads(in_forms[0])) == in_forms[1]
 
 
-@pytest.mark.parametrize("template", ["{.a", "{.a[x]}", "{.a[1]}"])
-def test_what_is_no_jsonpath_is_refused(template: str) -> None:
-    with pytest.raises(jsonpath.JsonPathError):
-        jsonpath.render(template, {"a": [1]})
+@pytest.mark.parametrize(
+    "template",
+    [
+        "{.kind",
+        '{.metadata["name"]}',
+        "{.metadata[*]}",
+        "{end}",
+        f"{{{CONTAINERS}[2]}}",
+        f"{{{CONTAINERS}[0:3]}}",
+        f"{{{CONTAINERS}[?(@.name==1)]}}",
+        f"{{{CONTAINERS}[?(@.name='nginx')]}}",
+    ],
+)
+def test_a_wrong_jsonpath_is_refused_for_kubectls_reason(template: str) -> None:
+    with pytest.raises(subprocess.CalledProcessError) as real:
+        kubectl(f"jsonpath={template}")
+    with pytest.raises(jsonpath.JsonPathError) as ours:
+        jsonpath.render(template, {"kind": "Deployment", "metadata": {}, "spec": {"template": {"spec": POD_SPEC}}})
+    assert str(ours.value) in real.value.stderr
 
 
 @pytest.mark.parametrize(

@@ -29,6 +29,7 @@ from kubette.apimachinery import (
     codec,
     go_template,
     jsonpath,
+    jsonpath_syntax,
     patch,
     protobuf,
     protobuf_encoding,
@@ -58,7 +59,6 @@ from kubette.kube_apiserver.auth import authorization_config
 from kubette.kube_apiserver.auth.oidc import configuration as oidc_configuration
 from kubette.kube_apiserver.auth.oidc import id_token
 from kubette.kube_apiserver.filters import negotiation
-from kubette.kube_apiserver.kinds.admissionregistration import field_reference
 from kubette.kube_apiserver.kinds.batch import cron_schedule
 from kubette.kube_controller_manager.job import indexes
 from kubette.kubelet.containers import env_files, network_files
@@ -279,7 +279,7 @@ PARSERS: dict[str, Parser] = {
         CompileError,
         ["self.a.all(x, x > 1.5e3) ? 'a\\n\\u00e9' : b\"\\x00\"", "{1u: [0x1f]}[1u][0] == -1"],
     ),
-    "a policy's field": Parser(field_reference.fault, (), ["spec.validations[0].expression", 'a[?(@.b=="c")]..d[1:2]']),
+    "a policy's field": Parser(jsonpath_syntax.fault, (), ["spec.validations[0].expression", 'a[?(@.b=="c")]..d[1:2]']),
     "cron": Parser(cron_schedule.problems, (), ["*/5 1-3 1,2 JAN mon", "@every 1h", "CRON_TZ=UTC 0 0 * * ?"]),
     "Accept": Parser(negotiation.negotiate, ApiError, ["application/json;as=Table;v=v1;g=meta.k8s.io;q=0.9, */*"]),
     "path of a request": Parser(

@@ -1,29 +1,34 @@
 r"""Pure: JSONPath templates as in kubectl and kubeadm (client-go's util/jsonpath): text with expressions in braces.
 
 `{range .items[*]}{.metadata.name}{"\n"}{end}`, `{.status.conditions[?(@.type=="Ready")].status}`, `{.data.a\.b}`,
-`{..name}`. A field that is not there is empty.
+`{..name}`. A field that is not there is empty. `jsonpath_syntax` reads the templates, and this module evaluates them.
 """
 
-import contextlib
 import json
 import operator
-import re
 from collections.abc import Iterator, Sequence
 from typing import Any
 
+from kubette.apimachinery import go_values, jsonpath_syntax
+from kubette.apimachinery.jsonpath_syntax import (
+    Constant,
+    Descent,
+    Field,
+    Filter,
+    JsonPathError,
+    Path,
+    Slice,
+    Step,
+    Union,
+    Wildcard,
+    Word,
+)
+from kubette.stdx import go_escapes
+
+__all__ = ["JsonPathError", "Values", "find", "follow", "look_up", "render", "shown"]
+
 Values = list[Any]
 
-
-class JsonPathError(ValueError):
-    """The template is invalid, or refers to an element that does not exist."""
-
-
-_PART = re.compile(r"""\{((?:"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'|[^{}"'])*)\}""")
-_STEP = re.compile(
-    r"""(?P<all>\.\.)|\.?(?P<star>\*)|\.?\[(?P<inside>(?:"[^"]*"|'[^']*'|\([^)]*\)|[^\]"'(])*)\]|\.?(?P<name>(?:\\.|"""
-    r"""[^.\[\\\s])+)|\."""
-)
-_COMPARISON = re.compile(r"(.+?)\s*(==|!=|<=|>=|<|>)\s*(.+)")
 _OPERATORS = {
     "==": operator.eq,
     "!=": operator.ne,
@@ -36,145 +41,174 @@ _OPERATORS = {
 
 def render(template: str, document: object) -> str:
     """Render a template with the document. Raises JsonPathError."""
-    with _own_errors():
-        return _fill(_parts(template), 0, document, document)[0]
+    return "".join(" ".join(map(shown, values)) for values in _results(template, document))
 
 
 def find(template: str, document: object) -> Values:
-    """Return the values that the expressions of a template find, in order."""
-    with _own_errors():
-        return [
-            value for part, is_text in _parts(template) if not is_text for value in look_up(part, document, document)
-        ]
-
-
-@contextlib.contextmanager
-def _own_errors() -> Iterator[None]:
-    try:
-        yield
-    except JsonPathError:
-        raise
-    except (ValueError, RecursionError):
-        raise JsonPathError("invalid number, text or nesting in the template") from None
-
-
-def _parts(template: str) -> list[tuple[str, bool]]:
-    """Split a template into texts (True) and expressions (False)."""
-    found = []
-    end = 0
-    for match in _PART.finditer(template):
-        found += [(template[end : match.start()], True), (match[1].strip(), False)]
-        end = match.end()
-    found.append((template[end:], True))
-    if any(is_text and "{" in text for text, is_text in found):
-        raise JsonPathError("unclosed action")
-    return [part for part in found if part[0]]
-
-
-def _fill(parts: Sequence[tuple[str, bool]], at: int, here: object, root: object) -> tuple[str, int]:
-    """Render the parts from `at` until they run out or reach their `end`. Return the text and the next position."""
-    shown = ""
-    while at < len(parts):
-        part, is_text = parts[at]
-        at += 1
-        if is_text:
-            shown += part
-        elif part == "end":
-            return shown, at
-        elif part.startswith("range "):
-            _, after = _fill(parts, at, None, None)
-            shown += "".join(_fill(parts, at, each, root)[0] for each in look_up(part[6:], here, root))
-            at = after
-        elif part[0] in "\"'":
-            shown += _literal(part)
-        else:
-            shown += " ".join(_shown(value) for value in look_up(part, here, root))
-    return shown, at
-
-
-def _shown(value: object) -> str:
-    return value if isinstance(value, str) else json.dumps(value, separators=(",", ":"), sort_keys=True)
-
-
-def _literal(text: str) -> Any:
-    if text[:1] == "'":
-        text = json.dumps(text[1:-1].replace("\\'", "'")).replace("\\\\", "\\")
-    try:
-        return json.loads(text)
-    except ValueError:
-        raise JsonPathError(f"unrecognized character in action: {text}") from None
+    """Return the texts of a template and the values that its expressions find, in order. Raises JsonPathError."""
+    return [value for values in _results(template, document) for value in values]
 
 
 def look_up(path: str, here: object, root: object) -> Values:
     """Return the values at a path. A path that begins with `$` starts at `root`, and any other at `here`."""
-    values = [root if path.startswith("$") else here]
-    path = path.lstrip("$@").strip()
-    deep = False
-    end = 0
-    for match in _STEP.finditer(path):
-        if match.start() != end:
+    return follow(jsonpath_syntax.parse_path(path), [root if path.startswith("$") else here])
+
+
+def shown(value: object) -> str:
+    """Return the text that a template prints for a value."""
+    if value is None or isinstance(value, dict | list):
+        return go_escapes.escaped(json.dumps(value, ensure_ascii=False, separators=(",", ":"), sort_keys=True))
+    return go_values.text(value)
+
+
+def _results(template: str, document: object) -> list[Values]:
+    try:
+        return _fill(jsonpath_syntax.parse(template), 0, document, is_in_range=False)[0]
+    except RecursionError:
+        raise JsonPathError("the template is nested too deeply") from None
+
+
+def _fill(paths: Sequence[Path], at: int, here: object, *, is_in_range: bool) -> tuple[list[Values], int]:
+    """Follow the paths from `at` until they run out or reach their `end`. Return the results and the next position."""
+    results: list[Values] = []
+    while at < len(paths):
+        path = paths[at]
+        at += 1
+        if path == (Word("end"),):
+            if not is_in_range:
+                raise JsonPathError("not in range, nothing to end")
             break
-        end = match.end()
-        if deep:
-            values = [below for value in values for below in _below(value)]
-        deep = bool(match["all"])
-        if match["star"]:
-            values = [child for value in values for child in _children(value)]
-        elif match["inside"] is not None:
-            values = [found for value in values for found in _selected(match["inside"].strip(), value, root)]
-        elif match["name"]:
-            values = [found for value in values for found in _member(value, re.sub(r"\\(.)", r"\1", match["name"]))]
-    if end != len(path):
-        raise JsonPathError(f"unrecognized character in action: {path[end:]}")
+        if path[:1] != (Word("range"),):
+            results.append(follow(path, [here]))
+            continue
+        for item in follow(path[1:], [here]):
+            results += _fill(paths, at, item, is_in_range=True)[0]
+        # A range without items must find its end too.
+        _, at = _fill(paths, at, None, is_in_range=True)
+    return results, at
+
+
+def follow(path: Path, values: Values) -> Values:
+    """Return what a path finds in each of the values. Raises JsonPathError."""
+    for step in path:
+        values = _take(step, values)
     return values
 
 
-def _children(value: object) -> Iterator[object]:
-    yield from value.values() if isinstance(value, dict) else value if isinstance(value, list) else ()
+def _take(step: Step, values: Values) -> Values:
+    match step:
+        case Field(name):
+            return [value[name] for value in values if isinstance(value, dict) and name in value]
+        case Wildcard():
+            return [child for value in values for child in _children(value)]
+        case Descent():
+            return [parent for value in values for parent in _parents(value)]
+        case Slice():
+            return _sliced(step, values)
+        case Union(paths):
+            return [found for path in paths for found in follow(path, values)]
+        case Filter():
+            return [item for value in values for item in _filtered(step, value)]
+        case Constant(str(text)):
+            return [text]
+        case Constant(constant):
+            return [constant] * len(values)
+        case Word(name):
+            raise JsonPathError(f"unrecognized identifier {name}")
 
 
-def _below(value: object) -> Iterator[object]:
-    yield value
-    for child in _children(value):
-        yield from _below(child)
+def _children(value: object) -> Values:
+    match value:
+        case dict():
+            return list(value.values())
+        case list():
+            return value
+        case str():
+            # Go walks through the bytes of a string.
+            return list(value.encode(errors="replace"))
+    return []
 
 
-def _member(value: object, name: str) -> Iterator[object]:
-    if isinstance(value, dict) and name in value:
-        yield value[name]
+def _parents(value: object) -> Iterator[object]:
+    """Yield the value and everything below it, except the values without children."""
+    children = _children(value)
+    if children:
+        yield value
+    for child in children:
+        yield from _parents(child)
 
 
-def _selected(inside: str, value: Any, root: object) -> Iterator[object]:
-    """Yield the values that `[…]` selects by a filter, names, indexes, a slice or a wildcard."""
-    if inside.startswith("?(") and inside.endswith(")"):
-        yield from (child for child in _children(value) if _holds(inside[2:-1], child, root))
-    elif inside == "*":
-        yield from _children(value)
-    elif inside[:1] in ("'", '"'):
-        for name in inside.split(","):
-            yield from _member(value, _literal(name.strip()))
-    elif re.fullmatch(r"-?\d*(:-?\d*){1,2}", inside) and isinstance(value, list):
-        yield from value[slice(*(int(number) if number else None for number in inside.split(":")))]
-    elif re.fullmatch(r"-?\d+(\s*,\s*-?\d+)*", inside):
-        for number in map(int, inside.split(",")) if isinstance(value, list) else ():
-            if not -len(value) <= number < len(value):
-                raise JsonPathError(f"array index out of bounds: index {number}, length {len(value)}")
-            yield value[number]
-    else:
-        raise JsonPathError(f"invalid array index {inside}")
+def _sliced(step: Slice, values: Values) -> Values:
+    found: Values = []
+    for value in values:
+        if value is None:
+            continue
+        if not isinstance(value, list):
+            raise JsonPathError(f"{go_values.TYPES[type(value)]} is not array or slice")
+        start, end = _bounds(step, len(value))
+        # client-go gives up at the first empty slice, and skips the lists after it.
+        if start == end:
+            break
+        if step.stride <= 0:
+            raise JsonPathError("step must be > 0")
+        found += value[start : end : step.stride]
+    return found
 
 
-def _holds(condition: str, child: object, root: object) -> bool:
-    compared = _COMPARISON.fullmatch(condition.strip())
-    if compared is None:
-        return bool(look_up(condition.strip(), child, root))
-    left = _operand(compared[1], child, root)
-    right = _operand(compared[3], child, root)
+def _bounds(step: Slice, length: int) -> tuple[int, int]:
+    """Return the start and the end of a slice. Unlike Python's, a slice must lie within its list."""
+    start = step.start
+    end = length if step.end is None else step.end
+    if start < 0:
+        start += length
+    if end < 0:
+        end += length
+    if start == end:
+        return start, end
+    if not 0 <= start < length:
+        raise JsonPathError(f"array index out of bounds: index {start}, length {length}")
+    if not 0 <= end <= length:
+        raise JsonPathError(f"array index out of bounds: index {end - 1}, length {length}")
+    if start > end:
+        raise JsonPathError(f"starting index {start} is greater than ending index {end}")
+    return start, end
+
+
+def _filtered(step: Filter, value: object) -> Values:
+    if not isinstance(value, list):
+        raise JsonPathError(f"{go_values.text(value)} is not array or slice and cannot be filtered")
+    return [item for item in value if _holds(step, item)]
+
+
+def _holds(step: Filter, item: object) -> bool:
+    if not step.operator:
+        return _exists(step.left, item)
+    sides = []
+    for path in (step.left, step.right):
+        found = follow(path, [item])
+        if not found:
+            return False
+        if len(found) > 1:
+            raise JsonPathError("can only compare one element at a time")
+        sides += found
+    return _compare(sides[0], step.operator, sides[1])
+
+
+def _exists(path: Path, item: object) -> bool:
     try:
-        return bool(left and right and _OPERATORS[compared[2]](left[0], right[0]))
-    except TypeError:
-        return False
+        return bool(follow(path, [item]))
+    except JsonPathError:
+        # client-go ignores the error, and counts the values that the failed step was given.
+        return True
 
 
-def _operand(text: str, child: object, root: object) -> Values:
-    return look_up(text, child, root) if text[0] in "@$" else [_literal(text)]
+def _compare(left: Any, name: str, right: Any) -> bool:
+    if name not in _OPERATORS:
+        raise JsonPathError(f"unrecognized filter operator {name}")
+    if not all(isinstance(side, str | int | float) for side in (left, right)):
+        raise JsonPathError("invalid type for comparison")
+    if type(left) is not type(right):
+        raise JsonPathError("incompatible types for comparison")
+    if isinstance(left, bool) and name not in ("==", "!="):
+        raise JsonPathError("invalid type for comparison")
+    return bool(_OPERATORS[name](left, right))

@@ -1,11 +1,11 @@
 """Pure: `additionalPrinterColumns` as the columns and cells of a Table."""
 
 from collections.abc import Mapping
-from functools import cache
+from functools import cache, lru_cache
+from itertools import takewhile
 
-from kubette.apimachinery import jsonpath, k8s, schema, timestamps
+from kubette.apimachinery import jsonpath, jsonpath_syntax, k8s, schema, timestamps
 from kubette.apimachinery.object_meta import OBJECT_META
-from kubette.kube_apiserver.custom_schemas import keywords
 from kubette.kube_apiserver.kinds.cells import ColumnDefinition
 
 NAME: k8s.CustomResourceColumnDefinition = {
@@ -19,6 +19,16 @@ AGE: k8s.CustomResourceColumnDefinition = {
     "type": "date",
     "jsonPath": ".metadata.creationTimestamp",
 }  # the column of a version that declares none
+
+
+# A table follows the same few paths in each of its rows.
+_path = lru_cache(maxsize=1024)(jsonpath_syntax.parse_path)
+
+
+def of_version(version: k8s.CustomResourceDefinitionVersion) -> list[k8s.CustomResourceColumnDefinition]:
+    """Return the columns of a version. As upstream, a path that cannot be read drops its column and all later ones."""
+    declared = version.get("additionalPrinterColumns") or [AGE]
+    return [NAME, *takewhile(lambda column: not jsonpath_syntax.fault(column["jsonPath"]), declared)]
 
 
 @cache
@@ -43,8 +53,8 @@ def definition(column: k8s.CustomResourceColumnDefinition) -> ColumnDefinition:
 def cell(column: k8s.CustomResourceColumnDefinition, obj: Mapping[str, object], now: float) -> object:
     """Return the first value at the column's path, or None if it is missing or not of the column's type."""
     try:
-        found = jsonpath.look_up(column["jsonPath"], obj, obj)
-    except ValueError:
+        found = jsonpath.follow(_path(column["jsonPath"]), [obj])
+    except (jsonpath.JsonPathError, RecursionError):
         return None
     if not found:
         return None
@@ -52,7 +62,7 @@ def cell(column: k8s.CustomResourceColumnDefinition, obj: Mapping[str, object], 
         case "string", None:
             return "<no value>"
         case "string", value:
-            return value if isinstance(value, str) else keywords.canonical(value).decode()
+            return jsonpath.shown(value)
         case form, bool(value):
             return value if form == "boolean" else None
         case "integer", int(value) | float(value) if abs(value) < 2**63:

@@ -38,7 +38,7 @@ class CustomStrategy(Strategy[Object]):
     def __init__(self, kind: Kind, version: k8s.CustomResourceDefinitionVersion, schema: Node, minor: int) -> None:
         super().__init__(kind, minor)
         self._schema = schema
-        self._columns = [columns.NAME, *(version.get("additionalPrinterColumns") or [columns.AGE])]
+        self._columns = columns.of_version(version)
         self.selectable = tuple(field["jsonPath"].removeprefix(".") for field in version.get("selectableFields", ()))
         self.initial_status = {} if kind.has_status() else None
         scale = version.get("subresources", {}).get("scale")

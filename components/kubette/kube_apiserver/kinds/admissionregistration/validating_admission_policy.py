@@ -3,11 +3,10 @@
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from kubette.apimachinery import k8s, meta
+from kubette.apimachinery import jsonpath_syntax, k8s, meta
 from kubette.apimachinery.field_errors import Errors, FieldError, Struct
 from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.admissionregistration import field_reference
 from kubette.kube_apiserver.kinds.admissionregistration.policies import PolicyStrategy
 from kubette.kube_apiserver.kinds.shared.conditions import CONDITIONS
 from kubette.kube_apiserver.kinds.shared.rules import QUALIFIED_NAME, each, optional, required, struct, word
@@ -26,7 +25,7 @@ def _field_reference(given: str | None, path: str) -> Errors:
     reference = Field((given or "").strip(), path)
     if not reference:
         return reference.required()
-    return reference.invalid(f"invalid JSONPath: {why}") if (why := field_reference.fault(reference.value)) else []
+    return reference.invalid(f"invalid JSONPath: {why}") if (why := jsonpath_syntax.fault(reference.value)) else []
 
 
 _STATUS = struct(
