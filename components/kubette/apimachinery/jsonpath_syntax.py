@@ -14,24 +14,24 @@ class JsonPathError(ValueError):
 
 @dataclass(frozen=True)
 class Field:
-    """`.name`, or `['name']`."""
+    """One field of an object, written `.name` or `['name']`."""
 
     name: str
 
 
 @dataclass(frozen=True)
 class Wildcard:
-    """`.*`."""
+    """All children of a value, written `.*`."""
 
 
 @dataclass(frozen=True)
 class Descent:
-    """`..`."""
+    """A descent to every depth, written `..`."""
 
 
 @dataclass(frozen=True)
 class Slice:
-    """`[start:end:stride]`. `[*]` is `[:]`, and a single index is a slice with one element."""
+    """A part of a list, written `[start:end:stride]`. `[*]` is `[:]`, and an index is a slice with one element."""
 
     start: int
     end: int | None
@@ -40,14 +40,14 @@ class Slice:
 
 @dataclass(frozen=True)
 class Union:
-    """`[a,b]`."""
+    """The results of several paths, written `[a,b]`."""
 
     paths: tuple["Path", ...]
 
 
 @dataclass(frozen=True)
 class Filter:
-    """`[?(left operator right)]`. Without an operator, it asks whether `left` exists."""
+    """The items that pass a test, written `[?(left operator right)]`. Without an operator, `left` must exist."""
 
     left: "Path"
     operator: str = ""
@@ -63,7 +63,7 @@ class Constant:
 
 @dataclass(frozen=True)
 class Word:
-    """`range`, `end`, or an unknown word, which is an error only once it is evaluated."""
+    """A bare word, such as `range` or `end`. An unknown word is an error only once it is evaluated."""
 
     name: str
 
