@@ -96,6 +96,7 @@ def test_the_nodes_address_is_that_of_the_default_route_or_else_of_the_first_int
 
 
 def test_memory_that_cannot_be_read_is_no_signal(write, tmp_path):
+    (tmp_path / "proc/meminfo").unlink()
     assert "memory.available" not in machine.signals(str(tmp_path))
     write("proc/meminfo", "MemTotal: 8 kB\nMemAvailable: 2 kB\n")
     assert machine.signals(str(tmp_path))["memory.available"] == Signal(2048, 8192)

@@ -17,6 +17,7 @@ from kubette.machines.gateway import host_bindings
 from kubette.machines.statuses import PortStatus
 from kubette.stdx import tasks
 from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.stdx.mappings import get_in
 from kubette.tools import host_view
 from kubette.tools.check.processes import COMPONENTS
 from kubette.tools.ui.world import Thing, World
@@ -109,7 +110,7 @@ class MachineWatch:
     def _ask(self) -> _Status:
         try:
             status = host_view.status(self._cluster_dir)
-            ports = (status.get("gateway") or {}).get("ports", [])
+            ports = get_in(status, "gateway", "ports") or ()
             return _Status(status["machines"], self._in_force(status["pid"]), ports)
         except (client.ControlError, OSError):
             stopped = {"state": "off", "pid": 0, "reason": "the cluster is stopped"}
@@ -200,9 +201,11 @@ class MachineWatch:
             return None
         known = self._world.things.get(f"process/{machine}/{name}") or {}
         if not is_container:
-            pod, restarts = "", unit.get("NRestarts", 0)
+            pod = ""
+            restarts = unit.get("NRestarts", 0)
         elif known.get("unit") == unit["Id"]:
-            pod, restarts = known["pod"], known["restarts"]
+            pod = known["pod"]
+            restarts = known["restarts"]
         else:
             pod, restarts = await _pod_of(init, unit)
         if is_container and not pod:

@@ -26,7 +26,7 @@ _PASSING_FAULTS = ("kill", "restart")
 
 
 class Problem(NamedTuple):
-    """`id` stays the same while the problem lasts. `about` is the key of a thing that shows more."""
+    """One symptom. Its `id` stays the same while it lasts, and `about` is the key of a thing that shows more."""
 
     id: str
     level: str

@@ -27,7 +27,7 @@ IN_EXAM = "Nothing is tried during an exam."
 
 
 class Trials:
-    """`is_watched` says whether a page is open."""
+    """Runs one trial after the other. `is_watched` says whether a page is open."""
 
     def __init__(self, cluster_dir: layout.Layout, world: World, is_watched: Callable[[], bool]) -> None:
         self._cluster_dir = cluster_dir
