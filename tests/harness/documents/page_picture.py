@@ -28,10 +28,11 @@ def take(target: Path) -> None:
                 expect(page.get_by_text("Rules written on")).to_have_count(5)
                 page.get_by_role("button", name="Stop").click()
                 page.get_by_role("button", name="Clear the commands").click()  # room for more steps
-                cluster("chaos", "partition", "cp3")
+                cluster("chaos", "partition", "controlplane03")
                 expect(page.get_by_role("table")).to_contain_text("no leader")
                 expect(page.get_by_text("quorum: 2 of 3")).to_be_visible()
                 expect(page.get_by_role("alert")).to_have_count(0)
+                expect(page.get_by_text("The cluster is degraded.")).to_be_visible()
                 page.mouse.move(0, 0)
                 page.screenshot(path=target, animations="disabled")
         finally:
