@@ -142,7 +142,7 @@ def test_no_advice_is_wrong_during_a_sample_fault(small: Cluster) -> None:
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("fault", FAULTS)
+@pytest.mark.parametrize("fault", [pytest.param(one, marks=pytest.mark.batch(one.split()[0])) for one in FAULTS])
 def test_no_advice_is_wrong_during_a_fault(small: Cluster, fault: str) -> None:
     ask_during_and_after(small, fault)
 
