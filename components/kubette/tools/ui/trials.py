@@ -68,11 +68,16 @@ class Trials:
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(TIMEOUT_S):
                 output = await runner.output_of_call(self._cluster_dir.root.name, "doctor", {"trial": "true"})
-                try:
-                    return summary(json.loads(output), self._world.things.get("trial/", {}))
-                except ValueError:
-                    return {"error": output.strip().rpartition("\n")[2].removeprefix("error: ") or "it was killed"}
+                return self._outcome(output)
         return {"error": f"it has not ended within {TIMEOUT_S:.0f} seconds"}
+
+    def _outcome(self, output: str) -> Thing:
+        try:
+            # A library may have logged a line before the report, or after it.
+            report, _ = json.JSONDecoder().raw_decode(output, output.index("{\n"))
+        except ValueError:
+            return {"error": output.strip().rpartition("\n")[2].removeprefix("error: ") or "it was killed"}
+        return summary(report, self._world.things.get("trial/", {}))
 
     def _keep(self, trial: Thing | None) -> None:
         self._world.put("trial/", trial, SYSTEM_CLOCK.wall(), is_counting=True)
