@@ -99,7 +99,8 @@ def test_a_short_exam_is_sat_in_any_order(page: Page, mine: Cluster, tmp_path: P
     expect(page.get_by_role("list", name="Domains").locator(".number")).to_have_text(["100%", "100%", "0%"])
     page.get_by_text("A node gets no new pods").click()
     expect(page.get_by_role("group", name="Solution")).to_contain_text("kubectl uncordon")
-    expect(region(page, "Details")).not_to_contain_text("delete pvc reports")  # That task was never opened.
+    was_opened = numbers["storage"] == "1"  # An exam opens its first task by itself.
+    assert ("delete pvc reports" in region(page, "Details").text_content()) == was_opened
     judge_looks(page, "result")
     button(page, "Back to the course").click()
     expect(button(page, "Start an exam")).to_be_enabled(timeout=1000 * TIMEOUT_S)
