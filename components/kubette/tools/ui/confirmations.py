@@ -11,11 +11,11 @@ from typing import NamedTuple
 from kubette.apimachinery import meta
 from kubette.apimachinery.objects import Object
 from kubette.stdx.mappings import get_in
+from kubette.tools.chaos.names import ELECTED
 from kubette.tools.ui import summaries
 from kubette.tools.ui.world import Thing
 
 NODE_LEASES = "kube-node-lease"
-ELECTED = ("kube-controller-manager", "kube-scheduler")
 LATE_SHARE = 0.6  # A kubelet renews its lease four times within the duration, so it has then missed two renewals.
 _NOTICING_S = 3.0  # The API may have worked for this long after its last response to us.
 

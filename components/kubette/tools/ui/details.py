@@ -7,6 +7,7 @@ from kubette.api import pod_resources
 from kubette.apimachinery import k8s, meta, selectors
 from kubette.client import resources, rest
 from kubette.stdx.mappings import get_in
+from kubette.tools.doctor import reading
 from kubette.tools.ui import summaries
 
 EVENTS_MAX = 12
@@ -64,8 +65,7 @@ def _latest(events: Iterable[k8s.Event]) -> list[dict[str, object]]:
 
 
 def _seen_at(event: k8s.Event) -> float:
-    repeated = get_in(event, "series", "lastObservedTime") or event.get("lastTimestamp")
-    return summaries.moment(repeated or event.get("eventTime") or meta.creation_timestamp(event))
+    return reading.event_time(event) or summaries.moment(meta.creation_timestamp(event))
 
 
 def _budgets_by_pod(pods: list[k8s.Pod], budgets: Iterable[k8s.PodDisruptionBudget]) -> dict[str, list[str]]:

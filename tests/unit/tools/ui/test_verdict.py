@@ -3,6 +3,7 @@
 import pytest
 
 from kubette.apimachinery.timestamps import format_time
+from kubette.tools.chaos.names import ELECTED
 from kubette.tools.ui import confirmations, summaries, trials, verdict
 from kubette.tools.ui.world import World
 
@@ -75,7 +76,7 @@ class Page:
             self.now += 1
             for name in {"node01", "node02"} - self.silent:
                 self.renewals.note(lease("kube-node-lease", name, self.now, 40), self.now)
-            for name in set(confirmations.ELECTED) - self.silent:
+            for name in set(ELECTED) - self.silent:
                 self.renewals.note(lease("kube-system", name, self.now, 15), self.now)
             self.world.replace("stale/", confirmations.stale(self.world.things, self.renewals, self.now), self.now)
             self.world.replace("expired/", confirmations.expired(self.renewals, self.now), self.now)
