@@ -30,8 +30,7 @@ from harness.etcd.raw_http2 import RawClient
 from harness.processes.eventually import eventually
 from harness.processes.ports import free_ports
 from kubette.component_base.cli.flags import FlagError
-from kubette.component_base.http import _http2 as http2
-from kubette.component_base.http import _http2_frames
+from kubette.component_base.http import http2, http2_frames
 from kubette.component_base.upstream import known_flags
 from kubette.etcd.options import config, config_sources
 from kubette.etcd.state import membership
@@ -542,13 +541,13 @@ async def test_clients_may_ping_as_often_as_said_and_silent_ones_are_found_out(c
         kind = ping
         while kind == ping:
             raw.send(ping, 0, 0, bytes(8))
-            kind, _, said = await raw.next_of(ping, _http2_frames.GOAWAY)
+            kind, _, said = await raw.next_of(ping, http2_frames.GOAWAY)
         assert said.endswith(b"too_many_pings")
     async with RawClient(_port(changed.member.url)) as raw:
         raw.call(b"/etcdserverpb.Watch/Watch", 1)
         for _ in range(10):
             raw.send(ping, 0, 0, b"a client")
-            while (found := await raw.next_of(ping, _http2_frames.GOAWAY)) == (ping, 0, bytes(8)):
+            while (found := await raw.next_of(ping, http2_frames.GOAWAY)) == (ping, 0, bytes(8)):
                 pass  # the server asks too if that took us long
             assert found == (ping, 0, b"a client")
             await asyncio.sleep(0.01)  # more than the millisecond that is asked for
@@ -556,7 +555,7 @@ async def test_clients_may_ping_as_often_as_said_and_silent_ones_are_found_out(c
         frames = await raw.frames()
         assert [payload for kind, _, payload in frames if kind == ping] == [bytes(8)]
         assert not any(
-            payload.endswith(b"too_many_pings") for kind, _, payload in frames if kind == _http2_frames.GOAWAY
+            payload.endswith(b"too_many_pings") for kind, _, payload in frames if kind == http2_frames.GOAWAY
         )
 
 

@@ -133,8 +133,7 @@ async def connected(url: str) -> tuple[asyncio.StreamReader, asyncio.StreamWrite
 
 
 def _grpc_frames(path: bytes, body: bytes) -> bytes:
-    from kubette.component_base.http import _hpack as hpack
-    from kubette.component_base.http import _http2 as http2
+    from kubette.component_base.http import hpack, http2
 
     block = hpack.encode(
         [(b":method", b"POST"), (b":scheme", b"http"), (b":path", path), (b"content-type", b"application/grpc")]

@@ -18,7 +18,7 @@ from harness.etcd.etcd_cluster import WAIT_S, Cluster
 from harness.etcd.etcd_processes import OURS
 from harness.etcd.raw_http2 import RawClient
 from harness.processes.ports import free_ports
-from kubette.component_base.http import _http2 as http2
+from kubette.component_base.http import http2
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcd_api.reflection_pb2 import ServerReflectionRequest
 

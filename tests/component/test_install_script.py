@@ -202,7 +202,7 @@ def write_checkout(checkout: Path, wheels: Mapping[str, Path]) -> None:
     files = {"pyproject.toml": PYPROJECT, "backend.py": BACKEND}
     for module in ("__init__", "machines/disk/programs", "component_base/installation/programs"):
         files[f"components/kubette/{module}.py"] = ""
-    for module in ("cluster/progress", "stdx/_printable"):
+    for module in ("cluster/progress", "stdx/printable"):
         files[f"components/kubette/{module}.py"] = (ROOT / f"components/kubette/{module}.py").read_text()
     for lock, names in {"installer": ["uv"], "run": ["library"], "dev": ["library", "linter"]}.items():
         lines = [f"{name}==1 --hash=sha256:{hashlib.sha256(wheels[name].read_bytes()).hexdigest()}\n" for name in names]

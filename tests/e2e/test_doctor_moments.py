@@ -21,7 +21,7 @@ from harness.clusters.cluster import Cluster
 from harness.clusters.learner import lab
 from harness.session import rotation
 from kubette.tools.chaos import request
-from kubette.tools.lab import _outages
+from kubette.tools.lab import outage_list
 
 pytestmark = pytest.mark.timeout(1200)
 
@@ -134,7 +134,7 @@ def test_every_outage_and_every_kind_of_fault_has_a_case() -> None:
     words = " ".join(FAULTS).replace(";", " ").split()
     kinds = {*request.FAULTS, *request.DISK_MODES, *request.DNS_MODES} - {"resume"}
     assert kinds - set(words) == set()
-    assert sorted(OUTAGES) == sorted(_outages.names())
+    assert sorted(OUTAGES) == sorted(outage_list.names())
 
 
 def test_no_advice_is_wrong_during_a_sample_fault(small: Cluster) -> None:

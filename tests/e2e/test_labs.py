@@ -16,7 +16,7 @@ from harness.clusters import doctor_visits, lab_errors, lab_variants, learner
 from harness.clusters.cluster import Cluster
 from harness.clusters.learner import lab
 from harness.processes.eventually import eventually
-from kubette.tools.lab import _outages, library
+from kubette.tools.lab import library, outage_list
 from kubette.tools.lab.exercise import STYLES, Exercise
 
 SAMPLE = ("uncordon-kubeadm-seed0", "rollout-undo-kubeadm-seed1")
@@ -50,14 +50,14 @@ def _shape(one: Exercise) -> str:
 
 
 def _batch(one: Exercise, seed: int) -> str:
-    if one.name in _outages.names():
+    if one.name in outage_list.names():
         return "outages"
     return f"{'plain' if _shape(one) == 'plain' else 'larger'}-seed{min(seed, 2)}"
 
 
 def _cases() -> Iterator[Any]:
     variants: list[tuple[int, Exercise]] = []
-    for name in (*library.names(), *_outages.names()):
+    for name in (*library.names(), *outage_list.names()):
         variants += enumerate(lab_variants.of(name))
     variants.sort(key=lambda variant: (_shape(variant[1]), variant[0]))
     for style in STYLES:

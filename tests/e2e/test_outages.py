@@ -17,16 +17,16 @@ from harness.clusters.cluster import Cluster
 from harness.clusters.learner import lab
 from harness.kube_api import current_etcd
 from harness.session import judges
-from kubette.tools.lab import _outages, library
+from kubette.tools.lab import library, outage_list
 
-pytestmark = [pytest.mark.long, lab_errors.marker(*_outages.names())]
+pytestmark = [pytest.mark.long, lab_errors.marker(*outage_list.names())]
 
 CURES = Path(__file__).with_name("outage_cures")
 
 
 def _cures() -> Iterator[Any]:
     """Yield what an engineer might type. The check must refuse a cure that has a `complaint`, with those words."""
-    for name in _outages.names():
+    for name in outage_list.names():
         for number, cure in enumerate(yaml.safe_load((CURES / f"{name}.yaml").read_text()), 1):
             yield pytest.param(name, cure, id=f"{name}-{number}")
 
@@ -87,7 +87,7 @@ def test_the_check_accepts_only_a_cure_that_lasts(ours: Cluster, name: str, cure
 @pytest.mark.root
 @pytest.mark.batch("upstream")
 @pytest.mark.needs("ctr", "runc", "iptables-restore", "/usr/lib/cni/ptp", "kubelet", "kube-proxy")
-@pytest.mark.parametrize("name", _outages.names())
+@pytest.mark.parametrize("name", outage_list.names())
 def test_upstreams_programs_have_the_same_outage_and_cure(upstreams: Cluster, name: str) -> None:
     checks = library.own(name).exercise().checks
     with during(upstreams, name):

@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-from kubette.kernel import _mountinfo, libc, syscalls
+from kubette.kernel import libc, mount_entries, syscalls
 from kubette.machines.isolation import namespaces
 
 
@@ -31,7 +31,7 @@ def test_a_path_in_the_mount_table_may_have_any_character() -> None:
     line = f"7 1 0:5 /{field} /mnt/{field} ro,nodev shared:1 master:2 - overlay  rw,upperdir=/a\\054b,unc=\\host\n"
     options = ("rw", "upperdir=/a,b", "unc=\\host")
     expected = (7, "0:5", f"/{name}", f"/mnt/{name}", ("ro", "nodev"), "overlay", "", options)
-    assert list(_mountinfo.parse(line * 2)) == [expected, expected]
+    assert list(mount_entries.parse(line * 2)) == [expected, expected]
 
 
 @pytest.mark.needs("unshare")

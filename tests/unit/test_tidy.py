@@ -76,10 +76,10 @@ BANS = {
     r"strerror.*\.lower\(\)": ("stdx.system_errors", r"kernel/.*"),
     r"^\s*(from|import) pyroute2": ("stdx.netlink", r"former/.*"),
     r"\bAF_NETLINK\b": ("stdx.netlink_messages", r"stdx/netlink_messages\.py"),
-    r"/mountinfo\"|\(\"/proc/(self/)?mounts": ("kernel._mount_table", r"kernel/_mount_table\.py|former/.*"),
-    r"\bSEEK_(DATA|HOLE)\b": ("stdx._holes", r"stdx/_holes\.py"),
-    r"\bTarInfo\(": ("stdx._tar", r"stdx/_tar\.py"),
-    r"strconv\.(Atoi|ParseInt|ParseUint):": ("stdx._go_integers", r"^$"),
+    r"/mountinfo\"|\(\"/proc/(self/)?mounts": ("kernel.mount_table", r"kernel/mount_table\.py|former/.*"),
+    r"\bSEEK_(DATA|HOLE)\b": ("stdx.holes", r"stdx/holes\.py"),
+    r"\bTarInfo\(": ("stdx.tar", r"stdx/tar\.py"),
+    r"strconv\.(Atoi|ParseInt|ParseUint):": ("stdx.go_integers", r"^$"),
     # The exceptions read what our own programs have written, or stand for programs that are not written in Go.
     r"\burl(split|parse)\(": (
         "stdx.go_urls",
@@ -87,7 +87,7 @@ BANS = {
         r"explorer/running/envtest_stand_ins\.py",
     ),
     r"\.fromisoformat\(": ("stdx.go_time", r"runtime/crictl/container_logs\.py|tools/log_check/reader\.py"),
-    r"illegal base64 data": ("stdx._go_base64", r"stdx/_go_base64\.py"),
+    r"illegal base64 data": ("stdx.go_base64", r"stdx/go_base64\.py"),
     r"\bFIXME\b|\bXXX\b": ("an issue, and its number", r"^$"),
     r"^\s*except Exception:\s*(pass|\.\.\.)": ("handle it, or say why not", r"^$"),
 }

@@ -11,7 +11,7 @@ import datetime
 import re
 from dataclasses import dataclass
 
-from kubette.stdx import _go_integers, go_durations
+from kubette.stdx import go_durations, go_integers
 
 _MONTHS = ("jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec")
 _WEEKDAYS = ("sun", "mon", "tue", "wed", "thu", "fri", "sat")
@@ -212,7 +212,7 @@ def _number(text: str, names: dict[str, int]) -> int:
     if text.lower() in names:
         return names[text.lower()]
     try:
-        number = _go_integers.atoi(text)
+        number = go_integers.atoi(text)
     except ValueError as error:
         raise ValueError(f"failed to parse int from {text}: {error}") from None
     if number < 0:

@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 
 from kubette.apimachinery import k8s
-from kubette.stdx import _go_integers
+from kubette.stdx import go_integers
 from kubette.stdx.mappings import get_in
 
 
@@ -44,8 +44,8 @@ def _matches(requirement: k8s.NodeSelectorRequirement, values: Mapping[str, str]
         case "DoesNotExist":
             return value is None
         case "Gt" | "Lt":
-            left = _go_integers.int_or_none(value or "")
-            right = _go_integers.int_or_none(wanted[0]) if wanted else None
+            left = go_integers.int_or_none(value or "")
+            right = go_integers.int_or_none(wanted[0]) if wanted else None
             if left is None or right is None:
                 return False
             return left > right if operator == "Gt" else left < right

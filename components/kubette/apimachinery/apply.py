@@ -11,11 +11,11 @@ from typing import Any, NamedTuple
 
 import orjson
 
-from kubette.apimachinery import _as_encoded, _last_applied, field_set, repeated_parts, status, typed, zero_values
-from kubette.apimachinery._writable_fields import Endpoint
+from kubette.apimachinery import as_encoded, field_set, last_applied, repeated_parts, status, typed, zero_values
 from kubette.apimachinery.field_set import Trie
 from kubette.apimachinery.objects import Object
 from kubette.apimachinery.schema import Schema
+from kubette.apimachinery.writable_fields import Endpoint
 from kubette.apimachinery.zero_values import Layout
 from kubette.stdx.mappings import get_in
 
@@ -25,7 +25,7 @@ BEFORE_FIRST_APPLY = "before-first-apply"
 ANCIENT_CHANGES = "ancient-changes"
 # More updaters than this are merged into one, oldest first.
 UPDATE_MANAGERS_MAX = 10
-LAST_APPLIED = _last_applied.ANNOTATION
+LAST_APPLIED = last_applied.ANNOTATION
 
 # Nobody manages an object's identity.
 _STRIPPED = field_set.of_paths(
@@ -157,7 +157,7 @@ def _layout(schema: Schema, minor: int) -> Layout:
 
 
 def _compare_encoded(old: Object, new: Object, schema: Schema, minor: int) -> typed.Comparison:
-    before, after = _as_encoded.differing(old, new, _layout(schema, minor))
+    before, after = as_encoded.differing(old, new, _layout(schema, minor))
     return typed.compare(before, after, schema)
 
 
@@ -341,7 +341,7 @@ def apply(
     """
     identity = Manager(manager, APPLY, api_version, subresource)
     endpoint = Endpoint(reset_fields)
-    live_seen = _as_encoded.filled(_without_managed_fields(live), _layout(schema, minor)) if live is not None else {}
+    live_seen = as_encoded.filled(_without_managed_fields(live), _layout(schema, minor)) if live is not None else {}
     stored = managers_of(live)
     managed = _reconciled(_convertible(stored, api_version, versions), api_version, schema)
     # The applier may have used another API version before. Its entries of all versions become one.
@@ -373,8 +373,8 @@ def apply(
         # Only a changed value conflicts. Two managers that apply the same value share the field.
         change = endpoint.limited(typed.compare(live_seen, merged, schema))
         managed, conflicts = _take_applied(managed, change, changes_by_version or {})
-        if conflicts and manager == _last_applied.MANAGER:
-            conflicts = _without_fields(conflicts, _last_applied.unchanged_fields(live_seen, schema))
+        if conflicts and manager == last_applied.MANAGER:
+            conflicts = _without_fields(conflicts, last_applied.unchanged_fields(live_seen, schema))
         if conflicts and not force:
             raise _conflict_error(conflicts)
     if merged == live_seen:

@@ -10,7 +10,7 @@ from typing import Any, TypeVar
 
 from kubette.apimachinery import go_values
 from kubette.stdx import go_escapes
-from kubette.stdx._go_quoting import quoted
+from kubette.stdx.go_quoting import quoted
 
 _Value = TypeVar("_Value")
 

@@ -5,7 +5,7 @@ import json
 from collections.abc import Iterable
 from typing import Any
 
-from kubette.stdx._go_quoting import quoted
+from kubette.stdx.go_quoting import quoted
 
 # The Go type of each value after decoding into an `interface {}`.
 TYPES: dict[type, str] = {

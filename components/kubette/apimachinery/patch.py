@@ -12,7 +12,7 @@ import orjson
 from kubette.apimachinery import go_values, zero_values
 from kubette.apimachinery.schema import Schema
 from kubette.apimachinery.validation import copy
-from kubette.stdx import _go_integers
+from kubette.stdx import go_integers
 
 # Upstream's limit on operations of one JSON patch (--max-json-patch-operations).
 JSON_PATCH_OPERATIONS_MAX = 10_000
@@ -129,7 +129,7 @@ class _Place:
 
     def _index(self, length: int) -> int:
         try:
-            index = _go_integers.atoi(self.key)
+            index = go_integers.atoi(self.key)
         except ValueError as error:
             raise PatchError(f"{self.context}: {error}") from None
         if not -length <= index < length:

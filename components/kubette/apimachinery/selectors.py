@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from kubette.apimachinery import names
-from kubette.stdx import _go_integers
+from kubette.stdx import go_integers
 
 IN = "in"
 NOT_IN = "notin"
@@ -41,8 +41,8 @@ class Requirement:
             case "!":
                 return value is None
             case _:
-                number = _go_integers.int_or_none(value or "")
-                limit = None if number is None else _go_integers.int_or_none(self.values[0])
+                number = go_integers.int_or_none(value or "")
+                limit = None if number is None else go_integers.int_or_none(self.values[0])
                 return number is not None and limit is not None and _compare(self.operator, number, limit)
 
     def __str__(self) -> str:
@@ -214,7 +214,7 @@ def _requirement(key: str, operator: str, values: tuple[str, ...]) -> Requiremen
             raise SelectorError(
                 f'unable to parse requirement: values[{index}][{key}]: Invalid value: "{value}": {"; ".join(problems)}'
             )
-        if operator in (GREATER_THAN, LESS_THAN) and _go_integers.int_or_none(value) is None:
+        if operator in (GREATER_THAN, LESS_THAN) and go_integers.int_or_none(value) is None:
             raise SelectorError(
                 f"unable to parse requirement: values[0]: Invalid value: \"{value}\": for 'Gt', 'Lt' operators, "
                 "the value must be an integer"

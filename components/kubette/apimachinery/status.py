@@ -9,8 +9,8 @@ from collections.abc import Sequence
 from typing import Any
 
 from kubette.apimachinery.field_errors import FieldError
-from kubette.stdx._go_quoting import quoted
 from kubette.stdx.errors import KubetteError
+from kubette.stdx.go_quoting import quoted
 
 OPTIMISTIC_LOCK = "the object has been modified; please apply your changes to the latest version and try again"
 

@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 from kubette.apimachinery import field_set, go_values
 from kubette.apimachinery.field_set import MEMBER, Trie
 from kubette.apimachinery.schema import ANY, Schema
-from kubette.stdx import _go_quoting
+from kubette.stdx import go_quoting
 
 _ABSENT: Any = object()
 _CONTAINERS = (dict, list)
@@ -72,7 +72,7 @@ def _element(item: Any, schema: Schema) -> str:
         if value is not None:
             keys[name] = value
     if not keys:
-        names = " ".join(map(_go_quoting.quoted, schema.list_map_keys))
+        names = " ".join(map(go_quoting.quoted, schema.list_map_keys))
         raise TypedError(
             f"associative list with keys has an element that omits all key fields [{names}] (and doesn't have default "
             "values for any key fields)"

@@ -14,7 +14,7 @@ from typing import Any
 
 from kubette.apimachinery import empty_fields, go_structs, go_values, quantity, timestamps
 from kubette.apimachinery.schema import Schema
-from kubette.stdx import _go_base64, _go_quoting
+from kubette.stdx import go_base64, go_quoting
 
 STRICT = "Strict"
 WARN = "Warn"
@@ -80,7 +80,7 @@ def strict_decoding_error(errors: list[str]) -> str:
 
 def cannot_be_handled(kind: str, version: str, why: str, given_kind: str = "") -> str:
     """Return the 400's text for a decode error: `Deployment in version "v1" cannot be handled as a Deployment: …`."""
-    return f"{given_kind or kind} in version {_go_quoting.quoted(version)} cannot be handled as a {kind}: {why}"
+    return f"{given_kind or kind} in version {go_quoting.quoted(version)} cannot be handled as a {kind}: {why}"
 
 
 def _go_type(schema: Schema) -> str:
@@ -338,6 +338,6 @@ _BYTE = Schema("integer", format="uint8")
 
 def _base64(value: str) -> str:
     try:
-        return _go_base64.canonical(value)
+        return go_base64.canonical(value)
     except ValueError as error:
         raise DecodeError(str(error)) from None

@@ -6,13 +6,13 @@ import sys
 from collections.abc import Sequence
 from typing import NoReturn
 
-from kubette.cli import _encoding
+from kubette.cli import encoding
 from kubette.cluster.errors import NotReadyError, PhaseError
 from kubette.component_base.cli.flags import FlagError, HelpRequested, VersionRequested
-from kubette.component_base.crypto import _serial_numbers
+from kubette.component_base.crypto import serial_numbers
 from kubette.machines.isolation import apparmor
 from kubette.stdx import linux_only
-from kubette.stdx._printable import printable
+from kubette.stdx.printable import printable
 
 # Each command has a line in `--help`, under a heading. The module of the same name has `flags()` and
 # `run(options) -> int`, and is imported when it is called.
@@ -86,8 +86,8 @@ def main(argv: Sequence[str] | None = None) -> int:
         print(f"error: {linux_only.explanation()}", file=sys.stderr)
         return 1
     if argv is None:
-        _encoding.use_utf8()
-        _serial_numbers.tolerate_zero()
+        encoding.use_utf8()
+        serial_numbers.tolerate_zero()
     words = sys.argv[1:] if argv is None else list(argv)
     if not words or words[0] in ("-h", "--help", "help"):
         print(_help())

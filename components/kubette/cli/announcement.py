@@ -13,7 +13,7 @@ from kubette.machines.disk.outside_view import Disk
 from kubette.machines.host import logout, official_kubectl, seccomp_listener
 from kubette.machines.isolation import apparmor
 from kubette.oci import network
-from kubette.stdx import _shell
+from kubette.stdx import shell_quoting
 
 
 def users_kubeconfig() -> str:
@@ -60,7 +60,7 @@ def describe(cluster_dir: layout.Layout, cluster: spec.Cluster, progress: Progre
         f'"{cluster.context}" is in {config}.'
     )
     if before not in ("", cluster.context):
-        back = _shell.command(f"{typed('kubectl')} config use-context", before)
+        back = shell_quoting.command(f"{typed('kubectl')} config use-context", before)
         progress.say(f'kubectl was switched to it from context "{before}"; to go back: {back}')
     if cluster.is_copy:
         progress.say("It is a copy. Its pods are only simulated, and nothing in it reaches the original.\nTry next:\n")

@@ -114,9 +114,9 @@ def _arguments(name: str, command: ModuleType, arguments: Sequence[str], cluster
 
             return [each.name for each in Cluster.open(cluster).checkpoints()]
         case ("lab", "start"):
-            from kubette.tools.lab import _outages, library
+            from kubette.tools.lab import library, outage_list
 
-            return [*library.names(), *_outages.names()]
+            return [*library.names(), *outage_list.names()]
         case ("addon", "enable" | "disable"):
             from kubette.tools.addons import commands
 

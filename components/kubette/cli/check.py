@@ -18,7 +18,7 @@ from kubette.component_base.cli import option
 from kubette.component_base.cli.flags import FlagError, FlagSet, format_duration
 from kubette.machines.host import ownership
 from kubette.stdx import system_errors
-from kubette.stdx._printable import printable
+from kubette.stdx.printable import printable
 
 if TYPE_CHECKING:
     from kubette.tools.check.history import History

@@ -36,7 +36,7 @@ def run(options: Options) -> int:
     from kubette.machines.host import ownership
     from kubette.machines.isolation import apparmor
     from kubette.stdx.tables import table
-    from kubette.tools.doctor import _examination, conditions, report
+    from kubette.tools.doctor import conditions, examination, report
     from kubette.tools.lab import exam_record
 
     common_flags.check_output(options.output)
@@ -53,9 +53,9 @@ def run(options: Options) -> int:
         return _check_host(as_json=options.output == "json")
     cluster = operations.load(cluster_dir)
     exam_record.refuse_diagnosis(cluster_dir)
-    examination = _examination.run(cluster_dir, cluster, os.environ, remembers=True)
-    print(json.dumps(examination.document(), indent=2) if options.output == "json" else examination.text())
-    return 1 if examination.has_failure else 0
+    examined = examination.run(cluster_dir, cluster, os.environ, remembers=True)
+    print(json.dumps(examined.document(), indent=2) if options.output == "json" else examined.text())
+    return 1 if examined.has_failure else 0
 
 
 def _check_host(as_json: bool) -> int:

@@ -11,7 +11,7 @@ from kubette.cluster.operations import report, session
 from kubette.cluster.progress import Progress
 from kubette.component_base.cli import option
 from kubette.component_base.cli.flags import FlagSet
-from kubette.machines import _stopped_processes, confinement, layout
+from kubette.machines import confinement, layout, stopped_processes
 from kubette.testing import spawner_client
 
 
@@ -30,7 +30,7 @@ def run(options: Options) -> int:
         return 0
     cluster_dir = lifecycle.locate(options.name)
     progress = Progress()
-    _stopped_processes.resume(cluster_dir)
+    stopped_processes.resume(cluster_dir)
     _stop_programs(cluster_dir)
     try:
         with session.locked(cluster_dir, progress):

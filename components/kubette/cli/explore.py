@@ -22,7 +22,7 @@ from kubette.explorer.running import copies, output, script
 from kubette.explorer.running.spawning import Webhooks
 from kubette.library.cluster import Cluster
 from kubette.machines.spec import DEFAULT_NAME
-from kubette.stdx import _shell
+from kubette.stdx import shell_quoting
 
 USAGE = "kubette explore [FLAGS] -- COMMAND..."
 
@@ -58,7 +58,7 @@ def run(options: Options) -> int:
     output.prepare(directory)
     lifecycle.interrupt_on_signals()
     report = Report(
-        os.path.normpath(options.sample) if options.sample else _shell.join(options.args),
+        os.path.normpath(options.sample) if options.sample else shell_quoting.join(options.args),
         functools.partial(_replay_command, options, given),
         earlier=output.read_findings(directory),
         is_replay="replay" in given,
@@ -150,5 +150,7 @@ def _replay_command(options: Options, given: dict[str, object], trial: Trial) ->
     words += ["--webhook-port", str(options.webhook_port)] if "webhook-port" in options.changed else []
     words += ["--cluster-network"] if options.cluster_network else []
     words += ["--report-dir", options.report_dir] if "report-dir" in options.changed else []
-    command = ["--", _shell.join(options.args)] if options.args else []
-    return " ".join([_shell.join(["kubette", "explore", *words]), shared.replaying("--", given, str(trial)), *command])
+    command = ["--", shell_quoting.join(options.args)] if options.args else []
+    return " ".join(
+        [shell_quoting.join(["kubette", "explore", *words]), shared.replaying("--", given, str(trial)), *command]
+    )

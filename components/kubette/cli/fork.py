@@ -36,7 +36,7 @@ def run(options: Options) -> int:
     changes = {"api_port": options.api_port if "api-port" in options.changed else None}
     cluster = lifecycle.fork(source, target, changes, progress, kubeconfig=announcement.users_kubeconfig())
     announcement.describe(target, cluster, progress, before)
-    from kubette.tools.doctor import _last_healthy  # It loads the API client, which `--help` does not need.
+    from kubette.tools.doctor import last_healthy  # It loads the API client, which `--help` does not need.
 
-    _last_healthy.remember(target, cluster)
+    last_healthy.remember(target, cluster)
     return 0

@@ -9,7 +9,7 @@ from kubette.api import releases
 from kubette.api.releases import Release
 from kubette.machines.host import official_kubectl
 from kubette.machines.isolation import namespaces
-from kubette.stdx import _shell
+from kubette.stdx import shell_quoting
 
 TIMEOUT_S = 2.0  # The real kubectl needs less than a tenth of this. `up` does not wait for a slow wrapper.
 # A kubectl that was built without a version calls itself v0.0.0.
@@ -27,7 +27,7 @@ def complaint(found: str | None, ours: Path, cluster_version: str) -> str:
         return ""
     remedy = f"Install kubectl v{server.major}.{server.minor}."
     if releases.is_kubectl_supported(own_release, server):
-        remedy = f"To use kubette's own: alias kubectl={_shell.quote(_shell.quote(str(ours)))}"
+        remedy = f"To use kubette's own: alias kubectl={shell_quoting.quote(shell_quoting.quote(str(ours)))}"
     return (
         f"your PATH finds kubectl {release} at {found}, but the cluster is {server}. "
         f"Kubernetes supports a difference of only one minor version. {remedy}"

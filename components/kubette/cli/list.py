@@ -11,7 +11,7 @@ from kubette.component_base.cli.flags import FlagSet
 from kubette.component_base.cli.flags import Options as BaseOptions
 from kubette.library.cluster import Cluster
 from kubette.machines import layout
-from kubette.stdx._printable import printable
+from kubette.stdx.printable import printable
 from kubette.stdx.tables import table
 
 _COLUMNS = {

@@ -13,7 +13,7 @@ from kubette.component_base.cli.flags import FlagError, FlagSet
 from kubette.library.cluster import Cluster
 from kubette.machines import layout
 from kubette.oci import reference
-from kubette.stdx._printable import printable
+from kubette.stdx.printable import printable
 
 
 class Options(common_flags.ClusterOptions):

@@ -8,7 +8,7 @@ from kubette.cluster.access import journal
 from kubette.component_base.cli import option
 from kubette.component_base.cli.flags import FlagError, FlagSet
 from kubette.library.cluster import Cluster
-from kubette.stdx._printable import printable
+from kubette.stdx.printable import printable
 
 
 class Options(common_flags.ClusterOptions):

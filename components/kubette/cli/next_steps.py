@@ -7,7 +7,7 @@ from pathlib import Path
 
 from kubette.machines import spec
 from kubette.machines.spec import DEFAULT_NAME
-from kubette.stdx import _shell
+from kubette.stdx import shell_quoting
 from kubette.stdx.ip_family import IPV6
 
 
@@ -31,11 +31,11 @@ class Typed:
         # Any kubectl will do; another kubette may be of another release.
         if found and (name == "kubectl" or Path(found).resolve() == ours.resolve()):
             return name
-        return _shell.quote(str(ours)) if ours.exists() else name
+        return shell_quoting.quote(str(ours)) if ours.exists() else name
 
 
 def _flag(cluster: spec.Cluster) -> str:
-    return "" if cluster.name == DEFAULT_NAME else f" --name {_shell.quote(cluster.name)}"
+    return "" if cluster.name == DEFAULT_NAME else f" --name {shell_quoting.quote(cluster.name)}"
 
 
 def by_hand(cluster: spec.Cluster, typed: Typed) -> list[str]:

@@ -14,7 +14,7 @@ from kubette.component_base.configuration import config_file
 from kubette.component_base.installation import shipped_files
 from kubette.library.cluster import Cluster
 from kubette.machines.host import ownership
-from kubette.stdx._printable import printable
+from kubette.stdx.printable import printable
 from kubette.tools.scale_test import load, plot, report, steps
 
 USAGE = "kubette scale-test FILE"

@@ -11,8 +11,8 @@ from kubette.component_base.installation import foreign_program
 from kubette.library.cluster import Cluster
 from kubette.machines import layout
 from kubette.machines.supervision import image_users
-from kubette.stdx._printable import printable
 from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.stdx.printable import printable
 from kubette.stdx.tables import table
 
 

@@ -28,8 +28,8 @@ from kubette.library.keeper.orders import Orders
 from kubette.library.process_tree import ProcessTree
 from kubette.machines import caveat_log, confinement
 from kubette.machines.host import official_kubectl
-from kubette.stdx import _shell, forking
-from kubette.stdx._printable import printable
+from kubette.stdx import forking, shell_quoting
+from kubette.stdx.printable import printable
 from kubette.testing import shape, spawner_client, strictness
 from kubette.testing.spawner import Served, Spawner
 
@@ -91,7 +91,11 @@ def _serve(cluster: Served, options: Options, failing: set[str]) -> int:
             return _run_command(options.args, variables, spawner)
         if not options.output:
             print(f'Cluster "{cluster.name}" is up: {cluster.server}. Ctrl-C removes it. To use it:', file=sys.stderr)
-            print(*(f"export {name}={_shell.quote(value)}" for name, value in variables.items()), sep="\n", flush=True)
+            print(
+                *(f"export {name}={shell_quoting.quote(value)}" for name, value in variables.items()),
+                sep="\n",
+                flush=True,
+            )
         with contextlib.suppress(KeyboardInterrupt):  # It is the usual end.
             spawner.serve()
     return 0

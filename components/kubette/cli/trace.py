@@ -7,7 +7,7 @@ from kubette.cli import common_flags
 from kubette.component_base.cli import option
 from kubette.component_base.cli.flags import FlagSet
 from kubette.library.cluster import Cluster
-from kubette.stdx._printable import printable
+from kubette.stdx.printable import printable
 
 USAGE = "kubette trace KIND/NAME"
 

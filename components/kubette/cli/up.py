@@ -104,7 +104,7 @@ def run(options: Options) -> int:
     cluster_dir = lifecycle.locate(settings["name"])
     announcement.describe(cluster_dir, cluster, progress, before)
     if not cluster.by_hand:
-        from kubette.tools.doctor import _last_healthy  # It loads the API client, which `--help` does not need.
+        from kubette.tools.doctor import last_healthy  # It loads the API client, which `--help` does not need.
 
-        _last_healthy.remember(cluster_dir, cluster)
+        last_healthy.remember(cluster_dir, cluster)
     return 0

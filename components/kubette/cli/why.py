@@ -8,7 +8,7 @@ from kubette.cluster.errors import CommandError
 from kubette.component_base.cli import option
 from kubette.component_base.cli.flags import FlagError, FlagSet
 from kubette.library.cluster import Cluster
-from kubette.stdx._printable import printable
+from kubette.stdx.printable import printable
 from kubette.tools import why
 
 USAGE = "kubette why pod/NAME"

@@ -14,7 +14,7 @@ from typing import Any
 from kubette.apimachinery import field_errors, go_values
 from kubette.component_base.configuration import config_file
 from kubette.component_base.configuration.config_file import ConfigFileError
-from kubette.stdx import _go_base64, ip_family
+from kubette.stdx import go_base64, ip_family
 from kubette.stdx.errors import KubetteError
 
 SERVICE_ACCOUNT_DIRECTORY = "/var/run/secrets/kubernetes.io/serviceaccount"
@@ -111,7 +111,7 @@ def _value_problems(entry: dict[str, Any], go_path: str) -> Iterator[str]:
             yield go_values.mismatch(value, f"{go_path}.{key}", "string")
         elif key.endswith("-data"):
             try:
-                _go_base64.canonical(value)
+                go_base64.canonical(value)
             except ValueError as error:
                 yield str(error)
 
@@ -225,7 +225,7 @@ def _decode(entry: dict[str, Any], field: str) -> str:
     if not value:
         return ""
     try:
-        return _go_base64.decode(value).decode("ascii", errors="ignore")
+        return go_base64.decode(value).decode("ascii", errors="ignore")
     except ValueError as error:
         raise KubeconfigError(f"invalid configuration: {field}: {error}") from error
 

@@ -24,8 +24,8 @@ from kubette.component_base.http import http_client
 from kubette.component_base.monitoring.request_metrics import NO_ANSWER, RequestMetrics
 from kubette.component_base.run import StartupError
 from kubette.stdx import go_addresses, go_urls, input_files, ip_family, saved_text, tcp_keepalive
-from kubette.stdx._go_quoting import quoted
 from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.stdx.go_quoting import quoted
 
 # A silent server is given up after 20 s. A request that is sent just before then starts that time again, so the worst
 # case is 40 s. client-go's HTTP/2 pings take up to 45 s.

@@ -18,8 +18,8 @@ from kubette.cluster import (
     shutdown,
 )
 from kubette.cluster import config as cluster_config
-from kubette.cluster._background_sync import BackgroundSync
 from kubette.cluster.access import admin_kubeconfig, kubeconfig_file
+from kubette.cluster.background_sync import BackgroundSync
 from kubette.cluster.clock import start as clock_start
 from kubette.cluster.errors import NotReadyError, PhaseError
 from kubette.cluster.operations import journal, session

@@ -24,7 +24,7 @@ from kubette.cluster.operations import report, session
 from kubette.cluster.progress import Progress
 from kubette.cluster.upstream import etcd_support
 from kubette.component_base.cli.flags import parse_bool
-from kubette.machines import _stopped_processes, client, confinement, layout, observed, spec
+from kubette.machines import client, confinement, layout, observed, spec, stopped_processes
 from kubette.machines.disk import own_python, real_node, replacements
 from kubette.machines.host import host_network, ownership
 from kubette.machines.supervision import power, warm
@@ -349,7 +349,7 @@ def stop(cluster_dir: layout.Layout, timeout_s: float | None = None, progress: P
     confinement.refuse("stop the cluster")
     progress = progress or Progress()
     was_running = False
-    _stopped_processes.resume(cluster_dir)
+    stopped_processes.resume(cluster_dir)
     with contextlib.suppress(session.NoClusterError), session.locked(cluster_dir, progress) as current:
         was_running = cluster_dir.is_running()
         current.run(shutdown.Stop(cluster_dir, progress, power.DOWN_TIMEOUT_S if timeout_s is None else timeout_s))
@@ -360,7 +360,7 @@ def stop(cluster_dir: layout.Layout, timeout_s: float | None = None, progress: P
 def delete(cluster_dir: layout.Layout, progress: Progress | None = None, kubeconfigs: Sequence[Path] = ()) -> None:
     """Cut a cluster's power, and remove its data and its entries in `kubeconfigs`. It need not exist."""
     progress = progress or Progress()
-    _stopped_processes.resume(cluster_dir)
+    stopped_processes.resume(cluster_dir)
     with contextlib.suppress(session.NoClusterError), session.locked(cluster_dir, progress):
         stop(cluster_dir, 0.0, progress)
         purge(cluster_dir, progress, kubeconfigs)

@@ -8,7 +8,7 @@ from kubette.cluster.access import on_machines
 from kubette.cluster.errors import CommandError, NotReadyError, PhaseError
 from kubette.cluster.progress import Progress
 from kubette.machines import client, layout, spec
-from kubette.machines.disk import _power_cut_reports
+from kubette.machines.disk import power_cut_reports
 from kubette.machines.supervision import power
 
 
@@ -50,7 +50,7 @@ def switch(
         parameters = {"timeout": timeout_s} if verb in SHUTS_DOWN else {}
         control.call(SWITCHES[verb].method, name=machine, **parameters)
     ended = {machine: init_pid} if verb in (*SHUTS_DOWN, "kill") else {}
-    return _power_cut_reports.proof(_power_cut_reports.read(cluster_dir, ended))
+    return power_cut_reports.proof(power_cut_reports.read(cluster_dir, ended))
 
 
 def wait_ready(cluster_dir: layout.Layout, name: str, progress: Progress) -> None:

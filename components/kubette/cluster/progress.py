@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import TextIO
 
-from kubette.stdx._printable import printable
+from kubette.stdx.printable import printable
 
 _TERMINAL_PERIOD_S = 0.1
 _LOG_PERIOD_S = 2.0

@@ -17,7 +17,7 @@ from typing import Any
 
 from kubette.component_base import logs, version
 from kubette.component_base.cli import flags
-from kubette.component_base.crypto import _serial_numbers
+from kubette.component_base.crypto import serial_numbers
 from kubette.component_base.installation import accepted_settings
 from kubette.stdx import bell, cluster_time, derived, files, unusable_text
 from kubette.stdx.clock import FORGET_BELL, SYSTEM_CLOCK
@@ -94,7 +94,7 @@ def run(
     """Parse, run `serve` until a signal, and return the exit code. `stopped` is called last, with the signal."""
     words = sys.argv[1:] if argv is None else list(argv)
     set_title(flag_set.program, words)
-    _serial_numbers.tolerate_zero()
+    serial_numbers.tolerate_zero()
     is_of_kubernetes = flag_set.program.startswith(("kube-", "kubelet"))
     if is_of_kubernetes:
         flag_set.withhold(accepted_settings.refused_here(flag_set.program))

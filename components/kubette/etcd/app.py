@@ -12,11 +12,11 @@ from pathlib import Path
 from kubette.component_base import logs
 from kubette.component_base.cli.flags import FlagError
 from kubette.component_base.crypto import tls
-from kubette.component_base.http._http2 import Settings
+from kubette.component_base.http.http2 import Settings
 from kubette.component_base.monitoring.metrics import Registry
 from kubette.component_base.node import notify
 from kubette.component_base.run import StartupError
-from kubette.etcd import _shutdown, announcements, bootstrap, compactor, housekeeping, memory_lock, tls_contexts
+from kubette.etcd import announcements, bootstrap, compactor, housekeeping, memory_lock, shutdown, tls_contexts
 from kubette.etcd.member import jwt_tokens
 from kubette.etcd.member.callers import Credentials
 from kubette.etcd.member.limits import REQUEST_OVERHEAD_BYTES, Limits
@@ -47,12 +47,12 @@ from kubette.etcd.services.v2_members import V2Members
 from kubette.etcd.services.v2_users import V2Users
 from kubette.etcd.services.watch import Watch
 from kubette.etcd.serving import http1, listener
-from kubette.etcd.serving._draining import ClientConnections
+from kubette.etcd.serving.draining import ClientConnections
 from kubette.etcd.serving.grpc import Call, GrpcHandler
 from kubette.etcd.state import v2_apply
 from kubette.etcd.storage import wal
-from kubette.etcd.storage._pinned_disk import PinnedDisk
 from kubette.etcd.storage.database_file import DatabaseFile
+from kubette.etcd.storage.pinned_disk import PinnedDisk
 from kubette.etcd.version import is_before
 from kubette.etcd_api import errors
 from kubette.stdx.clock import SYSTEM_CLOCK
@@ -157,7 +157,7 @@ async def _serve(config: Config, version: str, disk: PinnedDisk, database: Datab
                     if isinstance(cause, asyncio.CancelledError):
                         # As upstream, a second signal changes nothing.
                         with contextlib.suppress(asyncio.CancelledError):
-                            await uninterrupted(_shutdown.run(server, peers, connections, config))
+                            await uninterrupted(shutdown.run(server, peers, connections, config))
                     await stack.aclose()
                     await scope.cancel()
                     # The log's lock keeps other programs off the directory until the database is complete. A thread

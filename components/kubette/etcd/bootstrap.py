@@ -23,10 +23,10 @@ from kubette.etcd.state import membership, v2_apply
 from kubette.etcd.state.apply import State, empty_state
 from kubette.etcd.state.membership import Member
 from kubette.etcd.storage import data_dir, forced, leftovers, raft_codec, snapshot_files, snapshotter, wal
-from kubette.etcd.storage._pinned_disk import PinnedDisk
 from kubette.etcd.storage.database_file import DatabaseFile
 from kubette.etcd.storage.disk import SYSTEM_DISK, Disk
 from kubette.etcd.storage.log_requests import request_of
+from kubette.etcd.storage.pinned_disk import PinnedDisk
 from kubette.etcd_api.metadata_pb2 import Metadata
 from kubette.program_options.etcd import flag_table
 from kubette.raft.log import RaftLog

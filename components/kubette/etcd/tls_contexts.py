@@ -14,7 +14,7 @@ from kubette.component_base.crypto.go_x509 import certificates
 from kubette.component_base.run import StartupError
 from kubette.etcd.options.config import Tls
 from kubette.etcd.peers import peer_identity
-from kubette.etcd.serving import _tls_alerts
+from kubette.etcd.serving import tls_alerts
 from kubette.etcd_api.errors import Code, RpcError
 from kubette.stdx import go_pem, go_urls, input_files, system_errors
 
@@ -66,7 +66,7 @@ def _restrict(context: ssl.SSLContext, files: Tls) -> None:
     if files.ciphers:
         tls.allow_only(context, files.ciphers)
     if files.allowed_cns or files.allowed_hostnames:
-        assert isinstance(context, _tls_alerts.Context), context
+        assert isinstance(context, tls_alerts.Context), context
         context.allows = lambda found: peer_identity.is_allowed(found, files.allowed_cns, files.allowed_hostnames)
 
 
@@ -75,7 +75,7 @@ def server_context(files: Tls) -> ssl.SSLContext | None:
     if not files.cert_file:
         return None
     required = bool(files.ca_file) or files.client_cert_auth
-    context = tls.server_context(files.cert_file, files.key_file, files.ca_file, required, kind=_tls_alerts.Context)
+    context = tls.server_context(files.cert_file, files.key_file, files.ca_file, required, kind=tls_alerts.Context)
     if required and not files.ca_file:
         context.load_default_certs()
         context.verify_mode = ssl.CERT_REQUIRED
@@ -98,7 +98,7 @@ def client_context(files: Tls) -> ssl.SSLContext | None:
     if not files.cert_file and not files.ca_file:  # With only a CA, a member can still call peers that use TLS.
         return None
     context = tls.client_context(
-        files.ca_file, files.cert_file, files.key_file, verify=not files.auto, kind=_tls_alerts.Context
+        files.ca_file, files.cert_file, files.key_file, verify=not files.auto, kind=tls_alerts.Context
     )
     _restrict(context, files)
     return context
@@ -241,7 +241,7 @@ def tell_failures(context: ssl.SSLContext, endpoint: str) -> None:
     The loop does not reveal the remote address either.
     """
 
-    class Told(_tls_alerts.Connection):
+    class Told(tls_alerts.Connection):
         def do_handshake(self) -> None:
             try:
                 super().do_handshake()

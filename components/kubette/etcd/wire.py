@@ -5,7 +5,7 @@ Responses are assembled from records that are already encoded: a key-value pair 
 
 from functools import lru_cache
 
-from kubette.etcd._field_heads import field_head
+from kubette.etcd.field_heads import field_head
 from kubette.stdx import varints
 
 varint = varints.encode

@@ -23,7 +23,7 @@ from kubette.etcdctl.connection import Connection
 from kubette.etcdctl.context import Context
 from kubette.etcdctl.errors import CommandError, Exit
 from kubette.etcdctl.keys import encoded
-from kubette.stdx import _shell
+from kubette.stdx import shell_quoting
 
 _ALIASES = {"s": "s", "small": "s", "m": "m", "medium": "m", "l": "l", "large": "l", "xl": "xl", "xLarge": "xl"}
 _PERF = {"s": (150, 50), "m": (1000, 200), "l": (8000, 500), "xl": (15000, 1000)}  # puts per second, clients
@@ -63,7 +63,7 @@ def _refuse_used(context: Context, prefix: bytes) -> None:
     )
     if found.kvs:
         text = prefix.decode("utf-8", "surrogateescape")
-        deletion = _shell.command("etcdctl del --prefix", text)
+        deletion = shell_quoting.command("etcdctl del --prefix", text)
         raise CommandError(f"prefix {golang.quote(text)} has keys. Delete with {deletion} first", Exit.INVALID_INPUT)
 
 

@@ -3,7 +3,7 @@
 import re
 from collections.abc import Sequence
 
-from kubette.stdx import _go_integers, _go_quoting
+from kubette.stdx import go_integers, go_quoting
 
 _UNESCAPES = {"a": 7, "b": 8, "t": 9, "n": 10, "v": 11, "f": 12, "r": 13, '"': 34, "\\": 92, "'": 39}
 _ARGUMENT = re.compile(r""""(?:[^"\\]|\\.)*"|'[^']*'|[^'"\s]\S*[^'"\s]?""")
@@ -12,7 +12,7 @@ _ARGUMENT = re.compile(r""""(?:[^"\\]|\\.)*"|'[^']*'|[^'"\s]\S*[^'"\s]?""")
 def quote(value: str | bytes) -> str:
     """Quote a text, or bytes that need not be UTF-8, as Go's `%q` does."""
     data = value.encode("utf-8", "surrogateescape") if isinstance(value, str) else value
-    return _go_quoting.quoted(data.decode("utf-8", "surrogateescape"))
+    return go_quoting.quoted(data.decode("utf-8", "surrogateescape"))
 
 
 def unquote(text: str) -> bytes:
@@ -70,7 +70,7 @@ def argify(line: str) -> list[str]:
 
 def parse_int(text: str, base: int = 10, *, unsigned: bool = False) -> int:
     """Read a number of 64 bits. Raises ValueError with Go's words."""
-    return _go_integers.parse_uint(text, base) if unsigned else _go_integers.parse_int(text, base)
+    return go_integers.parse_uint(text, base) if unsigned else go_integers.parse_int(text, base)
 
 
 def humanize_bytes(count: int) -> str:

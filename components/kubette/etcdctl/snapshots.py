@@ -15,7 +15,7 @@ from kubette.etcdctl.connection import Connection
 from kubette.etcdctl.context import Context
 from kubette.etcdctl.errors import CommandError, Exit, bad_args
 from kubette.etcdctl.log_lines import log_line, log_offline
-from kubette.stdx import _go_integers, system_errors
+from kubette.stdx import go_integers, system_errors
 from kubette.stdx.files import fsync_directory
 
 _HASH_BYTES = 32
@@ -185,7 +185,7 @@ def restore_flags(flags: FlagSet) -> None:
     flags.custom(
         "bump-revision",
         0,
-        lambda text: _go_integers.parse_uint(text, 0, bits=63),  # A revision has 64 bits with its sign.
+        lambda text: go_integers.parse_uint(text, 0, bits=63),  # A revision has 64 bits with its sign.
         "Add this to the revision, so that clients such as Kubernetes' controllers never see it go backwards.",
         "uint",
     )

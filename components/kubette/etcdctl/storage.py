@@ -10,7 +10,7 @@ from kubette.etcdctl.cobra import Command
 from kubette.etcdctl.context import Context
 from kubette.etcdctl.errors import CommandError, bad_args
 from kubette.etcdctl.log_lines import log_offline
-from kubette.stdx import _go_integers
+from kubette.stdx import go_integers
 
 
 def _migrate(context: Context) -> None:
@@ -36,7 +36,7 @@ def _version(text: str) -> tuple[int, int]:
         raise bad_args(f"failed to parse target version: {text[: sign.start()]} is not in dotted-tri format")
     major, _, minor = text.partition(".")
     try:
-        return _go_integers.parse_int(major), _go_integers.parse_int(minor)
+        return go_integers.parse_int(major), go_integers.parse_int(minor)
     except ValueError as error:
         raise bad_args(f"failed to parse target version: {error}") from None
 

@@ -7,7 +7,7 @@ from kubette.api import releases
 from kubette.component_base import version as component_version
 from kubette.component_base.configuration import versioned_config
 from kubette.component_base.configuration.config_shape import ShapeError, Struct
-from kubette.kernel import _mountinfo
+from kubette.kernel import mount_entries
 from kubette.kubeadm.configuration import schemas
 from kubette.kubeadm.configuration.schemas import _KINDS
 from kubette.kubeadm.phases import preflight
@@ -43,5 +43,5 @@ def decode(document: Mapping[str, object], version: str, kind: str) -> dict[str,
 
 def mounts_below(directory: str, mounts: str) -> list[str]:
     """Return the mount points of a `/proc/mounts` below the directory, the innermost first."""
-    found = [_mountinfo.unescaped(line.split(" ")[1]) for line in mounts.splitlines()]
+    found = [mount_entries.unescaped(line.split(" ")[1]) for line in mounts.splitlines()]
     return [path for path in reversed(found) if path.startswith(f"{directory.rstrip('/')}/")]

@@ -5,7 +5,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from kubette.machines import layout
-from kubette.machines.disk import _power_cut_reports, lost_writes
+from kubette.machines.disk import lost_writes, power_cut_reports
 from kubette.machines.disk.lost_writes import Loss
 from kubette.machines.tracing.unsynced import changes
 from kubette.stdx import files
@@ -16,14 +16,14 @@ def write_report(path: Path, init_pid: int, losses: Sequence[Loss], caveats: Seq
     ordered = sorted(losses, key=lambda loss: (-loss.bytes, loss.path))
     report = {"pid": init_pid, "lost": [loss._asdict() for loss in ordered], "caveats": list(caveats)}
     files.write_atomic(path, json.dumps(report, indent=1) + "\n")
-    of_boot = _power_cut_reports.path_of(lost_writes.Paths(path.parent, path.parent, path), init_pid)
-    _power_cut_reports.write(of_boot, losses, dict.fromkeys(caveats, ()))
+    of_boot = power_cut_reports.path_of(lost_writes.Paths(path.parent, path.parent, path), init_pid)
+    power_cut_reports.write(of_boot, losses, dict.fromkeys(caveats, ()))
 
 
 def proofs(cluster_dir: layout.Layout, init_pids: Mapping[str, int]) -> list[str]:
     """Return a sentence for each machine whose boot with this PID 1 has ended in a power cut under the fault."""
-    reports = _power_cut_reports.read(cluster_dir, init_pids)
-    return [_power_cut_reports.proof([report]) for report in reports if not report.has_lapsed]
+    reports = power_cut_reports.read(cluster_dir, init_pids)
+    return [power_cut_reports.proof([report]) for report in reports if not report.has_lapsed]
 
 
 def replacing_file(change: changes.Change) -> changes.Entry | None:

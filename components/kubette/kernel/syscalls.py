@@ -10,7 +10,7 @@ import struct
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from kubette.kernel import _mount_table, libc
+from kubette.kernel import libc, mount_table
 
 AnyPath = str | os.PathLike[str]
 
@@ -127,7 +127,7 @@ def remount_readonly(target: str) -> None:
 
 def submounts(directory: str) -> list[str]:
     """Return the mount points below a directory, in the order in which they were mounted."""
-    return [entry.point for entry in _mount_table.read() if entry.is_below(directory)]
+    return [entry.point for entry in mount_table.read() if entry.is_below(directory)]
 
 
 def remount_readonly_recursively(target: str) -> None:

@@ -1,7 +1,7 @@
 """Wiring: builds every part of the server from its options and runs it until the process is told to stop.
 
 Order of a start: etcd's revision (a server without etcd does not start), listen, post-start hooks, ready.
-`_shutdown.py` has the order of a stop.
+`shutdown.py` has the order of a stop.
 """
 
 import asyncio
@@ -20,24 +20,23 @@ from kubette.apimachinery.schema import Schemas
 from kubette.component_base import logs, version
 from kubette.component_base.crypto import tls, tls_clients
 from kubette.component_base.feature_gates import FeatureGates
-from kubette.component_base.http import _graceful_server, _http2_requests, http_server
+from kubette.component_base.http import graceful_server, http2_requests, http_server
 from kubette.component_base.installation import copy_marker
 from kubette.component_base.monitoring import metrics, process_metrics, slis
 from kubette.component_base.monitoring.request_metrics import RequestMetrics
 from kubette.component_base.run import AbortError, StartupError
 from kubette.etcd_client import Client, EtcdError
 from kubette.kube_apiserver import (
-    _restore_caveat,
     admission_plugins,
     compactor,
     config,
     identity,
     recent_requests,
     request_metrics,
+    restore_caveat,
     serving_cert,
     tolerated_settings,
 )
-from kubette.kube_apiserver._shutdown import Shutdown
 from kubette.kube_apiserver.allocators.addresses import Addresses
 from kubette.kube_apiserver.allocators.node_ports import NodePorts
 from kubette.kube_apiserver.allocators.ranges import ServiceRanges
@@ -68,6 +67,7 @@ from kubette.kube_apiserver.healthz import Check, Health
 from kubette.kube_apiserver.non_resources import NonResources
 from kubette.kube_apiserver.proxying.node_proxy import Dialer
 from kubette.kube_apiserver.server import Server
+from kubette.kube_apiserver.shutdown import Shutdown
 from kubette.kube_apiserver.storage.feed import Feed
 from kubette.kube_apiserver.storage.leases import Leases
 from kubette.kube_apiserver.storage.measures import Measures
@@ -326,7 +326,7 @@ class App:
             await self._reach_etcd()
         port = self._secure_port()
         async with self._auditing(), Scope() as scope, port.running(options.bind_address, options.secure_port, context):
-            scope.start(_restore_caveat.run(self.core), "restore-caveat")
+            scope.start(restore_caveat.run(self.core), "restore-caveat")
             scope.start(tolerated_settings.report(self.core, self._tolerated), "tolerated-settings")
             scope.start(self.feed.run(), "etcd-watch")
             scope.start(self._refresh_certificates(pair), "certificates")
@@ -421,16 +421,14 @@ class App:
             if pair.refresh():
                 log.info("Reloaded serving certificate")
 
-    def _secure_port(self) -> _graceful_server.Server:
+    def _secure_port(self) -> graceful_server.Server:
         options = self.config.options
         handle = browser_headers.added(
             self._handle, options.cors_allowed_origins, options.strict_transport_security_directives
         )
         if options.disable_http2_serving:
-            return _graceful_server.Server(handle, None)
-        return _graceful_server.Server(
-            handle, _graceful_server.http2_settings(options.http2_max_streams_per_connection)
-        )
+            return graceful_server.Server(handle, None)
+        return graceful_server.Server(handle, graceful_server.http2_settings(options.http2_max_streams_per_connection))
 
     async def _handle(self, request: web.BaseRequest) -> web.StreamResponse:
         await self.post_start.hold()
@@ -439,7 +437,7 @@ class App:
             return refusal
         chance = self.config.options.goaway_chance
         if chance and self.core.rng.random() < chance:
-            _http2_requests.make_last(request)
+            http2_requests.make_last(request)
         response = await self.server.handle(request)
         if shutdown.has_begun:
             await shutdown.wait_turn(request)

@@ -18,12 +18,12 @@ from kubette.component_base import version
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.component_base.monitoring.metrics import Registry
 from kubette.component_base.monitoring.queue_metrics import QueueMetrics
-from kubette.kube_apiserver._batch import ALONE, Batch
 from kubette.kube_apiserver.admission.interfaces import Chain
 from kubette.kube_apiserver.allocators.services import Reservation, ServiceAllocators
 from kubette.kube_apiserver.audit.auditor import Auditor, NoAuditor
 from kubette.kube_apiserver.audit.trail import UNRECORDED, Trail
 from kubette.kube_apiserver.auth.interfaces import Authorizer, UserInfo
+from kubette.kube_apiserver.batch import ALONE, Batch
 from kubette.kube_apiserver.catalogue.definition import Definition
 from kubette.kube_apiserver.catalogue.live import Catalogue
 from kubette.kube_apiserver.catalogue.snapshot import Snapshot

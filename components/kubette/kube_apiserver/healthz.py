@@ -5,7 +5,7 @@ from collections.abc import Awaitable, Callable, Collection, Mapping
 from kubette.component_base.monitoring.slis import Slis
 from kubette.kube_apiserver.filters import answer
 from kubette.kube_apiserver.filters.answer import Answer
-from kubette.stdx import _go_quoting
+from kubette.stdx import go_quoting
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 Check = Callable[[], Awaitable[str | None]]  # None when healthy, else the reason (which is not shown)
@@ -46,7 +46,7 @@ class Health:
             lines.append(f"[+]{check} ok\n" if reason is None else f"[-]{check} failed: reason withheld\n")
         unknown = sorted(excluded - set(checks))
         if unknown:
-            names = ",".join(map(_go_quoting.quoted, unknown))
+            names = ",".join(map(go_quoting.quoted, unknown))
             lines.append(f"warn: some health checks cannot be excluded: no matches for {names}\n")
         if failed:
             return answer.text("".join(lines) + f"{endpoint} check failed\n", 500)

@@ -20,11 +20,10 @@ from kubette.apimachinery.request_info import RequestInfo
 from kubette.apimachinery.status import ApiError
 from kubette.component_base import logs
 from kubette.component_base.cli import flags
-from kubette.component_base.http import _http2_requests
+from kubette.component_base.http import http2_requests
 from kubette.component_base.monitoring.metrics import Table
 from kubette.etcd_client import EtcdError
-from kubette.kube_apiserver import _long_responses, deprecation
-from kubette.kube_apiserver._batch import ALONE, Batch
+from kubette.kube_apiserver import deprecation, long_responses
 from kubette.kube_apiserver.audit import auditor as audit
 from kubette.kube_apiserver.audit.trail import UNRECORDED, Trail
 from kubette.kube_apiserver.auth import request_selectors
@@ -36,6 +35,7 @@ from kubette.kube_apiserver.auth.interfaces import (
     AuthzAttributes,
     UserInfo,
 )
+from kubette.kube_apiserver.batch import ALONE, Batch
 from kubette.kube_apiserver.catalogue.definition import Definition
 from kubette.kube_apiserver.core import Call, Core
 from kubette.kube_apiserver.extensions.custom_resources.serving import Serving
@@ -51,7 +51,7 @@ from kubette.kube_apiserver.storage import store
 from kubette.kube_apiserver.storage.record import Unreadable
 from kubette.kube_apiserver.verbs import create, delete, deletecollection, get, patch, update, watch
 from kubette.kube_apiserver.verbs import list as list_verb
-from kubette.stdx._go_quoting import quoted
+from kubette.stdx.go_quoting import quoted
 
 log = logs.logger(__name__)
 
@@ -149,7 +149,7 @@ class Server:
             response = await self._respond(request, progress)
             if progress.leave_seat is None:
                 return response
-            return await _long_responses.send(request, cast(web.Response, response), progress.deadline)
+            return await long_responses.send(request, cast(web.Response, response), progress.deadline)
         finally:
             if progress.leave_seat is not None:
                 progress.leave_seat()
@@ -266,7 +266,7 @@ class Server:
                     return progress.refuse(error.retry_after_s or RETRY_AFTER_S)
                 try:
                     result = await self._authorized(request, info, attrs, progress)
-                    if isinstance(result, Answer) and _long_responses.is_long(request, result):
+                    if isinstance(result, Answer) and long_responses.is_long(request, result):
                         progress.deadline = timeout.when()
                         progress.leave_seat = functools.partial(self._leave_seat, kind, mutating)
                     return result
@@ -284,7 +284,7 @@ class Server:
     def _limit_stranger(self, request: web.BaseRequest) -> None:
         """Take no further requests on the HTTP/2 connection of a client that has not authenticated."""
         if self._core.features["UnauthenticatedHTTP2DOSMitigation"]:
-            _http2_requests.make_last(request)
+            http2_requests.make_last(request)
 
     async def _take_seat(
         self, kind: Class | None, attrs: AuthzAttributes, mutating: bool, deadline_s: float | None, progress: _Progress

@@ -16,7 +16,7 @@ from kubette.component_base.monitoring.request_metrics import RequestMetrics
 from kubette.component_base.monitoring.slis import Slis
 from kubette.component_base.node.iptables import IptablesError, monitor
 from kubette.component_base.run import StartupError
-from kubette.kube_proxy import _health_server, config, conntrack, iptables
+from kubette.kube_proxy import config, conntrack, health_server, iptables
 from kubette.kube_proxy.config import Config
 from kubette.kube_proxy.iptables import Iptables
 from kubette.kube_proxy.nftables import Nftables
@@ -61,7 +61,7 @@ async def serve(options: config.Options) -> None:
             Client(client_config, "kube-proxy", field_manager="kube-proxy").measured(RequestMetrics(registry))
         )
         proxier = Proxier(client, backends, settings, SYSTEM_CLOCK, registry)
-        own_health = _health_server.application(proxier, families, 2 * settings.sync_s, SYSTEM_CLOCK, registry)
+        own_health = health_server.application(proxier, families, 2 * settings.sync_s, SYSTEM_CLOCK, registry)
         for failure, address, app in (
             ("Healthz server failed", settings.healthz_address, own_health),
             ("Starting metrics server failed", settings.metrics_address, _metrics(registry, mode, *backends.values())),

@@ -15,7 +15,7 @@ from kubette.client.informer import Handler, Informer
 from kubette.client.rest import Client
 from kubette.component_base import logs
 from kubette.component_base.node import pod_announcement
-from kubette.kube_proxy import _calico
+from kubette.kube_proxy import calico
 from kubette.kube_proxy.network_policy import compile_readable, is_isolated, slim_pod
 from kubette.kube_proxy.policy_filter import PolicyFilter
 from kubette.stdx import ip_family
@@ -103,7 +103,7 @@ class PolicyAgent:
         """Write one family's rules. Return the policies that have no effect, each with the reason."""
         rules, unreadable = compile_readable(policies, pods, namespaces, self._node, family)
         try:
-            await asyncio.to_thread(self._filters[family].apply, _calico.without_its_pods(rules))
+            await asyncio.to_thread(self._filters[family].apply, calico.without_its_pods(rules))
         except OSError as error:
             return [(policy, error.strerror or str(error)) for policy in policies]
         return [(policy, f"cannot read it: {error}") for policy, error in unreadable]

@@ -6,7 +6,7 @@ from typing import Any
 
 from kubette.component_base.configuration.config_shape import Between, Required, duration
 from kubette.kube_scheduler.plugins import node_resources, pod_topology_spread
-from kubette.stdx import _go_base64
+from kubette.stdx import go_base64
 
 POINTS = (
     "preEnqueue",
@@ -25,7 +25,7 @@ POINTS = (
 
 
 def _pem(text: str) -> str:
-    return _go_base64.decode(text).decode()
+    return go_base64.decode(text).decode()
 
 
 _PERCENT = Between(0, 100)

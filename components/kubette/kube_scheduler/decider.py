@@ -12,7 +12,7 @@ from kubette.client.informer import Handler, Informer, InformerFactory
 from kubette.client.store import by_namespace
 from kubette.component_base import logs, version
 from kubette.component_base.monitoring.metrics import Registry
-from kubette.kube_scheduler import _named_nodes, csi_watch, preemption
+from kubette.kube_scheduler import csi_watch, named_nodes, preemption
 from kubette.kube_scheduler.cache import Cache
 from kubette.kube_scheduler.device_watch import DeviceWatch
 from kubette.kube_scheduler.extenders import Extender
@@ -162,11 +162,11 @@ class Decider:
         profile = self.profile(policy)
         snapshot = self.snapshot()
         with self.nominations.seen_by(pod, self.cache.node) as has_guests:
-            refused = _named_nodes.rejections(profile, pod, snapshot)
+            refused = named_nodes.rejections(profile, pod, snapshot)
         if has_guests:
             # Nominated pods may never arrive. So a pod must also fit without them, because its affinity may depend on
             # them.
-            refused = _named_nodes.rejections(profile, pod, snapshot) | refused
+            refused = named_nodes.rejections(profile, pod, snapshot) | refused
         return refused
 
     async def filter(self, policy: Policy, pod: k8s.Pod) -> tuple[list[NodeInfo], dict[str, Rejection]]:

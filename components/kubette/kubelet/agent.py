@@ -21,14 +21,14 @@ from kubette.kubelet.containers.pod_resizer import PodResizer
 from kubette.kubelet.containers.pod_runner import PodRunner
 from kubette.kubelet.cri.cri_client import CriClient, CriError
 from kubette.kubelet.cri.runtime_state import PodRuntime
-from kubette.kubelet.decisions import _deadline, _reported_results, admission, eviction, pod_actions, preemption, resize
+from kubette.kubelet.decisions import admission, deadline, eviction, pod_actions, preemption, reported_results, resize
 from kubette.kubelet.decisions.probe_state import Kind
 from kubette.kubelet.devices.manager import DeviceManager
 from kubette.kubelet.measures import Measures
 from kubette.kubelet.node import admitter
 from kubette.kubelet.node.allocations import Allocations
 from kubette.kubelet.node.node_state import NodeState
-from kubette.kubelet.pods import _kill_wait, pod_spec
+from kubette.kubelet.pods import kill_wait, pod_spec
 from kubette.kubelet.pods.pod_manager import PodManager
 from kubette.kubelet.pods.pod_workers import PodWorkers, SyncOutcome, Termination
 from kubette.kubelet.pods.recorder import NORMAL, WARNING, EventRecorder
@@ -333,9 +333,9 @@ class Agent:
         uid = pod_spec.uid(pod)
         ready, started = self.prober.readiness(uid)
         # These stand in until the prober has seen the containers, as after a restart of the kubelet.
-        ready = dict.fromkeys(_reported_results.passed(pod, Kind.READINESS), True) | ready
-        started = dict.fromkeys(_reported_results.passed(pod, Kind.STARTUP), True) | started
-        reason = _deadline.EXCEEDED if _deadline.is_exceeded(pod, self._clock.wall()) else termination.reason
+        ready = dict.fromkeys(reported_results.passed(pod, Kind.READINESS), True) | ready
+        started = dict.fromkeys(reported_results.passed(pod, Kind.STARTUP), True) | started
+        reason = deadline.EXCEEDED if deadline.is_exceeded(pod, self._clock.wall()) else termination.reason
         allocation = None if is_terminal else self._allocations.get(uid)
         return container_statuses.Inputs(
             now=self._clock.wall(),
@@ -394,9 +394,9 @@ class Agent:
         uid = pod_spec.uid(pod)
         runtime = await self._look(uid)
         # This comes first, because a pod that has succeeded unseen still fails if its deadline has passed.
-        if _deadline.is_exceeded(self.shown(pod), self._clock.wall()):
-            self._recorder.pod(pod, NORMAL, *_deadline.EXCEEDED)
-            self.workers.terminate(uid, Termination(reason=_deadline.EXCEEDED))
+        if deadline.is_exceeded(self.shown(pod), self._clock.wall()):
+            self._recorder.pod(pod, NORMAL, *deadline.EXCEEDED)
+            self.workers.terminate(uid, Termination(reason=deadline.EXCEEDED))
             return SyncOutcome()
         status = self._set_status(pod, runtime)
         self.prober.trigger_readiness(uid)
@@ -404,8 +404,8 @@ class Agent:
         if pod_spec.is_finished(status):
             return SyncOutcome(is_terminal=True)
         for victim in self._victims.pop(uid, ()):
-            await _kill_wait.wait_killed(self.workers, self._recorder, victim, pod_spec.grace_period_s(victim))
-        deadline_s = _deadline.remaining_s(self.shown(pod), self._clock.wall())
+            await kill_wait.wait_killed(self.workers, self._recorder, victim, pod_spec.grace_period_s(victim))
+        deadline_s = deadline.remaining_s(self.shown(pod), self._clock.wall())
         if not await self._maybe_assign_devices(pod, runtime):
             return SyncOutcome()
         if not pod_spec.host_network(pod) and (network_error := self._node.network_error()):

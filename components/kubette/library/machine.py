@@ -13,7 +13,7 @@ from kubette.library.programs import TIMEOUT_S, Word
 from kubette.library.timeouts import ProgramTimeoutError
 from kubette.machines import layout, spec
 from kubette.machines.supervision import power
-from kubette.stdx import _shell
+from kubette.stdx import shell_quoting
 
 
 class Machine:
@@ -77,7 +77,7 @@ class Machine:
         except subprocess.TimeoutExpired as error:
             raise ProgramTimeoutError(error.cmd, error.timeout) from None
         if check and done.returncode:
-            raise ProgramError(f"{_shell.join(words)} on {self.name}", done.returncode, done.stdout, done.stderr)
+            raise ProgramError(f"{shell_quoting.join(words)} on {self.name}", done.returncode, done.stdout, done.stderr)
         return done
 
     def logs(self, unit: str = "", lines: int = 0) -> str:

@@ -18,9 +18,9 @@ from kubette.library.process_tree import ProcessTree
 from kubette.library.timeouts import ProgramTimeoutError
 from kubette.library.webhooks.bind_trap import BindTrap
 from kubette.machines.host import official_kubectl
-from kubette.stdx import _shell, polling
+from kubette.stdx import polling, shell_quoting
 from kubette.stdx.errors import KubetteError
-from kubette.tools import _faketime
+from kubette.tools import faketime
 from kubette.tools.chaos.targets import with_descendants
 
 if TYPE_CHECKING:
@@ -81,7 +81,9 @@ class Program:
         __tracebackhide__ = True
         done = self.run(*args, stdin=stdin, timeout=timeout)
         if done.returncode:
-            raise ProgramError(_shell.join([self._name, *map(str, args)]), done.returncode, done.stdout, done.stderr)
+            raise ProgramError(
+                shell_quoting.join([self._name, *map(str, args)]), done.returncode, done.stdout, done.stderr
+            )
         return done.stdout
 
 
@@ -206,7 +208,7 @@ class Started:
         variables = {**host_environment(self._inherited), **self._variables, **self._own_variables}
         if self._identity:
             command = self._identity.adapted(command)
-            command, variables = _faketime.for_host(self._identity.cluster_dir, command, variables)
+            command, variables = faketime.for_host(self._identity.cluster_dir, command, variables)
             start = functools.partial(followed_process.start, self._identity.cluster_dir)
         with open(self.log, "ab") as out:
             return start(

@@ -7,7 +7,7 @@ with client.Control(layout.of("kubette")) as control:
 
 from typing import Any
 
-from kubette.machines import _stopped_processes, layout, os_errors
+from kubette.machines import layout, os_errors, stopped_processes
 from kubette.machines.errors import ControlError
 from kubette.machines.statuses import MachineStatus, SupervisorStatus
 from kubette.stdx import json_lines, unix_sockets
@@ -55,7 +55,7 @@ class Control:
     def receive(self) -> dict[str, Any]:
         """Return the next response, whichever request it belongs to."""
         try:
-            _stopped_processes.wait_for_response(self._sock, self._cluster_dir)
+            stopped_processes.wait_for_response(self._sock, self._cluster_dir)
             return json_lines.receive(self._sock)
         except TimeoutError:
             raise ControlError("the cluster's supervisor does not respond") from None

@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 
 from kubette.oci import manifests, reference
 from kubette.oci.errors import ImageError
-from kubette.stdx import _go_base64, ip_family
+from kubette.stdx import go_base64, ip_family
 
 _DOCKER_HUB = ("index.docker.io", "registry-1.docker.io")
 
@@ -37,7 +37,7 @@ def of_entry(entry: object) -> Credentials:
 def _login(auth: str) -> tuple[str, str]:
     """Decode a user's name and password. As for the kubelet, the padding is optional. Raises ImageError."""
     try:
-        decoded = _go_base64.decode(auth, _go_base64.STD if auth.rstrip().endswith("=") else _go_base64.RAW_STD)
+        decoded = go_base64.decode(auth, go_base64.STD if auth.rstrip().endswith("=") else go_base64.RAW_STD)
     except ValueError as error:
         raise ImageError(f"unable to parse auth field: {error}") from None
     try:

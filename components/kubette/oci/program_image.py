@@ -11,7 +11,7 @@ from pathlib import Path
 
 from kubette.oci import archive, manifests, store
 from kubette.oci.errors import ImageError
-from kubette.stdx import _tar, system_trust
+from kubette.stdx import system_trust, tar
 
 NONROOT = 65532
 HOW_TO_BUILD = "build a Go program with CGO_ENABLED=0 GOOS=linux"
@@ -79,8 +79,8 @@ def _layer(name: str, program: bytes) -> bytes:
     authorities = Path(system_trust.source())
     if authorities.is_file():
         files["etc/ssl/certs/ca-certificates.crt"] = authorities.read_bytes()
-    entries = [_tar.header(path, kind=tarfile.DIRTYPE, mode=mode) for path, mode in _DIRECTORIES.items()]
-    entries.append(_tar.header("home/nonroot", kind=tarfile.DIRTYPE, mode=0o700, owner=(NONROOT, NONROOT)))
-    entries += [_tar.file(path, content) for path, content in files.items()]
-    entries.append(_tar.file(name, program, 0o755))
-    return _tar.archive(entries)
+    entries = [tar.header(path, kind=tarfile.DIRTYPE, mode=mode) for path, mode in _DIRECTORIES.items()]
+    entries.append(tar.header("home/nonroot", kind=tarfile.DIRTYPE, mode=0o700, owner=(NONROOT, NONROOT)))
+    entries += [tar.file(path, content) for path, content in files.items()]
+    entries.append(tar.file(name, program, 0o755))
+    return tar.archive(entries)

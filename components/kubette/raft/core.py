@@ -9,7 +9,6 @@ configurations (diss. §4).
 from collections.abc import Sequence
 
 from kubette.raft import candidate, confchange, follower, leader
-from kubette.raft._sizes import total_size
 from kubette.raft.member import CAMPAIGN_TRANSFER, Campaign, Member, Role
 from kubette.raft.messages import (
     NO_NODE,
@@ -20,6 +19,7 @@ from kubette.raft.messages import (
     MessageType,
 )
 from kubette.raft.quorum import VoteResult
+from kubette.raft.sizes import total_size
 
 
 class Raft(Member):

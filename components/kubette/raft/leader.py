@@ -2,7 +2,6 @@
 
 from collections.abc import Sequence
 
-from kubette.raft._sizes import total_size
 from kubette.raft.member import Member
 from kubette.raft.messages import (
     NO_NODE,
@@ -16,6 +15,7 @@ from kubette.raft.messages import (
 from kubette.raft.progress import Progress, State
 from kubette.raft.quorum import VoteResult, joint_vote_result
 from kubette.raft.read_index import MAX_PENDING
+from kubette.raft.sizes import total_size
 
 
 def take_office(raft: Member) -> None:

@@ -26,7 +26,7 @@ from kubette.kernel import descriptors, process_title, syscalls
 from kubette.runtime import launcher
 from kubette.runtime.one_id import interception
 from kubette.runtime.user_namespaces import membership
-from kubette.stdx import _guard_client, forking
+from kubette.stdx import forking, guard_client
 
 if TYPE_CHECKING:
     from kubette.runtime.launch import specs
@@ -172,7 +172,7 @@ def _further_process(order: Order, request: "specs.Spec") -> NoReturn:
         users = membership.of_process(process)
         user_namespace = users.open() if users else -1
         # Capabilities in a pod's own user namespace give no power over the host.
-        with _guard_client.joining_as_container(() if users else process["capabilities"]):
+        with guard_client.joining_as_container(() if users else process["capabilities"]):
             for namespace in ("net", "ipc", "uts", "mnt"):  # The last one hides the machine's /proc, which names them.
                 _join(request["pid"], namespace)
         if process["tty"]:

@@ -24,7 +24,7 @@ from kubette.kernel import process_title, syscalls
 from kubette.runtime.launch import identity, namespaces, seccomp, sysctls
 from kubette.runtime.one_id import interception
 from kubette.runtime.user_namespaces import membership
-from kubette.stdx import _guard_client, forking, interpreter_signals, system_errors
+from kubette.stdx import forking, guard_client, interpreter_signals, system_errors
 
 if TYPE_CHECKING:
     from kubette.runtime.launch import specs
@@ -272,7 +272,7 @@ def _build_root(spec: "specs.Spec", hooks: "Launch | None") -> None:
     from kubette.runtime.launch import rootfs
 
     syscalls.unshare(syscalls.CLONE_NEWNS)
-    with _guard_client.joining_as_container(spec["process"]["capabilities"]):
+    with guard_client.joining_as_container(spec["process"]["capabilities"]):
         rootfs.build(spec, hooks.root_mounted if hooks is not None else None)
 
 

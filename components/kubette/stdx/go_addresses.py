@@ -10,8 +10,8 @@ make a number octal.
 import re
 from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network, ip_network
 
-from kubette.stdx import _go_integers
-from kubette.stdx._go_quoting import quoted
+from kubette.stdx import go_integers
+from kubette.stdx.go_quoting import quoted
 
 Address = IPv4Address | IPv6Address
 Network = IPv4Network | IPv6Network
@@ -76,7 +76,7 @@ def split_host_port(text: str) -> tuple[str, str]:
 
 def parse_port(text: str) -> int:
     """Read the number of a port to dial or to listen on. An empty text is 0. Raises ValueError."""
-    number = _go_integers.int_or_none(text or "0")
+    number = go_integers.int_or_none(text or "0")
     if number is None or not 0 <= number <= PORT_MAX:
         raise ValueError(f"address {text}: invalid port")
     return number
@@ -122,7 +122,7 @@ def _unmapped(address: Address) -> Address:
 
 def _cidr(text: str, as_given: str) -> tuple[Address, Network]:
     written, _, length = text.partition("/")
-    bits = _go_integers.uint_or_none(length)
+    bits = go_integers.uint_or_none(length)
     if bits is None or ip_or_none(written) is None or bits > (128 if ":" in written else 32):
         raise ValueError(f"invalid CIDR address: {as_given}")
     address = _address(written)
@@ -139,7 +139,7 @@ def _prefix(text: str) -> tuple[Address, int]:
     address = parse_addr(written)
     if "%" in written:
         raise ValueError("IPv6 zones cannot be present in a prefix")
-    bits = _go_integers.int_or_none(length)
+    bits = go_integers.int_or_none(length)
     if bits is None or length != str(abs(bits)):
         raise ValueError(f"bad bits after slash: {quoted(length)}")
     if bits > address.max_prefixlen:

@@ -8,7 +8,7 @@ import base64
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from kubette.stdx import _go_base64
+from kubette.stdx import go_base64
 
 _BEGIN = b"-----BEGIN "
 _END = b"\n-----END "
@@ -60,7 +60,7 @@ def _block(label: bytes, lines: list[bytes]) -> Block | None:
         return None
     digits = b"".join(lines[headers:]).translate(None, b" \t")
     try:
-        content = _go_base64.decode(digits.decode("latin-1"))
+        content = go_base64.decode(digits.decode("latin-1"))
     except ValueError:
         return None
     return Block(label.removesuffix(_DASHES).decode(errors="replace"), content, has_headers=headers > 0)

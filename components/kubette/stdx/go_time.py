@@ -3,7 +3,7 @@
 import re
 from datetime import UTC, date, datetime, timedelta
 
-from kubette.stdx._go_quoting import as_bytes
+from kubette.stdx.go_quoting import as_bytes
 
 # The calendar repeats after this many years and days. That lets us reach the year 0, which Python lacks.
 CYCLE_YEARS = 400

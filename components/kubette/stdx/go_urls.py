@@ -11,7 +11,7 @@ import re
 from urllib.parse import SplitResult, quote, unquote, unquote_to_bytes, urljoin
 
 from kubette.stdx import go_addresses
-from kubette.stdx._go_quoting import as_bytes, quoted
+from kubette.stdx.go_quoting import as_bytes, quoted
 
 _SCHEME = re.compile("([A-Za-z][A-Za-z0-9+.-]*):")
 _CONTROL = re.compile("[\x00-\x1f\x7f]")

@@ -398,10 +398,10 @@ def _tagged(tag: str, text: str) -> object:
     """Resolve a tagged or quoted scalar. Raises YamlError if the value does not match its tag."""
     name = tag.removeprefix(_TAG)
     if name == "binary":
-        from kubette.stdx import _go_base64
+        from kubette.stdx import go_base64
 
         try:
-            return _go_base64.decode(text).decode(errors="replace")
+            return go_base64.decode(text).decode(errors="replace")
         except ValueError:
             raise YamlError("yaml: !!binary value contains invalid base64 data") from None
     kinds: dict[str, Any] = {"bool": bool, "int": int, "float": (int, float), "null": type(None)}

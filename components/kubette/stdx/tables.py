@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 
-from kubette.stdx._printable import printable
+from kubette.stdx.printable import printable
 
 
 def table(rows: Sequence[tuple[str, ...]]) -> str:

@@ -7,7 +7,7 @@ its own for a NUL in a path, and for an argument that is not UTF-8. No caller ex
 import re
 from collections.abc import Iterable, Mapping
 
-from kubette.stdx._go_quoting import quoted
+from kubette.stdx.go_quoting import quoted
 
 _STRAY_BYTE = re.compile("[\udc80-\udcff]")  # Python reads a byte that is not UTF-8 as one of these.
 

@@ -29,7 +29,7 @@ from kubette.explorer.running.pool import Pool
 from kubette.explorer.running.run import OUTPUT, Run
 from kubette.explorer.running.search import FaultSearch
 from kubette.explorer.running.workers import LocalWorker, Worker
-from kubette.stdx import _shell
+from kubette.stdx import shell_quoting
 from kubette.testing import explorer_workers
 from kubette.testing.cluster import Cluster
 from kubette.testing.clusters import EXPLORER, HAS_VERDICT, Clusters
@@ -152,7 +152,7 @@ class Exploration:
             words.append(f"--kubette-upstream={upstream}")
         if (directory := self._config.getoption("kubette_report_dir")) != options.REPORT_DIR:
             words.append(f"--kubette-report-dir={directory}")
-        return f"{_shell.join(words)} {options.replaying('--kubette-', self._given, str(trial))}"
+        return f"{shell_quoting.join(words)} {options.replaying('--kubette-', self._given, str(trial))}"
 
     def _perform(self, run: Run) -> None:
         self._run = run

@@ -13,8 +13,8 @@ from kubette.cluster import fault_journal as faults
 from kubette.cluster.access import journal
 from kubette.cluster.access.machine_commands import tail
 from kubette.library.cluster import Cluster
-from kubette.stdx import _shell
-from kubette.stdx._printable import printable
+from kubette.stdx import shell_quoting
+from kubette.stdx.printable import printable
 from kubette.testing import operator_report
 from kubette.testing.cluster import Cluster as FixtureCluster
 from kubette.tools.log_check import reader
@@ -105,7 +105,7 @@ def _own_logs(cluster: Cluster) -> Iterator[tuple[str, list[str]]]:
     for started in cluster.started:
         code = started.process.poll()
         yield (
-            f"output of {_shell.join(started.command)}",
+            f"output of {shell_quoting.join(started.command)}",
             tail(started.log, LINES_OF_OWN) + ([] if code is None else [f"(exit code {code})"]),
         )
 

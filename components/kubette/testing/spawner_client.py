@@ -9,7 +9,7 @@ from typing import Any
 
 from kubette.cluster import fault_journal
 from kubette.cluster.errors import CommandError
-from kubette.machines import _stopped_processes, layout
+from kubette.machines import layout, stopped_processes
 from kubette.machines.isolation import apparmor
 from kubette.stdx import json_lines, unix_sockets
 
@@ -29,7 +29,7 @@ class Connection:
             try:
                 json_lines.send(self._socket, {"method": method, "params": params})
                 while True:
-                    _stopped_processes.wait_for_response(self._socket, self._cluster_dir)
+                    stopped_processes.wait_for_response(self._socket, self._cluster_dir)
                     message = json_lines.receive(self._socket)
                     if "error" in message:
                         raise CommandError(message["error"])

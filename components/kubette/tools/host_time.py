@@ -9,7 +9,7 @@ from kubette.machines.disk import clocks
 from kubette.machines.go_clock.following import LEFT_ALONE
 from kubette.machines.isolation import processes
 from kubette.stdx import clock
-from kubette.tools import _faketime
+from kubette.tools import faketime
 from kubette.tools.chaos.targets import Process, Site
 from kubette.tools.host_view import read_text
 
@@ -69,8 +69,8 @@ def _reason(cluster_dir: layout.Layout, go: clocks.GoPrograms, pid: int) -> str 
         return None
     if pid in go.reasons:  # Go does not ask the C library for the time, so libfaketime cannot help.
         return go.reasons[pid]
-    if _faketime.is_loaded(pid):
-        return _faketime.mistake(cluster_dir, pid)
+    if faketime.is_loaded(pid):
+        return faketime.mistake(cluster_dir, pid)
     if go.silent_tracers:
         return f"kubette's tracer did not respond: {min(go.silent_tracers.values())}"
     return NOT_GO

@@ -2,15 +2,15 @@
 
 import functools
 
-from kubette.tools.lab import _variants, exercise, library
+from kubette.tools.lab import exercise, library, variants
 
 
 @functools.cache
 def of(name: str) -> list[exercise.Exercise]:
     """Return the variants in the order of their seeds. The first is the course's."""
-    seeds = _variants.covering_seeds(library.own(name).documents[0])
+    seeds = variants.covering_seeds(library.own(name).documents[0])
     return [exercise.parse(name, document(name, seed)) for seed in seeds]
 
 
 def document(name: str, seed: int) -> dict[str, object]:
-    return _variants.resolve(name, library.own(name).documents[0], seed)
+    return variants.resolve(name, library.own(name).documents[0], seed)

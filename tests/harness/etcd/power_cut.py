@@ -18,8 +18,8 @@ from pathlib import Path
 from typing import BinaryIO
 
 from kubette.etcd import app
-from kubette.etcd.storage._pinned_disk import PinnedDisk
 from kubette.etcd.storage.disk import SYSTEM_DISK, Buffer, SystemDisk
+from kubette.etcd.storage.pinned_disk import PinnedDisk
 
 SECTOR_BYTES = 512
 

@@ -3,8 +3,7 @@
 import asyncio
 import struct
 
-from kubette.component_base.http import _hpack as hpack
-from kubette.component_base.http import _http2 as http2
+from kubette.component_base.http import hpack, http2
 
 WAIT_S = 30.0
 

@@ -1,7 +1,7 @@
 """Texts are quoted as by Go's `%q`."""
 
-from kubette.stdx import _go_quoting
+from kubette.stdx import go_quoting
 
 
 def test_only_what_cannot_be_printed_is_escaped() -> None:
-    assert _go_quoting.quoted('é "\\\n\0\x7f\xa0\udcff\U000e0001') == r'"é \"\\\n\x00\x7f\u00a0\xff\U000e0001"'
+    assert go_quoting.quoted('é "\\\n\0\x7f\xa0\udcff\U000e0001') == r'"é \"\\\n\x00\x7f\u00a0\xff\U000e0001"'

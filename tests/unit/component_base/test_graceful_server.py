@@ -13,7 +13,7 @@ from harness.processes.eventually import eventually_async
 from harness.tls import pki
 from harness.tls.engines import openssl_library  # noqa: F401
 from kubette.component_base.crypto import tls, tls_clients
-from kubette.component_base.http import _graceful_server, _http2_frames
+from kubette.component_base.http import graceful_server, http2_frames
 
 
 async def echo(request):
@@ -26,7 +26,7 @@ async def serving(directory):
     issued = authority.issue("server", addresses=["127.0.0.1"])
     context = tls.server_context(issued.cert, issued.key, authority.cert, kind=tls_clients.Context)
     context.set_ciphers("DEFAULT")
-    server = _graceful_server.Server(echo, _graceful_server.http2_settings(0))
+    server = graceful_server.Server(echo, graceful_server.http2_settings(0))
     async with server.running("127.0.0.1", 0, context) as port:
         yield server, port
 
@@ -65,5 +65,5 @@ async def test_http2_refuses_a_cipher_without_authenticated_encryption(tmp_path)
     context.set_alpn_protocols(["h2"])
     async with serving(tmp_path) as (_, port):
         reader, writer = await asyncio.open_connection("127.0.0.1", port, ssl=context)
-        assert bytes([_http2_frames.INADEQUATE_SECURITY]) + b"Prohibited" in await reader.read()
+        assert bytes([http2_frames.INADEQUATE_SECURITY]) + b"Prohibited" in await reader.read()
         writer.close()

@@ -9,9 +9,9 @@ from aiohttp import web
 from hpack import Decoder
 
 from harness.etcd.raw_http2 import Wire
-from kubette.component_base.http import _graceful_server, _hpack, _http2, _http2_requests
-from kubette.component_base.http import _http2_frames as frames
-from kubette.component_base.http._http2_frames import ACK, DATA, END_STREAM, GOAWAY, HEADERS, PING, RST_STREAM, frame
+from kubette.component_base.http import graceful_server, hpack, http2, http2_requests
+from kubette.component_base.http import http2_frames as frames
+from kubette.component_base.http.http2_frames import ACK, DATA, END_STREAM, GOAWAY, HEADERS, PING, RST_STREAM, frame
 from kubette.stdx.tasks import Scope
 
 pytestmark = pytest.mark.looptime
@@ -37,7 +37,7 @@ async def handle(request):
 
 
 def head(stream, path=b"/", *more, flags=END_STREAM, method=b"POST"):
-    block = _hpack.encode([(b":method", method), (b":scheme", b"https"), (b":path", path), *more])
+    block = hpack.encode([(b":method", method), (b":scheme", b"https"), (b":path", path), *more])
     return frames.header_frames(stream, block, flags)
 
 
@@ -48,8 +48,8 @@ def reset(stream):
 class Peer(Wire):
     def __init__(self, scope):
         super().__init__()
-        handler = _http2_requests.Handler(handle, _graceful_server.http2_settings(4), scope, self)
-        self.connection = _http2.Connection(handler, self)
+        handler = http2_requests.Handler(handle, graceful_server.http2_settings(4), scope, self)
+        self.connection = http2.Connection(handler, self)
 
     async def send(self, *sent):
         self.connection.data_received(b"".join(sent))

@@ -7,7 +7,7 @@ from urllib.parse import urlsplit
 import pytest
 
 from kubette.component_base.http import http_client
-from kubette.component_base.http._proxy_rules import proxy_of
+from kubette.component_base.http.proxy_rules import proxy_of
 
 
 class Echo(http.server.BaseHTTPRequestHandler):

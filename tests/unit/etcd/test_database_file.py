@@ -8,8 +8,8 @@ import pytest
 
 from kubette.etcd.state.apply import empty_state
 from kubette.etcd.storage import snapshotter
-from kubette.etcd.storage._pinned_disk import PinnedDisk
 from kubette.etcd.storage.database_file import DatabaseFile
+from kubette.etcd.storage.pinned_disk import PinnedDisk
 from kubette.raft.messages import ConfState
 
 

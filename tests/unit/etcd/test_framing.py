@@ -6,10 +6,8 @@ import struct
 import pytest
 
 from harness.etcd.raw_http2 import Wire
-from kubette.component_base.http import _hpack as hpack
-from kubette.component_base.http import _http2 as http2
-from kubette.component_base.http import _http2_frames
-from kubette.component_base.http._http2 import CONTINUATION, DATA, END_HEADERS, END_STREAM, HEADERS, PADDED, PING, frame
+from kubette.component_base.http import hpack, http2, http2_frames
+from kubette.component_base.http.http2 import CONTINUATION, DATA, END_HEADERS, END_STREAM, HEADERS, PADDED, PING, frame
 from kubette.etcd.serving import http1, listener
 from kubette.etcd.serving.grpc import GrpcHandler, Method
 from kubette.etcd_api import errors, rpc_pb2
@@ -83,7 +81,7 @@ def events(wire):
             found.append(payload)
         elif kind == http2.RST_STREAM:
             found.append(f"reset {payload[3]}")
-        elif kind == _http2_frames.GOAWAY:
+        elif kind == http2_frames.GOAWAY:
             found.append(f"goaway {payload[7]}")
         elif kind == PING:
             found.append("pong" if flags else "ping")
@@ -119,14 +117,14 @@ async def test_frames_get_their_responses():
         "padded headers": ([frame(HEADERS, END_HEADERS | PADDED, 1, b"\1" + block() + b"x"), last], ECHOED),
         "continued": (
             [
-                frame(HEADERS, _http2_frames.HAS_PRIORITY, 1, bytes(5)),
+                frame(HEADERS, http2_frames.HAS_PRIORITY, 1, bytes(5)),
                 frame(CONTINUATION, END_HEADERS, 1, block()),
                 last,
             ],
             ECHOED,
         ),
         "continued elsewhere": ([frame(HEADERS, 0, 1, b""), frame(CONTINUATION, END_HEADERS, 3, b"")], protocol),
-        "short priority": ([frame(HEADERS, _http2_frames.HAS_PRIORITY, 1, bytes(4))], size),
+        "short priority": ([frame(HEADERS, http2_frames.HAS_PRIORITY, 1, bytes(4))], size),
         "bad compression": ([frame(HEADERS, END_HEADERS, 1, b"\x80")], ["goaway 9", "closed"]),
         "trailers": ([head(), more, trailers], ECHOED),
         "late frames": ([head(), last, window(1, 1), reset], ECHOED),
@@ -152,7 +150,7 @@ async def test_frames_get_their_responses():
         "short setting": ([frame(http2.SETTINGS, 0, 0, b"\1")], size),
         "short ping": ([frame(PING, 0, 0, b"\1")], size),
         "small frames": ([setting(5, 16383)], protocol),
-        "push": ([frame(_http2_frames.PUSH_PROMISE, 0, 1, b"")], protocol),
+        "push": ([frame(http2_frames.PUSH_PROMISE, 0, 1, b"")], protocol),
         "ignored frames": ([frame(99, 0, 0, bytes(16384)), frame(PING, http2.ACK, 0, bytes(8)), setting(5, 16384)], []),
         "too many streams": ([head(), head(stream=3), head(stream=5)], ["reset 7"]),
         "room after a reset": ([head(), head(stream=3), reset, head(stream=5)], []),

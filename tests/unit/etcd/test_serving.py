@@ -11,9 +11,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from harness.etcd.raw_http2 import Wire
-from kubette.component_base.http import _hpack as hpack
-from kubette.component_base.http import _http2 as http2
-from kubette.component_base.http import _http2_frames
+from kubette.component_base.http import hpack, http2, http2_frames
 from kubette.etcd.serving.grpc import Call, GrpcHandler, MessageStream, Method
 from kubette.etcd_api import errors
 from kubette.stdx.tasks import Scope
@@ -156,7 +154,7 @@ async def test_small_responses_stop_at_the_window_that_the_client_gave() -> None
 
 async def test_a_client_that_resets_its_call_cancels_what_it_waited_for() -> None:
     waiting = asyncio.get_running_loop().create_future()
-    reset = http2.frame(http2.RST_STREAM, 0, 1, _http2_frames.CANCEL.to_bytes(4))
+    reset = http2.frame(http2.RST_STREAM, 0, 1, http2_frames.CANCEL.to_bytes(4))
     async with Scope() as scope:
         handler = GrpcHandler({b"/s/Slow": Method(lambda body: waiting)}, 1000, scope)
         http2.Connection(handler, Wire()).data_received(SETTINGS + request(1, b"/s/Slow", b"") + reset)
@@ -217,7 +215,7 @@ async def test_data_stays_within_the_window_the_client_gave() -> None:
 )
 async def test_a_peer_that_breaks_the_rules_is_sent_away(broken: bytes) -> None:
     wire = await connected(SETTINGS + broken)
-    assert wire.frames()[-1][0] == _http2_frames.GOAWAY
+    assert wire.frames()[-1][0] == http2_frames.GOAWAY
     assert wire.closing
 
 
@@ -331,7 +329,7 @@ async def test_calls_that_were_answered_may_be_cancelled_without_end(monkeypatch
             await asyncio.sleep(0)
             connection.data_received(
                 b"".join(
-                    http2.frame(http2.RST_STREAM, 0, stream, struct.pack(">I", _http2_frames.CANCEL))
+                    http2.frame(http2.RST_STREAM, 0, stream, struct.pack(">I", http2_frames.CANCEL))
                     for stream in streams
                 )
             )

@@ -10,7 +10,7 @@ from kubette.client.resources import Resource
 from kubette.explorer.decisions.activity import Activity
 from kubette.explorer.decisions.recording import Change, Recording, Request
 from kubette.explorer.decisions.reference import Reference
-from kubette.explorer.generated import _refusals, _statuses, checks, health, keeping, regression, scenario, signs
+from kubette.explorer.generated import checks, health, keeping, refusals, regression, scenario, signs, statuses
 from kubette.explorer.generated.checks import Expectation, Stop
 from kubette.explorer.generated.sample import Subject
 
@@ -148,7 +148,7 @@ def test_a_fault_is_not_blamed_for_a_status_that_may_vary_by_itself(usual, distu
     def run(status):
         return stop(thing("Shop", metadata={"generation": 2}, status=status)).recording
 
-    may_vary = functools.partial(_statuses.may_vary, scenario.parse("sample -> spec.size=3").scenario)
+    may_vary = functools.partial(statuses.may_vary, scenario.parse("sample -> spec.size=3").scenario)
     assert bool(Reference([run(usual)], 1, may_vary).differences(run(disturbed))) == is_reported
 
 
@@ -395,7 +395,7 @@ def refusals_of(*resources):
     refused = stop()
     for resource in resources:
         refused.recording.requests += [Request("op", "update", resource, "books", code=422, message="immutable")] * 2
-    return _refusals.untold(refused, LABEL, [])
+    return refusals.untold(refused, LABEL, [])
 
 
 def test_a_written_test_checks_the_last_of_many_symptoms():

@@ -5,7 +5,7 @@ import pytest
 from kubette.component_base.cli import flags
 from kubette.component_base.run import StartupError
 from kubette.kube_apiserver import config
-from kubette.kube_apiserver.bootstrap._master_count import with_address
+from kubette.kube_apiserver.bootstrap.master_count import with_address
 from kubette.program_options.kube_apiserver import options as apiserver_options
 
 GOOD = ["--etcd-servers=http://127.0.0.1:2379", "--service-cluster-ip-range=10.96.0.0/12"]

@@ -10,7 +10,7 @@ from harness.kube_api import controllers_in_process
 from kubette.apimachinery import timestamps
 from kubette.client import resources
 from kubette.component_base.monitoring.metrics import Registry
-from kubette.kube_proxy import _health_server, config, proxier
+from kubette.kube_proxy import config, health_server, proxier
 from kubette.stdx.ip_family import IPV4
 from kubette.stdx.tasks import Scope
 
@@ -86,7 +86,7 @@ class BrokenMachine(Machine):
 
 
 async def _ask_health(proxy, clock, path, timeout_s):
-    app = _health_server.application(proxy, [IPV4], timeout_s, clock, Registry())
+    app = health_server.application(proxy, [IPV4], timeout_s, clock, Registry())
     async with TestClient(TestServer(app)) as client, client.get(path) as response:
         return response.status, await response.json()
 

@@ -15,7 +15,7 @@ from harness.clusters.kubeadm_machine import (
 )
 from kubette.api import releases
 from kubette.component_base.installation import replacement
-from kubette.kubeadm.control_plane._etcd_health import Status, objections
+from kubette.kubeadm.control_plane.etcd_health import Status, objections
 
 pytestmark = pytest.mark.root
 

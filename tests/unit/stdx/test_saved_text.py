@@ -5,8 +5,8 @@ import subprocess
 import pytest
 
 from harness.samples import spellings
-from kubette.stdx import _shell, saved_text
-from kubette.stdx._printable import printable
+from kubette.stdx import saved_text, shell_quoting
+from kubette.stdx.printable import printable
 
 TEXT = "name: Grüße\n\nsize: 3 µm\n"
 
@@ -51,11 +51,11 @@ def test_printable_text_cannot_control_a_terminal() -> None:
 
 def test_each_word_of_a_printed_command_reaches_its_program_whole() -> None:
     words = ["a;echo b", "$(echo c) `echo d`", "it's", "", "~", "*", "e\nf\x1b[2K'\\\u202e1", "Grüße"]
-    line = _shell.command(r"printf '%s\0'", *words)
+    line = shell_quoting.command(r"printf '%s\0'", *words)
     assert line.isprintable()
     assert subprocess.check_output(["bash", "-c", line]).decode().split("\0") == [*words, ""]
 
 
 def test_a_name_does_not_become_a_flag() -> None:
-    assert _shell.command("kubectl edit role", "a", flags=["-n", "b"]) == "kubectl edit role a -n b"
-    assert _shell.command("kubectl edit role", "--all", flags=["-n", "b"]) == "kubectl edit role -n b -- --all"
+    assert shell_quoting.command("kubectl edit role", "a", flags=["-n", "b"]) == "kubectl edit role a -n b"
+    assert shell_quoting.command("kubectl edit role", "--all", flags=["-n", "b"]) == "kubectl edit role -n b -- --all"

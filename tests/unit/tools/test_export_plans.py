@@ -10,7 +10,7 @@ import pytest
 from kubette.api import releases
 from kubette.cluster import progress
 from kubette.machines import spec
-from kubette.stdx import _tar
+from kubette.stdx import tar
 from kubette.tools.export import left_behind, tar_stream, transfer, volumes, webhooks
 from kubette.tools.export.facts import Facts
 
@@ -87,7 +87,7 @@ def test_tar_restores_holes_and_attributes(tmp_path):
     except OSError:
         pytest.skip("this file system has no extended attributes")
     name = "ü" * 100
-    archive = b"".join([*tar_stream.Packer(keeps_holes=True).entry(str(source), name), _tar.END])
+    archive = b"".join([*tar_stream.Packer(keeps_holes=True).entry(str(source), name), tar.END])
     subprocess.run(["tar", "-x", "--xattrs"], input=archive, cwd=tmp_path, check=True)
     with (tmp_path / name).open("rb") as copy:
         assert os.pread(copy.fileno(), 5, (9 << 30) - 1) == b"\0far\0"

@@ -16,7 +16,7 @@ from harness.documents.documentation import ROOT
 from kubette.cli.lab import flags, run
 from kubette.cluster.errors import CommandError
 from kubette.machines import layout, spec
-from kubette.tools.lab import _outages, exam, exercise, library, texts
+from kubette.tools.lab import exam, exercise, library, outage_list, texts
 from kubette.tools.lab.session import Session
 
 DOCUMENT: dict[str, Any] = {
@@ -35,7 +35,7 @@ DOCUMENT: dict[str, Any] = {
 
 
 def outages() -> list[exercise.Exercise]:
-    return [library.own(name).exercise() for name in _outages.names()]
+    return [library.own(name).exercise() for name in outage_list.names()]
 
 
 def all_of_ours() -> list[exercise.Exercise]:
@@ -50,7 +50,7 @@ def test_the_manual_names_every_outage_with_its_postmortem() -> None:
 
 def test_no_outage_is_in_the_course_or_can_be_in_an_exam() -> None:
     course, _ = library.find("")
-    assert {source.name for source in course}.isdisjoint(_outages.names())
+    assert {source.name for source in course}.isdisjoint(outage_list.names())
     assert [one.name for one in outages() if one.suits_exam] == []
 
 
@@ -179,7 +179,7 @@ def test_the_list_needs_no_cluster(
     monkeypatch.setenv("KUBETTE_HOME", str(tmp_path))
     assert run(flags().parse(["list"])) == 0
     listed = [line.split()[0] for line in capsys.readouterr().out.splitlines()]
-    assert listed == ["NAME", *library.names(), *_outages.names()]
+    assert listed == ["NAME", *library.names(), *outage_list.names()]
     assert list(tmp_path.iterdir()) == []
 
 

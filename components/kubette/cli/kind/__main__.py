@@ -8,7 +8,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from kubette.cli import _encoding
+from kubette.cli import encoding
 from kubette.cli.kind import clusters, kubeconfigs, loading, logs, options, version
 from kubette.cluster import causes, failure
 from kubette.cluster.access.engine_images import SaveError
@@ -55,7 +55,7 @@ _SWITCHES = ("-h", "--help", "-q", "--quiet", "--version")  # the flags of group
 
 def main(argv: Sequence[str] | None = None) -> int:
     if argv is None:
-        _encoding.use_utf8()
+        encoding.use_utf8()
     words = sys.argv[1:] if argv is None else list(argv)
     if words[:1] == ["help"]:
         words = [*words[1:], "--help"]

@@ -13,7 +13,7 @@ from kubette.cluster.operations import session
 from kubette.cluster.progress import Progress
 from kubette.component_base.cli.flags import FlagError
 from kubette.machines import layout
-from kubette.stdx import _shell
+from kubette.stdx import shell_quoting
 
 
 def create(given: options.Create) -> None:
@@ -24,9 +24,9 @@ def create(given: options.Create) -> None:
             context = _create(given, document)
     except ClusterError as error:
         raise CommandError(f"failed to create cluster: {error}") from error
-    example = f"kubectl cluster-info --context {_shell.quote(context)}"
+    example = f"kubectl cluster-info --context {shell_quoting.quote(context)}"
     if given.kubeconfig:
-        example += f" --kubeconfig {_shell.quote(given.kubeconfig)}"
+        example += f" --kubeconfig {shell_quoting.quote(given.kubeconfig)}"
     say(f'Set kubectl context to "{context}"')
     say(f"You can now use your cluster with:\n\n{example}")
 

@@ -14,15 +14,15 @@ from kubette.cluster.access import on_machines
 from kubette.machines import client, layout
 from kubette.machines.disk import real_node, root_tree
 from kubette.oci import archive, errors, reference
-from kubette.stdx import _tar
+from kubette.stdx import tar
 
 IMPORT_TIMEOUT_S = 3600.0
 
 
 def _add(file: IO[bytes], name: str, size: int, pieces: Iterable[bytes]) -> None:
-    file.write(_tar.header(name, size))
+    file.write(tar.header(name, size))
     file.writelines(pieces)
-    file.write(_tar.padding(size))
+    file.write(tar.padding(size))
 
 
 def _save(file: IO[bytes], packed: archive.Packed, names: list[reference.Reference]) -> None:
@@ -35,7 +35,7 @@ def _save(file: IO[bytes], packed: archive.Packed, names: list[reference.Referen
         _add(file, name, len(document), [document])
     for name, source in layers.items():
         _add(file, name, source.blob.size, source.open(Path(os.devnull)))
-    file.write(_tar.END)
+    file.write(tar.END)
     file.flush()
 
 

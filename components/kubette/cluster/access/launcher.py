@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import IO
 
 from kubette.cluster.errors import CommandError
-from kubette.kernel import _mount_table, _mountinfo
+from kubette.kernel import mount_entries, mount_table
 from kubette.stdx import polling
 
 SESSION_VARIABLE = "KUBETTE_LAUNCHER_SESSION"
@@ -133,14 +133,14 @@ def publish(port: int, protocol: str = "TCP", substitute: int = 0) -> None:
 def shared_directories(mount_table: str) -> list[Path]:
     """Return the mount points that lead out of the container. The user may have deleted a directory meanwhile."""
     found = []
-    for mount in _mountinfo.parse(mount_table):
+    for mount in mount_entries.parse(mount_table):
         if mount.point not in _OWN_MOUNTS and not mount.root.endswith("//deleted"):
             found.append(Path(mount.point))
     return found
 
 
 def is_shared(path: Path) -> bool:
-    return any(map(path.is_relative_to, shared_directories(_mount_table.text())))
+    return any(map(path.is_relative_to, shared_directories(mount_table.text())))
 
 
 def share(name: str) -> None:

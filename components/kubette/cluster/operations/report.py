@@ -7,7 +7,7 @@ from typing import TypedDict
 from kubette.cluster.operations import journal, lock
 from kubette.machines import layout, spec
 from kubette.machines.host import ownership
-from kubette.stdx import _shell
+from kubette.stdx import shell_quoting
 
 
 class Unfinished(TypedDict):
@@ -66,7 +66,7 @@ def typed(cluster_dir: layout.Layout, words: str) -> str:
     """Return a command for this cluster, in quotes. The caller quotes the names and paths in `words`."""
     name = cluster_dir.root.name
     flags = [] if name == spec.DEFAULT_NAME else ["--name", name]
-    return f'"{_shell.command(f"kubette {words}", flags=flags)}"'
+    return f'"{shell_quoting.command(f"kubette {words}", flags=flags)}"'
 
 
 def _start_time(entry: journal.Entry) -> str:

@@ -14,7 +14,7 @@ from kubette.cluster_dns.corefile import Directive
 from kubette.cluster_dns.forwarder import Forwarder, Route, TooManyQueries
 from kubette.cluster_dns.query_metrics import QueryMetrics
 from kubette.component_base.cli import addresses
-from kubette.stdx import _go_integers, go_addresses, input_files
+from kubette.stdx import go_addresses, go_integers, input_files
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 T = TypeVar("T")
@@ -60,7 +60,7 @@ def _listed(directive: Directive, option: str, parse: Callable[[list[str]], Iter
 
 
 def _limit(text: str) -> int:
-    limit = _go_integers.atoi(text)
+    limit = go_integers.atoi(text)
     if limit < 0:
         raise ValueError(f"max_concurrent can't be negative: {limit}")
     return limit

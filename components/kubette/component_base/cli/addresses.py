@@ -2,9 +2,9 @@
 
 import re
 
-from kubette.stdx import _go_integers, go_addresses
-from kubette.stdx._go_quoting import quoted
+from kubette.stdx import go_addresses, go_integers
 from kubette.stdx.go_addresses import PORT_MAX
+from kubette.stdx.go_quoting import quoted
 
 
 def ip(text: str) -> str:
@@ -50,7 +50,7 @@ def parse_port_range(text: str) -> range:
     """Parse `PORT`, `FIRST-LAST` or `FIRST+MORE`. Raises ValueError."""
     if "-" in text and "+" in text:
         raise ValueError(f"unable to parse port range: {text}")
-    numbers = [_go_integers.atoi(part) for part in re.split("[-+]", text, maxsplit=1)]
+    numbers = [go_integers.atoi(part) for part in re.split("[-+]", text, maxsplit=1)]
     first = numbers[0]
     last = sum(numbers) if "+" in text else numbers[-1]
     if max(first, last) > PORT_MAX:

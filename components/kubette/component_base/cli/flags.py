@@ -12,8 +12,8 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Any, TypeVar
 
-from kubette.stdx import _go_integers, go_booleans, go_durations
-from kubette.stdx._go_quoting import quoted
+from kubette.stdx import go_booleans, go_durations, go_integers
+from kubette.stdx.go_quoting import quoted
 
 
 class FlagError(Exception):
@@ -51,12 +51,12 @@ def parse_bool(text: str) -> bool:
 
 def parse_int(text: str, bits: int = 64) -> int:
     """Read a flag's number, which is written like a Go literal: `0x10` is hexadecimal, and `010` is octal."""
-    return _go_integers.parse_int(text, 0, bits)
+    return go_integers.parse_int(text, 0, bits)
 
 
 def parse_uint(text: str) -> int:
     """Read a flag's number that has no sign."""
-    return _go_integers.parse_uint(text, 0)
+    return go_integers.parse_uint(text, 0)
 
 
 def parse_float(text: str) -> float:
@@ -431,5 +431,5 @@ def _in_gos_words(flag: Flag, value: str, error: ValueError) -> str:
         return f'invalid boolean value "{value}" for -{flag.name}: parse error'
     cause = str(error)
     if is_malformed and flag.kind in ("int", "uint", "float", "duration"):
-        cause = _go_integers.cause_in_flag_package(error)
+        cause = go_integers.cause_in_flag_package(error)
     return f'invalid value "{value}" for flag -{flag.name}: {cause}'

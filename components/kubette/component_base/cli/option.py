@@ -18,7 +18,7 @@ from dataclasses import dataclass
 from typing import Any, TypeVar, cast
 
 from kubette.component_base.cli.flags import FlagSet, Options, parse_ip
-from kubette.stdx import _go_integers
+from kubette.stdx import go_integers
 
 T = TypeVar("T")
 
@@ -130,7 +130,7 @@ def verbosity() -> int:
     def add(flags: FlagSet, name: str) -> None:
         text = "How much to log. 0 logs the essentials, and 4 or more helps with debugging."
         # Unlike the numbers of other flags, a level is always decimal.
-        flags.custom(name, 0, lambda level: _go_integers.parse_uint(level, bits=31), text, "uint")
+        flags.custom(name, 0, lambda level: go_integers.parse_uint(level, bits=31), text, "uint")
         flags.flags[name].shorthand = "v"
 
     return cast(int, added_by(add))

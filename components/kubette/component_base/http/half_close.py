@@ -4,7 +4,7 @@ import asyncio
 import os
 import socket
 
-from kubette.component_base.http import _flushing
+from kubette.component_base.http import flushing
 from kubette.stdx import polling
 
 
@@ -15,9 +15,9 @@ async def when_delivered(transport: asyncio.WriteTransport) -> None:
     if transport.can_write_eof():
         transport.write_eof()
         return
-    flushing = _flushing.Probe(transport)
+    probe = flushing.Probe(transport)
     with socket.socket(fileno=os.dup(transport.get_extra_info("socket").fileno())) as sock:
         async for _ in polling.Attempts():
-            if flushing.poll():
+            if probe.poll():
                 break
         sock.shutdown(socket.SHUT_WR)

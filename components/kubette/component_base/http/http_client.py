@@ -14,9 +14,9 @@ import urllib.parse
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, cast
 
-from kubette.component_base.http import _proxy_rules
+from kubette.component_base.http import proxy_rules
 from kubette.stdx import go_urls
-from kubette.stdx._go_quoting import quoted
+from kubette.stdx.go_quoting import quoted
 
 if TYPE_CHECKING:
     import aiohttp
@@ -138,7 +138,7 @@ def send_on(
             _open_tunnel(sock, url.netloc if url.port else f"{url.netloc}:{port}", proxy)
         elif proxy is not None:
             target = url.geturl()
-            headers = {**headers, **_proxy_rules.headers_for(proxy)}
+            headers = {**headers, **proxy_rules.headers_for(proxy)}
         sock.settimeout(timeout_s)
         if url.scheme == "https":
             sock = (tls or _system_context()).wrap_socket(sock, server_hostname=name)
@@ -167,7 +167,7 @@ def address_of(url: Url) -> tuple[str, int]:
 
 def proxy_for(url: Url) -> Url | None:
     """Return the proxy that the environment names for a URL. As in Go, loopback never has one."""
-    proxy = _proxy_rules.proxy_of(url, os.environ)
+    proxy = proxy_rules.proxy_of(url, os.environ)
     if proxy is not None and proxy.scheme != "http":
         raise OSError(f'proxyconnect tcp: unsupported proxy scheme "{proxy.scheme}"')
     return proxy
@@ -188,7 +188,7 @@ def _host_header(url: Url, given: Mapping[str, str]) -> dict[str, str]:
 
 
 def _open_tunnel(sock: socket.socket, authority: str, proxy: Url) -> None:
-    headers = [f"{name}: {value}" for name, value in {"Host": authority, **_proxy_rules.headers_for(proxy)}.items()]
+    headers = [f"{name}: {value}" for name, value in {"Host": authority, **proxy_rules.headers_for(proxy)}.items()]
     sock.sendall("\r\n".join([f"CONNECT {authority} HTTP/1.1", *headers, "", ""]).encode())
     with Response(sock, method="CONNECT") as response:
         try:

@@ -5,7 +5,7 @@ from collections.abc import Callable
 from functools import partial
 
 from kubette.component_base.cli import addresses, flags
-from kubette.stdx import _go_integers
+from kubette.stdx import go_integers
 
 _QUANTITY = r"^([+-]?[0-9.]+)([eEinumkKMGTP]*[-+]?[0-9]*)$"
 
@@ -22,7 +22,7 @@ def _vmodule(text: str) -> str:
         if part.count("=") != 1 or not pattern or not level:
             raise ValueError(f'"{part}" does not have the pattern=N format')
         try:
-            _go_integers.parse_uint(level, bits=31)
+            go_integers.parse_uint(level, bits=31)
         except ValueError as error:
             raise ValueError(f'parsing verbosity in "{part}": {error}') from None
     return text

@@ -9,7 +9,7 @@ from collections.abc import Callable, Sequence
 from google.protobuf.message import Message
 
 from kubette.component_base import logs
-from kubette.etcd._field_heads import field_head
+from kubette.etcd.field_heads import field_head
 from kubette.etcd.member import futures
 from kubette.etcd.member.callers import Callers
 from kubette.etcd.member.limits import Limits

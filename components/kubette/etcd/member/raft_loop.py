@@ -14,8 +14,8 @@ from typing import Any, Protocol, TypeVar
 
 from kubette.component_base import logs
 from kubette.component_base.cli.flags import format_duration
-from kubette.etcd.member._handover import Handover
 from kubette.etcd.member.disk_thread import DiskThread, DiskWorker
+from kubette.etcd.member.handover import Handover
 from kubette.etcd.storage.wal import Wal
 from kubette.raft.log import LogLost
 from kubette.raft.member import Role

@@ -11,7 +11,7 @@ import ssl
 from collections.abc import AsyncIterator, Mapping
 
 from kubette.component_base import error_text
-from kubette.etcd.serving import _tls_alerts, http1, tcp
+from kubette.etcd.serving import http1, tcp, tls_alerts
 from kubette.stdx import go_addresses, go_urls
 
 DIAL_TIMEOUT_S = 2.0  # As upstream, one second plus the default election timeout of one second.
@@ -34,7 +34,7 @@ async def dial(url: str, context: ssl.SSLContext | None, timeout_s: float = DIAL
     is_path = scheme.lower() in ("unix", "unixs")
     host, port = ("localhost", 0) if is_path else _host_and_port(url)
     fd: int
-    with _tls_alerts.sent_to(lambda: fd):
+    with tls_alerts.sent_to(lambda: fd):
         async with asyncio.timeout(timeout_s):
             if is_path:
                 reader, writer = await asyncio.open_unix_connection(path)

@@ -15,7 +15,7 @@ from kubette.etcd.member.server import Server
 from kubette.etcd.mvcc.store import CompactedError, FutureRevisionError
 from kubette.etcd.peers import peer_errors
 from kubette.etcd.peers.version_monitor import VersionMonitor
-from kubette.etcd.services import _variables
+from kubette.etcd.services import variables
 from kubette.etcd.services.cluster import Cluster
 from kubette.etcd.services.lease import Lease
 from kubette.etcd.serving.http1 import Request, Response
@@ -111,12 +111,12 @@ class Health:
 
     async def handle_client(self, request: Request) -> Response:
         """Serve `/version` and `/debug/vars` as well as the metrics and health paths."""
-        if request.path not in ("/version", _variables.PATH):
+        if request.path not in ("/version", variables.PATH):
             return await self.handle(request)
         if request.method != "GET":
             return _get_only()
-        if request.path == _variables.PATH:
-            return _variables.response(self._server.node)
+        if request.path == variables.PATH:
+            return variables.response(self._server.node)
         return _versions(self._server, self._version, self._server.state.membership.version)
 
     async def _health(self, query: dict[str, list[str]]) -> Response:

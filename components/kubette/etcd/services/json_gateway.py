@@ -12,7 +12,7 @@ from collections.abc import AsyncIterator, Callable, Mapping
 from http import HTTPStatus
 from typing import Any
 
-from kubette.component_base.http._hpack import Header
+from kubette.component_base.http.hpack import Header
 from kubette.etcd.serving.grpc import Method
 from kubette.etcd.serving.http1 import BadRequest, Request, Response, read_chunks, write_response
 from kubette.etcd_api.errors import Code, RpcError

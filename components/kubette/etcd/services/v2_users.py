@@ -13,7 +13,7 @@ from kubette.etcd.state import v2_auth
 from kubette.etcd.state.v2_auth import EVERYTHING, GUEST, ROOT, Changes, Role, User, V2AuthError
 from kubette.etcd.state.v2_store import KEY_NOT_FOUND, NODE_EXIST, V2Error
 from kubette.etcd_api.metadata_pb2 import Request as V2Request
-from kubette.stdx import _go_base64
+from kubette.stdx import go_base64
 
 log = logs.logger(__name__)
 _FOLDER = "/2"
@@ -241,7 +241,7 @@ def _basic(header: str) -> tuple[str, str]:
     """Return the name and password of HTTP basic authentication, or empty strings if the header is invalid."""
     scheme, _, encoded = header.partition(" ")
     try:
-        name, colon, password = _go_base64.decode(encoded).decode(errors="surrogateescape").partition(":")
+        name, colon, password = go_base64.decode(encoded).decode(errors="surrogateescape").partition(":")
     except ValueError:
         return "", ""
     return (name, password) if scheme.lower() == "basic" and colon else ("", "")

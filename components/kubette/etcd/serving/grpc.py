@@ -17,10 +17,10 @@ from urllib.parse import quote
 from google.protobuf.message import DecodeError
 
 from kubette.component_base import logs
-from kubette.component_base.http import _hpack as hpack
-from kubette.component_base.http._hpack import Header
-from kubette.component_base.http._http2 import Settings
-from kubette.component_base.http._http2_stream import Stream
+from kubette.component_base.http import hpack
+from kubette.component_base.http.hpack import Header
+from kubette.component_base.http.http2 import Settings
+from kubette.component_base.http.http2_stream import Stream
 from kubette.etcd_api.errors import Code, RpcError
 from kubette.stdx.tasks import Scope
 

@@ -17,8 +17,8 @@ from typing import TypeVar
 
 from kubette.component_base import logs
 from kubette.component_base.http import half_close
-from kubette.component_base.http._http2 import common_name
-from kubette.etcd.serving._exchange import Exchange, Stage
+from kubette.component_base.http.http2 import common_name
+from kubette.etcd.serving.exchange import Exchange, Stage
 
 log = logs.logger(__name__)
 MAX_HEAD_BYTES = 64 * 1024

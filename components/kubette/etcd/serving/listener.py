@@ -13,12 +13,12 @@ from collections.abc import Callable, Coroutine
 from typing import Protocol
 
 from kubette.component_base.crypto import tls_port
-from kubette.component_base.http._http2 import Connection, Handler
-from kubette.component_base.http._http2_frames import PREFACE
+from kubette.component_base.http.http2 import Connection, Handler
+from kubette.component_base.http.http2_frames import PREFACE
 from kubette.component_base.run import StartupError
-from kubette.etcd.serving import _tls_alerts, http1, tcp
-from kubette.etcd.serving._draining import ClientConnections
-from kubette.etcd.serving._exchange import Exchange, Stage
+from kubette.etcd.serving import http1, tcp, tls_alerts
+from kubette.etcd.serving.draining import ClientConnections
+from kubette.etcd.serving.exchange import Exchange, Stage
 from kubette.stdx import go_urls, ip_family, own_addresses, system_errors
 from kubette.stdx.tasks import Scope
 
@@ -160,7 +160,7 @@ class _Greeter(asyncio.Protocol):
     async def _greet(self, connection: socket.socket) -> None:
         fd = connection.fileno()
         # The context logs the reason. Bad input must end only this connection, and not the member.
-        with contextlib.suppress(Exception), _tls_alerts.sent_to(lambda: fd):
+        with contextlib.suppress(Exception), tls_alerts.sent_to(lambda: fd):
             await tls_port.secure(connection, self._new_protocol, self._context)
 
 

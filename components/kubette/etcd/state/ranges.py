@@ -2,7 +2,7 @@
 
 from collections.abc import Callable
 
-from kubette.etcd._field_heads import field_head
+from kubette.etcd.field_heads import field_head
 from kubette.etcd.mvcc.store import RangeResult
 from kubette.etcd.wire import int_field
 from kubette.etcd_api import rpc_pb2 as pb

@@ -7,7 +7,7 @@ Most commits append the new revisions, sync them, and then point the older meta 
 overwritten. So whoever reads the file from its start, as `cp` does, gets the state of the meta page that they read
 first. A compaction cannot be appended. The file is then written anew under another name, and renamed.
 
-A directory that is restored under a running member is out of its reach (see `_pinned_disk`). But somebody may also put
+A directory that is restored under a running member is out of its reach (see `pinned_disk`). But somebody may also put
 a backup in place of this one file, and Linux has no rename that replaces only a given file. So the member holds its
 file from before it reads it, and writes only while the name leads to that file, as the member left it.
 """

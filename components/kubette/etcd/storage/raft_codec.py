@@ -3,7 +3,7 @@
 from collections.abc import Iterable
 from functools import lru_cache
 
-from kubette.etcd._field_heads import field_head
+from kubette.etcd.field_heads import field_head
 from kubette.etcd.wire import varint
 from kubette.etcd_api import raft_pb2 as pb
 from kubette.raft.messages import (

@@ -22,7 +22,7 @@ from kubette.etcd.mvcc.store import Store
 from kubette.etcd.state import membership, v2_apply
 from kubette.etcd.state.v2_store import V2Store
 from kubette.etcd.storage import bbolt, disk, snapshotter, storage_version, wal
-from kubette.etcd.storage._pinned_disk import PinnedDisk
+from kubette.etcd.storage.pinned_disk import PinnedDisk
 from kubette.etcd_api import kv_pb2, raft_pb2
 from kubette.etcd_api.metadata_pb2 import Metadata
 from kubette.raft.messages import ConfState, Entry, EntryType, HardState, Snapshot

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from kubette.component_base.cli.flags import format_duration, parse_bool, parse_duration
-from kubette.stdx import _go_integers
+from kubette.stdx import go_integers
 
 
 class UsageError(Exception):
@@ -35,12 +35,12 @@ class Flag:
         """Convert a text to this flag's type. Raises UsageError."""
         try:
             if self.kind == "int":
-                return _go_integers.parse_int(text, 0)
+                return go_integers.parse_int(text, 0)
             return {"bool": parse_bool, "duration": parse_duration}.get(self.kind, str)(text)  # type: ignore[operator]
         except ValueError as error:
             what = f'boolean value "{text}" for ' if self.kind == "bool" else f'value "{text}" for flag '
             # The caller knows how the flag was spelled, and fills that in with the operator %.
-            cause = _go_integers.cause_in_flag_package(error)
+            cause = go_integers.cause_in_flag_package(error)
             raise UsageError(f"invalid {what.replace('%', '%%')}-%s: {cause}") from None
 
     def explained(self) -> tuple[str, str]:

@@ -10,8 +10,8 @@ from kubette.apimachinery import meta, request_info
 from kubette.apimachinery.objects import Object
 from kubette.explorer.decisions.recording import Request
 from kubette.explorer.decisions.results import EVENTS, SIGNATURE, Report, Result
-from kubette.stdx import _shell, go_yaml
-from kubette.stdx._printable import printable
+from kubette.stdx import go_yaml, shell_quoting
+from kubette.stdx.printable import printable
 from kubette.tools.chaos.clients import calls
 
 STEPS_MAX = 60
@@ -111,9 +111,9 @@ def _command(step: Request) -> str:
     flags += [f"--subresource={info.subresource}"] if info.subresource else []
     resource = ".".join(filter(None, (info.resource, info.group)))
     if method == "DELETE" and info.name:
-        return _shell.command("kubectl delete", resource, info.name, flags=[*flags, "--wait=false"])
+        return shell_quoting.command("kubectl delete", resource, info.name, flags=[*flags, "--wait=false"])
     if method == "DELETE":
-        return _shell.command("kubectl delete", flags=["--raw", target])
+        return shell_quoting.command("kubectl delete", flags=["--raw", target])
     body = _decoded(base64.b64decode(encoded))
     is_secret = info.resource == "secrets"
     if body is None or (is_secret and not isinstance(body, dict)):
@@ -125,7 +125,9 @@ def _command(step: Request) -> str:
         return _with_manifest(["apply", "--server-side", "--force-conflicts", *flags], body)
     if method == "PATCH":
         kind = _PATCH_TYPES.get(content_type.partition(";")[0], "strategic")
-        return _shell.command("kubectl patch", resource, info.name, flags=[*flags, f"--type={kind}", "--patch", text])
+        return shell_quoting.command(
+            "kubectl patch", resource, info.name, flags=[*flags, f"--type={kind}", "--patch", text]
+        )
     verb = "create" if method == "POST" else "replace"
     # The server can tell the kind from the path, and kubectl cannot.
     if isinstance(body, dict) and "kind" in body and not (method == "POST" and info.subresource):
@@ -171,4 +173,4 @@ def _with_input(words: Sequence[str], text: str) -> str:
     delimiter = "END"
     while delimiter in lines:
         delimiter += "_"
-    return f"kubectl {_shell.join(words)} -f - <<'{delimiter}'\n{text}{delimiter}"
+    return f"kubectl {shell_quoting.join(words)} -f - <<'{delimiter}'\n{text}{delimiter}"

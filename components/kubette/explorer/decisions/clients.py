@@ -5,7 +5,7 @@ from collections.abc import Iterable
 
 from kubette.explorer.decisions.recording import Recording
 from kubette.explorer.decisions.reference import Reference
-from kubette.stdx import _shell
+from kubette.stdx import shell_quoting
 from kubette.tools.chaos.names import PROGRAM, SERVICE_ACCOUNT
 
 
@@ -22,7 +22,7 @@ def announcement(reference: Reference, flag: str) -> str:
     lines = [f"The trials disturb the requests of {len(found)} clients. To test only your operator, pass its flag:"]
     for client in found:
         resources = sorted({write.base for write in reference.runs[0].writes(client)})
-        lines.append(f"  {flag}={_shell.quote(client)} (writes {', '.join(resources)})")
+        lines.append(f"  {flag}={shell_quoting.quote(client)} (writes {', '.join(resources)})")
     return "\n".join(lines)
 
 

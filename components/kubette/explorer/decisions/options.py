@@ -33,10 +33,10 @@ def given(value_of: Callable[[str], object]) -> dict[str, object]:
 
 def replaying(prefix: str, values: Mapping[str, object], trial: str) -> str:
     """Return the flags that replay a trial, together with those that have affected its verdict."""
-    from kubette.stdx import _shell
+    from kubette.stdx import shell_quoting
 
     flags = []
     for name in _OF_VERDICT:
         value = values.get(name, [])
         flags += [(name, str(each)) for each in (value if isinstance(value, list) else [value])]
-    return " ".join(f"{prefix}{name}={_shell.quote(text)}" for name, text in [*flags, ("replay", trial)])
+    return " ".join(f"{prefix}{name}={shell_quoting.quote(text)}" for name, text in [*flags, ("replay", trial)])

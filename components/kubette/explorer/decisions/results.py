@@ -11,8 +11,8 @@ from kubette.explorer.decisions.findings import FindingIndex, KeptFinding
 from kubette.explorer.decisions.recording import Recording, Request
 from kubette.explorer.decisions.reference import LEFT_OVER, MISSING, Difference, Reference
 from kubette.explorer.decisions.trial import SkippedState, Trial
-from kubette.stdx import _shell
-from kubette.stdx._printable import printable
+from kubette.stdx import shell_quoting
+from kubette.stdx.printable import printable
 
 SIGNATURE = "kubette explore"  # It is near the beginning of every file of a report.
 LOGS = "trial-logs"
@@ -236,7 +236,7 @@ class Report:
         return f"That was the state before step {len(before.steps) + 1} ({before.held})."
 
     def accept_flags(self, result: Result) -> str:
-        return " ".join(f"{self.accept_flag}={_shell.quote(pattern)}" for pattern in result.accept_patterns())
+        return " ".join(f"{self.accept_flag}={shell_quoting.quote(pattern)}" for pattern in result.accept_patterns())
 
     def announcement(self, finding: Result) -> str:
         return f"Finding {self.number_of(finding)}: {self.explained(finding)}"

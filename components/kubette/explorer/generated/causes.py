@@ -10,7 +10,7 @@ import re
 
 from kubette.explorer.decisions.recording import Request
 from kubette.explorer.decisions.reference import Difference
-from kubette.explorer.generated import _stacks, excuses, scenario, signs, stops, values
+from kubette.explorer.generated import excuses, scenario, signs, stacks, stops, values
 from kubette.explorer.generated.scenario import Version
 from kubette.explorer.generated.stops import Stop
 
@@ -57,7 +57,7 @@ def of_place(difference: Difference) -> str:
 
 def of_crash(crash: str) -> str:
     """Return the mark of a crash. The numbers in its message may vary, but those of its lines may not."""
-    return " ".join([signs.general(values.MADE_UP.sub("", crash)), *_stacks.PLACE.findall(crash)])
+    return " ".join([signs.general(values.MADE_UP.sub("", crash)), *stacks.PLACE.findall(crash)])
 
 
 def of_failure(request: Request) -> str:

@@ -19,7 +19,6 @@ from kubette.explorer.decisions import results
 from kubette.explorer.decisions.results import Report, Result
 from kubette.explorer.decisions.settings import Settings
 from kubette.explorer.generated import (
-    _statuses,
     evidence,
     faults,
     keeping,
@@ -27,6 +26,7 @@ from kubette.explorer.generated import (
     proposals,
     regression,
     signs,
+    statuses,
     turns,
     walk,
 )
@@ -451,7 +451,7 @@ class Exploration:
         performer = faults.Performer(scenario, expectations, settings.patience, self._ledger.quiet_s())
         part = Report(str(scenario), str)
         memory = Memory(self._task.source.name, self._task.sample, self._task.spawn, self._task.webhooks, scenario)
-        may_vary = functools.partial(_statuses.may_vary, scenario)
+        may_vary = functools.partial(statuses.may_vary, scenario)
         search = FaultSearch(
             self._pool, dataclasses.replace(settings, resume=False), part, self._bar, memory, self._show, may_vary
         )

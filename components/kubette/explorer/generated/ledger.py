@@ -10,7 +10,7 @@ from kubette.explorer.decisions.recording import Recording
 from kubette.explorer.decisions.results import Report, Result
 from kubette.explorer.decisions.settings import Settings
 from kubette.explorer.decisions.trial import Trial
-from kubette.explorer.generated import _structures, causes, checks, coverage, reactions
+from kubette.explorer.generated import causes, checks, coverage, reactions, structures
 from kubette.explorer.generated.checks import Expectation, Symptom
 from kubette.explorer.generated.coverage import Record
 from kubette.explorer.generated.judgements import Judgement, Outcome
@@ -82,7 +82,7 @@ class Progress(NamedTuple):
     effective: dict[Version, int]
     updated: frozenset[str]
     exhausted: set[Scenario]
-    sightings: Sequence[_structures.Sighting] = ()
+    sightings: Sequence[structures.Sighting] = ()
 
 
 class Ledger:
@@ -116,7 +116,7 @@ class Ledger:
         self._waiting: list[Suspicion] = []
         self._confirming: list[Suspicion] = []
         self._began_at: dict[int, float] = {}  # when each thread has begun the work for its next result
-        self._sightings: list[_structures.Sighting] = []
+        self._sightings: list[structures.Sighting] = []
         self._whole: list[Path] = []  # the structures that these show to be passed on whole
         self._startup_s = 0.0
         self._slowest: list[Recording] = []  # the run in which the operator has paused for longest
@@ -156,7 +156,7 @@ class Ledger:
             if before == SAMPLE and after and stop.previous:
                 self.effective[after] = len(stop.labels ^ stop.previous.labels)
 
-    def note_sighting(self, sighting: _structures.Sighting) -> None:
+    def note_sighting(self, sighting: structures.Sighting) -> None:
         with self._lock:
             self._sightings.append(sighting)
             self._find_whole_structures()
@@ -165,11 +165,11 @@ class Ledger:
         fields = {each.edit.path for each in self._planned if isinstance(each, Proposal)}
         disproved = self._disproved_marks()
         sightings = [each._replace(marks=each.marks - disproved) for each in self._sightings]
-        self._whole = _structures.passed_on_whole(sightings, fields)
+        self._whole = structures.passed_on_whole(sightings, fields)
 
     def is_passed_on(self, change: Proposal) -> bool:
         """Return whether a change is inside a structure that the operator has been seen to pass on whole."""
-        return any(_structures.contains(each, change.edit.path) for each in self._whole)
+        return any(structures.contains(each, change.edit.path) for each in self._whole)
 
     def note_pace(self, stop: Stop) -> None:
         """Record the operator's slowest reaction, unless it has a new complaint.

@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from kubette.explorer.decisions import results, state
 from kubette.explorer.decisions.trial import Trial
-from kubette.explorer.generated import _refusals, checks, scenario, stops, values
+from kubette.explorer.generated import checks, refusals, scenario, stops, values
 from kubette.explorer.generated.checks import Symptom
 from kubette.explorer.generated.sample import Subject
 from kubette.explorer.generated.scenario import SECOND, SECOND_SUFFIX, Scenario, Version
@@ -246,7 +246,7 @@ def _excuse(symptom: Symptom, refused: Sequence[Symptom], subject: Subject) -> s
     if refused and difference.subject == subject.label and difference.path.startswith(".status."):
         return "is_told"
     for refusal in refused:
-        write = _refusals.named_write(str(refusal.difference))
+        write = refusals.named_write(str(refusal.difference))
         if write and stops.is_about(write, difference.subject):
             # The operator could replace an object without data. So it may only leave that alone if it stops trying.
             return "is_told" if write.base in checks.HOLDING_DATA else f"(is_told and {_has_given_up(refusal)})"

@@ -11,7 +11,7 @@ A report keeps its symptoms as sentences, so those are what `listed` holds.
 from collections.abc import Sequence
 
 from kubette.explorer.decisions.reference import Difference
-from kubette.explorer.generated import _refusals, checks, stops
+from kubette.explorer.generated import checks, refusals, stops
 from kubette.explorer.generated.checks import Symptom
 
 
@@ -32,7 +32,7 @@ def _is_declined(difference: Difference, listed: Sequence[str]) -> bool:
     """Return whether the operator's refusal must be about this object."""
     if difference.subject == checks.OPERATOR:
         return False
-    if writes := list(filter(None, map(_refusals.named_write, listed))):
+    if writes := list(filter(None, map(refusals.named_write, listed))):
         return any(stops.is_about(write, difference.subject) for write in writes)
     # Without a refused write, nothing tells which of several objects the operator means.
     about_objects = [text for text in listed if not _is_about_status(text) and not text.startswith(checks.OPERATOR)]

@@ -17,7 +17,7 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 from kubette.apimachinery.status import ApiError
-from kubette.explorer.generated import _structures, checks, readiness, scenario
+from kubette.explorer.generated import checks, readiness, scenario, structures
 from kubette.explorer.generated.checks import Expectation
 from kubette.explorer.generated.judgements import Judgement, Outcome
 from kubette.explorer.generated.ledger import Ledger, Suspicion
@@ -79,7 +79,7 @@ class ChangeScreening:
             return
         if not any(each.judgement.compared for each in observations):
             return
-        sighting = _structures.sighting(self._change.edit.path, before.stops[0], after.stops[0], self._label)
+        sighting = structures.sighting(self._change.edit.path, before.stops[0], after.stops[0], self._label)
         if sighting is None:
             return
         marks: set[str] = set()

@@ -4,7 +4,7 @@ import re
 from collections.abc import Iterable, Iterator
 
 from kubette.apimachinery.objects import Object
-from kubette.explorer.generated import _stacks, health, values
+from kubette.explorer.generated import health, stacks, values
 
 LINE_CHARACTERS_MAX = 300
 HEADING = "--- The resource is now: "  # We put this into a log before each step.
@@ -73,10 +73,10 @@ def panic(log: str) -> str | None:
     found = _PANIC.search(log)
     if not found:
         return None
-    return _panic_text(_stacks.of_panic(log[found.start() :]))
+    return _panic_text(stacks.of_panic(log[found.start() :]))
 
 
-def _panic_text(stack: _stacks.Stack) -> str:
+def _panic_text(stack: stacks.Stack) -> str:
     first_line = stack.text.partition("\n")[0]
     if cause := _PANIC_CAUSE.search(stack.text):
         message = cause[0]
@@ -94,33 +94,33 @@ def webhook_crash(code: int, message: str, log: str) -> str | None:
     """
     if cause := panic(log) or panic(message.replace("denied the request: ", "\n")):
         return f"panics in its webhook: {cause}"
-    if code >= 500 and (found := _stacks.tracebacks(log)):
+    if code >= 500 and (found := stacks.tracebacks(log)):
         return f"fails in its webhook: {_exception(found[0])}{found[0].place}"
     if "failed calling webhook" in message:
         return f"fails in its webhook: {shortened(message)}"
     return None
 
 
-def _exception(traceback: _stacks.Stack) -> str:
+def _exception(traceback: stacks.Stack) -> str:
     return shortened(traceback.text.rpartition("\n")[2])
 
 
 def cause_of_exit(log: str) -> str:
     """Return why a program has ended. If that is an exception of Python, add its place in the program's own code."""
     error = last_error(log)
-    places = [each.place for each in _stacks.tracebacks(log) if _exception(each) == error]
+    places = [each.place for each in stacks.tracebacks(log) if _exception(each) == error]
     return error + "".join(places[-1:])
 
 
 def stack_of(crash: str, log: str) -> list[str]:
     """Return the lines of the stack that belongs to a crash, or none if the log lacks it."""
     if crash.startswith("panics"):
-        stacks = (_stacks.of_panic(log[each.start() :]) for each in _PANIC.finditer(log))
-        fitting = (each for each in stacks if crash.endswith(_panic_text(each)))
+        panics = (stacks.of_panic(log[each.start() :]) for each in _PANIC.finditer(log))
+        fitting = (each for each in panics if crash.endswith(_panic_text(each)))
     else:
-        fitting = (each for each in _stacks.tracebacks(log) if crash.endswith(_exception(each) + each.place))
+        fitting = (each for each in stacks.tracebacks(log) if crash.endswith(_exception(each) + each.place))
     stack = next(fitting, None)
-    return stack.text.splitlines()[-_stacks.LINES_MAX :] if stack else []
+    return stack.text.splitlines()[-stacks.LINES_MAX :] if stack else []
 
 
 def last_error(log: str) -> str:

@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 
-from kubette.explorer.generated import _refusals, checks, excuses, readiness, repairs, values
+from kubette.explorer.generated import checks, excuses, readiness, refusals, repairs, values
 from kubette.explorer.generated.checks import Comparison, Expectation, Symptom
 from kubette.explorer.generated.excuses import Excuse, Excused
 from kubette.explorer.generated.judgements import Judgement, Outcome
@@ -60,7 +60,7 @@ class Judge:
         is_made_up = any(values.MADE_UP.search(str(edit)) for edit in stop.step or ())
         if stop.step in (None, SECOND) or is_made_up or stop.crash or not stop.is_at_rest:
             return Judgement(Outcome.PASSED)
-        symptoms = self._ledger.unaccepted(_refusals.untold(stop, self._subject, self.sample.stops))
+        symptoms = self._ledger.unaccepted(refusals.untold(stop, self._subject, self.sample.stops))
         return Judgement(Outcome.SUSPECT if symptoms else Outcome.PASSED, symptoms=symptoms)
 
     def _compare(self, stop: Stop, expectation: Expectation | None) -> Comparison:
@@ -77,7 +77,7 @@ class Judge:
         elif expectation and not stop.crash:
             symptoms, excused = expectation.compare(stop, self._ledger.updated_in(stop))
             differences = [each.difference for each in symptoms] + [each.difference for each in excused]
-            untold = _refusals.untold(stop, self._subject, [*self.sample.stops, *expectation.stops], differences)
+            untold = refusals.untold(stop, self._subject, [*self.sample.stops, *expectation.stops], differences)
             obstacles = [each for each in excused if each.excuse in excuses.INCONCLUSIVE]
             if not stop.has_effect_beyond(self._subject):  # Then the Job is all that the change is about.
                 obstacles += [each for each in excused if each.excuse is Excuse.JOB]

@@ -14,7 +14,7 @@ from kubette.explorer.decisions.findings import FindingIndex, KeptFinding
 from kubette.explorer.decisions.results import Report
 from kubette.machines.host import ownership
 from kubette.stdx import files, input_files
-from kubette.stdx._printable import printable
+from kubette.stdx.printable import printable
 
 BAR_WIDTH = 16
 PAGE = "report.html"

@@ -1,6 +1,6 @@
 """Pure: the error of an input that cannot be used."""
 
-from kubette.stdx._printable import one_line
+from kubette.stdx.printable import one_line
 
 
 class InputError(Exception):

@@ -15,7 +15,7 @@ from kubette.importer.reading.gathering import Gathered
 from kubette.importer.reading.preparation import Preparer
 from kubette.importer.reading.raw import Dumped, Raw
 from kubette.kube_apiserver.storage import record
-from kubette.stdx._printable import one_line
+from kubette.stdx.printable import one_line
 
 Found = tuple[int, Raw]  # with the position of its input
 

@@ -19,8 +19,8 @@ from kubette.importer.reading.raw import Dumped, Raw, Stored
 from kubette.kube_apiserver.kinds import lookup
 from kubette.kube_apiserver.kinds.strategy import Context, Strategy
 from kubette.kube_apiserver.storage import record
-from kubette.stdx._printable import one_line
 from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.stdx.printable import one_line
 
 DEFINITIONS = "customresourcedefinitions.apiextensions.k8s.io"
 _DEFINITION_KEYS = b"/registry/apiextensions.k8s.io/customresourcedefinitions/"

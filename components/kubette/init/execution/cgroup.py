@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from kubette.init.unit_files.resource_settings import SETTINGS, Amount
-from kubette.kernel import _mount_table
+from kubette.kernel import mount_table
 from kubette.stdx import control_groups
 
 MOUNT_POINT = "/sys/fs/cgroup"
@@ -25,7 +25,7 @@ def find_root(mount_point: str = MOUNT_POINT) -> Path | None:
         mount_point += "/unified"
     try:
         # Only the last mount on a path is visible.
-        here = [mount for mount in _mount_table.read() if mount.point == mount_point]
+        here = [mount for mount in mount_table.read() if mount.point == mount_point]
         if not here or here[-1].kind != "cgroup2":
             return None
         probe = Path(mount_point, "system.slice")

@@ -8,7 +8,7 @@ import stat
 from pathlib import Path
 
 from kubette.init.unit_files.sandbox_settings import Sandbox
-from kubette.kernel import _mount_table, syscalls
+from kubette.kernel import mount_table, syscalls
 from kubette.kernel.syscalls import MS_BIND, MS_NODEV, MS_NOEXEC, MS_NOSUID, MS_RDONLY, MS_REC, MS_REMOUNT, MS_SLAVE
 
 _KEPT = MS_NOSUID | MS_NODEV | MS_NOEXEC  # A user namespace may not clear these when it remounts.
@@ -80,7 +80,7 @@ def _make_place(source: int, target: str) -> None:
 
 def _mounts_below(path: str) -> list[str]:
     """Return the mount points at and below a path, each once."""
-    return sorted({mount.point for mount in _mount_table.read() if mount.point == path or mount.is_below(path)})
+    return sorted({mount.point for mount in mount_table.read() if mount.point == path or mount.is_below(path)})
 
 
 def _set_read_only(path: str, is_read_only: bool) -> None:

@@ -27,7 +27,7 @@ from kubette.init.execution import accounts, sandbox
 from kubette.init.unit_files import sandbox_settings
 from kubette.init.unit_files.sandbox_settings import Sandbox
 from kubette.kernel import process_title, syscalls
-from kubette.stdx import _guard_client, forking, interpreter_signals
+from kubette.stdx import forking, guard_client, interpreter_signals
 
 DEFAULT_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 OUTPUT_FILE_FLAGS = {"file": 0, "append": os.O_APPEND, "truncate": os.O_TRUNC}
@@ -145,7 +145,7 @@ def _prepare(request: Request, report: int) -> None:
     _open_output_files(request)
     _set_limits(request)
     if not _is_own_component(request):
-        _guard_client.join()
+        guard_client.join()
     if request.sandbox != sandbox_settings.NONE:
         try:
             sandbox.enter(request.sandbox, request.private_directory)

@@ -17,7 +17,7 @@ from pathlib import Path
 from kubette.init import priorities
 from kubette.init.children import Children
 from kubette.init.execution import cgroup, processes, programs, sandbox, service_directories, spawn
-from kubette.init.execution._mount_namespace import MountNamespace
+from kubette.init.execution.mount_namespace import MountNamespace
 from kubette.init.output.journal import Journal
 from kubette.init.unit_files import sandbox_settings, unit_file
 from kubette.init.unit_files.loader import LoadedUnit

@@ -16,7 +16,7 @@ from kubette.kube_apiserver.admission.changes import changed_fields, is_garbage_
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Operation, Phase, Plugin, forbidden
 from kubette.kube_apiserver.auth.interfaces import PRIVILEGED_GROUP, Authorizer, AuthzAttributes
 from kubette.kube_apiserver.auth.rbac import ROLE_RESOURCES, Rbac
-from kubette.stdx._go_quoting import quoted
+from kubette.stdx.go_quoting import quoted
 from kubette.stdx.mappings import get_in
 
 _RBAC = "rbac.authorization.k8s.io"

@@ -28,7 +28,7 @@ from kubette.kube_apiserver.auth.interfaces import (
     UserInfo,
 )
 from kubette.kube_apiserver.lister import Lister
-from kubette.stdx import _go_base64, go_time
+from kubette.stdx import go_base64, go_time
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 CREDENTIAL_ID_SINCE_MINOR = 32
@@ -147,7 +147,7 @@ def bearer_token(request: Credentials) -> str:
         if protocol.startswith(TOKEN_PROTOCOL):
             body = protocol.removeprefix(TOKEN_PROTOCOL)
             try:
-                return _go_base64.decode(body, _go_base64.RAW_URL).decode()
+                return go_base64.decode(body, go_base64.RAW_URL).decode()
             except ValueError:
                 raise Unauthorized("invalid base64.bearer.authorization token encoding") from None
     return ""

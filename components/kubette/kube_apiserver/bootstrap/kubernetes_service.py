@@ -2,7 +2,7 @@
 
 from kubette.apimachinery import k8s, meta
 from kubette.etcd_client import Client
-from kubette.kube_apiserver.bootstrap import _master_count, objects
+from kubette.kube_apiserver.bootstrap import master_count, objects
 from kubette.kube_apiserver.bootstrap.loopback import Loopback
 from kubette.kube_apiserver.bootstrap.master_leases import MasterLeases
 from kubette.kube_apiserver.config import Config
@@ -30,7 +30,7 @@ class KubernetesService:
             await self._leases.renew(self._address)
             addresses = await self._leases.living()
         else:
-            addresses = _master_count.with_address(await self._listed(), self._address, self._count)
+            addresses = master_count.with_address(await self._listed(), self._address, self._count)
         await self._publish(addresses)
 
     async def withdraw(self) -> None:

@@ -15,8 +15,8 @@ from kubette.apimachinery.field_errors import FieldError, child
 from kubette.component_base.cli import flags
 from kubette.component_base.configuration import versioned_config
 from kubette.component_base.configuration.config_shape import ShapeError, Struct
-from kubette.stdx import _go_base64, go_urls
-from kubette.stdx._go_quoting import quoted
+from kubette.stdx import go_base64, go_urls
+from kubette.stdx.go_quoting import quoted
 
 _STRICT_SINCE_MINOR = 31  # Earlier releases ignore unknown fields.
 # EncryptionConfig in v1 is accepted too. Many files have copied that old mistake in upstream's documentation.
@@ -133,7 +133,7 @@ def _provider(provider: dict[str, Any]) -> Provider:
         timeout_s = flags.parse_duration(given.get("timeout") or KMS_TIMEOUT)
         cache_size = given.get("cachesize", KMS_CACHE_SIZE)
         return Provider(kind, kms=Kms(api_version, given["name"], given["endpoint"], timeout_s, cache_size))
-    return Provider(kind, tuple(Key(key["name"], _go_base64.decode(key["secret"])) for key in given.get("keys", ())))
+    return Provider(kind, tuple(Key(key["name"], go_base64.decode(key["secret"])) for key in given.get("keys", ())))
 
 
 def _check_type(document: object) -> None:
@@ -244,7 +244,7 @@ def _validate_keys(keys: Sequence[dict[str, str]], path: str, sizes: tuple[int, 
             errors.append(field_errors.required(child(where, "secret"), "secret is a mandatory field for a key"))
             continue
         try:
-            size = len(_go_base64.decode(key["secret"]))
+            size = len(go_base64.decode(key["secret"]))
         except ValueError:
             errors.append(field_errors.invalid(child(where, "secret"), "REDACTED", "secrets must be base64 encoded"))
             continue

@@ -18,7 +18,7 @@ from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import field_errors
 from kubette.apimachinery.field_errors import FieldError, invalid
 from kubette.kube_apiserver.expressions.rule import KEYWORD, Rule, field_path, subject_of
-from kubette.stdx import _go_quoting
+from kubette.stdx import go_quoting
 
 _VALUE_SHOWN_SINCE = 35  # before, a failed rule showed the name of the value's type
 _NO_FURTHER = "no further validation rules will be run"
@@ -205,7 +205,7 @@ class _Walk:
                 )
             )
         if isinstance(error, CostExceeded):
-            source = _go_quoting.quoted(rule["messageExpression"])
+            source = go_quoting.quoted(rule["messageExpression"])
             raise _Stop(
                 _trouble(node, path, f"{_NO_FURTHER} due to call cost exceeds limit for messageExpression: {source}")
             )

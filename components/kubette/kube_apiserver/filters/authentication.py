@@ -21,7 +21,7 @@ from kubette.kube_apiserver.auth.interfaces import (
     UserInfo,
 )
 from kubette.kube_apiserver.filters import answer
-from kubette.stdx import _go_quoting
+from kubette.stdx import go_quoting
 
 USER = "Impersonate-User"
 GROUP = "Impersonate-Group"
@@ -127,7 +127,7 @@ def forbidden(attrs: AuthzAttributes, reason: str) -> status.ApiError:
     """Return a 403 with upstream's message."""
 
     def quote(text: str) -> str:
-        return html.escape(_go_quoting.quoted(text), quote=False)
+        return html.escape(go_quoting.quoted(text), quote=False)
 
     user = quote(attrs.user.name)
     suffix = f": {reason}" if reason else ""

@@ -3,7 +3,7 @@
 from aiohttp import HttpVersion11, web
 
 from kubette.apimachinery import status
-from kubette.component_base.http import _http2_requests
+from kubette.component_base.http import http2_requests
 
 BODY_BYTES_MAX = 3 * 1024 * 1024  # upstream's MaxRequestBodyBytes
 PROTOBUF = "application/vnd.kubernetes.protobuf"
@@ -17,7 +17,7 @@ def invite(request: web.BaseRequest) -> None:
     """
     if "100-continue" not in request.headers.get("Expect", "").lower() or not request.body_exists:
         return
-    if exchange := _http2_requests.exchange_of(request):
+    if exchange := http2_requests.exchange_of(request):
         exchange.send_continue()
     elif request.version >= HttpVersion11 and request.transport:
         request.transport.write(b"HTTP/1.1 100 Continue\r\n\r\n")

@@ -12,8 +12,8 @@ from typing import NamedTuple
 from kubette.apimachinery import k8s, meta
 from kubette.apimachinery.objects import Kind
 from kubette.component_base.monitoring.metrics import Registry
-from kubette.kube_apiserver._batch import ALONE, Batch
 from kubette.kube_apiserver.auth.interfaces import AuthzAttributes
+from kubette.kube_apiserver.batch import ALONE, Batch
 from kubette.kube_apiserver.bootstrap import flow_control as defaults
 from kubette.kube_apiserver.filters import in_flight
 from kubette.kube_apiserver.flow_control import matching

@@ -20,7 +20,7 @@ from aiohttp import web
 from kubette.apimachinery import status
 from kubette.component_base import error_text
 from kubette.component_base.crypto import tls
-from kubette.component_base.http import _proxy_dialing, _proxy_rules, http1, http_client, tunnel
+from kubette.component_base.http import http1, http_client, proxy_dialing, proxy_rules, tunnel
 from kubette.kube_apiserver import connections
 from kubette.kube_apiserver.audit import auditor as audit
 from kubette.kube_apiserver.auth import authenticators
@@ -143,8 +143,8 @@ async def _dial(
             host, location.port, ssl=context, server_hostname=server_name if context else None
         )
     if context is None:
-        return await _proxy_dialing.dial(proxy)
-    return await _proxy_dialing.tunnel(proxy, ip_family.host_port(host, location.port), context, server_name)
+        return await proxy_dialing.dial(proxy)
+    return await proxy_dialing.tunnel(proxy, ip_family.host_port(host, location.port), context, server_name)
 
 
 async def checked(location: Location) -> Location:
@@ -216,7 +216,7 @@ async def _ask(
     if location.scheme == "http" and (proxy := _proxy_of(location)):
         # Without TLS there is no tunnel, and the proxy reads the destination from the request (RFC 9112 §3.2.2).
         target = f"http://{ip_family.host_port(location.address or location.host, location.port)}{target}"
-        headers += _proxy_rules.headers_for(proxy).items()
+        headers += proxy_rules.headers_for(proxy).items()
     try:
         backend.begin(method or request.method, target, headers)
         if has_body:

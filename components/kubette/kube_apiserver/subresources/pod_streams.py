@@ -18,8 +18,8 @@ from kubette.kube_apiserver.proxying import kubelet_location, node_proxy, websoc
 from kubette.kube_apiserver.proxying.kubelet_location import Location
 from kubette.kube_apiserver.subresources import log_options
 from kubette.kube_apiserver.verbs import write
-from kubette.stdx import _go_integers
-from kubette.stdx._go_quoting import quoted
+from kubette.stdx import go_integers
+from kubette.stdx.go_quoting import quoted
 from kubette.stdx.mappings import get_in
 
 Streamed = Answer | web.StreamResponse
@@ -68,7 +68,7 @@ async def _admit(call: Call) -> Object:
 
 def _forwarded_port(text: str) -> int:
     try:
-        return _go_integers.parse_uint(text, bits=16)
+        return go_integers.parse_uint(text, bits=16)
     except ValueError as error:
         raise status.bad_request(f"cannot convert to []int32: {error}") from None
 

@@ -14,7 +14,7 @@ from kubette.kube_apiserver.core import Call
 from kubette.kube_apiserver.custom_schemas import type_meta
 from kubette.kube_apiserver.filters import bodies
 from kubette.kube_apiserver.verbs import verbatim
-from kubette.stdx import _go_quoting
+from kubette.stdx import go_quoting
 
 SHOWN_BYTES_MAX = 30  # how much of an unreadable body an error shows
 FREE_DEPTH_MAX = 100  # every walk along a value is recursive
@@ -116,7 +116,7 @@ def check_kind(call: Call, obj: Object, api_version: str, kind: str) -> None:
 
 def not_registered(api_version: str, kind: str) -> str:
     return (
-        f"no kind {_go_quoting.quoted(kind)} is registered for version {_go_quoting.quoted(api_version)} in "
+        f"no kind {go_quoting.quoted(kind)} is registered for version {go_quoting.quoted(api_version)} in "
         f'scheme "{SCHEME}"'
     )
 

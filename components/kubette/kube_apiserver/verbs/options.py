@@ -9,7 +9,7 @@ import orjson
 from kubette.apimachinery import codec, field_errors, object_meta, selectors, status
 from kubette.apimachinery.field_errors import FieldError
 from kubette.apimachinery.request_info import is_true
-from kubette.stdx import _go_base64, _go_integers
+from kubette.stdx import go_base64, go_integers
 
 FIELD_VALIDATION = ("Ignore", "Warn", "Strict")
 MANAGER_LENGTH_MAX = object_meta.MANAGER_BYTES_MAX
@@ -26,7 +26,7 @@ def resource_version(text: str, watching: bool = True) -> int:
     if not text:
         return 0
     try:
-        return _go_integers.parse_uint(text, bits=63)  # Upstream allows 64 bits, but etcd's revisions have a sign.
+        return go_integers.parse_uint(text, bits=63)  # Upstream allows 64 bits, but etcd's revisions have a sign.
     except ValueError as error:
         # Wordy, but this is what clients see.
         prefix = "" if watching else "invalid resource version: "
@@ -40,7 +40,7 @@ def integer(query: Mapping[str, str], name: str) -> int:
     if name not in query:
         return 0
     try:
-        return _go_integers.parse_int(query[name])
+        return go_integers.parse_int(query[name])
     except ValueError as error:
         raise status.bad_request(str(error)) from None
 
@@ -152,7 +152,7 @@ def decode_continue(token: str) -> tuple[int, str]:
     """Return a continue token's revision and start key. A revision of -1 asks for the rest at the current revision."""
     prefix = "invalid continue token: continue key is not valid: "
     try:
-        text = _go_base64.decode(token, _go_base64.RAW_URL)
+        text = go_base64.decode(token, go_base64.RAW_URL)
     except ValueError as error:
         raise status.bad_request(f"{prefix}{error}") from None
     try:

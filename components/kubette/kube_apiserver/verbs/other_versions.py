@@ -9,11 +9,11 @@ from dataclasses import replace
 
 from kubette.api.kinds import Kind
 from kubette.apimachinery import apply, field_set, meta, typed
-from kubette.apimachinery._writable_fields import Endpoint
 from kubette.apimachinery.field_set import Trie
 from kubette.apimachinery.objects import Object
 from kubette.apimachinery.schema import ANY, Schema
 from kubette.apimachinery.status import ApiError
+from kubette.apimachinery.writable_fields import Endpoint
 from kubette.kube_apiserver.core import Call
 from kubette.kube_apiserver.kinds.strategy import restore
 

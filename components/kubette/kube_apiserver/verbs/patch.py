@@ -10,12 +10,12 @@ from dataclasses import dataclass
 from typing import Any
 
 from kubette.apimachinery import (
-    _last_applied,
     apply,
     codec,
     field_errors,
     go_json,
     go_values,
+    last_applied,
     meta,
     patch,
     status,
@@ -31,7 +31,7 @@ from kubette.kube_apiserver.filters import bodies
 from kubette.kube_apiserver.filters.answer import Answer
 from kubette.kube_apiserver.storage.store import Remove
 from kubette.kube_apiserver.verbs import body, options, other_versions, persist, render, update, verbatim, write
-from kubette.stdx import _go_quoting
+from kubette.stdx import go_quoting
 
 JSON_PATCH = "application/json-patch+json"
 MERGE_PATCH = "application/merge-patch+json"
@@ -154,7 +154,7 @@ def _unknown_fields(operations: list[Object]) -> Iterator[str]:
     for index, operation in enumerate(operations):
         for name in operation:
             if name not in ("op", "path", "from", "value"):
-                yield f"json patch unknown field {_go_quoting.quoted(f'[{index}].{name}')}"
+                yield f"json patch unknown field {go_quoting.quoted(f'[{index}].{name}')}"
 
 
 def _check_tested_strings(operations: list[Object], raw: bytes) -> None:
@@ -322,8 +322,8 @@ async def _apply(call: Call, opts: options.WriteOptions, subresource: str) -> An
         merged = validation.copy(merged)
         if live is not None and call.resource.strategy.verbatim:
             await verbatim.note_applied(call, merged, call.resource.with_zero_values(live))
-        if opts.manager == _last_applied.MANAGER:
-            _last_applied.renew(merged["metadata"], config)
+        if opts.manager == last_applied.MANAGER:
+            last_applied.renew(merged["metadata"], config)
         conform(merged)
         update.check_name(call, merged)
         if old:

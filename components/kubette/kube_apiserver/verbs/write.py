@@ -4,7 +4,7 @@ The order is upstream's: defaults, managed fields, mutating admission, allocatio
 admission, storage. A function given to `Store.update` runs again after a conflict, so everything here starts from the
 object it is given and keeps nothing.
 
-Between its larger stages, a write pauses for the others of its batch (`_batch.py`).
+Between its larger stages, a write pauses for the others of its batch (`batch.py`).
 """
 
 from collections.abc import Awaitable
@@ -20,16 +20,16 @@ from kubette.kube_apiserver.kinds.shared import ratcheting
 from kubette.kube_apiserver.kinds.strategy import restore
 from kubette.kube_apiserver.storage.store import Remove
 from kubette.kube_apiserver.verbs import (
-    _unchanged,
     admitted_request,
     allocating,
     cluster_policy,
     other_versions,
     owner_errors,
+    unchanged,
     verbatim,
 )
 from kubette.kube_apiserver.verbs.options import WriteOptions
-from kubette.stdx import _go_integers
+from kubette.stdx import go_integers
 from kubette.stdx.mappings import get_in
 
 T = TypeVar("T")
@@ -246,7 +246,7 @@ async def _prepare_create(call: Call, obj: Object, options: WriteOptions) -> Obj
     await core.chain.validate(attributes(call, Operation.create, obj, None, options.dry_run))
     # Upstream finds this in its storage layer, so validation and admission refuse first, and a dry run passes.
     # It overlooks what is not a number, and the Python clients' own tests rely on that.
-    if (version := expected_version(obj)) and _go_integers.uint_or_none(version) and not options.dry_run:
+    if (version := expected_version(obj)) and go_integers.uint_or_none(version) and not options.dry_run:
         raise status.untyped("resourceVersion should not be set on objects to be created")
     metadata.pop("resourceVersion", None)  # kubeadm sends a zero.
     return obj
@@ -343,7 +343,7 @@ async def _prepare_update(
     respelt = await verbatim.errors(call, mutated, old) if call.resource.strategy.verbatim else []
     _validate_update(call, mutated, old, subresource, respelt)
     _check_uid(call, mutated, old)  # Not every subresource validates the metadata.
-    if mutated != old and _unchanged.is_unchanged(mutated, old, layout):
+    if mutated != old and unchanged.is_unchanged(mutated, old, layout):
         mutated = attrs.object = old  # The store does not write what it already has.
     await call.batch.pause()
     if not is_admitted:

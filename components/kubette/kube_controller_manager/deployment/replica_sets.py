@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from kubette.apimachinery import k8s, meta
 from kubette.kube_controller_manager import objects, revisions
 from kubette.kube_controller_manager.objects import spec, status
-from kubette.stdx import _go_integers
+from kubette.stdx import go_integers
 from kubette.stdx.mappings import get_in
 
 REVISION = "deployment.kubernetes.io/revision"
@@ -105,7 +105,7 @@ def active(replica_sets: Sequence[k8s.ReplicaSet]) -> list[k8s.ReplicaSet]:
 
 def revision(obj: k8s.KubeObject) -> int:
     """Return the revision annotation, or 0 if it is missing or invalid."""
-    return _go_integers.int_or_none(meta.annotations(obj).get(REVISION, "0")) or 0
+    return go_integers.int_or_none(meta.annotations(obj).get(REVISION, "0")) or 0
 
 
 def max_revision(replica_sets: Sequence[k8s.ReplicaSet]) -> int:

@@ -10,7 +10,7 @@ from kubette.apimachinery import k8s, meta
 from kubette.kube_controller_manager import objects
 from kubette.kube_controller_manager.deployment import replica_sets
 from kubette.kube_controller_manager.objects import spec
-from kubette.stdx import _go_integers
+from kubette.stdx import go_integers
 
 DONE = "DeploymentRollback"
 NOT_FOUND = "DeploymentRollbackRevisionNotFound"
@@ -28,7 +28,7 @@ class Rollback:
 
 def wanted_revision(deployment: k8s.Deployment) -> int | None:
     """Return the revision to roll back to, if any. Zero stands for the revision before the newest."""
-    return _go_integers.int_or_none(meta.annotations(deployment).get(replica_sets.ROLLBACK_TO, ""))
+    return go_integers.int_or_none(meta.annotations(deployment).get(replica_sets.ROLLBACK_TO, ""))
 
 
 def plan_rollback(deployment: k8s.Deployment, sets: Sequence[k8s.ReplicaSet]) -> Rollback | None:

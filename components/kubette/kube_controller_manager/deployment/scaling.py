@@ -19,7 +19,7 @@ from kubette.kube_controller_manager.deployment.replica_sets import (
     total_replicas,
 )
 from kubette.kube_controller_manager.objects import spec, status
-from kubette.stdx import _go_integers
+from kubette.stdx import go_integers
 from kubette.stdx.mappings import get_in
 
 Sizes = dict[str, int]
@@ -98,7 +98,7 @@ def is_scaling_event(deployment: k8s.Deployment, all_sets: Sequence[k8s.ReplicaS
 
 
 def _annotation(rs: k8s.ReplicaSet, name: str) -> int | None:
-    return _go_integers.int_or_none(meta.annotations(rs).get(name, ""))
+    return go_integers.int_or_none(meta.annotations(rs).get(name, ""))
 
 
 def is_saturated(deployment: k8s.Deployment, new: k8s.ReplicaSet | None) -> bool:

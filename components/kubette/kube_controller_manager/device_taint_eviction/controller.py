@@ -10,9 +10,9 @@ from kubette.client import events, resources
 from kubette.client.controller import DONE, Result
 from kubette.client.informer import Informer
 from kubette.client.rest import PatchType
-from kubette.kube_controller_manager._own_deletions import OwnDeletions
 from kubette.kube_controller_manager.context import Context, QueueController
 from kubette.kube_controller_manager.device_taint_eviction import plan
+from kubette.kube_controller_manager.own_deletions import OwnDeletions
 
 _NAME = "device-taint-eviction-controller"
 _LATENCY_BUCKETS = (0.005, 0.025, 0.1, 0.5, 1, 2.5, 10, 30, 60, 120, 180, 240)

@@ -4,7 +4,7 @@ import re
 from collections.abc import Iterable
 
 from kubette.apimachinery import k8s, meta
-from kubette.stdx import _go_integers
+from kubette.stdx import go_integers
 
 ANNOTATION = "batch.kubernetes.io/job-completion-index"
 
@@ -33,7 +33,7 @@ def show(indexes: Iterable[int]) -> str:
 
 
 def of(pod: k8s.Pod) -> int | None:
-    index = _go_integers.int_or_none(meta.annotations(pod).get(ANNOTATION, ""))
+    index = go_integers.int_or_none(meta.annotations(pod).get(ANNOTATION, ""))
     return None if index is None or index < 0 else index
 
 

@@ -10,7 +10,7 @@ from kubette.apimachinery import k8s, meta
 from kubette.kube_controller_manager import pods
 from kubette.kube_controller_manager.job import failure_policy, indexes
 from kubette.kube_controller_manager.objects import spec, status
-from kubette.stdx import _go_integers
+from kubette.stdx import go_integers
 
 FAILURES = "batch.kubernetes.io/job-index-failure-count"
 IGNORED_FAILURES = "batch.kubernetes.io/job-index-ignored-failure-count"
@@ -33,7 +33,7 @@ def is_failed(job: k8s.Job, pod: k8s.Pod) -> bool:
 
 
 def _number(pod: k8s.Pod, annotation: str) -> int:
-    number = _go_integers.int_or_none(meta.annotations(pod).get(annotation, "0"), bits=32)
+    number = go_integers.int_or_none(meta.annotations(pod).get(annotation, "0"), bits=32)
     return max(number or 0, 0)
 
 

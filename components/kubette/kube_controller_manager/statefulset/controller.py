@@ -7,8 +7,8 @@ from kubette.client.informer import Handler
 from kubette.client.store import by_namespace
 from kubette.component_base import version
 from kubette.kube_controller_manager import objects, owners, pod_control, revision_control, revisions
-from kubette.kube_controller_manager._own_deletions import OwnDeletions
 from kubette.kube_controller_manager.context import Context, QueueController
+from kubette.kube_controller_manager.own_deletions import OwnDeletions
 from kubette.kube_controller_manager.own_writes import OwnWrites
 from kubette.kube_controller_manager.owners import NAMESPACE, OWNER
 from kubette.kube_controller_manager.statefulset import plan, pods_of

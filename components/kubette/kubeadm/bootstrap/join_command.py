@@ -7,7 +7,7 @@ from kubette.client import resources
 from kubette.client.rest import Client
 from kubette.kubeadm.certificates import pki
 from kubette.kubeadm.configuration.config import ConfigError
-from kubette.stdx import _shell, go_yaml
+from kubette.stdx import go_yaml, shell_quoting
 
 
 async def text(client: Client, token: str, certificate_key: str = "") -> str:
@@ -23,6 +23,6 @@ async def text(client: Client, token: str, certificate_key: str = "") -> str:
     endpoint = cluster["server"].removeprefix("https://")
     # Anyone who may edit cluster-info chooses this text. An IPv6 address stays bare, as upstream prints it.
     if not re.fullmatch(r"\[[0-9A-Fa-f:.]+\](:\d+)?", endpoint):
-        endpoint = _shell.quote(endpoint)
+        endpoint = shell_quoting.quote(endpoint)
     line = f"kubeadm join {endpoint} --token {token} {pins}"
     return f"{line} --control-plane --certificate-key {certificate_key}" if certificate_key else line

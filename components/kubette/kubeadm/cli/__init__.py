@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 from kubette.component_base import logs
 from kubette.component_base.cli import subcommands
 from kubette.component_base.cli.flags import FlagError, FlagSet, HelpRequested
-from kubette.component_base.crypto import _serial_numbers
+from kubette.component_base.crypto import serial_numbers
 from kubette.component_base.version import major_minor
 from kubette.kubeadm import release_words
 from kubette.kubeadm.cli import certs, command_line, completion, config, init_join, reset, token, upgrade, version
@@ -45,7 +45,7 @@ _TRACE_HINT = "To see the stack trace of this error execute with --v=5 or higher
 
 def main(argv: Sequence[str] | None = None) -> int:
     """Run kubeadm, and return 0 for success, 1 for a failure or 2 for failed preflight checks."""
-    _serial_numbers.tolerate_zero()
+    serial_numbers.tolerate_zero()
     words = sys.argv[1:] if argv is None else list(argv)
     if words and not words[0].startswith("__"):
         words = _commands_first(words)

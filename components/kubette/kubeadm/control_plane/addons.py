@@ -10,7 +10,7 @@ from kubette.apimachinery import k8s
 from kubette.component_base.installation import shipped_files
 from kubette.kubeadm.configuration import checksums, component_defaults
 from kubette.kubeadm.configuration.config import Cluster
-from kubette.kubeadm.control_plane import _proxy_variables, images
+from kubette.kubeadm.control_plane import images, proxy_variables
 from kubette.stdx import go_yaml, ip_family
 
 
@@ -59,7 +59,7 @@ def kube_proxy(
     found = network_policies()
     found += objects("kube-proxy", {"image": image, "server": server, "pod_subnet": cluster.pod_subnet or '""'})
     daemon_set = next(cast(k8s.DaemonSet, body) for body in found if body["kind"] == "DaemonSet")
-    daemon_set["spec"]["template"]["spec"]["containers"][0]["env"] += _proxy_variables.of(environment or {})
+    daemon_set["spec"]["template"]["spec"]["containers"][0]["env"] += proxy_variables.of(environment or {})
     data = _config_map(found)["data"]
     defaults = go_yaml.load(data["config.conf"])
     settings = component_defaults.filled(defaults, wanted)

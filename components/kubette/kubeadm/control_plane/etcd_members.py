@@ -14,7 +14,7 @@ from kubette.etcd_client.client import Client as EtcdClient
 from kubette.etcd_client.errors import EtcdError
 from kubette.kubeadm import cluster_api
 from kubette.kubeadm.configuration import timeouts
-from kubette.kubeadm.control_plane import _etcd_health
+from kubette.kubeadm.control_plane import etcd_health
 from kubette.kubeadm.phases import control_plane
 from kubette.kubeadm.phases.context import Context, PhaseError
 from kubette.stdx import go_urls, ip_family, patience
@@ -73,15 +73,15 @@ async def _sick(pki: Path, urls: list[str]) -> list[str]:
         return [str(error) or "no answer"]
     voters = [member for member in members if member.clientURLs and not member.isLearner]
     statuses = [await _status(pki, member.clientURLs[0]) for member in voters]
-    return _etcd_health.objections(statuses, releases.parse(version.git_version()))
+    return etcd_health.objections(statuses, releases.parse(version.git_version()))
 
 
-async def _status(pki: Path, url: str) -> _etcd_health.Status:
+async def _status(pki: Path, url: str) -> etcd_health.Status:
     try:
         async with asyncio.timeout(_ANSWER_TIMEOUT_S), connect(pki, [url]) as etcd:
-            return _etcd_health.Status(url, errors=tuple((await etcd.status()).errors))
+            return etcd_health.Status(url, errors=tuple((await etcd.status()).errors))
     except (EtcdError, OSError, TimeoutError) as error:
-        return _etcd_health.Status(url, failure=str(error) or "no answer")
+        return etcd_health.Status(url, failure=str(error) or "no answer")
 
 
 async def join(context: Context, client: Client) -> None:

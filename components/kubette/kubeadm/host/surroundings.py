@@ -10,7 +10,7 @@ from pathlib import Path
 from kubette.api.releases import NEWEST_MINOR, Release
 from kubette.apimachinery import names
 from kubette.component_base import error_text
-from kubette.component_base.http import _proxy_rules
+from kubette.component_base.http import proxy_rules
 from kubette.component_base.node import swap_areas
 from kubette.kubeadm import changes
 from kubette.kubeadm.host import helper_programs
@@ -120,7 +120,7 @@ def _url(host: str) -> str:
 
 def _proxy_of(host: str) -> str:
     with contextlib.suppress(ValueError):  # A setting that cannot be used leads to no proxy.
-        if found := _proxy_rules.proxy_of(go_urls.parse(_url(host)), os.environ):
+        if found := proxy_rules.proxy_of(go_urls.parse(_url(host)), os.environ):
             return found.geturl()
     return ""
 

@@ -8,7 +8,7 @@ from typing import cast
 from kubette.apimachinery import k8s
 from kubette.component_base.installation import foreign_program, replacement
 from kubette.kubeadm.certificates import pki
-from kubette.kubeadm.control_plane import _proxy_variables, manifests, non_root
+from kubette.kubeadm.control_plane import manifests, non_root, proxy_variables
 from kubette.kubeadm.phases.context import Context, write_yaml
 from kubette.stdx import ip_family
 
@@ -64,7 +64,7 @@ def document(context: Context, component: str) -> k8s.Pod:
             body = manifests.kube_controller_manager(context.cluster, context.local, pki.is_external(context.pki, "ca"))
         case _:
             body = manifests.kube_scheduler(context.cluster, context.local)
-    _proxy_variables.add_to(body["spec"]["containers"][0], os.environ)
+    proxy_variables.add_to(body["spec"]["containers"][0], os.environ)
     return finished(context, component, body)
 
 

@@ -11,7 +11,7 @@ from kubette.apimachinery import k8s
 from kubette.kubelet.cri.cri_client import CriClient, CriError
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.probes import http_probe
-from kubette.stdx import _go_quoting
+from kubette.stdx import go_quoting
 
 EXEC_TIMEOUT_S = 3600.0  # upstream's exec hooks have no timeout of their own; the grace period ends preStop
 HTTP_TIMEOUT_S = EXEC_TIMEOUT_S
@@ -61,7 +61,7 @@ async def _execute(cri: CriClient, container_id: str, command: list[str], failed
     if code != 0:
         text = output[:OUTPUT_BYTES_MAX].decode(errors="replace")
         cause = f"command '{line}' exited with {code}: {text}"
-        raise HookError(f"Exec lifecycle hook ([{line}]) {failed}: {cause}, message: {_go_quoting.quoted(text)}")
+        raise HookError(f"Exec lifecycle hook ([{line}]) {failed}: {cause}, message: {go_quoting.quoted(text)}")
 
 
 async def _get(request: http_probe.Request) -> str:

@@ -31,13 +31,13 @@ from kubette.kubelet.containers.images import ImageInfo, ImageManager
 from kubette.kubelet.containers.runtime_classes import RuntimeClassError
 from kubette.kubelet.cri.cri_client import CriClient, CriError
 from kubette.kubelet.cri.runtime_state import Container, ContainerState, PodRuntime
-from kubette.kubelet.decisions import _restart_pace, environment
+from kubette.kubelet.decisions import environment, restart_pace
 from kubette.kubelet.decisions.pod_actions import Kill, PodActions
 from kubette.kubelet.measures import Measures
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.recorder import NORMAL, WARNING, EventRecorder
 from kubette.kubelet.pods.start_error import StartError
-from kubette.stdx import _go_quoting, cluster_time, derived, tasks
+from kubette.stdx import cluster_time, derived, go_quoting, tasks
 from kubette.stdx.clock import Clock
 from kubette.stdx.mappings import get_in
 
@@ -60,7 +60,7 @@ class _Sandbox:
 
 def _log_failure(pod: k8s.Pod, action: str, target: str, error: StartError) -> None:
     """Log a failed sync. While the API is down, only this line says why a static pod does not start."""
-    cause = f'failed to "{action}" for "{target}" with {error.reason}: {_go_quoting.quoted(error.message)}'
+    cause = f'failed to "{action}" for "{target}" with {error.reason}: {go_quoting.quoted(error.message)}'
     log.error("Error syncing pod, skipping", err=cause, pod=pod_spec.key(pod), podUID=pod_spec.uid(pod))
 
 
@@ -227,7 +227,7 @@ class PodRunner:
         """Remove all but the ephemeral containers, so that the pod starts over in the same sandbox."""
         exited = runtime.latest(name)
         assert exited is not None, "a plan names a container that has exited"
-        if delay_s := _restart_pace.delay_s(exited, self._clock.wall()):
+        if delay_s := restart_pace.delay_s(exited, self._clock.wall()):
             return delay_s
         spared = {container["name"] for container in pod_spec.ephemeral_containers(pod)}
         running = [one for one in runtime.running() if one.name not in spared]

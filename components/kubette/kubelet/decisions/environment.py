@@ -11,7 +11,7 @@ from typing import cast
 
 from kubette.apimachinery import k8s, meta, quantity
 from kubette.kubelet.pods import pod_spec
-from kubette.stdx import _go_quoting, ip_family
+from kubette.stdx import go_quoting, ip_family
 from kubette.stdx.mappings import get_in
 
 Source = k8s.ConfigMap | k8s.Secret | dict[str, str]  # The last one holds the variables of an env file.
@@ -208,7 +208,7 @@ def field_value(pod: k8s.Pod, path: str) -> str:
         return str(get_in(metadata, subscript[1], subscript[2], default=""))
     if path in ("metadata.annotations", "metadata.labels"):
         pairs = meta.labels(pod) if path == "metadata.labels" else meta.annotations(pod)
-        return "\n".join(f"{k}={_go_quoting.quoted(v)}" for k, v in sorted(pairs.items()))
+        return "\n".join(f"{k}={go_quoting.quoted(v)}" for k, v in sorted(pairs.items()))
     simple = {
         "metadata.name": metadata["name"],
         "metadata.namespace": pod_spec.namespace(pod),

@@ -10,7 +10,7 @@ from kubette.apimachinery.objects import Object
 from kubette.kubelet.containers import event_texts
 from kubette.kubelet.containers.backoff import KeyedBackoff, restart_delay_s
 from kubette.kubelet.cri.runtime_state import Container, ContainerState, PodRuntime, Sandbox
-from kubette.kubelet.decisions import _deadline, _restart_pace, pod_actions
+from kubette.kubelet.decisions import deadline, pod_actions, restart_pace
 from kubette.kubelet.decisions.probe_state import Kind, ProbeState, Result
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.status import container_statuses, pod_status
@@ -83,7 +83,7 @@ class Book:
             is_over = bool(is_started) and self._run(pod, settings, inputs.release)
         ready = {one: result is Result.SUCCESS for one, result in self._results(Kind.READINESS).items()}
         started = {one: result is Result.SUCCESS for one, result in self._results(Kind.STARTUP).items()}
-        reason = _deadline.EXCEEDED if is_late else None
+        reason = deadline.EXCEEDED if is_late else None
         inputs = dataclasses.replace(
             inputs, waiting=self._waiting, ready=ready, started=started, is_terminal=is_over, terminated_reason=reason
         )
@@ -178,7 +178,7 @@ class Book:
     def _may_restart_all(self, name: str) -> bool:
         exited = self._runtime.latest(name)
         assert exited is not None, "a plan names a container that has exited"
-        return self._has_come(self._now + _restart_pace.delay_s(exited, self._now))
+        return self._has_come(self._now + restart_pace.delay_s(exited, self._now))
 
     def _backs_off(self, pod: k8s.Pod, name: str) -> bool:
         if self._has_come(self._now + restart_delay_s(self._backoff, name, self._runtime.attempts(name), self._now)):

@@ -5,7 +5,7 @@ from typing import NamedTuple
 
 from kubette.component_base.cli import flags
 from kubette.component_base.feature_gates import FeatureGates
-from kubette.stdx import _go_integers
+from kubette.stdx import go_integers
 
 FULL_CORES = "full-pcpus-only"
 ACROSS_NODES = "distribute-cpus-across-numa"
@@ -61,7 +61,7 @@ def prefers_closest(given: Mapping[str, str], features: FeatureGates, minor: int
         if stage := _hidden_stage("Topology", _OF_TOPOLOGY, name, features, minor).lower():
             raise ValueError(f'topology manager policy {stage}-level options not enabled, but option "{name}" provided')
     try:
-        nodes_max = _go_integers.atoi(given.get(_NODES_MAX, str(_NODES_MAX_DEFAULT)))
+        nodes_max = go_integers.atoi(given.get(_NODES_MAX, str(_NODES_MAX_DEFAULT)))
     except ValueError as error:
         raise ValueError(f'unable to convert policy option to integer "{_NODES_MAX}": {error}') from None
     if nodes_max < _NODES_MAX_DEFAULT:

@@ -14,7 +14,7 @@ from kubette.kubelet.cri.cri_client import CriClient, CriError
 from kubette.kubelet.decisions import environment
 from kubette.kubelet.decisions.probe_state import Result
 from kubette.kubelet.probes import http_probe
-from kubette.stdx import _go_quoting
+from kubette.stdx import go_quoting
 
 OUTPUT_BYTES_MAX = 10 * 1024
 _SERVING_STATES = {0: "UNKNOWN", 1: "SERVING", 2: "NOT_SERVING", 3: "SERVICE_UNKNOWN"}
@@ -44,7 +44,7 @@ async def execute(
             raise
         return Outcome(
             Result.FAILURE,
-            f"command timed out: {_go_quoting.quoted(' '.join(words))} timed out after {format_duration(timeout_s)}",
+            f"command timed out: {go_quoting.quoted(' '.join(words))} timed out after {format_duration(timeout_s)}",
         )
     return SUCCESS if code == 0 else Outcome(Result.FAILURE, output[:OUTPUT_BYTES_MAX].decode(errors="replace"))
 

@@ -13,7 +13,7 @@ from kubette.component_base import version
 from kubette.component_base.crypto import tls
 from kubette.component_base.http import http1
 from kubette.component_base.http.health_line import HealthLine
-from kubette.stdx import _go_integers, go_addresses, go_urls, ip_family, system_errors
+from kubette.stdx import go_addresses, go_integers, go_urls, ip_family, system_errors
 
 REDIRECTS_MAX = 10
 
@@ -67,7 +67,7 @@ def resolve_port(port: int | str, container: k8s.Container) -> int:
         if entry.get("name") == port:
             return int(entry["containerPort"])
     try:
-        number = _go_integers.atoi(str(port))  # Upstream tries an unknown name as a number, and reports that error.
+        number = go_integers.atoi(str(port))  # Upstream tries an unknown name as a number, and reports that error.
     except ValueError as error:
         raise ProbeError(str(error)) from None
     if not 0 < number < 65536:

@@ -19,7 +19,7 @@ from kubette.component_base.http.health_line import HealthLine
 from kubette.component_base.monitoring.metrics import Counter
 from kubette.kubelet.cri.cri_client import CriClient, CriError
 from kubette.kubelet.cri.runtime_state import Container, ContainerState, PodRuntime
-from kubette.kubelet.decisions import _reported_results
+from kubette.kubelet.decisions import reported_results
 from kubette.kubelet.decisions.pod_actions import ProbeResults
 from kubette.kubelet.decisions.probe_state import Kind, ProbeState, Result
 from kubette.kubelet.pods import pod_spec
@@ -187,7 +187,7 @@ class Prober:
             state.last = worker.state.last
             state.run = worker.state.run
         is_established = container.started_at < self._started_at - _ESTABLISHED_S
-        is_assumed = _reported_results.is_assumed(worker.pod, worker.kind, container.id)
+        is_assumed = reported_results.is_assumed(worker.pod, worker.kind, container.id)
         if is_established and is_assumed and version.major_minor() >= (1, 35):
             state.result = Result.SUCCESS
         return state

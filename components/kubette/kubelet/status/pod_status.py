@@ -9,7 +9,7 @@ from typing import cast
 from kubette.api import pod_resources, qos
 from kubette.apimachinery import k8s, timestamps
 from kubette.kubelet.cri.runtime_state import ContainerState, PodRuntime
-from kubette.kubelet.decisions import _deadline, eviction, pod_actions, resize
+from kubette.kubelet.decisions import deadline, eviction, pod_actions, resize
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.status import container_statuses
 from kubette.kubelet.status.container_statuses import Group, Inputs
@@ -228,7 +228,7 @@ def conditions(
         initialized = {"status": "True"}
     own.append({"type": "Initialized", **initialized})
     containers_ready = _containers_ready(pod, status)
-    if inputs.terminated_reason == _deadline.EXCEEDED:
+    if inputs.terminated_reason == deadline.EXCEEDED:
         # The phase waits until the containers have stopped, but the pod stops getting traffic at once.
         containers_ready = {"status": "False", "reason": "PodFailed"}
     own.append({"type": "Ready", **_ready(pod, old, containers_ready)})

@@ -18,7 +18,7 @@ from kubette.kubelet.cri.cri_client import CriClient, CriError
 from kubette.kubelet.decisions import eviction, local_storage
 from kubette.kubelet.node import machine
 from kubette.kubelet.node.node_state import NodeState
-from kubette.kubelet.pods import _kill_wait, pod_spec
+from kubette.kubelet.pods import kill_wait, pod_spec
 from kubette.kubelet.pods.pod_manager import PodManager
 from kubette.kubelet.pods.pod_workers import Phase, Termination
 from kubette.kubelet.pods.recorder import WARNING, EventRecorder
@@ -149,7 +149,7 @@ class EvictionManager:
             grace_s = min(self._config.eviction_grace_s_max, pod_spec.grace_period_s(pod))
         termination = Termination(grace_s=grace_s, reason=(eviction.EVICTED, text), is_disruption=True)
         self._agent.evict(pod, threshold.signal, termination, eviction.annotations(pod, resource, containers))
-        await _kill_wait.wait_killed(self._agent.workers, self._recorder, pod, grace_s)
+        await kill_wait.wait_killed(self._agent.workers, self._recorder, pod, grace_s)
         return [pod]
 
     async def _evict_writers(self) -> list[k8s.Pod]:
@@ -170,6 +170,6 @@ class EvictionManager:
                 self._agent.evict(
                     pod, signal, Termination(grace_s=IMMEDIATE_GRACE_S, reason=(eviction.EVICTED, reason))
                 )
-                await _kill_wait.wait_killed(self._agent.workers, self._recorder, pod, IMMEDIATE_GRACE_S)
+                await kill_wait.wait_killed(self._agent.workers, self._recorder, pod, IMMEDIATE_GRACE_S)
                 evicted.append(pod)
         return evicted

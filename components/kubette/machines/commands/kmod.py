@@ -13,7 +13,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import NamedTuple
 
-from kubette.stdx import _shell, input_files
+from kubette.stdx import input_files, shell_quoting
 
 REQUESTED = Path("/run/kubette-modules")
 _DIRECTORIES = ("/usr/lib", "/usr/local/lib", "/run", "/etc")  # A later one's file hides an earlier one's.
@@ -80,7 +80,7 @@ def _request(module: str, is_dry_run: bool = False) -> _Failure | None:
                 (REQUESTED / name).touch()
         return None
     if name in _listed(Path("/"), "modules.dep"):
-        load = _shell.command("sudo modprobe", name)
+        load = shell_quoting.command("sudo modprobe", name)
         return _Failure(f"could not insert '{name}': the kernel is the host's; run `{load}` on the host")
     return _Failure(f"Module {module} not found in directory /lib/modules/{os.uname().release}", is_missing=True)
 

@@ -5,7 +5,7 @@ import os
 from collections.abc import Sequence
 from pathlib import Path
 
-from kubette.kernel import _mount_table, syscalls
+from kubette.kernel import mount_table, syscalls
 from kubette.machines.isolation import namespaces
 from kubette.oci import layers
 
@@ -34,7 +34,7 @@ def is_on_overlay(path: Path) -> bool:
     """Return whether a directory lies on an overlay, as most do if the host is a container."""
     device = path.stat().st_dev
     number = f"{os.major(device)}:{os.minor(device)}"
-    return any(mount.device == number and mount.kind == "overlay" for mount in _mount_table.read())
+    return any(mount.device == number and mount.kind == "overlay" for mount in mount_table.read())
 
 
 def _quoted(paths: Sequence[Path]) -> str:

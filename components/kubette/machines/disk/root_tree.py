@@ -17,14 +17,14 @@ from kubette.component_base.installation import interpreter, replacement, shippe
 from kubette.kernel import syscalls
 from kubette.kernel.syscalls import MS_NODEV, MS_NOEXEC, MS_NOSUID, MS_RDONLY
 from kubette.machines import layout, spec
-from kubette.machines._guard import loop_devices
 from kubette.machines.disk import system_directories
 from kubette.machines.disk.seeding import IMAGE_STORE as IMAGE_STORE
+from kubette.machines.guard import loop_devices
 from kubette.machines.isolation import namespaces
 from kubette.machines.kernel_log import server as kernel_log
 from kubette.machines.packages import host_packages
 from kubette.oci import layers
-from kubette.stdx import _host_settings, boot_id, clock, files, host_paths, kmsg, system_errors
+from kubette.stdx import boot_id, clock, files, host_paths, host_settings, kmsg, system_errors
 
 _ALWAYS_WANTED = {
     "kubette-fstab.service": "sysinit.target",
@@ -89,7 +89,7 @@ def assemble(
         _mount_from_host(root, mount)
     namespaces.pivot_root(root)
     if namespaces.is_hosts_root():  # No user namespace protects the host's settings.
-        _host_settings.protect_on_machine()
+        host_settings.protect_on_machine()
     boot_id.show_in_proc("", allows_nesting=not namespaces.is_hosts_root())
     # As under systemd, mounts on the machine reach its containers (mountPropagation).
     with contextlib.suppress(OSError):

@@ -10,7 +10,7 @@ from kubette.client.rest import Client
 from kubette.component_base import logs
 from kubette.component_base.node import load_balancer_network
 from kubette.machines import caveat_log, layout, spec
-from kubette.machines.gateway._foreign_network.watcher import Watcher
+from kubette.machines.gateway.foreign_network.watcher import Watcher
 from kubette.machines.gateway.local_path.provisioner import Provisioner
 from kubette.machines.gateway.resource_metrics.server import MetricsServer
 from kubette.machines.gateway.service_balancers import bindings

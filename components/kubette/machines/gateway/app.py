@@ -26,8 +26,8 @@ from kubette.component_base import logs, run
 from kubette.machines import addresses, layout, observed, spec
 from kubette.machines.disk import clocks, outside_view
 from kubette.machines.gateway import forwarding, host_bindings, node_ports, pod_routes
-from kubette.machines.gateway._foreign_network import survey
 from kubette.machines.gateway.egress import backends, host_ports, names, sockets
+from kubette.machines.gateway.foreign_network import survey
 from kubette.machines.gateway.host_listeners import LISTEN_BACKLOG, HostListeners
 from kubette.machines.gateway.load_balancer import CHECK_INTERVAL_S, LoadBalancer
 from kubette.machines.gateway.node_health import NodeHealth

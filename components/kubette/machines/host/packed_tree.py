@@ -20,7 +20,7 @@ from typing import NamedTuple
 import zstandard
 
 from kubette.machines.host import tree_copy
-from kubette.stdx import _holes, files, tree_removal
+from kubette.stdx import files, holes, tree_removal
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 _PIECE_BYTES = 256 << 10
@@ -183,7 +183,7 @@ class Scan:
 
     def _cut(self, fd: int, size: int) -> Iterator[str]:
         at = 0
-        while (at := _holes.next_data(fd, at, size)) < size:
+        while (at := holes.next_data(fd, at, size)) < size:
             at -= at % _PIECE_BYTES
             data = os.pread(fd, _PIECE_BYTES, at)
             if not _ZEROS.startswith(data):

@@ -9,7 +9,7 @@ import os
 
 from kubette.kernel import seccomp_notify, syscalls
 from kubette.machines.isolation import namespaces
-from kubette.stdx import _guard_client, forking
+from kubette.stdx import forking, guard_client
 
 TAKEN = "another program already holds this process's only seccomp listener"
 REMEDY = (
@@ -42,7 +42,7 @@ def guard_complaint() -> str:
     """Return why a cluster that this process starts lacks the guard that it needs, or an empty string."""
     if not namespaces.is_hosts_root():
         return ""
-    cause = refusal() if _guard_client.has_recent_kernel() else "this kernel is older than Linux 5.8"
+    cause = refusal() if guard_client.has_recent_kernel() else "this kernel is older than Linux 5.8"
     return cause and (
         f"nothing guards this computer against root's machines, because {cause}. A remount or a freeze on a machine "
         "can act on this computer's own disks. Start the cluster as an ordinary user, or see `kubette doctor --host`."

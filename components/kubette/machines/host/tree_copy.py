@@ -13,7 +13,7 @@ import stat
 from collections.abc import Callable, Collection, Iterator
 from pathlib import Path
 
-from kubette.stdx import _holes
+from kubette.stdx import holes
 
 _CHUNK_BYTES = 256 << 10
 _ZEROS = bytes(_CHUNK_BYTES)
@@ -128,7 +128,7 @@ def _copy_file(source: int, target: int, name: str, on_copied: Callable[[int], N
     ):
         size = os.fstat(original).st_size
         at = 0
-        while (at := _holes.next_data(original, at, size)) < size and (chunk := os.pread(original, _CHUNK_BYTES, at)):
+        while (at := holes.next_data(original, at, size)) < size and (chunk := os.pread(original, _CHUNK_BYTES, at)):
             at += len(chunk) if _ZEROS.startswith(chunk) else os.pwrite(copy, chunk, at)
             on_copied(len(chunk))
         os.ftruncate(copy, size)

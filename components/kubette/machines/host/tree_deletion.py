@@ -6,11 +6,11 @@ import os
 import pickle
 from pathlib import Path
 
-from kubette.kernel import _inode_flags
+from kubette.kernel import inode_flags
 from kubette.machines.errors import ClusterError, OwnershipError
 from kubette.stdx import forking, tree_removal
 
-_PROTECTIONS = _inode_flags.IMMUTABLE | _inode_flags.APPEND_ONLY
+_PROTECTIONS = inode_flags.IMMUTABLE | inode_flags.APPEND_ONLY
 
 
 def delete(path: Path) -> None:
@@ -41,9 +41,9 @@ def _maybe_unprotect(path: Path) -> bool:
     """Clear the attributes that forbid a deletion, and return whether the file had one."""
     if path.is_symlink() or not (path.is_file() or path.is_dir()):
         return False
-    flags = _inode_flags.of_path(str(path))
+    flags = inode_flags.of_path(str(path))
     if flags & _PROTECTIONS:
-        _inode_flags.set_at(str(path), flags & ~_PROTECTIONS)
+        inode_flags.set_at(str(path), flags & ~_PROTECTIONS)
     return bool(flags & _PROTECTIONS)
 
 

@@ -15,7 +15,7 @@ import re
 from collections.abc import Sequence
 from pathlib import Path
 
-from kubette.stdx import _shell
+from kubette.stdx import shell_quoting
 
 PROFILE_PATH = "/etc/apparmor.d/kubette"
 # The attribute is per thread, and a thread may write only its own.
@@ -62,7 +62,7 @@ def _escaped(path: Path) -> str:
 
 def install_command(kubette: str) -> str:
     """Return the shell line that installs the profile."""
-    write = f"{_shell.quote(kubette)} doctor --apparmor-profile | sudo tee {PROFILE_PATH}"
+    write = f"{shell_quoting.quote(kubette)} doctor --apparmor-profile | sudo tee {PROFILE_PATH}"
     return f"{write} && sudo apparmor_parser -r {PROFILE_PATH}"
 
 

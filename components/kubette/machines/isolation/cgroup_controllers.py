@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from kubette.kernel import _mount_table, _mountinfo, syscalls
+from kubette.kernel import mount_entries, mount_table, syscalls
 from kubette.machines.isolation import namespaces
 from kubette.stdx import control_groups
 
@@ -35,7 +35,7 @@ class Hierarchy:
 
 def parse_hierarchies(mountinfo: str, membership: str) -> list[Hierarchy]:
     """Return the v1 hierarchies in /proc/self/mountinfo and /proc/PID/cgroup. A host with cgroup v2 has none."""
-    mounts = [mount for mount in _mountinfo.parse(mountinfo) if mount.kind == "cgroup"]
+    mounts = [mount for mount in mount_entries.parse(mountinfo) if mount.kind == "cgroup"]
     found = {}
     for _, controllers, path in (line.split(":", 2) for line in membership.splitlines()):
         for mount in mounts:
@@ -46,7 +46,7 @@ def parse_hierarchies(mountinfo: str, membership: str) -> list[Hierarchy]:
 
 
 def hierarchies(pid: int | str = "self") -> list[Hierarchy]:
-    return parse_hierarchies(_mount_table.text(), Path(f"/proc/{pid}/cgroup").read_text())
+    return parse_hierarchies(mount_table.text(), Path(f"/proc/{pid}/cgroup").read_text())
 
 
 def wanted(for_runc: bool) -> list[Hierarchy]:

@@ -8,7 +8,7 @@ import os
 import stat
 from pathlib import Path
 
-from kubette.kernel import _mount_table, proc_stat
+from kubette.kernel import mount_table, proc_stat
 from kubette.machines.isolation import cgroup_controllers
 
 # A cgroup cannot hold a file of ours, so the sticky bit marks the ones that we made.
@@ -17,7 +17,7 @@ _MARK = stat.S_ISVTX
 
 def hierarchy() -> Path | None:
     """Return where cgroup v2 is mounted (on a hybrid host: /sys/fs/cgroup/unified)."""
-    for mount in _mount_table.read():
+    for mount in mount_table.read():
         if mount.kind == "cgroup2":
             return Path(mount.point)
     return None

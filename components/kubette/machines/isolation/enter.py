@@ -19,10 +19,10 @@ from kubette.machines.disk import etc_files
 from kubette.machines.errors import ClusterError
 from kubette.machines.isolation import apparmor, namespaces, terminals
 from kubette.stdx import (
-    _guard_client,
     clock,
     files,
     forking,
+    guard_client,
     input_files,
     interpreter_signals,
     saved_text,
@@ -132,7 +132,7 @@ def _exec(command: Command, extra: Mapping[str, str]) -> None:
     code = 127
     try:
         tracer_client.join_machine()
-        _guard_client.join()
+        guard_client.join()
         forking.reset_handlers()
         variables = environment(os.environ.get("TERM", "dumb")) | dict(extra)
         os.chdir("/root")

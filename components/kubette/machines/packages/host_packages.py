@@ -10,7 +10,7 @@ import os
 from pathlib import Path
 
 from kubette.machines.disk import overlays, programs, usr_layers
-from kubette.machines.packages import _diversions, dpkg_status, repository
+from kubette.machines.packages import diversions, dpkg_status, repository
 from kubette.oci import layers
 from kubette.stdx import files
 
@@ -55,7 +55,7 @@ def write_layer(layer: Path) -> None:
                 (mask / entry.name).touch()
         else:
             (cover / entry.name).write_text(_read(entry) if entry.name in _SHARED else "", "latin-1")
-    (layer / _diversions.FILE).write_text(_diversions.completed(_read(Path("/", _diversions.FILE))), "latin-1")
+    (layer / diversions.FILE).write_text(diversions.completed(_read(Path("/", diversions.FILE))), "latin-1")
     for name in OF_KUBETTE:
         # Without a list of files, dpkg would warn at every installation.
         if not os.path.exists(f"/{DATABASE}/info/{name}.list"):
@@ -76,7 +76,7 @@ def merge_into(root: Path, host: Path = Path("/")) -> None:
     record = Path(layers.inside(str(root), RECORD))
     if not status.is_file():
         return
-    _diversions.add_to_machine(root)
+    diversions.add_to_machine(root)
     present = _present(host)
     versions = {key: dpkg_status.field(text, "Version") for key, text in present.items()} | _RULES
     try:

@@ -13,7 +13,7 @@ from kubette.component_base.installation import programs
 from kubette.machines.packages import control_file, repository
 from kubette.machines.packages.control_file import Stanza
 from kubette.machines.packages.sources import Source
-from kubette.stdx import _tar
+from kubette.stdx import tar
 from kubette.stdx.mappings import without_keys
 
 # An installed program reaches kubette through these two, which stay right when kubette is upgraded or moved.
@@ -61,8 +61,8 @@ def _archive(package: Stanza) -> bytes:
     return _ar(
         {
             "debian-binary": b"2.0\n",
-            "control.tar": _file("/control", control) + _tar.END,
-            "data.tar": b"".join(entries) + _tar.END,
+            "control.tar": _file("/control", control) + tar.END,
+            "data.tar": b"".join(entries) + tar.END,
         }
     )
 
@@ -76,13 +76,13 @@ def _program(path: str) -> bytes:
 
 def _file(path: str, text: str, mode: int = 0o644) -> bytes:
     data = text.encode()
-    return _header(path, len(data), mode) + data + _tar.padding(len(data))
+    return _header(path, len(data), mode) + data + tar.padding(len(data))
 
 
 @functools.cache  # A machine's first boot builds dozens of archives, which have nearly the same headers.
 def _header(path: str, size: int, mode: int, link: str = "") -> bytes:
     kind = tarfile.SYMTYPE if link else tarfile.REGTYPE
-    return _tar.header(
+    return tar.header(
         f".{path}", size, kind=kind, mode=mode, link=link, mtime_s=_DATE_S, tar_format=tarfile.USTAR_FORMAT
     )
 

@@ -22,12 +22,12 @@ from pathlib import Path
 
 from kubette.component_base.node import hostname
 from kubette.machines import addresses, layout, spec
-from kubette.machines._guard import server as _guard_server
 from kubette.machines.commands import lab, ssh
 from kubette.machines.disk import clocks, etc_files, outside_view, real_node, root_tree, seeding
+from kubette.machines.guard import server as _guard_server
 from kubette.machines.isolation import cgroup_controllers, cgroups, namespaces, network
 from kubette.oci import store_protocol
-from kubette.stdx import _guard_client, files, forking, input_files, netlink, saved_text, tracer_client
+from kubette.stdx import files, forking, guard_client, input_files, netlink, saved_text, tracer_client
 
 CONSOLE_LOG_BYTES_MAX = 1 << 20  # A larger console log is emptied at the next boot.
 OPEN_FILES = 1048576  # what systemd gives its services
@@ -133,7 +133,7 @@ def _pid_1(boot: Boot, channel: socket.socket, mount_groups: Callable[[], None])
         tracer_client.ON_MACHINE: clocks.follower_socket(boot.layout, boot.machine.name),
     }
     if namespaces.is_hosts_root():
-        sockets[_guard_client.ON_MACHINE] = _guard_server.socket_path(boot.layout, boot.machine.name)
+        sockets[guard_client.ON_MACHINE] = _guard_server.socket_path(boot.layout, boot.machine.name)
     own_clock = clocks.prepare(boot.layout, boot.machine.name)
     root_tree.assemble(root, boot.layout, sockets, own_clock, boot.cluster.mounts + boot.machine.mounts)
     root_tree.add_kernel_log(boot.kernel_log_fd)

@@ -23,9 +23,9 @@ from pathlib import Path
 from kubette.component_base import logs
 from kubette.component_base.installation.programs import PROGRAMS
 from kubette.machines import layout, observed, os_errors, spec
-from kubette.machines._guard import server as _guard_server
 from kubette.machines.disk import clock_errors, damage, lost_writes, programs, root_tree, usr_layers
 from kubette.machines.errors import ControlError
+from kubette.machines.guard import server as _guard_server
 from kubette.machines.isolation import cgroups, kept_stopped, namespaces, processes
 from kubette.machines.kernel_log.server import KernelLog
 from kubette.machines.packages import host_packages

@@ -10,7 +10,7 @@ import re
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
-from kubette.kernel import _mountinfo
+from kubette.kernel import mount_entries
 
 LOGS = "/var/log"  # It is spared unless it is named, because one wants to read what the fault did.
 _IN_MEMORY = {
@@ -48,7 +48,7 @@ class Mount(NamedTuple):
 
 def parse_mounts(mountinfo: str) -> list[Mount]:
     mounts = []
-    for entry in _mountinfo.parse(mountinfo):
+    for entry in mount_entries.parse(mountinfo):
         options = dict(option.partition("=")[::2] for option in entry.file_system_options)
         # The overlay has an escape of its own, which some kernels show.
         upper = re.sub(r"\\(.)", r"\1", options.get("upperdir", ""))

@@ -12,7 +12,7 @@ import sys
 from pathlib import Path
 from typing import NamedTuple
 
-from kubette.kernel import _mount_table, ptrace
+from kubette.kernel import mount_table, ptrace
 from kubette.machines.tracing import disk_calls, disk_places, tracees
 from kubette.machines.tracing.disk_places import Mount
 from kubette.oci import layers
@@ -141,7 +141,7 @@ class Finder:
     def _mounts_of(self, task: int) -> dict[int, Mount]:
         namespace = os.readlink(f"/proc/{task}/ns/mnt")
         if namespace not in self._mounts:
-            mountinfo = _mount_table.text(f"/proc/{_outside_chroot(task)}")
+            mountinfo = mount_table.text(f"/proc/{_outside_chroot(task)}")
             self._mounts[namespace] = {mount.number: mount for mount in disk_places.parse_mounts(mountinfo)}
         return self._mounts[namespace]
 

@@ -11,7 +11,7 @@ from kubette.component_base.cli.flags import Flag, FlagSet, parse_bool, parse_ma
 from kubette.component_base.cli.flags import Options as BaseOptions
 from kubette.component_base.upstream import known_flags
 from kubette.program_options.etcd import url_rules
-from kubette.stdx import _go_integers, go_addresses, go_urls
+from kubette.stdx import go_addresses, go_integers, go_urls
 
 MAX_UINT32 = (1 << 32) - 1
 DEFAULT_SNAPSHOT_COUNT = 10000
@@ -172,7 +172,7 @@ def _cluster_state(text: str) -> str:
 
 
 def _uint32(text: str) -> int:
-    return _go_integers.parse_uint(text, 0, bits=32)
+    return go_integers.parse_uint(text, 0, bits=32)
 
 
 class _Member(BaseOptions):

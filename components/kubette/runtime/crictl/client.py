@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import Any, TypeVar
 
 from kubette.cri import api_pb2, dialing, services
-from kubette.stdx import _go_quoting
+from kubette.stdx import go_quoting
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 _IMAGE_METHODS = frozenset(method.name for method in services.methods(services.IMAGE_SERVICE))
@@ -41,7 +41,7 @@ def log(level: str, message: str) -> None:
         print(f"\x1b[{color}m{level}\x1b[0m[0000] {message}", file=sys.stderr)
         return
     now = datetime.datetime.fromtimestamp(int(SYSTEM_CLOCK.wall())).astimezone().isoformat().replace("+00:00", "Z")
-    print(f'time="{now}" level={name} msg={_go_quoting.quoted(message)}', file=sys.stderr)
+    print(f'time="{now}" level={name} msg={go_quoting.quoted(message)}', file=sys.stderr)
 
 
 def warn_of_difference(difference: str) -> None:

@@ -10,7 +10,7 @@ from kubette.cri import services
 from kubette.runtime.crictl import output
 from kubette.runtime.crictl.client import Failure, log, warn_of_difference
 from kubette.runtime.crictl_options import Options
-from kubette.stdx import _go_integers
+from kubette.stdx import go_integers
 
 DEFAULT_FILE = "/etc/crictl.yaml"
 _DEFAULTS: dict[str, Any] = {
@@ -109,7 +109,7 @@ def _parsed(key: str, text: str) -> bool | int | str:
     try:
         if isinstance(_DEFAULTS[key], bool):
             return flags.parse_bool(text)
-        return _go_integers.atoi(text) if key == "timeout" else text
+        return go_integers.atoi(text) if key == "timeout" else text
     except ValueError as error:
         raise Failure(f"parse {key} value '{text}': {error}") from None
 

@@ -10,7 +10,7 @@ import tarfile
 from kubette.cri import services
 from kubette.runtime.image import image_catalogue
 from kubette.runtime.launch import specs
-from kubette.stdx import _tar
+from kubette.stdx import tar
 
 MANIFEST = "application/vnd.oci.image.manifest.v1+json"
 
@@ -20,15 +20,15 @@ def digest(blob: bytes) -> str:
 
 
 def _layer(files: dict[str, specs.File]) -> bytes:
-    return _tar.archive(_entry(path.lstrip("/"), file) for path, file in sorted(files.items()))
+    return tar.archive(_entry(path.lstrip("/"), file) for path, file in sorted(files.items()))
 
 
 def _entry(name: str, file: specs.File) -> bytes:
     if "link" in file:
-        return _tar.header(name, kind=tarfile.SYMTYPE, mode=file.get("mode", 0o755), link=file["link"])
+        return tar.header(name, kind=tarfile.SYMTYPE, mode=file.get("mode", 0o755), link=file["link"])
     if "content" in file:
-        return _tar.file(name, file["content"].encode(), file.get("mode", 0o644))
-    return _tar.header(name, kind=tarfile.DIRTYPE, mode=file.get("mode", 0o755))
+        return tar.file(name, file["content"].encode(), file.get("mode", 0o644))
+    return tar.header(name, kind=tarfile.DIRTYPE, mode=file.get("mode", 0o755))
 
 
 def _descriptor(kind: str, blob: bytes) -> dict[str, object]:

@@ -11,7 +11,7 @@ from kubette.kernel import syscalls
 from kubette.oci import layers
 from kubette.runtime.user_namespaces import idmapped
 from kubette.runtime.user_namespaces.membership import UserNamespace
-from kubette.stdx import _holes, id_maps, system_errors
+from kubette.stdx import holes, id_maps, system_errors
 
 if TYPE_CHECKING:
     from kubette.runtime.launch import specs
@@ -156,7 +156,7 @@ def _copy_content(source: str, target: str, size: int) -> None:
     """Copy a file's content, and keep the holes of a sparse file."""
     with open(source, "rb", buffering=0) as reading, open(target, "xb", buffering=0) as writing:
         writing.truncate(size)
-        for extent in _holes.extents(reading.fileno(), 0, size):
+        for extent in holes.extents(reading.fileno(), 0, size):
             at = writing.seek(extent.start)
             # One call copies 2 GB at most.
             while at < extent.stop and (sent := os.sendfile(writing.fileno(), reading.fileno(), at, extent.stop - at)):

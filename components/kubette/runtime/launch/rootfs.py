@@ -21,7 +21,7 @@ from kubette.oci.layers import inside
 from kubette.runtime.launch import image_tree, kernel_mounts
 from kubette.runtime.user_namespaces import idmapped, membership
 from kubette.runtime.user_namespaces.membership import UserNamespace
-from kubette.stdx import _guard_client, _host_settings, beneath, boot_id, host_paths, system_errors
+from kubette.stdx import beneath, boot_id, guard_client, host_paths, host_settings, system_errors
 
 if TYPE_CHECKING:
     from kubette.runtime.launch import specs
@@ -314,8 +314,8 @@ def build(spec: "specs.Spec", mounted: Callable[[], None] | None = None) -> None
             mount["source"] = _mount_image_volume(mount["content"], f"{layer}/images/{number}", users)
     kernel_mounts.mount_all(root, spec)
     boot_id.show_in_proc(root, allows_nesting=not spec["masked"] and not spec["readonly_paths"])
-    if spec["privileged"] and not users and _guard_client.is_on_guarded_machine():
-        _host_settings.protect_in_container(root)
+    if spec["privileged"] and not users and guard_client.is_on_guarded_machine():
+        host_settings.protect_in_container(root)
     _volumes(root, mounts, shared, users)
     for device in spec.get("devices", ()):
         kernel_mounts.add_device(device["source"], inside(root, device["target"]))

@@ -12,7 +12,7 @@ from kubette.cluster.errors import CommandError
 from kubette.component_base.http import http_client
 from kubette.machines import attachments, layout, spec
 from kubette.machines.gateway import host_bindings
-from kubette.stdx import _shell, polling
+from kubette.stdx import polling, shell_quoting
 from kubette.stdx.mappings import get_in
 from kubette.tools.addons import objects
 from kubette.tools.addons.addon import Addon
@@ -65,7 +65,7 @@ class Site:
                 return await self._why_not_ready(addon)
             where = self.host_port(addon, port)
             if where is None:
-                look = _shell.command("kubectl describe service", flags=["-n", addon.namespace])
+                look = shell_quoting.command("kubectl describe service", flags=["-n", addon.namespace])
                 return f"its Service has no port on the host; see {look}"
             return await asyncio.to_thread(_probe, where)
 
@@ -109,7 +109,7 @@ class Site:
                     f'When {image} can be pulled, or you have loaded it with "kubette load", run this command again.'
                 )
             if waiting.get("reason") == _CRASH_LOOP:
-                look = _shell.command("kubectl logs", meta.name(pod), flags=["-n", addon.namespace])
+                look = shell_quoting.command("kubectl logs", meta.name(pod), flags=["-n", addon.namespace])
                 raise CommandError(f'add-on "{addon.name}" keeps crashing; see {look}')
             scheduled = meta.condition(pod, "PodScheduled") or {}
             reason = waiting.get("reason") or scheduled.get("message") or "it is not ready"

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator
 
-from kubette.stdx import _shell
+from kubette.stdx import shell_quoting
 from kubette.tools.audit.check import Look, Shortfall
 from kubette.tools.audit.facts import ETCD, Facts, File
 
@@ -38,11 +38,9 @@ def mode(purpose: str, most: int, *endings: str, kubeadm: str = "", judgement: s
 def _chmod(path: str, wanted: int) -> str:
     """Return the command that fixes a file's mode. /usr may be read-only, so a unit is overridden in /etc."""
     if path.startswith("/usr/lib/systemd/"):
-        return (
-            f"install -D -m {wanted:o} {_shell.quote(path)} {_shell.quote(path.replace('/usr/lib', '/etc', 1))}; "
-            "systemctl daemon-reload"
-        )
-    return _shell.command("chmod", f"{wanted:o}", path)
+        copy = shell_quoting.quote(path.replace("/usr/lib", "/etc", 1))
+        return f"install -D -m {wanted:o} {shell_quoting.quote(path)} {copy}; systemctl daemon-reload"
+    return shell_quoting.command("chmod", f"{wanted:o}", path)
 
 
 def owner(purpose: str) -> Look:
@@ -54,7 +52,7 @@ def owner(purpose: str) -> Look:
             users[each.name] = {process.user for process in each.processes.values()} - {"root"}
         for machine, file in _files(facts, purpose):
             is_right = (file.owner, file.group) == ("root", "root") or file.owner in users[machine]
-            yield None if is_right else _owned(machine, file, _shell.command("chown root:root", file.path))
+            yield None if is_right else _owned(machine, file, shell_quoting.command("chown root:root", file.path))
 
     return look
 
@@ -62,9 +60,9 @@ def owner(purpose: str) -> Look:
 def etcd_owns_its_data(facts: Facts) -> Iterator[Shortfall | None]:
     for machine, process in facts.running(ETCD):
         for folder in machine.files.get("etcd data", ()):
-            path = _shell.quote(folder.path)
+            path = shell_quoting.quote(folder.path)
             if folder.owner != process.user:
-                yield _owned(machine.name, folder, _shell.command("chown -R", f"{process.user}:", folder.path))
+                yield _owned(machine.name, folder, shell_quoting.command("chown -R", f"{process.user}:", folder.path))
             elif process.user == "root":
                 remedy = f"run etcd as a dedicated user, and make that user the owner of {path} and its keys"
                 yield _owned(machine.name, folder, remedy, "etcd runs as root, as kubeadm and the hard way set it up")

@@ -4,7 +4,7 @@ import collections
 from collections.abc import Iterator, Sequence
 from dataclasses import asdict
 
-from kubette.stdx._printable import one_line
+from kubette.stdx.printable import one_line
 from kubette.tools.audit import benchmark
 from kubette.tools.audit.check import Result, Shortfall, Status
 

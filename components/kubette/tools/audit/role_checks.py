@@ -9,7 +9,7 @@ from dataclasses import dataclass
 
 from kubette.api import policy_rules
 from kubette.apimachinery.objects import Object
-from kubette.stdx import _shell
+from kubette.stdx import shell_quoting
 from kubette.stdx.mappings import without_keys
 from kubette.tools.audit.check import Look, Shortfall
 from kubette.tools.audit.facts import Facts
@@ -37,7 +37,7 @@ class Name:
 
 def _edit(name: Name) -> str:
     flags = ["-n", name.namespace] if name.namespace else []
-    return _shell.command("kubectl edit", name.kind.lower(), name.name, flags=flags)
+    return shell_quoting.command("kubectl edit", name.kind.lower(), name.name, flags=flags)
 
 
 @dataclass(frozen=True, slots=True)

@@ -6,7 +6,7 @@ from typing import Any, NamedTuple, Protocol, Self
 from kubette.cluster import fault_journal
 from kubette.cluster.fault_journal import Record
 from kubette.machines import layout, spec
-from kubette.machines.disk import _power_cut_reports
+from kubette.machines.disk import power_cut_reports
 from kubette.machines.spec import DEFAULT_NAME
 from kubette.stdx import polling
 from kubette.tools.chaos import daemon_client, names
@@ -399,7 +399,7 @@ class Chaos:
     def _with_losses(self, record: Record) -> Record:
         if "power_cuts" not in record:
             return record
-        return record | _power_cut_reports.values(_power_cut_reports.read(self.cluster_dir, record["power_cuts"]))
+        return record | power_cut_reports.values(power_cut_reports.read(self.cluster_dir, record["power_cuts"]))
 
     def heal(self, ids: Iterable[int] | None = None) -> list[Record]:
         """Heal the faults with these ids, or all faults, and return the records of their healing.

@@ -10,7 +10,7 @@ import socket
 import struct
 from collections.abc import Collection, Mapping
 
-from kubette.kernel import _offloads, bpf
+from kubette.kernel import bpf, offloads
 from kubette.machines.isolation import network
 from kubette.stdx.netlink import Netlink, TrafficFilter
 from kubette.tools.chaos import frames, port_filter, wire
@@ -129,7 +129,7 @@ class PortWire(wire.Carrier):
         if netlink.index(cable) is None:
             netlink.add_veth(cable, plug)
             # A virtio header cannot say how to split a large packet in a tunnel, so the kernel must do that first.
-            _offloads.disable(plug, _TUNNEL_OFFLOADS)
+            offloads.disable(plug, _TUNNEL_OFFLOADS)
             for end in (cable, plug):
                 network.write_sysctls({f"ipv6/conf/{end}/disable_ipv6": "1"})  # It would send frames of its own.
                 netlink.set_up(netlink.existing_index(end))

@@ -6,7 +6,7 @@ import sys
 from typing import Any
 
 from kubette.cluster import fault_journal
-from kubette.machines import _stopped_processes, layout
+from kubette.machines import layout, stopped_processes
 from kubette.machines.isolation import apparmor
 from kubette.stdx import json_lines, polling, unix_sockets
 from kubette.tools.chaos.names import ChaosError
@@ -21,7 +21,7 @@ def call(cluster_dir: layout.Layout, method: str, **params: Any) -> Any:
     with _connect(cluster_dir) or _start_daemon(cluster_dir) as daemon:
         try:
             json_lines.send(daemon, {"method": method, "params": params})
-            _stopped_processes.wait_for_response(daemon, cluster_dir)
+            stopped_processes.wait_for_response(daemon, cluster_dir)
             answer = json_lines.receive(daemon)
         except TimeoutError:
             raise ChaosError("the chaos daemon does not respond") from None

@@ -5,7 +5,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 from kubette.machines import client
-from kubette.machines.disk import _power_cut_reports, lost_writes
+from kubette.machines.disk import lost_writes, power_cut_reports
 from kubette.stdx import system_errors
 from kubette.tools.chaos import names
 from kubette.tools.chaos.fault import Fault
@@ -33,8 +33,8 @@ class LoseUnsynced(Fault):
             try:
                 tracer.begin(lost_writes.MODE, folder)
                 paths = lost_writes.paths(self.site.cluster_dir, machine)
-                self._reports[machine] = _power_cut_reports.path_of(paths, tracer.init.pid)
-                _power_cut_reports.expect(self._reports[machine])
+                self._reports[machine] = power_cut_reports.path_of(paths, tracer.init.pid)
+                power_cut_reports.expect(self._reports[machine])
             except OSError as error:
                 raise names.ChaosError(f"{machine}: {system_errors.cause(error)}") from error
         self.mark_time()
@@ -44,7 +44,7 @@ class LoseUnsynced(Fault):
         for machine, tracer in self._tracers.items():
             tracer.end()
             if machine in self._reports and tracer.init.state:
-                _power_cut_reports.withdraw(self._reports[machine])
+                power_cut_reports.withdraw(self._reports[machine])
         return self._prove() or "no power cut has lost anything"
 
     def ended(self) -> str:
@@ -72,10 +72,10 @@ class LoseUnsynced(Fault):
     def _prove(self) -> str:
         """Return what the machines have lost so far, and report the hit if it is news."""
         init_pids = {machine: tracer.init.pid for machine, tracer in self._tracers.items() if not tracer.init.state}
-        reports = _power_cut_reports.read(self.site.cluster_dir, init_pids)
+        reports = power_cut_reports.read(self.site.cluster_dir, init_pids)
         if all(report.has_lapsed for report in reports):
             return ""
-        proof = _power_cut_reports.proof(reports)
+        proof = power_cut_reports.proof(reports)
         if not self.proof:
             self.mark_time()
             self.power_cuts = {report.machine: init_pids[report.machine] for report in reports}

@@ -5,7 +5,7 @@ import itertools
 import signal
 from collections.abc import Sequence
 
-from kubette.machines.disk import _power_cut_reports
+from kubette.machines.disk import power_cut_reports
 from kubette.stdx import polling
 from kubette.tools.chaos import aiming, names, programs, recovery, targets
 from kubette.tools.chaos.fault import Fault
@@ -220,9 +220,9 @@ class Power(Fault):
             switched = f"{', '.join(self.machines)} {'is' if is_one else 'are'} {state}"
         if state == "paused":
             return switched
-        reports = _power_cut_reports.read(self.site.cluster_dir, self._before)
+        reports = power_cut_reports.read(self.site.cluster_dir, self._before)
         self.power_cuts = {report.machine: self._before[report.machine] for report in reports}
-        return _power_cut_reports.proof(reports, switched)
+        return power_cut_reports.proof(reports, switched)
 
     def _switch(self, method: str, machines: Sequence[str]) -> None:
         if method in ("StartMachine", "RebootMachine"):

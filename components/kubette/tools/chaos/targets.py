@@ -16,12 +16,12 @@ import psutil
 
 from kubette.cluster.access import cluster_network
 from kubette.cluster.errors import CommandError
-from kubette.kernel import _mount_table, proc_stat
+from kubette.kernel import mount_table, proc_stat
 from kubette.machines import client, layout, spec
 from kubette.machines.isolation import kept_stopped, namespaces, processes
 from kubette.machines.statuses import MachineStatus
 from kubette.stdx import reaper
-from kubette.tools import _pod_mounts, host_view
+from kubette.tools import host_view, pod_mounts
 from kubette.tools.chaos import names, programs, sides
 from kubette.tools.host_view import read_text
 
@@ -109,11 +109,11 @@ class Process:
 
 def pod_uid(mountinfo: str) -> str:
     """Return the UID of the pod whose container has these mounts, or nothing for any other process."""
-    return _pod_mounts.uid_and_container(mountinfo)[0]
+    return pod_mounts.uid_and_container(mountinfo)[0]
 
 
 def _uid_and_container(pid: int) -> tuple[str, str]:
-    return _pod_mounts.uid_and_container(_mount_table.text_if_alive(f"/proc/{pid}"))
+    return pod_mounts.uid_and_container(mount_table.text_if_alive(f"/proc/{pid}"))
 
 
 def started_at(pid: int) -> int:

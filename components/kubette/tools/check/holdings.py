@@ -16,7 +16,7 @@ from pathlib import Path
 import psutil
 
 from kubette.component_base.node import init_client, iptables
-from kubette.kernel import _mount_table, _mountinfo
+from kubette.kernel import mount_entries, mount_table
 from kubette.machines import spec
 from kubette.oci import store_protocol
 from kubette.stdx import nftables_reading, own_addresses
@@ -107,8 +107,8 @@ def _units(root: str) -> list[str]:
         return []
 
 
-def _mounts(init_pid: int) -> Iterator[_mountinfo.Entry]:
-    return _mountinfo.parse(_mount_table.text_if_alive(f"/proc/{init_pid}"))
+def _mounts(init_pid: int) -> Iterator[mount_entries.Entry]:
+    return mount_entries.parse(mount_table.text_if_alive(f"/proc/{init_pid}"))
 
 
 def _cgroups(init_pid: int) -> Iterator[str]:

@@ -8,9 +8,9 @@ import os
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 
-from kubette.kernel import _mount_table, _mountinfo, proc_stat
+from kubette.kernel import mount_entries, mount_table, proc_stat
 from kubette.machines import layout
-from kubette.tools import _pod_mounts, host_view
+from kubette.tools import host_view, pod_mounts
 from kubette.tools.check.running import Running
 
 COMPONENTS = (
@@ -50,11 +50,11 @@ def _of_machine(
     while waiting:
         pid, started = oldest = min(waiting, key=lambda each: each[::-1])
         waiting.remove(oldest)
-        mounts = _mount_table.text_if_alive(f"/proc/{pid}")
+        mounts = mount_table.text_if_alive(f"/proc/{pid}")
         words = host_view.read_text(f"/proc/{pid}/cmdline").rstrip("\0").split("\0")
-        uid, container = _pod_mounts.uid_and_container(mounts)
+        uid, container = pod_mounts.uid_and_container(mounts)
         if uid:
-            tree = next(_mountinfo.parse(mounts)).number  # A mount ID belongs to only one namespace.
+            tree = next(mount_entries.parse(mounts)).number  # A mount ID belongs to only one namespace.
             if tree not in trees:
                 trees.add(tree)
                 yield Running(machine, pid, started, container, pods.get(uid, uid), uid)

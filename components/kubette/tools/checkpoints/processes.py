@@ -6,7 +6,7 @@ import signal
 from collections.abc import Collection, Iterable, Mapping
 from typing import NamedTuple
 
-from kubette.kernel import _mount_table, descriptors, proc_stat
+from kubette.kernel import descriptors, mount_table, proc_stat
 from kubette.tools.chaos import targets
 from kubette.tools.checkpoints import facts
 
@@ -47,7 +47,7 @@ class Processes:
         """Return the UID of the pod of each process in a container."""
         found = {}
         for pid in self._pids():
-            uid = targets.pod_uid(_mount_table.text_if_alive(f"{self._proc}/{pid}"))
+            uid = targets.pod_uid(mount_table.text_if_alive(f"{self._proc}/{pid}"))
             if uid and (status := self._status(pid)):
                 found[_thing(pid, status)] = uid
         return found
@@ -69,7 +69,7 @@ class Processes:
             with contextlib.suppress(FileNotFoundError, ProcessLookupError), contextlib.ExitStack() as stack:
                 directory = os.open(f"{self._proc}/{pid}", os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
                 stack.callback(os.close, directory)
-                uid = targets.pod_uid(_mount_table.text_if_alive(f"/proc/self/fd/{directory}"))
+                uid = targets.pod_uid(mount_table.text_if_alive(f"/proc/self/fd/{directory}"))
                 if uid and uid not in kept_uids:
                     descriptors.send_signal(directory, signal.SIGKILL)
                     has_killed = True

@@ -12,7 +12,7 @@ from collections.abc import Collection, Iterable, Iterator
 from pathlib import Path
 
 from kubette.component_base.node import init_client
-from kubette.kernel import _mount_table, _mountinfo
+from kubette.kernel import mount_entries, mount_table
 from kubette.machines.isolation import namespaces
 from kubette.oci import store_protocol
 from kubette.tools.chaos import targets
@@ -52,7 +52,7 @@ _SYSCTL_BYTES_MAX = 4096
 def take(disk: Path, init_pid: int, host_mounts: Collection[str], processes: Processes | None = None) -> dict[str, str]:
     """Survey a machine. `host_mounts` are its paths of the user's own directories, which are left alone."""
     root = f"/proc/{init_pid}/root"
-    mounts = _mount_table.read(f"/proc/{init_pid}")
+    mounts = mount_table.read(f"/proc/{init_pid}")
     found = (processes or Processes(init_pid)).facts()
     found.update(_files(str(disk), ""))
     found.update(_merged((f"mount {mount.point}", _state_of(mount)) for mount in mounts))
@@ -103,13 +103,13 @@ def _merged(found: Iterable[Fact]) -> dict[str, str]:
     return {thing: "\n".join(each) for thing, each in states.items()}
 
 
-def _state_of(mount: _mountinfo.Entry) -> str:
+def _state_of(mount: mount_entries.Entry) -> str:
     own = ",".join(mount.options)
     shared = ",".join(mount.file_system_options)
     return f"{mount.number} {own} {mount.kind} {mount.source} {shared}"
 
 
-def _has_own_files(mount: _mountinfo.Entry, host_mounts: Collection[str]) -> bool:
+def _has_own_files(mount: mount_entries.Entry, host_mounts: Collection[str]) -> bool:
     """Return whether the mount has files of the machine that its disk does not show."""
     if mount.kind not in _IN_MEMORY or mount.root != "/" or mount.point.startswith("/sys/"):
         return False

@@ -9,7 +9,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
 from kubette.api import caveats
-from kubette.tools.doctor import _commands, conditions, finding, reading
+from kubette.tools.doctor import commands, conditions, finding, reading
 from kubette.tools.doctor.conditions import control_plane, failures, nodes
 from kubette.tools.doctor.conditions.caveats import recorded
 from kubette.tools.doctor.facts import Facts
@@ -44,7 +44,7 @@ def _untried(_: Facts) -> Iterator[Seen]:
 def _guesses(facts: Facts) -> Iterator[Seen]:
     """Give each reason one note, because a large cluster has hundreds of caveats."""
     for reason, alike in sorted(reading.grouped(recorded(facts), lambda caveat: caveat.reason).items()):
-        objects = _commands.listed(caveat.object for caveat in alike)
+        objects = commands.listed(caveat.object for caveat in alike)
         is_uniform = len({caveat.message for caveat in alike}) == 1
         what = f"{reason}: {alike[0].message if is_uniform else f'{len(alike)} caveats'}"
         remedy = f"kubectl get events -A -l {caveats.LABEL} --field-selector reason={reason}"

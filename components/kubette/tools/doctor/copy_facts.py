@@ -6,7 +6,7 @@ import os
 from kubette.api.copies import record
 from kubette.cluster.access import kubeconfig_file
 from kubette.machines import layout, spec
-from kubette.stdx import _shell
+from kubette.stdx import shell_quoting
 from kubette.tools.doctor.facts import Copy
 
 
@@ -17,7 +17,7 @@ def read(cluster_dir: layout.Layout, cluster: spec.Cluster) -> Copy | None:
     kubeconfigs = kubeconfig_file.all_paths(dict(os.environ))
     has_context = any(kubeconfig_file.has_cluster(path, cluster_dir) for path in kubeconfigs)
     flag = ["--context", cluster.context] if has_context else ["--kubeconfig", str(cluster_dir.kubeconfig)]
-    kubectl = _shell.join(["kubectl", *flag])
+    kubectl = shell_quoting.join(["kubectl", *flag])
     path = cluster_dir.machine_root(cluster.first_server.name) / record.PATH.lstrip("/")
     try:
         lacks = json.loads(path.read_bytes())["lacks"]

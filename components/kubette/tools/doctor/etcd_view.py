@@ -4,10 +4,10 @@ from collections.abc import Mapping
 
 from kubette.apimachinery.objects import Object
 from kubette.stdx import go_urls
-from kubette.tools.doctor import _links, settings
-from kubette.tools.doctor._failures import Failure
-from kubette.tools.doctor._links import Address, Component, Link, link
+from kubette.tools.doctor import links, settings
 from kubette.tools.doctor.facts import Etcd, Facts, Machine
+from kubette.tools.doctor.failures import Failure
+from kubette.tools.doctor.links import Address, Component, Link, link
 
 _OF_REQUESTS = ("list-failed", "write-failed", "client-refused")
 FORBIDDEN = link(
@@ -86,14 +86,14 @@ def effects_on_api(machine: Machine) -> tuple[Link, ...]:
     here = (machine.name,)
     effects = [
         link("apiserver-unreachable"),
-        link(*_links.EXITS, at=here, about=Component("kube-apiserver")),
-        link(*_links.EXITS, at=here, about=Failure.LOST_LEASE),
+        link(*links.EXITS, at=here, about=Component("kube-apiserver")),
+        link(*links.EXITS, at=here, about=Failure.LOST_LEASE),
         # A load balancer sends some requests there, until its health checks fail.
         *(link(*_OF_REQUESTS, about=failure) for failure in (Failure.CLOSED, Failure.TIMEOUT, Failure.OF_ETCD)),
         link("client-refused", about=Address(settings.api_address(machine))),
     ]
     if host(settings.server(machine, settings.KUBELET_KUBECONFIG)) in (settings.api_address(machine), *_LOOPBACKS):
-        effects.append(link("node-not-ready", "logs-unavailable", at=_links.places(machine)))
+        effects.append(link("node-not-ready", "logs-unavailable", at=links.places(machine)))
     return tuple(effects)
 
 
@@ -103,6 +103,6 @@ def effects_of_absence(facts: Facts, machine: Machine) -> tuple[Link, ...]:
     return (
         link("etcd-unavailable", "etcd-member-unreachable", at=(machine.name, member.get("name", ""))),
         *(link("etcd-member-unstarted", about=Address(url)) for url in member.get("peerURLs", ())),
-        link(*_links.EXITS, at=(machine.name,), about=Component("etcd")),
+        link(*links.EXITS, at=(machine.name,), about=Component("etcd")),
         *effects_on_api(machine),
     )

@@ -16,7 +16,7 @@ from kubette.apimachinery.objects import Kind, Object
 from kubette.client.resources import Resource
 from kubette.machines.statuses import GatewayStatus
 from kubette.stdx.mappings import get_in
-from kubette.tools.doctor import _failures
+from kubette.tools.doctor import failures
 from kubette.tools.log_check.incidents import Incident
 from kubette.tools.snapshots.origin import Restored
 
@@ -26,7 +26,7 @@ BALANCERS = ("haproxy", "keepalived", "nginx")  # the units of a user's own load
 
 UNLISTED = "/"  # The entries of a directory that the host may not read. No entry can have this name.
 MANIFESTS = "/etc/kubernetes/manifests"
-NO_RESPONSE = _failures.NO_RESPONSE
+NO_RESPONSE = failures.NO_RESPONSE
 
 
 @dataclass(frozen=True, slots=True)
@@ -163,8 +163,8 @@ class Probe:
     machine: str = ""
 
     @property
-    def failure(self) -> _failures.Failure:
-        return _failures.classify(self.detail)
+    def failure(self) -> failures.Failure:
+        return failures.classify(self.detail)
 
 
 @dataclass(frozen=True, slots=True)

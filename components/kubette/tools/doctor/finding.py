@@ -8,10 +8,10 @@ from types import ModuleType
 from typing import Any
 
 from kubette.client.resources import Resource
-from kubette.stdx._printable import one_line
-from kubette.tools.doctor._failures import OF_CONNECTION, Failure
-from kubette.tools.doctor._links import SYMPTOMS, Link, Topic
+from kubette.stdx.printable import one_line
 from kubette.tools.doctor.facts import Facts, Need, NotListedError, Outcome
+from kubette.tools.doctor.failures import OF_CONNECTION, Failure
+from kubette.tools.doctor.links import SYMPTOMS, Link, Topic
 
 ERROR = "error"
 WARNING = "warning"

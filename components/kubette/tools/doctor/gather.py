@@ -26,9 +26,9 @@ from kubette.stdx import system_errors
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.tools import host_view
 from kubette.tools.doctor import copy_facts, machine_files, machine_report, manifests, pki, pod_logs, settings
-from kubette.tools.doctor._failures import Failure, classify
 from kubette.tools.doctor.conditions.host import BUSY_THREADS_PER_CPU
 from kubette.tools.doctor.facts import MANIFESTS, Facts, Machine, Need, Outcome, Probe
+from kubette.tools.doctor.failures import Failure, classify
 from kubette.tools.doctor.probes import from_host, from_machines, lists, targets
 from kubette.tools.log_check import reader
 from kubette.tools.snapshots import history

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 from kubette.apimachinery import k8s, meta
 from kubette.client import resources
-from kubette.stdx import _shell
+from kubette.stdx import shell_quoting
 from kubette.tools.doctor import reading
 from kubette.tools.doctor.facts import Facts, LogLine
 
@@ -53,7 +53,9 @@ def in_cluster(facts: Facts, pod: k8s.Pod, line: str) -> Cause | None:
     if found := _FORBIDDEN.search(line):
         namespace, account, verb, resource = found.groups()
         why = f"the API server did not let the service account {namespace}/{account} {verb} {resource}"
-        where = _shell.command("kubectl get rolebindings,clusterrolebindings", flags=["-n", namespace, "-o", "wide"])
+        where = shell_quoting.command(
+            "kubectl get rolebindings,clusterrolebindings", flags=["-n", namespace, "-o", "wide"]
+        )
         return Cause(why, f"if it needs that, bind such a role to it: {where}")
     if found := _UNKNOWN_HOST.search(line):
         return _unknown_host(facts, pod, found[1].rstrip("."))

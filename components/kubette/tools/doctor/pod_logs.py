@@ -3,14 +3,14 @@
 from kubette.apimachinery import meta
 from kubette.client import resources
 from kubette.machines import layout
-from kubette.stdx._printable import one_line
-from kubette.tools.doctor import _logs, reading
+from kubette.stdx.printable import one_line
+from kubette.tools.doctor import logs, reading
 from kubette.tools.doctor.facts import Facts, LogLine, Machine
 
 
 def read(cluster_dir: layout.Layout, facts: Facts) -> dict[tuple[str, str, int], tuple[LogLine, ...]]:
     """Return the logs of each container's last two runs, in the form of `Facts.logs`."""
-    logs = {}
+    found = {}
     for pod in facts.all(resources.PODS):
         machine = facts.machine_of(pod["spec"].get("nodeName", ""))
         if machine is None:
@@ -21,6 +21,6 @@ def read(cluster_dir: layout.Layout, facts: Facts) -> dict[tuple[str, str, int],
         for status in reading.container_statuses(pod):
             newest = status.get("restartCount", 0)
             for run in (newest - 1, newest):
-                if lines := _logs.of_run(directory / status["name"] / f"{run}.log", name, of_any_boot):
-                    logs[meta.uid(pod), status["name"], run] = tuple(LogLine(one_line(x.text), x.age_s) for x in lines)
-    return logs
+                if lines := logs.of_run(directory / status["name"] / f"{run}.log", name, of_any_boot):
+                    found[meta.uid(pod), status["name"], run] = tuple(LogLine(one_line(x.text), x.age_s) for x in lines)
+    return found

@@ -7,7 +7,7 @@ from kubette.apimachinery import k8s, meta, selectors
 from kubette.client import resources
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import reading
-from kubette.tools.doctor._commands import ref
+from kubette.tools.doctor.commands import ref
 from kubette.tools.doctor.facts import Facts
 
 

@@ -13,7 +13,7 @@ from collections.abc import Iterable, Sequence
 
 from kubette.client import resources
 from kubette.stdx import go_booleans, ip_family
-from kubette.stdx._shell import command, join, quote
+from kubette.stdx.shell_quoting import command, join, quote
 from kubette.tools.doctor import settings
 from kubette.tools.doctor.facts import CONTROL_PLANE, Certificate, Facts, Machine
 from kubette.tools.doctor.finding import HOST, Command, Remedy

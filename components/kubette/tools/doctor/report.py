@@ -8,10 +8,10 @@ from dataclasses import asdict, dataclass, field, replace
 from typing import Any, NamedTuple
 
 from kubette.apimachinery import timestamps
-from kubette.stdx._printable import printable
-from kubette.tools.doctor import _errors
-from kubette.tools.doctor._changes import Change
-from kubette.tools.doctor._commands import listed
+from kubette.stdx.printable import printable
+from kubette.tools.doctor import errors
+from kubette.tools.doctor.changes import Change
+from kubette.tools.doctor.commands import listed
 from kubette.tools.doctor.conditions import foreign_data, host
 from kubette.tools.doctor.facts import Need, Outcome, Probe
 from kubette.tools.doctor.finding import ERROR, NOTE, Condition, Finding, faults
@@ -41,13 +41,13 @@ _BACKGROUND = ("stand-in-image", "caveat")  # A cluster that works has these not
 class _Observed:
     """What the doctor shows without judging it. `healthy_age_s` is None if the cluster was never seen healthy."""
 
-    entries: Sequence[_errors.Entry] = ()
+    entries: Sequence[errors.Entry] = ()
     api_error: str = ""
     healthy_age_s: float | None = None
     changes: Sequence[Change] = ()
     earlier_changes: Sequence[Change] = ()  # the last ones before that, if no file has changed since
     obstacles: Mapping[str, str] = field(default_factory=dict)  # machine → its settings that can stop packets
-    events: Sequence[_errors.Entry] = ()
+    events: Sequence[errors.Entry] = ()
     uncompared: Sequence[str] = ()  # what could not be read, now or for the record
 
 
@@ -142,7 +142,7 @@ def _sections(
     events = [_entry(event) for event in observed.events]
     room -= len(obstacles[:lines_max]) + len(events[:lines_max])
     changes = _changed(observed, has_failure, max(2, room - min(len(observed.entries), room // 2 + 1)))
-    shown = _errors.most_telling(observed.entries, max(2, room - sum(len(each.lines) for each in changes)))
+    shown = errors.most_telling(observed.entries, max(2, room - sum(len(each.lines) for each in changes)))
     sections = _cut("fails", "What fails", _failed(probes, observed.api_error), lines_max)
     if not has_failure:
         sections = _worked(probes)
@@ -178,7 +178,7 @@ def _failed(probes: Sequence[Probe], api_error: str) -> list[str]:
     return lines
 
 
-def _entry(entry: _errors.Entry) -> str:
+def _entry(entry: errors.Entry) -> str:
     when = _ago(entry.last_age_s)
     if entry.count > 1:
         when = f"{entry.count} times, from {_ago(entry.first_age_s).removesuffix(' ago')} to {when}"

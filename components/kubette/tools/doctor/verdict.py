@@ -2,7 +2,7 @@
 
 from kubette.cluster.errors import ClusterError, NotReadyError
 from kubette.machines import layout
-from kubette.tools.doctor import _examination
+from kubette.tools.doctor import examination
 from kubette.tools.lab import exam_record
 
 
@@ -11,8 +11,8 @@ def diagnose(error: NotReadyError) -> None:
     cluster_dir = layout.of(error.cluster_name)
     try:
         exam_record.refuse_diagnosis(cluster_dir)
-        examination = _examination.run(cluster_dir, cluster_dir.load())
+        examined = examination.run(cluster_dir, cluster_dir.load())
     except (ClusterError, OSError):  # The error itself still says what has failed.
         return
-    if examination.has_failure or examination.observed.entries:
-        error.diagnosis = examination.text()
+    if examined.has_failure or examined.observed.entries:
+        error.diagnosis = examined.text()

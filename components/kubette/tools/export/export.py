@@ -14,7 +14,7 @@ from kubette.cluster.progress import Progress
 from kubette.machines import layout, os_errors
 from kubette.machines.disk import damage
 from kubette.machines.host import ownership
-from kubette.stdx import _shell, files, go_yaml
+from kubette.stdx import files, go_yaml, shell_quoting
 from kubette.tools.export import certificates, configuration, data, instructions, source, volumes
 from kubette.tools.export.facts import Facts, Reader
 from kubette.tools.snapshots import backup, shell
@@ -36,7 +36,7 @@ class Export(Operation):
     running: list[str] = dataclasses.field(default_factory=list)
 
     def command(self) -> str:
-        return _shell.command("export", self.target) + (" --data" if self.has_data else "")
+        return shell_quoting.command("export", self.target) + (" --data" if self.has_data else "")
 
     def steps(self) -> Steps:
         return {"draft": self._write_draft, "publish": self._publish}

@@ -18,7 +18,7 @@ from kubette.cluster.progress import Progress
 from kubette.machines import layout, spec
 from kubette.machines.supervision import image_users
 from kubette.oci import index, layers, manifests, store, streams
-from kubette.stdx import _tar
+from kubette.stdx import tar
 from kubette.tools import host_view
 from kubette.tools.export import tar_stream, transfer
 from kubette.tools.export.instructions import IMAGES
@@ -81,7 +81,7 @@ def _save_from_store(
             _add_json(file, f"{number}.json", _configuration(image.configuration, diff_ids, platform))
             listing.append({"Config": f"{number}.json", "RepoTags": [name], "Layers": image.layers})
         _add_json(file, "manifest.json", listing)
-        file.write(_tar.END)
+        file.write(tar.END)
 
 
 def _add_layer(file: BinaryIO, name: str, directory: str, packing: transfer.Transfer) -> str:
@@ -116,7 +116,7 @@ def _layer(directory: str) -> Iterator[bytes]:
             yield from packer.entry(root + path, name)
         for mark in marks.get(path, ()):
             yield tar_stream.plain_header(posixpath.join(name, mark), 0)
-    yield _tar.END
+    yield tar.END
 
 
 def _configuration(old: manifests.Configuration, diff_ids: Sequence[str], platform: str) -> dict[str, object]:
@@ -139,7 +139,7 @@ def _configuration(old: manifests.Configuration, diff_ids: Sequence[str], platfo
 
 def _add_json(file: BinaryIO, name: str, document: object) -> None:
     content = json.dumps(document).encode()
-    file.write(tar_stream.plain_header(name, len(content)) + content + _tar.padding(len(content)))
+    file.write(tar_stream.plain_header(name, len(content)) + content + tar.padding(len(content)))
 
 
 def _in_containerd(cluster_dir: layout.Layout, cluster: spec.Cluster) -> dict[str, int]:

@@ -10,10 +10,10 @@ from kubette.client import resources
 from kubette.kubeadm.configuration.config import ETCD_DATA_DIR
 from kubette.machines.gateway.local_path import plan as local_path
 from kubette.machines.gateway.service_balancers.plan import FINALIZER, address_of
-from kubette.stdx import _shell
-from kubette.stdx._printable import one_line
+from kubette.stdx import shell_quoting
 from kubette.stdx.ip_family import IPV6
 from kubette.stdx.mappings import get_in
+from kubette.stdx.printable import one_line
 from kubette.tools.export import configuration, left_behind, volumes, webhooks
 from kubette.tools.export.facts import CONTROLLER_MANAGER, Facts
 
@@ -178,7 +178,7 @@ def _webhook_patches(facts: Facts, change: dict[str, str]) -> list[str]:
     commands = []
     for name, blocking in webhooks.blocking(facts).items():
         patch = {"webhooks": [{"name": webhook, "matchConditions": conditions} for webhook in blocking]}
-        commands.append(_shell.command("kubectl patch", name, flags=["--patch", json.dumps(patch)]))
+        commands.append(shell_quoting.command("kubectl patch", name, flags=["--patch", json.dumps(patch)]))
     return commands
 
 
@@ -249,7 +249,7 @@ def _leftovers(facts: Facts) -> Iterator[str]:
         if local_path.is_provided(volume) and meta.name(volume) not in facts.carried_volumes:
             held_back.append(meta.name(volume))
     if held_back:
-        yield _shell.command(
+        yield shell_quoting.command(
             "kubectl patch persistentvolumes", *held_back, flags=_without_finalizer(local_path.FINALIZER)
         )
 
@@ -264,7 +264,7 @@ def _deletions(facts: Facts) -> Iterator[str]:
     for service in facts.objects["apiservices"]:
         if get_in(service, "spec", "service", "name") == "metrics-api":
             # While an APIService is unavailable, no namespace can be deleted.
-            yield _shell.command("kubectl delete apiservice", meta.name(service))
+            yield shell_quoting.command("kubectl delete apiservice", meta.name(service))
             yield "kubectl delete --namespace kube-system service metrics-api"
     for balanced in facts.all(resources.SERVICES):
         if FINALIZER in meta.finalizers(balanced) and not balanced["spec"].get("loadBalancerClass"):
@@ -276,9 +276,9 @@ def _release(service: k8s.Service) -> Iterator[str]:
 
     Nothing on the new servers would remove the finalizer, so the Service could never be deleted.
     """
-    patch = _shell.join(["kubectl", "patch", "--namespace", meta.namespace(service), "service"])
+    patch = shell_quoting.join(["kubectl", "patch", "--namespace", meta.namespace(service), "service"])
     if address_of(service):
         without_address = {"status": {"loadBalancer": {"ingress": None}}}
         flags = ["--subresource=status", "--patch", json.dumps(without_address)]
-        yield _shell.command(patch, meta.name(service), flags=flags)
-    yield _shell.command(patch, meta.name(service), flags=_without_finalizer(FINALIZER))
+        yield shell_quoting.command(patch, meta.name(service), flags=flags)
+    yield shell_quoting.command(patch, meta.name(service), flags=_without_finalizer(FINALIZER))

@@ -6,7 +6,7 @@ import stat
 import tarfile
 from collections.abc import Iterator
 
-from kubette.stdx import _holes, _tar
+from kubette.stdx import holes, tar
 
 PIECE_BYTES = 1 << 20
 _TYPES = {
@@ -33,7 +33,7 @@ def walk(root: str, path: str = "") -> Iterator[str]:
 
 def plain_header(name: str, size: int) -> bytes:
     """Return the header of an ordinary file. Its length does not depend on `size`, so it can be corrected later."""
-    return _tar.header(name, size, tar_format=tarfile.GNU_FORMAT)
+    return tar.header(name, size, tar_format=tarfile.GNU_FORMAT)
 
 
 class Packer:
@@ -62,7 +62,7 @@ class Packer:
 
     def _regular(self, fd: int, name: str, found: os.stat_result, records: dict[str, str]) -> Iterator[bytes]:
         size = found.st_size
-        extents = list(_holes.extents(fd, 0, size)) if self._keeps_holes else [range(size)]
+        extents = list(holes.extents(fd, 0, size)) if self._keeps_holes else [range(size)]
         data_bytes = sum(map(len, extents))
         if data_bytes < size:
             table = _sparse_table(extents, size)
@@ -72,13 +72,13 @@ class Packer:
         for extent in extents:
             for at in extent[::PIECE_BYTES]:
                 yield os.pread(fd, min(PIECE_BYTES, extent.stop - at), at)
-        yield _tar.padding(data_bytes)
+        yield tar.padding(data_bytes)
 
 
 def _header(
     name: str, size: int, found: os.stat_result, records: dict[str, str], kind: bytes = tarfile.REGTYPE, link: str = ""
 ) -> bytes:
-    return _tar.header(
+    return tar.header(
         name,
         size,
         kind=kind,
@@ -112,4 +112,4 @@ def _sparse_table(extents: list[range], size: int) -> bytes:
     """Return the table that precedes the data of a sparse file."""
     listed = [*extents, range(size, size)]
     table = f"{len(listed)}\n" + "".join(f"{extent.start}\n{len(extent)}\n" for extent in listed)
-    return table.encode() + _tar.padding(len(table))
+    return table.encode() + tar.padding(len(table))

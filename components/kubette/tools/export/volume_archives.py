@@ -19,7 +19,7 @@ from kubette.machines import client
 from kubette.machines.host.tree_copy import TreeCopy
 from kubette.machines.isolation import standstill
 from kubette.oci import layers
-from kubette.stdx import _tar
+from kubette.stdx import tar
 from kubette.tools.export import tar_stream, transfer, volumes
 from kubette.tools.export.facts import Facts
 
@@ -127,4 +127,4 @@ def _consume(directories: Sequence[_Directory]) -> Iterator[bytes]:
             yield from packer.entry(file, directory.path.lstrip("/") + path)
             if stat.S_ISREG(os.lstat(file).st_mode):
                 os.unlink(file)
-    yield _tar.END
+    yield tar.END

@@ -5,7 +5,7 @@ import json
 from collections.abc import Sequence
 
 from kubette.machines import layout
-from kubette.tools.lab import _variants
+from kubette.tools.lab import variants
 from kubette.tools.lab.library import Source
 from kubette.tools.lab.session import Session
 
@@ -55,7 +55,7 @@ def varied(source: Source, seed: int, session: Session) -> Source:
     The result has its choices filled in, so the record of an attempt or of an exam does not need the seed.
     """
     for tried in (*range(seed, seed + _DRAWS_MAX), 0):
-        documents = [_variants.resolve(source.name, document, tried) for document in source.documents]
+        documents = [variants.resolve(source.name, document, tried) for document in source.documents]
         variant = dataclasses.replace(source, documents=documents)
         if not session.refusal(variant.exercise()):
             break

@@ -53,7 +53,7 @@ class Record:
     checkpoint: str  # Every task begins from this state.
     ends_at: float  # This is the host's time, which a cluster's clock does not move.
     is_over: bool = False
-    terminals: dict[str, str] = dataclasses.field(default_factory=dict)  # See `_host_terminals.py`.
+    terminals: dict[str, str] = dataclasses.field(default_factory=dict)  # See `host_terminals.py`.
 
     def left_s(self) -> float:
         return max(0.0, self.ends_at - SYSTEM_CLOCK.host_wall())

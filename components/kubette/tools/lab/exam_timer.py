@@ -16,7 +16,7 @@ from kubette.cluster.operations import report, session
 from kubette.cluster.progress import Progress
 from kubette.machines import layout
 from kubette.stdx import forking, polling
-from kubette.tools.lab import _host_terminals, exam, exam_record, texts
+from kubette.tools.lab import exam, exam_record, host_terminals, texts
 
 _PERIOD_S = 1.0
 
@@ -49,7 +49,7 @@ def end_if_due(cluster_dir: layout.Layout, progress: Progress) -> None:
 
 
 def _tell(cluster_dir: layout.Layout, record: exam_record.Record, text: str) -> None:
-    _host_terminals.tell(record.terminals, text)
+    host_terminals.tell(record.terminals, text)
     with contextlib.suppress(ClusterError, OSError):  # The machines may be rebooting, and the exam must still end.
         open_shells.tell(cluster_dir, text)
 

@@ -5,7 +5,7 @@
 
 from kubette.cluster.errors import CommandError
 from kubette.stdx.tables import table
-from kubette.tools.lab import _host_terminals, attempt, exam_record, exam_timer, practice_verbs, texts
+from kubette.tools.lab import attempt, exam_record, exam_timer, host_terminals, practice_verbs, texts
 from kubette.tools.lab.exam_record import Record
 from kubette.tools.lab.request import Request
 
@@ -71,7 +71,7 @@ def show_result(request: Request) -> None:
 def _open(request: Request, record: Record, number: int, is_first: bool = False) -> None:
     from kubette.tools.lab import sitting
 
-    record.terminals.update(_host_terminals.own())
+    record.terminals.update(host_terminals.own())
     record.save(request.cluster_dir)
     _show(request, record, number)  # The learner reads the task during the switch.
     sitting.open_task(request.workspace(), record, number, is_first)

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from kubette.machines.spec import ETCD_MACHINE
-from kubette.tools.lab import _variants
+from kubette.tools.lab import variants
 
 STYLES = ("kubeadm", "systemd")
 _SCRIPTS = ("setup", "solve", "reset")
@@ -20,7 +20,7 @@ _REQUIRED_KEYS = {"title", "task", "check"}
 _TEXTS = ("title", "task", "topic", "difficulty", "doctor")
 _LISTS = ("styles", "needs", "creates", "rows")
 _SWITCHES = ("alone", "stacked", "exam")
-_KEYS = {*_TEXTS, *_LISTS, *_SWITCHES, *_SCRIPTS, "hints", "check", "requires", "explanation", _variants.KEY}
+_KEYS = {*_TEXTS, *_LISTS, *_SWITCHES, *_SCRIPTS, "hints", "check", "requires", "explanation", variants.KEY}
 _EXPLANATION_HEADINGS = {
     "approach": "How to find it",
     "reason": "Why it works",
@@ -134,11 +134,11 @@ def parse(name: str, document: object) -> Exercise:
     if not isinstance(document, dict):
         raise ValueError(f"{name}: not a mapping")
     _check_keys(name, document, _KEYS)
-    if _variants.KEY in document:
-        _variants.check(name, document[_variants.KEY])
-    seeds = _variants.covering_seeds(document)
-    variants = [_parse_variant(name, _variants.resolve(name, document, seed)) for seed in seeds]
-    return variants[0]
+    if variants.KEY in document:
+        variants.check(name, document[variants.KEY])
+    seeds = variants.covering_seeds(document)
+    parsed = [_parse_variant(name, variants.resolve(name, document, seed)) for seed in seeds]
+    return parsed[0]
 
 
 def _parse_variant(name: str, document: Mapping[str, Any]) -> Exercise:

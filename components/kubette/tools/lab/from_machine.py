@@ -21,7 +21,7 @@ from kubette.cluster.progress import Progress
 from kubette.component_base.cli import flags, option
 from kubette.machines import layout
 from kubette.stdx import json_lines
-from kubette.tools.lab import _outages, attempt, exam_record, library, verbs
+from kubette.tools.lab import attempt, exam_record, library, outage_list, verbs
 from kubette.tools.lab.request import Request
 
 if TYPE_CHECKING:
@@ -119,7 +119,7 @@ def _run(cluster_dir: layout.Layout, words: list[str], columns: int) -> int:
 
 def _name(cluster_dir: layout.Layout, verb: str, given: str) -> str:
     """Let only our exercises and an exam's tasks through, because the host could take any other name for a path."""
-    if verb == "start" and given in ("", *library.names(), *_outages.names()):
+    if verb == "start" and given in ("", *library.names(), *outage_list.names()):
         return given
     current = attempt.read(cluster_dir)
     if not given or (verb != "start" and current and given == current.name):

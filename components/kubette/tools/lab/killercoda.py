@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 from kubette.stdx import input_files, saved_text
-from kubette.tools.lab import _backends
+from kubette.tools.lab import backends
 from kubette.tools.lab.exercise import FIRST
 
 T = TypeVar("T")
@@ -51,7 +51,7 @@ def read(directory: Path) -> list[dict[str, Any]]:
     documents = [_step(directory, title, step) for step in steps]
     first = documents[0]
     first["task"] = f"{_page(directory, intro)[0]}\n\n{first['task']}"
-    first["needs"] = ["node01"] if _backends.node_count(image) > 1 else []
+    first["needs"] = ["node01"] if backends.node_count(image) > 1 else []
     storage = [_STORAGE_CLASS] if image.startswith("kubernetes") else []
     assets = _assets(directory, _field(details, "assets", dict))
     first["setup"] = [*storage, *assets, *_scripts(directory, intro), *first["setup"]]

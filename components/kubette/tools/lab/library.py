@@ -13,7 +13,7 @@ import yaml
 
 from kubette.cluster.errors import CommandError
 from kubette.stdx import go_yaml, input_files, look_alikes, system_errors
-from kubette.tools.lab import _outages, exercise, killercoda
+from kubette.tools.lab import exercise, killercoda, outage_list
 from kubette.tools.lab.exercise import Exercise
 
 _OWN = Path(__file__).parent
@@ -39,7 +39,7 @@ class Source:
 
     @property
     def is_outage(self) -> bool:
-        return self.key in _outages.names()
+        return self.key in outage_list.names()
 
     def is_graded(self, step: int) -> bool:
         return not self.is_scenario or self.documents[step]["check"][0]["run"] != killercoda.NO_CHECK
@@ -59,13 +59,13 @@ def names() -> list[str]:
 
 @functools.cache
 def own(name: str) -> Source:
-    directory = _outages.DIRECTORY if name in _outages.names() else _OWN / "exercises"
+    directory = outage_list.DIRECTORY if name in outage_list.names() else _OWN / "exercises"
     text = (directory / f"{name}.yaml").read_bytes()
     return Source(name, name, [yaml.load(text, getattr(yaml, "CSafeLoader", yaml.SafeLoader))])
 
 
 def outages() -> list[Source]:
-    return [own(name) for name in _outages.names()]
+    return [own(name) for name in outage_list.names()]
 
 
 def load() -> dict[str, Exercise]:
@@ -80,7 +80,7 @@ def find(wanted: str) -> tuple[list[Source], list[str]]:
     """
     if not wanted:
         return [own(name) for name in names()], []
-    known = [*names(), *_outages.names()]
+    known = [*names(), *outage_list.names()]
     if wanted in known:
         return [own(wanted)], []
     if "/" not in wanted and not wanted.endswith(_SUFFIXES) and not os.path.exists(wanted):

@@ -5,10 +5,10 @@ import os
 from kubette.cluster.errors import CommandError
 from kubette.cluster.operations import report
 from kubette.cluster.operations.session import locked
-from kubette.stdx import _shell
+from kubette.stdx import shell_quoting
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.tables import table
-from kubette.tools.lab import _backends, attempt, course, exercise, library, texts
+from kubette.tools.lab import attempt, backends, course, exercise, library, texts
 from kubette.tools.lab.attempt import Attempt
 from kubette.tools.lab.library import Source
 from kubette.tools.lab.request import Request
@@ -111,7 +111,7 @@ def _to_be_undone(request: Request) -> Attempt | None:
 def _check_suits(request: Request, source: Source) -> None:
     session = attempt.session_after_reset(request.cluster_dir)
     if refusal := session.refusal(source.exercise()):
-        if advice := _backends.advice(source.backend, session.cluster):
+        if advice := backends.advice(source.backend, session.cluster):
             refusal += f"\nIt {advice}"
         raise CommandError(f'exercise "{source.name}" is not for this cluster: {refusal}')
 
@@ -178,7 +178,7 @@ def _named(request: Request) -> Attempt | None:
 def _current(request: Request) -> Attempt:
     current = _named(request)
     if current is None and request.name:
-        start = request.typed(f"start {_shell.quote(request.name)}")
+        start = request.typed(f"start {shell_quoting.quote(request.name)}")
         raise CommandError(f'exercise "{request.name}" was not started; {start} begins it')
     if current is None:
         raise CommandError(f"no exercise is under way; {request.typed('start')} begins the next one")
@@ -251,7 +251,7 @@ def _pass(request: Request, current: Attempt) -> None:
         outcome = "the last step has no check, so nothing was graded"
     request.say(f"{current.name}: {outcome}. {request.typed('reset')} cleans up.")
     if current.following:
-        start = request.typed(f"start {_shell.quote(current.following)}")
+        start = request.typed(f"start {shell_quoting.quote(current.following)}")
         request.say(f"{start} does that too, and begins the next exercise.")
 
 

@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING
 from kubette.cluster.operations import report
 from kubette.cluster.progress import Progress
 from kubette.machines import layout
-from kubette.stdx._printable import printable
-from kubette.tools.lab import _backends, exam, library, texts
+from kubette.stdx.printable import printable
+from kubette.tools.lab import backends, exam, library, texts
 
 if TYPE_CHECKING:
     from kubette.tools.lab.workspace import Workspace
@@ -38,7 +38,7 @@ class Request:
             self.say(f"{texts.wrapped(explanation, self.columns)}\n")
 
     def warn_of_backend(self, source: library.Source) -> None:
-        if advice := _backends.advice(source.backend, self.cluster_dir.load()):
+        if advice := backends.advice(source.backend, self.cluster_dir.load()):
             self.progress.warn(f"this scenario {advice}")
 
     def typed(self, words: str) -> str:

@@ -5,7 +5,7 @@ import re
 import textwrap
 from collections.abc import Mapping, Sequence
 
-from kubette.stdx._printable import printable
+from kubette.stdx.printable import printable
 from kubette.stdx.tables import table
 from kubette.tools.lab import exam
 from kubette.tools.lab.exercise import Exercise

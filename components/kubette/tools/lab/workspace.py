@@ -16,7 +16,7 @@ from kubette.cluster.errors import CommandError
 from kubette.cluster.operations import report
 from kubette.cluster.progress import Progress
 from kubette.machines import layout
-from kubette.stdx._printable import printable
+from kubette.stdx.printable import printable
 from kubette.tools.checkpoints import changes, facts, in_place, recording, rollback, storage, taking
 from kubette.tools.checkpoints.desk import Desk
 from kubette.tools.lab import task_files, texts

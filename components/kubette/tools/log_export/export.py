@@ -22,7 +22,7 @@ from kubette.machines.errors import OwnershipError
 from kubette.machines.host import official_kubectl
 from kubette.oci import layers
 from kubette.stdx import package
-from kubette.tools.doctor import _examination
+from kubette.tools.doctor import examination
 from kubette.tools.lab import exam_record
 from kubette.tools.log_export import redaction
 from kubette.tools.log_export.target import Target
@@ -71,11 +71,11 @@ def _export_machine(writer: "_Writer", name: str, root: Path) -> None:
 
 
 def _export_state(writer: "_Writer", cluster_dir: layout.Layout, cluster: spec.Cluster) -> None:
-    examination = _examination.run(cluster_dir, cluster)
-    facts = examination.facts
+    examined = examination.run(cluster_dir, cluster)
+    facts = examined.facts
     with writer.optional("doctor.txt"):
         exam_record.refuse_diagnosis(cluster_dir)
-        writer.text("doctor.txt", examination.text())
+        writer.text("doctor.txt", examined.text())
     if facts.objects is None:
         writer.missing.append(f"{', '.join(_TABLES)}: {facts.api_error}")
         return

@@ -12,7 +12,7 @@ from kubette.cluster.operations.operation import TRANSIENT, Operation, Steps
 from kubette.cluster.progress import Progress
 from kubette.machines import layout
 from kubette.machines.host import ownership
-from kubette.stdx import _shell
+from kubette.stdx import shell_quoting
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.tools.snapshots import plan, shell
 
@@ -31,7 +31,7 @@ class Backup(Operation):
     summary: str = dataclasses.field(default="", metadata=TRANSIENT)
 
     def command(self) -> str:
-        return _shell.command("backup", self.target)
+        return shell_quoting.command("backup", self.target)
 
     def steps(self) -> Steps:
         return {"snapshot": self._take_snapshot, "publish": self._publish}

@@ -14,8 +14,8 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 from kubette.api import caveats
-from kubette.stdx import _shell
-from kubette.stdx._printable import one_line
+from kubette.stdx import shell_quoting
+from kubette.stdx.printable import one_line
 
 HISTORY = "/var/lib/kubette/foreign-restores.json"  # On etcd's machines, it lists each `Restored`.
 
@@ -87,7 +87,7 @@ def warning(origin: Origin, file: str, snapshot: Marks) -> str:
         "If you restore another cluster's snapshot, this cluster's nodes will run its pods with its Secrets.",
         "The API server will call its webhooks. Both can reach the systems that the other cluster uses.",
         "To look at the snapshot safely, make a copy that runs and calls nothing:",
-        f"  {_shell.command('kubette up', flags=['--name', 'copy', '--from', file])}",
+        f"  {shell_quoting.command('kubette up', flags=['--name', 'copy', '--from', file])}",
     ]
     return "\n".join(lines)
 

@@ -16,7 +16,7 @@ from kubette.cluster.operations import journal, session
 from kubette.cluster.operations.operation import TRANSIENT, Needs, Operation, Steps
 from kubette.cluster.progress import Progress
 from kubette.machines import layout, spec
-from kubette.stdx import _shell
+from kubette.stdx import shell_quoting
 from kubette.tools.snapshots import backup, history, loss, marks, origin, plan, shell
 from kubette.tools.snapshots.loss import Revisions
 from kubette.tools.snapshots.member import Member
@@ -67,7 +67,7 @@ class Restore(Operation):
     failure: PhaseError | None = field(default=None, kw_only=True, metadata=TRANSIENT)
 
     def command(self) -> str:
-        return _shell.command("restore", self.snapshot)
+        return shell_quoting.command("restore", self.snapshot)
 
     def steps(self) -> Steps:
         return {

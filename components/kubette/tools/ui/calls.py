@@ -77,14 +77,14 @@ def _why(cluster_dir: layout.Layout, action: str, values: Values) -> int:
 
 def _doctor(cluster_dir: layout.Layout, action: str, values: Values) -> int:
     from kubette.cluster.operations import report as operations
-    from kubette.tools.doctor import _examination
+    from kubette.tools.doctor import examination
     from kubette.tools.lab import exam_record
 
     exam_record.refuse_diagnosis(cluster_dir)
     # A trial is not the user's own question, so it must not replace the record with which their next one compares.
-    examination = _examination.run(cluster_dir, operations.load(cluster_dir), remembers="trial" not in values)
-    print(json.dumps(examination.document(), indent=2))
-    return 1 if examination.has_failure else 0
+    examined = examination.run(cluster_dir, operations.load(cluster_dir), remembers="trial" not in values)
+    print(json.dumps(examined.document(), indent=2))
+    return 1 if examined.has_failure else 0
 
 
 def _lab(cluster_dir: layout.Layout, action: str, values: Values) -> int:

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from kubette.kernel import syscalls
 from kubette.machines import layout
-from kubette.machines.disk import _power_cut_reports, lost_writes
+from kubette.machines.disk import lost_writes, power_cut_reports
 from kubette.machines.isolation import namespaces
 from kubette.machines.tracing.tracer import Tracer
 from kubette.stdx import clock_setting, forking, tracer_client
@@ -49,7 +49,7 @@ def play_and_cut(cluster_dir: layout.Layout, folder: str, play):
                 os.kill(init_pid, signal.SIGKILL)
                 statuses = [os.waitpid(pid, 0)[1] for pid in (tracer, starter)]
     assert statuses == [0, 0]
-    (report,) = _power_cut_reports.read(cluster_dir, {NAME: init_pid})
+    (report,) = power_cut_reports.read(cluster_dir, {NAME: init_pid})
     report.path.unlink()
     return returned, report
 

@@ -6,7 +6,7 @@ import os
 import pytest
 
 from kubette.machines import spec
-from kubette.machines.gateway._foreign_network import plan, survey
+from kubette.machines.gateway.foreign_network import plan, survey
 from kubette.tools.chaos import sides
 
 FIRST = spec.Machine("first", "worker", 1)

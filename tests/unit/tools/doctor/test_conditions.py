@@ -14,7 +14,7 @@ from typing import Any
 
 import pytest
 
-from kubette.tools.doctor import _links, conditions, finding, machine_report, report
+from kubette.tools.doctor import conditions, finding, links, machine_report, report
 from kubette.tools.doctor.conditions import failures, host, static_pods
 from kubette.tools.doctor.facts import (
     Etcd,
@@ -178,8 +178,8 @@ def test_every_link_names_conditions_that_exist() -> None:
             match node:
                 case ast.Call(ast.Name("link"), words) | ast.keyword("sparing", ast.Tuple(words)):
                     named.update(word.value for word in words if isinstance(word, ast.Constant))
-    shared = (_links.ETCD_OUTAGES, _links.RUNTIME_OUTAGES, _links.EXITS, failures._OF_CERTIFICATES, failures._OF_NODE)
-    named.update(host._OF_GATEWAY.ids, host._UNRELATED, host._OF_FAULTS, _links.SYMPTOMS)
+    shared = (links.ETCD_OUTAGES, links.RUNTIME_OUTAGES, links.EXITS, failures._OF_CERTIFICATES, failures._OF_NODE)
+    named.update(host._OF_GATEWAY.ids, host._UNRELATED, host._OF_FAULTS, links.SYMPTOMS)
     assert named.union(*shared, failures._OF_KUBECONFIGS, static_pods._OF_SETTINGS) <= {
         condition.id for condition in conditions.TABLE
     }

@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 
 from kubette.machines import layout
-from kubette.tools.doctor import _changes, _errors, _examination, _logs, report
-from kubette.tools.doctor._errors import Line
+from kubette.tools.doctor import changes, errors, examination, logs, report
+from kubette.tools.doctor.errors import Line
 from kubette.tools.doctor.facts import Container, Facts, Machine, Need, Outcome, Probe
 from kubette.tools.doctor.finding import ERROR, Finding
 
@@ -34,20 +34,20 @@ def logged(form: str, *ages_s: int, machine: str = "node01") -> list[Line]:
 
 @pytest.mark.parametrize("form", FORMATS)
 def test_one_text_from_several_machines_is_one_entry(form: str) -> None:
-    (entry,) = _errors.repeating([*logged(form, 30, 20, 10), *logged(form, 25, 5, machine="node02")])
+    (entry,) = errors.repeating([*logged(form, 30, 20, 10), *logged(form, 25, 5, machine="node02")])
     assert (entry.count, entry.machines, entry.first_age_s) == (5, ("node01", "node02"), 30)
 
 
 def test_an_error_is_over_when_its_next_line_is_overdue() -> None:
-    assert _errors.repeating(logged(KLOG, 33, 32, 31, 30)) == []
-    assert _errors.repeating(logged(KLOG, 1, 1, 1)) == []
-    assert _errors.repeating(logged(KLOG, 150, 90, 30))
+    assert errors.repeating(logged(KLOG, 33, 32, 31, 30)) == []
+    assert errors.repeating(logged(KLOG, 1, 1, 1)) == []
+    assert errors.repeating(logged(KLOG, 150, 90, 30))
 
 
 def test_a_working_cluster_shows_no_error_from_before_its_last_start() -> None:
-    (entry,) = _errors.repeating(logged(KLOG, 60, 45, 15))
-    assert not _errors.persists(entry, started_age_s=20, probed_age_s=2)
-    assert _errors.persists(entry, started_age_s=100, probed_age_s=2)
+    (entry,) = errors.repeating(logged(KLOG, 60, 45, 15))
+    assert not errors.persists(entry, started_age_s=20, probed_age_s=2)
+    assert errors.persists(entry, started_age_s=100, probed_age_s=2)
 
 
 def write_log(path: Path, lines: list[str]) -> None:
@@ -75,7 +75,7 @@ def test_exits_of_this_boot_have_their_last_words(tmp_path: Path) -> None:
 
     def texts(uptime_s: float) -> set[str]:
         facts = Facts(now, machines=(Machine("a", containers=(agent,), uptime_s=uptime_s),))
-        return {entry.text for entry in _logs.read(layout.Layout(tmp_path), facts, False, 0)}
+        return {entry.text for entry in logs.read(layout.Layout(tmp_path), facts, False, 0)}
 
     assert texts(uptime_s=100) == {
         "exited (code=exited, status=1/FAILURE), with the last words: containerd: invalid plugin config",
@@ -101,25 +101,25 @@ def test_exits_of_this_boot_have_their_last_words(tmp_path: Path) -> None:
     ],
 )
 def test_a_credential_is_not_recorded_but_its_change_is_seen(path: str, text: str) -> None:
-    old = {"a": {path: _changes.recorded(path, text, "")}}
-    new = {"a": {path: _changes.recorded(path, text.replace("hunter2", "hunter3"), "")}}
+    old = {"a": {path: changes.recorded(path, text, "")}}
+    new = {"a": {path: changes.recorded(path, text.replace("hunter2", "hunter3"), "")}}
     assert "hunter" not in str(old)
-    assert _changes.between(old, new) == [_changes.Change(("a",), path, "changed")]
+    assert changes.between(old, new) == [changes.Change(("a",), path, "changed")]
 
 
 def test_an_edit_on_several_machines_is_one_change() -> None:
-    def files(*flags: str) -> _changes.Files:
-        return {name: {"/a.yaml": _changes.recorded("/a.yaml", "\n".join(flags), "")} for name in "ab"}
+    def files(*flags: str) -> changes.Files:
+        return {name: {"/a.yaml": changes.recorded("/a.yaml", "\n".join(flags), "")} for name in "ab"}
 
-    (change,) = _changes.between(files("--v=1", "--tls-key=/etc/a"), files("--v=1", "--tls-key=/etc/b"))
+    (change,) = changes.between(files("--v=1", "--tls-key=/etc/a"), files("--v=1", "--tls-key=/etc/b"))
     assert (change.machines, change.lines) == (("a", "b"), ("- --tls-key=/etc/a", "+ --tls-key=/etc/b"))
 
 
 def test_the_first_screen_has_the_cause_however_much_evidence_there_is() -> None:
-    entries = [_errors.Entry((f"unit{age}",), ("a",), "failed", 2, age, 0) for age in range(40, 0, -1)]
-    changes = [_changes.Change(("a",), f"/{number}", "changed", ("+ x",) * 50) for number in range(9)]
+    entries = [errors.Entry((f"unit{age}",), ("a",), "failed", 2, age, 0) for age in range(40, 0, -1)]
+    changed = [changes.Change(("a",), f"/{number}", "changed", ("+ x",) * 50) for number in range(9)]
     probes = [Probe(need, "x", Outcome.FAILED, "refused") for need in Need]
-    observed = report._Observed(entries, "", 60, changes)
+    observed = report._Observed(entries, "", 60, changed)
     proved = report.text("k", [CAUSE], 1, probes, observed).splitlines()
     assert proved.index("    do:   look at its log") < 23  # The lines `on:` and `note:` may follow.
     assert "The cause is unknown" not in "".join(proved)
@@ -129,7 +129,7 @@ def test_the_first_screen_has_the_cause_however_much_evidence_there_is() -> None
 
 def test_a_quotation_can_neither_control_the_terminal_nor_begin_a_line() -> None:
     evil = "a\x1b]52;c;x\x07\n    do:   rm"
-    observed = report._Observed([], "", 60, [_changes.Change(("a",), evil, "new")])
+    observed = report._Observed([], "", 60, [changes.Change(("a",), evil, "new")])
     said = report.text("k", [CAUSE], 1, [Probe(Need.WRITE, evil, Outcome.FAILED, evil)], observed)
     assert all(line.isprintable() and not line.startswith("    do:   rm") for line in said.split("\n"))
     assert "\\u001b" not in json.dumps(report.document("k", [CAUSE], (), observed))
@@ -141,21 +141,21 @@ def test_errors_of_an_addon_are_shown_although_nothing_fails(tmp_path: Path, nam
     write_log(tmp_path / f"machines/a/var/log/pods/{namespace}_x_1/agent/0.log", lines)
     machine = Machine("a", containers=(Container("agent", "x", namespace, "CONTAINER_RUNNING", 0),))
     facts = Facts(0, machines=(machine,), objects={"pods": [{"metadata": {"name": "x", "namespace": namespace}}]})
-    assert len(_logs.read(layout.Layout(tmp_path), facts, False, 0)) == count
+    assert len(logs.read(layout.Layout(tmp_path), facts, False, 0)) == count
 
 
 def test_an_edit_of_an_object_shows_its_lines_without_credentials() -> None:
-    def objects(word: str) -> _changes.Files:
+    def objects(word: str) -> changes.Files:
         head = {"metadata": {"name": "a"}}
         container = {"image": word, "env": [{"name": "DB_PASSWORD", "value": "hunter2\nhunter2"}]}
         container["args"] = ["--password", "hunter2", "--token=hunter2"]
-        records = dict(_changes.of_object("configmap", head | {"data": {"Corefile": word, "other": "hunter2"}}))
-        records.update(_changes.of_object("daemonset", head | {"spec": {"containers": [container]}}))
-        records.update(_changes.of_object("role", head | {"rules": [{"verbs": [word]}]}))
-        return {_changes.API: records}
+        records = dict(changes.of_object("configmap", head | {"data": {"Corefile": word, "other": "hunter2"}}))
+        records.update(changes.of_object("daemonset", head | {"spec": {"containers": [container]}}))
+        records.update(changes.of_object("role", head | {"rules": [{"verbs": [word]}]}))
+        return {changes.API: records}
 
     assert "hunter" not in str(objects("x"))
-    assert {change.path: change.lines[-1] for change in _changes.between(objects("x"), objects("y"))} == {
+    assert {change.path: change.lines[-1] for change in changes.between(objects("x"), objects("y"))} == {
         "Corefile in configmap/a": "+ y",
         "daemonset/a": '+ containers.image: "y"',
         "role/a": '+ {"verbs": ["y"]}',
@@ -164,11 +164,11 @@ def test_an_edit_of_an_object_shows_its_lines_without_credentials() -> None:
 
 def test_the_last_words_are_the_error_and_not_a_warning_of_the_shutdown() -> None:
     run = [*logged(KLOG, 1), *logged("W0103 12:41:25.1 1 reflector.go:3] the watch ended with an error", 1)]
-    assert "no space left" in _logs._ending("", run)
+    assert "no space left" in logs._ending("", run)
 
 
 def test_a_back_off_is_not_shown_beside_its_exit() -> None:
-    assert _errors.repeating(logged(f"{KLOG} with CrashLoopBackOff", 20, 10, 1)) == []
+    assert errors.repeating(logged(f"{KLOG} with CrashLoopBackOff", 20, 10, 1)) == []
 
 
 def test_a_slow_examination_does_not_take_the_first_boot_for_a_reboot(tmp_path: Path) -> None:
@@ -180,14 +180,14 @@ def test_a_slow_examination_does_not_take_the_first_boot_for_a_reboot(tmp_path: 
         Machine("second", uptime_s=75, started_at=recorded + 5),
     )
     facts = Facts(time.time(), machines=machines)
-    observed = _examination._with_changes(report._Observed(), layout.Layout(tmp_path), facts, {})
-    assert observed.changes == [_changes.Change(("second",), "", "rebooted")]
+    observed = examination._with_changes(report._Observed(), layout.Layout(tmp_path), facts, {})
+    assert observed.changes == [changes.Change(("second",), "", "rebooted")]
 
 
 def test_programs_that_fail_for_different_reasons_get_an_entry_each() -> None:
     causes = ("leaderelection lost", "open /etc/a.json: no such file", "open /etc/b.json: no such file")
-    lines = [Line("any", "node01", 1, f'exited{_errors.LAST_WORDS}"command failed" err="{cause}"') for cause in causes]
-    assert [entry.count for entry in _errors.exits([*lines, lines[0]])] == [2, 1, 1]
+    lines = [Line("any", "node01", 1, f'exited{errors.LAST_WORDS}"command failed" err="{cause}"') for cause in causes]
+    assert [entry.count for entry in errors.exits([*lines, lines[0]])] == [2, 1, 1]
 
 
 def test_findings_that_differ_only_in_their_symptom_share_a_paragraph() -> None:

@@ -17,7 +17,7 @@ from kubette.tools.doctor import conditions, remedies
 from .advice import changing_commands
 
 DOCTOR = Path(remedies.__file__).parent
-ADVISERS = [*DOCTOR.glob("conditions/*.py"), DOCTOR / "_commands.py", DOCTOR / "evidence.py", DOCTOR / "report.py"]
+ADVISERS = [*DOCTOR.glob("conditions/*.py"), DOCTOR / "commands.py", DOCTOR / "evidence.py", DOCTOR / "report.py"]
 
 
 @cache
@@ -40,7 +40,7 @@ def texts(node: ast.AST) -> Iterator[str]:
             yield "".join(part.value if isinstance(part, ast.Constant) else "X" for part in parts)
         case ast.Call(ast.Name("Remedy" | "Command") | ast.Attribute(attr="Remedy" | "Command")):
             pytest.fail(f"only remedies.py may make a remedy: {ast.unparse(node)}")
-        case ast.Call(ast.Attribute(ast.Name("_shell"), "command"), [ast.Constant(str(start)), *_], keywords):
+        case ast.Call(ast.Attribute(ast.Name("shell_quoting"), "command"), [ast.Constant(str(start)), *_], keywords):
             flags = [text for keyword in keywords for text in texts(keyword)]
             yield " ".join([start, *flags, "X"])
         case _:

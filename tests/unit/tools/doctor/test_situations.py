@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from kubette.machines import layout
-from kubette.tools.doctor import _changes, _errors, _examination, _logs, conditions, finding, reading, report
-from kubette.tools.doctor._errors import Line
+from kubette.tools.doctor import changes, conditions, errors, examination, finding, logs, reading, report
+from kubette.tools.doctor.errors import Line
 from kubette.tools.doctor.facts import Container, Facts, Machine, Need, Outcome, Probe
 from kubette.tools.doctor.probes import writes
 
@@ -51,10 +51,10 @@ def test_containers_that_were_not_listed_are_not_taken_for_stopped_ones() -> Non
     assert note.what.startswith("the containers of controlplane")
 
 
-@pytest.mark.parametrize(("recorded", "present"), [({_changes.API: {}}, {}), ({}, {_changes.API: {}})])
+@pytest.mark.parametrize(("recorded", "present"), [({changes.API: {}}, {}), ({}, {changes.API: {}})])
 def test_objects_that_were_not_read_are_not_said_to_be_unchanged(tmp_path: Path, recorded: dict, present: dict) -> None:
     (tmp_path / "last-healthy.json").write_text(json.dumps([[time.time(), recorded]]))
-    observed = _examination._with_changes(report._Observed(), layout.Layout(tmp_path), Facts(NOW), present)
+    observed = examination._with_changes(report._Observed(), layout.Layout(tmp_path), Facts(NOW), present)
     said = report.text("a", examine(without_api), 1, (), observed)
     assert "\nThe doctor could not compare the API's objects. Nothing else" in said
 
@@ -128,12 +128,12 @@ def test_the_events_of_a_failing_pods_predecessors_are_shown() -> None:
     shown = [event("shop-a", "Preempted"), event("shop-b", "Preempted")]
     others = [event("shop-c", "Scheduled"), event("shop-a", "Evicted", age_s=3000), event("web-1", "Preempted")]
     facts = both(listed("pods", replacement), listed("events", *shown, *others))(healthy.facts())
-    (entry,) = _errors.of_events(facts, finding.examine(facts, conditions.TABLE))
+    (entry,) = errors.of_events(facts, finding.examine(facts, conditions.TABLE))
     assert (entry.sources, entry.text) == (("pod/shop-a", "pod/shop-b"), "Preempted: x")
 
 
 def test_the_cause_is_called_unknown_only_if_no_finding_names_one() -> None:
-    crashed = report._Observed([_errors.Entry(("ledger",), ("node01",), "exited", 1, 5, 5, is_exit=True)])
+    crashed = report._Observed([errors.Entry(("ledger",), ("node01",), "exited", 1, 5, 5, is_exit=True)])
     assert "The cause is unknown" in report.text("a", examine(CUT_OFF), 1)
     assert "cause is unknown" not in report.text("a", examine(CUT_OFF, UNPULLED), 1)
     assert "cause is unknown" not in report.text("a", [], 1, (), crashed)
@@ -167,14 +167,14 @@ def logged(text: str, *ages_s: int) -> list[Line]:
 
 
 def test_two_incidents_are_no_rhythm() -> None:
-    assert _errors.repeating(logged("error: no", 77, 76, 75, 45)) == []
-    assert _errors.repeating(logged("error: no", 76, 74, 70, 62, 46, 14))
+    assert errors.repeating(logged("error: no", 77, 76, 75, 45)) == []
+    assert errors.repeating(logged("error: no", 76, 74, 70, 62, 46, 14))
 
 
 def test_a_slow_request_of_etcd_is_an_error_only_if_it_has_failed() -> None:
     slow = '{"level":"warn","msg":"apply request took too long","took":"1s"'
-    assert _errors.repeating(logged(slow + "}", 3, 2, 1)) == []
-    assert _errors.repeating(logged(slow + ',"error":"context canceled"}', 3, 2, 1))
+    assert errors.repeating(logged(slow + "}", 3, 2, 1)) == []
+    assert errors.repeating(logged(slow + ',"error":"context canceled"}', 3, 2, 1))
 
 
 @pytest.mark.parametrize(("code", "running_s", "count"), [(0, 1, 0), (143, 1, 0), (1, 1, 1), (1, 300, 0)])
@@ -189,4 +189,4 @@ def test_only_a_recent_crash_is_shown_among_the_restarts(tmp_path: Path, code: i
     pod = obj("x", "kube-system", status={"containerStatuses": [{"name": "agent", "lastState": ended}]})
     agent = Container("agent", "x", "kube-system", "CONTAINER_RUNNING", 1, created=now - running_s)
     facts = Facts(now, machines=(Machine("a", containers=(agent,)),), objects={"pods": [pod]})
-    assert len(_logs.read(layout.Layout(tmp_path), facts, False, 0)) == count
+    assert len(logs.read(layout.Layout(tmp_path), facts, False, 0)) == count

@@ -7,7 +7,7 @@ from typing import ClassVar
 from kubette.api.cel.library.overload import SCAN, Price, by_size, overload, scan, succeeds
 from kubette.api.cel.values import NO_SUCH_OVERLOAD, EvaluationError
 from kubette.stdx import go_addresses
-from kubette.stdx._go_quoting import quoted
+from kubette.stdx.go_quoting import quoted
 
 _NO_NETWORK = "network address parse error during conversion from string: "
 

@@ -11,8 +11,8 @@ from kubette.api.cel.library.times import Timestamp, duration_text
 from kubette.api.cel.types import Type
 from kubette.api.cel.values import Duration, EvaluationError, double_text, type_of
 from kubette.apimachinery import go_values
-from kubette.stdx import _go_integers
-from kubette.stdx._go_quoting import quoted
+from kubette.stdx import go_integers
+from kubette.stdx.go_quoting import quoted
 
 _CLAUSE = re.compile(r"%%|%(\.[0-9]*)?(.?)", re.DOTALL)
 _BAD_PRECISION = "could not parse formatting clause: error while parsing precision"
@@ -48,7 +48,7 @@ def clauses(template: str, argument_count: int) -> Iterator[tuple[str, int]]:
         if not verb:
             raise EvaluationError(f"{_BAD_PRECISION}: could not find end of precision specifier")
         try:
-            digits = _go_integers.atoi(precision[1:]) if precision else 6
+            digits = go_integers.atoi(precision[1:]) if precision else 6
         except ValueError as error:
             raise EvaluationError(f"{_BAD_PRECISION}: error while converting precision to integer: {error}") from None
         if verb not in _VERBS:

@@ -6,8 +6,8 @@ from typing import ClassVar
 
 from kubette.api.cel.library.overload import SCAN, comparisons, overload, succeeds
 from kubette.api.cel.values import EvaluationError
-from kubette.stdx import _go_integers
-from kubette.stdx._go_quoting import quoted
+from kubette.stdx import go_integers
+from kubette.stdx.go_quoting import quoted
 
 
 @dataclass(frozen=True, slots=True, order=True)
@@ -26,7 +26,7 @@ def _number(text: str, what: str) -> int:
     if len(text) > 1 and text[0] == "0":
         raise EvaluationError(f"{what} must not contain leading zeroes {quoted(text)}")
     try:
-        return _go_integers.parse_uint(text)
+        return go_integers.parse_uint(text)
     except ValueError as error:
         raise EvaluationError(str(error)) from None
 

@@ -10,7 +10,7 @@ from kubette.api.cel import values
 from kubette.api.cel.library.overload import UNKNOWN, Operand, Overload, Price, by_size, overload, reserve, scan
 from kubette.api.cel.values import NONE, EvaluationError, Optional, UnorderedList, checked_int, checked_uint, size_of
 from kubette.apimachinery import go_values
-from kubette.stdx import _go_integers, go_booleans
+from kubette.stdx import go_booleans, go_integers
 
 _NUMBERS = ("int", "uint", "double")
 _SMALL_TYPES = ("net.", "kubernetes.Quantity", "kubernetes.Semver", "kubernetes.authorization.")
@@ -144,14 +144,14 @@ def unconvertible(type_name: str) -> EvaluationError:
 
 
 def _int_of_text(text: str) -> int:
-    number = _go_integers.int_or_none(text)
+    number = go_integers.int_or_none(text)
     if number is None:
         raise unconvertible("int")
     return number
 
 
 def _uint_of_text(text: str) -> int:
-    number = _go_integers.uint_or_none(text)
+    number = go_integers.uint_or_none(text)
     if number is None:
         raise unconvertible("uint")
     return values.Uint(number)

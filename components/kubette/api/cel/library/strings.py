@@ -7,7 +7,7 @@ from kubette.api.cel.library.overload import COPY, SCAN, UNKNOWN, Operand, Price
 from kubette.api.cel.regex import compile_pattern
 from kubette.api.cel.values import EvaluationError, size_of
 from kubette.apimachinery import go_values
-from kubette.stdx._go_quoting import ESCAPES
+from kubette.stdx.go_quoting import ESCAPES
 
 
 def _pattern(text: str, complaint: str = "") -> Any:

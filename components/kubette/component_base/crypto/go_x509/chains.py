@@ -12,7 +12,7 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from kubette.component_base.crypto.go_x509 import certificates, host_names, keys, policies
 from kubette.component_base.crypto.go_x509.certificates import Certificate
-from kubette.stdx._go_quoting import quoted
+from kubette.stdx.go_quoting import quoted
 
 # These are extended key usages (RFC 5280 §4.2.1.12).
 SERVER_AUTH = "1.3.6.1.5.5.7.3.1"

@@ -12,7 +12,7 @@ from typing import Protocol, TypeVar
 
 from kubette.component_base.crypto.go_x509 import der, names
 from kubette.stdx import go_addresses, go_urls
-from kubette.stdx._go_quoting import quoted
+from kubette.stdx.go_quoting import quoted
 
 _PROBLEM = "invalid NameConstraints extension"
 _Name = TypeVar("_Name", contravariant=True)

@@ -6,7 +6,7 @@ from ipaddress import IPv6Address, ip_address
 
 from kubette.component_base.crypto.go_x509 import der
 from kubette.stdx import go_urls
-from kubette.stdx._go_quoting import quoted
+from kubette.stdx.go_quoting import quoted
 
 # These are the tags of a GeneralName (RFC 5280 §4.2.1.6).
 EMAIL = der.FIELD + 1

@@ -20,9 +20,9 @@ from kubette.kube_apiserver.connections import Connections
 from kubette.kube_apiserver.server_id import hashed
 from kubette.program_options.kube_apiserver.options import Options
 from kubette.stdx import polling
-from kubette.stdx._go_quoting import quoted
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.expiring_cache import ExpiringCache
+from kubette.stdx.go_quoting import quoted
 from kubette.stdx.tasks import Scope
 
 log = logs.logger(__name__)

@@ -10,8 +10,8 @@ from typing import Any
 
 from kubette.kube_apiserver.auth.interfaces import Unauthorized
 from kubette.kube_apiserver.auth.oidc import claims as claim_values
-from kubette.stdx import _go_base64
-from kubette.stdx._go_quoting import quoted
+from kubette.stdx import go_base64
+from kubette.stdx.go_quoting import quoted
 
 _NOT_BEFORE_LEEWAY_S = 60
 _GO_ZERO_TIME = -62135596800
@@ -51,7 +51,7 @@ def parse(text: str) -> IdToken | None:
 
 def _json_object(segment: str) -> dict[str, Any] | None:
     try:
-        content = _go_base64.decode(segment, _go_base64.RAW_URL)
+        content = go_base64.decode(segment, go_base64.RAW_URL)
         # Every number is a double, as in upstream's CEL expressions.
         value = json.loads(content.decode(), parse_int=float, parse_constant=_refuse_constant)
         json.dumps(value, ensure_ascii=False).encode()  # refuses half a surrogate pair, which no response could hold

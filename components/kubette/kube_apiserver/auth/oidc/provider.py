@@ -20,8 +20,8 @@ from kubette.kube_apiserver.auth.oidc.id_token import IdToken
 from kubette.kube_apiserver.connections import BadCredentials, Connections, Reply, Unreachable
 from kubette.kube_apiserver.server_id import api_server_id, hashed
 from kubette.stdx import go_urls
-from kubette.stdx._go_quoting import quoted
 from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.stdx.go_quoting import quoted
 
 ALGORITHMS = ("ES256", "ES384", "ES512", "PS256", "PS384", "PS512", "RS256", "RS384", "RS512")
 _TIMEOUT_S = 30.0

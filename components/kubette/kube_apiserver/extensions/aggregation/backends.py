@@ -11,7 +11,7 @@ from typing import NamedTuple
 from kubette.apimachinery import codec, k8s
 from kubette.client.kubeconfig import ClientConfig
 from kubette.component_base import logs
-from kubette.component_base.http import _proxy_dialing
+from kubette.component_base.http import proxy_dialing
 from kubette.kube_apiserver import connections
 from kubette.kube_apiserver.auth.interfaces import PRIVILEGED_GROUP
 from kubette.kube_apiserver.connections import BadCredentials, Connections, Unreachable
@@ -58,7 +58,7 @@ class Backends:
             return Route(spec, fault=Availability("ServiceNotFound", f"{named} is not present"))
         if service["spec"].get("type") == "ExternalName":
             external = Address(service["spec"]["externalName"], port)
-            return Route(spec, (external,), is_proxied=_proxy_dialing.is_proxied(f"https://{external}"))
+            return Route(spec, (external,), is_proxied=proxy_dialing.is_proxied(f"https://{external}"))
         if (called := services.port_name(service, port)) is None:
             return Route(spec, fault=Availability("ServicePortError", f"{named} is not listening on port {port}"))
         if not (slices := await self._resolver.slices(reference)):
@@ -74,7 +74,7 @@ class Backends:
         called_upstream = sorted(ready)
         if not self._routes_to_endpoints and service["spec"]["clusterIP"] != "None":
             called_upstream = [Address(service["spec"]["clusterIP"], port)]
-        if _proxy_dialing.is_proxied(f"https://{called_upstream[0]}"):
+        if proxy_dialing.is_proxied(f"https://{called_upstream[0]}"):
             return Route(spec, tuple(called_upstream), is_proxied=True)
         return Route(spec, tuple(sorted(ready)))
 

@@ -11,7 +11,7 @@ import orjson
 
 from kubette.apimachinery import codec, k8s
 from kubette.apimachinery.objects import Object
-from kubette.component_base.http import _proxy_dialing
+from kubette.component_base.http import proxy_dialing
 from kubette.component_base.monitoring.request_metrics import RequestMetrics
 from kubette.kube_apiserver import connections
 from kubette.kube_apiserver.connections import BadCredentials, Connections, Reply, Unreachable, refusal
@@ -59,7 +59,7 @@ class WebhookClient:
             raise UnusableClientConfig(connections.NOT_PEM, 500)
         try:
             # As upstream, NO_PROXY is compared with the Service's name, and a proxy is asked for that name.
-            is_proxied = _proxy_dialing.is_proxied(f"https://{name}")
+            is_proxied = proxy_dialing.is_proxied(f"https://{name}")
             address = await self._resolver.resolve(service) if service and not is_proxied else name
             server = replace(
                 identity.config,

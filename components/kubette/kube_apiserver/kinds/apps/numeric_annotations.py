@@ -1,12 +1,12 @@
 """Pure: annotations that hold a numeric field of an API version that is no longer served."""
 
 from kubette.apimachinery import k8s, meta, status, validation
-from kubette.stdx import _go_integers
+from kubette.stdx import go_integers
 
 
 def number(obj: k8s.KubeObject, name: str) -> int:
     """Return the annotation's number. It is 0 if the annotation is absent or malformed."""
-    return _go_integers.int_or_none(meta.annotations(obj).get(name, "0")) or 0
+    return go_integers.int_or_none(meta.annotations(obj).get(name, "0")) or 0
 
 
 def check(obj: k8s.KubeObject, old: k8s.KubeObject, name: str, preface: str = "") -> None:
@@ -15,6 +15,6 @@ def check(obj: k8s.KubeObject, old: k8s.KubeObject, name: str, preface: str = ""
     if text is None or text == meta.annotations(old).get(name):
         return
     try:
-        _go_integers.parse_int(text)
+        go_integers.parse_int(text)
     except ValueError as error:
         raise status.bad_request(validation.cannot_be_handled(obj.get("kind", ""), "v1", f"{preface}{error}")) from None

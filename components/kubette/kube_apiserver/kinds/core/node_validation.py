@@ -6,7 +6,7 @@ from kubette.apimachinery import names
 from kubette.apimachinery.field_errors import Errors, FieldError
 from kubette.kube_apiserver.kinds.shared import addresses, embedded_json, field_checks
 from kubette.kube_apiserver.kinds.shared.walk import Field
-from kubette.stdx._go_quoting import quoted
+from kubette.stdx.go_quoting import quoted
 
 _TAINTS = "scheduler.alpha.kubernetes.io/taints"
 _TAINT = {"key": str, "value": str, "effect": str}

@@ -10,7 +10,6 @@ from kubette.component_base.feature_gates import FeatureGates
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.core import gated_pod, pod_resize, pod_status, pod_status_text
 from kubette.kube_apiserver.kinds.pod_spec import (
-    _replicas,
     app_armor,
     container_validation,
     feature_fields,
@@ -20,6 +19,7 @@ from kubette.kube_apiserver.kinds.pod_spec import (
     pod_validation,
     pod_warnings,
     release_rules,
+    replicas,
 )
 from kubette.kube_apiserver.kinds.shared.field_checks import INT32_MAX
 from kubette.kube_apiserver.kinds.shared.walk import Field
@@ -66,9 +66,9 @@ class PodStrategy(Strategy[k8s.Pod]):
 
     def __init__(self, kind: Kind, minor: int = NEWEST_MINOR, features: FeatureGates | None = None) -> None:
         super().__init__(kind, minor, features)
-        self._spec_errors = _replicas.SharedCheck(_spec_errors)
-        self._release_errors = _replicas.SharedCheck(lambda pod: release_rules.validate(pod, Field(pod)["spec"], minor))
-        self._spec_warnings = _replicas.SharedCheck(lambda pod: pod_warnings.of_template(Field(pod), minor))
+        self._spec_errors = replicas.SharedCheck(_spec_errors)
+        self._release_errors = replicas.SharedCheck(lambda pod: release_rules.validate(pod, Field(pod)["spec"], minor))
+        self._spec_warnings = replicas.SharedCheck(lambda pod: pod_warnings.of_template(Field(pod), minor))
 
     def default(self, obj: k8s.Pod) -> None:
         pod_defaults.default_pod(obj)

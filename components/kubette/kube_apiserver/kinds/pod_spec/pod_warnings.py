@@ -7,7 +7,7 @@ from kubette.apimachinery import k8s, meta, names
 from kubette.kube_apiserver.kinds.pod_spec import label_keys, pod_annotations, release_rules
 from kubette.kube_apiserver.kinds.shared import addresses, field_checks, node_labels
 from kubette.kube_apiserver.kinds.shared.walk import Field
-from kubette.stdx._go_quoting import quoted
+from kubette.stdx.go_quoting import quoted
 
 _EMPTY_SOURCES_SINCE_MINOR = 32
 _LABEL_VALUES_SINCE_MINOR = 33

@@ -7,9 +7,9 @@ ext4 treats data and metadata differently. A file's data becomes durable with a 
 attributes go into one journal, in their order, and a *commit* makes all of them durable. Most syncs cause a commit.
 
 - `losing_disk.py` says what each system call means. `extents.py` finds the bytes that it changes, and
-  `_asynchronous.py` the requests of Linux AIO and io_uring. `_unlisted.py` finds those that the kernel does not list.
+  `asynchronous.py` the requests of Linux AIO and io_uring. `unlisted.py` finds those that the kernel does not list.
 - `undo_log.py` holds the notes of one machine, within limits, and carries them out.
-- `_transaction.py` knows which syncs cause a commit.
+- `transaction.py` knows which syncs cause a commit.
 - `contents.py` has the synced content of a file.
 - `changes.py` has the changes of names and attributes, and `entries.py` undoes one on the disk.
 

@@ -3,8 +3,8 @@
 import os
 import stat
 
-from kubette.kernel import _inode_flags
-from kubette.stdx import _holes
+from kubette.kernel import inode_flags
+from kubette.stdx import holes
 
 PAGE_BYTES = 4096
 _EMPTY_PAGE = bytes(PAGE_BYTES)
@@ -48,7 +48,7 @@ class SyncedContent:
         return not os.fstat(self._fd).st_nlink
 
     def is_synchronous(self) -> bool:
-        return bool(_inode_flags.of_descriptor(self._fd) & _inode_flags.SYNCHRONOUS)
+        return bool(inode_flags.of_descriptor(self._fd) & inode_flags.SYNCHRONOUS)
 
     def pages_of(self, extent: range) -> range:
         """Return the offsets of the synced pages that a change of these bytes would touch."""
@@ -132,7 +132,7 @@ class SyncedContent:
     def _count_data(self, start: int, end: int) -> int:
         """Count the bytes that are not zero."""
         count = 0
-        for extent in _holes.extents(self._fd, start, end):
+        for extent in holes.extents(self._fd, start, end):
             for at in extent[::_CHUNK_BYTES]:
                 chunk = os.pread(self._fd, min(_CHUNK_BYTES, extent.stop - at), at)
                 count += len(chunk) - chunk.count(0)

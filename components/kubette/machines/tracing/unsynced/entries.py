@@ -5,7 +5,7 @@ import errno
 import os
 import stat
 
-from kubette.kernel import _inode_flags, syscalls
+from kubette.kernel import inode_flags, syscalls
 from kubette.machines.tracing.unsynced.changes import Change, Entry, Remains, is_same_file
 
 
@@ -29,14 +29,14 @@ def keep(path: str, entry: Entry, link: str) -> Remains:
 def attributes_of(path: str, entry: Entry) -> Remains:
     """Save the attributes of an entry that are about to change. Raises OSError."""
     status = os.lstat(path)
-    flags = _inode_flags.of_path(path) if _has_flags(entry) else 0
+    flags = inode_flags.of_path(path) if _has_flags(entry) else 0
     times_ns = (status.st_atime_ns, status.st_mtime_ns)
     return Remains(attributes=tuple(_extended_attributes(path).items()), times_ns=times_ns, flags=flags)
 
 
 def _is_synchronous(path: str) -> bool:
     entry = read(path)
-    return entry is not None and _has_flags(entry) and bool(_inode_flags.of_path(path) & _inode_flags.SYNCHRONOUS)
+    return entry is not None and _has_flags(entry) and bool(inode_flags.of_path(path) & inode_flags.SYNCHRONOUS)
 
 
 def _has_flags(entry: Entry) -> bool:
@@ -109,9 +109,9 @@ def _set_attributes(path: str, entry: Entry, remains: Remains) -> None:
     if remains.times_ns is None:
         _set_owner_and_mode(path, entry)
         return
-    if _has_flags(entry) and _inode_flags.of_path(path) != remains.flags:
+    if _has_flags(entry) and inode_flags.of_path(path) != remains.flags:
         with contextlib.suppress(OSError):  # Some flags are the file system's own, and differ in a new directory.
-            _inode_flags.set_at(path, remains.flags)
+            inode_flags.set_at(path, remains.flags)
     _set_owner_and_mode(path, entry)
     present = _extended_attributes(path)
     wanted = dict(remains.attributes)

@@ -13,14 +13,14 @@ from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
-from kubette.kernel import _inode_flags, ptrace
-from kubette.machines.disk import _power_cut_reports, lost_writes
+from kubette.kernel import inode_flags, ptrace
+from kubette.machines.disk import lost_writes, power_cut_reports
 from kubette.machines.tracing import disk_calls, disk_places, task_files, tracees
 from kubette.machines.tracing.bad_disk import Verdict
 from kubette.machines.tracing.disk_calls import Call, Does
 from kubette.machines.tracing.task_files import TaskFile
-from kubette.machines.tracing.unsynced import _asynchronous, _unlisted, changes, entries, extents
-from kubette.machines.tracing.unsynced._targets import Locator, Target
+from kubette.machines.tracing.unsynced import asynchronous, changes, entries, extents, unlisted
+from kubette.machines.tracing.unsynced.targets import Locator, Target
 from kubette.machines.tracing.unsynced.undo_log import UndoLog
 from kubette.stdx import polling, system_errors
 from kubette.stdx.clock import SYSTEM_CLOCK
@@ -38,7 +38,7 @@ _FALLOC_FL_KEEP_SIZE = 1
 _FICLONE = 0x40049409
 _FICLONERANGE = 0x4020940D
 _FS_IOC_FSSETXATTR = 0x401C5820
-_CONTROLS = (_FICLONE, _FICLONERANGE, _inode_flags.FS_IOC_SETFLAGS, _FS_IOC_FSSETXATTR)
+_CONTROLS = (_FICLONE, _FICLONERANGE, inode_flags.FS_IOC_SETFLAGS, _FS_IOC_FSSETXATTR)
 # These errors mean that the call has a bad argument, which the kernel will say itself, or that its task is gone.
 _BAD_CALL = (errno.ENOENT, errno.ENOTDIR, errno.ELOOP, errno.ENAMETOOLONG, errno.EIO, errno.EINVAL, errno.ESRCH)
 
@@ -95,18 +95,18 @@ class LosingDisk:
         self._finish_alone(self._alone)
         if has_lost_power and self._paths.armed.exists():
             losses = self._log.undo_all()
-            _power_cut_reports.write(self._report, losses, self._log.caveats)
+            power_cut_reports.write(self._report, losses, self._log.caveats)
         self._log.close()
 
     def shut_down(self, has_lost_power: bool) -> None:
         """End the fault because the machine has ended."""
         if not has_lost_power or not self._paths.armed.exists():
-            _power_cut_reports.withdraw(self._report)
+            power_cut_reports.withdraw(self._report)
         self.close(has_lost_power)
 
     @property
     def _report(self) -> Path:
-        return _power_cut_reports.path_of(self._paths, self._init_pid)
+        return power_cut_reports.path_of(self._paths, self._init_pid)
 
     def judge(self, task: int, entry: ptrace.Entry) -> Verdict | None:
         """Take note of a call that is about to be made. Return None if it may run without further attention."""
@@ -221,13 +221,13 @@ class LosingDisk:
         if not os.path.isfile(file.in_proc):
             return False
         with open(file.in_proc, "rb", buffering=0) as opened:
-            return bool(_inode_flags.of_descriptor(opened.fileno()) & _inode_flags.SYNCHRONOUS)
+            return bool(inode_flags.of_descriptor(opened.fileno()) & inode_flags.SYNCHRONOUS)
 
     def _submit(self, task: int, arguments: list[int]) -> Verdict | None:
         """Treat each request of Linux AIO as the system call that does the same."""
         found = []
         for address in task_files.words_at(task, arguments[2], min(arguments[1], _AIO_REQUESTS_MAX)):
-            request = _asynchronous.of_aio(task_files._bytes_at(task, address, _asynchronous.IOCB.size))
+            request = asynchronous.of_aio(task_files._bytes_at(task, address, asynchronous.IOCB.size))
             if request and (file := self._files.at_descriptor(task, request.arguments[0])):
                 found.append((request, file))
         if found and self._must_wait():
@@ -253,7 +253,7 @@ class LosingDisk:
                 self._note_ring_request(task, request, file)
         return None
 
-    def _note_ring_request(self, task: int, request: _asynchronous.RingRequest, file: TaskFile) -> None:
+    def _note_ring_request(self, task: int, request: asynchronous.RingRequest, file: TaskFile) -> None:
         assert file.descriptor is not None
         if not request.is_write:
             self._note_sync("fsync", [], [file])
@@ -496,14 +496,14 @@ def _is_harmless(call: Call, flags: int) -> bool:
             return disk_calls.is_harmless(lost_writes.MODE, call, flags)
 
 
-def _ring_requests(task: int, arguments: list[int]) -> list[_asynchronous.RingRequest] | None:
+def _ring_requests(task: int, arguments: list[int]) -> list[asynchronous.RingRequest] | None:
     ring, submitted = map(ptrace.as_int, arguments[:2])
     try:
         # Some kernels show nothing of a ring while another thread is submitting requests to it.
         for _ in polling.Attempts(_RING_BUSY_S_MAX, _RING_PAUSE_S):
             fdinfo = Path(f"/proc/{task}/fdinfo/{ring}").read_text(errors="replace")
             if "SqThread:" in fdinfo:
-                return _asynchronous.of_ring(fdinfo + _unlisted_requests(task, fdinfo), submitted)
+                return asynchronous.of_ring(fdinfo + _unlisted_requests(task, fdinfo), submitted)
         return None
     except OSError:  # The task may have registered its ring by a number, or the kernel may not let us read the ring.
         return None
@@ -511,12 +511,12 @@ def _ring_requests(task: int, arguments: list[int]) -> list[_asynchronous.RingRe
 
 def _unlisted_requests(task: int, fdinfo: str) -> str:
     """Return the lines that the kernel has left out of a ring's fdinfo."""
-    if not _unlisted.has_any(fdinfo):
+    if not unlisted.has_any(fdinfo):
         return ""
     maps = Path(f"/proc/{task}/maps").read_text(errors="replace")
-    size = _unlisted.ENTRY.size
-    found = [task_files._bytes_at(task, address, size) for address in _unlisted.addresses(fdinfo, maps)]
-    return "".join(_unlisted.line_of(entry) for entry in found if len(entry) == size)
+    size = unlisted.ENTRY.size
+    found = [task_files._bytes_at(task, address, size) for address in unlisted.addresses(fdinfo, maps)]
+    return "".join(unlisted.line_of(entry) for entry in found if len(entry) == size)
 
 
 def _is_killed(task: int) -> bool:

@@ -7,13 +7,13 @@ import resource
 import stat
 from collections.abc import Iterable, Sequence
 
-from kubette.kernel import _inode_flags
+from kubette.kernel import inode_flags
 from kubette.machines.disk.lost_writes import Loss, Paths
 from kubette.machines.tracing.unsynced import changes, entries
-from kubette.machines.tracing.unsynced._transaction import Transaction
-from kubette.machines.tracing.unsynced._written_files import WrittenFiles
 from kubette.machines.tracing.unsynced.changes import Change, Remains, Step
 from kubette.machines.tracing.unsynced.contents import PAGE_BYTES
+from kubette.machines.tracing.unsynced.transaction import Transaction
+from kubette.machines.tracing.unsynced.written_files import WrittenFiles
 from kubette.stdx import system_errors
 
 # Beyond these limits, everything counts as synced, as when a kernel runs short of memory and writes its cache.
@@ -24,7 +24,7 @@ _FILES_MAX = 50_000
 _SPARE_DESCRIPTORS = 100
 _CAVEATS_MAX = 1000  # and as many paths for each
 _OVERFLOW = "there were too many unsynced changes to remember, so the earlier ones were kept"
-_SYNCS_ITS_NAMES = _inode_flags.SYNCHRONOUS | _inode_flags.SYNCHRONOUS_DIRECTORY
+_SYNCS_ITS_NAMES = inode_flags.SYNCHRONOUS | inode_flags.SYNCHRONOUS_DIRECTORY
 
 
 class UndoLog:
@@ -175,7 +175,7 @@ class UndoLog:
         if change.remains.link and entries._is_synchronous(change.remains.link):
             return True
         folders = {os.path.dirname(step.path) for step in change.steps}
-        return any(_inode_flags.of_path(self._disk + folder) & _SYNCS_ITS_NAMES for folder in folders)
+        return any(inode_flags.of_path(self._disk + folder) & _SYNCS_ITS_NAMES for folder in folders)
 
     def keep_names(self, paths: Iterable[str]) -> None:
         """Make the changes at, above and below these paths durable."""

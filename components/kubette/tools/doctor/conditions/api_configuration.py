@@ -5,10 +5,10 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from kubette.tools.doctor import reading, settings
-from kubette.tools.doctor._failures import Failure, classify
-from kubette.tools.doctor._links import Component
 from kubette.tools.doctor.facts import Facts, Machine, Need, Outcome
+from kubette.tools.doctor.failures import Failure, classify
 from kubette.tools.doctor.finding import CONTROL_PLANES, ERROR, WARNING, Seen, _rule
+from kubette.tools.doctor.links import Component
 
 _SERVER = "kube-apiserver"
 # Each flag that names a configuration file, and how the API server's errors speak of that file.

@@ -6,8 +6,8 @@ from collections.abc import Iterator, Mapping
 from kubette.apimachinery import k8s, meta
 from kubette.client import resources
 from kubette.stdx.mappings import get_in
-from kubette.tools.doctor import _commands, pod_states, reading
-from kubette.tools.doctor._commands import ref
+from kubette.tools.doctor import commands, pod_states, reading
+from kubette.tools.doctor.commands import ref
 from kubette.tools.doctor.conditions import pods, programs, scheduling, workloads
 from kubette.tools.doctor.facts import Facts
 from kubette.tools.doctor.finding import WARNING, Seen, _rule
@@ -72,7 +72,7 @@ def _shortfall(
         why = explanations.get(pod_states.where(pod)) or _state(pod)
         return f"{subject} is not ready{others}: {why}", pod_states.describe(pod)
     for owner in filter(None, map(meta.controller_of, selected)):
-        name = _commands.Ref(owner["kind"].lower(), owner["name"], meta.namespace(budget))
+        name = commands.Ref(owner["kind"].lower(), owner["name"], meta.namespace(budget))
         if refusal := explanations.get(str(name)):
             return f"{name.kind}/{name.name} has created no replacement: {refusal}", name.describe()
     if leaving := next(filter(meta.is_being_deleted, selected), None):
@@ -126,5 +126,5 @@ def _overlap(facts: Facts, pod: k8s.Pod) -> Iterator[Seen]:
     if len(budgets) > 1:
         what = "This pod has more than one PodDisruptionBudget, which the eviction subresource does not support."
         why = "these budgets select the same pods, so the nodes of those pods cannot be drained"
-        where = _commands.several("poddisruptionbudget", budgets)
+        where = commands.several("poddisruptionbudget", budgets)
         yield Seen(where, what, why, "keep one of the budgets, or narrow their selectors")

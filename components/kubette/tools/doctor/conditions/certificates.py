@@ -11,11 +11,11 @@ from dataclasses import replace
 from kubette.apimachinery import timestamps
 from kubette.client import resources
 from kubette.stdx import ip_family
-from kubette.tools.doctor import _commands, _failures, _links, etcd_view, evidence, reading, remedies, settings
-from kubette.tools.doctor._failures import Failure
-from kubette.tools.doctor._links import Address, FilePath, link
+from kubette.tools.doctor import commands, etcd_view, evidence, failures, links, reading, remedies, settings
 from kubette.tools.doctor.facts import Certificate, Facts, Machine, Need, Outcome
+from kubette.tools.doctor.failures import Failure
 from kubette.tools.doctor.finding import CONTROL_PLANES, ERROR, MACHINES, POWERED, WARNING, Remedy, Seen, _rule
+from kubette.tools.doctor.links import Address, FilePath, link
 from kubette.tools.doctor.probes import targets
 
 SOON_S = 30 * 86400.0  # kubeadm's certificates live a year; a month is time enough to notice
@@ -62,7 +62,7 @@ def _by_path(machine: Machine) -> dict[str, Certificate]:
 
 def _inspection(path: str) -> str:
     file, _, part = path.partition(" (")
-    return f"compare {file} with a kubeconfig that works" if part else _commands.certificate(file)
+    return f"compare {file} with a kubeconfig that works" if part else commands.certificate(file)
 
 
 def _by_hand(certificate: Certificate) -> str:
@@ -112,7 +112,7 @@ def _proof(facts: Facts, machine: Machine, path: str, pattern: str = evidence.UN
     if path == _KUBELET_SERVING and "x509" in pattern:
         # Only an API server that verifies kubelets can object to this one.
         failed = facts.tried(Need.LOGS, Outcome.FAILED, machine.name)
-        return next((each.detail for each in failed if each.failure in _failures.OF_CERTIFICATE), None)
+        return next((each.detail for each in failed if each.failure in failures.OF_CERTIFICATE), None)
     return evidence.failure(facts, machine, pattern)
 
 
@@ -149,7 +149,7 @@ def expired(facts: Facts) -> Iterator[Seen]:
             now = timestamps.format_time(facts.now)
             what = f"x509: certificate has expired or is not yet valid: current time {now} is {limit}"
             remedy = _renewal(facts, machine, certificate.path) or _by_hand(certificate)
-            about = _links.of_file(machine, certificate.path)
+            about = links.of_file(machine, certificate.path)
             seen = Seen(machine.name, f"{certificate.path}: {what}", why, remedy, about=about)
             # The remedy for a kubelet replaces its files, and by default nobody verifies its serving certificate.
             if _is_the_kubelets(certificate.path):
@@ -169,7 +169,7 @@ def _expired_authorities(facts: Facts, machine: Machine, bundle: Certificate) ->
         why = "whatever that CA has signed is refused"
         signed = [each.path for each in _in_use(machine) if each.signer_key == authority.key and not each.is_ca]
         remedy = "sign those certificates with a CA that is valid, or renew this CA with its own key"
-        seen = Seen(machine.name, what, why, remedy, about=_links.of_file(machine, bundle.path))
+        seen = Seen(machine.name, what, why, remedy, about=links.of_file(machine, bundle.path))
         if signed:
             yield replace(seen, why=f"{why}, such as {', '.join(signed)}")
         elif proof := evidence.failure(facts, machine, f"x509: .* is after {end}"):
@@ -228,7 +228,7 @@ def wrong_signer(facts: Facts, machine: Machine) -> Iterator[Seen]:
             why = f"it was signed by {known[path].signer or known[path].issuer}, and not by {authority}"
             remedy = f"find out which of the two was replaced: {_inspection(path)}; {_inspection(authority)}"
             signing = remedies.sign_worker_kubelet(facts, machine) if path == _KUBELET_CLIENT else None
-            seen = Seen(machine.name, what, why, signing or remedy, about=_links.of_file(machine, path))
+            seen = Seen(machine.name, what, why, signing or remedy, about=links.of_file(machine, path))
             yield evidence.weighed(seen, _proof(facts, machine, path))
 
 
@@ -256,7 +256,7 @@ def trust(facts: Facts, machine: Machine) -> Iterator[Seen]:
             what = f"{component}: --{flag}={path}"
             why = f"this certificate was not signed by the CA of {judge} --{judge_flag}={authority}"
             remedy = f"correct one of these flags; the first is in {machine.file_to_edit(component, path)}"
-            yield Seen(machine.name, what, why, remedy, about=_links.of_file(machine, path))
+            yield Seen(machine.name, what, why, remedy, about=links.of_file(machine, path))
 
 
 @_rule("certificate-key-mismatch", ERROR, "a certificate and its private key do not belong together", MACHINES)
@@ -272,7 +272,7 @@ def key_mismatch(facts: Facts, machine: Machine) -> Iterator[Seen]:
             what = f"{certificate}, {key}: tls: private key does not match public key"
             why = "the certificate and the key belong to different key pairs"
             remedy = f"put back the one that was replaced, or sign a new pair; {_inspection(certificate)}"
-            seen = Seen(machine.name, what, why, remedy, about=_links.of_file(machine, certificate))
+            seen = Seen(machine.name, what, why, remedy, about=links.of_file(machine, certificate))
             proof = _proof(facts, machine, certificate, r"(?i)private key|key.values.mismatch")
             yield evidence.weighed(seen, proof)
 
@@ -316,8 +316,8 @@ def serving_names(facts: Facts, machine: Machine) -> Iterator[Seen]:
         effects = [link("kubeconfig-server-wrong", about=Address(name)) for name in missing]
         effects.append(link("list-failed", about=Failure.WRONG_NAME))
         if settings.field(facts.find(resources.SERVICES, "default/kubernetes"), "spec", "clusterIP") in missing:
-            effects.append(link("dns-down", about=_links.DNS))
-            effects.append(link("pod-not-ready", at=_links.addon_places(facts, _links.DNS)))
+            effects.append(link("dns-down", about=links.DNS))
+            effects.append(link("pod-not-ready", at=links.addon_places(facts, links.DNS)))
         yield Seen(machine.name, refused[missing[0]], why, remedy or by_hand, effects=tuple(effects))
 
 
@@ -360,8 +360,8 @@ def kubeconfig_server(facts: Facts) -> Iterator[Seen]:
             remedy = remedies.set_server(facts, machine, path) or ""
             # While no API server runs, the right address fails too.
             probe = evidence.of_kubeconfig(facts, machine, path) if facts.objects is not None else None
-            proof = probe.detail if probe and probe.failure in (*_failures.OF_CONNECTION, Failure.NOT_TLS) else None
-            about = (*_links.of_file(machine, path), Address(etcd_view.host(server)))
+            proof = probe.detail if probe and probe.failure in (*failures.OF_CONNECTION, Failure.NOT_TLS) else None
+            about = (*links.of_file(machine, path), Address(etcd_view.host(server)))
             yield evidence.weighed(Seen(machine.name, f"{path}: server: {server}", why, remedy, about=about), proof)
 
 
@@ -390,7 +390,7 @@ def kubeconfig_authority(facts: Facts) -> Iterator[Seen]:
                 what = f"{path}: x509: certificate signed by unknown authority"
                 why = "its certificate-authority-data is not this cluster's CA"
                 remedy = _with_current_authority(facts, machine, path) or _inspection(certificate.path)
-                seen = Seen(machine.name, what, why, remedy, about=_links.of_file(machine, path))
+                seen = Seen(machine.name, what, why, remedy, about=links.of_file(machine, path))
                 yield evidence.weighed(seen, _refusal(facts, machine, path, "x509"))
 
 
@@ -417,5 +417,5 @@ def kubeconfig_client(facts: Facts) -> Iterator[Seen]:
                 what = f"{path}: You must be logged in to the server (Unauthorized)"
                 why = f"its client certificate {certificate.subject} was not signed by this cluster's CA"
                 remedy = remedies.renew_kubeconfig(facts, machine, path) or _inspection(certificate.path)
-                seen = Seen(machine.name, what, why, remedy, about=_links.of_file(machine, path))
+                seen = Seen(machine.name, what, why, remedy, about=links.of_file(machine, path))
                 yield evidence.weighed(seen, _refusal(facts, machine, path, evidence.UNTRUSTED))

@@ -8,12 +8,12 @@ from kubette.apimachinery import k8s, meta
 from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.stdx.mappings import get_in
-from kubette.tools.doctor import _commands, _links, reading, remedies
-from kubette.tools.doctor._commands import ref
-from kubette.tools.doctor._failures import Failure
-from kubette.tools.doctor._links import Link, Webhook, link
+from kubette.tools.doctor import commands, links, reading, remedies
+from kubette.tools.doctor.commands import ref
 from kubette.tools.doctor.facts import Facts, Machine, Need, Outcome
+from kubette.tools.doctor.failures import Failure
 from kubette.tools.doctor.finding import CONTROL_PLANES, ERROR, NOTE, WARNING, Seen, _rule
+from kubette.tools.doctor.links import Link, Webhook, link
 from kubette.tools.doctor.probes import progress, writes
 
 LEADERS = progress.LEADERS
@@ -30,10 +30,10 @@ def apiserver_down(facts: Facts) -> Iterator[Seen]:
     error = facts.api_error if facts.objects is None else _interruption(facts)
     if not facts.is_running or (facts.objects is not None and not error):
         return
-    about = _links.of_error(error)
+    about = links.of_error(error)
     running = [machine.name for machine in facts.control_planes if machine.runs("kube-apiserver")]
     why = f"it was seen running on {', '.join(running) or 'no control plane'}"
-    remedy = f"on a control plane: {_commands.look_at(facts, 'kube-apiserver')}"
+    remedy = f"on a control plane: {commands.look_at(facts, 'kube-apiserver')}"
     if Failure.OVERLOADED in about:
         why = "it is overloaded, and refuses the requests that exceed its limits"
         remedy = "find the client that sends so many; the server never refuses the group system:masters"
@@ -41,8 +41,8 @@ def apiserver_down(facts: Facts) -> Iterator[Seen]:
         why = f"it has ended or started on {', '.join(facts.restarted_servers)} while the doctor was trying it"
     # Without its RBAC rules, a running API server refuses even the request for its version.
     causes = (link("etcd-emptied", "etcd-data-dir-not-mounted", "etcd-split"),) if Failure.FORBIDDEN in about else ()
-    of_requests = (*_links.PROBED, "administrator-forbidden", "controller-behind", "leader-lost")
-    effects = (link(*of_requests, sparing=_links.ETCD_OUTAGES),)
+    of_requests = (*links.PROBED, "administrator-forbidden", "controller-behind", "leader-lost")
+    effects = (link(*of_requests, sparing=links.ETCD_OUTAGES),)
     yield Seen("kube-apiserver", error, why, remedy, causes=causes, effects=effects, about=about)
 
 
@@ -82,7 +82,7 @@ def leader_lost(facts: Facts) -> Iterator[Seen]:
         told = reading.last_error(line for m in facts.powered for line in reading.recent(facts, m.log(name)))
         why = f"no {name} is active" + (f"; it says: {told}" if told else "")
         what = f"lease kube-system/{name}: {state}"
-        yield Seen(name, what, why, _commands.look_at(facts, name), about=_links.of_error(told))
+        yield Seen(name, what, why, commands.look_at(facts, name), about=links.of_error(told))
 
 
 def _version(text: str) -> releases.Release | None:
@@ -179,14 +179,14 @@ def webhook_effects(facts: Facts, name: str) -> tuple[Link, ...]:
     webhook = Webhook(name)
     effects = [link(about=webhook, sparing=("webhook-unavailable", "webhook-failing"))]
     for machine in facts.powered:
-        if webhook in map(_links.webhook_in, machine.log("kubelet")):
+        if webhook in map(links.webhook_in, machine.log("kubelet")):
             effects.append(link("node-not-ready", "kube-proxy-missing", at=(f"node/{machine.node_name}",)))
             # Pods that cannot report their new addresses leave the Services with old endpoints.
             effects.append(link("lookup-failed", "dns-down"))
         for leader in LEADERS:
-            if webhook in map(_links.webhook_in, machine.log(leader)):
+            if webhook in map(links.webhook_in, machine.log(leader)):
                 effects.append(link("leader-lost", at=(leader,)))
-                effects.append(link(*_links.EXITS, at=(machine.name,), about=Failure.LOST_LEASE))
+                effects.append(link(*links.EXITS, at=(machine.name,), about=Failure.LOST_LEASE))
     return tuple(effects)
 
 
@@ -250,7 +250,7 @@ def signer_off(facts: Facts, machine: Machine) -> Iterator[Seen]:
         why = f"{_MANAGER} has been given no CA, so it signs nothing"
         path = machine.file_to_edit(_MANAGER, "ExecStart")
         remedy = f"set --cluster-signing-cert-file and --cluster-signing-key-file in {path}, or sign it yourself"
-        effects = (link("controller-behind", about=_links.SIGNER),)
+        effects = (link("controller-behind", about=links.SIGNER),)
         yield Seen(machine.name, what, why, remedy, effects=effects)
 
 

@@ -5,14 +5,14 @@ from collections.abc import Iterator
 from kubette.apimachinery import meta
 from kubette.apimachinery.objects import Object
 from kubette.client import resources
-from kubette.stdx import _shell
+from kubette.stdx import shell_quoting
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import reading
-from kubette.tools.doctor._commands import listed, ref
-from kubette.tools.doctor._links import link
+from kubette.tools.doctor.commands import listed, ref
 from kubette.tools.doctor.conditions import storage
 from kubette.tools.doctor.facts import Facts
 from kubette.tools.doctor.finding import WARNING, Seen, _rule
+from kubette.tools.doctor.links import link
 
 STUCK_S = 15.0  # A controller removes its finalizer within a second or two, unless it waits for something.
 NAMESPACE_STUCK_S = 60.0  # Its pods have a grace period of 30 s by default.
@@ -65,7 +65,7 @@ def namespace_stuck(facts: Facts) -> Iterator[Seen]:
         told = [reading.condition(namespace, kind) for kind in _NAMESPACE_CONDITIONS]
         messages = [str(each.get("message")) for each in told if each.get("status") == "True"]
         contents = [(resource, obj) for resource, obj in _with_finalizers(facts) if meta.namespace(obj) == name]
-        remedy = _shell.command("kubectl get namespace", name, flags=["-o", "yaml"])
+        remedy = shell_quoting.command("kubectl get namespace", name, flags=["-o", "yaml"])
         own = [*(get_in(namespace, "spec", "finalizers") or ()), *meta.finalizers(namespace)]
         why = _held(contents) if contents else f"it still has these finalizers: {', '.join(own)}"
         if not contents and meta.is_condition_true(namespace, "NamespaceDeletionDiscoveryFailure"):

@@ -8,12 +8,12 @@ from dataclasses import replace
 from kubette.apimachinery.objects import Object
 from kubette.cluster.upstream import etcd_support
 from kubette.stdx.mappings import get_in
-from kubette.tools.doctor import _commands, _links, etcd_view, evidence, remedies, settings
-from kubette.tools.doctor._failures import Failure, classify
-from kubette.tools.doctor._links import Address, Topic, link
+from kubette.tools.doctor import commands, etcd_view, evidence, links, remedies, settings
 from kubette.tools.doctor.conditions import etcd_members
 from kubette.tools.doctor.facts import NO_RESPONSE, UNLISTED, Etcd, Facts, Machine, Need
+from kubette.tools.doctor.failures import Failure, classify
 from kubette.tools.doctor.finding import ERROR, POWERED, WARNING, Seen, _rule
+from kubette.tools.doctor.links import Address, Topic, link
 
 QUOTA_BYTES = 2 << 30  # etcd's own default
 NEAR_QUOTA = 0.8
@@ -48,14 +48,14 @@ def down(facts: Facts) -> Iterator[Seen]:
     for machine, etcd in etcd_view.answers(facts):
         if etcd.is_local:
             why = "etcd does not respond on this machine"
-            remedy = f"on {machine.name}: {_commands.look_at(facts, 'etcd')}"
+            remedy = f"on {machine.name}: {commands.look_at(facts, 'etcd')}"
         else:
             why = f"the external etcd does not respond at {machine.flags('kube-apiserver').get('etcd-servers')}"
             remedy = "on the machine of etcd: systemctl status etcd; journalctl -u etcd -n 20"
         # An API server that writes has reached etcd, so only the doctor's own connection has failed.
         is_note = facts.works(Need.WRITE)
         what = f"the doctor could not ask etcd, although the API server works: {etcd.error}" if is_note else etcd.error
-        yield Seen(machine.name, what, why, remedy, is_note=is_note, about=_links.of_error(etcd.error))
+        yield Seen(machine.name, what, why, remedy, is_note=is_note, about=links.of_error(etcd.error))
 
 
 def _waiting_for_quorum(facts: Facts) -> Iterator[Seen]:
@@ -76,7 +76,7 @@ def _without_quorum(facts: Facts, etcd: Etcd) -> Seen:
     left = len(voters) - len(missing)
     is_leaderless = any(status.get("leader") == 0 for status in statuses.values())
     what = "etcdserver: no leader" if is_leaderless else etcd.read_error
-    about = () if is_leaderless else _links.of_error(etcd.read_error)
+    about = () if is_leaderless else links.of_error(etcd.read_error)
     if left > len(voters) // 2:
         return Seen("etcd", what, f"{left} of {len(voters)} members run, but they cannot agree on a read", about=about)
     return replace(_too_few(facts, what, voters, missing), about=about)
@@ -202,7 +202,7 @@ def _api_server_denied(facts: Facts) -> Iterator[Seen]:
         why = f"etcd's own authentication is on, and refuses the user that the common name of {path} stands for"
         remedy = "as etcd's user root, give a user of that name the role root, or turn authentication off again"
         of_requests = (link(about=Failure.DENIED_BY_ETCD), link("list-failed", "apiserver-unreachable"))
-        effects = (*of_requests, link(*_links.EXITS, about=Failure.LOST_LEASE))
+        effects = (*of_requests, link(*links.EXITS, about=Failure.LOST_LEASE))
         yield Seen("etcd", error, why, remedy, effects=effects)
         return
 
@@ -251,7 +251,7 @@ def member_unreachable(facts: Facts) -> Iterator[Seen]:
         machine = etcd_view.machine_of(facts, member)
         remedy = f"if it is gone for good, take the member {member['ID']:x} out of etcd"
         if machine and machine.state == "running":
-            remedy = f"on {machine.name}: {_commands.look_at(facts, 'etcd')}"
+            remedy = f"on {machine.name}: {commands.look_at(facts, 'etcd')}"
         yield Seen(name, what, why, remedy, effects=etcd_view.effects_on_api(machine) if machine else (), about=about)
 
 

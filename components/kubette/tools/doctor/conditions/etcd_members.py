@@ -8,12 +8,12 @@ from collections.abc import Iterator
 
 from kubette.client import resources
 from kubette.stdx import go_booleans
-from kubette.tools.doctor import _commands, _failures, etcd_view, reading, settings
-from kubette.tools.doctor._failures import Failure, classify
-from kubette.tools.doctor._links import Component, link
+from kubette.tools.doctor import commands, etcd_view, failures, reading, settings
 from kubette.tools.doctor.conditions.host import is_busy
 from kubette.tools.doctor.facts import Etcd, Facts, Machine
+from kubette.tools.doctor.failures import Failure, classify
 from kubette.tools.doctor.finding import ERROR, POWERED, WARNING, Seen, _rule
+from kubette.tools.doctor.links import Component, link
 
 _LINES_OF_A_RESTART = 8
 _REMOVED = "the member has been permanently removed from the cluster"
@@ -137,8 +137,8 @@ def _blame(caller: Machine, called: Machine, url: str, error: str) -> tuple[Mach
         listening = etcd_view.flags(called).get("listen-peer-urls", "http://localhost:2380")
         why = f"the cluster knows this member as {url}, but it listens for peers at {listening}"
         return called, why, "correct its --listen-peer-urls, or update its peer URL in etcd's member list"
-    if classify(error) in _failures.OF_CERTIFICATE:
-        look = _commands.certificate(etcd_view.flags(called).get("peer-cert-file", "FILE"))
+    if classify(error) in failures.OF_CERTIFICATE:
+        look = commands.certificate(etcd_view.flags(called).get("peer-cert-file", "FILE"))
         return called, "its peers do not accept its peer certificate", f"on {called.name}: {look}"
     suspect = called if error.startswith("dial tcp") else caller
     return suspect, f"both members run, and {called.name} is set to listen at that URL", ""
@@ -148,7 +148,7 @@ def _blame(caller: Machine, called: Machine, url: str, error: str) -> tuple[Mach
 def _unreachable(facts: Facts) -> Iterator[Seen]:
     blamed: set[str] = set()
     # A certificate's error says more than the closed connection in the other direction.
-    broken = sorted(_broken_links(facts), key=lambda each: classify(each[3]) not in _failures.OF_CERTIFICATE)
+    broken = sorted(_broken_links(facts), key=lambda each: classify(each[3]) not in failures.OF_CERTIFICATE)
     for caller, called, url, error in broken:
         machine, why, remedy = _blame(caller, called, url, error)
         if machine.name in blamed:

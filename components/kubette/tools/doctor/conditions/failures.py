@@ -6,14 +6,14 @@ Each finding lists the conditions that would explain it. It is shown only if non
 import re
 from collections.abc import Callable, Iterable, Iterator
 
-from kubette.stdx import _shell
-from kubette.tools.doctor import _commands, _failures, _links, reading, remedies, settings
-from kubette.tools.doctor._commands import Ref, listed
-from kubette.tools.doctor._failures import Failure
-from kubette.tools.doctor._links import Component, FilePath, Link, Webhook, link
+from kubette.stdx import shell_quoting
+from kubette.tools.doctor import commands, failures, links, reading, remedies, settings
+from kubette.tools.doctor.commands import Ref, listed
 from kubette.tools.doctor.conditions import control_plane
 from kubette.tools.doctor.facts import Facts, Need, Outcome, Probe
+from kubette.tools.doctor.failures import Failure
 from kubette.tools.doctor.finding import ERROR, NOTE, Remedy, Seen, _rule
+from kubette.tools.doctor.links import Component, FilePath, Link, Webhook, link
 
 _OF_STORAGE = link(
     "etcd-unavailable", "etcd-emptied", "etcd-alarm", "administrator-forbidden", "authorization-mode-wrong"
@@ -25,7 +25,7 @@ _OF_CERTIFICATES = (
 _OF_KUBECONFIGS = ("kubeconfig-server-wrong", "kubeconfig-ca-mismatch", "kubeconfig-client-unknown")
 _OF_NODE = (
     *("node-not-ready", "node-not-joined", "kubelet-not-running", "kubelet-config-invalid", "kubelet-flag-unknown"),
-    *("kubelet-not-registered", *_links.RUNTIME_OUTAGES),
+    *("kubelet-not-registered", *links.RUNTIME_OUTAGES),
 )
 
 
@@ -34,7 +34,7 @@ def _failed(facts: Facts, need: Need, key: Callable[[Probe], str]) -> Iterable[l
 
 
 def _places(facts: Facts, name: str) -> tuple[str, ...]:
-    return next((_links.places(machine) for machine in facts.machines if machine.name == name), (name,))
+    return next((links.places(machine) for machine in facts.machines if machine.name == name), (name,))
 
 
 def _error_of(probe: Probe) -> str:
@@ -49,8 +49,8 @@ def client_refused(facts: Facts) -> Iterator[Seen]:
         here = _places(facts, probe.machine)
         file = FilePath(probe.subject)
         causes = [link("service-account-key-mismatch"), _OF_STORAGE, link(*_OF_KUBECONFIGS, at=here, about=file)]
-        causes.append(link(*_OF_CERTIFICATES, at=() if probe.failure in _failures.OF_CERTIFICATE else here))
-        if probe.failure in _failures.OF_CONNECTION:
+        causes.append(link(*_OF_CERTIFICATES, at=() if probe.failure in failures.OF_CERTIFICATE else here))
+        if probe.failure in failures.OF_CONNECTION:
             causes += [link(about=Component("kube-apiserver")), link("list-failed", about=probe.failure)]
         if "kubelet" in probe.subject:
             causes.append(link("kubelet-not-running", "kubelet-not-registered", at=here))
@@ -58,22 +58,22 @@ def client_refused(facts: Facts) -> Iterator[Seen]:
             yield _pod_refused(facts, probe, tuple(causes))
         else:
             why = f"a request to the API server with {probe.subject} has failed"
-            request = _shell.command("kubectl get --raw=/api", flags=[f"--kubeconfig={probe.subject}"])
+            request = shell_quoting.command("kubectl get --raw=/api", flags=[f"--kubeconfig={probe.subject}"])
             what = f"{probe.subject}: {probe.detail}"
-            about = (file, *_links.of_error(probe.detail))
+            about = (file, *links.of_error(probe.detail))
             yield Seen(probe.machine, what, why, f"on {probe.machine}: {request}", causes=tuple(causes), about=about)
 
 
 def _pod_refused(facts: Facts, probe: Probe, causes: tuple[Link, ...]) -> Seen:
     """Describe a pod's failed API request. The pod is not named, so that a workload's pods share one finding."""
-    where = _links.PROXY if probe.subject.startswith("pod/kube-proxy") else _links.DNS
+    where = links.PROXY if probe.subject.startswith("pod/kube-proxy") else links.DNS
     workload = f"{where.kind}/{where.name}"
     why = "a request to the API server with the pod's credentials has failed"
-    remedy: Remedy | str = _shell.command("kubectl -n kube-system logs", workload)
+    remedy: Remedy | str = shell_quoting.command("kubectl -n kube-system logs", workload)
     if probe.failure is Failure.UNAUTHORIZED:
         why = "the API server refuses the pod's token"
         remedy = remedies.restart_system_pods(facts, workload) or "new pods get new tokens"
-    return Seen(str(where), probe.detail, why, remedy, causes=causes, about=_links.of_error(probe.detail))
+    return Seen(str(where), probe.detail, why, remedy, causes=causes, about=links.of_error(probe.detail))
 
 
 @_rule("list-failed", ERROR, "the objects of a kind cannot be listed")
@@ -86,16 +86,16 @@ def list_failed(facts: Facts) -> Iterator[Seen]:
         if first.failure is Failure.UNDECRYPTABLE:
             causes.append(link("objects-undecryptable"))
         why = f"the API server cannot list {listed(probe.subject for probe in probes)}"
-        remedy = _shell.command("kubectl get", first.subject, flags=["--all-namespaces"])
+        remedy = shell_quoting.command("kubectl get", first.subject, flags=["--all-namespaces"])
         remedy = service.describe() if version else remedy
-        about = (service, *_links.of_error(first.detail))
+        about = (service, *links.of_error(first.detail))
         yield Seen("kube-apiserver", first.detail, why, remedy, causes=tuple(causes), about=about)
 
 
 @_rule("webhook-failing", ERROR, "a dry run fails because a webhook cannot be called")
 def webhook_failing(facts: Facts) -> Iterator[Seen]:
     # The webhook that has failed need not be the one that the dry run was meant for.
-    failed = {_links.webhook_in(probe.detail): probe for probe in reversed(facts.tried(Need.WRITE, Outcome.FAILED))}
+    failed = {links.webhook_in(probe.detail): probe for probe in reversed(facts.tried(Need.WRITE, Outcome.FAILED))}
     for resource, configuration, hook in control_plane.webhooks(facts):
         webhook = Webhook(hook["name"])
         if webhook not in failed:
@@ -113,7 +113,7 @@ def write_failed(facts: Facts) -> Iterator[Seen]:
         first = probes[0]
         alike = () if first.failure is Failure.OTHER else (link("list-failed", about=first.failure),)
         why = f"a dry run has failed; it was meant for: {listed(p.subject for p in probes)}"
-        about = _links.of_error(first.detail)
+        about = links.of_error(first.detail)
         yield Seen("kube-apiserver", first.detail, why, causes=(_OF_STORAGE, *alike), about=about)
 
 
@@ -146,7 +146,7 @@ def logs_unavailable(facts: Facts) -> Iterator[Seen]:
         )
         known = explain(facts, probe)
         why, remedy = known or ("the API server cannot get logs from this node's kubelet", "")
-        about = _links.of_error(probe.detail)
+        about = links.of_error(probe.detail)
         yield Seen(probe.machine, probe.detail, why, remedy, causes=causes, about=about, names_cause=bool(known))
 
 
@@ -155,7 +155,7 @@ def _proxy_causes(facts: Facts, machine: str) -> tuple[Link, ...]:
     return (
         link(*_OF_NODE, "kube-proxy-missing", "kube-proxy-crash-loop", at=(*here, "kube-system/kube-proxy")),
         link(at=here, about=Component("kube-proxy")),
-        link(at=_links.addon_places(facts, _links.PROXY)),
+        link(at=links.addon_places(facts, links.PROXY)),
         link("service-account-key-mismatch"),
     )
 
@@ -166,7 +166,7 @@ def service_unreachable(facts: Facts) -> Iterator[Seen]:
         first = probes[0]
         why = f"this node gets no good response from {listed(probe.subject for probe in probes)}"
         causes = _proxy_causes(facts, first.machine)
-        yield Seen(first.machine, first.detail, why, causes=causes, about=_links.of_error(first.detail))
+        yield Seen(first.machine, first.detail, why, causes=causes, about=links.of_error(first.detail))
 
 
 @_rule("lookup-failed", ERROR, "a node cannot resolve the name of a Service")
@@ -177,14 +177,14 @@ def lookup_failed(facts: Facts) -> Iterator[Seen]:
             link("service-unreachable", "kubelet-cluster-dns-wrong", at=(first.machine,)),
             # The DNS pods may be on any node.
             link("dns-down", "corefile-invalid", "cni-broken", "machine-off", "node-not-ready"),
-            link(at=_links.addon_places(facts, _links.DNS)),
+            link(at=links.addon_places(facts, links.DNS)),
             link("leader-lost", at=("kube-controller-manager",)),  # Nobody updates the endpoints of DNS.
         ]
         why = "the DNS server that this node gives to its pods does not resolve the name of a Service"
         remedy = "kubectl -n kube-system logs -l k8s-app=kube-dns; kubectl -n kube-system get configmap coredns -o yaml"
-        if first.failure in _failures.OF_CONNECTION:  # No server has seen the query.
+        if first.failure in failures.OF_CONNECTION:  # No server has seen the query.
             remedy = ""
-        yield Seen(first.machine, first.detail, why, remedy, causes=tuple(causes), about=_links.of_error(first.detail))
+        yield Seen(first.machine, first.detail, why, remedy, causes=tuple(causes), about=links.of_error(first.detail))
 
 
 @_rule("probe-untried", NOTE, "something that a user needs could not be tried")
@@ -203,7 +203,7 @@ def untried(facts: Facts) -> Iterator[Seen]:
 def explain(facts: Facts, probe: Probe) -> tuple[str, str] | None:
     """Return the cause and the advice, if the error shows them."""
     authority = _server_flag(facts, "kubelet-certificate-authority")
-    if probe.failure in _failures.OF_CERTIFICATE and authority:
+    if probe.failure in failures.OF_CERTIFICATE and authority:
         return _not_verified(facts, probe, authority)
     if probe.failure is Failure.UNRESOLVED:
         advice = "let the control planes resolve it, or set --kubelet-preferred-address-types=InternalIP"
@@ -234,4 +234,4 @@ def _not_verified(facts: Facts, probe: Probe, authority: str) -> tuple[str, str]
         return f"{verifies}, but this kubelet has signed its own serving certificate", advice
     path = "/var/lib/kubelet/pki/kubelet-server-current.pem" if is_requested else own
     why = f"{verifies}, and {path} must be from that CA and have the address that the API server dials"
-    return why, f"on {machine.name}: {_commands.certificate(str(path))}"
+    return why, f"on {machine.name}: {commands.certificate(str(path))}"

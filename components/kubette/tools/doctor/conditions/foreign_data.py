@@ -8,10 +8,10 @@ from collections.abc import Iterator
 
 from kubette.apimachinery import meta
 from kubette.client import resources
-from kubette.tools.doctor._links import link
 from kubette.tools.doctor.conditions import host, nodes
 from kubette.tools.doctor.facts import Facts
 from kubette.tools.doctor.finding import ERROR, Seen, _rule, _rules_of
+from kubette.tools.doctor.links import link
 from kubette.tools.snapshots.origin import HISTORY, Origin
 
 ID = "etcd-foreign-data"

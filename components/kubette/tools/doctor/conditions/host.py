@@ -2,16 +2,16 @@
 
 from collections.abc import Iterator, Sequence
 
-from kubette.tools.doctor import _links, reading, remedies
-from kubette.tools.doctor._failures import Failure, classify
-from kubette.tools.doctor._links import GATEWAY, link
+from kubette.tools.doctor import links, reading, remedies
 from kubette.tools.doctor.facts import CONTROL_PLANE, Facts, Need, Outcome
+from kubette.tools.doctor.failures import Failure, classify
 from kubette.tools.doctor.finding import ERROR, NOTE, WARNING, Seen, _rule
+from kubette.tools.doctor.links import GATEWAY, link
 
 BUSY = "host-busy"
 # With this many runnable threads per CPU, healthy components miss the doctor's short timeouts.
 BUSY_THREADS_PER_CPU = 4
-_AFTERMATH = (*_links.SYMPTOMS, "static-pod-crash-loop", "pod-crash-loop", "pod-unschedulable", "node-pressure")
+_AFTERMATH = (*links.SYMPTOMS, "static-pod-crash-loop", "pod-crash-loop", "pod-unschedulable", "node-pressure")
 # An injected fault breaks what runs. It edits no configuration, so findings about that keep their advice.
 _OF_FAULTS = (
     *(*_AFTERMATH, "etcd-member-refused", "etcd-peer-unreachable", "unit-not-running", "kubelet-not-running"),
@@ -93,7 +93,7 @@ def busy(facts: Facts) -> Iterator[Seen]:
         why = f"this computer is busy, with {facts.threads_per_cpu:.0f} threads for each processor"
         what = f"{why}, so these timeouts may be no fault: {', '.join(dict.fromkeys(late))}"
         # The lists have had a second, longer attempt.
-        effects = (link(*_links.PROBED, about=Failure.TIMEOUT, sparing=("list-failed",)),)
+        effects = (link(*links.PROBED, about=Failure.TIMEOUT, sparing=("list-failed",)),)
         yield Seen("host", what, why, "run kubette doctor again when the computer has less to do", effects=effects)
 
 

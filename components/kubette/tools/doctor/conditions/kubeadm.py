@@ -6,9 +6,9 @@ from collections.abc import Iterator
 from kubette.client import resources
 from kubette.stdx import ip_family
 from kubette.tools.doctor import joining, settings
-from kubette.tools.doctor._links import Address, link
 from kubette.tools.doctor.facts import Facts, Machine, Need, Outcome
 from kubette.tools.doctor.finding import ERROR, POWERED, WARNING, Seen, _rule
+from kubette.tools.doctor.links import Address, link
 
 _KUBEADM_CONFIG = "kube-system/kubeadm-config"
 _ROTATED_CERTIFICATE = "/var/lib/kubelet/pki/kubelet-client-current.pem"

@@ -8,12 +8,12 @@ from kubette.apimachinery import meta
 from kubette.client import resources
 from kubette.stdx import go_booleans
 from kubette.stdx.mappings import get_in
-from kubette.tools.doctor import _links, reading, remedies, settings
-from kubette.tools.doctor._commands import ref
-from kubette.tools.doctor._failures import OF_CONNECTION, Failure, classify
-from kubette.tools.doctor._links import Component, link
+from kubette.tools.doctor import links, reading, remedies, settings
+from kubette.tools.doctor.commands import ref
 from kubette.tools.doctor.facts import Facts, Machine, Need, Outcome
+from kubette.tools.doctor.failures import OF_CONNECTION, Failure, classify
 from kubette.tools.doctor.finding import ERROR, POWERED, WARNING, Seen, _rule
+from kubette.tools.doctor.links import Component, link
 
 _NO_STREAMS = "kubectl logs and kubectl exec fail for the pods of this node"
 _BOOTSTRAP_STEP = re.compile(r"cannot create certificate signing request|signing request was sent|skipping bootstrap")
@@ -97,8 +97,8 @@ def clock_wrong(facts: Facts, machine: Machine) -> Iterator[Seen]:
     minutes = round(abs(reading.moment(found[1]) - facts.now) / 60)
     if minutes > 1 and is_behind == (reading.moment(found[3]) < facts.now):
         why = f"this machine's clock is {minutes} minutes {'behind' if is_behind else 'ahead of'} the cluster's"
-        here = link("kubelet-not-running", *_links.SYMPTOMS, at=_links.places(machine))
-        effects = (here, link("client-refused", at=(str(_links.DNS), str(_links.PROXY)), about=Failure.WRONG_DATE))
+        here = link("kubelet-not-running", *links.SYMPTOMS, at=links.places(machine))
+        effects = (here, link("client-refused", at=(str(links.DNS), str(links.PROXY)), about=Failure.WRONG_DATE))
         remedy = "correct its clock"
         yield Seen(machine.name, found[0], why, remedy, effects=effects)
 
@@ -166,7 +166,7 @@ def not_registered(facts: Facts) -> Iterator[Seen]:
         is_over = classify(told) in OF_CONNECTION and facts.works(Need.CLIENT, machine.name)
         if told and not is_over:
             why = "the API server is up, but the kubelet gets this error each time it tries to register its node"
-            yield Seen(machine.name, told, why, about=_links.of_error(told))
+            yield Seen(machine.name, told, why, about=links.of_error(told))
 
 
 @_rule("kubelet-certificate-pending", ERROR, "a kubelet waits for its serving certificate", _configured)
@@ -237,7 +237,7 @@ def static_pod_not_started(facts: Facts, machine: Machine) -> Iterator[Seen]:
         refusal = _recent_error(facts, machine, "Could not process manifest", of_file)
         if cause := (refusal if of_file in latest else _start_failure(journal, pod)):
             why = f"the kubelet cannot start the pod of {manifest.path}"
-            about = (Component(manifest.component), *_links.of_error(cause))
+            about = (Component(manifest.component), *links.of_error(cause))
             yield Seen(machine.name, cause, why, about=about)
 
 

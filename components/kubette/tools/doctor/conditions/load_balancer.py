@@ -4,11 +4,11 @@ import math
 import re
 from collections.abc import Iterator
 
-from kubette.tools.doctor import _commands, _failures, _links, etcd_view, settings
-from kubette.tools.doctor._failures import Failure, classify
-from kubette.tools.doctor._links import Address, FilePath, Link, link
+from kubette.tools.doctor import commands, etcd_view, failures, links, settings
 from kubette.tools.doctor.facts import BALANCERS, Facts, Machine, Need, Outcome, Probe
+from kubette.tools.doctor.failures import Failure, classify
 from kubette.tools.doctor.finding import ERROR, WARNING, Seen, _rule
+from kubette.tools.doctor.links import Address, FilePath, Link, link
 
 _FOLDERS = {"haproxy": "/etc/haproxy/", "keepalived": "/etc/keepalived/", "nginx": "/etc/nginx/"}
 _LISTENS = re.compile(r"^\s*(?:bind|listen)\s+(?:(\S*):)?(\d+)\b", re.MULTILINE)
@@ -18,7 +18,7 @@ _PING_S = 30  # client-go pings an HTTP/2 connection that has been silent for th
 _WILDCARDS = ("", "*", "0.0.0.0", "::", "[::]")
 _COMPLAINT = re.compile(r"\[ALERT\]|\[emerg\]|Failed at step|configuration file|doesn't exist")
 # These failures can lie on the way to the API servers.
-_OF_THE_WAY = (*_failures.OF_CONNECTION, Failure.NOT_TLS, Failure.UNVERIFIED, Failure.ANONYMOUS)
+_OF_THE_WAY = (*failures.OF_CONNECTION, Failure.NOT_TLS, Failure.UNVERIFIED, Failure.ANONYMOUS)
 
 
 def _requests(facts: Facts, outcome: Outcome) -> Iterator[tuple[Machine, Probe, str]]:
@@ -32,7 +32,7 @@ def _requests(facts: Facts, outcome: Outcome) -> Iterator[tuple[Machine, Probe, 
 def _effects_on(machine: Machine, probe: Probe) -> list[Link]:
     effects = [link("client-refused", "kubeconfig-server-wrong", at=(machine.name,), about=FilePath(probe.subject))]
     if "kubelet" in probe.subject:
-        effects.append(link("node-not-ready", "kubelet-not-registered", "logs-unavailable", at=_links.places(machine)))
+        effects.append(link("node-not-ready", "kubelet-not-registered", "logs-unavailable", at=links.places(machine)))
     return effects
 
 
@@ -66,7 +66,7 @@ def _port_taken(_: Facts, machine: Machine, unit: str) -> Iterator[Seen]:
             what = f"{path}: {unit} and kube-apiserver both want port {machine.api_port}"
             why = "whichever comes second fails: Port is in use, or address already in use"
             remedy = f"give {unit} another port, such as 8443, and name that port in the control plane's endpoint"
-            effects = (link("load-balancer-failed", *_links.EXITS, at=(machine.name,), about=Failure.PORT_IN_USE),)
+            effects = (link("load-balancer-failed", *links.EXITS, at=(machine.name,), about=Failure.PORT_IN_USE),)
             yield Seen(machine.name, what, why, remedy, effects=effects)
 
 
@@ -84,7 +84,7 @@ def _failed(_: Facts, machine: Machine, unit: str) -> Iterator[Seen]:
         return
     told = _complaint(machine, unit)
     why = "this part of the API's load balancer exits as soon as it starts"
-    remedy = f"repair its file in {_FOLDERS[unit]}, and start it again: {_commands.journal(unit)}"
+    remedy = f"repair its file in {_FOLDERS[unit]}, and start it again: {commands.journal(unit)}"
     yield Seen(machine.name, f"{unit}: {told}", why, remedy, about=(classify(told),))
 
 
@@ -114,12 +114,12 @@ def _broken(facts: Facts) -> Iterator[Seen]:
         return  # The kubeconfigs are more likely to be wrong.
     states = filter(None, (_state(machine, unit) for machine, unit in balancers))
     why = "; ".join(["an API server works at its own address, but the endpoint fails for all its clients", *states])
-    looks = [f"on {machine.name}: {_commands.journal(unit)}" for machine, unit in balancers]
+    looks = [f"on {machine.name}: {commands.journal(unit)}" for machine, unit in balancers]
     remedy = "; ".join(looks)
     effects = [match for machine, probe in failed for match in _effects_on(machine, probe)]
     effects.append(link("client-refused", about=Address(facts.endpoint)))
     causes = (link("load-balancer-failed", "load-balancer-port-taken"),) if failure is Failure.REFUSED else ()
-    about = _links.of_error(first.detail)
+    about = links.of_error(first.detail)
     yield Seen(facts.endpoint, first.detail, why, remedy, causes=causes, effects=tuple(effects), about=about)
 
 

@@ -6,13 +6,13 @@ from dataclasses import replace
 
 from kubette.apimachinery import meta
 from kubette.client import resources
-from kubette.stdx import _shell, ip_family
+from kubette.stdx import ip_family, shell_quoting
 from kubette.stdx.mappings import get_in
-from kubette.tools.doctor import _commands, _links, reading, remedies, settings
-from kubette.tools.doctor._failures import Failure, classify
-from kubette.tools.doctor._links import Component, link
+from kubette.tools.doctor import commands, links, reading, remedies, settings
 from kubette.tools.doctor.facts import CONTROL_PLANE, HOLLOW_NODES, MANIFESTS, Facts, Machine, Need, Outcome
+from kubette.tools.doctor.failures import Failure, classify
 from kubette.tools.doctor.finding import ERROR, MACHINES, POWERED, WARNING, Remedy, Seen, _rule
+from kubette.tools.doctor.links import Component, link
 
 _CONFIG_ERROR = re.compile(r"(failed to load [Kk]ubelet config file.*|.*KubeletConfiguration.*)")
 _FOUND_CLUSTER = "set up the first control plane; see kubeadm init --help"
@@ -112,7 +112,7 @@ def unit_not_loaded(_: Facts, machine: Machine) -> Iterator[Seen]:
         if unit.get("LoadState") in ("bad-setting", "error"):
             what = f"{name}.service: Loaded: {unit['LoadState']}"
             why = f"systemd refuses its files, so it cannot be started or restarted: {unit.get('LoadError', '')}"
-            remedy = f"repair its files, and let systemd reload them: {_shell.command('systemctl cat', name)}"
+            remedy = f"repair its files, and let systemd reload them: {shell_quoting.command('systemctl cat', name)}"
             yield Seen(machine.name, what, why, remedy)
 
 
@@ -161,11 +161,11 @@ def _stopped(machine: Machine, name: str, unit: dict[str, str]) -> Seen:
         return Seen(machine.name, state, why, remedies.start_unit(machine, name), about=(Component(name),))
     told = _last_error(machine, name)
     why = f"it does not stay up: {_cause(machine, name, unit)}"
-    remedy = f"repair what its journal names, and restart it: {_commands.journal(name)}" if told else ""
-    about = (Component(name), *_links.of_error(told))
+    remedy = f"repair what its journal names, and restart it: {commands.journal(name)}" if told else ""
+    about = (Component(name), *links.of_error(told))
     causes = {
-        Failure.LOST_LEASE: (link(*_links.ETCD_OUTAGES, "apiserver-unreachable"),),
-        Failure.NO_RUNTIME: (link(*_links.RUNTIME_OUTAGES, at=(machine.name,)),),
+        Failure.LOST_LEASE: (link(*links.ETCD_OUTAGES, "apiserver-unreachable"),),
+        Failure.NO_RUNTIME: (link(*links.RUNTIME_OUTAGES, at=(machine.name,)),),
     }
     return Seen(machine.name, state, why, remedy, causes=causes.get(classify(told), ()), about=about)
 

@@ -10,12 +10,12 @@ from collections.abc import Iterator, Sequence
 from kubette.apimachinery import k8s, meta, selectors
 from kubette.client import resources
 from kubette.stdx.mappings import get_in
-from kubette.tools.doctor import _commands, _links, log_causes, pod_states, reading, settings
-from kubette.tools.doctor._commands import ref
-from kubette.tools.doctor._failures import Failure
-from kubette.tools.doctor._links import link
+from kubette.tools.doctor import commands, links, log_causes, pod_states, reading, settings
+from kubette.tools.doctor.commands import ref
 from kubette.tools.doctor.facts import Container, Facts, Machine, Need, Outcome, Probe
+from kubette.tools.doctor.failures import Failure
 from kubette.tools.doctor.finding import ERROR, NOTE, POWERED, WARNING, Seen, _rule
+from kubette.tools.doctor.links import link
 
 _COREFILE = "configmap/coredns -n kube-system"
 _EDIT_COREFILE = "correct the Corefile: kubectl -n kube-system get configmap coredns -o yaml"
@@ -36,9 +36,9 @@ def cni_broken(facts: Facts) -> Iterator[Seen]:
         what = "the nodes are NotReady until you install a network plugin, because the default one is disabled"
         effects = (
             link("node-not-ready", about=Failure.NO_NETWORK_PLUGIN),
-            link("dns-down", about=_links.DNS),
+            link("dns-down", about=links.DNS),
             link("pod-unschedulable", about=Failure.TAINTED),
-            link("rollout-stuck", at=(str(_links.DNS),)),
+            link("rollout-stuck", at=(str(links.DNS),)),
         )
         yield Seen("cluster", what, remedy="install a CNI plugin", is_note=True, effects=effects)
         return
@@ -99,7 +99,7 @@ def corefile_invalid(facts: Facts, machine: Machine) -> Iterator[Seen]:
 def _corefile_fault(facts: Facts, container: Container) -> Iterator[Seen]:
     if container.state == "CONTAINER_EXITED":
         told = "".join(container.log[-1:])
-        crashes = (link("pod-crash-loop", at=_links.addon_places(facts, _links.DNS)),)
+        crashes = (link("pod-crash-loop", at=links.addon_places(facts, links.DNS)),)
         if "plugin/loop" in told:
             why = "CoreDNS has found that the queries which it forwards come back to it, so it exits"
             remedy = "check the Corefile's forward lines, and the nameservers in the file of the kubelet's resolvConf"
@@ -201,7 +201,7 @@ def policy_blocks_dns(facts: Facts) -> Iterator[Seen]:
         label = f"kubernetes.io/metadata.name={meta.namespace(servers[0])}"
         remedy = f"add an egress rule for port 53, UDP and TCP, to the namespace with the label {label}"
         what = "DNS queries are dropped, so the pods that it selects cannot resolve any name"
-        yield Seen(_commands.several("networkpolicy", policies), what, why, remedy, is_note=not rules)
+        yield Seen(commands.several("networkpolicy", policies), what, why, remedy, is_note=not rules)
 
 
 def _why_closed(facts: Facts, server: k8s.Pod, port: k8s.ServicePort) -> str | None:
@@ -229,4 +229,4 @@ def _blocks_service(facts: Facts, service: k8s.Service) -> Iterator[Seen]:
         if why := _why_closed(facts, server, port):
             what = f"no pod may use port {port['port']} of service/{meta.name(service)}, because {why}"
             remedy = ref("networkpolicy", policies[0]).describe()
-            yield Seen(_commands.several("networkpolicy", policies), what, remedy=remedy)
+            yield Seen(commands.several("networkpolicy", policies), what, remedy=remedy)

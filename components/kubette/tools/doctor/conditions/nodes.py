@@ -7,12 +7,12 @@ from kubette.apimachinery import k8s, meta
 from kubette.client import resources
 from kubette.stdx import go_booleans
 from kubette.stdx.mappings import get_in
-from kubette.tools.doctor import _links, reading, remedies, settings
-from kubette.tools.doctor._commands import ref, subject
-from kubette.tools.doctor._failures import Failure, classify
-from kubette.tools.doctor._links import Topic, link
+from kubette.tools.doctor import links, reading, remedies, settings
+from kubette.tools.doctor.commands import ref, subject
 from kubette.tools.doctor.facts import Facts, Machine, Need
+from kubette.tools.doctor.failures import Failure, classify
 from kubette.tools.doctor.finding import ERROR, POWERED, WARNING, Remedy, Seen, _rule
+from kubette.tools.doctor.links import Topic, link
 
 _PRESSURES = ("MemoryPressure", "DiskPressure", "PIDPressure", "NetworkUnavailable")
 _NO_REPORT = "no report of its kubelet arrives"
@@ -89,7 +89,7 @@ def pod_cidr(facts: Facts) -> Iterator[Seen]:
             where = f"node/{meta.key(node)}"
             effects = [link("node-not-ready", at=(where,), about=Failure.NO_NETWORK_PLUGIN)]
             if not any(get_in(each, "spec", "podCIDR") for each in facts.all(resources.NODES)):
-                effects += [link("dns-down", about=_links.DNS), link("pod-unschedulable", about=Failure.TAINTED)]
+                effects += [link("dns-down", about=links.DNS), link("pod-unschedulable", about=Failure.TAINTED)]
             why, remedy = _why_no_pod_cidr(facts, node, allocates)
             yield Seen(where, "spec.podCIDR is not set", why, remedy, effects=tuple(effects))
 
@@ -129,11 +129,11 @@ def dns_down(facts: Facts) -> Iterator[Seen]:
     elif not get_in(deployment, "status", "availableReplicas") and reading.age_s(deployment, facts.now) > STARTING_S:
         what = f"coredns 0/{deployment['spec'].get('replicas', 1)} available"
         why = "its pods do not become Ready"
-        about = (_links.DNS,)  # Only this case can follow from another fault.
+        about = (links.DNS,)  # Only this case can follow from another fault.
     is_installed = service is not None and deployment is not None
     if what and is_installed and not facts.wants_proxy and not facts.works(Need.SERVICE):
         what = "the proxy mode is none, so DNS waits until something replaces kube-proxy"
-        effects = (link("pod-not-ready", "rollout-stuck", at=_links.addon_places(facts, _links.DNS)),)
+        effects = (link("pod-not-ready", "rollout-stuck", at=links.addon_places(facts, links.DNS)),)
         yield Seen("kube-system/coredns", what, why, "install a Service proxy", is_note=True, effects=effects)
     elif what:
         yield Seen("kube-system/coredns", what, why, remedy, about=about, names_cause=not about)
@@ -170,7 +170,7 @@ def proxy_missing(facts: Facts) -> Iterator[Seen]:
         is_old = reading.age_s(node, facts.now) > STARTING_S
         if name in lacking and is_old and meta.is_condition_true(node, "Ready"):
             why = "this node's rules do not follow the Services"
-            yield Seen(f"node/{name}", "kube-proxy: no running pod", why, _links.PROXY.describe())
+            yield Seen(f"node/{name}", "kube-proxy: no running pod", why, links.PROXY.describe())
 
 
 def _has_own_proxy(facts: Facts) -> bool:

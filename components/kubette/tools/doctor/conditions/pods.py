@@ -7,9 +7,9 @@ from kubette.apimachinery import k8s, meta
 from kubette.client import resources
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import pod_states, reading
-from kubette.tools.doctor._failures import classify
 from kubette.tools.doctor.conditions import references
 from kubette.tools.doctor.facts import Facts
+from kubette.tools.doctor.failures import classify
 from kubette.tools.doctor.finding import ERROR, WARNING, Seen, _rule
 
 _STUCK_S = 30.0

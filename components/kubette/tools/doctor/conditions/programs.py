@@ -4,13 +4,13 @@ from collections.abc import Iterator, Sequence
 
 from kubette.apimachinery import k8s, meta
 from kubette.client import resources
-from kubette.stdx import _shell
+from kubette.stdx import shell_quoting
 from kubette.stdx.mappings import get_in
-from kubette.tools.doctor import _commands, log_causes, pod_states, reading
-from kubette.tools.doctor._commands import ref
-from kubette.tools.doctor._links import link
+from kubette.tools.doctor import commands, log_causes, pod_states, reading
+from kubette.tools.doctor.commands import ref
 from kubette.tools.doctor.facts import CONTROL_PLANE, Facts, LogLine
 from kubette.tools.doctor.finding import ERROR, NOTE, WARNING, Seen, _rule
+from kubette.tools.doctor.links import link
 
 _RECENT_S = 45.0  # Most clients try again within this time.
 _WAITING_S = 30.0
@@ -24,8 +24,8 @@ def _log(facts: Facts, pod: k8s.Pod, status: k8s.ContainerStatus, runs_ago: int 
 
 
 def _logs_command(pod: k8s.Pod, status: k8s.ContainerStatus, *more: str) -> str:
-    flags = ["-c", status["name"], *more, *_commands.in_namespace(meta.namespace(pod))]
-    return _shell.command("kubectl logs", meta.name(pod), flags=flags)
+    flags = ["-c", status["name"], *more, *commands.in_namespace(meta.namespace(pod))]
+    return shell_quoting.command("kubectl logs", meta.name(pod), flags=flags)
 
 
 def _last_end(status: k8s.ContainerStatus) -> k8s.ContainerStateTerminated:

@@ -7,7 +7,7 @@ from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import pod_states, reading
-from kubette.tools.doctor._commands import ref
+from kubette.tools.doctor.commands import ref
 from kubette.tools.doctor.facts import Facts
 from kubette.tools.doctor.finding import NOTE, WARNING, Seen, _rule
 

@@ -8,10 +8,10 @@ from kubette.apimachinery import k8s, meta, quantity
 from kubette.client import resources
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import pod_states, reading
-from kubette.tools.doctor._failures import classify
-from kubette.tools.doctor._links import link
 from kubette.tools.doctor.facts import Facts
+from kubette.tools.doctor.failures import classify
 from kubette.tools.doctor.finding import ERROR, WARNING, Seen, _rule
+from kubette.tools.doctor.links import link
 
 UNSCHEDULED_S = 10.0
 _USER_PRIORITY_MAX = 1_000_000_000

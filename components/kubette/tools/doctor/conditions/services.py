@@ -4,14 +4,14 @@ from collections.abc import Iterator
 
 from kubette.apimachinery import k8s, meta
 from kubette.client import resources
-from kubette.stdx import _shell
+from kubette.stdx import shell_quoting
 from kubette.stdx.mappings import get_in
-from kubette.tools.doctor import _commands, reading, settings
-from kubette.tools.doctor._commands import Ref, ref
-from kubette.tools.doctor._failures import Failure
-from kubette.tools.doctor._links import link
+from kubette.tools.doctor import commands, reading, settings
+from kubette.tools.doctor.commands import Ref, ref
 from kubette.tools.doctor.facts import Facts, Need, Outcome
+from kubette.tools.doctor.failures import Failure
 from kubette.tools.doctor.finding import ERROR, NOTE, WARNING, Seen, _rule
+from kubette.tools.doctor.links import link
 from kubette.tools.doctor.probes import targets
 
 _YOUNG_S = 5.0  # Its pods may be created just after it.
@@ -30,7 +30,7 @@ def _where(service: k8s.Service) -> str:
 
 
 def _list_pods(service: k8s.Service) -> str:
-    return _shell.command("kubectl get pods --show-labels", flags=_commands.in_namespace(meta.namespace(service)))
+    return shell_quoting.command("kubectl get pods --show-labels", flags=commands.in_namespace(meta.namespace(service)))
 
 
 @_rule("service-selects-nothing", ERROR, "a Service's selector matches no pod", _selecting)

@@ -9,12 +9,12 @@ from kubette.apimachinery import k8s, meta
 from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.stdx.mappings import get_in
-from kubette.tools.doctor import _links, log_causes, reading
-from kubette.tools.doctor._commands import ref, subject
-from kubette.tools.doctor._links import link
+from kubette.tools.doctor import links, log_causes, reading
+from kubette.tools.doctor.commands import ref, subject
 from kubette.tools.doctor.conditions import references
 from kubette.tools.doctor.facts import Facts
 from kubette.tools.doctor.finding import NOTE, WARNING, Seen, _rule
+from kubette.tools.doctor.links import link
 
 _RECENT_S = 120.0
 # After a burst of events about one object, a component sends only one in five minutes.
@@ -88,5 +88,5 @@ def _warning_repeats(facts: Facts) -> Iterator[Seen]:
         if count > 1 and is_recent and not references.absence(facts, name.kind, name.namespace, name.name):
             what = f"{reason}: {log_causes.shortened(event.get('message') or '')}"
             seen = Seen(str(name), what, "this warning repeats", name.describe(), causes=(link(at=(str(name),)),))
-            found[name, reason] = replace(seen, about=_links.of_error(event.get("message") or ""))
+            found[name, reason] = replace(seen, about=links.of_error(event.get("message") or ""))
     yield from found.values()

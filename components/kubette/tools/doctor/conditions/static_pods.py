@@ -9,11 +9,11 @@ from kubette.apimachinery import k8s, meta
 from kubette.client import resources
 from kubette.stdx import go_booleans, ip_family
 from kubette.stdx.mappings import get_in
-from kubette.tools.doctor import _commands, _links, etcd_view, reading, remedies, settings
-from kubette.tools.doctor._failures import Failure
-from kubette.tools.doctor._links import Component, link
+from kubette.tools.doctor import commands, etcd_view, links, reading, remedies, settings
 from kubette.tools.doctor.facts import CONTROL_PLANE, MANIFESTS, Container, Facts, Machine, Need
+from kubette.tools.doctor.failures import Failure
 from kubette.tools.doctor.finding import CONTROL_PLANES, ERROR, MACHINES, POWERED, WARNING, Seen, _rule
+from kubette.tools.doctor.links import Component, link
 
 _REFUSED_FLAG = re.compile(r'(?:unknown flag: |flag provided but not defined: |invalid argument .*? for "?)--?([\w-]+)')
 # Flags whose value is a file that must exist when the component starts.
@@ -182,8 +182,8 @@ def crash_loop(_: Facts, machine: Machine) -> Iterator[Seen]:
     for container in _exited(machine):
         told = reading.last_error(container.log) or (container.log[-1] if container.log else "it wrote nothing")
         why = f"its container has exited in attempt {container.attempt}"
-        remedy = f"{_commands.containers(container.name)}; crictl logs ID"
-        about = (Component(container.name), *_links.of_error(told))
+        remedy = f"{commands.containers(container.name)}; crictl logs ID"
+        about = (Component(container.name), *links.of_error(told))
         causes = [link(*_OF_SETTINGS, at=(machine.name,), about=Component(container.name))]
         if Failure.LOST_LEASE in about:  # A leader exits when it cannot renew its lease.
             causes.append(link("etcd-unavailable", "etcd-alarm", "apiserver-unreachable"))
@@ -316,8 +316,8 @@ def _explained(machine: Machine, pod: k8s.Pod, message: str) -> Iterator[Seen]:
             cause = "the kubelet's probes have no credentials, and --anonymous-auth=false refuses such requests"
             remedy = f"take that flag out of {manifest.path}; --authentication-config can open only the probes' paths"
         causes = (
-            link(*_links.ETCD_OUTAGES, "apiserver-etcd-endpoint-wrong"),
-            link("node-not-ready", "kubelet-not-running", at=_links.places(machine)),
+            link(*links.ETCD_OUTAGES, "apiserver-etcd-endpoint-wrong"),
+            link("node-not-ready", "kubelet-not-running", at=links.places(machine)),
             link(at=(machine.name,), about=Component(manifest.name), sparing=("static-pod-probe-failing",)),
         )
         what = f"{manifest.name}: {message}"

@@ -8,11 +8,11 @@ from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import pod_states, reading
-from kubette.tools.doctor._commands import ref
-from kubette.tools.doctor._links import link
+from kubette.tools.doctor.commands import ref
 from kubette.tools.doctor.conditions import references
 from kubette.tools.doctor.facts import Facts
 from kubette.tools.doctor.finding import ERROR, Seen, _rule
+from kubette.tools.doctor.links import link
 
 _PENDING_S = 10.0
 _NAMED_MAX = 3

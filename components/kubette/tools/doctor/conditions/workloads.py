@@ -6,8 +6,8 @@ from kubette.apimachinery import k8s, meta
 from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.stdx.mappings import get_in
-from kubette.tools.doctor import _links, pod_states, reading, remedies
-from kubette.tools.doctor._commands import Ref, ref
+from kubette.tools.doctor import links, pod_states, reading, remedies
+from kubette.tools.doctor.commands import Ref, ref
 from kubette.tools.doctor.facts import Facts
 from kubette.tools.doctor.finding import ERROR, NOTE, WARNING, Seen, _rule
 
@@ -49,7 +49,7 @@ def create_refused(facts: Facts) -> Iterator[Seen]:
                 why = "the API server has refused to create its pods"
                 above = meta.controller_of(owner)  # The user has made the Deployment, and not its ReplicaSet.
                 workload = Ref(above["kind"].lower(), above["name"], name.namespace) if above else name
-                about = (workload, *_links.of_error(message))
+                about = (workload, *links.of_error(message))
                 yield Seen(str(name), f"FailedCreate: {message}", why, name.describe(), about=about)
 
 

@@ -10,7 +10,7 @@ from kubette.client import resources, rest
 from kubette.client.resources import Resource
 from kubette.client.transport import TransportError
 from kubette.stdx.mappings import get_in
-from kubette.tools.doctor import _failures, reading
+from kubette.tools.doctor import failures, reading
 from kubette.tools.doctor.facts import Facts, Machine, Need, Outcome, Probe
 from kubette.tools.doctor.probes import lists, progress, targets, writes
 
@@ -88,7 +88,7 @@ async def _logs(api: rest.Client, facts: Facts, machine: Machine) -> Probe:
         if machine.uptime_s < targets.BOOT_S:
             return probe(Outcome.UNTRIED, targets.BOOTING)
         return probe(Outcome.FAILED, lists.describe(error))
-    return probe(Outcome.UNTRIED, _failures.NO_POD)
+    return probe(Outcome.UNTRIED, failures.NO_POD)
 
 
 def _running_containers(facts: Facts, machine: Machine) -> Iterator[tuple[str, str, str]]:

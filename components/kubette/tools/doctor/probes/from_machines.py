@@ -20,7 +20,7 @@ from kubette.cluster.access import on_machines
 from kubette.component_base import error_text
 from kubette.component_base.http import http_client
 from kubette.stdx import ip_family, polling, system_errors
-from kubette.tools.doctor import _failures
+from kubette.tools.doctor import failures
 from kubette.tools.doctor.facts import Outcome, Probe
 from kubette.tools.doctor.probes import lists, pod_networks
 from kubette.tools.doctor.probes.targets import Connection, FromPod, Lookup, PodPort, ProxyHealth, Request, Target
@@ -149,9 +149,9 @@ async def _pod_port(target: PodPort) -> Result:
         return _WORKED  # A service mesh redirects the port.
     if bound:
         place = ip_family.host_port(bound[0], target.port)
-        return Outcome.FAILED, f"{error}; the server listens on {place}, {_failures.ON_LOOPBACK}"
+        return Outcome.FAILED, f"{error}; the server listens on {place}, {failures.ON_LOOPBACK}"
     places = ", ".join(ip_family.host_port(*each) for each in listeners)
-    return Outcome.FAILED, f"{error}; the pod listens only on {places}" if places else f"{error}; {_failures.NO_SERVER}"
+    return Outcome.FAILED, f"{error}; the pod listens only on {places}" if places else f"{error}; {failures.NO_SERVER}"
 
 
 async def _from_pod(target: FromPod) -> Result:
@@ -171,7 +171,7 @@ async def _from_pod(target: FromPod) -> Result:
     if pod_networks.find(target.address) is None:
         return _NO_POD
     if obstacles := pod_networks.obstacles(target.address):
-        detail += _failures.OBSTACLES + " and ".join(obstacles)
+        detail += failures.OBSTACLES + " and ".join(obstacles)
     return outcome, detail
 
 

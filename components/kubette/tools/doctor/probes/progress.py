@@ -9,8 +9,8 @@ from kubette.client import resources
 from kubette.client.resources import Resource
 from kubette.stdx import go_booleans
 from kubette.stdx.mappings import get_in
-from kubette.tools.doctor import _links, reading, settings
-from kubette.tools.doctor._commands import ref
+from kubette.tools.doctor import links, reading, settings
+from kubette.tools.doctor.commands import ref
 from kubette.tools.doctor.facts import Facts, Machine
 
 LEADERS = ("kube-controller-manager", "kube-scheduler")
@@ -107,7 +107,7 @@ def _without_status(facts: Facts) -> Iterator[Lag]:
         is_ours = request["spec"].get("signerName") in _SIGNER_FLAGS
         if is_due and is_ours and not get_in(request, "status", "certificate"):
             what = f"csr/{meta.name(request)} is approved, but has no certificate"
-            yield Lag(_links.SIGNER.name, what, (resources.CERTIFICATESIGNINGREQUESTS,))
+            yield Lag(links.SIGNER.name, what, (resources.CERTIFICATESIGNINGREQUESTS,))
 
 
 def _without_endpoints(facts: Facts) -> Iterator[Lag]:

@@ -13,7 +13,7 @@ from kubette.client import resources
 from kubette.stdx import ip_family
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import joining, pod_states, reading, settings
-from kubette.tools.doctor._commands import ref
+from kubette.tools.doctor.commands import ref
 from kubette.tools.doctor.facts import Facts, Machine, Need
 
 BOOT_S = 15.0  # For this long after a boot, the API may still show the pods of the previous one as ready.

@@ -5,7 +5,7 @@ import { openSocket, store, update } from "./store.js";
 const REMEMBERED_MAX = 20;
 const OUTPUT_CHARACTERS_MAX = 200000;
 
-/** Returns a value as one word for a shell, as stdx/_shell.py does. A name in a cluster may contain anything. */
+/** Returns a value as one word for a shell, as stdx/shell_quoting.py does. A name in a cluster may contain anything. */
 function quoted(value) {
   const word = String(value);
   if (/^[\w@%+=:,./-]*$/.test(word)) return word;
