@@ -13,7 +13,7 @@ from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcd_api.errors import RpcError
 from kubette.tools.check.linearizability import Operation
 from kubette.tools.check.watch_checks import Event, Record, Response, Segment
-from simulation.etcd_machine import Machine, ServerStream, _finish, peer_url
+from simulation.etcd_machine import Machine, ServerStream, finish, peer_url
 from simulation.etcd_model import Model
 from simulation.invariants import Violation
 from simulation.virtual_network import VirtualNetwork
@@ -82,11 +82,11 @@ class Client:
             raise Refused
         done = self.lab.client_loop.create_future()
         there, back = network.connect(self.name, machine.name), network.connect(machine.name, self.name)
-        there.when_broken = back.when_broken = lambda: self.later(_finish, done, None)
+        there.when_broken = back.when_broken = lambda: self.later(finish, done, None)
         machine.pipes[back] = None
         body, full = request.SerializeToString(), f"/etcdserverpb.{path}".encode()
         there.send(
-            lambda: machine.call(full, body, lambda answer: back.send(lambda: self.arrive(_finish, done, answer)))
+            lambda: machine.call(full, body, lambda answer: back.send(lambda: self.arrive(finish, done, answer)))
         )
         try:
             async with asyncio.timeout(self.timeout_s):
@@ -135,7 +135,7 @@ class ClientStream:
     def _take(self, message: bytes | None) -> None:
         self._queue.append(message)
         if self._waiter is not None:
-            _finish(self._waiter, None)
+            finish(self._waiter, None)
 
     def send(self, request: Any) -> None:
         body = request.SerializeToString()

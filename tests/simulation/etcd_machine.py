@@ -367,7 +367,7 @@ class Machine:
         data = raft_codec.message_bytes(message._replace(snapshot=image.snapshot))
         done = self.loop.create_future()
         pipe = self.world.network.connect(self.name, other.name)
-        pipe.when_broken = lambda: self._later(_finish, done, False)
+        pipe.when_broken = lambda: self._later(finish, done, False)
         self.pipes[pipe] = None
         pipe.send(
             lambda: other.receive_snapshot(data, file.getvalue(), pipe, done, self),
@@ -409,7 +409,7 @@ class Machine:
                 pipe.break_off()
                 return
             self._step(message)
-            sender._later(_finish, done, True)
+            sender._later(finish, done, True)
 
         self._later(lambda: self._scope.start(take()))
 
@@ -424,7 +424,7 @@ class Machine:
         there, back = network.connect(self.name, leader.name), network.connect(leader.name, self.name)
         there.send(
             lambda: leader.question(
-                path, body, lambda status, answer: back.send(lambda: self._later(_finish, done, (status, answer)))
+                path, body, lambda status, answer: back.send(lambda: self._later(finish, done, (status, answer)))
             )
         )
         async with asyncio.timeout(5.0):
@@ -488,7 +488,7 @@ class Machine:
             self._later(begin)
 
 
-def _finish(future: "asyncio.Future[Any]", result: Any) -> None:
+def finish(future: "asyncio.Future[Any]", result: Any) -> None:
     if not future.done():
         future.set_result(result)
 
@@ -533,7 +533,7 @@ class ServerStream:
         def take() -> None:
             self._queue.append(message)
             if self._waiter is not None:
-                _finish(self._waiter, None)
+                finish(self._waiter, None)
 
         self.machine._later(take)
 
@@ -552,7 +552,7 @@ class ServerStream:
 
     def _has_drained(self) -> None:
         if self._drained is not None:
-            _finish(self._drained, None)
+            finish(self._drained, None)
         if self.when_drained is not None:
             self.when_drained()
 

@@ -61,12 +61,12 @@ class Layout:
                 if name in self.structs:
                     changed |= self.structs[name].fill(value)
                 elif name in self.maps:
-                    changed |= self.maps[name]._fill_each(list(value.values()))
+                    changed |= self.maps[name].fill_each(list(value.values()))
             elif type(value) is list and name in self.lists:
-                changed |= self.lists[name]._fill_each(value)
+                changed |= self.lists[name].fill_each(value)
         return changed
 
-    def _fill_each(self, items: list[Any]) -> bool:
+    def fill_each(self, items: list[Any]) -> bool:
         changed = False
         for item in items:
             if type(item) is dict:

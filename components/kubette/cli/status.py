@@ -75,7 +75,7 @@ def _faults(cluster_dir: layout.Layout) -> list[str]:
         return []
     from kubette.tools.chaos import daemon_client
 
-    lapses = daemon_client._lapses_if_prompt(cluster_dir)
+    lapses = daemon_client.lapses_if_prompt(cluster_dir)
     lines = []
     for fault in faults:
         if fault["event"] == fault_journal.LAPSED or str(fault["id"]) in (lapses or {}):

@@ -106,7 +106,7 @@ class QueryMetrics:
     def at(self, server: str, zone: str) -> "QueryMetrics":
         """Return the same metrics with the labels of another server and zone."""
         other = copy.copy(self)
-        other._where = (server, f"{zone}.", "")
+        other._where = (server, f"{zone}.", "")  # noqa: SLF001
         return other
 
     def answered(

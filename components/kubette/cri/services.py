@@ -17,7 +17,7 @@ IMAGE_SERVICE = "runtime.v1.ImageService"
 # Marks an image that only stands in for the real one, and its containers. The value says what runs instead.
 STAND_IN = "kubette.dev/stand-in"
 # Marks a stand-in for which the embedded runtime raises a low memory limit.
-_NEEDS_MORE_MEMORY = "kubette.dev/needs-more-memory"
+NEEDS_MORE_MEMORY = "kubette.dev/needs-more-memory"
 PROVIDED_BY = "kubette.dev/provided-by"  # This annotation says where the embedded runtime got an image.
 # The embedded runtime sets the next three on an image. The first two describe its last pull.
 HOST_LOGIN = "kubette.dev/host-login"  # Only the host's login was accepted.

@@ -34,7 +34,7 @@ class ZapSink:
         level = _NAMES[severity]
         if _LEVELS[level] < self._threshold:
             return
-        caller = "/".join(name.split(".")[-2:]) + f".py:{sys._getframe(depth).f_lineno}"
+        caller = "/".join(name.split(".")[-2:]) + f".py:{sys._getframe(depth).f_lineno}"  # noqa: SLF001
         fields = {("error" if key == "err" else key.replace("_", "-")): _value(value) for key, value in pairs.items()}
         if self._form == "json":
             line = json.dumps(

@@ -38,5 +38,5 @@ def _stamp(precision: str) -> str:
 
 
 def _caller(program: str) -> str:
-    frame = sys._getframe(2)
+    frame = sys._getframe(2)  # noqa: SLF001
     return f"{program}/{Path(frame.f_code.co_filename).name}:{frame.f_lineno}"

@@ -15,7 +15,7 @@ from kubette.apimachinery.status import ApiError
 from kubette.kube_apiserver.bootstrap.hooks import NAMESPACES_HOOK, PostStart
 from kubette.kube_apiserver.filters.answer import Answer
 from kubette.kube_apiserver.kinds.pod_spec import app_armor, pod_annotations
-from kubette.kube_apiserver.kinds.pod_spec.pod_warnings import _warnings
+from kubette.kube_apiserver.kinds.pod_spec.pod_warnings import warnings
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.stdx.mappings import get_in
 
@@ -36,7 +36,7 @@ def answer_of(obj: object, status: int = 200) -> Answer:
 
 
 def warnings_of_spec(found: Field, annotations: dict[str, str] | None = None) -> list[str]:
-    return _warnings(found, Field(annotations, "metadata.annotations"), NEWEST_MINOR)
+    return warnings(found, Field(annotations, "metadata.annotations"), NEWEST_MINOR)
 
 
 def spec_of(obj: Object) -> Object:

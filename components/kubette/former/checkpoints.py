@@ -18,7 +18,7 @@ def changed_files(old: storage.Stored, new: storage.Stored) -> list[str]:
 
 
 def save_tmp(cluster_dir: layout.Layout, stored: storage.Stored, progress: Progress) -> None:
-    for name, pid in tmp_files._running(cluster_dir).items():
+    for name, pid in tmp_files.running(cluster_dir).items():
         with stored.tmp_archive(name).open("wb") as archive:
             done = on_machines.finish(on_machines.start(pid, _PACK, stdout=archive.fileno()), tmp_files.TIMEOUT_S)
         if done.code not in (0, _CHANGED_MEANWHILE):

@@ -6,7 +6,7 @@ from typing import Any
 from pyroute2 import IPRoute
 
 from kubette.cluster.access.kubeconfig_file import SECTIONS, locked, read, without, write
-from kubette.cluster.clock.certificates import _certificates, _now
+from kubette.cluster.clock.certificates import certificates, cluster_now
 from kubette.machines import layout, spec
 from kubette.machines.disk.real_node import copy_plugins
 
@@ -27,7 +27,7 @@ ANY_ADDRESS = "0.0.0.0"
 
 def has_ended(cluster_dir: layout.Layout, path: Path) -> bool:
     """Return whether a certificate in this file has expired by the cluster's clock."""
-    return any(each.not_valid_after_utc < _now(cluster_dir) for each in _certificates({path: path.read_bytes()}))
+    return any(each.not_valid_after_utc < cluster_now(cluster_dir) for each in certificates({path: path.read_bytes()}))
 
 
 def unfinished(cluster: spec.Cluster) -> list[spec.Machine]:

@@ -12,13 +12,13 @@ from kubette.explorer.generated import excuses, signs, stops, values
 from kubette.explorer.generated.agenda import LOOKAHEAD, Agenda
 from kubette.explorer.generated.checks import Expectation
 from kubette.explorer.generated.coverage import (
-    _ORDER,
     CHECKED,
     NOT_REACHED,
+    ORDER,
     REFUSED,
     SKIPPED,
     Record,
-    _field,
+    changed_field,
     compute_fields,
 )
 from kubette.explorer.generated.examination import Examiner
@@ -135,10 +135,10 @@ class Coverage:
 
     def plan(self, paths: Iterable[Path]) -> None:
         """Expect one verdict for each of these paths."""
-        self._planned.update(map(_field, paths))
+        self._planned.update(map(changed_field, paths))
 
     def note(self, path: Path, verdict: str, reason: str) -> None:
-        self._noted[_field(path)].append(FieldVerdict(_field(path), verdict, reason))
+        self._noted[changed_field(path)].append(FieldVerdict(changed_field(path), verdict, reason))
 
     def fields(self) -> list[FieldVerdict]:
         found = []
@@ -146,7 +146,7 @@ class Coverage:
             noted = [*self._noted[field]]
             if (remaining := self._planned[field] - len(noted)) > 0:
                 noted.append(FieldVerdict(field, NOT_REACHED, f"The search ended before {remaining} of its changes."))
-            noted.sort(key=lambda each: _ORDER.index(each.verdict))
+            noted.sort(key=lambda each: ORDER.index(each.verdict))
             reasons = dict.fromkeys(each.reason for each in noted)
             found.append(noted[0]._replace(reason=" ".join(reasons)))
         return found

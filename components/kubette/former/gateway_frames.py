@@ -16,7 +16,7 @@ def program(directions: Sequence[sides.Direction], gateway: sides.Ranges, bridge
     """Take each of the link's frames once: as it comes in from a machine, or as the gateway sends it."""
     from_gateway: Lines = []
     for family in ip_family.BOTH:
-        own = if_among(gateway, family, frame_bpf.SOURCE[family], wire_filter._of_family(directions, family))
+        own = if_among(gateway, family, frame_bpf.SOURCE[family], wire_filter.of_family(directions, family))
         from_gateway += [(LOAD_HALF, 0, 0, frame_bpf.TYPE), *if_equal(int.from_bytes(frames.TYPES[family]), own)]
     on_bridge = [(LOAD, 0, 0, _DEVICE), *if_equal(bridge, from_gateway)]
     outgoing = [(LOAD, 0, 0, frame_bpf.PACKET_TYPE), *if_equal(frame_bpf.OUTGOING, on_bridge)]

@@ -9,7 +9,7 @@ from kubette.component_base.configuration import versioned_config
 from kubette.component_base.configuration.config_shape import ShapeError, Struct
 from kubette.kernel import mount_entries
 from kubette.kubeadm.configuration import schemas
-from kubette.kubeadm.configuration.schemas import _KINDS
+from kubette.kubeadm.configuration.schemas import SHAPE_OF_KIND
 from kubette.kubeadm.phases import preflight
 from kubette.kubeadm.phases.context import Context
 
@@ -19,7 +19,7 @@ ENDPOINT_UNTIL_MINOR = 34
 def problems(document: Mapping[str, object], version: str, kind: str) -> list[str]:
     """Return a message for the first value of a wrong type, or else for each unknown field."""
     try:
-        _, unknown = versioned_config.unmarshal(document, Struct(kind, _KINDS[kind](version)), version)
+        _, unknown = versioned_config.unmarshal(document, Struct(kind, SHAPE_OF_KIND[kind](version)), version)
     except ShapeError as error:
         return [str(error)]
     return [f'unknown field "{path}"' for path in unknown]
@@ -29,7 +29,7 @@ def run_with_cluster(context: Context) -> None:
     """Raise PhaseError if this machine's kubelet does not suit the cluster's release."""
     kubelet = releases.parse(component_version.installed("kubelet"))
     kubeadm = releases.parse(component_version.git_version())
-    findings = list(preflight._kubelet_version(kubelet, kubeadm, releases.parse(context.cluster.kubernetes_version)))
+    findings = list(preflight.kubelet_version(kubelet, kubeadm, releases.parse(context.cluster.kubernetes_version)))
     preflight.judge(findings, context.local.ignore_preflight_errors)
 
 

@@ -34,6 +34,6 @@ def replacing_file(change: changes.Change) -> changes.Entry | None:
 
 def take_synced(self: changes.Pending, path: str, inode: int) -> list[changes.Change]:
     """Take the changes of this file or directory, and those of the directories above it."""
-    keys: list[changes._Key] = [("inode", inode), ("in", path), ("at", path)]
-    keys += [("at", folder) for folder in changes._folders_above(path)]
+    keys: list[changes.Key] = [("inode", inode), ("in", path), ("at", path)]
+    keys += [("at", folder) for folder in changes.folders_above(path)]
     return self._take_with_earlier(keys)

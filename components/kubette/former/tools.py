@@ -6,7 +6,7 @@ from pathlib import Path
 from kubette.machines import spec
 from kubette.stdx import ip_family
 from kubette.stdx import nftables as nft
-from kubette.testing.shape import DEFAULTS, _check_allowed, _text
+from kubette.testing.shape import DEFAULTS, check_allowed, text
 from kubette.tools.chaos import packet_filter, placement, sides, targets
 from kubette.tools.chaos.network_fault import NetworkFault, T
 from kubette.tools.checkpoints import processes
@@ -16,9 +16,9 @@ from kubette.tools.lab.exercise import Exercise
 
 def flags(keywords: Mapping[str, object]) -> tuple[str, ...]:
     """Return the flags of `kubette up` that ask for the same cluster."""
-    _check_allowed(keywords)
+    check_allowed(keywords)
     return tuple(
-        f"--{keyword.replace('_', '-')}={_text(value)}" for keyword, value in sorted({**DEFAULTS, **keywords}.items())
+        f"--{keyword.replace('_', '-')}={text(value)}" for keyword, value in sorted({**DEFAULTS, **keywords}.items())
     )
 
 
@@ -59,7 +59,7 @@ def drop(
                 table.rule(f"hook{hook}", nft.discovers_neighbours(), nft.verdict(nft.ACCEPT))
             for family in ip_family.BOTH:
                 table.address_ranges(f"gateway-{family.name}", sides.of_family(fault.gateway, family), family)
-            for family, match in packet_filter._matches(table, directions, packet_filter._is_frame_of):
+            for family, match in packet_filter.matches(table, directions, packet_filter.is_frame_of):
                 is_own = nft.source(family) + nft.is_in(f"gateway-{family.name}")
                 for hook, condition in conditions.items():
                     sender = is_own if is_wired and hook == nft.OUTPUT else b""
@@ -72,10 +72,10 @@ def drop(
 def drop_leaving(tables: packet_filter.Tables, directions: packet_filter.Directions) -> None:
     """Drop what the switch itself sends or routes."""
     with tables._table(nft.INET, "CONFIG_NF_TABLES_INET") as table:
-        for _, match in packet_filter._matches(table, directions, nft.is_of_family):
-            table.rule(packet_filter._RULES, match, packet_filter._DROP)
-        table.hooked_chain("leaving", nft.POSTROUTING, packet_filter._AFTER_SOURCE_NAT)
-        table.rule("leaving", nft.jump(packet_filter._RULES))
+        for _, match in packet_filter.matches(table, directions, nft.is_of_family):
+            table.rule(packet_filter.RULES, match, packet_filter.DROP)
+        table.hooked_chain("leaving", nft.POSTROUTING, packet_filter.AFTER_SOURCE_NAT)
+        table.rule("leaving", nft.jump(packet_filter.RULES))
 
 
 def wires_between_machines(
@@ -84,7 +84,7 @@ def wires_between_machines(
     """Plan where wires capture incoming frames. The gateway's frames never enter the switch, only a machine."""
     plan = {placement.SWITCH: tuple(directions)}
     for name, node in nodes.items():
-        plan[name] = placement._narrowed(directions, gateway, sides.union(node.own, node.pods))
+        plan[name] = placement.narrowed(directions, gateway, sides.union(node.own, node.pods))
     return {place: taken for place, taken in plan.items() if taken}
 
 
@@ -107,6 +107,6 @@ def wires_of_pods(directions: Sequence[sides.Direction], nodes: Mapping[str, pla
     plan = {}
     for name, node in nodes.items():
         strangers = sides.without(sides.EVERYWHERE, sides.union(all_pods, node.own))
-        sent = placement._narrowed(directions, node.pods, sides.EVERYWHERE)
-        plan[name] = sent + placement._narrowed(directions, strangers, node.pods)
+        sent = placement.narrowed(directions, node.pods, sides.EVERYWHERE)
+        plan[name] = sent + placement.narrowed(directions, strangers, node.pods)
     return {place: taken for place, taken in plan.items() if taken}

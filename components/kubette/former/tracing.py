@@ -4,20 +4,20 @@ import contextlib
 import os
 
 from kubette.kernel.ptrace import (
-    _AT_CALL,
-    _DETACH,
-    _EVENT_EXEC,
-    _FOLLOW_CHILDREN,
-    _INTERRUPT,
-    _MARK_CALLS,
-    _SEIZE,
-    _STOP_AT_EXEC,
-    _SYSCALL,
-    _WAIT_OWN,
+    AT_CALL,
+    DETACH,
+    EVENT_EXEC,
+    FOLLOW_CHILDREN,
+    INTERRUPT,
+    MARK_CALLS,
+    SEIZE,
+    STOP_AT_EXEC,
+    SYSCALL,
     WAIT_ALL,
-    _request,
+    WAIT_OWN,
     replace_call,
     restore_call,
+    send_request,
 )
 from kubette.machines.go_clock import program
 
@@ -34,8 +34,8 @@ def find_go_program(pid: int) -> program.Program | None:
 
 def seize(task: int) -> None:
     """Make a task and its future children stop at each system call, until this process ends."""
-    _request(_SEIZE, task, 0, _MARK_CALLS | _FOLLOW_CHILDREN)
-    _request(_INTERRUPT, task)
+    send_request(SEIZE, task, 0, MARK_CALLS | FOLLOW_CHILDREN)
+    send_request(INTERRUPT, task)
 
 
 def next_event(spared: int) -> tuple[int, int]:
@@ -43,17 +43,17 @@ def next_event(spared: int) -> tuple[int, int]:
 
     The end of `spared` raises ChildProcessError instead. It is left for its parent, which may be another thread.
     """
-    event = os.waitid(os.P_ALL, 0, os.WEXITED | os.WSTOPPED | os.WNOWAIT | WAIT_ALL | _WAIT_OWN)
+    event = os.waitid(os.P_ALL, 0, os.WEXITED | os.WSTOPPED | os.WNOWAIT | WAIT_ALL | WAIT_OWN)
     assert event is not None
     if event.si_code in (os.CLD_TRAPPED, os.CLD_STOPPED):
         return event.si_pid, event.si_status << 8 | _STOPPED
     if event.si_pid == spared:
         raise ChildProcessError
-    return os.waitpid(event.si_pid, WAIT_ALL | _WAIT_OWN)
+    return os.waitpid(event.si_pid, WAIT_ALL | WAIT_OWN)
 
 
 def go_on(task: int) -> None:
-    _request(_SYSCALL, task)
+    send_request(SYSCALL, task)
 
 
 class Tracee:
@@ -65,38 +65,38 @@ class Tracee:
     def __init__(self, thread: int) -> None:
         self.pid = thread
         self._signal = 0  # a signal that was being delivered when the thread stopped
-        _request(_SEIZE, self.pid, 0, _MARK_CALLS | _STOP_AT_EXEC)
+        send_request(SEIZE, self.pid, 0, MARK_CALLS | STOP_AT_EXEC)
 
     def __enter__(self) -> "Tracee":
         return self
 
     def __exit__(self, *_: object) -> None:
         try:
-            _request(_DETACH, self.pid, 0, self._signal)
+            send_request(DETACH, self.pid, 0, self._signal)
         except OSError:  # The thread is running, or it is dead and its parent is notified after us.
             with contextlib.suppress(OSError):
                 self.stop()
-                _request(_DETACH, self.pid, 0, self._signal)
+                send_request(DETACH, self.pid, 0, self._signal)
 
     def _wait(self) -> int:
         self.pid, status = os.waitpid(-1, WAIT_ALL)  # a thread that executes a program takes its leader's id
         if not os.WIFSTOPPED(status):
             raise ProcessLookupError
         why = status >> 8
-        self._signal = why if why < _AT_CALL else 0
+        self._signal = why if why < AT_CALL else 0
         return why
 
     def stop(self) -> None:
         """Stop the thread outside any call. A waiting call will begin again later, and an execve is completed."""
         with contextlib.suppress(ProcessLookupError):
-            _request(_INTERRUPT, self.pid)
-        if self._wait() >> 8 == _EVENT_EXEC:
+            send_request(INTERRUPT, self.pid)
+        if self._wait() >> 8 == EVENT_EXEC:
             self._run_to_edge_of_call()
 
     def _run_to_edge_of_call(self) -> None:
-        _request(_SYSCALL, self.pid, 0, self._signal)
-        while self._wait() != _AT_CALL:
-            _request(_SYSCALL, self.pid, 0, self._signal)
+        send_request(SYSCALL, self.pid, 0, self._signal)
+        while self._wait() != AT_CALL:
+            send_request(SYSCALL, self.pid, 0, self._signal)
 
     def call(self, number: int, argument: int) -> bool:
         """Put a call in the place of the next one that the stopped thread makes, which it then makes again.

@@ -16,25 +16,25 @@ from typing import NamedTuple
 from kubette.kernel import libc
 
 WAIT_ALL = 0x40000000  # __WALL: for threads too
-_WAIT_OWN = 0x20000000  # __WNOTHREAD: not for the children of the other threads
+WAIT_OWN = 0x20000000  # __WNOTHREAD: not for the children of the other threads
 _POKEUSER = 6
 _CONTINUE = 7
-_DETACH = 17
-_SYSCALL = 24
+DETACH = 17
+SYSCALL = 24
 _GET_EVENT_MESSAGE = 0x4201
 _GETREGSET = 0x4204
 _SETREGSET = 0x4205
-_SEIZE = 0x4206
-_INTERRUPT = 0x4207
+SEIZE = 0x4206
+INTERRUPT = 0x4207
 _LISTEN = 0x4208
 _GET_SYSCALL_INFO = 0x420E
-_MARK_CALLS = 1
-_FOLLOW_CHILDREN = 2 | 4 | 8  # fork, vfork and clone
-_STOP_AT_EXEC = 0x10
-_AT_CALL = signal.SIGTRAP | 0x80
+MARK_CALLS = 1
+FOLLOW_CHILDREN = 2 | 4 | 8  # fork, vfork and clone
+STOP_AT_EXEC = 0x10
+AT_CALL = signal.SIGTRAP | 0x80
 _STOPPED = 0x7F  # in a status from waitpid
-_STOPPED_AT_CALL = _AT_CALL << 8 | _STOPPED
-_EVENT_EXEC = 4
+_STOPPED_AT_CALL = AT_CALL << 8 | _STOPPED
+EVENT_EXEC = 4
 _EVENT_STOP = 128
 _ENTRY = 1
 _FAULTS = (signal.SIGSEGV, signal.SIGBUS, signal.SIGILL, signal.SIGFPE)
@@ -46,7 +46,7 @@ _NT_ARM_SYSTEM_CALL = 0x404
 _INFO = struct.Struct("=B3xI16xQ6Q")  # struct ptrace_syscall_info
 _INFO_HEAD = struct.Struct("=B3xI16xQ")
 _INFO_SIZE = ctypes.c_long(_INFO.size)
-_STOPS_NOWAIT = os.WSTOPPED | os.WNOHANG | WAIT_ALL | _WAIT_OWN
+_STOPS_NOWAIT = os.WSTOPPED | os.WNOHANG | WAIT_ALL | WAIT_OWN
 _ROUNDS_MAX = 64  # A fast lane then lets its caller look for tasks that have ended.
 _InfoBuffer = ctypes.c_char * _INFO.size
 
@@ -91,7 +91,7 @@ def _function() -> Callable[..., int]:
     return signature(("ptrace", libc.library()))
 
 
-def _request(request: int, task: int, address: int = 0, data: libc.Argument = 0) -> None:
+def send_request(request: int, task: int, address: int = 0, data: libc.Argument = 0) -> None:
     if _function()(request, task, address, data) == -1:
         code = ctypes.get_errno()
         raise OSError(code, os.strerror(code))
@@ -101,7 +101,7 @@ def _transfer(request: int, task: int, values: "array.array[int]", which: int = 
     """Read a set of registers into `values`, or write it from there."""
     address, count = values.buffer_info()
     vector = ctypes.create_string_buffer(struct.pack("PN", address, count * values.itemsize))
-    _request(request, task, which, vector)
+    send_request(request, task, which, vector)
 
 
 def _registers(task: int) -> "array.array[int]":
@@ -117,12 +117,12 @@ def as_int(argument: int) -> int:
 
 def watch_programs(task: int) -> None:
     """Make a task and its future children stop after each execve, until the calling thread ends."""
-    _request(_SEIZE, task, 0, _MARK_CALLS | _FOLLOW_CHILDREN | _STOP_AT_EXEC)
+    send_request(SEIZE, task, 0, MARK_CALLS | FOLLOW_CHILDREN | STOP_AT_EXEC)
 
 
 def interrupt(task: int) -> None:
     """Make a tracee stop soon. An interrupted system call restarts afterwards."""
-    _request(_INTERRUPT, task)
+    send_request(INTERRUPT, task)
 
 
 def while_tracing(pid: int, work: Callable[[], object]) -> None:
@@ -130,7 +130,7 @@ def while_tracing(pid: int, work: Callable[[], object]) -> None:
 
     def trace_and_work() -> None:
         try:
-            _request(_SEIZE, pid)
+            send_request(SEIZE, pid)
             work()
         except OSError as error:
             failures.append(error)
@@ -167,7 +167,7 @@ def take_events(spared: int) -> list[tuple[int, int]]:
     The end of `spared` is not reaped. It is left for its parent, which may be another thread.
     """
     events: list[tuple[int, int]] = []
-    options = WAIT_ALL | _WAIT_OWN
+    options = WAIT_ALL | WAIT_OWN
     peek = os.WEXITED | os.WSTOPPED | os.WNOWAIT | options
     while event := os.waitid(os.P_ALL, 0, peek | os.WNOHANG if events else peek):
         if event.si_pid == spared and event.si_code not in (os.CLD_TRAPPED, os.CLD_STOPPED):
@@ -217,7 +217,7 @@ class FastLane:
         if is_inside is None:
             return False
         if is_inside:
-            self._ptrace(_SYSCALL, task, None, None)
+            self._ptrace(SYSCALL, task, None, None)
             self.tasks[task] = False
             return True
         # These requests fail only for a task that was killed, whose end is then its next event.
@@ -225,7 +225,7 @@ class FastLane:
         operation, architecture, number = _INFO_HEAD.unpack_from(self._info)
         if operation == _ENTRY and (number in self._wanted or architecture != self._architecture):
             return False
-        self._ptrace(_SYSCALL, task, None, None)
+        self._ptrace(SYSCALL, task, None, None)
         self.tasks[task] = operation == _ENTRY
         return True
 
@@ -233,16 +233,16 @@ class FastLane:
 def former_thread(pid: int) -> int:
     """Return the number that a thread had before the execve at which it has stopped."""
     number = ctypes.create_string_buffer(ctypes.sizeof(ctypes.c_ulong))
-    _request(_GET_EVENT_MESSAGE, pid, 0, number)
+    send_request(_GET_EVENT_MESSAGE, pid, 0, number)
     return int(struct.unpack("L", number.raw)[0])
 
 
 def is_at_exec(status: int) -> bool:
-    return status >> 16 == _EVENT_EXEC
+    return status >> 16 == EVENT_EXEC
 
 
 def is_at_call(status: int) -> bool:
-    return os.WSTOPSIG(status) == _AT_CALL
+    return os.WSTOPSIG(status) == AT_CALL
 
 
 def is_continued(status: int) -> bool:
@@ -253,19 +253,19 @@ def pass_on(task: int, status: int, stops_at_calls: bool = True) -> bool:
     """Let a task that has stopped behave as it would without a tracer. Return whether it is still traced."""
     which = os.WSTOPSIG(status)
     if status >> 16 == _EVENT_STOP and which != signal.SIGTRAP:
-        _request(_LISTEN, task)  # it stays stopped until SIGCONT
+        send_request(_LISTEN, task)  # it stays stopped until SIGCONT
     elif which in _FAULTS and not _has_handler(task, which):
         # A fault does not kill the PID 1 of a container while that is traced. It would repeat the fault for ever.
         release(task, status)
         return False
     else:
-        _request(_SYSCALL if stops_at_calls else _CONTINUE, task, 0, _signal_of(status))
+        send_request(SYSCALL if stops_at_calls else _CONTINUE, task, 0, _signal_of(status))
     return True
 
 
 def release(task: int, status: int) -> None:
     """Stop tracing a task that has stopped. One that SIGSTOP has stopped stays so."""
-    _request(_DETACH, task, 0, _signal_of(status))
+    send_request(DETACH, task, 0, _signal_of(status))
 
 
 def _signal_of(status: int) -> int:
@@ -284,7 +284,7 @@ def _has_handler(task: int, which: int) -> bool:
 def entry(task: int) -> Entry | None:
     """Return the call that a stopped task is about to make, or None at the end of a call."""
     info = _InfoBuffer()
-    _request(_GET_SYSCALL_INFO, task, _INFO.size, info)
+    send_request(_GET_SYSCALL_INFO, task, _INFO.size, info)
     operation, architecture, number, *arguments = _INFO.unpack(info)
     return Entry(architecture, number, arguments) if operation == _ENTRY else None
 
@@ -292,8 +292,8 @@ def entry(task: int) -> Entry | None:
 def refuse(task: int, error: int) -> None:
     """Fail a call without making it. The kernel skips number -1, and leaves the register of the result alone."""
     if os.uname().machine == "x86_64":
-        _request(_POKEUSER, task, _ORIG_RAX, -1)
-        _request(_POKEUSER, task, _RAX, -error)
+        send_request(_POKEUSER, task, _ORIG_RAX, -1)
+        send_request(_POKEUSER, task, _RAX, -error)
         return
     registers = _registers(task)
     registers[0] = -error

@@ -22,7 +22,7 @@ def seal() -> None:
     if sys.version_info < (3, 12) and hasattr(sys, "_clear_type_cache"):
         # Each entry of the method cache holds a reference to a name. A child that replaces the entry would write to the
         # page of that name. Later versions do not count references to such names.
-        sys._clear_type_cache()
+        sys._clear_type_cache()  # noqa: SLF001
     _fill_holes()
 
 

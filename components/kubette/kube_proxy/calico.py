@@ -18,7 +18,7 @@ def without_its_pods(rules: Rules) -> Rules:
     if not devices:
         return rules
     with Netlink() as netlink:
-        attached = netlink._destinations_behind(devices)
+        attached = netlink.destinations_behind(devices)
     ingress = {address: allowed for address, allowed in rules.ingress.items() if address not in attached}
     egress = {address: allowed for address, allowed in rules.egress.items() if address not in attached}
     return Rules(ingress, egress)

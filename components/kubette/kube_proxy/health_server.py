@@ -28,7 +28,7 @@ def application(
         is_healthy = proxier.healthy(timeout_s)
         has_passed = is_healthy and is_node_eligible is not False
         now = timestamps.format_time(clock.wall())
-        updated = timestamps.format_time(clock.wall() - proxier._age_of_rules_s())
+        updated = timestamps.format_time(clock.wall() - proxier.age_of_rules_s())
 
         # As upstream, only a failing check has the time of the last sync at the top.
         body: dict[str, Any] = {"lastUpdated": now if has_passed else updated, "currentTime": now}

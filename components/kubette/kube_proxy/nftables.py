@@ -79,7 +79,7 @@ class _Rules:
         self._pods = _network(cluster_cidr)
         self._masquerade_all = masquerade_all
         self._before = before
-        self._has_fib: bool = local_matches.has_fib(family) if before is None else before._has_fib
+        self._has_fib: bool = local_matches.has_fib(family) if before is None else before._has_fib  # noqa: SLF001
         self.batch = nftables.Batch(TABLE, self._family.number)
         self.chains: set[str] = set()
         self.affinities: set[str] = set()

@@ -93,7 +93,7 @@ class Proxier:
         waiting = self.last_queued > self.last_updated
         return not waiting or self._clock.monotonic() - self.last_queued < timeout_s
 
-    def _age_of_rules_s(self) -> float:
+    def age_of_rules_s(self) -> float:
         """Return the time since the last sync that has succeeded, or else since the start."""
         return self._clock.monotonic() - max(self.last_updated, self._started_at)
 

@@ -135,7 +135,7 @@ class Cluster(ClusterObjects):
         self._forget_clients()
         self._resume_watches()
         for started in self.started:
-            started._reconnect()
+            started._reconnect()  # noqa: SLF001
 
     def stop(self) -> None:
         """Shut all machines down. The data stays, and `start` brings the cluster back."""

@@ -189,7 +189,7 @@ class ClusterObjects(ClusterPrograms):
 
     def _resume_watches(self) -> None:
         for events in [*self._watches]:
-            events._follow_boot(self._connection)
+            events._follow_boot(self._connection)  # noqa: SLF001
 
     def _forget_clients(self) -> None:
         """Drop the API clients, because the port and the certificates may change with a boot."""

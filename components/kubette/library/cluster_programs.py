@@ -143,7 +143,7 @@ class ClusterPrograms:
             raise ClusterError("a port for webhooks has no meaning without their configurations")
         started = self._start_with_webhooks(start, paths, webhook_port) if paths else start(None)
         if self._scenario_kubeconfig:
-            started._supervise()
+            started._supervise()  # noqa: SLF001
         self.started.append(self._closing.enter_context(started))
         return started
 
@@ -166,7 +166,7 @@ class ClusterPrograms:
         api = Api(admin_kubeconfig.of_cluster(self.cluster_dir, self.cluster_dir.load()))
         with registration.admission(api, endpoint, configurations), contextlib.ExitStack() as undo:
             started = undo.enter_context(start(endpoint))
-            started._wait_listening()
+            started._wait_listening()  # noqa: SLF001
             if not registration.conversions(api, endpoint) and not configurations:
                 raise ClusterError(
                     f"cannot give {started.command[0]} its webhooks: there is no webhook configuration in "
@@ -193,7 +193,7 @@ class ClusterPrograms:
         """Restore the host's state. This precedes the rollback, as the programs must see its writes and may react."""
         for started in self.started:
             if started in wanted.programs:
-                started._resume(but=wanted.paused)
+                started._resume(but=wanted.paused)  # noqa: SLF001
             else:
                 started.stop()
         self.started[:] = wanted.programs
@@ -211,7 +211,7 @@ class ClusterPrograms:
         variables = dict(self._variables)
         if self._scenario_kubeconfig:  # The explorer's proxy lasts only for one run.
             variables["KUBECONFIG"] = str(self.cluster_dir.kubeconfig)
-        paused = set[int]().union(*(started._paused() for started in running))
+        paused = set[int]().union(*(started._paused() for started in running))  # noqa: SLF001
         return HostState(variables, running, paused)
 
 

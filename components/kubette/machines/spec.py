@@ -434,7 +434,7 @@ class Cluster:
 
     def to_json(self) -> dict[str, object]:
         """Return the content of `cluster.json`. What was found on the machines is read again each time."""
-        return self.as_recorded()._fields_as_json()
+        return self.as_recorded()._fields_as_json()  # noqa: SLF001
 
     def _fields_as_json(self) -> dict[str, object]:
         return {

@@ -22,7 +22,7 @@ _LOOK_S = 3.0
 
 def resume(cluster_dir: layout.Layout) -> None:
     """Let them go on, so that the cluster can be shut down."""
-    for pid in _find(cluster_dir):
+    for pid in find(cluster_dir):
         with contextlib.suppress(ProcessLookupError):
             os.kill(pid, signal.SIGCONT)
 
@@ -36,7 +36,7 @@ def wait_for_response(connection: socket.socket, cluster_dir: layout.Layout) -> 
     while not poller.poll(_LOOK_S * 1000):
         if time.monotonic() >= deadline:
             raise TimeoutError
-        for pid in sorted(_find(cluster_dir) - named):
+        for pid in sorted(find(cluster_dir) - named):
             named.add(pid)
             sys.stderr.write(
                 f'Waiting for process {pid} of cluster "{cluster_dir.root.name}", which a signal has stopped. '
@@ -44,9 +44,9 @@ def wait_for_response(connection: socket.socket, cluster_dir: layout.Layout) -> 
             )
 
 
-def _find(cluster_dir: layout.Layout) -> set[int]:
+def find(cluster_dir: layout.Layout) -> set[int]:
     found = set()
-    for pid in processes._stopped_by_signal():
+    for pid in processes.stopped_by_signal():
         with contextlib.suppress(OSError):  # The process has ended, or belongs to another user.
             if _is_python_on_host(pid) and _works_on(pid, cluster_dir):
                 found.add(pid)

@@ -124,7 +124,7 @@ def reset_handlers() -> None:
 def forget_event_loop() -> None:
     """Let a child start an event loop, although it was forked from inside its parent's."""
     if asyncio := sys.modules.get("asyncio"):
-        asyncio._set_running_loop(None)
+        asyncio._set_running_loop(None)  # noqa: SLF001
         asyncio.set_event_loop(None)
 
 

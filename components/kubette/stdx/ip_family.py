@@ -55,7 +55,7 @@ def in_api(address: str) -> Family:
     return of(canonical(address))
 
 
-def _is_address(text: str) -> bool:
+def is_address(text: str) -> bool:
     return go_addresses.ip_or_none(text) is not None
 
 

@@ -298,7 +298,7 @@ class Netlink:
             entries = [(header, entry) for header, entry in entries if header[-1] in links]
         return sorted({ip_family.unpacked(entry.get(_IFA_LOCAL) or entry[_IFA_ADDRESS]) for _, entry in entries})
 
-    def _destinations_behind(self, links: Collection[int]) -> set[str]:
+    def destinations_behind(self, links: Collection[int]) -> set[str]:
         """Return the first address of each destination whose route leaves by one of these links."""
         found = set()
         for _, route in self.dump(_RTM_GETROUTE, _ROUTE_HEADER):
@@ -430,15 +430,15 @@ class Netlink:
         body = _route(destination, prefix_length, _TABLE_MAIN, _SCOPE_ANY, _UNICAST)
         self._call(_RTM_DELROUTE, 0, body, f"delete route {destination}/{prefix_length}")
 
-    def _add_blackhole(self, destination: str, prefix_length: int, table: int) -> None:
+    def add_blackhole(self, destination: str, prefix_length: int, table: int) -> None:
         body = _route(destination, prefix_length, table, _SCOPE_UNIVERSE, _BLACKHOLE)
         self._call(_RTM_NEWROUTE, CREATE | REPLACE, body, f"add route {destination}/{prefix_length}")
 
-    def _delete_blackhole(self, destination: str, prefix_length: int, table: int) -> None:
+    def delete_blackhole(self, destination: str, prefix_length: int, table: int) -> None:
         body = _route(destination, prefix_length, table, _SCOPE_ANY, _BLACKHOLE)
         self._call(_RTM_DELROUTE, 0, body, f"delete route {destination}/{prefix_length}")
 
-    def _destinations_in(self, table: int) -> set[str]:
+    def destinations_in(self, table: int) -> set[str]:
         """Return the networks that have a route in a table, apart from a default route."""
         found = set()
         for (_, prefix_length, *_), route in self.dump(_RTM_GETROUTE, _ROUTE_HEADER):
@@ -516,14 +516,14 @@ class Netlink:
             self._call(_RTM_NEWQDISC, CREATE | EXCL, queue, "add the queueing discipline clsact")
         options += attribute(_TCA_BPF_OPS_LEN, struct.pack("=H", len(program)))
         options += attribute(_TCA_BPF_OPS, b"".join(struct.pack("=HBBI", *line) for line in program))
-        body = where._header + attribute(_TCA_OPTIONS, options)
+        body = where._header + attribute(_TCA_OPTIONS, options)  # noqa: SLF001
         self._call(_RTM_NEWTFILTER, CREATE | REPLACE, body, "add a traffic filter")
 
     def delete_filter(self, where: TrafficFilter) -> None:
         """Delete a filter, if it exists. The queueing discipline goes with its last filter."""
-        if (where.priority, where.handle) not in self._filters(where.index, where._parent):
+        if (where.priority, where.handle) not in self._filters(where.index, where._parent):  # noqa: SLF001
             return
-        self._call(_RTM_DELTFILTER, 0, where._header, "delete a traffic filter")
+        self._call(_RTM_DELTFILTER, 0, where._header, "delete a traffic filter")  # noqa: SLF001
         if not self._filters(where.index, _CLSACT_EGRESS) and not self._filters(where.index, _CLSACT_INGRESS):
             queue = _traffic(where.index, _CLSACT, handle=_CLSACT_HANDLE)
             self._call(_RTM_DELQDISC, 0, queue, "delete the queueing discipline clsact")

@@ -159,7 +159,7 @@ class Exploration:
         run.interruption = pytest.fail.Exception  # pytest cannot clean up a fixture after another BaseException.
         # With its parent as the next item, only the test's own fixtures are torn down.
         runtestprotocol(self._item, log=False, nextitem=cast(pytest.Item, self._item.parent))
-        self._item._report_sections.clear()
+        self._item._report_sections.clear()  # noqa: SLF001
 
     @property
     def is_trial(self) -> bool:

@@ -34,7 +34,7 @@ def config(keywords: Mapping[str, object], base: ClusterConfig | None = None) ->
         settings |= DEFAULTS
     for keyword, value in keywords.items():
         settings[_RENAMED.get(keyword, keyword)] = _parsed(keyword, value)
-    _check_allowed(settings)
+    check_allowed(settings)
     wanted = ClusterConfig.from_dict(settings)
     # A daemon reads the inputs, and it lacks the caller's descriptors.
     if any(path == copy_settings.STANDARD_INPUT or path.startswith(_DESCRIPTORS) for path in wanted.from_):
@@ -46,17 +46,17 @@ def _parsed(keyword: str, value: object) -> object:
     if keyword not in _PARSERS or value is None:
         return value
     try:
-        return _PARSERS[keyword](_text(value))
+        return _PARSERS[keyword](text(value))
     except ValueError as error:
         raise ConfigError(f"invalid value {value!r} for {keyword}: {error}") from None
 
 
-def _check_allowed(keywords: Mapping[str, object]) -> None:
+def check_allowed(keywords: Mapping[str, object]) -> None:
     for keyword in keywords.keys() & _REFUSED.keys():
         raise ClusterError(f"kubette_cluster takes no {keyword}: {_REFUSED[keyword]}")
 
 
-def _text(value: object) -> str:
+def text(value: object) -> str:
     if isinstance(value, list | tuple):
         return ",".join(map(str, value))
     return str(value).lower() if isinstance(value, bool) else str(value)

@@ -267,7 +267,7 @@ def _of_kubeadm() -> Iterator[Document]:
         def show(document: object, others: Sequence[object] = others) -> str:
             return yaml.safe_dump_all([document, *others])
 
-        shape = schemas._KINDS[base["kind"]]("v1beta4")
+        shape = schemas.SHAPE_OF_KIND[base["kind"]]("v1beta4")
         yield Document("kubeadm", base["kind"], f"{command} --config={FILE}", base, shape, show)
     yield Document("kubeadm", "Config", f"token list --kubeconfig={FILE}", KUBECONFIG, _KUBECONFIG_SHAPE)
     yield Document(

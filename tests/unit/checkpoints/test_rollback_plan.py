@@ -42,7 +42,7 @@ def test_the_controller_may_rename_the_slices_of_a_service_whose_pods_are_replac
     service = {b"/registry/services/specs/default/it": entry("Service")}
     wanted = service | {key("deleted-again"): slice_of("1"), key("not-restored-yet"): slice_of("1")}
     present = {key("new"): slice_of("1"), key("of-a-new-service"): slice_of("2"), key("own"): entry("EndpointSlice")}
-    accepted = new_pods._controllers_slices(SPACE, wanted, service | present, undone={key("deleted-again")})
+    accepted = new_pods.controllers_slices(SPACE, wanted, service | present, undone={key("deleted-again")})
     assert accepted == {key("deleted-again"): None, key("new"): slice_of("1")}
 
 

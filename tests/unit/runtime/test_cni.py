@@ -90,7 +90,7 @@ async def test_a_missing_reference_plugin_comes_with_the_name_of_its_package(tmp
 
 def test_only_a_network_with_host_local_is_shown_the_built_in_addresses():
     def directory(**plugin):
-        return protocol.Network("own", "1.0.0", (plugin,))._host_local_directory("/networks")
+        return protocol.Network("own", "1.0.0", (plugin,)).host_local_directory("/networks")
 
     assert directory(type="flannel") == "/networks/own"
     assert directory(type="ptp", ipam={"type": "host-local", "dataDir": "/run/cni"}) == "/run/cni/own"
@@ -102,9 +102,9 @@ def test_two_networks_with_one_subnet_never_share_an_address(tmp_path):
     built_in = ipam.HostLocal(tmp_path / "kubette", "10.244.0.0/24")
     assert ipam.HostLocal(tmp_path / "own", "10.244.0.0/24").reserve("first") == "10.244.0.2"
     assert built_in.reserve("second") == "10.244.0.3"
-    ipam._show_reservations(tmp_path / "kubette", tmp_path / "own")
+    ipam.show_reservations(tmp_path / "kubette", tmp_path / "own")
     assert (tmp_path / "own/10.244.0.3").exists()
     # The address is released although the built-in network's configuration is gone.
     pod_network.PodNetwork(tmp_path / "deleted", tmp_path).release("second")
-    ipam._show_reservations(tmp_path / "kubette", tmp_path / "own")
+    ipam.show_reservations(tmp_path / "kubette", tmp_path / "own")
     assert [path.name for path in tmp_path.glob("*/10.*")] == ["10.244.0.2"]

@@ -46,15 +46,15 @@ Certificate = x509.Certificate
 
 
 def ended(cluster_dir: layout.Layout) -> list[Certificate]:
-    now = _now(cluster_dir)
-    return [each for each in _certificates(_files(cluster_dir, cluster_dir.load())) if each.not_valid_after_utc < now]
+    now = cluster_now(cluster_dir)
+    return [each for each in certificates(_files(cluster_dir, cluster_dir.load())) if each.not_valid_after_utc < now]
 
 
 def renew(cluster_dir: layout.Layout, cluster: spec.Cluster) -> int:
     """Renew a stopped cluster's expired certificates, unless their CA is external. Return how many there were."""
     contents = _files(cluster_dir, cluster)
-    now = _now(cluster_dir)
-    found = _certificates(contents)
+    now = cluster_now(cluster_dir)
+    found = certificates(contents)
     # One that ends before it begins has not aged. Somebody made it so, for example to practise the repair.
     expired = {each for each in found if each.not_valid_before_utc <= each.not_valid_after_utc < now}
     if not expired:
@@ -81,7 +81,7 @@ def renew(cluster_dir: layout.Layout, cluster: spec.Cluster) -> int:
     return len(anew)
 
 
-def _now(cluster_dir: layout.Layout) -> datetime.datetime:
+def cluster_now(cluster_dir: layout.Layout) -> datetime.datetime:
     return datetime.datetime.fromtimestamp(clocks.now(cluster_dir), datetime.UTC)
 
 
@@ -107,7 +107,7 @@ def _blocks(content: bytes) -> Iterator[go_pem.Block]:
             yield from go_pem.blocks(base64.b64decode(encoded))
 
 
-def _certificates(contents: Mapping[Path, bytes]) -> list[Certificate]:
+def certificates(contents: Mapping[Path, bytes]) -> list[Certificate]:
     found = []
     for block in dict.fromkeys(block for content in contents.values() for block in _blocks(content)):
         with contextlib.suppress(ValueError):  # It may be a key.

@@ -119,8 +119,8 @@ def _replace_verification(built: SSL.Context, is_required: bool) -> None:
     built.set_verify_depth(0)  # OpenSSL's own chain does not count, so it should not cost much.
     mode = SSL.VERIFY_PEER | (SSL.VERIFY_FAIL_IF_NO_PEER_CERT if is_required else 0)
     on_message, on_finding = _callbacks()
-    _library.SSL_CTX_set_msg_callback(built._context, on_message)
-    _library.SSL_CTX_set_verify(built._context, mode, on_finding)
+    _library.SSL_CTX_set_msg_callback(built._context, on_message)  # noqa: SLF001
+    _library.SSL_CTX_set_verify(built._context, mode, on_finding)  # noqa: SLF001
 
 
 @functools.cache
@@ -184,7 +184,7 @@ class _Certificate:
     def get_info(self) -> dict[str, Any]:
         """Let the `ssl` module decode the certificate, so that `getpeercert` gives the same on both OpenSSLs."""
         with descriptors.as_file(ssl.DER_cert_to_PEM_cert(self.der).encode()) as path:
-            return ssl._ssl._test_decode_cert(path)  # type: ignore[attr-defined, no-any-return]
+            return ssl._ssl._test_decode_cert(path)  # type: ignore[attr-defined, no-any-return]  # noqa: SLF001
 
 
 @dataclass(frozen=True, slots=True)
@@ -347,7 +347,7 @@ class Connection:
 
     @property
     def session_reused(self) -> bool:
-        return bool(_library.SSL_session_reused(self._tls._ssl))
+        return bool(_library.SSL_session_reused(self._tls._ssl))  # noqa: SLF001
 
     def version(self) -> str | None:
         return self._tls.get_protocol_version_name() if self._is_established else None

@@ -34,7 +34,7 @@ async def join(request: web.BaseRequest, backend: Asking, switched: AnswerHead, 
     try:
         transport.write(switched.received)
         # aiohttp has no public name for these bytes. A default would lose them silently if it renamed the attribute.
-        client.data_received(bytes(original._message_tail))
+        client.data_received(bytes(original._message_tail))  # noqa: SLF001
         with contextlib.suppress(OSError, RuntimeError):  # uvloop raises RuntimeError for a reset connection.
             async with asyncio.timeout(timeout_s), Scope() as scope:
                 incoming = scope.start(client.to_backend(backend.writer))

@@ -294,10 +294,8 @@ class Snapshots:
             self.installing = False
         state = self._state
         state.store = fresh.store
-        state.lessor.leases = fresh.lessor.leases
+        state.lessor.take_over(fresh.lessor)
         state.membership.members = fresh.membership.members
-        state.lessor._lease_of = fresh.lessor._lease_of
-        state.lessor._expiries = []
         state.membership.removed = fresh.membership.removed
         state.membership.version = fresh.membership.version
         state.alarms = fresh.alarms

@@ -357,17 +357,17 @@ class Transaction:
         return self._store.range(key, range_end, at, limit, count_only, latest=self.revision)
 
     def put(self, key: bytes, value: bytes, lease: int = 0) -> Change:
-        change = self._store._put(len(self.changes), key, value, lease)
+        change = self._store._put(len(self.changes), key, value, lease)  # noqa: SLF001
         self.changes.append(change)
         return change
 
     def delete_range(self, key: bytes, range_end: bytes = b"") -> list[Change]:
         store = self._store
         # The names are collected first, because each deletion changes the index.
-        names = [name for name in store.keys_in(key, range_end) if key_index.live(store._index[name])]
+        names = [name for name in store.keys_in(key, range_end) if key_index.live(store._index[name])]  # noqa: SLF001
         deleted = []
         for name in names:
-            change = store._delete(len(self.changes), name)
+            change = store._delete(len(self.changes), name)  # noqa: SLF001
             self.changes.append(change)
             deleted.append(change)
         return deleted

@@ -44,7 +44,7 @@ def stacks() -> str:
     out = io.StringIO()
     for task in sorted(asyncio.all_tasks(), key=lambda each: each.get_name()):
         task.print_stack(file=out)
-    for thread, frame in sys._current_frames().items():
+    for thread, frame in sys._current_frames().items():  # noqa: SLF001
         out.write(f"\nthread {thread}\n" + "".join(traceback.format_stack(frame)))
     return out.getvalue()
 

@@ -225,7 +225,7 @@ class Call:
             self._end(int(Code.CANCELLED))
         self._stop_method()
 
-    def _is_only_message(self, data: bytes, max_message: int) -> bool:
+    def is_only_message(self, data: bytes, max_message: int) -> bool:
         """Return whether the first data of a unary call is exactly one valid message, as it nearly always is."""
         length = len(data) - FRAME_BYTES
         is_first = self.method.streaming is None and not self._buffer and not self.messages
@@ -360,7 +360,7 @@ class GrpcHandler:
         call = stream.context
         if not isinstance(call, Call) or call.over:
             return
-        if ended and call._is_only_message(data, self._max_message):
+        if ended and call.is_only_message(data, self._max_message):
             call.messages.append(data[FRAME_BYTES:])
             self._start_unary(call, call.messages[0])
             return

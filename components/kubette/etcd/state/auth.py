@@ -188,7 +188,7 @@ class AuthStore:
         passwords = {name: user.password for name, user in self.users.items()}
         self._tokens = {
             token: each
-            for token, each in before._tokens.items()
+            for token, each in before._tokens.items()  # noqa: SLF001
             if self.enabled and passwords.get(each[0]) == before.users[each[0]].password
         }
 

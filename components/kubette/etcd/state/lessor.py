@@ -47,6 +47,12 @@ class Lessor:
         self._lease_of: dict[bytes, int] = {}
         self._expiries: list[tuple[float, int]] = []  # a heap; may hold old times of leases renewed since
 
+    def take_over(self, loaded: "Lessor") -> None:
+        """Replace all leases by those of a snapshot. Only a follower installs one, so no lease has an expiry."""
+        self.leases = loaded.leases
+        self._lease_of = loaded._lease_of  # noqa: SLF001
+        self._expiries = []
+
     def grant(self, lease_id: int, ttl: int, now: float) -> Lease:
         if lease_id == NO_LEASE:
             raise LeaseNotFoundError

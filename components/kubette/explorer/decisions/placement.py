@@ -23,11 +23,11 @@ class Placement:
     def says_the_same(self, text: str, other: "Placement", other_text: str) -> bool:
         """Return whether a text of this run and a text of another differ only by where the pods have been placed."""
         parts = self._split(text)
-        other_parts = other._split(other_text)
+        other_parts = other._split(other_text)  # noqa: SLF001
         if parts[::2] != other_parts[::2]:
             return False
         pairs = zip(parts[1::2], other_parts[1::2], strict=True)
-        return all(self._meanings[own] & other._meanings[theirs] for own, theirs in pairs)
+        return all(self._meanings[own] & other._meanings[theirs] for own, theirs in pairs)  # noqa: SLF001
 
     def _split(self, text: str) -> list[str]:
         """Return the pieces of a JSON text, of which every second is a node name or an address."""

@@ -159,7 +159,7 @@ class Expectation:
 
     def missing_in(self, other: "Expectation") -> list[str]:
         """Return the objects of this version that another one lacks, apart from those with random names."""
-        return [label for label in self._state if label not in other._state and "*" not in label]
+        return [label for label in self._state if label not in other._state and "*" not in label]  # noqa: SLF001
 
     def extra_objects(self, stop: Stop) -> list[str]:
         """Return the objects that a stop has and these runs lack, such as a claim that was kept on purpose."""

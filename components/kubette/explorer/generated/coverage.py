@@ -19,7 +19,7 @@ NOT_COMPARED = "not compared"
 SKIPPED = "skipped"
 NOT_REACHED = "not reached"
 LISTED_MAX = 8
-_ORDER = (CHECKED, NOT_COMPARED, REFUSED, NOT_REACHED, SKIPPED)
+ORDER = (CHECKED, NOT_COMPARED, REFUSED, NOT_REACHED, SKIPPED)
 
 
 class Record(NamedTuple):
@@ -54,15 +54,15 @@ def compute_fields(
     recorded = collections.defaultdict[str, list[Record]](list)
     tried = set()
     for record in records:
-        recorded[_field(record.change.edit.path)].append(record)
+        recorded[changed_field(record.change.edit.path)].append(record)
         tried.add(record.change.name)
     omitted = {}
     remaining = collections.Counter[str]()
     for each in planned:
         if isinstance(each, Omission):
-            omitted[_field(each.path)] = each.reason
+            omitted[changed_field(each.path)] = each.reason
         elif each.name not in tried:
-            remaining[_field(each.edit.path)] += 1
+            remaining[changed_field(each.edit.path)] += 1
 
     found = []
     for field in sorted({*recorded, *omitted, *remaining}):
@@ -113,7 +113,7 @@ def _reason(record: Record, numbers: Mapping[str, int]) -> str:
     return "A change ends as a creation does."
 
 
-def _field(path: Path) -> str:
+def changed_field(path: Path) -> str:
     """A new key of a map and a new item of a list are changes of that map or list."""
     if isinstance(path[-1], int) or values.MADE_UP.fullmatch(path[-1]):
         path = path[:-1]
@@ -122,7 +122,7 @@ def _field(path: Path) -> str:
 
 def summary(fields: Sequence[FieldVerdict]) -> Iterator[str]:
     """Yield a line for each verdict."""
-    for verdict in _ORDER:
+    for verdict in ORDER:
         paths = [each.path for each in fields if each.verdict == verdict]
         if verdict == CHECKED:
             yield f"Fields checked: {len(paths)} of {len(fields)}. The report gives the reason for each field."

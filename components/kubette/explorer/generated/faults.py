@@ -62,7 +62,7 @@ class Performer:
         stop: Stop | None = None
         for number, step in enumerate(self._scenario.steps, 1):
             previous = stop.step if stop else None
-            sent = sender.submit(walk.send, site.cluster._api, site.subject, previous, step, silence_s=HELD_S_MAX)
+            sent = sender.submit(walk.send, site.cluster._api, site.subject, previous, step, silence_s=HELD_S_MAX)  # noqa: SLF001
             while not sent.done():
                 if run.is_judged.wait(LOOK_S):
                     return

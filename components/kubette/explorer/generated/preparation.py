@@ -63,7 +63,7 @@ def prepare(
     for namespace in _namespaces(given):
         with contextlib.suppress(ApiError):  # It exists, or the objects in it will say what is wrong.
             body = json.dumps({"metadata": {"name": namespace}}).encode()
-            cluster._api.write("POST", resources.NAMESPACES.path(), body)
+            cluster._api.write("POST", resources.NAMESPACES.path(), body)  # noqa: SLF001
     _hasten_probes(cluster)
     programs = spawning.start(cluster, spawn, webhooks, settings.cluster_network)
     try:
@@ -98,7 +98,7 @@ def _hasten_probes(cluster: Cluster) -> None:
     with contextlib.suppress(ApiError):  # An older release lacks these policies, and only takes longer.
         for resource, spec in specs.items():
             body = json.dumps({"metadata": {"name": _POLICY}, "spec": spec}).encode()
-            cluster._api.write("POST", f"/apis/admissionregistration.k8s.io/v1/{resource}", body)
+            cluster._api.write("POST", f"/apis/admissionregistration.k8s.io/v1/{resource}", body)  # noqa: SLF001
 
 
 def setup(cluster: Cluster, given: Sample) -> Setup:

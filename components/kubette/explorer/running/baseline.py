@@ -16,7 +16,7 @@ class Baseline:
         self._last: Run | None = None
         for program in self._programs:
             program.stop()
-            program._supervise()
+            program._supervise()  # noqa: SLF001
         self._checkpoint = cluster.checkpoint()
 
     def enter(self, run: Run) -> None:
@@ -45,6 +45,6 @@ class Baseline:
         self._reset()
         self._checkpoint.delete()
         for program in (*self._servers, *self._programs):
-            program._supervise(False)
+            program._supervise(False)  # noqa: SLF001
         for program in self._programs:
             program.restart()

@@ -112,7 +112,7 @@ class Run:
         cluster_dir = cluster.cluster_dir
         kubeconfig = fault_journal.folder(cluster_dir) / "scenario.kubeconfig"
         identity.write_kubeconfig(cluster_dir, calls.SCENARIO, cluster.kubeconfig, kubeconfig)
-        self._stack.enter_context(cluster._explored(kubeconfig))
+        self._stack.enter_context(cluster._explored(kubeconfig))  # noqa: SLF001
         self._stack.callback(daemon_client.call, cluster_dir, "EndRecording")
         daemon_client.call(
             cluster_dir,

@@ -294,7 +294,7 @@ def _run_warm(request: Request, report: int) -> int:
     import importlib
 
     forking.forget_event_loop()
-    atexit._clear()  # The fork has copied init's exit handlers, which are not this program's.
+    atexit._clear()  # The fork has copied init's exit handlers, which are not this program's.  # noqa: SLF001
     signal.signal(signal.SIGINT, signal.default_int_handler)
     interpreter_signals.ignore()
     name = os.path.basename(request.program)
@@ -332,7 +332,7 @@ def _run_warm(request: Request, report: int) -> int:
         traceback.print_exc()
         status = 1
     finally:
-        atexit._run_exitfuncs()
+        atexit._run_exitfuncs()  # noqa: SLF001
         for stream in (sys.stdout, sys.stderr):
             try:
                 stream.flush()

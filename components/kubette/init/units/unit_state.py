@@ -10,6 +10,9 @@ is left of what it waits for (at once, if there was nothing).
 the six that `systemctl is-active` shows.
 """
 
+# ruff: noqa: SLF001
+# The table of handlers names the private methods of this module's class.
+
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from enum import StrEnum

@@ -214,7 +214,7 @@ class OpenAPI:
 
     def inherit(self, former: "OpenAPI") -> None:
         """Reuse the previous snapshot's documents that are still valid."""
-        self._documents = {name: found for name, found in former._documents.items() if name in self._hashes.values()}
+        self._documents = {name: found for name, found in former._documents.items() if name in self._hashes.values()}  # noqa: SLF001
 
     def index(self) -> Document:
         """/openapi/v3."""

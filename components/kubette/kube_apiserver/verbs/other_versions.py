@@ -21,7 +21,7 @@ _STATUS_RESETS_ALL_VERSIONS_SINCE_MINOR = 35
 _KEEPS_MANAGERS_ON_ERROR_SINCE_MINOR = 37
 
 
-def _managed_in(call: Call, obj: Object) -> Iterator[tuple[Kind, Schema]]:
+def managed_in(call: Call, obj: Object) -> Iterator[tuple[Kind, Schema]]:
     """Yield the other versions in which a manager owns fields of the object."""
     kind = call.resource.kind
     codec = call.resource.codec
@@ -63,12 +63,12 @@ def _reset_fields(call: Call) -> tuple[tuple[str, ...], ...]:
     return resource.strategy.reset_fields(call.info.subresource)
 
 
-async def _changes(call: Call, live: Object, merged: Object) -> dict[str, typed.Comparison]:
+async def changes(call: Call, live: Object, merged: Object) -> dict[str, typed.Comparison]:
     """Return what an apply changes in each other version that has a manager. Raises ApiError."""
     codec = call.resource.codec
     endpoint = Endpoint(_reset_fields(call))
     changes = {}
-    for other, schema in _managed_in(call, live):
+    for other, schema in managed_in(call, live):
         before = live
         after = merged
         if codec is None or codec.versions.has_webhook:
@@ -84,7 +84,7 @@ async def take_changed(call: Call, old: Object, new: Object, force: bool) -> Non
     Without `force`, that is a Conflict. Raises ApiError.
     """
     ignored = _reset_fields(call)
-    for other, schema in _managed_in(call, new):
+    for other, schema in managed_in(call, new):
         before = await call.resource.convert(old, other)
         after = await call.resource.convert(new, other)
         apply.take_in_version(new, other.api_version, typed.compare(before, after, schema), force, ignored)
@@ -114,7 +114,7 @@ async def renamed_fields(call: Call, live: Object, applier: apply.Manager) -> di
     codec = call.resource.codec
     if codec is not None and not codec.versions.has_webhook:
         return found
-    for other, schema in _managed_in(call, live):
+    for other, schema in managed_in(call, live):
         managed = apply.managers_of(live)
         if not any(applier.is_same_applier(manager) for manager in managed):
             break

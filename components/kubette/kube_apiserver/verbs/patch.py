@@ -365,14 +365,14 @@ async def _merge_configuration(
         versions=resource.versions,
         leaves_nulls=call.core.release[:3] not in _KEEPING_EMPTIED_FIELDS,
     )
-    if live is None or not any(other_versions._managed_in(call, live)):
+    if live is None or not any(other_versions.managed_in(call, live)):
         return merge(force=force)
     # Conflicts in another version show only in the converted result, so a forced trial comes first.
     trial = validation.copy(merge(force=True))
     other_versions.check_merged(call, live, trial, applier)
     if not resource.kind.is_custom:
         conform(trial)
-    return merge(force=force, changes_by_version=await other_versions._changes(call, live, trial))
+    return merge(force=force, changes_by_version=await other_versions.changes(call, live, trial))
 
 
 def _text(value: object) -> str:

@@ -185,7 +185,7 @@ class Cluster:
             # The names of cloud load balancers contain capital letters.
             api_server_cert_sans=tuple(name.lower() for name in self.api_server_cert_sans),
         )
-        refuse(found._problems())
+        refuse(found._problems())  # noqa: SLF001
         return found
 
     def _against_version(self) -> str:

@@ -192,14 +192,14 @@ def _reset(_: str) -> dict[str, object]:
     }
 
 
-_KINDS = {
+SHAPE_OF_KIND = {
     "ClusterConfiguration": _cluster,
     "InitConfiguration": _init,
     "JoinConfiguration": _join,
     "ResetConfiguration": _reset,
     "UpgradeConfiguration": _upgrade,
 }
-KINDS: Final = tuple(_KINDS)
+KINDS: Final = tuple(SHAPE_OF_KIND)
 _GO_NAMES = {
     "apiServer": "APIServer",
     "apply": "UpgradeApplyConfiguration",
@@ -258,7 +258,7 @@ def _named(go_name: str, fields: Mapping[str, object]) -> Struct:
 
 def unmarshal(document: Mapping[str, object], version: str, kind: str) -> tuple[dict[str, Any], list[str]]:
     """Return the document without its nulls and unknown fields, and the paths of the latter. Raises ShapeError."""
-    return versioned_config.unmarshal(document, _named(kind, _KINDS[kind](version)), version)
+    return versioned_config.unmarshal(document, _named(kind, SHAPE_OF_KIND[kind](version)), version)
 
 
 def to_latest(document: dict[str, Any], version: str) -> dict[str, Any]:
@@ -292,7 +292,7 @@ def to_version(document: dict[str, Any], version: str, timeouts: Mapping[str, st
     kind = document["kind"]
     if version == LATEST or version not in versions_of(kind):
         return document
-    found = _fitted(document, _KINDS[kind](version)) | {"apiVersion": f"{GROUP}/{version}", "kind": kind}
+    found = _fitted(document, SHAPE_OF_KIND[kind](version)) | {"apiVersion": f"{GROUP}/{version}", "kind": kind}
     if kind == "ClusterConfiguration":
         found["apiServer"]["timeoutForControlPlane"] = timeouts["controlPlaneComponentHealthCheck"]
     elif kind == "JoinConfiguration":

@@ -107,7 +107,7 @@ async def _machine_checks(context: Context, control_plane: Release | None = None
         findings.append(("KubeletVersion", f"couldn't get kubelet version: {error}"))
     else:
         _verify_system(kubeadm, kubelet.minor, ignored)
-        findings += _kubelet_version(kubelet, kubeadm, control_plane or kubelet)
+        findings += kubelet_version(kubelet, kubeadm, control_plane or kubelet)
     _warn_of(surroundings.hostname(context.local.node_name))
     _warn_of(surroundings.kubelet_service(kubeadm.minor))
     return [*findings, *_port_checks((_KUBELET_PORT,))]
@@ -164,7 +164,7 @@ def _forwarding(addresses: Iterable[str]) -> Iterator[tuple[str, str]]:
             yield name, f"{path} contents are not set to 1"
 
 
-def _kubelet_version(kubelet: Release, kubeadm: Release, control_plane: Release) -> Iterator[tuple[str, str]]:
+def kubelet_version(kubelet: Release, kubeadm: Release, control_plane: Release) -> Iterator[tuple[str, str]]:
     """Check the kubelet's version. A join does not know the control plane's yet, so it lets a newer kubelet pass."""
     log.line("I", "validating kubelet version", level=1)
     if kubelet < releases.oldest_kubelet(kubeadm):

@@ -38,7 +38,7 @@ class ImageInfo:
     uid: int | None
     user: str
     stand_in: str = ""  # what runs instead of the real image, if anything
-    _needs_more_memory: bool = False  # The runtime raises a low memory limit for this stand-in.
+    needs_more_memory: bool = False  # The runtime raises a low memory limit for this stand-in.
 
 
 class ImageManager:
@@ -240,7 +240,7 @@ def _info(image: api_pb2.Image, ref: str) -> ImageInfo:
     uid = image.uid.value if image.HasField("uid") else None
     annotations = image.spec.annotations
     stand_in = annotations.get(services.STAND_IN, "")
-    return ImageInfo(ref or image.id, uid, image.username, stand_in, services._NEEDS_MORE_MEMORY in annotations)
+    return ImageInfo(ref or image.id, uid, image.username, stand_in, services.NEEDS_MORE_MEMORY in annotations)
 
 
 def with_tag(image: str) -> str:

@@ -310,8 +310,8 @@ class PodRunner:
             return
         abilities = self._cri.abilities
         yield from shortfalls.of_container(pod, container, abilities)
-        if image._needs_more_memory and "memory" not in abilities.unenforced_limits:
-            yield from shortfalls._of_raised_limit(container)
+        if image.needs_more_memory and "memory" not in abilities.unenforced_limits:
+            yield from shortfalls.of_raised_limit(container)
         user = image.user or str(image.uid or 0)
         yield from shortfalls.of_user(pod, container, user, abilities, self._open_volumes(pod_spec.uid(pod)))
 

@@ -38,7 +38,7 @@ def of_image(image: str, stand_in: str) -> Iterator[Shortfall]:
         yield Shortfall(Reason.STAND_IN, message)
 
 
-def _of_raised_limit(container: k8s.Container) -> Iterator[Shortfall]:
+def of_raised_limit(container: k8s.Container) -> Iterator[Shortfall]:
     """Check the container of a stand-in that needs more memory than the real program."""
     limit = get_in(container, "resources", "limits", "memory")
     if limit and 0 < quantity.parse(limit).value < control_groups.STAND_IN_BYTES_MIN:

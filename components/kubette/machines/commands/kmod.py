@@ -39,7 +39,7 @@ def has_feature(name: str, root: Path = Path("/")) -> bool:
     """Return whether a module is loaded or built in. /sys lists a built-in one only if it has parameters."""
     if not name.replace("_", "").isalnum():
         return False
-    if (root / "sys/module" / name).is_dir() or name in _listed(root, "modules.builtin"):
+    if (root / "sys/module" / name).is_dir() or name in listed(root, "modules.builtin"):
         return True
     if name == "br_netfilter" and (root / "proc/sys/net/bridge").is_dir():
         return True
@@ -60,7 +60,7 @@ def _lines(path: Path) -> list[str]:
     return (gzip.decompress(content) if path.suffix == ".gz" else content).decode(errors="replace").splitlines()
 
 
-def _listed(root: Path, index: str) -> set[str]:
+def listed(root: Path, index: str) -> set[str]:
     lines = _lines(root / "lib/modules" / os.uname().release / index)
     return {os.path.basename(line.partition(".ko")[0]).replace("-", "_") for line in lines}
 
@@ -79,7 +79,7 @@ def _request(module: str, is_dry_run: bool = False) -> _Failure | None:
                 REQUESTED.mkdir(exist_ok=True)
                 (REQUESTED / name).touch()
         return None
-    if name in _listed(Path("/"), "modules.dep"):
+    if name in listed(Path("/"), "modules.dep"):
         load = shell_quoting.command("sudo modprobe", name)
         return _Failure(f"could not insert '{name}': the kernel is the host's; run `{load}` on the host")
     return _Failure(f"Module {module} not found in directory /lib/modules/{os.uname().release}", is_missing=True)

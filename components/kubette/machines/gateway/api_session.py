@@ -49,7 +49,7 @@ class ApiSession:
         self.service_controller = ServiceController(client, self.services, block)
         self._caveats = caveat_follower(client, cluster_dir)
         has_our_proxy = cluster.components.proxy_mode != "none" and "kube-proxy" not in cluster.upstream_programs
-        self._foreign_network = Watcher(client, enforces_policies=has_our_proxy, changed=changed)
+        self.foreign_network = Watcher(client, enforces_policies=has_our_proxy, changed=changed)
         self._watches_slices = False
         for informer in (self.nodes, self.services, self.slices):
             informer.on_change(lambda _object: changed())
@@ -61,7 +61,7 @@ class ApiSession:
         self._scope.start(self.provisioner.run(), "storage")
         self._scope.start(self.service_controller.run(), "load balancers")
         self._scope.start(self._caveats.run(), "caveats")
-        self._scope.start(self._foreign_network.run(), "foreign network")
+        self._scope.start(self.foreign_network.run(), "foreign network")
         metrics = MetricsServer(self._client, self._address, spec.METRICS_PORT)
         serving = tasks.guard(metrics.run, lambda error: log.error("Failed to serve resource metrics", err=error))
         self._scope.start(serving, "metrics")

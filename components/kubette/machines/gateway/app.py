@@ -165,7 +165,7 @@ class Gateway:
                 self._balancer.candidates,
                 half_close=False,
                 silence_s_max=tcp_keepalive.CLIENT_GO_S,
-                on_refused=self._balancer._note_refusal,
+                on_refused=self._balancer.note_refusal,
             )
             await forwarder.start(sock)
             self._forwarders.append(forwarder)
@@ -267,7 +267,7 @@ class Gateway:
             root = self._layout.machine_root(machine.name)
             if found := survey.read_installation(machine, root, self._init_pids.get(machine.name)):
                 installations[machine.node_name] = found
-        self._session._foreign_network.note(installations)
+        self._session.foreign_network.note(installations)
 
     async def _synchronize(self) -> None:
         """Reconcile the routes and ports with the API objects after every change."""
@@ -284,9 +284,9 @@ class Gateway:
 
     async def _apply_routes(self, session: "ApiSession") -> None:
         of_nodes = node_ports.wanted_routes(session.nodes.list(), self._cluster.machines)
-        routes = session._foreign_network.routes(of_nodes)
+        routes = session.foreign_network.routes(of_nodes)
         if routes.withheld != self._withheld:
-            await self._loop.run_in_executor(self._switch_side, pod_routes._withhold, routes.withheld)
+            await self._loop.run_in_executor(self._switch_side, pod_routes.withhold, routes.withheld)
             self._withheld = routes.withheld
         self._routes = await self._loop.run_in_executor(
             self._switch_side, pod_routes.apply_routes, self._routes, routes.gateways
@@ -325,5 +325,5 @@ class Gateway:
                 status["nodePorts"].append(port)
         if self._session is not None:
             self._session.service_controller.tell_ports(status["ports"])
-            self._session.service_controller._tell_nodes(self._session.nodes.list())
+            self._session.service_controller.tell_nodes(self._session.nodes.list())
         self._writer.write(json_lines.encode(status))

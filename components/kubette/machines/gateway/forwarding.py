@@ -39,7 +39,7 @@ class _End(asyncio.Protocol):
         self.transport: asyncio.Transport | None = None
         self.peer: _End | None = None
         self._half_close = half_close
-        self._has_ended = False
+        self.has_ended = False
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self.transport = cast(asyncio.Transport, transport)
@@ -73,7 +73,7 @@ class _End(asyncio.Protocol):
             transport.write(data)
 
     def eof_received(self) -> bool:
-        self._has_ended = True
+        self.has_ended = True
         transport = self._open_peer()
         if self.peer is None or transport is None:
             return False
@@ -84,7 +84,7 @@ class _End(asyncio.Protocol):
             self.peer.linger()
             self.peer = None  # Otherwise `connection_lost` would close the client's end too.
             return False
-        if not self._half_close or self.peer._has_ended:
+        if not self._half_close or self.peer.has_ended:
             # The peer is told now, because `connection_lost` waits until this end has read what is left for it.
             transport.close()
             return False
@@ -136,7 +136,7 @@ class _Inbound(_End):
 
     def eof_received(self) -> bool:
         if self.peer is None and self._half_close:
-            self._has_ended = True
+            self.has_ended = True
             return True  # `link` passes the EOF on to the machine.
         return super().eof_received()
 
@@ -159,7 +159,7 @@ class _Inbound(_End):
         if self._early:
             outbound.transport.write(self._early)
             self._early = b""
-        if self._has_ended:
+        if self.has_ended:
             outbound.transport.write_eof()
         self.transport.resume_reading()
 

@@ -52,7 +52,7 @@ class Destination:
     source_ranges: tuple[str, ...] = ()  # empty admits every client
     fallback: "Destination | None" = None  # It gets the connections that no machine accepts.
     family: Family | None = None  # A Service may lack the cluster's primary family.
-    _excluded_nodes: frozenset[str] = frozenset()  # Their `port` is not used, whatever `machines` says.
+    excluded_nodes: frozenset[str] = frozenset()  # Their `port` is not used, whatever `machines` says.
 
     def admits(self, client: str) -> bool:
         if not self.source_ranges:
@@ -155,7 +155,7 @@ def candidates(
     workers: list[tuple[str, str, int]] = []
     others: list[tuple[str, str, int]] = []
     for machine in cluster.machines:
-        if machine.node_name in destination._excluded_nodes:
+        if machine.node_name in destination.excluded_nodes:
             continue
         if destination.machines is None:
             is_chosen = machine.role != "etcd" and not machine.found.is_reset

@@ -67,7 +67,7 @@ class Backend:
         elif self._unready_since is None:
             self._unready_since = now
 
-    def _is_given_up(self, now: float) -> bool:
+    def is_given_up(self, now: float) -> bool:
         if self._silences >= FALL:
             return True
         return self._unready_since is not None and now >= self._unready_since + _DRAIN_S
@@ -119,7 +119,7 @@ class LoadBalancer:
         """Record that a server is ready, or that it has not responded."""
         self._note(backend, _Health.READY if is_well else _Health.SILENT)
 
-    def _note_refusal(self, machine: str) -> None:
+    def note_refusal(self, machine: str) -> None:
         """Take a server out that has refused a client. It may listen again before the next check, and not be ready."""
         for backend in self.backends:
             if backend.machine.name == machine:
@@ -128,7 +128,7 @@ class LoadBalancer:
     def _note(self, backend: Backend, health: _Health) -> None:
         now = SYSTEM_CLOCK.monotonic()
         was_up = backend.is_up
-        backend._record(health, now)
+        backend._record(health, now)  # noqa: SLF001
         if was_up and not backend.is_up:
             log.warning("Control plane went down", machine=backend.machine.name)
         elif backend.is_up and not was_up:
@@ -136,7 +136,7 @@ class LoadBalancer:
         if not any(each.is_up for each in self.backends):
             return  # The clients have nowhere better to go.
         for each in self.backends:
-            if each._is_given_up(now):
+            if each.is_given_up(now):
                 self._on_down(each.machine.name)
 
 

@@ -51,7 +51,7 @@ def wanted_routes(nodes: Iterable[k8s.Node], machines: Iterable[Machine] = ()) -
         internal += siblings.get(internal[0], ()) if internal else ()
         networks = spec.get("podCIDRs") or ([spec["podCIDR"]] if spec.get("podCIDR") else [])
         for network in networks:
-            address = ip_family.of(network).first(filter(ip_family._is_address, internal))
+            address = ip_family.of(network).first(filter(ip_family.is_address, internal))
             if address and _is_network(network):
                 routes[network] = address
     return routes

@@ -33,16 +33,16 @@ def apply_routes(current: dict[str, str], wanted: dict[str, str]) -> dict[str, s
     return routes
 
 
-def _withhold(destinations: frozenset[str]) -> None:
+def withhold(destinations: frozenset[str]) -> None:
     """Drop what machines send to these destinations through the switch's router, and nothing else."""
     with Netlink() as netlink:
-        current = netlink._destinations_in(_WITHHELD_TABLE)  # An earlier gateway may have left some.
+        current = netlink.destinations_in(_WITHHELD_TABLE)  # An earlier gateway may have left some.
         try:
             for destination in current - destinations:
-                netlink._delete_blackhole(*split_network(destination), _WITHHELD_TABLE)
+                netlink.delete_blackhole(*split_network(destination), _WITHHELD_TABLE)
             for destination in destinations - current:
                 family = ip_family.of(destination).number
                 netlink.route_by_table(network.BRIDGE, _WITHHELD_TABLE, _WITHHELD_PRIORITY, family)
-                netlink._add_blackhole(*split_network(destination), _WITHHELD_TABLE)
+                netlink.add_blackhole(*split_network(destination), _WITHHELD_TABLE)
         except OSError as error:  # The kernel may lack policy routing.
             log.error("Failed to withhold route", err=error)

@@ -35,7 +35,7 @@ def _is_stopped(pid: int) -> bool:
     return stat is None or stat.is_stopped
 
 
-def _stopped_by_signal() -> set[int]:
+def stopped_by_signal() -> set[int]:
     """Return all processes that wait for SIGCONT. One that a tracer holds does not."""
     return {pid for pid in patience.visible_processes() if (stat := proc_stat.read(pid)) and stat.state == "T"}
 

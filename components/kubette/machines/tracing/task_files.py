@@ -157,17 +157,17 @@ def detail(task: int, call: disk_calls.Call, arguments: list[int]) -> int:
 
 def words_at(task: int, address: int, count: int) -> list[int]:
     """Read numbers of 64 bits from a task's memory."""
-    data = _bytes_at(task, address, 8 * count)
+    data = bytes_at(task, address, 8 * count)
     return [int.from_bytes(data[at : at + 8], sys.byteorder) for at in range(0, 8 * count, 8)]
 
 
-def _bytes_at(task: int, address: int, size: int) -> bytes:
+def bytes_at(task: int, address: int, size: int) -> bytes:
     return _read(f"/proc/{task}/mem", size, address)
 
 
 def _socket_path(task: int, arguments: list[int]) -> str:
     """Return the path to which a call of `bind` ties a Unix socket, or nothing for any other address."""
-    address = _bytes_at(task, arguments[1], min(arguments[2], _SOCKET_ADDRESS_BYTES_MAX))
+    address = bytes_at(task, arguments[1], min(arguments[2], _SOCKET_ADDRESS_BYTES_MAX))
     if int.from_bytes(address[:2], sys.byteorder) != socket.AF_UNIX:
         return ""
     return os.fsdecode(address[2:].partition(b"\0")[0])
@@ -184,7 +184,7 @@ def _read(path: str, size: int, offset: int = 0) -> bytes:
 def _string_at(task: int, address: int) -> str:
     if not address:
         return ""
-    return os.fsdecode(_bytes_at(task, address, PATH_BYTES_MAX).partition(b"\0")[0])
+    return os.fsdecode(bytes_at(task, address, PATH_BYTES_MAX).partition(b"\0")[0])
 
 
 def _absolute(task: int, folder_fd: int, path: str) -> str:

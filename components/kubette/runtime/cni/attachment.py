@@ -41,7 +41,7 @@ class Attachment:
                 if plugin is network.plugins[-1]:
                     address = protocol.pod_address(result)
             except CniError as error:
-                cause = protocol._with_advice(str(error))
+                cause = protocol.with_advice(str(error))
                 raise CniError(f"{protocol.described(plugin)} failed (add): {cause}") from error
         self._save(network, result)
         return address

@@ -35,7 +35,7 @@ class Network:
     def to_json(self) -> dict[str, object]:
         return {"cniVersion": self.version, "name": self.name, "plugins": list(self.plugins)}
 
-    def _host_local_directory(self, default_parent: str) -> str | None:
+    def host_local_directory(self, default_parent: str) -> str | None:
         """Return where host-local keeps this network's addresses, or None if another plugin gives them out."""
         first = self.plugins[0]
         ipam = first.get("ipam") or {}
@@ -157,7 +157,7 @@ def failure(code: int, output: bytes, diagnostics: bytes) -> str:
     return f"netplugin failed with no error message: {f'exit status {code}' if code > 0 else f'signal {-code}'}"
 
 
-def _with_advice(failure: str) -> str:
+def with_advice(failure: str) -> str:
     """Say what to install if a reference plugin is missing. A real server gets those with the kubelet's package."""
     if not _REFERENCE_PLUGIN_MISSING.search(failure):
         return failure

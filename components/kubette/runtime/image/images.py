@@ -60,7 +60,7 @@ class Pulled:
         return self.entry.described if program is None else f"the catalogue ({component} is {program})"
 
     @property
-    def _needs_more_memory(self) -> bool:
+    def needs_more_memory(self) -> bool:
         """Whether Python takes the place of a small program. Our components need about as much as upstream's."""
         return self.stored is None and any(not program.startswith("ours:") for _, program in self.entry.programs)
 
@@ -77,8 +77,8 @@ class Pulled:
         annotations.update(self.annotations)
         if self.stored is None and not image_catalogue.is_the_clusters_own(self.entry):
             annotations[services.STAND_IN] = self.entry.described
-            if self._needs_more_memory:
-                annotations[services._NEEDS_MORE_MEMORY] = "true"
+            if self.needs_more_memory:
+                annotations[services.NEEDS_MORE_MEMORY] = "true"
         return api_pb2.Image(
             id=self.id,
             repo_tags=self.tags,

@@ -90,7 +90,7 @@ class HostLocal:
         return found
 
 
-def _show_reservations(source: Path, target: Path) -> None:
+def show_reservations(source: Path, target: Path) -> None:
     """Keep another network's host-local from handing out the addresses that are reserved in `source`.
 
     The reservations are links, so that a later call can tell them from that network's own, and remove the ended ones.
@@ -99,6 +99,6 @@ def _show_reservations(source: Path, target: Path) -> None:
         if path.is_symlink() and not path.exists():
             path.unlink()
     for path in source.glob("*"):
-        if ip_family._is_address(path.name) and not os.path.lexists(target / path.name):
+        if ip_family.is_address(path.name) and not os.path.lexists(target / path.name):
             target.mkdir(parents=True, exist_ok=True)
             (target / path.name).symlink_to(path)

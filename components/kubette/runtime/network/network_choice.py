@@ -83,8 +83,8 @@ class Networks:
 
         On a real server, no pod runs before the first plugin. Here CoreDNS does, and Flannel would reuse its address.
         """
-        if directory := network._host_local_directory(str(self._settings.cni_state)):
-            ipam._show_reservations(self._settings.cni_state / pod_network.NAME, Path(directory))
+        if directory := network.host_local_directory(str(self._settings.cni_state)):
+            ipam.show_reservations(self._settings.cni_state / pod_network.NAME, Path(directory))
 
     def _choose(self) -> _Choice:
         """Read the first network file, and decide whether its plugins are needed.

@@ -313,7 +313,7 @@ class Containers:
         self, container: records.Container, resources: api_pb2.LinuxContainerResources
     ) -> control_groups.Limits:
         image = self._images.find(container.status.image_id)
-        return cgroups.limits(resources, has_stand_ins=image is not None and image._needs_more_memory)
+        return cgroups.limits(resources, has_stand_ins=image is not None and image.needs_more_memory)
 
     def _affinity(self, container: records.Container, resources: api_pb2.LinuxContainerResources) -> list[int]:
         """Return the container's CPUs if no cgroup confines it to them. Hosts rarely delegate cpusets to a user."""

@@ -42,7 +42,7 @@ def lapses(cluster_dir: layout.Layout) -> dict[str, str]:
         raise
 
 
-def _lapses_if_prompt(cluster_dir: layout.Layout) -> dict[str, str] | None:
+def lapses_if_prompt(cluster_dir: layout.Layout) -> dict[str, str] | None:
     """Return what `lapses` does, or None unless a running daemon tells it within a few seconds."""
     daemon = _connect(cluster_dir)
     if daemon is None:

@@ -146,13 +146,13 @@ class NetworkFault(Fault):
 
     def _node(self, name: str) -> placement.Node:
         own = self.cluster.machine(name).addresses
-        pods = sides._routed_to(own, self._routes)
+        pods = sides.routed_to(own, self._routes)
         present: sides.Ranges = ()
         tunnels: sides.Ranges = ()
         if self.is_on_pods:  # The switch goes by ports, and needs no addresses.
             with contextlib.suppress(OSError):
                 present = targets.in_network(self._networks[name], packet_filter.own_addresses)
-                tunnels = targets.in_network(self._networks[name], packet_filter._tunnel_addresses)
+                tunnels = targets.in_network(self._networks[name], packet_filter.tunnel_addresses)
         reachable = sides.shared(present, sides.ranges(map(str, self.cluster.networks)))
         virtual = sides.without(sides.union(reachable, tunnels), sides.ranges(own))
         return placement.Node(sides.union(sides.ranges(own), virtual), sides.without(pods, tunnels), virtual)

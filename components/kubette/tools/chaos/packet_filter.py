@@ -19,12 +19,12 @@ from kubette.tools.chaos import frames, names, placement, port_filter, sides
 Directions = Sequence[sides.Direction]
 
 DNS_PORT = 53
-_RULES = "rules"
+RULES = "rules"
 _BEFORE_POLICIES = nft.FILTER - 10
-_AFTER_SOURCE_NAT = nft.SOURCE_NAT + 10
+AFTER_SOURCE_NAT = nft.SOURCE_NAT + 10
 _BEFORE_SERVICES = nft.DESTINATION_NAT - 10
 _WITH_TRACKING = "CONFIG_NF_TABLES_INET or CONFIG_NFT_CT"
-_DROP = nft.counter() + nft.verdict(nft.DROP)
+DROP = nft.counter() + nft.verdict(nft.DROP)
 _ACCEPT = nft.verdict(nft.ACCEPT)
 _NAT_CONDITIONS = {
     placement.Nat.ANY: b"",
@@ -44,18 +44,18 @@ class Tables:
         """Drop frames as they enter these devices, unless their sender's hardware address begins as given."""
         with self._table(nft.NETDEV, "CONFIG_NF_TABLES_NETDEV") as table:
             if spared_sender:
-                table.rule(_RULES, nft.frame_source(), nft.equals(spared_sender), _ACCEPT)
-            for _, match in _matches(table, directions, _is_frame_of):
-                table.rule(_RULES, match, _DROP)
+                table.rule(RULES, nft.frame_source(), nft.equals(spared_sender), _ACCEPT)
+            for _, match in matches(table, directions, is_frame_of):
+                table.rule(RULES, match, DROP)
             for device in devices:
                 table.hooked_chain(f"from-{device}", nft.INGRESS, nft.FILTER, device=device)
-                table.rule(f"from-{device}", nft.jump(_RULES))
+                table.rule(f"from-{device}", nft.jump(RULES))
 
     def mark_senders(self, ports: Collection[int]) -> None:
         """Mark each frame that enters the switch with its port."""
         # This table comes first, because the relay to the outside takes a SYN with any mark for one of its own.
         with self._table(nft.INET, "CONFIG_NF_TABLES_INET") as table:
-            table.hooked_chain("leaving", nft.POSTROUTING, _AFTER_SOURCE_NAT)
+            table.hooked_chain("leaving", nft.POSTROUTING, AFTER_SOURCE_NAT)
             unmark = nft.mark() + nft.masked(port_filter.OTHER_MARKS) + nft.set_mark()
             table.rule("leaving", nft.leaves_by(uplink.DEVICE), unmark)
         self._mark_entering(dict.fromkeys(ports, b""))
@@ -77,9 +77,9 @@ class Tables:
     def drop_of_pods(self, directions: Directions, only_lookups: bool = False) -> None:
         """Drop pods' packets in a machine. At these hooks, a Service's address has been replaced by its endpoint's."""
         with self._table(nft.INET, _WITH_TRACKING) as table:
-            for _, match in _matches(table, directions, nft.is_of_family):
+            for _, match in matches(table, directions, nft.is_of_family):
                 for condition in _lookups() if only_lookups else [b""]:
-                    table.rule(_RULES, match, condition, _DROP)
+                    table.rule(RULES, match, condition, DROP)
             for chain, hook in (("forward", nft.FORWARD), ("input", nft.INPUT), ("output", nft.OUTPUT)):
                 table.hooked_chain(chain, hook, _BEFORE_POLICIES)
             # Connections that the machine opens to its own pods are spared, or the kubelet's probes would fail.
@@ -87,28 +87,28 @@ class Tables:
                 table.rule("output", is_from_machine, _ACCEPT)
                 table.rule("input", is_from_machine, _ACCEPT)
             for chain in ("forward", "input", "output"):
-                table.rule(chain, nft.jump(_RULES))
+                table.rule(chain, nft.jump(RULES))
 
     def mark_leaving(self, chosen: Sequence[placement.Packets], mark: int) -> None:
         """Mark packets as they leave a machine, after all NAT. Connection tracking still knows their true ends."""
         with self._table(nft.INET, _WITH_TRACKING) as table:
             # Connections that the machine opens are spared here, or the kubelet's probes would suffer.
             for is_from_machine in _opened_by_machine(table):
-                table.rule(_RULES, is_from_machine, _ACCEPT)
+                table.rule(RULES, is_from_machine, _ACCEPT)
             # With br_netfilter, bridged frames come by here too. They are taken at their ports.
-            table.rule(_RULES, nft.mark(), nft.masked(port_filter.OF_PORT), nft.differs(bytes(4)), _ACCEPT)
+            table.rule(RULES, nft.mark(), nft.masked(port_filter.OF_PORT), nft.differs(bytes(4)), _ACCEPT)
             set_mark = nft.counter() + nft.number(mark) + nft.set_mark()
             for number, packets in enumerate(chosen):
                 for match in _matches_of_connections(table, number, packets):
-                    table.rule(_RULES, match, b"" if packets.is_spared else set_mark, _ACCEPT)
-            table.hooked_chain("leaving", nft.POSTROUTING, _AFTER_SOURCE_NAT)
-            table.rule("leaving", nft.jump(_RULES))
+                    table.rule(RULES, match, b"" if packets.is_spared else set_mark, _ACCEPT)
+            table.hooked_chain("leaving", nft.POSTROUTING, AFTER_SOURCE_NAT)
+            table.rule("leaving", nft.jump(RULES))
 
     def divert_lookups(self, directions: Directions, servers: dict[Family, tuple[str, int]]) -> None:
         """Send pods' DNS queries to these servers, whichever server they were meant for."""
         with self._table(nft.INET, "CONFIG_NF_TABLES_INET or CONFIG_NFT_NAT") as table:
             table.hooked_chain("lookups", nft.PREROUTING, _BEFORE_SERVICES, "nat")
-            for family, match in _matches(table, directions, nft.is_of_family):
+            for family, match in matches(table, directions, nft.is_of_family):
                 for condition in _lookups() if family in servers else []:
                     table.rule("lookups", match, condition, nft.lead_to(*servers[family]))
 
@@ -137,8 +137,8 @@ class Tables:
     def _table(self, family: int, option: str, name: str = "") -> Iterator[nft.Batch]:
         table = nft.Batch(name or self._name, family)
         table.replace_table()
-        table.chain(_RULES)
-        table.rule(_RULES, nft.discovers_neighbours(), _ACCEPT)  # A pod must still find its machine.
+        table.chain(RULES)
+        table.rule(RULES, nft.discovers_neighbours(), _ACCEPT)  # A pod must still find its machine.
         yield table
         try:
             table.commit()
@@ -159,7 +159,7 @@ def own_addresses() -> sides.Ranges:
         return sides.ranges(address for address in kernel.addresses() if address != ip_family.IPV6.loopback)
 
 
-def _tunnel_addresses() -> sides.Ranges:
+def tunnel_addresses() -> sides.Ranges:
     """Return the addresses from which the machine itself sends through the tunnels of a network plugin."""
     with netlink.Netlink() as kernel:
         return sides.ranges(kernel.addresses(kinds=("vxlan", "ipip", "wireguard")))
@@ -183,7 +183,7 @@ def _matches_of_connections(table: nft.Batch, number: int, packets: placement.Pa
         yield nft.is_of_family(family) + nft.is_reply(packets.is_reply) + _NAT_CONDITIONS[packets.nat] + is_between
 
 
-def _is_frame_of(family: Family) -> nft.Expression:
+def is_frame_of(family: Family) -> nft.Expression:
     return nft.frame_type() + nft.equals(frames.TYPES[family])
 
 
@@ -192,7 +192,7 @@ def _lookups() -> list[nft.Expression]:
     return [nft.protocol() + nft.equals(nft.PROTOCOLS[name]) + is_for_port for name in ("UDP", "TCP")]
 
 
-def _matches(
+def matches(
     table: nft.Batch, directions: Directions, is_of_family: Callable[[Family], nft.Expression]
 ) -> Iterator[tuple[Family, nft.Expression]]:
     """Add the sets of each direction to the table, and yield what matches its packets of each family."""

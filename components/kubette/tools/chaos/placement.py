@@ -81,7 +81,7 @@ def with_services(addresses: Ranges, snapshot: Snapshot) -> Ranges:
         endpoints = sides.ranges(snapshot.endpoints(meta.namespace(service), meta.name(service)))
         if endpoints and not sides.without(endpoints, addresses):
             cluster_ips = map(ip_family.canonical, service["spec"].get("clusterIPs") or ())
-            found += filter(ip_family._is_address, cluster_ips)
+            found += filter(ip_family.is_address, cluster_ips)
     return sides.union(addresses, sides.ranges(found))
 
 
@@ -94,7 +94,7 @@ def with_virtual_addresses(addresses: Ranges, nodes: Mapping[str, Node]) -> Rang
 def to_own_machine(directions: Sequence[Direction], node: Node, snapshot: Snapshot) -> tuple[Direction, ...]:
     """Return what a machine's pods send to the machine itself. It never leaves, so a wire takes it as it comes in."""
     found = []
-    for part in _narrowed(directions, node.pods, node.own):
+    for part in narrowed(directions, node.pods, node.own):
         # At that point, the address of a Service has not been translated yet.
         found.append(Direction(part.sources, with_services(part.destinations, snapshot)))
     return tuple(found)
@@ -125,7 +125,7 @@ def leaving(directions: Sequence[Direction], node: Node, all_pods: Ranges) -> tu
     return tuple(each for each in [*spared, *taken] if each.clients and each.servers)
 
 
-def _narrowed(directions: Sequence[Direction], sources: Ranges, destinations: Ranges) -> tuple[Direction, ...]:
+def narrowed(directions: Sequence[Direction], sources: Ranges, destinations: Ranges) -> tuple[Direction, ...]:
     narrowed = []
     for direction in directions:
         part = Direction(sides.shared(direction.sources, sources), sides.shared(direction.destinations, destinations))

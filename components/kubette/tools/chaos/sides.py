@@ -100,10 +100,10 @@ def addresses(cluster: spec.Cluster, routes: Mapping[str, str], side: Sequence[s
         found += [*cluster.switch_addresses, cluster.load_balancer_address]
     elif names.GATEWAY not in other and all(each.name in side for each in cluster.control_planes):
         found.append(cluster.load_balancer_address)  # or the others would reach the control planes through it
-    return union(ranges(found), _routed_to(own, routes))
+    return union(ranges(found), routed_to(own, routes))
 
 
-def _routed_to(machines: Collection[str], routes: Mapping[str, str]) -> Ranges:
+def routed_to(machines: Collection[str], routes: Mapping[str, str]) -> Ranges:
     """Return the pod addresses behind these addresses of machines.
 
     A plugin may give a pod an address from another node's range. The route to that one address then wins.

@@ -28,12 +28,12 @@ def program(directions: Sequence[sides.Direction], wire_prefix: bytes) -> Lines:
     lines = [(LOAD, 0, 0, SENDER), (AND, 0, 0, 0xFFFFFF00), *if_equal(int.from_bytes(wire_prefix) << 8, [IGNORE])]
     lines += [(LOAD, 0, 0, PACKET_TYPE), *if_equal(OUTGOING, [IGNORE])]
     for family in ip_family.BOTH:
-        own = _of_family(directions, family)
+        own = of_family(directions, family)
         lines += [(LOAD_HALF, 0, 0, TYPE), *if_equal(int.from_bytes(frames.TYPES[family]), own)]
     return [*lines, IGNORE]
 
 
-def _of_family(directions: Sequence[sides.Direction], family: Family) -> Lines:
+def of_family(directions: Sequence[sides.Direction], family: Family) -> Lines:
     source = SOURCE[family]
     lines = ignoring_discovery(family)
     for direction in directions:

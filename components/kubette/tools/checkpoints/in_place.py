@@ -369,7 +369,7 @@ class _DeskRollback(_Rollback):
 
     def _accept_what_follows_pods(self) -> None:
         present = self._etcd.entries
-        self._want(new_pods._controllers_slices(self._space, self._entries, present, self._rounds))
+        self._want(new_pods.controllers_slices(self._space, self._entries, present, self._rounds))
         for key in self._rounds.keys() & self._entries.keys() & present.keys():
             if new_pods.follows_pods(self._space, key, self._entries[key], present[key]):
                 self._entries[key] = present[key]

@@ -56,7 +56,7 @@ def follows_pods(space: KeySpace, key: bytes, wanted: Entry, present: Entry) -> 
     return keys.differs_only_in_status(wanted, present)
 
 
-def _controllers_slices(
+def controllers_slices(
     space: KeySpace, wanted: Mapping[bytes, Entry], present: Mapping[bytes, Entry], undone: Collection[bytes]
 ) -> dict[bytes, Entry | None]:
     """Return the EndpointSlices that the controller has created or deleted for the wanted Services.

@@ -12,7 +12,7 @@ _UNPACK = ("tar", "-C", "/tmp", "--skip-old-files", "-xf", "-")
 def restore(cluster_dir: layout.Layout, stored: storage.Stored, progress: Progress) -> None:
     if not stored.automatic_mark.exists():
         return
-    for name, pid in _running(cluster_dir).items():
+    for name, pid in running(cluster_dir).items():
         if not stored.tmp_archive(name).exists():
             continue
         with stored.tmp_archive(name).open("rb") as archive:
@@ -21,7 +21,7 @@ def restore(cluster_dir: layout.Layout, stored: storage.Stored, progress: Progre
             progress.warn(f"cannot restore /tmp of {name}: {done.output.strip()}")
 
 
-def _running(cluster_dir: layout.Layout) -> dict[str, int]:
+def running(cluster_dir: layout.Layout) -> dict[str, int]:
     if not cluster_dir.is_running():
         return {}
     with client.Control(cluster_dir) as control:

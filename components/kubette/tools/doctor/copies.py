@@ -13,7 +13,7 @@ from kubette.tools.doctor import commands, conditions, finding, reading
 from kubette.tools.doctor.conditions import control_plane, failures, nodes
 from kubette.tools.doctor.conditions.caveats import recorded
 from kubette.tools.doctor.facts import Facts
-from kubette.tools.doctor.finding import NOTE, Condition, Finding, Seen, _rule
+from kubette.tools.doctor.finding import NOTE, Condition, Finding, Seen, rule
 
 _OF_MACHINE = (
     *conditions.rules_in("host", "machines", "certificates", "etcd"),
@@ -33,14 +33,14 @@ _SUBSTITUTES = {
 _KUBECTL = re.compile(r"(^|[:;] )kubectl ")
 
 
-@_rule(failures.untried.id, NOTE, failures.untried.title)
+@rule(failures.untried.id, NOTE, failures.untried.title)
 def _untried(_: Facts) -> Iterator[Seen]:
     why = "this is a copy, which runs no pods and reaches nothing"
     what = f"{why}, so the checks of Services, DNS, pods' ports and logs, kubelets and webhooks do not apply"
     yield Seen("not tried", what, why, "check those in the original")
 
 
-@_rule("caveat", NOTE, "a copy has guessed something")
+@rule("caveat", NOTE, "a copy has guessed something")
 def _guesses(facts: Facts) -> Iterator[Seen]:
     """Give each reason one note, because a large cluster has hundreds of caveats."""
     for reason, alike in sorted(reading.grouped(recorded(facts), lambda caveat: caveat.reason).items()):

@@ -9,7 +9,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 
 from kubette.stdx import patience
-from kubette.tools.doctor.settings import _mapping
+from kubette.tools.doctor.settings import mapping
 from kubette.tools.host_view import read_text
 from kubette.tools.snapshots import reading
 
@@ -46,7 +46,7 @@ class Process:
 
 def running() -> Iterator[Process]:
     """Yield each etcd in the machine's own network. One in a pod's network is an application."""
-    for pid, words in _command_lines("etcd").items():
+    for pid, words in command_lines("etcd").items():
         if not _is_in_our_network(pid):
             continue
         process = Process(pid, _of_variables(pid) | reading.flags_of(words))
@@ -56,7 +56,7 @@ def running() -> Iterator[Process]:
         yield process
 
 
-def _command_lines(program: str) -> dict[int, list[str]]:
+def command_lines(program: str) -> dict[int, list[str]]:
     lines = {pid: read_text(f"/proc/{pid}/cmdline").replace("\0", " ").split() for pid in patience.visible_processes()}
     return {pid: words for pid, words in lines.items() if words and os.path.basename(words[0]) == program}
 
@@ -79,7 +79,7 @@ def _of_variables(pid: int) -> dict[str, str]:
 
 def _of_file(path: str) -> dict[str, str]:
     settings: dict[str, str] = {}
-    for key, value in _mapping(read_text(path)).items():
+    for key, value in mapping(read_text(path)).items():
         if key in _SECTIONS and isinstance(value, dict):
             settings |= {f"{_SECTIONS[key]}{name}": str(inner or "") for name, inner in value.items()}
         else:

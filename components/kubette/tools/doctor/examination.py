@@ -32,7 +32,7 @@ class Examination:
     cluster: str
     facts: Facts
     findings: list[Finding]
-    observed: report._Observed
+    observed: report.Observed
     checked: int  # the number of conditions that were looked for
 
     @property
@@ -65,10 +65,10 @@ def run(
     present = last_healthy.look(cluster_dir, cluster, facts.objects or {})
     api_error = facts.api_error if facts.is_running and facts.objects is None else ""
     events = errors.of_events(facts, findings) if has_failure else []
-    observed = _with_changes(report._Observed(entries, api_error, events=events), cluster_dir, facts, present)
+    observed = _with_changes(report.Observed(entries, api_error, events=events), cluster_dir, facts, present)
     is_busy = any(each.id == host.BUSY for each in findings)  # That note also hides the timeouts of a firewall.
     if (has_failure or is_busy) and any(facts.powered):
-        obstacles = machine_report._obstacles(host_view.running_machines(cluster_dir), facts.machines[0].address)
+        obstacles = machine_report.obstacles(host_view.running_machines(cluster_dir), facts.machines[0].address)
         observed = replace(observed, obstacles=obstacles)
     is_doubtful = facts.injected_faults or facts.operations or is_busy
     if remembers and not has_failure and not is_doubtful:
@@ -87,7 +87,7 @@ def _gather(cluster_dir: layout.Layout, cluster: spec.Cluster) -> Facts:
         return Facts(SYSTEM_CLOCK.host_wall(), stopped=stopped, silent=silent)
     init_pids = host_view.running_machines(cluster_dir)
     before = plumbing.components(init_pids)
-    paused = {before[pid]: pid for pid in sorted(processes._stopped_by_signal() & before.keys())}
+    paused = {before[pid]: pid for pid in sorted(processes.stopped_by_signal() & before.keys())}
     stopped |= {plumbing.name(*component): pid for component, pid in paused.items()}
     began = SYSTEM_CLOCK.monotonic()
     facts = gather.gather(cluster_dir, cluster, [name for program, name in paused if program == plumbing.INIT])
@@ -104,8 +104,8 @@ def _gather(cluster_dir: layout.Layout, cluster: spec.Cluster) -> Facts:
 
 
 def _with_changes(
-    observed: report._Observed, cluster_dir: layout.Layout, facts: Facts, present: changes.Files
-) -> report._Observed:
+    observed: report.Observed, cluster_dir: layout.Layout, facts: Facts, present: changes.Files
+) -> report.Observed:
     records = last_healthy.read(cluster_dir)
     if not records:
         return observed

@@ -232,7 +232,7 @@ class Machine:
         paths = (path for path, file in sorted(self.files.items()) if path.startswith(unit) and text in file.text)
         return next(paths, unit)
 
-    def _certificate(self, path: str) -> Certificate | None:
+    def certificate(self, path: str) -> Certificate | None:
         return next((each for each in self.certificates if each.path == path), None)
 
     def container(self, name: str) -> Container | None:

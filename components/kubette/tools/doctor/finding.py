@@ -82,7 +82,7 @@ POWERED = attrgetter("powered")
 CONTROL_PLANES = attrgetter("control_planes")
 
 
-def _rule(name: str, severity: str, title: str, over: _Subjects = lambda _: [()]) -> Callable[[_Judge], Condition]:
+def rule(name: str, severity: str, title: str, over: _Subjects = lambda _: [()]) -> Callable[[_Judge], Condition]:
     """Make a condition of the function that finds its cases.
 
     With `over`, the function judges one subject at a time: an object of that resource, or what that function yields.
@@ -99,7 +99,7 @@ def _rule(name: str, severity: str, title: str, over: _Subjects = lambda _: [()]
     return make
 
 
-def _rules_of(*modules: ModuleType) -> tuple[Condition, ...]:
+def rules_of(*modules: ModuleType) -> tuple[Condition, ...]:
     """Return the conditions of these modules in the order of their definitions, which is that of the findings."""
     return tuple(each for module in modules for each in vars(module).values() if isinstance(each, Condition))
 
@@ -128,8 +128,8 @@ def examine(facts: Facts, conditions: Iterable[Condition]) -> list[Finding]:
     found = []
     for finding, seen in cases.items():
         others = [other for other in all_faults if other is not finding]
-        is_effect = any(source != finding.id and link._covers(finding, seen.about) for source, link in effects)
-        has_cause = any(link._covers(other, cases[other].about) for link in seen.causes for other in others)
+        is_effect = any(source != finding.id and link.covers(finding, seen.about) for source, link in effects)
+        has_cause = any(link.covers(other, cases[other].about) for link in seen.causes for other in others)
         if not is_effect and not has_cause:
             found.append(finding)
     for suspect in [finding for finding in found if cases[finding].suspects]:
@@ -157,7 +157,7 @@ def _cases(facts: Facts, conditions: Iterable[Condition]) -> dict[Finding, Seen]
 def _blame(suspect: Finding, found: list[Finding], cases: dict[Finding, Seen]) -> list[Finding]:
     """Make a case as grave as what it may have caused, and withdraw the advice of those findings."""
     link = cases[suspect].suspects
-    caused = [each for each in faults(found) if link and link._covers(each, ())]
+    caused = [each for each in faults(found) if link and link.covers(each, ())]
     if not caused:
         return found
     remedy = "deal with the injected fault first, because this may come from it"

@@ -77,7 +77,7 @@ class Link:
     about: Topic | None
     sparing: tuple[str, ...]  # The findings of these conditions are never selected.
 
-    def _covers(self, finding: "Finding", about: tuple[Topic, ...]) -> bool:
+    def covers(self, finding: "Finding", about: tuple[Topic, ...]) -> bool:
         is_kind = finding.id not in self.sparing and (not self.ids or finding.id in self.ids)
         is_there = not self.at or finding.where in map(one_line, self.at)
         return is_kind and is_there and self.about in (None, *about)
@@ -95,7 +95,7 @@ def places(machine: Machine) -> tuple[str, ...]:
 def addon_places(facts: Facts, workload: Ref) -> tuple[str, ...]:
     """Return the names under which findings speak of `DNS` or `PROXY`: its workload, its Service and its pods."""
     app = "kube-dns" if workload == DNS else workload.name
-    pods = [ref("pod", pod) for pod in reading._system_pods(facts, app)]
+    pods = [ref("pod", pod) for pod in reading.system_pods(facts, app)]
     return tuple(map(str, (workload, Ref("service", app, workload.namespace), *pods)))
 
 

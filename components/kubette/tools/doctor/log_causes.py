@@ -30,10 +30,10 @@ class Cause:
 
 
 def telling_line(log: Sequence[LogLine]) -> str:
-    return shortened(_most_telling([line.text for line in log]))
+    return shortened(most_telling([line.text for line in log]))
 
 
-def _most_telling(log: Sequence[str]) -> str:
+def most_telling(log: Sequence[str]) -> str:
     """Return the line that most likely says why a program has failed. Indented lines are those of stack traces."""
     lines = [line for line in reversed(log) if line.strip()]
     outer = [line for line in lines if not line[0].isspace() and "context canceled" not in line]

@@ -52,7 +52,7 @@ def read(cluster_dir: layout.Layout, facts: Facts, has_failure: bool, probed_age
                 lines += runs[1]  # The errors of an earlier run have ended with it.
                 exits += _container_exits(machine, pod, container, runs, now)
                 started_age_s = min(started_age_s, now - container.created)
-            elif has_failure or pod_states._is_addon(pod):
+            elif has_failure or pod_states.is_addon(pod):
                 runs = _runs(root, machine, container)
                 workload_lines += runs[1]
                 workload_exits += _container_exits(machine, pod, container, runs, now)
@@ -168,5 +168,5 @@ def _ending(how: str, run: Sequence[Line]) -> str:
     telling = [line for line in last if errors.is_error(line)]
     if not telling and not _KILLED.search(how):
         telling = [line for line in last if not errors.HARMLESS.search(line.text)]
-    words = errors.message(log_causes._most_telling([line.text for line in telling]))
+    words = errors.message(log_causes.most_telling([line.text for line in telling]))
     return "exited" + (f" ({how})" if how else "") + (errors.LAST_WORDS + words if words else "")

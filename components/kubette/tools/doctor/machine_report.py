@@ -74,7 +74,7 @@ def tell(wanted: Wanted, programs: Programs) -> int:
         programs.call(["journalctl", "-b", "-u", unit, f"-n{JOURNAL_LINES}", "--no-pager", "-o", "cat"], silent=True)
     _section("kubelet")
     # Its unit takes flags from several files, which the host may not see.
-    print(*next(iter(etcd_processes._command_lines("kubelet").values()), ()), sep="\n")
+    print(*next(iter(etcd_processes.command_lines("kubelet").values()), ()), sep="\n")
     _section("containers")
     # The user's /etc/crictl.yaml may be wrong, so it counts only if the usual socket is not there.
     config = ["--config=/dev/null"] if os.path.exists("/run/containerd/containerd.sock") else []
@@ -113,7 +113,7 @@ def outputs(started: Mapping[str, on_machines.Started], timeout_s: float) -> dic
     return {name: on_machines.finish(one, deadline - SYSTEM_CLOCK.monotonic()).output for name, one in started.items()}
 
 
-def _obstacles(pids: Mapping[str, int], address: str) -> dict[str, str]:
+def obstacles(pids: Mapping[str, int], address: str) -> dict[str, str]:
     """Return each machine's settings that can stop packets. They live in its kernel, so no file shows their change."""
 
     def tell_obstacles() -> int:

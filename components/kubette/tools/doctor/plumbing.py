@@ -23,7 +23,7 @@ _TITLES = {"cluster": SUPERVISOR, "gateway": GATEWAY, "tracer": "a tracer", "cha
 
 def on_host(cluster_dir: layout.Layout) -> Iterator[tuple[str, int]]:
     """Yield the stopped daemons with their PIDs."""
-    for pid in sorted(stopped_processes._find(cluster_dir)):
+    for pid in sorted(stopped_processes.find(cluster_dir)):
         title = re.match(r"kubette: ([\w-]+)", host_view.read_text(f"/proc/{pid}/cmdline"))
         if title and title[1] in _TITLES:  # A command that its user has suspended is no failure.
             yield _TITLES[title[1]], pid

@@ -33,7 +33,7 @@ def is_serving(pod: k8s.Pod) -> bool:
     return is_active(pod) and meta.is_condition_true(pod, "Ready")
 
 
-def _is_addon(pod: k8s.Pod) -> bool:
+def is_addon(pod: k8s.Pod) -> bool:
     """Return whether a pod seems to serve the cluster, as a network plugin or an operator does."""
     has_own_account = get_in(pod, "spec", "serviceAccountName") not in (None, "default")
     return has_own_account or meta.namespace(pod).startswith("kube-") or meta.namespace(pod).endswith("-system")

@@ -101,7 +101,7 @@ def pods_of(facts: Facts, service: k8s.Service) -> list[k8s.Pod]:
     return [pod for pod in inside if selector and matches(meta.labels(pod), selector)]
 
 
-def _system_pods(facts: Facts, app: str) -> list[k8s.Pod]:
+def system_pods(facts: Facts, app: str) -> list[k8s.Pod]:
     pods = (pod for pod in facts.all(resources.PODS) if meta.namespace(pod) == "kube-system")
     return [pod for pod in pods if meta.labels(pod).get("k8s-app") == app and not meta.is_being_deleted(pod)]
 
@@ -123,7 +123,7 @@ def event_time(event: k8s.Event) -> float:
     return moment(get_in(event, "series", "lastObservedTime") or event.get("lastTimestamp") or event.get("eventTime"))
 
 
-def _events(facts: Facts, uid: str, *reasons: str) -> list[k8s.Event]:
+def events(facts: Facts, uid: str, *reasons: str) -> list[k8s.Event]:
     """Return an object's events with these reasons, the newest first."""
     events = [each for each in facts.all(resources.EVENTS) if get_in(each, "involvedObject", "uid") == uid]
     events.sort(key=event_time)
@@ -132,7 +132,7 @@ def _events(facts: Facts, uid: str, *reasons: str) -> list[k8s.Event]:
 
 def event_messages(facts: Facts, obj: k8s.KubeObject, *reasons: str) -> list[str]:
     """Return what an object's events with these reasons say, the newest first."""
-    return [each.get("message") or "" for each in _events(facts, meta.uid(obj), *reasons)]
+    return [each.get("message") or "" for each in events(facts, meta.uid(obj), *reasons)]
 
 
 def slices_by_service(slices: Iterable[k8s.EndpointSlice]) -> dict[str, list[k8s.EndpointSlice]]:

@@ -62,8 +62,8 @@ def _with_kubeadm(facts: Facts) -> list[Machine]:
 
 def _can_sign(facts: Facts, machine: Machine, authority: str = "ca") -> bool:
     """Return whether a machine has a valid CA with its key, and the API server's certificate shows it to be in use."""
-    ca = machine._certificate(f"{_PKI}/{authority}.crt")
-    serving = machine._certificate(machine.flags("kube-apiserver").get("tls-cert-file", ""))
+    ca = machine.certificate(f"{_PKI}/{authority}.crt")
+    serving = machine.certificate(machine.flags("kube-apiserver").get("tls-cert-file", ""))
     if ca is None or serving is None or machine.state != "running":
         return False
     is_in_use = authority != "ca" or serving.signer_key == ca.key
@@ -218,7 +218,7 @@ def renew_certificates(facts: Facts, machine: Machine, path: str) -> Remedy | No
 
 
 def renew_kubeconfig(facts: Facts, machine: Machine, path: str) -> Remedy | None:
-    has_client = machine._certificate(f"{path} (client certificate)")
+    has_client = machine.certificate(f"{path} (client certificate)")
     if not (_KUBECONFIGS.fullmatch(path) and has_client and _can_sign(facts, machine) and machine.runs("kubelet")):
         return None
     lines = [_MAKE_ASIDE, f"cp -a {quote(path)} $aside", command("kubeadm certs renew", posixpath.basename(path))]
@@ -226,8 +226,8 @@ def renew_kubeconfig(facts: Facts, machine: Machine, path: str) -> Remedy | None
 
 
 def copy_admin_kubeconfig(facts: Facts, machine: Machine) -> Remedy | None:
-    old = machine._certificate(f"{ROOT_KUBECONFIG} (client certificate)")
-    new = machine._certificate(f"{ADMIN_KUBECONFIG} (client certificate)")
+    old = machine.certificate(f"{ROOT_KUBECONFIG} (client certificate)")
+    new = machine.certificate(f"{ADMIN_KUBECONFIG} (client certificate)")
     users = settings.in_file(machine, ROOT_KUBECONFIG).get("users")
     is_copy = old and new and old.subject == new.subject and isinstance(users, list) and len(users) == 1
     if not is_copy or ADMIN_KUBECONFIG not in settings.working_kubeconfigs(facts, machine):

@@ -38,7 +38,7 @@ _BACKGROUND = ("stand-in-image", "caveat")  # A cluster that works has these not
 
 
 @dataclass(frozen=True, slots=True)
-class _Observed:
+class Observed:
     """What the doctor shows without judging it. `healthy_age_s` is None if the cluster was never seen healthy."""
 
     entries: Sequence[errors.Entry] = ()
@@ -65,10 +65,10 @@ def text(
     findings: Sequence[Finding],
     checked: int,
     probes: Sequence[Probe] = (),
-    observed: _Observed | None = None,
+    observed: Observed | None = None,
 ) -> str:
     """Return the evidence, then a paragraph for each fault, then the notes."""
-    lines = [_verdict(cluster, findings, checked), *_evidence(findings, probes, observed or _Observed())]
+    lines = [_verdict(cluster, findings, checked), *_evidence(findings, probes, observed or Observed())]
     for alike in grouped(faults(findings), _kind).values():
         first = alike[0]
         symptoms = list(dict.fromkeys(each.what for each in alike))
@@ -119,7 +119,7 @@ def _has_cause(findings: Sequence[Finding]) -> bool:
     return not all(finding.is_symptom for finding in gravest)
 
 
-def _evidence(findings: Sequence[Finding], probes: Sequence[Probe], observed: _Observed) -> list[str]:
+def _evidence(findings: Sequence[Finding], probes: Sequence[Probe], observed: Observed) -> list[str]:
     room = _EVIDENCE_LINES if _has_cause(findings) else _EVIDENCE_LINES_WITHOUT_CAUSE
     lines = []
     for section in _sections(findings, probes, observed, room, _LINES_MAX):
@@ -130,7 +130,7 @@ def _evidence(findings: Sequence[Finding], probes: Sequence[Probe], observed: _O
 
 
 def _sections(
-    findings: Sequence[Finding], probes: Sequence[Probe], observed: _Observed, room: int, lines_max: int
+    findings: Sequence[Finding], probes: Sequence[Probe], observed: Observed, room: int, lines_max: int
 ) -> list[_Section]:
     # The user must read this finding first, and the errors of the other cluster's objects would only invite repairs.
     if any(finding.id == foreign_data.ID for finding in findings):
@@ -186,7 +186,7 @@ def _entry(entry: errors.Entry) -> str:
     return f"{where}, {when}: {entry.text}"
 
 
-def _changed(observed: _Observed, has_failure: bool, room: int) -> list[_Section]:
+def _changed(observed: Observed, has_failure: bool, room: int) -> list[_Section]:
     changes = [*observed.changes, *observed.earlier_changes]
     if not changes and not has_failure:
         return []
@@ -229,10 +229,10 @@ def document(
     cluster: str,
     findings: Sequence[Finding],
     probes: Sequence[Probe] = (),
-    observed: _Observed | None = None,
+    observed: Observed | None = None,
     checked: int = 0,
 ) -> dict[str, object]:
-    observed = observed or _Observed()
+    observed = observed or Observed()
     sections = _sections(findings, probes, observed, _UNCUT, _UNCUT)
     fields = {
         "cluster": cluster,

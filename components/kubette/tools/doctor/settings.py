@@ -17,7 +17,7 @@ ROOT_KUBECONFIG = "/root/.kube/config"
 _KUBELET_CONFIGS = ("/var/lib/kubelet/config.yaml", "/var/lib/kubelet/kubelet-config.yaml")
 
 
-def _mapping(text: str) -> dict[str, Any]:
+def mapping(text: str) -> dict[str, Any]:
     try:
         document = go_yaml.load(text)
     except go_yaml.YamlError:
@@ -39,11 +39,11 @@ def mappings_in(value: object) -> list[dict[str, Any]]:
 def of_kubeadm(facts: Facts) -> dict[str, Any]:
     """Return the ClusterConfiguration that kubeadm has stored, if the API server lists it."""
     stored = facts.find(resources.CONFIGMAPS, "kube-system/kubeadm-config") if facts.knows("configmaps") else None
-    return _mapping(get_in(stored, "data", "ClusterConfiguration") or "")
+    return mapping(get_in(stored, "data", "ClusterConfiguration") or "")
 
 
 def in_file(machine: Machine, path: str) -> dict[str, Any]:
-    return _mapping(machine.files[path].text) if path in machine.files else {}
+    return mapping(machine.files[path].text) if path in machine.files else {}
 
 
 def kubelet_file(machine: Machine) -> str:
@@ -58,7 +58,7 @@ def of_kubelet(machine: Machine, flag: str, *keys: str) -> Any:
     return machine.flags("kubelet").get(flag) or field(in_file(machine, kubelet_file(machine)), *keys)
 
 
-def _correction(machine: Machine, flag: str, key: str) -> str:
+def correction(machine: Machine, flag: str, key: str) -> str:
     """Return the advice to correct a setting of the kubelet in the place from which it takes the setting."""
     if machine.flags("kubelet").get(flag):
         return f"correct the flag --{flag}, and restart the kubelet"
@@ -109,7 +109,7 @@ def api_address(machine: Machine) -> str:
     return machine.flags("kube-apiserver").get("advertise-address") or machine.address
 
 
-def _own_server(machine: Machine) -> str:
+def own_server(machine: Machine) -> str:
     return f"https://{ip_family.host_port(api_address(machine), machine.api_port)}"
 
 

@@ -16,7 +16,7 @@ LOG_LINES = 8
 LOG_BYTES_MAX = 8192
 NODES_MAX = 100  # the most nodes whose taints are listed
 TIMEOUT_S = 10.0
-_OF_PODS = finding._rules_of(scheduling, pods, programs)
+_OF_PODS = finding.rules_of(scheduling, pods, programs)
 
 
 async def of_pod(

@@ -33,8 +33,8 @@ def test_the_switch_does_not_do_flannels_routing_once_all_pods_have_moved():
 def test_an_address_from_another_nodes_range_belongs_to_the_node_of_its_running_pod():
     found = routes("calico", pod("first", "10.244.1.9"), pod("second", "10.244.7.1", "Succeeded"))
     assert found == plan.Routes(RANGES | {"10.244.1.9/32": FIRST.address}, frozenset(["10.244.1.9/32"]))
-    assert sides.has(sides._routed_to(FIRST.addresses, found.gateways), "10.244.1.9")
-    assert not sides.has(sides._routed_to(SECOND.addresses, found.gateways), "10.244.1.9")
+    assert sides.has(sides.routed_to(FIRST.addresses, found.gateways), "10.244.1.9")
+    assert not sides.has(sides.routed_to(SECOND.addresses, found.gateways), "10.244.1.9")
 
 
 @pytest.mark.parametrize(

@@ -119,7 +119,7 @@ def test_the_first_screen_has_the_cause_however_much_evidence_there_is() -> None
     entries = [errors.Entry((f"unit{age}",), ("a",), "failed", 2, age, 0) for age in range(40, 0, -1)]
     changed = [changes.Change(("a",), f"/{number}", "changed", ("+ x",) * 50) for number in range(9)]
     probes = [Probe(need, "x", Outcome.FAILED, "refused") for need in Need]
-    observed = report._Observed(entries, "", 60, changed)
+    observed = report.Observed(entries, "", 60, changed)
     proved = report.text("k", [CAUSE], 1, probes, observed).splitlines()
     assert proved.index("    do:   look at its log") < 23  # The lines `on:` and `note:` may follow.
     assert "The cause is unknown" not in "".join(proved)
@@ -129,7 +129,7 @@ def test_the_first_screen_has_the_cause_however_much_evidence_there_is() -> None
 
 def test_a_quotation_can_neither_control_the_terminal_nor_begin_a_line() -> None:
     evil = "a\x1b]52;c;x\x07\n    do:   rm"
-    observed = report._Observed([], "", 60, [changes.Change(("a",), evil, "new")])
+    observed = report.Observed([], "", 60, [changes.Change(("a",), evil, "new")])
     said = report.text("k", [CAUSE], 1, [Probe(Need.WRITE, evil, Outcome.FAILED, evil)], observed)
     assert all(line.isprintable() and not line.startswith("    do:   rm") for line in said.split("\n"))
     assert "\\u001b" not in json.dumps(report.document("k", [CAUSE], (), observed))
@@ -180,7 +180,7 @@ def test_a_slow_examination_does_not_take_the_first_boot_for_a_reboot(tmp_path: 
         Machine("second", uptime_s=75, started_at=recorded + 5),
     )
     facts = Facts(time.time(), machines=machines)
-    observed = examination._with_changes(report._Observed(), layout.Layout(tmp_path), facts, {})
+    observed = examination._with_changes(report.Observed(), layout.Layout(tmp_path), facts, {})
     assert observed.changes == [changes.Change(("second",), "", "rebooted")]
 
 

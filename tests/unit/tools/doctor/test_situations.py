@@ -54,7 +54,7 @@ def test_containers_that_were_not_listed_are_not_taken_for_stopped_ones() -> Non
 @pytest.mark.parametrize(("recorded", "present"), [({changes.API: {}}, {}), ({}, {changes.API: {}})])
 def test_objects_that_were_not_read_are_not_said_to_be_unchanged(tmp_path: Path, recorded: dict, present: dict) -> None:
     (tmp_path / "last-healthy.json").write_text(json.dumps([[time.time(), recorded]]))
-    observed = examination._with_changes(report._Observed(), layout.Layout(tmp_path), Facts(NOW), present)
+    observed = examination._with_changes(report.Observed(), layout.Layout(tmp_path), Facts(NOW), present)
     said = report.text("a", examine(without_api), 1, (), observed)
     assert "\nThe doctor could not compare the API's objects. Nothing else" in said
 
@@ -133,7 +133,7 @@ def test_the_events_of_a_failing_pods_predecessors_are_shown() -> None:
 
 
 def test_the_cause_is_called_unknown_only_if_no_finding_names_one() -> None:
-    crashed = report._Observed([errors.Entry(("ledger",), ("node01",), "exited", 1, 5, 5, is_exit=True)])
+    crashed = report.Observed([errors.Entry(("ledger",), ("node01",), "exited", 1, 5, 5, is_exit=True)])
     assert "The cause is unknown" in report.text("a", examine(CUT_OFF), 1)
     assert "cause is unknown" not in report.text("a", examine(CUT_OFF, UNPULLED), 1)
     assert "cause is unknown" not in report.text("a", [], 1, (), crashed)

@@ -44,10 +44,10 @@ def of_name(obj: Mapping[str, object], used_in: str = "Pod names and hostnames")
 
 def of_template(template: Field, minor: int = NEWEST_MINOR) -> list[str]:
     """Return the warnings about a template or a pod."""
-    return _warnings(template["spec"], template["metadata"]["annotations"], minor)
+    return warnings(template["spec"], template["metadata"]["annotations"], minor)
 
 
-def _warnings(spec: Field, annotations: Field, minor: int) -> list[str]:
+def warnings(spec: Field, annotations: Field, minor: int) -> list[str]:
     containers = release_rules.containers(spec)
     texts = _placement_warnings(spec, minor)
     texts += _annotation_warnings(annotations, spec)

@@ -77,7 +77,7 @@ def addresses(pod: k8s.Pod) -> list[str]:
     if pod["spec"].get("hostNetwork") or get_in(pod, "status", "phase") in ("Succeeded", "Failed"):
         return []
     listed = [each["ip"] for each in get_in(pod, "status", "podIPs") or ()]
-    return list(filter(ip_family._is_address, listed))
+    return list(filter(ip_family.is_address, listed))
 
 
 def is_left_behind(pod: k8s.Pod, installations: Installations) -> bool:

@@ -24,7 +24,7 @@ def read_installation(machine: Machine, root: Path, init_pid: int | None) -> Ins
     reserved = _names_in(disk, f"/var/lib/cni/networks/{_BUILT_IN}")
     if init_pid:  # With the real containerd, the addresses are not kept on the disk.
         reserved += _names_in(Disk(Path(f"/proc/{init_pid}/root")), f"/run/cni/{_BUILT_IN}")
-    return Installation(machine, plugin, frozenset(filter(ip_family._is_address, reserved)))
+    return Installation(machine, plugin, frozenset(filter(ip_family.is_address, reserved)))
 
 
 def _first_plugin(disk: Disk) -> str:
@@ -52,7 +52,7 @@ def advice_on_module(module: str, root: Path = Path("/")) -> str:
     if kmod.has_feature(module, root):
         return ""
     load = shell_quoting.command("sudo modprobe", module)
-    if module not in kmod._listed(root, "modules.dep"):
+    if module not in kmod.listed(root, "modules.dep"):
         return f"The host's kernel lacks the module {module}. Install a kernel that has it, and run `{load}` there"
     if module != "br_netfilter":
         return ""  # The kernel loads the others by itself when they are first used.

@@ -39,7 +39,7 @@ def wanted(
             protocol = port.get("protocol") or "TCP"
             if protocol not in ("TCP", "UDP"):
                 continue
-            destination = dataclasses.replace(_destination(service, port, slices), _excluded_nodes=excluded_nodes)
+            destination = dataclasses.replace(_destination(service, port, slices), excluded_nodes=excluded_nodes)
             found[Binding(plan.address_of(service), port["port"], protocol)] = destination
             shared = dataclasses.replace(destination, purpose=host_bindings.SHARED_PORT)
             found.setdefault(Binding(cluster.listen_address, port["port"], protocol), shared)

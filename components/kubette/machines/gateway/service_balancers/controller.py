@@ -57,7 +57,7 @@ class ServiceController:
                 self._tell(service, events.WARNING, "HostPortUnavailable", complaint)
         self._told = complaints
 
-    def _tell_nodes(self, nodes: Sequence[k8s.Node]) -> None:
+    def tell_nodes(self, nodes: Sequence[k8s.Node]) -> None:
         """Give every Service with a load balancer an event if the nodes behind it have changed."""
         included = frozenset(map(meta.name, nodes)) - excluded_nodes.excluded(nodes)
         before = self._told_nodes
@@ -76,7 +76,7 @@ class ServiceController:
             del self._writes[key]
         if plan.wants_load_balancer(service) or plan.needs_cleanup(service):
             self._controller.enqueue_key(key)
-        if cached is None and plan._belongs_to_metallb(service):
+        if cached is None and plan.belongs_to_metallb(service):
             self._resume()
 
     def _resume(self) -> None:
@@ -100,7 +100,7 @@ class ServiceController:
         if not plan.wants_load_balancer(service) or meta.is_being_deleted(service):
             return False
         # MetalLB replaces our address, and a client that has just read it would use it in vain.
-        if any(map(plan._belongs_to_metallb, self._services.list())):
+        if any(map(plan.belongs_to_metallb, self._services.list())):
             return False
         write = self._writes.get(meta.key(service))
         if write is None:

@@ -44,7 +44,7 @@ def has_foreign_status(service: k8s.Service) -> bool:
     return bool(ingress_of(service)) and not address_of(service)
 
 
-def _belongs_to_metallb(service: k8s.Service) -> bool:
+def belongs_to_metallb(service: k8s.Service) -> bool:
     """Return whether this is the Service of MetalLB's webhook, which its manifests and its chart both have."""
     return "metallb" in meta.key(service) and meta.name(service).endswith("webhook-service")
 

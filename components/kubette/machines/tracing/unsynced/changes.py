@@ -11,7 +11,7 @@ import stat
 from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
-_Key = tuple[str, str | int]
+Key = tuple[str, str | int]
 
 
 class Entry(NamedTuple):
@@ -67,7 +67,7 @@ class Pending:
 
     def __init__(self) -> None:
         self._changes: dict[int, Change] = {}
-        self._index: dict[_Key, set[int]] = collections.defaultdict(set)
+        self._index: dict[Key, set[int]] = collections.defaultdict(set)
 
     def __len__(self) -> int:
         return len(self._changes)
@@ -102,7 +102,7 @@ class Pending:
             return []
         return [self._take(number) for number in numbers]
 
-    def _take_with_earlier(self, keys: Iterable[_Key]) -> list[Change]:
+    def _take_with_earlier(self, keys: Iterable[Key]) -> list[Change]:
         taken = []
         searches = [(key, math.inf) for key in keys]
         while searches:
@@ -150,23 +150,23 @@ def describe(undone: Sequence[Change]) -> list[tuple[Step, str]]:
     return described
 
 
-def _keys_of(change: Change) -> set[_Key]:
-    keys: set[_Key] = set()
+def _keys_of(change: Change) -> set[Key]:
+    keys: set[Key] = set()
     for step in change.steps:
         keys |= {("at", step.path), ("in", posixpath.dirname(step.path))}
-        keys |= {("below", folder) for folder in _folders_above(step.path)}
+        keys |= {("below", folder) for folder in folders_above(step.path)}
         keys |= {("inode", entry.inode) for entry in (step.before, step.after) if entry and not entry.is_directory}
     return keys
 
 
-def _keys_related_to(paths: Iterable[str]) -> list[_Key]:
-    keys: list[_Key] = []
+def _keys_related_to(paths: Iterable[str]) -> list[Key]:
+    keys: list[Key] = []
     for path in paths:
         keys += [("at", path), ("below", path)]
-        keys += [("at", folder) for folder in _folders_above(path)]
+        keys += [("at", folder) for folder in folders_above(path)]
     return keys
 
 
-def _folders_above(path: str) -> Iterator[str]:
+def folders_above(path: str) -> Iterator[str]:
     while path := path.rpartition("/")[0]:
         yield path

@@ -34,7 +34,7 @@ def attributes_of(path: str, entry: Entry) -> Remains:
     return Remains(attributes=tuple(_extended_attributes(path).items()), times_ns=times_ns, flags=flags)
 
 
-def _is_synchronous(path: str) -> bool:
+def is_synchronous(path: str) -> bool:
     entry = read(path)
     return entry is not None and _has_flags(entry) and bool(inode_flags.of_path(path) & inode_flags.SYNCHRONOUS)
 

@@ -36,7 +36,7 @@ def of_write(task: int, name: str, arguments: list[int], flags: int, descriptor:
     return range(start, start + size)
 
 
-def _of_clone(task: int, arguments: list[int]) -> range:
+def of_clone(task: int, arguments: list[int]) -> range:
     """Return what FICLONERANGE replaces. A size of 0 stands for the rest of the source."""
     _, _, size, start = task_files.words_at(task, arguments[2], 4)
     return range(start, start + size if size else _END)

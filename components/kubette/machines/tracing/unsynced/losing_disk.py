@@ -227,7 +227,7 @@ class LosingDisk:
         """Treat each request of Linux AIO as the system call that does the same."""
         found = []
         for address in task_files.words_at(task, arguments[2], min(arguments[1], _AIO_REQUESTS_MAX)):
-            request = asynchronous.of_aio(task_files._bytes_at(task, address, asynchronous.IOCB.size))
+            request = asynchronous.of_aio(task_files.bytes_at(task, address, asynchronous.IOCB.size))
             if request and (file := self._files.at_descriptor(task, request.arguments[0])):
                 found.append((request, file))
         if found and self._must_wait():
@@ -310,7 +310,7 @@ class LosingDisk:
     def _clone(self, task: int, file: TaskFile, request: int, arguments: list[int]) -> Verdict | None:
         """Treat a clone, which ext4 does not have, as the copy that a program makes there."""
         if target := self._followed(file):
-            self._will_write(target, extents.WHOLE_FILE if request == _FICLONE else extents._of_clone(task, arguments))
+            self._will_write(target, extents.WHOLE_FILE if request == _FICLONE else extents.of_clone(task, arguments))
         return None
 
     def _resize(
@@ -461,7 +461,7 @@ class LosingDisk:
         self._log.sync_all()
 
     def _is_synchronous(self, path: str) -> bool:
-        return entries._is_synchronous(f"{self._paths.disk}{path}")
+        return entries.is_synchronous(f"{self._paths.disk}{path}")
 
     def _is_on_a_disk(self, file: TaskFile) -> bool:
         return file.mount is None or self._files.area.is_disk(file.mount)
@@ -515,7 +515,7 @@ def _unlisted_requests(task: int, fdinfo: str) -> str:
         return ""
     maps = Path(f"/proc/{task}/maps").read_text(errors="replace")
     size = unlisted.ENTRY.size
-    found = [task_files._bytes_at(task, address, size) for address in unlisted.addresses(fdinfo, maps)]
+    found = [task_files.bytes_at(task, address, size) for address in unlisted.addresses(fdinfo, maps)]
     return "".join(unlisted.line_of(entry) for entry in found if len(entry) == size)
 
 

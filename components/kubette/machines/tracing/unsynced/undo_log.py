@@ -172,7 +172,7 @@ class UndoLog:
         last = change.steps[-1]
         if len(change.steps) == 1 and changes.is_same_file(last.before, last.after):
             return False
-        if change.remains.link and entries._is_synchronous(change.remains.link):
+        if change.remains.link and entries.is_synchronous(change.remains.link):
             return True
         folders = {os.path.dirname(step.path) for step in change.steps}
         return any(inode_flags.of_path(self._disk + folder) & _SYNCS_ITS_NAMES for folder in folders)

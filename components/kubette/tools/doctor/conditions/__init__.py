@@ -5,11 +5,11 @@ Causes come before their effects. For example, a stopped machine comes before th
 
 import importlib
 
-from kubette.tools.doctor.finding import Condition, _rules_of
+from kubette.tools.doctor.finding import Condition, rules_of
 
 
 def rules_in(*modules: str) -> tuple[Condition, ...]:
-    return _rules_of(*(importlib.import_module(f"{__name__}.{name}") for name in modules))
+    return rules_of(*(importlib.import_module(f"{__name__}.{name}") for name in modules))
 
 
 TABLE = rules_in(

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from kubette.tools.doctor import reading, settings
 from kubette.tools.doctor.facts import Facts, Machine, Need, Outcome
 from kubette.tools.doctor.failures import Failure, classify
-from kubette.tools.doctor.finding import CONTROL_PLANES, ERROR, WARNING, Seen, _rule
+from kubette.tools.doctor.finding import CONTROL_PLANES, ERROR, WARNING, Seen, rule
 from kubette.tools.doctor.links import Component
 
 _SERVER = "kube-apiserver"
@@ -49,7 +49,7 @@ def refusals(facts: Facts) -> Iterator[Refusal]:
                 yield Refusal(machine, flag, error)
 
 
-@_rule("component-config-invalid", ERROR, "the API server refuses one of its configuration files", refusals)
+@rule("component-config-invalid", ERROR, "the API server refuses one of its configuration files", refusals)
 def invalid(_: Facts, refusal: Refusal) -> Iterator[Seen]:
     path = refusal.machine.flags(_SERVER)[refusal.flag]
     why = f"{_SERVER} exits at each start, because it refuses the file of --{refusal.flag}"
@@ -57,7 +57,7 @@ def invalid(_: Facts, refusal: Refusal) -> Iterator[Seen]:
     yield Seen(refusal.machine.name, refusal.error, why, remedy, about=(Component(_SERVER),))
 
 
-@_rule("audit-without-effect", WARNING, "auditing is set up, but no log is kept", CONTROL_PLANES)
+@rule("audit-without-effect", WARNING, "auditing is set up, but no log is kept", CONTROL_PLANES)
 def audit_without_effect(_: Facts, machine: Machine) -> Iterator[Seen]:
     flags = machine.flags(_SERVER)
     has_backend = flags.get("audit-log-path") or flags.get("audit-webhook-config-file")
@@ -80,7 +80,7 @@ def _is_lost_with_container(machine: Machine, path: str) -> bool:
     return settings.mount_point_of(manifest, path) is None
 
 
-@_rule("objects-undecryptable", ERROR, "the API server lacks the key of objects in etcd")
+@rule("objects-undecryptable", ERROR, "the API server lacks the key of objects in etcd")
 def undecryptable(facts: Facts) -> Iterator[Seen]:
     details = [probe.detail for probe in facts.tried(Need.LIST, Outcome.FAILED)]
     errors = [error for error in (facts.api_error, *details) if error]
@@ -101,7 +101,7 @@ def undecryptable(facts: Facts) -> Iterator[Seen]:
         yield Seen(machine.name, reading.last_error([told]) or told, why, remedy)
 
 
-@_rule("encryption-without-effect", WARNING, "encryption at rest is set up, but not used", CONTROL_PLANES)
+@rule("encryption-without-effect", WARNING, "encryption at rest is set up, but not used", CONTROL_PLANES)
 def identity_first(_: Facts, machine: Machine) -> Iterator[Seen]:
     path = machine.flags(_SERVER).get("encryption-provider-config", "")
     for entry in settings.mappings_in(settings.in_file(machine, path).get("resources")):
@@ -114,7 +114,7 @@ def identity_first(_: Facts, machine: Machine) -> Iterator[Seen]:
         yield Seen(machine.name, f"{names} are stored in the clear", why, remedy)
 
 
-@_rule("oidc-provider-unreachable", ERROR, "the API server cannot reach an OIDC issuer", CONTROL_PLANES)
+@rule("oidc-provider-unreachable", ERROR, "the API server cannot reach an OIDC issuer", CONTROL_PLANES)
 def oidc_unreachable(facts: Facts, machine: Machine) -> Iterator[Seen]:
     flags = machine.flags(_SERVER)
     told = [line for line in reading.recent(facts, machine.log(_SERVER)) if _OIDC_FAILURE in line]

@@ -10,7 +10,7 @@ from kubette.tools.doctor import commands, pod_states, reading
 from kubette.tools.doctor.commands import ref
 from kubette.tools.doctor.conditions import pods, programs, scheduling, workloads
 from kubette.tools.doctor.facts import Facts
-from kubette.tools.doctor.finding import WARNING, Seen, _rule
+from kubette.tools.doctor.finding import WARNING, Seen, rule
 
 _REFUSAL = "Cannot evict pod as it would violate the pod's disruption budget."
 # These know why a pod is not ready, or was not created. The most telling one comes first.
@@ -42,9 +42,9 @@ def _held_pod(facts: Facts, budget: k8s.PodDisruptionBudget) -> k8s.Pod | None:
 def _explanations(facts: Facts) -> dict[str, str]:
     """Return what the other rules say about pods and their controllers, by place."""
     found: dict[str, str] = {}
-    for rule in _EXPLAINING:
-        for seen in rule(facts):
-            is_schedulers = rule is scheduling.unschedulable  # Its later sentences are about preemption.
+    for each in _EXPLAINING:
+        for seen in each(facts):
+            is_schedulers = each is scheduling.unschedulable  # Its later sentences are about preemption.
             found.setdefault(seen.where, seen.what.partition(". ")[0] if is_schedulers else seen.what)
     return found
 
@@ -80,7 +80,7 @@ def _shortfall(
     return "no replacement has been created", ref("pdb", budget).describe()
 
 
-@_rule("budget-blocks-drain", WARNING, "a PodDisruptionBudget allows no disruption")
+@rule("budget-blocks-drain", WARNING, "a PodDisruptionBudget allows no disruption")
 def budget_blocks(facts: Facts) -> Iterator[Seen]:
     """Find budgets that no drain can ever satisfy. One that is only tight at the moment matters only during a drain."""
     explanations = functools.cache(lambda: _explanations(facts))
@@ -120,7 +120,7 @@ def budget_blocks(facts: Facts) -> Iterator[Seen]:
         yield Seen(where, _REFUSAL, why, remedy, is_error=is_error)
 
 
-@_rule("budgets-overlap", WARNING, "a pod has several PodDisruptionBudgets", resources.PODS)
+@rule("budgets-overlap", WARNING, "a pod has several PodDisruptionBudgets", resources.PODS)
 def _overlap(facts: Facts, pod: k8s.Pod) -> Iterator[Seen]:
     budgets = [each for each in facts.all(resources.PODDISRUPTIONBUDGETS) if _guards(each, pod)]
     if len(budgets) > 1:

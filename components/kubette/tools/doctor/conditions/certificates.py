@@ -14,7 +14,7 @@ from kubette.stdx import ip_family
 from kubette.tools.doctor import commands, etcd_view, evidence, failures, links, reading, remedies, settings
 from kubette.tools.doctor.facts import Certificate, Facts, Machine, Need, Outcome
 from kubette.tools.doctor.failures import Failure
-from kubette.tools.doctor.finding import CONTROL_PLANES, ERROR, MACHINES, POWERED, WARNING, Remedy, Seen, _rule
+from kubette.tools.doctor.finding import CONTROL_PLANES, ERROR, MACHINES, POWERED, WARNING, Remedy, Seen, rule
 from kubette.tools.doctor.links import Address, FilePath, link
 from kubette.tools.doctor.probes import targets
 
@@ -131,7 +131,7 @@ def _merged(find: Callable[[Facts], Iterator[Seen]]) -> Callable[[Facts], Iterat
     return merged
 
 
-@_rule("certificate-expired", ERROR, "a certificate has expired")
+@rule("certificate-expired", ERROR, "a certificate has expired")
 @_merged
 def expired(facts: Facts) -> Iterator[Seen]:
     """Report expired certificates that are in use. The cluster's clock proves that their next handshake fails."""
@@ -176,7 +176,7 @@ def _expired_authorities(facts: Facts, machine: Machine, bundle: Certificate) ->
             yield evidence.weighed(seen, proof)
 
 
-@_rule("certificate-expiring", WARNING, "a certificate expires soon")
+@rule("certificate-expiring", WARNING, "a certificate expires soon")
 @_merged
 def expiring(facts: Facts) -> Iterator[Seen]:
     for machine in facts.machines:
@@ -194,7 +194,7 @@ def expiring(facts: Facts) -> Iterator[Seen]:
                     yield Seen(machine.name, what, why, remedy)
 
 
-@_rule("certificate-not-loaded", ERROR, "a component was not restarted after a renewal", POWERED)
+@rule("certificate-not-loaded", ERROR, "a component was not restarted after a renewal", POWERED)
 def not_restarted(facts: Facts, machine: Machine) -> Iterator[Seen]:
     """Report components that are refused although their files are good. They have read them before a renewal."""
     names = [name for name in ("kube-controller-manager", "kube-scheduler") if _is_stale(facts, machine, name)]
@@ -219,7 +219,7 @@ def _is_stale(facts: Facts, machine: Machine, component: str) -> bool:
     return is_for_lease and machine.runs(component) and kubeconfig in settings.working_kubeconfigs(facts, machine)
 
 
-@_rule("certificate-signer-wrong", ERROR, "a certificate is signed by a CA that its peers do not trust", MACHINES)
+@rule("certificate-signer-wrong", ERROR, "a certificate is signed by a CA that its peers do not trust", MACHINES)
 def wrong_signer(facts: Facts, machine: Machine) -> Iterator[Seen]:
     known = _by_path(machine)
     for path, authority in _SIGNERS.items():
@@ -241,7 +241,7 @@ def _signer_key(leaf: Certificate, known: dict[str, Certificate]) -> str:
     return leaf.signer_key or (known[leaf.signer].key if leaf.signer in known else "")
 
 
-@_rule("certificate-not-trusted", ERROR, "a flag names a certificate that the peer does not trust", CONTROL_PLANES)
+@rule("certificate-not-trusted", ERROR, "a flag names a certificate that the peer does not trust", CONTROL_PLANES)
 def trust(facts: Facts, machine: Machine) -> Iterator[Seen]:
     """Report certificates that the peer's CA has not signed. They are found by flags, whatever their file names."""
     known = _by_path(machine)
@@ -259,7 +259,7 @@ def trust(facts: Facts, machine: Machine) -> Iterator[Seen]:
             yield Seen(machine.name, what, why, remedy, about=links.of_file(machine, path))
 
 
-@_rule("certificate-key-mismatch", ERROR, "a certificate and its private key do not belong together", MACHINES)
+@rule("certificate-key-mismatch", ERROR, "a certificate and its private key do not belong together", MACHINES)
 def key_mismatch(facts: Facts, machine: Machine) -> Iterator[Seen]:
     known = _by_path(machine)
     pairs = {(path, path.removesuffix(".crt") + ".key") for path in known if path.endswith(".crt")}
@@ -277,7 +277,7 @@ def key_mismatch(facts: Facts, machine: Machine) -> Iterator[Seen]:
             yield evidence.weighed(seen, proof)
 
 
-@_rule("service-account-key-mismatch", ERROR, "tokens are signed with a key that is not accepted", CONTROL_PLANES)
+@rule("service-account-key-mismatch", ERROR, "tokens are signed with a key that is not accepted", CONTROL_PLANES)
 def service_account_key(facts: Facts, machine: Machine) -> Iterator[Seen]:
     known = dict(machine.keys) | {c.path: c.key for c in machine.certificates if c.path not in machine.keys}
     # During a rotation the flag is repeated, or its file has several keys.
@@ -298,10 +298,10 @@ def service_account_key(facts: Facts, machine: Machine) -> Iterator[Seen]:
             yield evidence.weighed(Seen(machine.name, what, why, remedy), proof)
 
 
-@_rule("apiserver-certificate-names", ERROR, "kube-apiserver's certificate lacks an address in use", CONTROL_PLANES)
+@rule("apiserver-certificate-names", ERROR, "kube-apiserver's certificate lacks an address in use", CONTROL_PLANES)
 def serving_names(facts: Facts, machine: Machine) -> Iterator[Seen]:
     path = machine.flags("kube-apiserver").get("tls-cert-file", "")
-    certificate = machine._certificate(path)
+    certificate = machine.certificate(path)
     if certificate is None:
         return
     # Another control plane's own address need not be in this one's certificate.
@@ -329,7 +329,7 @@ def _refused_names(facts: Facts) -> dict[str, str]:
     return {each[1]: each[0] for each in found if each}
 
 
-@_rule("key-permissions", WARNING, "others can read a private key or a kubeconfig", MACHINES)
+@rule("key-permissions", WARNING, "others can read a private key or a kubeconfig", MACHINES)
 def permissions(_: Facts, machine: Machine) -> Iterator[Seen]:
     # A component that is not root may read its key through the file's group.
     forbidden = 0o007 if settings.has_other_users(machine) else 0o077
@@ -345,7 +345,7 @@ def _refusal(facts: Facts, machine: Machine, path: str, pattern: str) -> str | N
     return probe.detail if probe and probe.outcome is Outcome.FAILED and re.search(pattern, probe.detail) else None
 
 
-@_rule("kubeconfig-server-wrong", ERROR, "a kubeconfig points to a server or port where no API server is")
+@rule("kubeconfig-server-wrong", ERROR, "a kubeconfig points to a server or port where no API server is")
 def kubeconfig_server(facts: Facts) -> Iterator[Seen]:
     """Report a server that is none of the known ones and does not respond. A DNS name or a virtual IP may work."""
     known = {facts.endpoint, *(ip_family.host_port(settings.api_address(m), m.api_port) for m in facts.control_planes)}
@@ -381,7 +381,7 @@ def _authority_keys(facts: Facts) -> set[str]:
     return keys
 
 
-@_rule("kubeconfig-ca-mismatch", ERROR, "a kubeconfig trusts another CA than this cluster's")
+@rule("kubeconfig-ca-mismatch", ERROR, "a kubeconfig trusts another CA than this cluster's")
 def kubeconfig_authority(facts: Facts) -> Iterator[Seen]:
     keys = _authority_keys(facts)
     for machine in facts.machines if keys else ():
@@ -404,7 +404,7 @@ def _with_current_authority(facts: Facts, machine: Machine, path: str) -> Remedy
     return remedies.sign_worker_kubelet(facts, machine) if own and own.all_keys & _authority_keys(facts) else None
 
 
-@_rule("kubeconfig-client-unknown", ERROR, "a kubeconfig's client certificate is not of this cluster")
+@rule("kubeconfig-client-unknown", ERROR, "a kubeconfig's client certificate is not of this cluster")
 def kubeconfig_client(facts: Facts) -> Iterator[Seen]:
     keys = _authority_keys(facts)
     for machine in facts.machines if keys else ():

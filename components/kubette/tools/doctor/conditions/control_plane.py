@@ -12,7 +12,7 @@ from kubette.tools.doctor import commands, links, reading, remedies
 from kubette.tools.doctor.commands import ref
 from kubette.tools.doctor.facts import Facts, Machine, Need, Outcome
 from kubette.tools.doctor.failures import Failure
-from kubette.tools.doctor.finding import CONTROL_PLANES, ERROR, NOTE, WARNING, Seen, _rule
+from kubette.tools.doctor.finding import CONTROL_PLANES, ERROR, NOTE, WARNING, Seen, rule
 from kubette.tools.doctor.links import Link, Webhook, link
 from kubette.tools.doctor.probes import progress, writes
 
@@ -24,7 +24,7 @@ _MANAGER = "kube-controller-manager"
 _SIGNING_S = 10.0
 
 
-@_rule("apiserver-unreachable", ERROR, "the API server does not respond")
+@rule("apiserver-unreachable", ERROR, "the API server does not respond")
 def apiserver_down(facts: Facts) -> Iterator[Seen]:
     """Report the server once, in place of each request that it has failed, even if that began during the probes."""
     error = facts.api_error if facts.objects is None else _interruption(facts)
@@ -57,7 +57,7 @@ def _interruption(facts: Facts) -> str:
     return failed[0].detail if failed and facts.restarted_servers else ""
 
 
-@_rule("administrator-forbidden", ERROR, "the administrator has no permissions")
+@rule("administrator-forbidden", ERROR, "the administrator has no permissions")
 def administrator_forbidden(facts: Facts) -> Iterator[Seen]:
     if facts.objects is not None and "is forbidden: User" in facts.api_error and not facts.is_emptied:
         why = "the API server knows the administrator, but its authorizers do not allow this request"
@@ -65,7 +65,7 @@ def administrator_forbidden(facts: Facts) -> Iterator[Seen]:
         yield Seen("kube-apiserver", facts.api_error, why, remedy, about=(Failure.FORBIDDEN,))
 
 
-@_rule("leader-lost", ERROR, "no scheduler or no controller manager is active")
+@rule("leader-lost", ERROR, "no scheduler or no controller manager is active")
 def leader_lost(facts: Facts) -> Iterator[Seen]:
     renewing = {probe.subject for probe in facts.tried(Need.CONTROLLERS, Outcome.WORKED)}
     for name in progress.elected(facts) if facts.knows("leases") else ():
@@ -106,7 +106,7 @@ def _servers(facts: Facts) -> dict[str, releases.Release]:
     return {node: version for _, node, version in _versions(facts, "component", "kube-apiserver")}
 
 
-@_rule("component-version-skew", ERROR, "the API server does not support a controller manager's or scheduler's version")
+@rule("component-version-skew", ERROR, "the API server does not support a controller manager's or scheduler's version")
 def component_skew(facts: Facts) -> Iterator[Seen]:
     for pod, node, version in _versions(facts, "component", *LEADERS):
         # The server on its own machine is the only one that it is sure to use.
@@ -117,7 +117,7 @@ def component_skew(facts: Facts) -> Iterator[Seen]:
             yield Seen(node, what, f"{component} {against}", "kubeadm upgrade plan")
 
 
-@_rule("apiserver-version-skew", ERROR, "API servers are more than one minor version apart")
+@rule("apiserver-version-skew", ERROR, "API servers are more than one minor version apart")
 def apiservers_skew(facts: Facts) -> Iterator[Seen]:
     versions = {version: node for node, version in _servers(facts).items()}
     if versions and max(versions).minor - min(versions).minor > 1:
@@ -139,19 +139,19 @@ def _node_skew(facts: Facts, node: str, component: str, version: releases.Releas
         yield Seen(node, what, why, f"upgrade it to at most {servers[0]}")
 
 
-@_rule("kubelet-version-skew", ERROR, "a kubelet is newer, or much older, than the API server", resources.NODES)
+@rule("kubelet-version-skew", ERROR, "a kubelet is newer, or much older, than the API server", resources.NODES)
 def kubelet_skew(facts: Facts, node: k8s.Node) -> Iterator[Seen]:
     if version := _version(str(get_in(node, "status", "nodeInfo", "kubeletVersion") or "")):
         yield from _node_skew(facts, meta.name(node), "kubelet", version)
 
 
-@_rule("kube-proxy-version-skew", ERROR, "a kube-proxy is newer, or much older, than the API server")
+@rule("kube-proxy-version-skew", ERROR, "a kube-proxy is newer, or much older, than the API server")
 def proxy_skew(facts: Facts) -> Iterator[Seen]:
     for _, node, version in _versions(facts, "k8s-app", "kube-proxy"):
         yield from _node_skew(facts, node, "kube-proxy", version)
 
 
-@_rule("apiservice-unavailable", ERROR, "an aggregated API cannot be reached", resources.APISERVICES)
+@rule("apiservice-unavailable", ERROR, "an aggregated API cannot be reached", resources.APISERVICES)
 def apiservice_unavailable(facts: Facts, service: k8s.APIService) -> Iterator[Seen]:
     condition = reading.condition(service, "Available")
     if condition.get("status") != "False":
@@ -190,7 +190,7 @@ def webhook_effects(facts: Facts, name: str) -> tuple[Link, ...]:
     return tuple(effects)
 
 
-@_rule("webhook-unavailable", ERROR, "requests are refused because a webhook does not respond")
+@rule("webhook-unavailable", ERROR, "requests are refused because a webhook does not respond")
 def webhook_down(facts: Facts) -> Iterator[Seen]:
     slices = reading.slices_by_service(facts.all(resources.ENDPOINTSLICES))
     for resource, configuration, webhook in webhooks(facts) if facts.knows("services") else ():
@@ -212,7 +212,7 @@ def webhook_down(facts: Facts) -> Iterator[Seen]:
         yield Seen(f"{resource}/{configuration}", what, why, remedy, effects=effects, about=(Webhook(webhook["name"]),))
 
 
-@_rule("csr-pending", WARNING, "a certificate signing request waits for approval", resources.CERTIFICATESIGNINGREQUESTS)
+@rule("csr-pending", WARNING, "a certificate signing request waits for approval", resources.CERTIFICATESIGNINGREQUESTS)
 def csr_pending(facts: Facts, csr: k8s.CertificateSigningRequest) -> Iterator[Seen]:
     conditions = get_in(csr, "status", "conditions") or []
     # If anything approves a request automatically, it does so at once.
@@ -223,7 +223,7 @@ def csr_pending(facts: Facts, csr: k8s.CertificateSigningRequest) -> Iterator[Se
         yield Seen(str(request), "Pending", why, remedy)
 
 
-@_rule("bootstrap-token-expired", WARNING, "a bootstrap token has expired")
+@rule("bootstrap-token-expired", WARNING, "a bootstrap token has expired")
 def token_expired(facts: Facts) -> Iterator[Seen]:
     for token in reading.bootstrap_tokens(facts.all(resources.SECRETS)):
         if token.expires <= facts.now:
@@ -238,12 +238,12 @@ def _unsigned(facts: Facts) -> Iterator[k8s.CertificateSigningRequest]:
             yield request
 
 
-@_rule("csr-signer-off", ERROR, "kube-controller-manager has no CA to sign requests with", CONTROL_PLANES)
+@rule("csr-signer-off", ERROR, "kube-controller-manager has no CA to sign requests with", CONTROL_PLANES)
 def signer_off(facts: Facts, machine: Machine) -> Iterator[Seen]:
     flags = machine.flags(_MANAGER)
     if not flags or flags.get("cluster-signing-cert-file") or "$" in "".join(machine.commands[_MANAGER]):
         return
-    signers = [signer for signer, flag in progress._SIGNER_FLAGS.items() if not flags.get(flag)]
+    signers = [signer for signer, flag in progress.SIGNER_FLAGS.items() if not flags.get(flag)]
     waiting = [each for each in _unsigned(facts) if each["spec"].get("signerName") in signers]
     if waiting:
         what = f"csr/{meta.name(waiting[0])} is approved, but has no certificate"
@@ -254,13 +254,13 @@ def signer_off(facts: Facts, machine: Machine) -> Iterator[Seen]:
         yield Seen(machine.name, what, why, remedy, effects=effects)
 
 
-@_rule("csr-not-issued", NOTE, "an approved request has got no certificate", _unsigned)
+@rule("csr-not-issued", NOTE, "an approved request has got no certificate", _unsigned)
 def not_issued(facts: Facts, request: k8s.CertificateSigningRequest) -> Iterator[Seen]:
     where = f"csr/{meta.name(request)}"
     signer = request["spec"].get("signerName")
     if failed := reading.condition(request, "Failed"):
         what = f"Approved,Failed, because the signer {signer} refuses it: {failed.get('message')}"
         yield Seen(where, what, remedy="send a new request that fits the signer's rules")
-    elif signer not in progress._SIGNER_FLAGS and reading.age_s(request, facts.now) > _SIGNING_S:
+    elif signer not in progress.SIGNER_FLAGS and reading.age_s(request, facts.now) > _SIGNING_S:
         what = f"it is approved but not issued, and {signer} is not a signer of {_MANAGER}"
         yield Seen(where, what, remedy="sign it yourself, or run that signer")

@@ -11,7 +11,7 @@ from kubette.tools.doctor import reading
 from kubette.tools.doctor.commands import listed, ref
 from kubette.tools.doctor.conditions import storage
 from kubette.tools.doctor.facts import Facts
-from kubette.tools.doctor.finding import WARNING, Seen, _rule
+from kubette.tools.doctor.finding import WARNING, Seen, rule
 from kubette.tools.doctor.links import link
 
 STUCK_S = 15.0  # A controller removes its finalizer within a second or two, unless it waits for something.
@@ -43,7 +43,7 @@ def _with_finalizers(facts: Facts) -> Iterator[tuple[str, Object]]:
         yield from ((resource, obj) for obj in objects if meta.finalizers(obj))
 
 
-@_rule("crd-stuck", WARNING, "a CustomResourceDefinition is stuck in Terminating")
+@rule("crd-stuck", WARNING, "a CustomResourceDefinition is stuck in Terminating")
 def definition_stuck(facts: Facts) -> Iterator[Seen]:
     for definition in facts.listed("customresourcedefinitions"):
         if _waited_s(facts, definition) <= STUCK_S:
@@ -56,7 +56,7 @@ def definition_stuck(facts: Facts) -> Iterator[Seen]:
         yield Seen(f"crd/{name}", f"Terminating: {told}", why, _release(*instances[0]) if instances else "")
 
 
-@_rule("namespace-stuck", WARNING, "a namespace is stuck in Terminating")
+@rule("namespace-stuck", WARNING, "a namespace is stuck in Terminating")
 def namespace_stuck(facts: Facts) -> Iterator[Seen]:
     for namespace in facts.listed("namespaces"):
         if _waited_s(facts, namespace) <= NAMESPACE_STUCK_S:
@@ -84,7 +84,7 @@ def _users(facts: Facts, resource: str, obj: Object) -> list[str]:
     return [str(ref("pvc", claim)) for claim in claims if claim["spec"].get("volumeName") == meta.name(obj)]
 
 
-@_rule("object-stuck", WARNING, "finalizers keep an object from being deleted")
+@rule("object-stuck", WARNING, "finalizers keep an object from being deleted")
 def object_stuck(facts: Facts) -> Iterator[Seen]:
     # Claims and the owners of a foreground deletion rightly wait for pods that have a grace period.
     is_pod_leaving = any(_waited_s(facts, pod) < 0 for pod in facts.being_deleted.get("pods", ()))

@@ -12,7 +12,7 @@ from kubette.tools.doctor import commands, etcd_view, evidence, links, remedies,
 from kubette.tools.doctor.conditions import etcd_members
 from kubette.tools.doctor.facts import NO_RESPONSE, UNLISTED, Etcd, Facts, Machine, Need
 from kubette.tools.doctor.failures import Failure, classify
-from kubette.tools.doctor.finding import ERROR, POWERED, WARNING, Seen, _rule
+from kubette.tools.doctor.finding import ERROR, POWERED, WARNING, Seen, rule
 from kubette.tools.doctor.links import Address, Topic, link
 
 QUOTA_BYTES = 2 << 30  # etcd's own default
@@ -36,7 +36,7 @@ def _statuses(facts: Facts) -> dict[int, Object]:
     return found
 
 
-@_rule("etcd-unavailable", ERROR, "etcd does not respond, or has no quorum")
+@rule("etcd-unavailable", ERROR, "etcd does not respond, or has no quorum")
 def down(facts: Facts) -> Iterator[Seen]:
     if told := etcd_view.best(facts):
         if told.read_error:
@@ -98,7 +98,7 @@ def _too_few(facts: Facts, what: str, voters: list[Object], missing: list[Object
     return Seen("etcd", what, why, remedy, effects=effects, names_cause=not running)
 
 
-@_rule("etcd-data-dir-wrong", ERROR, "etcd's data directory is missing or empty, or has the wrong owner", POWERED)
+@rule("etcd-data-dir-wrong", ERROR, "etcd's data directory is missing or empty, or has the wrong owner", POWERED)
 def data_dir(_: Facts, machine: Machine) -> Iterator[Seen]:
     path = _host_path(machine) or ""
     if not re.fullmatch(r"/(var/lib|opt)/etcd[^/]*", path):  # The facts have no other directories.
@@ -119,7 +119,7 @@ def data_dir(_: Facts, machine: Machine) -> Iterator[Seen]:
         yield Seen(machine.name, "etcd does not respond", why, remedies.give_data_to_etcd(machine, user, path))
 
 
-@_rule("etcd-data-dir-not-mounted", ERROR, "no volume gives etcd's pod its data directory", POWERED)
+@rule("etcd-data-dir-not-mounted", ERROR, "no volume gives etcd's pod its data directory", POWERED)
 def data_dir_not_mounted(_: Facts, machine: Machine) -> Iterator[Seen]:
     inside = _data_dir(machine)
     on_machine = _host_path(machine)
@@ -137,7 +137,7 @@ def data_dir_not_mounted(_: Facts, machine: Machine) -> Iterator[Seen]:
         yield Seen(machine.name, what, "a restore into that directory has no effect", remedy, is_note=True)
 
 
-@_rule("etcd-emptied", ERROR, "etcd has lost the cluster's data", etcd_view.answers)
+@rule("etcd-emptied", ERROR, "etcd has lost the cluster's data", etcd_view.answers)
 def emptied(facts: Facts, machine: Machine, etcd: Etcd) -> Iterator[Seen]:
     if not etcd.lacks or not facts.is_emptied:
         return
@@ -162,7 +162,7 @@ def _are_peers(one: Etcd, other: Etcd) -> bool:
     return is_listed or any(member["ID"] == one.member_id for member in other.members)
 
 
-@_rule("etcd-split", ERROR, "etcd's members belong to different clusters")
+@rule("etcd-split", ERROR, "etcd's members belong to different clusters")
 def split(facts: Facts) -> Iterator[Seen]:
     clusters: list[tuple[Etcd, list[str]]] = []
     for machine, etcd in etcd_view.answers(facts):
@@ -192,7 +192,7 @@ def split(facts: Facts) -> Iterator[Seen]:
     yield Seen("etcd", "; ".join(seen), why, remedy, effects=tuple(effects))
 
 
-@_rule("etcd-permission-denied", ERROR, "etcd's authentication locks the API server out")
+@rule("etcd-permission-denied", ERROR, "etcd's authentication locks the API server out")
 def _api_server_denied(facts: Facts) -> Iterator[Seen]:
     for machine in facts.control_planes:
         error = evidence.failure(facts, machine, Failure.DENIED_BY_ETCD.value)
@@ -207,7 +207,7 @@ def _api_server_denied(facts: Facts) -> Iterator[Seen]:
         return
 
 
-@_rule("etcd-alarm", ERROR, "etcd has raised an alarm (NOSPACE, CORRUPT)")
+@rule("etcd-alarm", ERROR, "etcd has raised an alarm (NOSPACE, CORRUPT)")
 def alarm(facts: Facts) -> Iterator[Seen]:
     alarms = (etcd_view.best(facts) or Etcd()).alarms
     for kind in ("NOSPACE", "CORRUPT"):
@@ -222,7 +222,7 @@ def alarm(facts: Facts) -> Iterator[Seen]:
             yield Seen("etcd", line, "etcd has found that a member's data is corrupt", advice)
 
 
-@_rule("etcd-member-unreachable", ERROR, "a member of etcd does not respond")
+@rule("etcd-member-unreachable", ERROR, "a member of etcd does not respond")
 def member_unreachable(facts: Facts) -> Iterator[Seen]:
     etcd = etcd_view.with_quorum(facts) or Etcd()
     statuses = _statuses(facts)
@@ -255,7 +255,7 @@ def member_unreachable(facts: Facts) -> Iterator[Seen]:
         yield Seen(name, what, why, remedy, effects=etcd_view.effects_on_api(machine) if machine else (), about=about)
 
 
-@_rule("etcd-member-unstarted", ERROR, "a member was added and never started")
+@rule("etcd-member-unstarted", ERROR, "a member was added and never started")
 def unstarted(facts: Facts) -> Iterator[Seen]:
     for member in (etcd_view.with_quorum(facts) or Etcd()).members:  # Without a quorum, no member can be removed.
         if not member.get("name"):
@@ -267,7 +267,7 @@ def unstarted(facts: Facts) -> Iterator[Seen]:
             yield Seen("etcd", f"{member['ID']:x}, unstarted", why, remedy, about=tuple(map(Address, peers)))
 
 
-@_rule("etcd-learner-not-promoted", WARNING, "a learner waits to be promoted")
+@rule("etcd-learner-not-promoted", WARNING, "a learner waits to be promoted")
 def learner(facts: Facts) -> Iterator[Seen]:
     for member in (etcd_view.best(facts) or Etcd()).members:
         if member.get("isLearner") and member.get("name"):
@@ -275,7 +275,7 @@ def learner(facts: Facts) -> Iterator[Seen]:
             yield Seen(member["name"], f"{member['ID']:x}: learner, not promoted", "a learner has no vote", remedy)
 
 
-@_rule("etcd-members-even", WARNING, "an even number of members")
+@rule("etcd-members-even", WARNING, "an even number of members")
 def even(facts: Facts) -> Iterator[Seen]:
     count = len(_voters((etcd_view.with_quorum(facts) or Etcd()).members))
     if count and count % 2 == 0:
@@ -283,7 +283,7 @@ def even(facts: Facts) -> Iterator[Seen]:
         yield Seen("etcd", f"{count} voting members", why, "add one more control plane, or remove one member")
 
 
-@_rule("etcd-too-old", WARNING, "etcd is too old for upstream's API server")
+@rule("etcd-too-old", WARNING, "etcd is too old for upstream's API server")
 def _too_old(facts: Facts) -> Iterator[Seen]:
     if not facts.checks_etcd_version:
         return
@@ -293,7 +293,7 @@ def _too_old(facts: Facts) -> Iterator[Seen]:
         yield Seen("etcd", f"etcd {version} is too old", etcd_support.CONSEQUENCE, remedy)
 
 
-@_rule("etcd-near-quota", WARNING, "etcd's database is nearly full")
+@rule("etcd-near-quota", WARNING, "etcd's database is nearly full")
 def near_quota(facts: Facts) -> Iterator[Seen]:
     etcd = etcd_view.best(facts)
     values = [machine.flags("etcd").get("quota-backend-bytes", "") for machine in facts.machines]
@@ -307,7 +307,7 @@ def near_quota(facts: Facts) -> Iterator[Seen]:
             yield Seen("etcd", what, why, _MAKE_ROOM)
 
 
-@_rule("etcd-data-dir-open", WARNING, "others can read etcd's data directory", POWERED)
+@rule("etcd-data-dir-open", WARNING, "others can read etcd's data directory", POWERED)
 def data_dir_open(_: Facts, machine: Machine) -> Iterator[Seen]:
     path = _host_path(machine) or ""
     folder = machine.folders.get(path)

@@ -12,7 +12,7 @@ from kubette.tools.doctor import commands, etcd_view, failures, reading, setting
 from kubette.tools.doctor.conditions.host import is_busy
 from kubette.tools.doctor.facts import Etcd, Facts, Machine
 from kubette.tools.doctor.failures import Failure, classify
-from kubette.tools.doctor.finding import ERROR, POWERED, WARNING, Seen, _rule
+from kubette.tools.doctor.finding import ERROR, POWERED, WARNING, Seen, rule
 from kubette.tools.doctor.links import Component, link
 
 _LINES_OF_A_RESTART = 8
@@ -61,7 +61,7 @@ def rejoining(facts: Facts, machine: Machine) -> str:
     return f"the other members have a quorum, and will send it their data: {'; '.join(steps)}"
 
 
-@_rule("etcd-peer-url-wrong", ERROR, "etcd's member list has a wrong peer URL", etcd_view.answers)
+@rule("etcd-peer-url-wrong", ERROR, "etcd's member list has a wrong peer URL", etcd_view.answers)
 def _wrong_peer_url(facts: Facts, machine: Machine, etcd: Etcd) -> Iterator[Seen]:
     """Find a member whose listed peer URL leads nowhere. That does no harm until a second member is added."""
     own = next((each for each in etcd.members if each["ID"] == etcd.member_id), {})
@@ -81,7 +81,7 @@ def _wrong_peer_url(facts: Facts, machine: Machine, etcd: Etcd) -> Iterator[Seen
     yield Seen(machine.name, what, why, remedy, effects=effects)
 
 
-@_rule("etcd-member-refused", ERROR, "a member of etcd cannot start with its data, or without it", POWERED)
+@rule("etcd-member-refused", ERROR, "a member of etcd cannot start with its data, or without it", POWERED)
 def _refused(facts: Facts, machine: Machine) -> Iterator[Seen]:
     told = _last_words(machine)
     if why := next((why for words, why in _REFUSALS.items() if re.search(words, told)), None):
@@ -91,7 +91,7 @@ def _refused(facts: Facts, machine: Machine) -> Iterator[Seen]:
         yield Seen(machine.name, f"etcd: {told}", why, rejoining(facts, machine), effects=effects)
 
 
-@_rule("etcd-cluster-id-mismatch", ERROR, "a member of etcd has another cluster's ID", etcd_view.answers)
+@rule("etcd-cluster-id-mismatch", ERROR, "a member of etcd has another cluster's ID", etcd_view.answers)
 def _foreign(facts: Facts, machine: Machine, etcd: Etcd) -> Iterator[Seen]:
     """Find a member that waits for the peers of a cluster that does not exist. It serves no clients meanwhile."""
     ids = {url: answer["cluster_id"] for url, answer in etcd.peers.items() if "cluster_id" in answer}
@@ -144,7 +144,7 @@ def _blame(caller: Machine, called: Machine, url: str, error: str) -> tuple[Mach
     return suspect, f"both members run, and {called.name} is set to listen at that URL", ""
 
 
-@_rule("etcd-peer-unreachable", ERROR, "running members of etcd cannot connect to each other")
+@rule("etcd-peer-unreachable", ERROR, "running members of etcd cannot connect to each other")
 def _unreachable(facts: Facts) -> Iterator[Seen]:
     blamed: set[str] = set()
     # A certificate's error says more than the closed connection in the other direction.
@@ -169,7 +169,7 @@ def _is_wiped(machine: Machine) -> bool:
     return bool(machine.is_reset or has_failed_join) and not has_etcd
 
 
-@_rule("etcd-member-left-behind", WARNING, "a retired control plane is still a member of etcd")
+@rule("etcd-member-left-behind", WARNING, "a retired control plane is still a member of etcd")
 def _left_behind(facts: Facts) -> Iterator[Seen]:
     cluster = etcd_view.with_quorum(facts)
     for member in cluster.members if cluster and len(cluster.members) > 1 else ():
@@ -190,7 +190,7 @@ def _left_behind(facts: Facts) -> Iterator[Seen]:
             yield Seen(machine.name, what, why, f"if you are retiring the machine, {remove} before you turn it off")
 
 
-@_rule("etcd-still-forced", WARNING, "--force-new-cluster was left in place", etcd_view.answers)
+@rule("etcd-still-forced", WARNING, "--force-new-cluster was left in place", etcd_view.answers)
 def _still_forced(_: Facts, machine: Machine, etcd: Etcd) -> Iterator[Seen]:
     if not etcd.error and go_booleans.of_flag(machine.flags("etcd").get("force-new-cluster")):
         what = "etcd still has --force-new-cluster, so it drops all other members at each start"

@@ -12,7 +12,7 @@ from kubette.tools.doctor.commands import Ref, listed
 from kubette.tools.doctor.conditions import control_plane
 from kubette.tools.doctor.facts import Facts, Need, Outcome, Probe
 from kubette.tools.doctor.failures import Failure
-from kubette.tools.doctor.finding import ERROR, NOTE, Remedy, Seen, _rule
+from kubette.tools.doctor.finding import ERROR, NOTE, Remedy, Seen, rule
 from kubette.tools.doctor.links import Component, FilePath, Link, Webhook, link
 
 _OF_STORAGE = link(
@@ -43,7 +43,7 @@ def _error_of(probe: Probe) -> str:
     return gate[0] if gate else re.sub(r'"https://[^"]*"', "", probe.detail)
 
 
-@_rule("client-refused", ERROR, "a kubeconfig, kube-proxy or DNS cannot use the API server")
+@rule("client-refused", ERROR, "a kubeconfig, kube-proxy or DNS cannot use the API server")
 def client_refused(facts: Facts) -> Iterator[Seen]:
     for probe in facts.tried(Need.CLIENT, Outcome.FAILED):
         here = _places(facts, probe.machine)
@@ -76,7 +76,7 @@ def _pod_refused(facts: Facts, probe: Probe, causes: tuple[Link, ...]) -> Seen:
     return Seen(str(where), probe.detail, why, remedy, causes=causes, about=links.of_error(probe.detail))
 
 
-@_rule("list-failed", ERROR, "the objects of a kind cannot be listed")
+@rule("list-failed", ERROR, "the objects of a kind cannot be listed")
 def list_failed(facts: Facts) -> Iterator[Seen]:
     for probes in _failed(facts, Need.LIST, _error_of):
         first = probes[0]
@@ -92,7 +92,7 @@ def list_failed(facts: Facts) -> Iterator[Seen]:
         yield Seen("kube-apiserver", first.detail, why, remedy, causes=tuple(causes), about=about)
 
 
-@_rule("webhook-failing", ERROR, "a dry run fails because a webhook cannot be called")
+@rule("webhook-failing", ERROR, "a dry run fails because a webhook cannot be called")
 def webhook_failing(facts: Facts) -> Iterator[Seen]:
     # The webhook that has failed need not be the one that the dry run was meant for.
     failed = {links.webhook_in(probe.detail): probe for probe in reversed(facts.tried(Need.WRITE, Outcome.FAILED))}
@@ -107,7 +107,7 @@ def webhook_failing(facts: Facts) -> Iterator[Seen]:
         yield Seen(str(where), failed[webhook].detail, why, where.describe(), causes=causes, effects=effects)
 
 
-@_rule("write-failed", ERROR, "a dry run of a write fails")
+@rule("write-failed", ERROR, "a dry run of a write fails")
 def write_failed(facts: Facts) -> Iterator[Seen]:
     for probes in _failed(facts, Need.WRITE, _error_of):
         first = probes[0]
@@ -117,7 +117,7 @@ def write_failed(facts: Facts) -> Iterator[Seen]:
         yield Seen("kube-apiserver", first.detail, why, causes=(_OF_STORAGE, *alike), about=about)
 
 
-@_rule("controller-behind", ERROR, "a controller leaves its work undone")
+@rule("controller-behind", ERROR, "a controller leaves its work undone")
 def controller_behind(facts: Facts) -> Iterator[Seen]:
     causes = (
         link("leader-lost", at=("kube-controller-manager",)),
@@ -132,7 +132,7 @@ def controller_behind(facts: Facts) -> Iterator[Seen]:
         yield Seen("kube-controller-manager", what, why, remedy, causes=causes, about=(Component(first.subject),))
 
 
-@_rule("logs-unavailable", ERROR, "logs cannot be read from a node")
+@rule("logs-unavailable", ERROR, "logs cannot be read from a node")
 def logs_unavailable(facts: Facts) -> Iterator[Seen]:
     shown = [machine.flags("kube-apiserver").get("kubelet-client-certificate", "") for machine in facts.control_planes]
     for probe in facts.tried(Need.LOGS, Outcome.FAILED):
@@ -160,7 +160,7 @@ def _proxy_causes(facts: Facts, machine: str) -> tuple[Link, ...]:
     )
 
 
-@_rule("service-unreachable", ERROR, "a node cannot reach a Service")
+@rule("service-unreachable", ERROR, "a node cannot reach a Service")
 def service_unreachable(facts: Facts) -> Iterator[Seen]:
     for probes in _failed(facts, Need.SERVICE, lambda probe: probe.machine):
         first = probes[0]
@@ -169,7 +169,7 @@ def service_unreachable(facts: Facts) -> Iterator[Seen]:
         yield Seen(first.machine, first.detail, why, causes=causes, about=links.of_error(first.detail))
 
 
-@_rule("lookup-failed", ERROR, "a node cannot resolve the name of a Service")
+@rule("lookup-failed", ERROR, "a node cannot resolve the name of a Service")
 def lookup_failed(facts: Facts) -> Iterator[Seen]:
     for first, *_ in _failed(facts, Need.LOOKUP, lambda probe: probe.machine):
         causes = [
@@ -187,7 +187,7 @@ def lookup_failed(facts: Facts) -> Iterator[Seen]:
         yield Seen(first.machine, first.detail, why, remedy, causes=tuple(causes), about=links.of_error(first.detail))
 
 
-@_rule("probe-untried", NOTE, "something that a user needs could not be tried")
+@rule("probe-untried", NOTE, "something that a user needs could not be tried")
 def untried(facts: Facts) -> Iterator[Seen]:
     skipped = (probe for probe in facts.probes if probe.outcome is Outcome.UNTRIED)
     for probes in reading.grouped(skipped, lambda probe: probe.detail).values():

@@ -10,7 +10,7 @@ from kubette.apimachinery import meta
 from kubette.client import resources
 from kubette.tools.doctor.conditions import host, nodes
 from kubette.tools.doctor.facts import Facts
-from kubette.tools.doctor.finding import ERROR, Seen, _rule, _rules_of
+from kubette.tools.doctor.finding import ERROR, Seen, rule, rules_of
 from kubette.tools.doctor.links import link
 from kubette.tools.snapshots.origin import HISTORY, Origin
 
@@ -22,10 +22,10 @@ _WHY = (
 _WAY_BACK = "do not repair this cluster, but restore one of its own backups (see kubette restore --help)"
 _COPY = "to look at the snapshot safely, make a copy with --from (see kubette up --help)"
 _ACCEPTANCE = f"if you do want those pods to run here, delete {HISTORY} on etcd's machines"
-_OTHERS = link(sparing=tuple(each.id for each in _rules_of(host)))
+_OTHERS = link(sparing=tuple(each.id for each in rules_of(host)))
 
 
-@_rule(ID, ERROR, "etcd holds another cluster's data")
+@rule(ID, ERROR, "etcd holds another cluster's data")
 def foreign_data(facts: Facts) -> Iterator[Seen]:
     namespace = facts.find(resources.NAMESPACES, "kube-system")
     for restored in facts.restored:

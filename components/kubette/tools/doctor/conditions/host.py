@@ -5,7 +5,7 @@ from collections.abc import Iterator, Sequence
 from kubette.tools.doctor import links, reading, remedies
 from kubette.tools.doctor.facts import CONTROL_PLANE, Facts, Need, Outcome
 from kubette.tools.doctor.failures import Failure, classify
-from kubette.tools.doctor.finding import ERROR, NOTE, WARNING, Seen, _rule
+from kubette.tools.doctor.finding import ERROR, NOTE, WARNING, Seen, rule
 from kubette.tools.doctor.links import GATEWAY, link
 
 BUSY = "host-busy"
@@ -33,7 +33,7 @@ _ALL_CONSEQUENCES = (link(sparing=_UNRELATED),)
 _HELD_BACK = "other findings are left out until the disk has room"
 
 
-@_rule("fault-injected", NOTE, "a fault was injected")
+@rule("fault-injected", NOTE, "a fault was injected")
 def _fault_injected(facts: Facts) -> Iterator[Seen]:
     for command in facts.injected_faults:
         proof = facts.fault_proofs.get(command)
@@ -46,7 +46,7 @@ def _fault_injected(facts: Facts) -> Iterator[Seen]:
         yield Seen("cluster", what, why, "wait a minute, and run kubette doctor again", suspects=link(*_AFTERMATH))
 
 
-@_rule("process-stopped", ERROR, "a signal has stopped a component, or a process of kubette")
+@rule("process-stopped", ERROR, "a signal has stopped a component, or a process of kubette")
 def _stopped(facts: Facts) -> Iterator[Seen]:
     for where, pid in facts.stopped.items():
         why = "it has received a signal such as SIGSTOP"
@@ -55,7 +55,7 @@ def _stopped(facts: Facts) -> Iterator[Seen]:
         yield Seen(where, f"{where} is stopped, and responds to nothing", why, remedy, effects=effects)
 
 
-@_rule("process-unresponsive", ERROR, "the supervisor, the gateway or a PID 1 does not respond")
+@rule("process-unresponsive", ERROR, "the supervisor, the gateway or a PID 1 does not respond")
 def _silent(facts: Facts) -> Iterator[Seen]:
     for where, seen in facts.silent.items():
         if where not in facts.stopped:
@@ -65,7 +65,7 @@ def _silent(facts: Facts) -> Iterator[Seen]:
             yield Seen(where, f"{where} does not respond: {seen}", why, remedy, effects=effects)
 
 
-@_rule("installation-moved", ERROR, "kubette's checkout was moved while the cluster was running")
+@rule("installation-moved", ERROR, "kubette's checkout was moved while the cluster was running")
 def moved(facts: Facts) -> Iterator[Seen]:
     if facts.moved_installation:
         what = f"{facts.moved_installation}: no such file or directory"
@@ -73,7 +73,7 @@ def moved(facts: Facts) -> Iterator[Seen]:
         yield Seen("host", what, why, "stop the cluster and start it again from the new place")
 
 
-@_rule("kubectl-misconfigured", NOTE, "your kubeconfig does not lead to this cluster")
+@rule("kubectl-misconfigured", NOTE, "your kubeconfig does not lead to this cluster")
 def _kubectl_astray(facts: Facts) -> Iterator[Seen]:
     if facts.kubectl_complaint:
         remedy = "check $KUBECONFIG and the context, or take the cluster's own file; see kubette kubeconfig --help"
@@ -85,7 +85,7 @@ def is_busy(facts: Facts) -> bool:
     return facts.threads_per_cpu >= BUSY_THREADS_PER_CPU and not facts.fault_proofs
 
 
-@_rule(BUSY, NOTE, "the computer is too busy to tell a timeout from a fault")
+@rule(BUSY, NOTE, "the computer is too busy to tell a timeout from a fault")
 def busy(facts: Facts) -> Iterator[Seen]:
     """Say that the doctor cannot tell, in place of the findings that rest on its own timeouts."""
     late = [subject for subject, error in _errors(facts) if classify(error) is Failure.TIMEOUT]
@@ -107,7 +107,7 @@ def _errors(facts: Facts) -> Iterator[tuple[str, str]]:
             yield probe.need, probe.detail
 
 
-@_rule("operation-interrupted", ERROR, "a command of kubette was cut short")
+@rule("operation-interrupted", ERROR, "a command of kubette was cut short")
 def interrupted(facts: Facts) -> Iterator[Seen]:
     for operation in facts.operations:
         if operation["interrupted"]:
@@ -115,14 +115,14 @@ def interrupted(facts: Facts) -> Iterator[Seen]:
             yield Seen("cluster", operation["message"], why, "kubette status says how to finish it or give it up")
 
 
-@_rule("operation-under-way", NOTE, "a command of kubette is working on the cluster")
+@rule("operation-under-way", NOTE, "a command of kubette is working on the cluster")
 def under_way(facts: Facts) -> Iterator[Seen]:
     for operation in facts.operations:
         if not operation["interrupted"]:
             yield Seen("cluster", operation["message"], "another command is at work", operation["remedy"])
 
 
-@_rule("kubette-fault", WARNING, "a program of kubette crashed or had an internal error")
+@rule("kubette-fault", WARNING, "a program of kubette crashed or had an internal error")
 def logged(facts: Facts) -> Iterator[Seen]:
     """Report the faults in the logs. A program that fails in a loop gets one finding, for its latest fault."""
     by_age = sorted(facts.own_faults, key=lambda fault: fault.time)
@@ -132,14 +132,14 @@ def logged(facts: Facts) -> Iterator[Seen]:
         yield Seen(f"{fault.program} on {fault.place}", f"it {fault.kind}: {fault.text}", why, remedy)
 
 
-@_rule("host-disk-unwritable", ERROR, "the disk of the host is full or read-only")
+@rule("host-disk-unwritable", ERROR, "the disk of the host is full or read-only")
 def host_disk(facts: Facts) -> Iterator[Seen]:
     if facts.disk_fault:
         why = "the disks of all machines are in this directory, so etcd and the other components cannot write"
         yield Seen("host", facts.disk_fault, f"{why}; {_HELD_BACK}", facts.disk_remedy, effects=_ALL_CONSEQUENCES)
 
 
-@_rule("machine-disk-full", ERROR, "a component has exited because its disk is full")
+@rule("machine-disk-full", ERROR, "a component has exited because its disk is full")
 def machine_disk(facts: Facts) -> Iterator[Seen]:
     for machine in () if facts.disk_fault else facts.powered:
         for component in filter(machine.has_ended, ("kubelet", "containerd", *CONTROL_PLANE)):
@@ -151,7 +151,7 @@ def machine_disk(facts: Facts) -> Iterator[Seen]:
                 yield Seen(machine.name, f"{component}: {told}", why, remedy, effects=_ALL_CONSEQUENCES)
 
 
-@_rule("host-inotify-exhausted", WARNING, "the host has no inotify instances or watches left")
+@rule("host-inotify-exhausted", WARNING, "the host has no inotify instances or watches left")
 def inotify(facts: Facts) -> Iterator[Seen]:
     """Report that no file can be watched now, or that a program has exited for that reason."""
     errors = [machine.inotify_error for machine in facts.powered if machine.inotify_error]

@@ -7,7 +7,7 @@ from kubette.client import resources
 from kubette.stdx import ip_family
 from kubette.tools.doctor import joining, settings
 from kubette.tools.doctor.facts import Facts, Machine, Need, Outcome
-from kubette.tools.doctor.finding import ERROR, POWERED, WARNING, Seen, _rule
+from kubette.tools.doctor.finding import ERROR, POWERED, WARNING, Seen, rule
 from kubette.tools.doctor.links import Address, link
 
 _KUBEADM_CONFIG = "kube-system/kubeadm-config"
@@ -25,7 +25,7 @@ def _proof_of_absence(facts: Facts, machine: Machine, address: str) -> str:
     return found[0] if found else ""
 
 
-@_rule("advertise-address-wrong", ERROR, "a control plane lacks the address that it advertises", POWERED)
+@rule("advertise-address-wrong", ERROR, "a control plane lacks the address that it advertises", POWERED)
 def _foreign_address(facts: Facts, machine: Machine) -> Iterator[Seen]:
     address = settings.api_address(machine)
     if address == machine.address or not (proof := _proof_of_absence(facts, machine, address)):
@@ -41,7 +41,7 @@ def _foreign_address(facts: Facts, machine: Machine) -> Iterator[Seen]:
     yield Seen(machine.name, proof, why, remedy, effects=effects)
 
 
-@_rule("kubelet-identity-wrong", WARNING, "a kubelet has another user's certificate")
+@rule("kubelet-identity-wrong", WARNING, "a kubelet has another user's certificate")
 def _kubelet_identity(facts: Facts) -> Iterator[Seen]:
     embedded = f"{settings.KUBELET_KUBECONFIG} (client certificate)"
     for machine in facts.powered:
@@ -59,7 +59,7 @@ def _kubelet_identity(facts: Facts) -> Iterator[Seen]:
                 break
 
 
-@_rule("node-name-taken", WARNING, "a machine that has yet to join has the name of another node")
+@rule("node-name-taken", WARNING, "a machine that has yet to join has the name of another node")
 def _name_taken(facts: Facts) -> Iterator[Seen]:
     for machine in _unjoined(facts):
         name = machine.files["/etc/hostname"].text.strip().lower() if "/etc/hostname" in machine.files else ""
@@ -83,10 +83,10 @@ def _against_joins(facts: Facts, where: str, what: str, why: str, remedy: str) -
     return Seen(where, f"{what}; {why}", why, remedy, is_note=True)
 
 
-@_rule("cluster-info-outdated", WARNING, "joining machines are sent to an unused address")
+@rule("cluster-info-outdated", WARNING, "joining machines are sent to an unused address")
 def _published_address(facts: Facts) -> Iterator[Seen]:
     published = joining.published_url(facts)
-    known = set(map(settings._own_server, facts.control_planes))
+    known = set(map(settings.own_server, facts.control_planes))
     for machine in facts.machines:
         known |= {settings.server(machine, path) for path in (settings.ADMIN_KUBECONFIG, settings.KUBELET_KUBECONFIG)}
     if published and published not in known:
@@ -96,7 +96,7 @@ def _published_address(facts: Facts) -> Iterator[Seen]:
         yield _against_joins(facts, joining.CLUSTER_INFO, what, why, remedy)
 
 
-@_rule("join-blocked", WARNING, "a machine that has yet to join cannot reach the API", _unjoined)
+@rule("join-blocked", WARNING, "a machine that has yet to join cannot reach the API", _unjoined)
 def _join_blocked(facts: Facts, machine: Machine) -> Iterator[Seen]:
     server = joining.server(facts, machine)
     for probe in facts.tried(Need.SERVICE, Outcome.FAILED, machine.name):
@@ -111,7 +111,7 @@ def _join_blocked(facts: Facts, machine: Machine) -> Iterator[Seen]:
         yield Seen(machine.name, what, why, remedy, causes=causes, effects=effects)
 
 
-@_rule("kubeadm-config-unusable", WARNING, "one of kubeadm's ConfigMaps is missing or invalid")
+@rule("kubeadm-config-unusable", WARNING, "one of kubeadm's ConfigMaps is missing or invalid")
 def _stored_settings(facts: Facts) -> Iterator[Seen]:
     missing = [key for key in _STORED if not facts.find(resources.CONFIGMAPS, key)]
     if facts.style != "kubeadm" or len(missing) == len(_STORED):

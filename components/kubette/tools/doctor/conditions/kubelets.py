@@ -12,7 +12,7 @@ from kubette.tools.doctor import links, reading, remedies, settings
 from kubette.tools.doctor.commands import ref
 from kubette.tools.doctor.facts import Facts, Machine, Need, Outcome
 from kubette.tools.doctor.failures import OF_CONNECTION, Failure, classify
-from kubette.tools.doctor.finding import ERROR, POWERED, WARNING, Seen, _rule
+from kubette.tools.doctor.finding import ERROR, POWERED, WARNING, Seen, rule
 from kubette.tools.doctor.links import Component, link
 
 _NO_STREAMS = "kubectl logs and kubectl exec fail for the pods of this node"
@@ -24,7 +24,7 @@ _EDIT_RUNTIME = "correct /etc/containerd/config.toml, and restart containerd"
 _PLUGIN_FAILURE = re.compile(r'failed to load plugin.* error="(invalid (?:[^"\\]|\\.)*)"')
 
 
-@_rule("runtime-plugin-failed", ERROR, "containerd refuses the settings of its CRI plugin", POWERED)
+@rule("runtime-plugin-failed", ERROR, "containerd refuses the settings of its CRI plugin", POWERED)
 def plugin_failed(_: Facts, machine: Machine) -> Iterator[Seen]:
     latest_run = "\n".join(machine.journals.get("containerd", ())).rpartition("Starting containerd.service")[2]
     if (found := _PLUGIN_FAILURE.search(latest_run)) and not machine.containers:
@@ -33,7 +33,7 @@ def plugin_failed(_: Facts, machine: Machine) -> Iterator[Seen]:
         yield Seen(machine.name, what, why, _EDIT_RUNTIME)
 
 
-@_rule("runtime-sandbox-image", ERROR, "the runtime cannot pull the pause image", POWERED)
+@rule("runtime-sandbox-image", ERROR, "the runtime cannot pull the pause image", POWERED)
 def sandbox_image_missing(facts: Facts, machine: Machine) -> Iterator[Seen]:
     errors = _sandbox_errors(facts, machine)
     if told := next((error for error in errors if classify(error) is Failure.NO_SANDBOX_IMAGE), None):
@@ -69,14 +69,14 @@ def _recent_error(facts: Facts, machine: Machine, *words: str) -> str:
     return reading.last_error(told)
 
 
-@_rule("kubelet-node-ip-wrong", WARNING, "a kubelet's --node-ip is not an address of its machine", POWERED)
+@rule("kubelet-node-ip-wrong", WARNING, "a kubelet's --node-ip is not an address of its machine", POWERED)
 def node_ip_wrong(facts: Facts, machine: Machine) -> Iterator[Seen]:
     if told := _recent_error(facts, machine, "failed to validate nodeIP"):
         why = f"the kubelet has a wrong --node-ip; this machine's address is {machine.address}"
         yield Seen(machine.name, told, why, f"correct {_FLAG_FILES}, and restart the kubelet")
 
 
-@_rule("runtime-cri-disabled", ERROR, "containerd's CRI plugin is disabled")
+@rule("runtime-cri-disabled", ERROR, "containerd's CRI plugin is disabled")
 def cri_disabled(facts: Facts) -> Iterator[Seen]:
     path = "/etc/containerd/config.toml"
     for machine in facts.powered:
@@ -87,7 +87,7 @@ def cri_disabled(facts: Facts) -> Iterator[Seen]:
             yield Seen(machine.name, " ".join(found[0].split()), why, f"correct {path}, and restart containerd")
 
 
-@_rule("machine-clock-wrong", ERROR, "a machine's clock makes it refuse valid certificates", POWERED)
+@rule("machine-clock-wrong", ERROR, "a machine's clock makes it refuse valid certificates", POWERED)
 def clock_wrong(facts: Facts, machine: Machine) -> Iterator[Seen]:
     errors = "\n".join(each.detail for each in facts.tried(Need.CLIENT, Outcome.FAILED, machine.name))
     found = re.search(r"x509: .*current time (\S+) is (before|after) (\S+)", errors)
@@ -103,7 +103,7 @@ def clock_wrong(facts: Facts, machine: Machine) -> Iterator[Seen]:
         yield Seen(machine.name, found[0], why, remedy, effects=effects)
 
 
-@_rule("kubelet-bootstrap-stuck", ERROR, "a kubelet gets no client certificate")
+@rule("kubelet-bootstrap-stuck", ERROR, "a kubelet gets no client certificate")
 def bootstrap_stuck(facts: Facts) -> Iterator[Seen]:
     for machine in facts.powered if facts.knows("certificatesigningrequests") else ():
         steps = [line for line in machine.log("kubelet") if _BOOTSTRAP_STEP.search(line)]
@@ -134,7 +134,7 @@ def _bootstrap_obstacle(facts: Facts, line: str) -> tuple[str, str, str] | None:
     return None
 
 
-@_rule("node-address-wrong", ERROR, "a Node's address does not lead to its kubelet", POWERED)
+@rule("node-address-wrong", ERROR, "a Node's address does not lead to its kubelet", POWERED)
 def node_address_wrong(facts: Facts, machine: Machine) -> Iterator[Seen]:
     """Report a Node whose address leads nowhere or to another kubelet, as with Vagrant's first interface."""
     reported = get_in(facts.find(resources.NODES, machine.node_name), "status", "addresses") or ()
@@ -158,7 +158,7 @@ def _is_not_reached(facts: Facts, machine: Machine) -> bool:
     return finds_none and any(meta.is_condition_true(pod, "Ready") and not meta.is_being_deleted(pod) for pod in pods)
 
 
-@_rule("kubelet-not-registered", ERROR, "a kubelet runs, but cannot register its node")
+@rule("kubelet-not-registered", ERROR, "a kubelet runs, but cannot register its node")
 def not_registered(facts: Facts) -> Iterator[Seen]:
     for machine in facts.powered if facts.knows("nodes") else ():
         outcomes = [line for line in machine.log("kubelet") if _REGISTRATION.search(line)]
@@ -169,7 +169,7 @@ def not_registered(facts: Facts) -> Iterator[Seen]:
             yield Seen(machine.name, told, why, about=links.of_error(told))
 
 
-@_rule("kubelet-certificate-pending", ERROR, "a kubelet waits for its serving certificate", _configured)
+@rule("kubelet-certificate-pending", ERROR, "a kubelet waits for its serving certificate", _configured)
 def no_serving_certificate(facts: Facts, machine: Machine, config: dict[str, Any]) -> Iterator[Seen]:
     flags = machine.flags("kubelet")
     asks = config.get("serverTLSBootstrap") or go_booleans.of_flag(flags.get("rotate-server-certificates"))
@@ -189,11 +189,11 @@ def _serving_request(facts: Facts, machine: Machine) -> str | None:
     return meta.name(newest) if newest and not get_in(newest, "status", "conditions") else None
 
 
-@_rule("kubelet-server-closed", WARNING, "a kubelet does not serve logs and exec", _configured)
+@rule("kubelet-server-closed", WARNING, "a kubelet does not serve logs and exec", _configured)
 def server_closed(facts: Facts, machine: Machine, config: dict[str, Any]) -> Iterator[Seen]:
     if facts.works(Need.LOGS, machine.name):
         return
-    remedy = settings._correction(machine, "address", "this setting")
+    remedy = settings.correction(machine, "address", "this setting")
     if settings.of_kubelet(machine, "authorization-mode", "authorization", "mode") == "AlwaysAllow":
         remedy = "leave it closed as long as its authorization mode is AlwaysAllow, which lets every client in"
     address = str(machine.flags("kubelet").get("address") or config.get("address"))
@@ -205,7 +205,7 @@ def server_closed(facts: Facts, machine: Machine, config: dict[str, Any]) -> Ite
             yield Seen(machine.name, f"{field}: false", _NO_STREAMS, remedy)
 
 
-@_rule("kubelet-client-ca-wrong", ERROR, "a kubelet does not trust the API server")
+@rule("kubelet-client-ca-wrong", ERROR, "a kubelet does not trust the API server")
 def client_ca_wrong(facts: Facts) -> Iterator[Seen]:
     issuers = set()
     for server in facts.control_planes:
@@ -215,15 +215,15 @@ def client_ca_wrong(facts: Facts) -> Iterator[Seen]:
         if facts.works(Need.LOGS, machine.name):
             continue
         file = settings.of_kubelet(machine, "client-ca-file", "authentication", "x509", "clientCAFile")
-        authority = machine._certificate(file)
+        authority = machine.certificate(file)
         # The facts have only the first subject of a bundle.
         if authority and authority.subject not in issuers and machine.files[file].text.count("BEGIN CERT") == 1:
             why = f"this CA has not signed the API server's client certificate, so {_NO_STREAMS}"
-            remedy = settings._correction(machine, "client-ca-file", "clientCAFile")
+            remedy = settings.correction(machine, "client-ca-file", "clientCAFile")
             yield Seen(machine.name, f"clientCAFile: {file}", why, remedy)
 
 
-@_rule("static-pod-not-started", ERROR, "a static pod's container cannot be started", POWERED)
+@rule("static-pod-not-started", ERROR, "a static pod's container cannot be started", POWERED)
 def static_pod_not_started(facts: Facts, machine: Machine) -> Iterator[Seen]:
     """Report a container that never ran. It has no log, so only the kubelet's journal has the cause."""
     for manifest in machine.manifests:

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from kubette.tools.doctor import commands, etcd_view, failures, links, settings
 from kubette.tools.doctor.facts import BALANCERS, Facts, Machine, Need, Outcome, Probe
 from kubette.tools.doctor.failures import Failure, classify
-from kubette.tools.doctor.finding import ERROR, WARNING, Seen, _rule
+from kubette.tools.doctor.finding import ERROR, WARNING, Seen, rule
 from kubette.tools.doctor.links import Address, FilePath, Link, link
 
 _FOLDERS = {"haproxy": "/etc/haproxy/", "keepalived": "/etc/keepalived/", "nginx": "/etc/nginx/"}
@@ -54,7 +54,7 @@ def _balancers(facts: Facts) -> Iterator[tuple[Machine, str]]:
                 yield machine, unit
 
 
-@_rule("load-balancer-port-taken", ERROR, "a load balancer and an API server want one port", _balancers)
+@rule("load-balancer-port-taken", ERROR, "a load balancer and an API server want one port", _balancers)
 def _port_taken(_: Facts, machine: Machine, unit: str) -> Iterator[Seen]:
     is_clash_possible = machine.runs(unit) == machine.is_down("kube-apiserver") and machine.is_control_plane
     if not is_clash_possible or not (machine.runs(unit) or machine.has_ended(unit)):
@@ -78,7 +78,7 @@ def _complaint(machine: Machine, unit: str) -> str:
     return "it has failed"
 
 
-@_rule("load-balancer-failed", ERROR, "the unit of the API's load balancer has failed", _balancers)
+@rule("load-balancer-failed", ERROR, "the unit of the API's load balancer has failed", _balancers)
 def _failed(_: Facts, machine: Machine, unit: str) -> Iterator[Seen]:
     if not machine.has_ended(unit):
         return
@@ -97,10 +97,10 @@ def _state(machine: Machine, unit: str) -> str:
     return f"{unit} on {machine.name} says: {changes[-1].partition(', check duration')[0]}"
 
 
-@_rule("load-balancer-broken", ERROR, "the control plane's endpoint leads to no API server")
+@rule("load-balancer-broken", ERROR, "the control plane's endpoint leads to no API server")
 def _broken(facts: Facts) -> Iterator[Seen]:
     endpoint = f"https://{facts.endpoint}"
-    own = set(map(settings._own_server, facts.control_planes))
+    own = set(map(settings.own_server, facts.control_planes))
     working = {server for _, _, server in _requests(facts, Outcome.WORKED)}
     failed = [(machine, probe) for machine, probe, server in _requests(facts, Outcome.FAILED) if server == endpoint]
     if not failed or endpoint in own | working or not (working and facts.knows("nodes")):
@@ -123,9 +123,9 @@ def _broken(facts: Facts) -> Iterator[Seen]:
     yield Seen(facts.endpoint, first.detail, why, remedy, causes=causes, effects=tuple(effects), about=about)
 
 
-@_rule("load-balancer-bypassed", ERROR, "a client depends on one control plane, which is down")
+@rule("load-balancer-bypassed", ERROR, "a client depends on one control plane, which is down")
 def _bypassed(facts: Facts) -> Iterator[Seen]:
-    lost = {settings._own_server(each): each for each in facts.control_planes if each.is_down("kube-apiserver")}
+    lost = {settings.own_server(each): each for each in facts.control_planes if each.is_down("kube-apiserver")}
     for machine, probe, server in _requests(facts, Outcome.FAILED) if facts.knows("nodes") else ():
         if lost.get(server, machine) is machine:
             continue
@@ -146,7 +146,7 @@ def _idle_limit_s(unit: str, text: str) -> float:
     return longest.get("tunnel") or min(longest.values(), default=math.inf)
 
 
-@_rule("load-balancer-timeout-short", WARNING, "the API's load balancer cuts quiet streams", _balancers)
+@rule("load-balancer-timeout-short", WARNING, "the API's load balancer cuts quiet streams", _balancers)
 def _impatient(_: Facts, machine: Machine, unit: str) -> Iterator[Seen]:
     for path, text in _configurations(machine, unit).items():
         limit_s = _idle_limit_s(unit, text)

@@ -11,7 +11,7 @@ from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import commands, links, reading, remedies, settings
 from kubette.tools.doctor.facts import CONTROL_PLANE, HOLLOW_NODES, MANIFESTS, Facts, Machine, Need, Outcome
 from kubette.tools.doctor.failures import Failure, classify
-from kubette.tools.doctor.finding import ERROR, MACHINES, POWERED, WARNING, Remedy, Seen, _rule
+from kubette.tools.doctor.finding import ERROR, MACHINES, POWERED, WARNING, Remedy, Seen, rule
 from kubette.tools.doctor.links import Component, link
 
 _CONFIG_ERROR = re.compile(r"(failed to load [Kk]ubelet config file.*|.*KubeletConfiguration.*)")
@@ -19,14 +19,14 @@ _FOUND_CLUSTER = "set up the first control plane; see kubeadm init --help"
 _FLAG_ERROR = re.compile(r"(?:Error: )?((?:unknown flag: |invalid argument ).*|failed to parse kubelet flag.*)")
 
 
-@_rule("cluster-stopped", ERROR, "the cluster is stopped")
+@rule("cluster-stopped", ERROR, "the cluster is stopped")
 def cluster_stopped(facts: Facts) -> Iterator[Seen]:
     if not facts.is_running:
         why = "its supervisor is not running, so all machines are off"
         yield Seen("cluster", "the cluster is stopped", why, remedies.start_cluster(facts))
 
 
-@_rule("machine-off", ERROR, "a machine is off or paused", MACHINES)
+@rule("machine-off", ERROR, "a machine is off or paused", MACHINES)
 def machine_off(facts: Facts, machine: Machine) -> Iterator[Seen]:
     if facts.is_running and machine.state != "running":
         power_on = remedies.resume_machine if machine.state == "paused" else remedies.start_machine
@@ -34,7 +34,7 @@ def machine_off(facts: Facts, machine: Machine) -> Iterator[Seen]:
         yield Seen(machine.name, what, "nothing on it runs", power_on(facts, machine))
 
 
-@_rule("node-not-joined", ERROR, "a machine never became a node, or was reset")
+@rule("node-not-joined", ERROR, "a machine never became a node, or was reset")
 def not_joined(facts: Facts) -> Iterator[Seen]:
     has_begun = any(component in machine.commands for machine in facts.machines for component in CONTROL_PLANE)
     if facts.by_hand and facts.is_running and not has_begun:
@@ -97,7 +97,7 @@ def _joining(facts: Facts, machine: Machine, is_ready: bool) -> Remedy | str:
 
 def _what_a_join_needs(facts: Facts) -> str:
     """Return the correct values for the two parts of a join command that are most often wrong."""
-    authorities = (machine._certificate("/etc/kubernetes/pki/ca.crt") for machine in facts.control_planes)
+    authorities = (machine.certificate("/etc/kubernetes/pki/ca.crt") for machine in facts.control_planes)
     pins = {f"sha256:{authority.key}" for authority in authorities if authority}
     if not pins or not facts.knows("secrets"):
         return ""
@@ -106,7 +106,7 @@ def _what_a_join_needs(facts: Facts) -> str:
     return f"; the --discovery-token-ca-cert-hash of this cluster is {' or '.join(sorted(pins))}, and {valid}"
 
 
-@_rule("unit-not-loaded", ERROR, "systemd cannot load a component's unit", POWERED)
+@rule("unit-not-loaded", ERROR, "systemd cannot load a component's unit", POWERED)
 def unit_not_loaded(_: Facts, machine: Machine) -> Iterator[Seen]:
     for name, unit in machine.units.items():
         if unit.get("LoadState") in ("bad-setting", "error"):
@@ -170,7 +170,7 @@ def _stopped(machine: Machine, name: str, unit: dict[str, str]) -> Seen:
     return Seen(machine.name, state, why, remedy, causes=causes.get(classify(told), ()), about=about)
 
 
-@_rule("kubelet-config-invalid", ERROR, "the kubelet refuses its configuration file")
+@rule("kubelet-config-invalid", ERROR, "the kubelet refuses its configuration file")
 def kubelet_config(facts: Facts) -> Iterator[Seen]:
     for machine, name, unit in _units(facts, "kubelet"):
         told = _last_error(machine, name) if unit["ActiveState"] != "inactive" else ""
@@ -182,7 +182,7 @@ def kubelet_config(facts: Facts) -> Iterator[Seen]:
             yield Seen(machine.name, found[1], why, f"correct {path}, and restart the kubelet")
 
 
-@_rule("kubelet-flag-unknown", ERROR, "the kubelet is started with a flag it does not know")
+@rule("kubelet-flag-unknown", ERROR, "the kubelet is started with a flag it does not know")
 def kubelet_flags(facts: Facts) -> Iterator[Seen]:
     for machine, name, unit in _units(facts, "kubelet"):
         for line in reversed(reading.last_run(machine.journals.get(name, ()))):
@@ -192,7 +192,7 @@ def kubelet_flags(facts: Facts) -> Iterator[Seen]:
                 break
 
 
-@_rule("kubelet-not-running", ERROR, "the kubelet does not run")
+@rule("kubelet-not-running", ERROR, "the kubelet does not run")
 def kubelet_down(facts: Facts) -> Iterator[Seen]:
     known = {seen.where for find in (kubelet_config, kubelet_flags, not_joined) for seen in find(facts)}
     for machine, name, unit in _units(facts, "kubelet"):
@@ -204,13 +204,13 @@ def kubelet_down(facts: Facts) -> Iterator[Seen]:
         yield seen
 
 
-@_rule("container-runtime-not-running", ERROR, "the container runtime does not run")
+@rule("container-runtime-not-running", ERROR, "the container runtime does not run")
 def runtime_down(facts: Facts) -> Iterator[Seen]:
     for machine, name, unit in _units(facts, "containerd"):
         yield _stopped(machine, name, unit)
 
 
-@_rule("unit-not-running", ERROR, "a component that is a unit does not run")
+@rule("unit-not-running", ERROR, "a component that is a unit does not run")
 def unit_down(facts: Facts) -> Iterator[Seen]:
     for machine, name, unit in _units(facts, *CONTROL_PLANE, "kube-proxy", HOLLOW_NODES):
         # A package may bring a unit that the cluster does not use. It would compete with the pod for its ports.
@@ -219,7 +219,7 @@ def unit_down(facts: Facts) -> Iterator[Seen]:
             yield _stopped(machine, name, unit)
 
 
-@_rule("unit-file-changed", WARNING, "a unit file has changed, and systemd has not reloaded it", POWERED)
+@rule("unit-file-changed", WARNING, "a unit file has changed, and systemd has not reloaded it", POWERED)
 def unit_not_reloaded(_: Facts, machine: Machine) -> Iterator[Seen]:
     for name, unit in machine.units.items():
         if unit.get("NeedDaemonReload") == "yes" and not machine.manifest(name):
@@ -228,7 +228,7 @@ def unit_not_reloaded(_: Facts, machine: Machine) -> Iterator[Seen]:
             yield Seen(machine.name, what, why, remedies.reload_unit(machine, name))
 
 
-@_rule("unit-disabled", WARNING, "a unit that must be there after a reboot is disabled or masked", POWERED)
+@rule("unit-disabled", WARNING, "a unit that must be there after a reboot is disabled or masked", POWERED)
 def unit_disabled(facts: Facts, machine: Machine) -> Iterator[Seen]:
     for name in ("kubelet", "containerd", *(CONTROL_PLANE if facts.style == "systemd" else ())):
         unit = machine.units.get(name) or {}
@@ -239,7 +239,7 @@ def unit_disabled(facts: Facts, machine: Machine) -> Iterator[Seen]:
             yield Seen(machine.name, f"{name}.service: {state}", why, enable(machine, name))
 
 
-@_rule("static-pod-path-wrong", ERROR, "the kubelet of a control plane looks for static pods elsewhere", MACHINES)
+@rule("static-pod-path-wrong", ERROR, "the kubelet of a control plane looks for static pods elsewhere", MACHINES)
 def static_pod_path(_: Facts, machine: Machine) -> Iterator[Seen]:
     if not machine.is_control_plane or not settings.in_file(machine, settings.kubelet_file(machine)):
         return
@@ -248,11 +248,11 @@ def static_pod_path(_: Facts, machine: Machine) -> Iterator[Seen]:
     if path != MANIFESTS and is_missed:
         what = f'staticPodPath: "{path}"' if path else "staticPodPath is not set"
         why = f"the control plane's manifests are in {MANIFESTS}, but this kubelet does not look there"
-        remedy = settings._correction(machine, "pod-manifest-path", "staticPodPath")
+        remedy = settings.correction(machine, "pod-manifest-path", "staticPodPath")
         yield Seen(machine.name, what, why, remedy)
 
 
-@_rule("kubelet-cluster-dns-wrong", ERROR, "pods are given a DNS server that is not the cluster's")
+@rule("kubelet-cluster-dns-wrong", ERROR, "pods are given a DNS server that is not the cluster's")
 def cluster_dns(facts: Facts) -> Iterator[Seen]:
     service = settings.dns_service(facts)
     address = get_in(service, "spec", "clusterIP") or ""
@@ -265,5 +265,5 @@ def cluster_dns(facts: Facts) -> Iterator[Seen]:
         configured = settings.dns_server(machine)
         if ip_family.canonical(configured) != ip_family.canonical(address):
             why = f"the Service of the cluster's DNS is at {address}, but this node gives its pods another server"
-            remedy = f"{settings._correction(machine, 'cluster-dns', 'clusterDNS')}; only new pods get the new address"
+            remedy = f"{settings.correction(machine, 'cluster-dns', 'clusterDNS')}; only new pods get the new address"
             yield Seen(machine.name, f"clusterDNS: {configured or '(not set)'}", why, remedy)

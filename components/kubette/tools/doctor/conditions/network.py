@@ -14,7 +14,7 @@ from kubette.tools.doctor import commands, links, log_causes, pod_states, readin
 from kubette.tools.doctor.commands import ref
 from kubette.tools.doctor.facts import Container, Facts, Machine, Need, Outcome, Probe
 from kubette.tools.doctor.failures import Failure
-from kubette.tools.doctor.finding import ERROR, NOTE, POWERED, WARNING, Seen, _rule
+from kubette.tools.doctor.finding import ERROR, NOTE, POWERED, WARNING, Seen, rule
 from kubette.tools.doctor.links import link
 
 _COREFILE = "configmap/coredns -n kube-system"
@@ -30,7 +30,7 @@ _CNI_FAILURE = re.compile(r"failed to setup network for sandbox|cni plugin not i
 _DNS_PORT = 53
 
 
-@_rule("cni-broken", ERROR, "a node's network plugin is missing or fails")
+@rule("cni-broken", ERROR, "a node's network plugin is missing or fails")
 def cni_broken(facts: Facts) -> Iterator[Seen]:
     if reading.awaits_cni(facts) and facts.all(resources.NODES):
         what = "the nodes are NotReady until you install a network plugin, because the default one is disabled"
@@ -66,7 +66,7 @@ def _lost_traffic(facts: Facts) -> list[Probe]:
     return [one for one in facts.tried(Need.POD_TRAFFIC, Outcome.FAILED) if (one.machine, one.subject) not in known]
 
 
-@_rule("pod-traffic-blocked", ERROR, "a node does not forward the packets of its pods")
+@rule("pod-traffic-blocked", ERROR, "a node does not forward the packets of its pods")
 def _traffic_blocked(facts: Facts) -> Iterator[Seen]:
     blocked = {one.machine: one for one in _lost_traffic(facts) if one.failure is Failure.NOT_FORWARDED}
     effects = (link("pod-network-broken"), link("lookup-failed", "service-unreachable", about=Failure.TIMEOUT))
@@ -76,7 +76,7 @@ def _traffic_blocked(facts: Facts) -> Iterator[Seen]:
         yield Seen(probe.machine, f"a pod cannot reach {probe.subject}: {probe.detail}", why, remedy, effects=effects)
 
 
-@_rule("pod-network-broken", ERROR, "a pod cannot reach other pods or Services")
+@rule("pod-network-broken", ERROR, "a pod cannot reach other pods or Services")
 def _network_broken(facts: Facts) -> Iterator[Seen]:
     # Each connection may go to another endpoint, so a broken endpoint fails only some of them.
     causes = (
@@ -89,7 +89,7 @@ def _network_broken(facts: Facts) -> Iterator[Seen]:
         yield Seen(probe.machine, what, why, causes=causes, about=(probe.failure,))
 
 
-@_rule("corefile-invalid", ERROR, "CoreDNS refuses its Corefile, or detects a loop", POWERED)
+@rule("corefile-invalid", ERROR, "CoreDNS refuses its Corefile, or detects a loop", POWERED)
 def corefile_invalid(facts: Facts, machine: Machine) -> Iterator[Seen]:
     for container in machine.containers:
         if container.name == "coredns" and container.namespace == "kube-system":
@@ -116,17 +116,17 @@ def _corefile_fault(facts: Facts, container: Container) -> Iterator[Seen]:
         yield Seen(_COREFILE, reloads[-1].removeprefix("[ERROR] "), why, _EDIT_COREFILE)
 
 
-@_rule("pod-without-cluster-dns", NOTE, "a pod asks its node's nameservers")
+@rule("pod-without-cluster-dns", NOTE, "a pod asks its node's nameservers")
 def _without_cluster_dns(facts: Facts) -> Iterator[Seen]:
     """Mention one pod of each workload. Add-ons do without the cluster's DNS on purpose."""
     pods = {pod_states.owner_uid(pod): pod for pod in facts.all(resources.PODS) if pod_states.is_active(pod)}
     for pod in pods.values():
-        if not pod_states._is_addon(pod) and (cause := log_causes.of_dns_policy(pod)):
+        if not pod_states.is_addon(pod) and (cause := log_causes.of_dns_policy(pod)):
             what = f"it cannot resolve the names of Services, because {cause.why}"
             yield Seen(pod_states.where(pod), what, cause.why, f"if it needs them, {cause.advice}")
 
 
-@_rule("dns-upstream-failing", NOTE, "DNS cannot reach the server that it forwards to")
+@rule("dns-upstream-failing", NOTE, "DNS cannot reach the server that it forwards to")
 def _upstream_failing(facts: Facts) -> Iterator[Seen]:
     service = settings.dns_service(facts)
     servers = set(map(meta.uid, reading.pods_of(facts, service))) if service else set()
@@ -137,7 +137,7 @@ def _upstream_failing(facts: Facts) -> Iterator[Seen]:
         yield Seen("kube-system/coredns", what)
 
 
-@_rule("node-port-taken", WARNING, "a node port is in use on the host")
+@rule("node-port-taken", WARNING, "a node port is in use on the host")
 def port_taken(facts: Facts) -> Iterator[Seen]:
     for port in facts.surroundings.get("failedNodePorts") or ():
         where = f"node port {port['port']}/{port['protocol']}"
@@ -145,7 +145,7 @@ def port_taken(facts: Facts) -> Iterator[Seen]:
         yield Seen(where, "it does not respond on the host", port["error"], remedy)
 
 
-@_rule("network-policies-without-effect", WARNING, "the kernel cannot enforce network policies")
+@rule("network-policies-without-effect", WARNING, "the kernel cannot enforce network policies")
 def policies_without_effect(facts: Facts) -> Iterator[Seen]:
     refusal = facts.surroundings.get("policyRefusal")
     if refusal and facts.all(resources.NETWORKPOLICIES):
@@ -185,7 +185,7 @@ def _covers(ports: Sequence[k8s.NetworkPolicyPort] | None, server: k8s.Pod, prot
     return not ports
 
 
-@_rule("network-policy-blocks-dns", WARNING, "an egress policy does not allow DNS")
+@rule("network-policy-blocks-dns", WARNING, "an egress policy does not allow DNS")
 def policy_blocks_dns(facts: Facts) -> Iterator[Seen]:
     service = settings.dns_service(facts)
     servers = reading.pods_of(facts, service) if service else []
@@ -193,9 +193,9 @@ def policy_blocks_dns(facts: Facts) -> Iterator[Seen]:
         policies = pod_states.policies(facts, pod, "Egress")
         if not policies or not pod["spec"].get("dnsPolicy", "ClusterFirst").startswith("ClusterFirst"):
             continue
-        rules = [rule for policy in policies for rule in policy["spec"].get("egress") or ()]
-        for_dns = [rule for rule in rules if _covers(rule.get("ports"), servers[0], "UDP", _DNS_PORT)]
-        if any(_admits(facts, rule.get("to"), meta.namespace(pod), servers) for rule in for_dns):
+        rules = [entry for policy in policies for entry in policy["spec"].get("egress") or ()]
+        for_dns = [entry for entry in rules if _covers(entry.get("ports"), servers[0], "UDP", _DNS_PORT)]
+        if any(_admits(facts, entry.get("to"), meta.namespace(pod), servers) for entry in for_dns):
             continue
         why = "the rules that allow UDP port 53 select no DNS pod" if for_dns else "no egress rule allows UDP port 53"
         label = f"kubernetes.io/metadata.name={meta.namespace(servers[0])}"
@@ -210,17 +210,17 @@ def _why_closed(facts: Facts, server: k8s.Pod, port: k8s.ServicePort) -> str | N
     if number is None:
         return None
     policies = pod_states.policies(facts, server, "Ingress")
-    rules = [rule for policy in policies for rule in policy["spec"].get("ingress") or ()]
-    for_port = [rule for rule in rules if _covers(rule.get("ports"), server, port.get("protocol", "TCP"), number)]
+    rules = [entry for policy in policies for entry in policy["spec"].get("ingress") or ()]
+    for_port = [entry for entry in rules if _covers(entry.get("ports"), server, port.get("protocol", "TCP"), number)]
     if not for_port:
         return f"no ingress rule allows the pods' own port {number}"
     clients = [pod for pod in facts.all(resources.PODS) if pod_states.is_active(pod) and pod is not server]
-    if any(_admits(facts, rule.get("from"), meta.namespace(server), clients) for rule in for_port):
+    if any(_admits(facts, entry.get("from"), meta.namespace(server), clients) for entry in for_port):
         return None
     return "its ingress rules match no pod that exists"
 
 
-@_rule("network-policy-blocks-service", NOTE, "network policies let no pod use a Service", resources.SERVICES)
+@rule("network-policy-blocks-service", NOTE, "network policies let no pod use a Service", resources.SERVICES)
 def _blocks_service(facts: Facts, service: k8s.Service) -> Iterator[Seen]:
     server = next(filter(pod_states.is_serving, reading.pods_of(facts, service)), None)
     if server is None or not (policies := pod_states.policies(facts, server, "Ingress")):

@@ -11,7 +11,7 @@ from kubette.tools.doctor import links, reading, remedies, settings
 from kubette.tools.doctor.commands import ref, subject
 from kubette.tools.doctor.facts import Facts, Machine, Need
 from kubette.tools.doctor.failures import Failure, classify
-from kubette.tools.doctor.finding import ERROR, POWERED, WARNING, Remedy, Seen, _rule
+from kubette.tools.doctor.finding import ERROR, POWERED, WARNING, Remedy, Seen, rule
 from kubette.tools.doctor.links import Topic, link
 
 _PRESSURES = ("MemoryPressure", "DiskPressure", "PIDPressure", "NetworkUnavailable")
@@ -19,7 +19,7 @@ _NO_REPORT = "no report of its kubelet arrives"
 STARTING_S = 20.0  # the time that a new pod, DaemonSet or namespace gets to start
 
 
-@_rule("node-missing", ERROR, "a machine has joined, but has no Node")
+@rule("node-missing", ERROR, "a machine has joined, but has no Node")
 def missing(facts: Facts) -> Iterator[Seen]:
     for machine in facts.powered if facts.knows("nodes") else ():
         own = machine.flags("kubelet").get("kubeconfig")
@@ -32,7 +32,7 @@ def missing(facts: Facts) -> Iterator[Seen]:
             yield Seen(machine.name, f'nodes "{machine.node_name}" not found', why, remedy)
 
 
-@_rule("node-not-ready", ERROR, "a node is NotReady", resources.NODES)
+@rule("node-not-ready", ERROR, "a node is NotReady", resources.NODES)
 def not_ready(facts: Facts, node: k8s.Node) -> Iterator[Seen]:
     name = meta.key(node)
     ready = reading.condition(node, "Ready")
@@ -56,7 +56,7 @@ def not_ready(facts: Facts, node: k8s.Node) -> Iterator[Seen]:
     yield Seen(f"node/{name}", what, why, remedy, about=(classify(message),), names_cause=why != _NO_REPORT)
 
 
-@_rule("node-cordoned", WARNING, "a node is cordoned", resources.NODES)
+@rule("node-cordoned", WARNING, "a node is cordoned", resources.NODES)
 def cordoned(facts: Facts, node: k8s.Node) -> Iterator[Seen]:
     if get_in(node, "spec", "unschedulable"):
         name = meta.key(node)
@@ -66,7 +66,7 @@ def cordoned(facts: Facts, node: k8s.Node) -> Iterator[Seen]:
         yield Seen(f"node/{name}", what, why, remedy)
 
 
-@_rule("node-pressure", ERROR, "a node is short of memory, disk, processes or network", resources.NODES)
+@rule("node-pressure", ERROR, "a node is short of memory, disk, processes or network", resources.NODES)
 def pressure(_: Facts, node: k8s.Node) -> Iterator[Seen]:
     for kind in _PRESSURES:
         condition = reading.condition(node, kind)
@@ -76,7 +76,7 @@ def pressure(_: Facts, node: k8s.Node) -> Iterator[Seen]:
             yield Seen(str(where), what, "the node reports this itself", where.describe())
 
 
-@_rule("node-without-pod-cidr", ERROR, "a node has no range of pod addresses")
+@rule("node-without-pod-cidr", ERROR, "a node has no range of pod addresses")
 def pod_cidr(facts: Facts) -> Iterator[Seen]:
     flags = [machine.flags("kube-controller-manager") for machine in facts.control_planes]
     allocates = any(go_booleans.of_flag(each.get("allocate-node-cidrs")) for each in flags)
@@ -106,7 +106,7 @@ def _why_no_pod_cidr(facts: Facts, node: k8s.Node, allocates: bool) -> tuple[str
     return "kube-controller-manager has not given it a range of pod addresses", ""
 
 
-@_rule("dns-down", ERROR, "the cluster's DNS is missing, scaled to 0 or not available")
+@rule("dns-down", ERROR, "the cluster's DNS is missing, scaled to 0 or not available")
 def dns_down(facts: Facts) -> Iterator[Seen]:
     if not (facts.knows("services") and facts.knows("deployments")) or facts.works(Need.LOOKUP):
         return
@@ -139,7 +139,7 @@ def dns_down(facts: Facts) -> Iterator[Seen]:
         yield Seen("kube-system/coredns", what, why, remedy, about=about, names_cause=not about)
 
 
-@_rule("kube-proxy-crash-loop", ERROR, "kube-proxy exits at each start", POWERED)
+@rule("kube-proxy-crash-loop", ERROR, "kube-proxy exits at each start", POWERED)
 def proxy_crashing(_: Facts, machine: Machine) -> Iterator[Seen]:
     container = machine.container("kube-proxy")
     if container and container.state == "CONTAINER_EXITED":
@@ -151,7 +151,7 @@ def proxy_crashing(_: Facts, machine: Machine) -> Iterator[Seen]:
             yield Seen(machine.name, told, why, remedy, about=(classify(told),))
 
 
-@_rule("kube-proxy-missing", ERROR, "no kube-proxy runs on a node")
+@rule("kube-proxy-missing", ERROR, "no kube-proxy runs on a node")
 def proxy_missing(facts: Facts) -> Iterator[Seen]:
     if not facts.knows("daemonsets") or facts.style != "kubeadm" or not facts.wants_proxy:
         return
@@ -162,7 +162,7 @@ def proxy_missing(facts: Facts) -> Iterator[Seen]:
         remedy = remedies.install_proxy(facts) or "install it; see kubeadm init phase addon kube-proxy --help"
         yield Seen("kube-system/kube-proxy", 'daemonsets.apps "kube-proxy" not found', why, remedy, names_cause=True)
         return
-    pods = reading._system_pods(facts, "kube-proxy")
+    pods = reading.system_pods(facts, "kube-proxy")
     running = {get_in(pod, "spec", "nodeName") for pod in pods if get_in(pod, "status", "phase") == "Running"}
     lacking = {machine.node_name for machine in facts.powered} - running
     for node in facts.all(resources.NODES):

@@ -10,7 +10,7 @@ from kubette.tools.doctor import pod_states, reading
 from kubette.tools.doctor.conditions import references
 from kubette.tools.doctor.facts import Facts
 from kubette.tools.doctor.failures import classify
-from kubette.tools.doctor.finding import ERROR, WARNING, Seen, _rule
+from kubette.tools.doctor.finding import ERROR, WARNING, Seen, rule
 
 _STUCK_S = 30.0
 _OUT_OF_SERVICE = "node.kubernetes.io/out-of-service with the effect NoExecute, which releases its pods and volumes"
@@ -27,7 +27,7 @@ def _waiting(facts: Facts, *reasons: str) -> Iterator[tuple[k8s.Pod, k8s.Contain
             yield pod, status, waiting
 
 
-@_rule("pod-image-not-found", ERROR, "a pod's image cannot be pulled")
+@rule("pod-image-not-found", ERROR, "a pod's image cannot be pulled")
 def image(facts: Facts) -> Iterator[Seen]:
     for pod, status, waiting in _waiting(facts, *_PULL_FAILURES):
         wanted = status.get("image") or ""
@@ -55,7 +55,7 @@ def _missing_object(facts: Facts, pod: k8s.Pod, message: str) -> str | None:
     return None
 
 
-@_rule("pod-config-missing", ERROR, "a container lacks a ConfigMap, a Secret or a setting")
+@rule("pod-config-missing", ERROR, "a container lacks a ConfigMap, a Secret or a setting")
 def config_error(facts: Facts) -> Iterator[Seen]:
     for pod, status, waiting in _waiting(facts, "CreateContainerConfigError", "CreateContainerError"):
         message = waiting.get("message") or ""
@@ -63,7 +63,7 @@ def config_error(facts: Facts) -> Iterator[Seen]:
         yield Seen(pod_states.where(pod), f"{waiting['reason']}: {message}", why, pod_states.describe(pod))
 
 
-@_rule("pod-hook-waiting", WARNING, "a postStart hook does not return")
+@rule("pod-hook-waiting", WARNING, "a postStart hook does not return")
 def _hook_waiting(facts: Facts) -> Iterator[Seen]:
     for pod, status, waiting in _waiting(facts, *_STARTING):
         has_hook = get_in(pod_states.container_of(pod, status), "lifecycle", "postStart")
@@ -74,14 +74,14 @@ def _hook_waiting(facts: Facts) -> Iterator[Seen]:
             yield Seen(pod_states.where(pod), waiting["reason"], why, "let the hook return")
 
 
-@_rule("pod-volume-missing", ERROR, "a pod's volume or sandbox cannot be set up")
+@rule("pod-volume-missing", ERROR, "a pod's volume or sandbox cannot be set up")
 def mount(facts: Facts) -> Iterator[Seen]:
     pending = {meta.key(pod): pod for pod, _, _ in _waiting(facts, *_STARTING)}
     seen = {}
     for pod in pending.values():
         if meta.is_condition_true(pod, "PodReadyToStartContainers"):
             continue  # Its volumes and its sandbox are there by now.
-        for event in reversed(reading._events(facts, meta.uid(pod), *_SETUP_FAILURES)):
+        for event in reversed(reading.events(facts, meta.uid(pod), *_SETUP_FAILURES)):
             message = str(event.get("message"))
             why = _missing_object(facts, pod, message) or "its containers wait for this, and the kubelet keeps trying"
             # Each attempt has a new sandbox, whose id would make the same failure look like another.
@@ -91,7 +91,7 @@ def mount(facts: Facts) -> Iterator[Seen]:
     yield from seen.values()
 
 
-@_rule("pod-stuck-terminating", WARNING, "a pod is stuck in Terminating", resources.PODS)
+@rule("pod-stuck-terminating", WARNING, "a pod is stuck in Terminating", resources.PODS)
 def stuck_terminating(facts: Facts, pod: k8s.Pod) -> Iterator[Seen]:
     metadata = pod["metadata"]
     due = reading.moment(metadata.get("deletionTimestamp"))

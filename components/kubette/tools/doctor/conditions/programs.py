@@ -9,7 +9,7 @@ from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import commands, log_causes, pod_states, reading
 from kubette.tools.doctor.commands import ref
 from kubette.tools.doctor.facts import CONTROL_PLANE, Facts, LogLine
-from kubette.tools.doctor.finding import ERROR, NOTE, WARNING, Seen, _rule
+from kubette.tools.doctor.finding import ERROR, NOTE, WARNING, Seen, rule
 from kubette.tools.doctor.links import link
 
 _RECENT_S = 45.0  # Most clients try again within this time.
@@ -137,7 +137,7 @@ def _is_init(pod: k8s.Pod, status: k8s.ContainerStatus) -> bool:
     return any(each.get("restartPolicy") != "Always" for each in own)
 
 
-@_rule("pod-crash-loop", ERROR, "a container exits after each start", pod_states.containers)
+@rule("pod-crash-loop", ERROR, "a container exits after each start", pod_states.containers)
 def crash_loop(facts: Facts, pod: k8s.Pod, status: k8s.ContainerStatus) -> Iterator[Seen]:
     # The control plane's pods are diagnosed from their machine's files, which show more.
     is_control_plane = facts.style == "kubeadm" and meta.labels(pod).get("component") in CONTROL_PLANE
@@ -148,7 +148,7 @@ def crash_loop(facts: Facts, pod: k8s.Pod, status: k8s.ContainerStatus) -> Itera
         yield Seen(pod_states.where(pod), what, cause.why, cause.advice)
 
 
-@_rule("pod-not-ready", WARNING, "a pod's readiness probe fails", pod_states.reported)
+@rule("pod-not-ready", WARNING, "a pod's readiness probe fails", pod_states.reported)
 def not_ready(facts: Facts, pod: k8s.Pod) -> Iterator[Seen]:
     ready = reading.condition(pod, "Ready")
     waits = any(get_in(status, "state", "waiting") for status in reading.container_statuses(pod))
@@ -169,7 +169,7 @@ def not_ready(facts: Facts, pod: k8s.Pod) -> Iterator[Seen]:
         yield Seen(where, f"Running, not Ready: {told}", why, pod_states.describe(pod), causes=causes)
 
 
-@_rule("pod-liveness-failing", WARNING, "a pod is killed by its liveness or startup probe", pod_states.containers)
+@rule("pod-liveness-failing", WARNING, "a pod is killed by its liveness or startup probe", pod_states.containers)
 def restarting(facts: Facts, pod: k8s.Pod, status: k8s.ContainerStatus) -> Iterator[Seen]:
     """Report a container that a probe has killed, until it has lived twice as long as the last time."""
     if _is_looping(facts, pod, status) or meta.namespace(pod) == "kube-system":
@@ -179,7 +179,7 @@ def restarting(facts: Facts, pod: k8s.Pod, status: k8s.ContainerStatus) -> Itera
         yield Seen(pod_states.where(pod), f"{_ending(status)}, and was restarted", cause.why, cause.advice)
 
 
-@_rule("pod-init-waiting", WARNING, "an init container does not finish", pod_states.containers)
+@rule("pod-init-waiting", WARNING, "an init container does not finish", pod_states.containers)
 def _init_waiting(facts: Facts, pod: k8s.Pod, status: k8s.ContainerStatus) -> Iterator[Seen]:
     if _is_init(pod, status) and _running_s(facts, status) > _WAITING_S:
         what = f"Init: {status['name']} has been running for {_running_s(facts, status):.0f} s"
@@ -204,7 +204,7 @@ def _failed_pods(facts: Facts) -> list[k8s.Pod]:
     return sorted((pod for pod in failed if not meta.is_being_deleted(pod)), key=meta.creation_timestamp)
 
 
-@_rule("job-failed", WARNING, "a Job has failed")
+@rule("job-failed", WARNING, "a Job has failed")
 def _job_failed(facts: Facts) -> Iterator[Seen]:
     """Report failed Jobs. Of a CronJob's, only the last one that has finished counts."""
     jobs = sorted(facts.all(resources.JOBS), key=meta.creation_timestamp)
@@ -221,7 +221,7 @@ def _job_failed(facts: Facts) -> Iterator[Seen]:
         yield Seen(str(name), f"{failure.get('reason')}: {failure.get('message')}", cause.why, cause.advice)
 
 
-@_rule("pod-held-by-sidecar", NOTE, "one container keeps a pod from completing", pod_states.containers)
+@rule("pod-held-by-sidecar", NOTE, "one container keeps a pod from completing", pod_states.containers)
 def _held_by_sidecar(facts: Facts, pod: k8s.Pod, status: k8s.ContainerStatus) -> Iterator[Seen]:
     ended = get_in(status, "state", "terminated") or {}
     done_s = facts.now - reading.moment(ended.get("finishedAt")) if ended.get("reason") == "Completed" else 0
@@ -233,7 +233,7 @@ def _held_by_sidecar(facts: Facts, pod: k8s.Pod, status: k8s.ContainerStatus) ->
         yield Seen(pod_states.where(pod), what, remedy=remedy)
 
 
-@_rule("pod-failed", NOTE, "a pod has failed or was evicted")
+@rule("pod-failed", NOTE, "a pod has failed or was evicted")
 def _pod_failed(facts: Facts) -> Iterator[Seen]:
     """Mention the newest failed pod of each owner. It stays in the API long after its cause has gone."""
     for owner, pod in {pod_states.owner_uid(pod): pod for pod in _failed_pods(facts)}.items():
@@ -243,7 +243,7 @@ def _pod_failed(facts: Facts) -> Iterator[Seen]:
             yield Seen(pod_states.where(pod), f"it has failed: {cause.why}", cause.why, cause.advice)
 
 
-@_rule("pod-logs-error", NOTE, "a running program lacks a permission or a Service", pod_states.containers)
+@rule("pod-logs-error", NOTE, "a running program lacks a permission or a Service", pod_states.containers)
 def _logs_error(facts: Facts, pod: k8s.Pod, status: k8s.ContainerStatus) -> Iterator[Seen]:
     """Mention a running program that the cluster refuses something. The refusal may be intended, or already mended."""
     if "running" not in status.get("state", {}) or _is_init(pod, status) or _is_looping(facts, pod, status):

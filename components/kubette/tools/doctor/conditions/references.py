@@ -9,7 +9,7 @@ from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import pod_states, reading
 from kubette.tools.doctor.commands import ref
 from kubette.tools.doctor.facts import Facts
-from kubette.tools.doctor.finding import NOTE, WARNING, Seen, _rule
+from kubette.tools.doctor.finding import NOTE, WARNING, Seen, rule
 
 _YOUNG_S = 5.0  # The objects of one file are created one after the other.
 _BUILT_IN = [each for each in vars(resources).values() if isinstance(each, resources.Resource)]
@@ -36,7 +36,7 @@ def _ingresses(facts: Facts) -> list[k8s.Ingress]:
     return [each for each in facts.all(resources.INGRESSES) if _settled(facts, each)]
 
 
-@_rule("ingress-unserved", WARNING, "no controller serves an Ingress")
+@rule("ingress-unserved", WARNING, "no controller serves an Ingress")
 def _ingress_unserved(facts: Facts) -> Iterator[Seen]:
     classes = [meta.name(each) for each in facts.all(resources.INGRESSCLASSES)]
     for ingress in _ingresses(facts):
@@ -55,8 +55,8 @@ def _ingress_unserved(facts: Facts) -> Iterator[Seen]:
 
 def _backends(ingress: k8s.Ingress) -> Iterator[k8s.IngressServiceBackend]:
     backends = [get_in(ingress, "spec", "defaultBackend", "service")]
-    for rule in ingress["spec"].get("rules") or ():
-        backends += [get_in(path, "backend", "service") for path in get_in(rule, "http", "paths") or ()]
+    for entry in ingress["spec"].get("rules") or ():
+        backends += [get_in(path, "backend", "service") for path in get_in(entry, "http", "paths") or ()]
     return filter(None, backends)
 
 
@@ -72,7 +72,7 @@ def _backend_fault(facts: Facts, namespace: str, backend: k8s.IngressServiceBack
     return f"the Service {backend['name']} has no port {wanted}, but only {offered}"
 
 
-@_rule("ingress-broken", WARNING, "an Ingress names a missing Service, port or Secret", _ingresses)
+@rule("ingress-broken", WARNING, "an Ingress names a missing Service, port or Secret", _ingresses)
 def _ingress_broken(facts: Facts, ingress: k8s.Ingress) -> Iterator[Seen]:
     where = ref("ingress", ingress)
     namespace = meta.namespace(ingress)
@@ -88,7 +88,7 @@ def _is_built_in(obj: Object) -> bool:
     return "kubernetes.io/bootstrapping" in meta.labels(obj)
 
 
-@_rule("binding-dangling", NOTE, "a binding names a missing role or service account")
+@rule("binding-dangling", NOTE, "a binding names a missing role or service account")
 def _binding_dangling(facts: Facts) -> Iterator[Seen]:
     for kind in ("rolebinding", "clusterrolebinding"):
         for binding in facts.listed(f"{kind}s"):
@@ -119,17 +119,17 @@ def _misspelt(groups: Sequence[str], resource: str) -> str | None:
     return f'its rule for "{name}" grants nothing, because that is "{right.resource}" in the group "{right.group}"'
 
 
-@_rule("role-rule-void", NOTE, "a role misspells a resource or its API group")
+@rule("role-rule-void", NOTE, "a role misspells a resource or its API group")
 def _rule_void(facts: Facts) -> Iterator[Seen]:
     for kind in ("role", "clusterrole"):
         for role in facts.listed(f"{kind}s"):
-            for rule in () if _is_built_in(role) else role.get("rules") or ():
-                faults = (_misspelt(rule.get("apiGroups") or (), resource) for resource in rule.get("resources") or ())
+            for each in () if _is_built_in(role) else role.get("rules") or ():
+                faults = (_misspelt(each.get("apiGroups") or (), resource) for resource in each.get("resources") or ())
                 if why := next(filter(None, faults), None):
                     yield Seen(str(ref(kind, role)), why, remedy="correct the rule's resources or apiGroups")
 
 
-@_rule("sub-path-missing", WARNING, "a subPath names no key of its ConfigMap or Secret", pod_states.containers)
+@rule("sub-path-missing", WARNING, "a subPath names no key of its ConfigMap or Secret", pod_states.containers)
 def _sub_path_missing(facts: Facts, pod: k8s.Pod, status: k8s.ContainerStatus) -> Iterator[Seen]:
     volumes = {volume["name"]: volume for volume in pod["spec"].get("volumes") or ()}
     for mount in pod_states.container_of(pod, status).get("volumeMounts") or ():
@@ -151,7 +151,7 @@ def _files(facts: Facts, namespace: str, volume: k8s.Volume) -> list[str]:
     return list(secret.get("data", ())) if secret else []
 
 
-@_rule("pod-names-missing", NOTE, "a StatefulSet names a missing Service", resources.STATEFULSETS)
+@rule("pod-names-missing", NOTE, "a StatefulSet names a missing Service", resources.STATEFULSETS)
 def _pod_names_missing(facts: Facts, owner: k8s.StatefulSet) -> Iterator[Seen]:
     name = owner["spec"].get("serviceName")
     if name and _settled(facts, owner) and (why := absence(facts, "Service", meta.namespace(owner), name)):

@@ -10,7 +10,7 @@ from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import pod_states, reading
 from kubette.tools.doctor.facts import Facts
 from kubette.tools.doctor.failures import classify
-from kubette.tools.doctor.finding import ERROR, WARNING, Seen, _rule
+from kubette.tools.doctor.finding import ERROR, WARNING, Seen, rule
 from kubette.tools.doctor.links import link
 
 UNSCHEDULED_S = 10.0
@@ -18,7 +18,7 @@ _USER_PRIORITY_MAX = 1_000_000_000
 _OF_ROOM = "anti-affinity|free ports|Insufficient|Too many pods|ReadWriteOncePod"
 
 
-@_rule("pod-unschedulable", ERROR, "a pod fits on no node", resources.PODS)
+@rule("pod-unschedulable", ERROR, "a pod fits on no node", resources.PODS)
 def unschedulable(facts: Facts, pod: k8s.Pod) -> Iterator[Seen]:
     scheduled = reading.condition(pod, "PodScheduled")
     if get_in(pod, "status", "phase") != "Pending" or scheduled.get("reason") != "Unschedulable":
@@ -41,7 +41,7 @@ def unschedulable(facts: Facts, pod: k8s.Pod) -> Iterator[Seen]:
         yield Seen(where, f"Pending: {message}", why, pod_states.describe(pod), about=(classify(message),))
 
 
-@_rule("replicas-exceed-nodes", WARNING, "a workload has more replicas than nodes")
+@rule("replicas-exceed-nodes", WARNING, "a workload has more replicas than nodes")
 def _replicas_exceed_nodes(facts: Facts) -> Iterator[Seen]:
     serving = {pod_states.owner_uid(pod) for pod in facts.all(resources.PODS) if pod_states.is_serving(pod)}
     for pod in facts.all(resources.PODS):
@@ -119,7 +119,7 @@ def _with_state(node: k8s.Node) -> str:
     return meta.name(node) if meta.is_condition_true(node, "Ready") else f"{meta.name(node)} (NotReady)"
 
 
-@_rule("pod-not-noticed", ERROR, "no scheduler processes a pod", resources.PODS)
+@rule("pod-not-noticed", ERROR, "no scheduler processes a pod", resources.PODS)
 def unnoticed(facts: Facts, pod: k8s.Pod) -> Iterator[Seen]:
     spec = pod.get("spec") or {}
     if gates := spec.get("schedulingGates"):

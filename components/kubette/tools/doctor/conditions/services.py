@@ -10,7 +10,7 @@ from kubette.tools.doctor import commands, reading, settings
 from kubette.tools.doctor.commands import Ref, ref
 from kubette.tools.doctor.facts import Facts, Need, Outcome
 from kubette.tools.doctor.failures import Failure
-from kubette.tools.doctor.finding import ERROR, NOTE, WARNING, Seen, _rule
+from kubette.tools.doctor.finding import ERROR, NOTE, WARNING, Seen, rule
 from kubette.tools.doctor.links import link
 from kubette.tools.doctor.probes import targets
 
@@ -33,7 +33,7 @@ def _list_pods(service: k8s.Service) -> str:
     return shell_quoting.command("kubectl get pods --show-labels", flags=commands.in_namespace(meta.namespace(service)))
 
 
-@_rule("service-selects-nothing", ERROR, "a Service's selector matches no pod", _selecting)
+@rule("service-selects-nothing", ERROR, "a Service's selector matches no pod", _selecting)
 def selects_nothing(facts: Facts, service: k8s.Service, pods: list[k8s.Pod]) -> Iterator[Seen]:
     # The cluster's own DNS has a condition of its own.
     if pods or service is settings.dns_service(facts):
@@ -67,7 +67,7 @@ def _workload_of(facts: Facts, service: k8s.Service) -> tuple[Ref, bool] | None:
     return None
 
 
-@_rule("service-target-port-wrong", ERROR, "a Service's pods do not listen on its targetPort", _selecting)
+@rule("service-target-port-wrong", ERROR, "a Service's pods do not listen on its targetPort", _selecting)
 def target_port(facts: Facts, service: k8s.Service, pods: list[k8s.Pod]) -> Iterator[Seen]:
     declared = reading.declared_ports(pods)
     names = {port["name"] for port in declared if port.get("name")}
@@ -122,7 +122,7 @@ def _limit(facts: Facts, service: k8s.Service, slices: list[k8s.EndpointSlice]) 
     return None
 
 
-@_rule("service-limited", NOTE, "a Service's settings keep it from working everywhere")
+@rule("service-limited", NOTE, "a Service's settings keep it from working everywhere")
 def _limited(facts: Facts) -> Iterator[Seen]:
     slices = reading.slices_by_service(facts.all(resources.ENDPOINTSLICES))
     for service in facts.all(resources.SERVICES) if facts.knows("endpointslices") else ():
@@ -132,7 +132,7 @@ def _limited(facts: Facts) -> Iterator[Seen]:
             yield Seen(_where(service), what, remedy=f"if that is not intended, {remedy}")
 
 
-@_rule("service-address-pending", WARNING, "a LoadBalancer Service has no address", resources.SERVICES)
+@rule("service-address-pending", WARNING, "a LoadBalancer Service has no address", resources.SERVICES)
 def _load_balancer_pending(facts: Facts, service: k8s.Service) -> Iterator[Seen]:
     is_due = service["spec"].get("type") == "LoadBalancer" and reading.age_s(service, facts.now) > 2 * _YOUNG_S
     if is_due and not get_in(service, "status", "loadBalancer", "ingress"):
@@ -143,7 +143,7 @@ def _load_balancer_pending(facts: Facts, service: k8s.Service) -> Iterator[Seen]
         yield Seen(str(where), "EXTERNAL-IP: <pending>", told[0] if told else why, where.describe())
 
 
-@_rule("service-without-endpoints", WARNING, "none of a Service's pods is Ready", _selecting)
+@rule("service-without-endpoints", WARNING, "none of a Service's pods is Ready", _selecting)
 def no_ready_endpoints(facts: Facts, service: k8s.Service, pods: list[k8s.Pod]) -> Iterator[Seen]:
     alive = [pod for pod in pods if not meta.is_being_deleted(pod)]
     is_hopeful = any(meta.is_condition_true(pod, "Ready") or reading.age_s(pod, facts.now) <= 20 for pod in alive)

@@ -13,7 +13,7 @@ from kubette.tools.doctor import links, log_causes, reading
 from kubette.tools.doctor.commands import ref, subject
 from kubette.tools.doctor.conditions import references
 from kubette.tools.doctor.facts import Facts
-from kubette.tools.doctor.finding import NOTE, WARNING, Seen, _rule
+from kubette.tools.doctor.finding import NOTE, WARNING, Seen, rule
 from kubette.tools.doctor.links import link
 
 _RECENT_S = 120.0
@@ -24,7 +24,7 @@ _JUDGED_KIND = "horizontalpodautoscaler"  # A rule judges it by its present stat
 _OF_SUCCESS = ("Ready", "Available", "Accepted", "Programmed", "ResolvedRefs", "Synced")
 
 
-@_rule("autoscaler-failing", WARNING, "a HorizontalPodAutoscaler cannot scale", resources.HORIZONTALPODAUTOSCALERS)
+@rule("autoscaler-failing", WARNING, "a HorizontalPodAutoscaler cannot scale", resources.HORIZONTALPODAUTOSCALERS)
 def _autoscaler_failing(_: Facts, autoscaler: k8s.HorizontalPodAutoscaler) -> Iterator[Seen]:
     conditions = [reading.condition(autoscaler, kind) for kind in ("AbleToScale", "ScalingActive")]
     failure = next((each for each in conditions if each.get("status") == "False"), None)
@@ -51,7 +51,7 @@ def _unmet(status: object) -> Iterator[Object]:
             yield from _unmet(status.get(field))
 
 
-@_rule("custom-resource-unready", NOTE, "a custom resource reports a failure")
+@rule("custom-resource-unready", NOTE, "a custom resource reports a failure")
 def _custom_unready(facts: Facts) -> Iterator[Seen]:
     for obj in facts.custom_objects:
         for condition in islice(_unmet(obj.get("status")), 1):
@@ -61,7 +61,7 @@ def _custom_unready(facts: Facts) -> Iterator[Seen]:
             yield Seen(str(name), what, "its controller says so", name.describe())
 
 
-@_rule("helm-release-pending", NOTE, "a Helm command has not finished")
+@rule("helm-release-pending", NOTE, "a Helm command has not finished")
 def _release_pending(facts: Facts) -> Iterator[Seen]:
     secrets = [each for each in facts.all(resources.SECRETS) if each.get("type") == "helm.sh/release.v1"]
     secrets.sort(key=meta.creation_timestamp)
@@ -74,7 +74,7 @@ def _release_pending(facts: Facts) -> Iterator[Seen]:
             yield Seen(where, f"Helm refuses other operations on it, because {why}", why, remedy)
 
 
-@_rule("warning-repeats", NOTE, "a component keeps warning about an object")
+@rule("warning-repeats", NOTE, "a component keeps warning about an object")
 def _warning_repeats(facts: Facts) -> Iterator[Seen]:
     """Quote the warnings for which the doctor has no rule, such as those of an operator."""
     found = {}

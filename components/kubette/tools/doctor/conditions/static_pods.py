@@ -12,7 +12,7 @@ from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import commands, etcd_view, links, reading, remedies, settings
 from kubette.tools.doctor.facts import CONTROL_PLANE, MANIFESTS, Container, Facts, Machine, Need
 from kubette.tools.doctor.failures import Failure
-from kubette.tools.doctor.finding import CONTROL_PLANES, ERROR, MACHINES, POWERED, WARNING, Seen, _rule
+from kubette.tools.doctor.finding import CONTROL_PLANES, ERROR, MACHINES, POWERED, WARNING, Seen, rule
 from kubette.tools.doctor.links import Component, link
 
 _REFUSED_FLAG = re.compile(r'(?:unknown flag: |flag provided but not defined: |invalid argument .*? for "?)--?([\w-]+)')
@@ -41,7 +41,7 @@ def _kubeadm_control_planes(facts: Facts) -> Iterator[Machine]:
     return (m for m in facts.control_planes if facts.style == "kubeadm" and settings.KUBELET_KUBECONFIG in m.files)
 
 
-@_rule("manifest-unparsable", ERROR, "a static pod's manifest is not valid YAML, or is not a Pod", MACHINES)
+@rule("manifest-unparsable", ERROR, "a static pod's manifest is not valid YAML, or is not a Pod", MACHINES)
 def unparsable(_: Facts, machine: Machine) -> Iterator[Seen]:
     for manifest in machine.manifests:
         if manifest.error:
@@ -51,7 +51,7 @@ def unparsable(_: Facts, machine: Machine) -> Iterator[Seen]:
             yield Seen(machine.name, what, why, f"correct {manifest.path}", about=about)
 
 
-@_rule("manifest-unknown-field", ERROR, "a static pod's manifest has a misspelt field", MACHINES)
+@rule("manifest-unknown-field", ERROR, "a static pod's manifest has a misspelt field", MACHINES)
 def unknown_field(_: Facts, machine: Machine) -> Iterator[Seen]:
     for manifest in machine.manifests:
         for path in manifest.unknown:
@@ -59,7 +59,7 @@ def unknown_field(_: Facts, machine: Machine) -> Iterator[Seen]:
             yield Seen(machine.name, f'unknown field "{path}"', why, f"correct {manifest.path}")
 
 
-@_rule("manifest-duplicate", WARNING, "a copy of a static pod's manifest hides the manifest", MACHINES)
+@rule("manifest-duplicate", WARNING, "a copy of a static pod's manifest hides the manifest", MACHINES)
 def duplicate(_: Facts, machine: Machine) -> Iterator[Seen]:
     valid = [manifest for manifest in machine.manifests if manifest.name and not manifest.error]
     pods = reading.grouped(valid, lambda each: (str(meta.namespace(each.document or {}) or "default"), each.name))
@@ -74,7 +74,7 @@ def duplicate(_: Facts, machine: Machine) -> Iterator[Seen]:
             yield Seen(machine.name, f"the static pod {name} runs as {used} says", why, remedy)
 
 
-@_rule("manifest-missing", ERROR, "a control plane component has no manifest", _kubeadm_control_planes)
+@rule("manifest-missing", ERROR, "a control plane component has no manifest", _kubeadm_control_planes)
 def missing(facts: Facts, machine: Machine) -> Iterator[Seen]:
     if settings.static_pod_path(machine) not in ("", MANIFESTS):
         return
@@ -96,7 +96,7 @@ def _exited(machine: Machine) -> list[Container]:
     return [each for each in containers if each.state == "CONTAINER_EXITED" and machine.state == "running"]
 
 
-@_rule("static-pod-image-not-found", ERROR, "a static pod's image cannot be pulled", POWERED)
+@rule("static-pod-image-not-found", ERROR, "a static pod's image cannot be pulled", POWERED)
 def image(_: Facts, machine: Machine) -> Iterator[Seen]:
     for manifest in machine.manifests:
         wanted = str(manifest.container.get("image") or "")
@@ -112,7 +112,7 @@ def image(_: Facts, machine: Machine) -> Iterator[Seen]:
         yield Seen(machine.name, f'Failed to pull image "{wanted}"', why, remedy, about=about)
 
 
-@_rule("component-flag-invalid", ERROR, "a component refuses a flag", POWERED)
+@rule("component-flag-invalid", ERROR, "a component refuses a flag", POWERED)
 def wrong_flag(_: Facts, machine: Machine) -> Iterator[Seen]:
     for component in filter(machine.has_ended, CONTROL_PLANE):
         found = next(filter(None, map(_REFUSED_FLAG.search, reversed(machine.log(component)))), None)
@@ -125,7 +125,7 @@ def wrong_flag(_: Facts, machine: Machine) -> Iterator[Seen]:
         yield Seen(machine.name, what, why, remedy, about=(Component(component),))
 
 
-@_rule("component-file-missing", ERROR, "a flag names a file that is not there")
+@rule("component-file-missing", ERROR, "a flag names a file that is not there")
 def file_missing(facts: Facts) -> Iterator[Seen]:
     """Report a flag that names a missing file. Paths outside the machine's own files are not checked."""
     for machine, component in itertools.product(facts.control_planes, CONTROL_PLANE):
@@ -141,7 +141,7 @@ def file_missing(facts: Facts) -> Iterator[Seen]:
                 yield Seen(machine.name, f"{path} does not exist", why, remedy, about=(Component(component),))
 
 
-@_rule("component-volume-missing", ERROR, "a component's file is not mounted into its pod", _kubeadm_control_planes)
+@rule("component-volume-missing", ERROR, "a component's file is not mounted into its pod", _kubeadm_control_planes)
 def host_path_missing(_: Facts, machine: Machine) -> Iterator[Seen]:
     for manifest in machine.manifests:
         component = manifest.component
@@ -161,7 +161,7 @@ def host_path_missing(_: Facts, machine: Machine) -> Iterator[Seen]:
                 yield Seen(machine.name, f"{component}: --{flag}={value}", why, remedy, about=about)
 
 
-@_rule("component-volume-wrong", ERROR, "a component's volume has the wrong hostPath", _kubeadm_control_planes)
+@rule("component-volume-wrong", ERROR, "a component's volume has the wrong hostPath", _kubeadm_control_planes)
 def host_path_wrong(_: Facts, machine: Machine) -> Iterator[Seen]:
     for container in _exited(machine):
         manifest = machine.manifest(container.name)
@@ -177,7 +177,7 @@ def host_path_wrong(_: Facts, machine: Machine) -> Iterator[Seen]:
                 yield Seen(machine.name, told, why, remedy, about=(Component(container.name),))
 
 
-@_rule("static-pod-crash-loop", ERROR, "a control plane container exits after each start", MACHINES)
+@rule("static-pod-crash-loop", ERROR, "a control plane container exits after each start", MACHINES)
 def crash_loop(_: Facts, machine: Machine) -> Iterator[Seen]:
     for container in _exited(machine):
         told = reading.last_error(container.log) or (container.log[-1] if container.log else "it wrote nothing")
@@ -203,7 +203,7 @@ def _etcd_urls(machine: Machine) -> set[str]:
     return urls
 
 
-@_rule("apiserver-etcd-endpoint-wrong", ERROR, "kube-apiserver has a wrong address for etcd")
+@rule("apiserver-etcd-endpoint-wrong", ERROR, "kube-apiserver has a wrong address for etcd")
 def etcd_endpoint(facts: Facts) -> Iterator[Seen]:
     listening: set[str] = set()
     for machine in facts.machines:
@@ -231,7 +231,7 @@ def etcd_endpoint(facts: Facts) -> Iterator[Seen]:
             yield Seen(machine.name, f"kube-apiserver: --etcd-servers={url}", why, remedy)
 
 
-@_rule("admission-plugin-disabled", WARNING, "an essential admission plugin is off", CONTROL_PLANES)
+@rule("admission-plugin-disabled", WARNING, "an essential admission plugin is off", CONTROL_PLANES)
 def plugin_disabled(_: Facts, machine: Machine) -> Iterator[Seen]:
     for plugin in machine.flags("kube-apiserver").get("disable-admission-plugins", "").split(","):
         if plugin in _ESSENTIAL_PLUGINS:
@@ -239,7 +239,7 @@ def plugin_disabled(_: Facts, machine: Machine) -> Iterator[Seen]:
             yield Seen(machine.name, what, "ordinary workloads rely on this plugin", "take it out of the flag")
 
 
-@_rule("authorization-mode-wrong", ERROR, "the authorization modes open or lock the cluster", CONTROL_PLANES)
+@rule("authorization-mode-wrong", ERROR, "the authorization modes open or lock the cluster", CONTROL_PLANES)
 def authorization(facts: Facts, machine: Machine) -> Iterator[Seen]:
     flags = machine.flags("kube-apiserver")
     manifest = machine.manifest("kube-apiserver")
@@ -267,7 +267,7 @@ def authorization(facts: Facts, machine: Machine) -> Iterator[Seen]:
         yield Seen(machine.name, what, why, remedy)
 
 
-@_rule("controllers-disabled", WARNING, "kube-controller-manager runs without some controllers", CONTROL_PLANES)
+@rule("controllers-disabled", WARNING, "kube-controller-manager runs without some controllers", CONTROL_PLANES)
 def controllers_disabled(_: Facts, machine: Machine) -> Iterator[Seen]:
     value = machine.flags("kube-controller-manager").get("controllers")
     off = [name for name in (value or "").split(",") if name.startswith("-")]
@@ -277,7 +277,7 @@ def controllers_disabled(_: Facts, machine: Machine) -> Iterator[Seen]:
         yield Seen(machine.name, what, "with this flag, some of the default controllers do not run", remedy)
 
 
-@_rule("static-pod-probe-failing", ERROR, "a static pod runs, but its probe fails", resources.PODS)
+@rule("static-pod-probe-failing", ERROR, "a static pod runs, but its probe fails", resources.PODS)
 def probe_failing(facts: Facts, pod: k8s.Pod) -> Iterator[Seen]:
     machine = facts.machine_of(get_in(pod, "spec", "nodeName") or "")
     if machine and machine.state == "running" and (message := _lasting_failure(facts, pod)):
@@ -291,7 +291,7 @@ def _lasting_failure(facts: Facts, pod: k8s.Pod) -> str:
     if not uid or not starts or not all(starts):
         return ""
     started = max(map(reading.moment, starts))
-    failures = reading._events(facts, uid, "Unhealthy")
+    failures = reading.events(facts, uid, "Unhealthy")
     if not failures:
         return ""
     newest = failures[0]

@@ -11,7 +11,7 @@ from kubette.tools.doctor import pod_states, reading
 from kubette.tools.doctor.commands import ref
 from kubette.tools.doctor.conditions import references
 from kubette.tools.doctor.facts import Facts
-from kubette.tools.doctor.finding import ERROR, Seen, _rule
+from kubette.tools.doctor.finding import ERROR, Seen, rule
 from kubette.tools.doctor.links import link
 
 _PENDING_S = 10.0
@@ -65,7 +65,7 @@ def _waits_for_pod(facts: Facts, claim: k8s.PersistentVolumeClaim) -> bool:
     return not facts.knows("storageclasses") or volumes.waits_for_consumer(facts.find(resources.STORAGECLASSES, name))
 
 
-@_rule("claim-pending", ERROR, "a claim finds no volume", resources.PERSISTENTVOLUMECLAIMS)
+@rule("claim-pending", ERROR, "a claim finds no volume", resources.PERSISTENTVOLUMECLAIMS)
 def claim_pending(facts: Facts, claim: k8s.PersistentVolumeClaim) -> Iterator[Seen]:
     is_late = get_in(claim, "status", "phase") == "Pending" and reading.age_s(claim, facts.now) > _PENDING_S
     if not is_late or _waits_for_pod(facts, claim):
@@ -84,7 +84,7 @@ def claim_pending(facts: Facts, claim: k8s.PersistentVolumeClaim) -> Iterator[Se
     yield Seen(str(where), what, "; ".join(reasons), remedy, causes=causes)
 
 
-@_rule("claim-lost", ERROR, "a claim has lost its volume", resources.PERSISTENTVOLUMECLAIMS)
+@rule("claim-lost", ERROR, "a claim has lost its volume", resources.PERSISTENTVOLUMECLAIMS)
 def _claim_lost(facts: Facts, claim: k8s.PersistentVolumeClaim) -> Iterator[Seen]:
     if get_in(claim, "status", "phase") == "Lost":
         why = "; ".join(_misfits(facts, claim)) or "it was bound, but its volume no longer belongs to it"

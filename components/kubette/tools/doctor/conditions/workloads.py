@@ -9,7 +9,7 @@ from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import links, pod_states, reading, remedies
 from kubette.tools.doctor.commands import Ref, ref
 from kubette.tools.doctor.facts import Facts
-from kubette.tools.doctor.finding import ERROR, NOTE, WARNING, Seen, _rule
+from kubette.tools.doctor.finding import ERROR, NOTE, WARNING, Seen, rule
 
 _REVISION = "deployment.kubernetes.io/revision"
 _TEMPLATE_GENERATION = "deprecated.daemonset.template.generation"
@@ -34,13 +34,13 @@ def _refusal(facts: Facts, kind: str, owner: Object) -> str | None:
         return reading.condition(owner, "ReplicaFailure").get("message")
     own = [pod for pod in facts.all(resources.PODS) if meta.is_controlled_by(pod, owner)]
     last_success = max(map(meta.creation_timestamp, own), default="")
-    for event in reading._events(facts, meta.uid(owner), "FailedCreate"):
+    for event in reading.events(facts, meta.uid(owner), "FailedCreate"):
         if (event.get("lastTimestamp") or "") > last_success:
             return event.get("message", "").removeprefix("(combined from similar events): ")
     return None
 
 
-@_rule("pods-refused", ERROR, "a workload may not make its pods (quota, service account, admission)")
+@rule("pods-refused", ERROR, "a workload may not make its pods (quota, service account, admission)")
 def create_refused(facts: Facts) -> Iterator[Seen]:
     for kind in ("replicaset", "replicationcontroller", "statefulset", "daemonset", "job"):
         for owner in facts.listed(f"{kind}s"):
@@ -53,7 +53,7 @@ def create_refused(facts: Facts) -> Iterator[Seen]:
                 yield Seen(str(name), f"FailedCreate: {message}", why, name.describe(), about=about)
 
 
-@_rule("rollout-stuck", ERROR, "a rollout exceeded its deadline", resources.DEPLOYMENTS)
+@rule("rollout-stuck", ERROR, "a rollout exceeded its deadline", resources.DEPLOYMENTS)
 def progress(facts: Facts, deployment: k8s.Deployment) -> Iterator[Seen]:
     condition = reading.condition(deployment, "Progressing")
     if condition.get("reason") == "ProgressDeadlineExceeded":
@@ -66,7 +66,7 @@ def progress(facts: Facts, deployment: k8s.Deployment) -> Iterator[Seen]:
         yield Seen(str(name), str(condition.get("message")), why, remedy or name.describe())
 
 
-@_rule("rollout-paused", NOTE, "a paused Deployment has outdated pods", resources.DEPLOYMENTS)
+@rule("rollout-paused", NOTE, "a paused Deployment has outdated pods", resources.DEPLOYMENTS)
 def _paused(_: Facts, deployment: k8s.Deployment) -> Iterator[Seen]:
     spec = deployment["spec"]
     if spec.get("paused") and (get_in(deployment, "status", "updatedReplicas") or 0) < spec.get("replicas", 1):
@@ -86,7 +86,7 @@ def _serving_revision(facts: Facts, deployment: k8s.Deployment) -> int | None:
     return max(serving, default=None)
 
 
-@_rule("pod-outdated", ERROR, "a broken pod is not replaced after its template has changed")
+@rule("pod-outdated", ERROR, "a broken pod is not replaced after its template has changed")
 def _outdated_pod(facts: Facts) -> Iterator[Seen]:
     for pod in filter(pod_states.is_active, facts.all(resources.PODS)):
         if meta.is_condition_true(pod, "Ready") or reading.age_s(pod, facts.now) < 2 * _YOUNG_S:
@@ -116,7 +116,7 @@ def _why_kept(facts: Facts, pod: k8s.Pod) -> str | None:
     return None
 
 
-@_rule("daemonset-without-nodes", NOTE, "a DaemonSet fits no node", resources.DAEMONSETS)
+@rule("daemonset-without-nodes", NOTE, "a DaemonSet fits no node", resources.DAEMONSETS)
 def _daemons_nowhere(_: Facts, daemons: k8s.DaemonSet) -> Iterator[Seen]:
     status = daemons.get("status") or {}
     if status.get("observedGeneration") and not status.get("desiredNumberScheduled"):
@@ -125,7 +125,7 @@ def _daemons_nowhere(_: Facts, daemons: k8s.DaemonSet) -> Iterator[Seen]:
         yield Seen(str(name), f"it wants no pods, because {why}", why, name.describe())
 
 
-@_rule("quota-used-up", WARNING, "a ResourceQuota is used up", resources.RESOURCEQUOTAS)
+@rule("quota-used-up", WARNING, "a ResourceQuota is used up", resources.RESOURCEQUOTAS)
 def quota_full(_: Facts, quota: k8s.ResourceQuota) -> Iterator[Seen]:
     status = quota.get("status") or {}
     hard = status.get("hard") or {}
@@ -136,7 +136,7 @@ def quota_full(_: Facts, quota: k8s.ResourceQuota) -> Iterator[Seen]:
         yield Seen(str(name), what, "the next object of this kind is refused: exceeded quota", name.describe())
 
 
-@_rule("service-account-missing", ERROR, "a namespace has no default service account")
+@rule("service-account-missing", ERROR, "a namespace has no default service account")
 def default_account(facts: Facts) -> Iterator[Seen]:
     accounts = {meta.key(account) for account in facts.all(resources.SERVICEACCOUNTS)}
     for namespace in facts.all(resources.NAMESPACES) if facts.knows("serviceaccounts") else ():

@@ -46,7 +46,7 @@ async def _ask_one(url: str, context: ssl.SSLContext) -> Object:
         return {"cluster_id": int(response.headers["X-Etcd-Cluster-ID"], 16), "members": members}
     except TimeoutError:
         parts = go_urls.parse(url)
-        refusal = await from_machines._dial_error(parts.hostname, parts.port or 0)
+        refusal = await from_machines.dial_error(parts.hostname, parts.port or 0)
         return {"error": refusal} if refusal else {}
     except (aiohttp.ClientError, OSError) as error:
         return {"error": error_text.describe(error)}

@@ -123,7 +123,7 @@ def _cause(error: OSError) -> str:
     return system_errors.by_number(error) if error.errno and error.errno > 0 else "i/o timeout"
 
 
-async def _dial_error(address: str, port: int, pid: int | None = None) -> str | None:
+async def dial_error(address: str, port: int, pid: int | None = None) -> str | None:
     """Connect from the machine, or from the network of the process `pid`."""
     try:
         with pod_networks.new_socket(pid, address, socket.SOCK_STREAM) as client:
@@ -144,7 +144,7 @@ async def _pod_port(target: PodPort) -> Result:
     bound = [address for address, port in listeners if port == target.port]
     if {"0.0.0.0", "::", target.address} & set(bound):
         return _WORKED  # The application is spared a connection.
-    error = await _dial_error(target.address, target.port)
+    error = await dial_error(target.address, target.port)
     if error is None:
         return _WORKED  # A service mesh redirects the port.
     if bound:
@@ -164,7 +164,7 @@ async def _from_pod(target: FromPod) -> Result:
         case Lookup():
             outcome, detail = await _lookup(target.goal, pid)
         case address:
-            error = await _dial_error(address, _DISCARD_PORT, pid)
+            error = await dial_error(address, _DISCARD_PORT, pid)
             outcome, detail = (Outcome.FAILED, error) if error and "refused" not in error else _WORKED
     if outcome is not Outcome.FAILED:
         return outcome, detail
@@ -176,10 +176,10 @@ async def _from_pod(target: FromPod) -> Result:
 
 
 async def _connection(target: Connection, pid: int | None = None) -> Result:
-    error = await _dial_error(target.address, target.port, pid)
+    error = await dial_error(target.address, target.port, pid)
     if error is None:
         return _WORKED
-    direct = await asyncio.gather(*(_dial_error(*endpoint) for endpoint in target.endpoints))
+    direct = await asyncio.gather(*(dial_error(*endpoint) for endpoint in target.endpoints))
     if refusal := next(filter(None, direct), None):
         return Outcome.UNTRIED, f"an endpoint accepts no connection itself: {refusal}"
     return Outcome.FAILED, error

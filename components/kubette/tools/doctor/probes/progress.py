@@ -17,7 +17,7 @@ LEADERS = ("kube-controller-manager", "kube-scheduler")
 PATIENCE_S = 10.0  # A controller needs milliseconds, but it may be busy or just elected.
 RENEWAL_S_MAX = 6.0  # A leader renews its lease every two seconds.
 # Each built-in signer has a flag of its own, which can stand in for --cluster-signing-cert-file.
-_SIGNER_FLAGS = {
+SIGNER_FLAGS = {
     "kubernetes.io/kube-apiserver-client": "cluster-signing-kube-apiserver-client-cert-file",
     "kubernetes.io/kube-apiserver-client-kubelet": "cluster-signing-kubelet-client-cert-file",
     "kubernetes.io/kubelet-serving": "cluster-signing-kubelet-serving-cert-file",
@@ -104,7 +104,7 @@ def _without_status(facts: Facts) -> Iterator[Lag]:
             yield Lag("resourcequota", what, (resources.RESOURCEQUOTAS,))
     for request in _settled(facts, resources.CERTIFICATESIGNINGREQUESTS):
         is_due = meta.is_condition_true(request, "Approved") and not meta.is_condition_true(request, "Failed")
-        is_ours = request["spec"].get("signerName") in _SIGNER_FLAGS
+        is_ours = request["spec"].get("signerName") in SIGNER_FLAGS
         if is_due and is_ours and not get_in(request, "status", "certificate"):
             what = f"csr/{meta.name(request)} is approved, but has no certificate"
             yield Lag(links.SIGNER.name, what, (resources.CERTIFICATESIGNINGREQUESTS,))

@@ -139,7 +139,7 @@ def _pod_requests(facts: Facts, machine: Machine) -> Iterator[Request]:
     servers = {PROXY: reading.kubeconfig_server(of_proxy), "kube-dns": f"https://{settings.running_server(facts)}"}
     service_address = get_in(facts.find(resources.SERVICES, "default/kubernetes"), "spec", "clusterIP") or ""
     for app, server in servers.items():
-        for pod in reading._system_pods(facts, app):
+        for pod in reading.system_pods(facts, app):
             is_ours = app == PROXY or any("coredns" in each["image"] for each in pod["spec"]["containers"])
             if is_ours and server and meta.name(pod) in running:
                 name = "" if app == PROXY else service_address
@@ -155,7 +155,7 @@ def _proxy_excuse(facts: Facts, machine: Machine) -> str:
     if not facts.wants_proxy or (facts.by_hand and facts.style == "systemd" and not machine.runs(PROXY)):
         return "the cluster was created without kube-proxy"
     node = facts.find(resources.NODES, machine.node_name) or {}
-    here = [pod for pod in reading._system_pods(facts, PROXY) if get_in(pod, "spec", "nodeName") == machine.node_name]
+    here = [pod for pod in reading.system_pods(facts, PROXY) if get_in(pod, "spec", "nodeName") == machine.node_name]
     if any(reading.age_s(obj, facts.now) < BOOT_S for obj in (node, *here)):
         return "kube-proxy is still starting"
     return _boot(machine)
@@ -279,7 +279,7 @@ def _dns_excuse(facts: Facts) -> str:
         return "a network policy may keep nodes from reaching DNS"
     if reading.awaits_cni(facts):
         return "DNS waits for a network plugin"
-    pods = reading._system_pods(facts, "kube-dns")
+    pods = reading.system_pods(facts, "kube-dns")
     slices = reading.slices_by_service(facts.all(resources.ENDPOINTSLICES)).get(meta.key(service), [])
     is_young = any(reading.age_s(obj, facts.now) < 2 * BOOT_S for obj in (service, *pods))
     is_booting = any(machine.uptime_s < 2 * BOOT_S for machine in facts.powered)
