@@ -17,9 +17,9 @@ from kubette.raft.messages import (
     Entry,
     Message,
     MessageType,
+    total_size,
 )
 from kubette.raft.quorum import VoteResult
-from kubette.raft.sizes import total_size
 
 
 class Raft(Member):

@@ -11,11 +11,11 @@ from kubette.raft.messages import (
     MessageType,
     ProposalDropped,
     ReadState,
+    total_size,
 )
 from kubette.raft.progress import Progress, State
 from kubette.raft.quorum import VoteResult, joint_vote_result
 from kubette.raft.read_index import MAX_PENDING
-from kubette.raft.sizes import total_size
 
 
 def take_office(raft: Member) -> None:

@@ -9,8 +9,7 @@ Entries up to `committed` never change. Counterpart of etcd's raftLog with its u
 
 from collections.abc import Sequence
 
-from kubette.raft.messages import NO_LIMIT, Entry, Snapshot, entry_size
-from kubette.raft.sizes import total_size
+from kubette.raft.messages import NO_LIMIT, Entry, Snapshot, entry_size, total_size
 
 
 class LogLost(AssertionError):

@@ -3,6 +3,8 @@
 Entries and messages are named tuples: immutable, and cheap to make on the hot path.
 """
 
+import operator
+from collections.abc import Sequence
 from dataclasses import dataclass
 from enum import IntEnum
 from typing import NamedTuple
@@ -143,12 +145,18 @@ AFTER_PERSIST = frozenset(
     {MessageType.APP_RESP, MessageType.VOTE_RESP, MessageType.PRE_VOTE_RESP, MessageType.VOTE, MessageType.PRE_VOTE}
 )
 
+_DATA = operator.attrgetter("data")
 ENTRY_OVERHEAD = 16  # term, index and type count too, so that empty entries cannot grow without limit
 
 
 def entry_size(entry: Entry) -> int:
     """Return the number of bytes that an entry counts towards the size limits."""
     return len(entry.data) + ENTRY_OVERHEAD
+
+
+def total_size(entries: Sequence[Entry]) -> int:
+    """Return the sum of `entry_size`, without a call for each entry."""
+    return sum(map(len, map(_DATA, entries))) + ENTRY_OVERHEAD * len(entries)
 
 
 class ProposalDropped(Exception):

@@ -5,8 +5,7 @@ A kept proposal is in no log, so passing it on cannot make it twice.
 """
 
 from kubette.raft.member import CAMPAIGN_TRANSFER
-from kubette.raft.messages import Message, MessageType
-from kubette.raft.sizes import total_size
+from kubette.raft.messages import Message, MessageType, total_size
 
 KEPT_BYTES_MAX = 16 << 20  # Further proposals are dropped.
 

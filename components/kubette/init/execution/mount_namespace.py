@@ -6,8 +6,7 @@ another container's processes for its own, and kill them.
 
 import contextlib
 import os
-
-from kubette.kernel import pid_namespaces
+from pathlib import Path
 
 
 class MountNamespace:
@@ -19,7 +18,7 @@ class MountNamespace:
         with contextlib.suppress(OSError):  # The process may have ended already.
             # Whoever holds a namespace last must wait for its unmounts. So init holds it only if other processes can
             # outlive this one.
-            if not pid_namespaces.is_init(pid):
+            if not _is_init(pid):
                 self._fd = os.open(self._path, os.O_RDONLY | os.O_CLOEXEC)
         self._first_number = self._read_number()
 
@@ -36,3 +35,9 @@ class MountNamespace:
             return os.stat(self._path if self._fd is None else self._fd).st_ino
         except OSError:
             return 0
+
+
+def _is_init(pid: int) -> bool:
+    """Return whether the process sees itself as PID 1. Raises OSError if it is gone."""
+    lines = Path(f"/proc/{pid}/status").read_bytes().splitlines()
+    return any(line.startswith(b"NSpid:") and line.endswith(b"\t1") for line in lines)

@@ -51,7 +51,7 @@ def _guesses(facts: Facts) -> Iterator[Seen]:
         yield Seen(objects, what, "the original may behave otherwise", remedy)
 
 
-TABLE = (*(rule for rule in conditions.TABLE if rule in (*_OF_MACHINE, *_OF_OBJECTS)), _untried, _guesses)
+TABLE = (*(each for each in conditions.TABLE if each in (*_OF_MACHINE, *_OF_OBJECTS)), _untried, _guesses)
 
 
 def examine(facts: Facts, rules: Iterable[Condition] = TABLE) -> list[Finding]:
