@@ -82,3 +82,7 @@ def attempted(headers: Mapping[str, str], query: Mapping[str, str], has_certific
         if methods
         else "Authentication failed, no credentials provided"
     )
+
+
+class EtcdCancelled(Exception):
+    """The request that was to send a shared probe was cancelled. Nothing raises this any more."""

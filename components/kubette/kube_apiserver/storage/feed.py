@@ -28,8 +28,9 @@ from kubette.etcd_api.errors import COMPACTED, FUTURE_REV, Code
 from kubette.etcd_client import Client, CompactedError, EtcdError, Watcher
 from kubette.kube_apiserver.storage.history_fingerprint import HistoryFingerprint
 from kubette.kube_apiserver.storage.record import Unreadable
+from kubette.kube_apiserver.storage.shared_read import SharedRead
 from kubette.kube_apiserver.storage.values import Sealed
-from kubette.stdx import polling, tasks
+from kubette.stdx import polling
 
 log = logs.logger(__name__)
 
@@ -80,8 +81,7 @@ class Feed:
         self._subscribers: dict[bytes, Subscriber] = {}
         self._waiters: list[tuple[int, int, asyncio.Future[None]]] = []
         self._sequence = 0
-        self._probe_sent: asyncio.Future[int] | None = None
-        self._probe_next: asyncio.Future[int] | None = None
+        self._probes = SharedRead(self._read_revision)
         self._fingerprint = HistoryFingerprint()
         self._cluster_id = 0
         self._watcher: Watcher | None = None
@@ -300,48 +300,16 @@ class Feed:
 
         Calls that overlap share one request.
         """
-        while True:
-            try:
-                return await self._probe()
-            except EtcdCancelled:
-                continue  # The caller that was to send the shared probe was cancelled.
+        return await self._probes.result()
 
-    async def _probe(self) -> int:
-        if self._probe_sent is None:
-            return await self._send_probe()
-        # A probe is in flight, but etcd may have served it before this call. Share the next one instead.
-        if self._probe_next is None:
-            self._probe_next = asyncio.get_running_loop().create_future()
-        mine = self._probe_next
-        sent = self._probe_sent
-        await asyncio.wait([sent])
-        if self._probe_next is mine:  # the first to wake sends it for all
-            self._probe_next = None
-            return await self._send_probe(mine)
-        return await tasks.shielded(mine)
-
-    async def _send_probe(self, future: asyncio.Future[int] | None = None) -> int:
-        future = future or asyncio.get_running_loop().create_future()
-        self._probe_sent = future
+    async def _read_revision(self) -> int:
         seen = self.revision
-        try:
-            answer = await self._client.range(b"\0", limit=1, keys_only=True)
-            revision = int(answer.header.revision)
-            self._check_cluster(answer.header.cluster_id)
-            if revision < seen:
-                raise Rewound(f"etcd is at revision {revision}, {seen} was seen before")
-            if not future.done():
-                future.set_result(revision)
-            return revision
-        except BaseException as error:
-            if not future.done():
-                # The sharers ask again themselves when the sender was cancelled.
-                future.set_exception(EtcdCancelled() if isinstance(error, asyncio.CancelledError) else error)
-                future.exception()  # There may be no sharer, and asyncio logs an exception that nobody retrieves.
-            raise
-        finally:
-            if self._probe_sent is future:
-                self._probe_sent = None
+        answer = await self._client.range(b"\0", limit=1, keys_only=True)
+        revision = int(answer.header.revision)
+        self._check_cluster(answer.header.cluster_id)
+        if revision < seen:
+            raise Rewound(f"etcd is at revision {revision}, {seen} was seen before")
+        return revision
 
     async def consistent(self) -> int:
         """Wait until all writes acknowledged before this call are delivered. Return the revision that proves it."""
@@ -360,7 +328,3 @@ class Feed:
                 await self._resumed.wait()
         except TimeoutError:
             raise TooLarge(self.revision) from None
-
-
-class EtcdCancelled(Exception):
-    """The request that was to send a shared probe was cancelled."""
