@@ -99,7 +99,7 @@ async def test_a_drain_serves_the_streams_that_were_on_their_way_and_no_later_on
         await peer.send(frame(PING, ACK, 0, *peer.payloads(PING)), head(3, flags=0), frame(DATA, END_STREAM, 3, b"b"))
         assert peer.goaways() == [(2**31 - 1, 0), (1, 0)]
         await peer.send(frame(DATA, END_STREAM, 1, b"a"))
-        assert (peer.payloads(DATA, 1), peer.payloads(HEADERS, 3)) == ([b"a", b""], [])
+        assert (peer.payloads(DATA, 1), peer.payloads(HEADERS, 3)) == ([b"a"], [])
         assert peer.closing
 
 
@@ -143,7 +143,7 @@ async def test_an_unread_body_gets_no_more_window():
 @pytest.mark.parametrize("end", [frame(DATA, END_STREAM, 1, b""), frames.header_frames(1, b"", END_STREAM), reset(1)])
 async def test_a_client_may_end_a_refused_request_itself_even_short_of_its_length(end):
     async with connected(HELLO + head(1, b"/refused", (b"content-length", b"9000000"), flags=0)) as peer:
-        assert peer.payloads(DATA, 1) == [b"no", b""]
+        assert peer.payloads(DATA, 1) == [b"no"]
         assert sum(map(int.from_bytes, peer.payloads(frames.WINDOW_UPDATE, 1))) > 9_000_000
         await peer.send(frame(DATA, 0, 1, bytes(16384)) * 40, end)
         assert not peer.connection.streams

@@ -3,6 +3,7 @@
 The decoder is complete. The encoder does not use indexing, which a server does not need.
 """
 
+import itertools
 from collections import deque
 
 from hpack.huffman_table import decode_huffman
@@ -98,7 +99,7 @@ def encode(headers: list[Header]) -> bytes:
 
 def list_bytes(headers: list[Header]) -> int:
     """Return the size of a header list, as its limit counts it (RFC 9113 §6.5.2)."""
-    return sum(len(name) + len(value) + _ENTRY_OVERHEAD for name, value in headers)
+    return sum(map(len, itertools.chain.from_iterable(headers))) + _ENTRY_OVERHEAD * len(headers)
 
 
 def _encode_int(value: int, prefix: int) -> bytes:

@@ -190,6 +190,10 @@ class Exchange:
 
     async def write_eof(self, chunk: bytes = b"") -> None:
         stream = self._stream
+        if self._head and self.connected and not self.connection.closed and stream.maybe_end_with(self._head, chunk):
+            self._head = b""
+            self.output_size += len(chunk)
+            return
         self._send(chunk)
         while waiting_bytes := stream.pending_bytes:
             try:

@@ -101,6 +101,23 @@ class Stream:
         connection.write(b"".join(parts))
         connection.finish(self)
 
+    def maybe_end_with(self, headers: bytes, data: bytes) -> bool:
+        """Send a whole response without trailers in two frames, if it can leave at once."""
+        connection = self._connection
+        if len(headers) > MAX_FRAME or connection.owes_table_size or not self._maybe_take_window(len(data)):
+            return False
+        self.answered = True
+        connection.ping_strikes = -1
+        parts = (
+            HEAD.pack(0, len(headers), HEADERS, END_HEADERS, self.id),
+            headers,
+            HEAD.pack(0, len(data), DATA, END_STREAM, self.id),
+            data,
+        )
+        connection.write(b"".join(parts))
+        connection.finish(self)
+        return True
+
     def _maybe_take_window(self, length: int) -> bool:
         """Count data against the peer's windows, if it can leave at once and in one frame."""
         connection = self._connection

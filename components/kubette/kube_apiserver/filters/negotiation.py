@@ -4,6 +4,7 @@ We encode JSON, YAML for people and, of built-in kinds, Protobuf. A client that 
 `as=Table` and `as=PartialObjectMetadata(List)` are parameters of the media type.
 """
 
+import functools
 from dataclasses import dataclass
 
 from kubette.apimachinery import protobuf, status
@@ -16,6 +17,7 @@ OF_LISTS = (*ENCODABLE, f"{JSON};stream=watch", f"{PROTOBUF};stream=watch")
 OF_LOGS = ("text/plain", *ENCODABLE)
 META = "meta.k8s.io"
 TRANSFORMS = frozenset({"Table", "PartialObjectMetadata", "PartialObjectMetadataList"})
+_CACHED_ACCEPT_MAX = 512
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,6 +50,11 @@ def negotiate(
     """Return the supported format that the client prefers. Raises NotAcceptable, which may list `offered`."""
     if not accept or accept in ("*/*", JSON):
         return PLAIN
+    choose = _choose_cached if len(accept) <= _CACHED_ACCEPT_MAX else _choose
+    return choose(accept, transforms, is_custom, has_table, offered)
+
+
+def _choose(accept: str, transforms: bool, is_custom: bool, has_table: bool, offered: tuple[str, ...]) -> Form:
     clauses = []
     for position, clause in enumerate(accept.split(",")):
         media, *parameters = (part.strip() for part in clause.split(";"))
@@ -71,6 +78,9 @@ def negotiate(
             406, "NotAcceptable", f"only the following media types are accepted: {', '.join(ENCODABLE)}"
         )
     raise status.not_acceptable(offered)
+
+
+_choose_cached = functools.lru_cache(64)(_choose)  # A client sends the same header with each request.
 
 
 def prefers_protobuf(accept: str) -> bool:
