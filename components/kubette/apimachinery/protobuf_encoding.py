@@ -24,7 +24,9 @@ Writer = Callable[[Any], bytes]
 _VARINT = 0
 _FIXED64 = 1
 _SIZED = 2
-_ONE_BYTE = varints.ONE_BYTE
+_CACHED_KEY_MAX = 320  # The name of a label or an annotation fits.
+_SIZES_END = 2048
+_SIZES = [varints.encode(size) for size in range(_SIZES_END)]
 # A workload's pods share these messages. Their containers and volumes differ, in the name of the token's volume.
 _OFTEN_THE_SAME = frozenset(
     {
@@ -36,6 +38,7 @@ _OFTEN_THE_SAME = frozenset(
         "core/v1.ResourceRequirements",
         "core/v1.SecurityContext",
         "core/v1.Toleration",
+        "meta/v1.ManagedFieldsEntry",
         "meta/v1.OwnerReference",
     }
 )
@@ -109,7 +112,7 @@ def _message(name: str, obj: Object) -> bytes:
         if key in strings:  # Most fields are strings, so they are written without a call.
             content = value.encode()
             size = len(content)
-            parts += (strings[key], _ONE_BYTE[size] if size < 0x80 else varints.encode(size), content)
+            parts += (strings[key], _SIZES[size] if size < _SIZES_END else varints.encode(size), content)
         elif key in others:
             parts.append(others[key](value))
     for write in inlined:
@@ -152,6 +155,8 @@ def _repeated(write: Writer) -> Writer:
 def _map(number: int, reference: str) -> Writer:
     code, _, below = reference.partition(":")
     tag = _tag(number, _SIZED)
+    if code == "s":
+        return _map_of_strings(tag)
     write_key = _single(1, "s", "")
     write_value = _single(2, code, below)
 
@@ -163,6 +168,29 @@ def _map(number: int, reference: str) -> Writer:
         return b"".join(parts)
 
     return write
+
+
+def _map_of_strings(tag: bytes) -> Writer:
+    """Return the writer of labels, annotations and the like. Their keys repeat from object to object."""
+
+    def write(entries: dict[str, str]) -> bytes:
+        parts: list[bytes] = []
+        for key, value in entries.items():
+            content = value.encode()
+            head = _cached_entry_head if len(key) <= _CACHED_KEY_MAX else _entry_head
+            parts += (head(tag, key, len(content)), content)
+        return b"".join(parts)
+
+    return write
+
+
+def _entry_head(tag: bytes, key: str, size: int) -> bytes:
+    """Return what an entry of a map has before the content of its value."""
+    head = _sized(1, key.encode()) + _tag(2, _SIZED) + varints.encode(size)
+    return tag + varints.encode(len(head) + size) + head
+
+
+_cached_entry_head = functools.lru_cache(maxsize=512)(_entry_head)
 
 
 def _single(number: int, code: str, reference: str) -> Writer:
@@ -177,7 +205,7 @@ def _single(number: int, code: str, reference: str) -> Writer:
     def write(value: Any) -> bytes:
         content = _message(reference, value) if content_of is None else content_of(value)
         size = len(content)
-        return tag + (_ONE_BYTE[size] if size < 0x80 else varints.encode(size)) + content
+        return tag + (_SIZES[size] if size < _SIZES_END else varints.encode(size)) + content
 
     return write
 
