@@ -6,6 +6,7 @@ Order of a start: etcd's revision (a server without etcd does not start), listen
 
 import asyncio
 import contextlib
+import gc
 import random
 import socket
 import ssl
@@ -107,7 +108,9 @@ async def serve(options: Options) -> None:
         except ValueError as error:
             raise StartupError(f'invalid argument "{options.reported_version}" for "--version" flag: {error}') from None
     original = copy_marker.read(record.PATH) if copy_marker.is_set() else None
-    await App(config.load(options), original).run()
+    app = App(config.load(options), original)
+    gc.freeze()  # The code and the schemas stay for good, and the first collection would pause to examine them all.
+    await app.run()
 
 
 def _etcd_client(options: Options) -> Client:
