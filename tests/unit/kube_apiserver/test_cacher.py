@@ -9,6 +9,7 @@ from hypothesis import strategies as st
 
 from kubette.api.kinds import KindTable
 from kubette.etcd_api import kv_pb2
+from kubette.kube_apiserver.storage import record
 from kubette.kube_apiserver.storage.cacher import CAPACITY_MAX, FRESH_S, Cacher, HistoryGone, LostPlace
 
 KIND = KindTable(37).by_resource("", "v1", "configmaps")
@@ -116,3 +117,29 @@ def test_a_reset_takes_every_watcher_its_place() -> None:
     cacher.reset()
     with pytest.raises(HistoryGone):
         cacher.since(0, incarnation)
+
+
+def written_by(change: kv_pb2.Event, cacher: Cacher) -> record.Record:
+    kv = change.kv
+    key = kv.key.decode().removeprefix(cacher.prefix)
+    return record.Record(key, kv.mod_revision, record.with_revision(cacher.head, kv.value, kv.mod_revision))
+
+
+def test_a_write_and_its_event_share_a_record_whichever_comes_first() -> None:
+    cacher, _ = make()
+    early, late = event("a/x", 5, "1"), event("a/y", 6, "2")
+    cacher.apply(early)
+    responses = [cacher.share(written_by(change, cacher)) for change in (early, late)]
+    assert list(cacher.items) == ["a/x"]
+    cacher.apply(late)
+    assert cacher.items["a/x"] is responses[0]
+    assert cacher.items["a/y"] is responses[1]
+
+
+def test_a_write_never_takes_the_place_of_what_etcd_has() -> None:
+    cacher, _ = make()
+    cacher.share(written_by(event("a/x", 5, "lost in a restore"), cacher))
+    cacher.apply(event("a/x", 5, "kept"))
+    assert state(cacher)["a/x"]["data"] == {"v": "kept"}
+    overtaken = written_by(event("a/x", 4, "earlier"), cacher)
+    assert cacher.share(overtaken) is overtaken

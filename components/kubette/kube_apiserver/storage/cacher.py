@@ -28,6 +28,7 @@ log = logs.logger(__name__)
 
 FRESH_S = 75.0  # upstream's eventFreshDuration: the usual watch bookmark interval and some slack
 CAPACITY_MAX = 100 * 1024  # upstream's upper bound
+_WRITTEN_MAX = 256
 PAGE = 5000  # objects per request when listing from etcd
 
 
@@ -85,6 +86,7 @@ class Cacher:
         self._waiters: set[asyncio.Future[None]] = set()
         self._starting: asyncio.Future[None] | None = None
         self._pending: list[kv_pb2.Event] | None = None
+        self._written: dict[int, Record] = {}  # this server's writes whose events have not come yet, by revision
         self.ready = False
         self.incarnation = 0
 
@@ -175,6 +177,9 @@ class Cacher:
             change = Event(watch.DELETED, revision, previous.at_revision(revision), previous, now)
         else:
             current = Record(key, revision, record.with_revision(self.head, kv.value, revision))
+            written = self._written.pop(revision, None)
+            if written is not None and written.data == current.data:
+                current = written
             self.items[key] = current
             if previous is None:
                 bisect.insort(self.ordered, key)
@@ -183,6 +188,20 @@ class Cacher:
         self._log.append(change)
         if len(self._log) > self._capacity:
             self._trim(now)
+
+    def share(self, written: Record) -> Record:
+        """Return the one record of a write for its response and for the cache, so that each format is encoded once.
+
+        The cache still changes only by etcd's events.
+        """
+        cached = self.items.get(written.key)
+        if cached is not None and cached.data == written.data:
+            return cached
+        if self.ready and written.revision > self.revision:
+            if len(self._written) >= _WRITTEN_MAX:  # The stream has stalled, or has skipped them in a reset.
+                self._written.clear()
+            self._written[written.revision] = written
+        return written
 
     def _trim(self, now: float) -> None:
         if now - self._log[0].at < FRESH_S and self._capacity < CAPACITY_MAX:

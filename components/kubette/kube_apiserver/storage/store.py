@@ -152,7 +152,7 @@ class Store:
             raise translate(error) from error
         if not answer.succeeded:
             raise status.already_exists(self.kind.group_resource, name)
-        return await self._written(namespace, name, value, int(answer.header.revision))
+        return self.cacher.share(await self._written(namespace, name, value, int(answer.header.revision)))
 
     async def _written(self, namespace: str, name: str, value: bytes, revision: int) -> Record:
         # Writers wait when the caches lag far behind, so that a flood of writes cannot starve the watchers.
@@ -232,7 +232,7 @@ class Store:
                 lease = await self._leases.lease_for(ttl_s) if ttl_s else 0
                 answer = await self._values.put_if(key, value, revision, lease=lease)
                 if answer.succeeded:
-                    return await self._written(namespace, name, value, int(answer.header.revision))
+                    return self.cacher.share(await self._written(namespace, name, value, int(answer.header.revision)))
         except EtcdError as error:
             raise translate(error) from error
         found = answer.responses[0].response_range.kvs
