@@ -46,6 +46,7 @@ class LinearizableReads:
         self._new_id = new_id
         self._ask = ask
         self.failed = 0
+        self._applied_term = 0
         self._queue: list[_Read] = []
         self._flight: tuple[bytes, float, list[_Read]] | None = None  # (context, time of the request, waiting reads)
         self._indexed: list[tuple[int, int, list[_Read]]] = []  # a heap, by index
@@ -133,6 +134,18 @@ class LinearizableReads:
         """Release the reads whose index has now been applied."""
         while self._indexed and self._indexed[0][0] <= self._state.applied_index:
             _resolve(heapq.heappop(self._indexed)[2])
+        if self._state.applied_term != self._applied_term:
+            self._applied_term = self._state.applied_term
+            self._loop.call_soon(self._resend)  # The caller is still carrying out Raft's output.
+
+    def _resend(self) -> None:
+        """Ask a new leader at once, as upstream does. A request from before its election has been dropped."""
+        if self._flight is None or not self._flight[0]:
+            return
+        context, _, reads = self._flight
+        log.info("first commit in current term: resending ReadIndex request")
+        self._flight = (context, self._clock.monotonic(), reads)
+        self._ask(context)
 
 
 def _resolve(reads: Sequence[_Read]) -> None:
