@@ -100,6 +100,8 @@ def _is_set(setting: str, text: str) -> bool:
     name, _, value = setting.partition("=")
     if name[0].isupper():
         return name in text and re.search(rf"""\b{name}["']?[=:]\s*{value}""", text) is not None
+    if name not in text.lower().replace("_", "-"):  # This spares most settings the compilation of a pattern.
+        return False
     word = name.replace("-", "[-_]")
     forms = rf"""(?<![^\s"'=,\[])--?{word}|\bETCD_{word.upper()}|^{word}(?=:)"""
     end = rf"""[\s"':=]+(?:value:[\s"']*)?{value}""" if value else ""
