@@ -1,4 +1,7 @@
-"""Times `kubette up` and `kubette down` as a user types them, and measures what the idle cluster uses."""
+"""Times `kubette up` and `kubette down` as a user types them, and measures what the idle cluster uses.
+
+One more start of each kind is drawn as a timeline, which `start_timeline.py` explains.
+"""
 
 import contextlib
 import json
@@ -13,10 +16,10 @@ from pathlib import Path
 
 import psutil
 
-from benchmarks import checkouts, table
+from benchmarks import checkouts, start_timeline, table
 from benchmarks.table import Row
 
-ROUNDS = 3
+ROUNDS = 5
 SETTLE_S = 30  # A cluster is not idle in its first seconds.
 IDLE_WINDOW_S = 20
 PODS_START_S = 3  # `kubette down` is timed with the cluster's own pods running.
@@ -35,10 +38,13 @@ class Kubette:
     programs: Path
     home: Path
 
+    @property
+    def environment(self) -> dict[str, str]:
+        return {**os.environ, "KUBETTE_HOME": str(self.home), "KUBECONFIG": str(self.home / "kubeconfig")}
+
     def __call__(self, *words: str) -> str:
-        environment = {**os.environ, "KUBETTE_HOME": str(self.home), "KUBECONFIG": str(self.home / "kubeconfig")}
         command = [self.programs / "kubette", *words]
-        done = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
+        done = subprocess.run(command, env=self.environment, capture_output=True, text=True, check=False)
         if done.returncode:
             raise SystemExit(f"{self.programs / 'kubette'} {words[0]} failed:\n{done.stderr}")
         return done.stdout
@@ -79,9 +85,25 @@ def _start_and_stop(programs: Path, control_planes: int) -> dict[Row, float]:
 
 def _role(process: psutil.Process) -> str:
     words = " ".join(process.cmdline()).split() or [process.name()]
+    if words[1:] and Path(words[1]).name == "kubette":  # Python runs the command.
+        return "kubette"
     if words[0] == "kubette:":
         return "supervisor" if words[1] == "cluster" else words[1]
     return Path(words[0].rstrip(":")).name
+
+
+def _draw_start(programs: Path, control_planes: int) -> None:
+    command = [programs / "kubette", "up", f"--control-planes={control_planes}"]
+    with new_home(programs) as kubette:
+        with subprocess.Popen(
+            command, env=kubette.environment, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE
+        ) as up:
+            tracks, phases = start_timeline.record(up, _role)
+        if up.returncode:
+            raise SystemExit(f"{command[0]} up failed while its timeline was recorded")
+        time.sleep(PODS_START_S)  # The cluster leaves spare keys for the next one.
+    print(UP[control_planes].title, *start_timeline.drawn(tracks), *phases, sep="\n")
+    print(f"The longest chain takes about {start_timeline.longest_chain_s(tracks):.1f} s.\n", flush=True)
 
 
 def _idle(programs: Path, quick: bool) -> dict[Row, float]:
@@ -121,6 +143,7 @@ def measure(quick: bool, ha: bool, other: Path | None) -> None:
     idle = [_idle(programs, quick) for programs in measured]
     sides: list[dict[Row, list[float]]] = [defaultdict(list) for _ in measured]
     for control_planes in (1, 3) if ha else (1,):
+        _draw_start(measured[0], control_planes)
         for _ in range(rounds):
             for programs, seen in zip(measured, sides, strict=True):
                 for figure, value in _start_and_stop(programs, control_planes).items():

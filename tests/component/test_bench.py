@@ -184,6 +184,8 @@ def test_bench_startup_prints_this_checkout_beside_another() -> None:
     done = subprocess.run(command, capture_output=True, text=True, timeout=500)
     for title in ("kubette up", "kubette down", "idle 1 . 2, memory"):
         assert re.search(rf"^\| {title}[^|]*(\| \d[^|]*){{3}}\|$", done.stdout, re.MULTILINE), done.stdout + done.stderr
+    for process in ("controlplane kubeadm", "node01 kubelet", "node02 kubelet"):
+        assert re.search(rf"^{process} +[\d.]+ s +[\d.]+ s +[\d.]+$", done.stdout, re.MULTILINE), done.stdout
 
 
 @pytest.mark.long
