@@ -14,6 +14,7 @@ import yaml
 from kubette.cluster import removed_settings, stall
 from kubette.cluster.access import admin_kubeconfig, journal, kubeconfig_file
 from kubette.cluster.access.machine_commands import Batch
+from kubette.cluster.background_sync import BackgroundSync
 from kubette.cluster.errors import CommandError, PhaseError
 from kubette.cluster.progress import Progress
 from kubette.cluster.provision import (
@@ -117,6 +118,7 @@ class BringUp:
         self._started: dict[str, float] = {}
         self._with_runtime: set[str] = set()  # the machines whose runtime has been seen to run
         self._spare_keys: spare_keys.SpareKeys | None = None
+        self._syncs: list[BackgroundSync] = []
 
     def run(self, api_socket: socket.socket) -> None:
         """Run all phases until the nodes are Ready. Raises PhaseError."""
@@ -129,6 +131,9 @@ class BringUp:
         if self._spare_keys:
             self._spare_keys.close()
             self._spare_keys = None
+        for sync in self._syncs:
+            with contextlib.suppress(OSError):  # Only a start that has failed already leaves one unfinished.
+                sync.wait()
 
     def boot(self, api_socket: socket.socket) -> None:
         """Start the supervisor and the machines. Of a new cluster, start only those that `kubeadm init` needs."""
@@ -184,6 +189,8 @@ class BringUp:
             self._offer_storage()
         nodes = [m for m in self.cluster.staying if m.name in self.cluster.joined and not m.found.is_reset]
         self._wait_ready(nodes, may_stall=not joins)
+        for sync in self._syncs:
+            sync.wait()
 
     def wait_restarted(self, machine: spec.Machine) -> None:
         """Wait until the node of a machine that has been switched on again is Ready."""
@@ -306,14 +313,17 @@ class BringUp:
             return
         with Batch() as batch:
             for machine in machines:
-                if machine.name not in self._with_runtime:
-                    self._start_on(batch, machine, "containerd", ["systemctl", "start", "containerd.service"])
+                self._start_on(batch, machine, "containerd", ["systemctl", "start", "containerd.service"])
             batch.wait_all()
         self._with_runtime.update(m.name for m in machines)
 
     def _boot_for_join(self, machines: Sequence[spec.Machine]) -> None:
-        self._start_machines(machines)
-        self._wait_runtimes(machines)
+        late = [m for m in machines if m.name not in self._with_runtime]
+        if late:
+            self._start_machines(late)
+            self._wait_runtimes(late)
+            # The sync that began after the first machine's boot has not seen these disks.
+            self._syncs.append(BackgroundSync(self._cluster_dir.root))
 
     def _batch_start(self, batch: Batch, machine: spec.Machine, command: list[str], keys: int) -> None:
         """Start kubeadm on a machine, with up to `keys` of the keys that were generated ahead."""
