@@ -41,6 +41,7 @@ _KINDS = (
 )
 _RESOURCES = [resource for resource in lists.LISTED if resource.kind in _KINDS]
 _LISTING_S = 2.0
+_CONNECTIONS = 4
 _NO_SETTING = re.compile(r"^/etc/kubernetes/tmp/|\.log$|^/etc/cni/.*kubeconfig$")  # A plugin renews its token.
 _PACKAGE = re.compile(r"\nPackage: (.+)\n(?:Essential.*\n)?Status: .* installed\n(?:.+\n)*?Version: (.+)")
 
@@ -75,12 +76,19 @@ def read(cluster_dir: layout.Layout) -> list[Record]:
 
 
 async def _list(cluster_dir: layout.Layout) -> dict[str, list[Object]]:
-    objects = {}
+    objects: dict[str, list[Object]] = {}
+    unlisted = iter(_RESOURCES)
+
+    async def take_turns(api: rest.Client) -> None:
+        with contextlib.suppress(*rest.FAILURES):
+            for each in unlisted:
+                objects[each.resource], _ = await api.list_all(each, "kube-system" if each.namespaced else "")
+
     with contextlib.suppress(*rest.FAILURES, kubeconfig.KubeconfigError, OSError, ValueError):  # The files still count.
         config = kubeconfig.from_file(str(cluster_dir.kubeconfig))
         async with rest.Client(config, user_agent="kubette") as api, asyncio.timeout(_LISTING_S):
-            for each in _RESOURCES:
-                objects[each.resource], _ = await api.list_all(each, "kube-system" if each.namespaced else "")
+            # A new cluster's API server is busy, and each request waits for its turn.
+            await asyncio.gather(*(take_turns(api) for _ in range(_CONNECTIONS)))
     return objects
 
 
