@@ -14,6 +14,7 @@ import os
 import re
 import signal
 import stat
+import time
 from pathlib import Path
 
 from kubette.machines.errors import OwnershipError
@@ -28,6 +29,8 @@ _NAME = re.compile(r"[0-9a-f]{32}-[0-9a-f]{32}\.key")
 _KEY_BYTES_MAX = 4096
 # At the lowest priority, a busy computer would take seconds to let the killed process end, and `kubette down` waits.
 _NICENESS = 10
+# The new cluster's own pods are still starting, and niceness does not count against processes in other cgroups.
+_DELAY_S = 0.5
 
 
 def of_user() -> Path | None:
@@ -76,6 +79,7 @@ def start_refill(directory: Path) -> int:
         setproctitle.setproctitle("kubette: spare keys")
         with contextlib.suppress(OSError):
             os.nice(_NICENESS)
+        time.sleep(_DELAY_S)
         refill(directory)
 
     return forking.start(work)
