@@ -22,7 +22,7 @@ from pathlib import Path
 from benchmarks import checkouts
 from benchmarks.table import Row
 
-PLANTED = Path(__file__).parents[2] / "tests/e2e/planted_operators"
+PLANTED = Path(__file__).parents[2] / "tests/e2e/explorer/planted_operators"
 BUDGET_S = 300
 RATE = Row("trials, with the undisturbed runs and the boots counted in", "/min")
 TRIAL = Row("one trial", "s")

@@ -1,6 +1,6 @@
 """The parser of every flag of every program takes an awkward value, or refuses it with its own error.
 
-`tests/component/test_awkward_values.py` starts the programs with the values that get past the parsers.
+`tests/component/base/test_awkward_values.py` starts the programs with the values that get past the parsers.
 """
 
 import pytest

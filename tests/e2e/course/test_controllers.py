@@ -263,7 +263,7 @@ def world(style: str, cluster: Cluster) -> Iterator[World]:
 
 
 BEHAVIOURS: dict[str, Callable[[World], None]] = {}
-# The course does not show these. tests/e2e/test_newest_apis.py tries their APIs.
+# The course does not show these. tests/e2e/apiserver/test_newest_apis.py tries their APIs.
 OF_THE_NEWEST_APIS = {
     "kube-apiserver-serving-clustertrustbundle-publisher-controller",
     "podcertificaterequest-cleaner-controller",

@@ -5,7 +5,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-PLANTED = Path(__file__).parents[1] / "planted_operators"
+PLANTED = Path(__file__).parents[1] / "explorer/planted_operators"
 SCENARIO = """set -e
 echo '{"apiVersion": "shop.example/v1", "kind": "Database", "metadata": {"name": "shop"}, "spec": {"backup": true}}' |
   kubectl create --validate=false -f -

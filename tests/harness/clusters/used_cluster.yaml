@@ -1,4 +1,4 @@
-# What tests/e2e/test_move.py moves to real servers.
+# What tests/e2e/tools/test_move.py moves to real servers.
 apiVersion: v1
 kind: Secret
 metadata: {name: password}

@@ -11,9 +11,9 @@ FILES = (
     # A cluster of units is stopped, edited and restarted with systemctl, and is operated from the web page.
     "tests/e2e/main/test_units.py",
     # The data of each stored format opens.
-    "tests/e2e/test_formats.py",
+    "tests/e2e/lifecycle/test_formats.py",
     # The explorer finds a planted bug.
     "tests/e2e/main/test_finding.py",
     # The Go package passes its tests on a cluster.
-    "tests/e2e/test_go_package.py",
+    "tests/e2e/library/test_go_package.py",
 )

@@ -20,7 +20,7 @@ from harness.session.sizes import Size, file_of
 
 SEED_VARIABLE = "KUBETTE_TEST_SEED"
 # This batch compares two clusters second by second, so it needs a part in which nothing else takes the CPU.
-ALONE = ("tests/e2e/test_judge_breakages.py",)
+ALONE = ("tests/e2e/scripts/test_judge_breakages.py",)
 
 
 class Parts:

@@ -114,7 +114,7 @@ def test_every_field_stands_on_the_page_once() -> None:
 
 
 def test_refusals_stand_only_where_a_test_tries_them() -> None:
-    """tests/e2e/test_refused_fields.py goes through the section "Refused"."""
+    """tests/e2e/apiserver/test_refused_fields.py goes through the section "Refused"."""
     assert [
         row
         for row in rows(WITHOUT_EFFECT)

@@ -1,6 +1,6 @@
 """A whole member responds as the files in `dialogues` say.
 
-tests/component/test_etcd_dialogues.py holds the real etcd 3.4 to the files in `common`. Those in `newer` are about
+tests/component/etcd/test_etcd_dialogues.py holds the real etcd 3.4 to the files in `common`. Those in `newer` are about
 what came later, and about what only our etcd has.
 """
 

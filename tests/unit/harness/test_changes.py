@@ -32,8 +32,12 @@ def test_the_latest_commits_are_those_of_the_day_before_the_last_one(tmp_path):
 
 
 def test_a_change_chooses_its_area_and_a_changed_test_chooses_itself():
-    batches = ["tests/e2e/test_doctor.py::kubeadm", "tests/e2e/test_cni.py", "tests/e2e/test_csi.py"]
-    paths = {"components/kubette/tools/doctor/gather.py", "tests/e2e/test_cni.py"}
+    batches = [
+        "tests/e2e/tools/test_doctor.py::kubeadm",
+        "tests/e2e/network/test_cni.py",
+        "tests/e2e/kubelet/test_csi.py",
+    ]
+    paths = {"components/kubette/tools/doctor/gather.py", "tests/e2e/network/test_cni.py"}
     assert changes.batches_for(paths, batches) == batches[:2]
 
 
@@ -52,7 +56,7 @@ def test_every_package_has_an_area():
 def test_a_run_has_the_tests_of_the_changed_area(tmp_path):
     commit(tmp_path, "components/kubette/cluster_dns/corefile.py", "2020-03-01T09:00:00Z")
     history = {"GIT_DIR": str(tmp_path / ".git"), "GIT_WORK_TREE": str(tmp_path)}
-    files = ["tests/component/test_firewall_flush.py", "tests/component/test_controllers.py"]
+    files = ["tests/component/network/test_firewall_flush.py", "tests/component/controllers/test_controllers.py"]
     command = [sys.executable, "-m", "pytest", "--collect-only", "--changed=600", *files]
     printed = subprocess.check_output(command, cwd=ROOT, env={**os.environ, **history}, text=True)
     assert "changed areas: network\n" in printed

@@ -1,6 +1,6 @@
 """The decisions of scripts/install: which modules it compiles, and when it lets uv do pip's work.
 
-component/test_install_script.py runs the script itself.
+component/scripts/test_install_script.py runs the script itself.
 """
 
 import re

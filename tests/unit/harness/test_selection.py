@@ -40,19 +40,19 @@ def pytest_runtest_call(item):
 TESTS = {
     "unit/kubelet/test_a": {"fast": "", "slow": "slow", "costly": "more", "judged": "needs('etcd')"},
     "simulation/test_b": {"few": "", "many": "more", "most": "long"},
-    "component/test_kubelet": {"process": "", "patient": "usefixtures('is_long')"},
-    "e2e/test_mission": {"mission": "e2e"},
-    "e2e/test_formats": {"job": "e2e", "old": "long"},
+    "component/kubelet/test_kubelet": {"process": "", "patient": "usefixtures('is_long')"},
+    "e2e/lifecycle/test_mission": {"mission": "e2e"},
+    "e2e/lifecycle/test_formats": {"job": "e2e", "old": "long"},
     "e2e/test_new": {"new": "e2e", "newer": "long"},
-    "e2e/test_up": {"up": "e2e"},
+    "e2e/lifecycle/test_up": {"up": "e2e"},
 }
 SHORT = {"fast", "slow", "few", "mission"}
 MORE = {"costly", "judged", "many", "process", "patient", "job", "new", "up"}
 LONG = {"most", "patient", "old", "newer"}
 COSTS = {
     "short": {"tests/unit/test_gone.py": 1},
-    "more": {"tests/e2e/test_up.py": 200, "tests/simulation/test_b.py": 160},
-    "long": {"tests/e2e/test_formats.py": 500, "tests/simulation/test_b.py": 500},
+    "more": {"tests/e2e/lifecycle/test_up.py": 200, "tests/simulation/test_b.py": 160},
+    "long": {"tests/e2e/lifecycle/test_formats.py": 500, "tests/simulation/test_b.py": 500},
 }
 
 
@@ -111,7 +111,7 @@ def project(tmp_path):
         ("-m more", MORE),
         ("--all", SHORT | MORE),
         ("--area=kubelet", {"fast", "slow", "costly", "judged", "process", "patient"}),
-        ("--long tests/e2e/test_up.py", {"up"}),
+        ("--long tests/e2e/lifecycle/test_up.py", {"up"}),
     ],
 )
 def test_a_flag_chooses_its_tests(project, flags, expected):
@@ -177,7 +177,7 @@ def test_a_parallel_run_keeps_clusters_off_one_worker_and_records_every_batch(pr
     recorded = json.loads((project.root / "tests/harness/session/costs.json").read_text())
     assert {Path(batch).stem for batch in recorded["short"]} == {"test_a", "test_b", "test_mission"}
     assert len(recorded["more"]) == 6
-    assert recorded["more"]["tests/e2e/test_up.py"] < COSTS["more"]["tests/e2e/test_up.py"]
+    assert recorded["more"]["tests/e2e/lifecycle/test_up.py"] < COSTS["more"]["tests/e2e/lifecycle/test_up.py"]
 
 
 def test_some_tests_of_a_file_are_not_recorded_as_its_cost(project):

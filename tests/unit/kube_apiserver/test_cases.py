@@ -8,7 +8,7 @@ pytestmark = pytest.mark.slow
 
 # unit/api/test_cel_recorded.py checks these without a server.
 COSTLY = ("cel/expressions", "cel/costs")
-# component/test_api_cases.py plays this one, because it needs processes.
+# component/apiserver/test_api_cases.py plays this one, because it needs processes.
 WITH_A_CONTROLLER = "cel/type_checking"
 NAMES = [name for name in notation.names() if name != WITH_A_CONTROLLER]
 

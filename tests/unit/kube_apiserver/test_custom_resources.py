@@ -1,6 +1,6 @@
 """Custom resources through the whole server.
 
-Words and codes are compared with upstream's in component/test_custom_resources_beside_real.py.
+Words and codes are compared with upstream's in component/apiserver/test_custom_resources_beside_real.py.
 """
 
 import asyncio

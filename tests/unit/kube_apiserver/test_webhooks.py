@@ -1,5 +1,5 @@
-"""Webhooks and aggregated APIs in the whole server. tests/component/test_extensions_beside_upstream.py compares much
-more, where the real one is installed.
+"""Webhooks and aggregated APIs in the whole server. tests/component/apiserver/test_extensions_beside_upstream.py
+compares much more, where the real one is installed.
 """
 
 import asyncio

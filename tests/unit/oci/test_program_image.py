@@ -1,4 +1,4 @@
-"""Images of static programs. tests/e2e/test_go_projects.py runs one in a pod."""
+"""Images of static programs. tests/e2e/library/test_go_projects.py runs one in a pod."""
 
 import io
 import json

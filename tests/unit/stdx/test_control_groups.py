@@ -1,6 +1,6 @@
 """Version 2 of cgroups, on files as the kernel's documentation shows them.
 
-The host's own version is judged by tests/e2e/test_limits.py.
+The host's own version is judged by tests/e2e/kubelet/test_limits.py.
 """
 
 from pathlib import Path

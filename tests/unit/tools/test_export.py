@@ -1,4 +1,7 @@
-"""What `kubette export` makes of control planes that people have changed. tests/e2e/test_export.py moves whole ones."""
+"""What `kubette export` makes of control planes that people have changed.
+
+tests/e2e/tools/test_export.py moves whole ones.
+"""
 
 import shlex
 import subprocess

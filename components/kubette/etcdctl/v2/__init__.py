@@ -2,5 +2,5 @@
 the releases up to 3.5 had it.
 
 Its command line follows a different library than the v3 client's (`command_line`). It is compared with the real one
-command by command in `tests/component/test_etcdctl_v2_every_subcommand.py`.
+command by command in `tests/component/etcd/test_etcdctl_v2_every_subcommand.py`.
 """

@@ -15,7 +15,8 @@ A file has a server of its own. It has sections, which build on each other, and 
         data[tls.key]: Required value
 
 The indented lines are the response of upstream's server, and ours must give exactly the same. To add a case, write its
-row and run `scripts/test --long tests/component/test_api_cases.py -k FILE --rewrite`. That asks only upstream's server.
+row and run `scripts/test --long tests/component/apiserver/test_api_cases.py -k FILE --rewrite`. That asks only
+upstream's server.
 
 If our server responds otherwise on purpose, write `kubette differs: NAME` below upstream's response, and ours below
 that. `differences.py` has the names. Each server is then held to its own response.

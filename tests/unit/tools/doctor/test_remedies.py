@@ -1,4 +1,4 @@
-"""The doctor has no changing command that tests/e2e/test_doctor_remedies.py does not type.
+"""The doctor has no changing command that tests/e2e/tools/test_doctor_remedies.py does not type.
 
 These tests read the source, so they also see the branches that no other test takes.
 """
