@@ -1,6 +1,7 @@
 """The tests of each area of the source, for `scripts/test --area NAME`. Every file is in at least one area.
 
-A pattern is a path below `tests/` in which `*` matches any text. The `.py` is left out.
+An area has the folders with its name in `tests/component/` and `tests/e2e/`, and the files that `AREAS` adds to them.
+A pattern there is a path below `tests/` in which `*` matches any text. The `.py` is left out.
 """
 
 import fnmatch
@@ -8,129 +9,71 @@ from collections.abc import Collection
 
 AREAS = {
     "etcd": """
-        unit/etcd* unit/raft/* simulation/* unit/test_planted_bugs component/etcd/test_etcd*
-        component/scripts/test_bench component/etcd/test_real_apiserver e2e/etcd/test_ha e2e/course/test_etcd*
-        e2e/course/test_backup* e2e/course/test_ha e2e/lifecycle/test_broken_boots
-        e2e/lifecycle/test_broken_copies e2e/lifecycle/test_maintenance e2e/apiserver/test_rolling_restart
+        unit/etcd* unit/raft/* unit/test_planted_bugs simulation/* component/scripts/test_bench
+        e2e/apiserver/test_rolling_restart e2e/course/test_backup* e2e/course/test_etcd* e2e/course/test_ha
+        e2e/lifecycle/test_broken_boots e2e/lifecycle/test_broken_copies e2e/lifecycle/test_maintenance
     """,
     "apiserver": """
-        unit/api/* unit/apimachinery/* unit/kube_apiserver/* component/apiserver/auth/* component/apiserver/guards/*
-        component/apiserver/test_api* component/apiserver/test_audit component/apiserver/test_custom_*
-        component/apiserver/test_encryption_at_rest component/apiserver/test_extensions_beside_upstream
-        component/apiserver/test_feature_gates component/scripts/test_judge_api
-        component/apiserver/test_output_templates component/apiserver/test_service_cidrs
-        component/apiserver/test_service_repair e2e/apiserver/test_admission
-        e2e/network/test_broken_connections e2e/apiserver/test_clients e2e/apiserver/test_refused_fields
-        e2e/apiserver/test_security e2e/kubelet/test_streams e2e/apiserver/test_webhook_in_a_pod
-        e2e/course/test_apiserver e2e/apiserver/test_newest_apis e2e/apiserver/test_rolling_restart
+        unit/api/* unit/apimachinery/* unit/kube_apiserver/* component/scripts/test_judge_api e2e/course/test_apiserver
+        e2e/kubelet/test_streams e2e/network/test_broken_connections
     """,
     "controllers": """
-        unit/client/* unit/kube_controller_manager/* component/controllers/test_client_transport
-        component/controllers/test_controllers component/scripts/test_judge_controllers
-        e2e/controllers/test_real_components e2e/kubelet/test_volumes e2e/controllers/test_workloads
+        unit/client/* unit/kube_controller_manager/* component/scripts/test_judge_controllers
         e2e/course/test_controllers e2e/course/test_drain e2e/course/test_lost_* e2e/course/test_managers
+        e2e/kubelet/test_volumes
     """,
     "scheduler": """
-        unit/kube_scheduler/* component/scheduler/test_scheduler_*
-        component/scheduler/test_devices_beside_upstream e2e/kubelet/test_devices
-        e2e/kubelet/test_hollow_nodes e2e/controllers/test_real_components e2e/course/test_managers
-        e2e/course/test_scheduling
+        unit/kube_scheduler/* e2e/controllers/test_real_components e2e/course/test_managers e2e/course/test_scheduling
+        e2e/kubelet/test_devices e2e/kubelet/test_hollow_nodes
     """,
     "kubelet": """
-        unit/kubelet/* component/kubelet/test_kubelet e2e/runtime/test_containerd e2e/kubelet/test_csi
-        e2e/kubelet/test_devices e2e/kubelet/test_hollow_nodes e2e/kubelet/test_limits e2e/kubelet/test_node_*
-        e2e/kubelet/test_pod_fields e2e/kubelet/test_resource_* e2e/kubelet/test_streams
-        e2e/kubelet/test_survival e2e/kubelet/test_volumes e2e/controllers/test_workloads
-        e2e/course/test_kubelet_proxy e2e/kubelet/test_caveats
+        unit/kubelet/* e2e/controllers/test_workloads e2e/course/test_kubelet_proxy e2e/runtime/test_containerd
     """,
     "runtime": """
-        unit/oci/* unit/runtime/* component/runtime/test_host_ports component/runtime/test_image_pull
-        component/runtime/test_runtime e2e/network/test_broken_connections e2e/network/test_cni
-        e2e/runtime/test_*containerd e2e/runtime/test_images e2e/kubelet/test_limits
-        e2e/kubelet/test_node_restarts e2e/kubelet/test_pod_fields e2e/apiserver/test_security
-        e2e/kubelet/test_streams e2e/kubelet/test_survival e2e/apiserver/test_clients
-        e2e/runtime/test_stand_in_commands
+        unit/oci/* unit/runtime/* e2e/apiserver/test_clients e2e/apiserver/test_security e2e/kubelet/test_limits
+        e2e/kubelet/test_node_restarts e2e/kubelet/test_pod_fields e2e/kubelet/test_streams e2e/kubelet/test_survival
+        e2e/network/test_broken_connections e2e/network/test_cni
     """,
     "network": """
-        unit/cluster_dns/* unit/kube_proxy/* unit/machines/gateway/* component/network/test_corefile
-        component/network/test_firewall_flush component/network/test_host_* component/runtime/test_host_*
-        component/network/test_kube_proxy* component/network/test_*polic* e2e/network/test_broken_connections
-        e2e/network/test_cni e2e/network/test_egress e2e/network/test_ip_families
-        e2e/network/test_network_plugins e2e/network/test_load_balancers_and_addons e2e/network/test_services
+        unit/cluster_dns/* unit/kube_proxy/* unit/machines/gateway/* component/runtime/test_host_ports
         e2e/course/test_kubelet_proxy
     """,
     "kubeadm": """
-        unit/kubeadm/* component/etcd/test_real_apiserver e2e/kubeadm/test_kubeadm_*
-        e2e/kubeadm/test_company_ca e2e/course/test_kubeadm e2e/course/test_releases e2e/course/test_upgrade*
-        component/kubeadm/test_kubeadm_refusals component/kubeadm/test_kubeadm_external_ca
-        e2e/main/test_three_control_planes
+        unit/kubeadm/* component/etcd/test_real_apiserver e2e/course/test_kubeadm e2e/course/test_releases
+        e2e/course/test_upgrade* e2e/main/test_three_control_planes
     """,
     "machines": """
-        unit/init/* unit/machines/* unit/test_kernel component/machines/test_init
-        component/machines/test_machines component/machines/test_init_like_systemd
-        component/machines/test_init_for_tools e2e/machines/test_server_daemons e2e/machines/test_shell
-        component/machines/test_systemd_units e2e/machines/test_machines e2e/machines/test_other_hosts
-        e2e/machines/test_rootless e2e/machines/test_server_commands e2e/machines/test_ansible
-        e2e/machines/test_host_guard e2e/machines/test_host_ssh e2e/machines/test_package_tools
-        e2e/course/test_machines e2e/course/test_units e2e/main/test_units e2e/machines/test_own_boot
+        unit/init/* unit/machines/* unit/test_kernel e2e/course/test_machines e2e/course/test_units e2e/main/test_units
     """,
     "lifecycle": """
-        unit/cli/* unit/cluster/* unit/tools/test_snapshots e2e/lifecycle/test_cluster_shape
-        e2e/lifecycle/test_down e2e/lifecycle/test_fork e2e/lifecycle/test_formats e2e/etcd/test_ha
-        e2e/lifecycle/test_interruptions e2e/lifecycle/test_kind_shim e2e/lifecycle/test_mission
-        e2e/machines/test_rootless e2e/lifecycle/test_unfinished_operations e2e/lifecycle/test_up
-        e2e/lifecycle/test_upstream* e2e/course/test_backup* e2e/course/test_ha
-        e2e/lifecycle/test_broken_boots e2e/lifecycle/test_broken_copies e2e/lifecycle/test_maintenance
-        unit/tools/test_snapshot_origin e2e/lifecycle/test_foreign_snapshot unit/importer/*
-        component/lifecycle/test_importer_database
+        unit/cli/* unit/cluster/* unit/importer/* unit/tools/test_snapshot_origin unit/tools/test_snapshots
+        e2e/course/test_backup* e2e/course/test_ha e2e/etcd/test_ha e2e/machines/test_rootless
     """,
     "library": """
-        unit/checkpoints/* unit/library/* unit/testing/* component/library/test_envtest
-        e2e/lifecycle/test_fork e2e/library/test_library e2e/library/test_pytest_plugin
-        e2e/library/test_rollback* e2e/library/test_go_package e2e/library/test_go_projects
-        component/library/test_process_tree e2e/library/test_spawn* e2e/library/test_temporary
-        unit/test_caveats
+        unit/checkpoints/* unit/library/* unit/test_caveats unit/testing/* e2e/lifecycle/test_fork
     """,
     "copies": """
-        unit/importer/* unit/api/test_copy_* unit/kubelet/test_adopted unit/cluster/test_copy_*
-        e2e/copies/test_copy*
+        unit/api/test_copy_* unit/cluster/test_copy_* unit/importer/* unit/kubelet/test_adopted
     """,
     "explorer": """
-        unit/explorer/* unit/tools/chaos/* e2e/faults/test_client_faults e2e/explorer/test_explore*
-        e2e/main/test_finding
+        unit/explorer/* unit/tools/chaos/* e2e/faults/test_client_faults e2e/main/test_finding
     """,
     "faults": """
-        unit/tools/chaos/* unit/tools/check/* unit/cli/test_clock component/faults/test_check
-        e2e/faults/test_chaos e2e/faults/test_check e2e/faults/test_pod_faults component/faults/test_faketime
-        component/faults/test_go_clock e2e/faults/test_go_clock e2e/faults/test_client_faults
-        e2e/faults/test_clock e2e/etcd/test_ha e2e/faults/test_fault_table component/faults/test_tracer
-        component/faults/test_former_tracer e2e/faults/test_disk_faults e2e/faults/test_lost_writes*
-        component/faults/test_ext4_power_cut e2e/faults/test_every_frame e2e/faults/test_peer_view
-        e2e/faults/test_power_cut_after_commands
+        unit/cli/test_clock unit/tools/chaos/* unit/tools/check/* e2e/etcd/test_ha
     """,
     "tools": """
-        unit/tools/addons/* unit/tools/doctor/* unit/tools/trace/* unit/tools/ui/* unit/tools/test_*
-        component/tools/test_the_past component/tools/test_ui_server e2e/tools/test_audit
-        e2e/tools/test_export e2e/tools/test_labs e2e/tools/test_lab_* e2e/tools/test_outages
-        e2e/tools/test_export_data e2e/tools/test_move e2e/network/test_load_balancers_and_addons
-        e2e/tools/test_ui e2e/tools/test_ui_verdict e2e/course/test_mistakes e2e/course/test_trace
-        e2e/lifecycle/test_broken_boots e2e/tools/test_doctor* e2e/lifecycle/test_maintenance
-        e2e/copies/test_copy_tools
+        unit/tools/addons/* unit/tools/doctor/* unit/tools/test_* unit/tools/trace/* unit/tools/ui/*
+        e2e/copies/test_copy_tools e2e/course/test_mistakes e2e/course/test_trace e2e/lifecycle/test_broken_boots
+        e2e/lifecycle/test_maintenance e2e/network/test_load_balancers_and_addons
     """,
     "base": """
         unit/component_base/* unit/stdx/* unit/test_* component/apiserver/test_feature_gates
-        component/base/test_wrong_starts component/base/test_awkward_values component/base/test_own_words
-        e2e/base/test_leaks e2e/base/test_metrics e2e/base/test_prometheus
     """,
     "manual": """
-        unit/*/test_reference unit/harness/test_documentation unit/test_tidy e2e/manual/test_documentation
+        unit/*/test_reference unit/harness/test_documentation unit/test_tidy
     """,
     "scripts": """
-        unit/harness/* unit/tools/test_log_check component/scripts/test_bench component/scripts/test_github
-        component/scripts/test_judge_* component/scripts/test_install_script
-        e2e/scripts/test_conformance_script e2e/scripts/test_installation e2e/scripts/test_judge_breakages
-        e2e/scripts/test_planted_faults e2e/scripts/test_reference_servers e2e/scripts/test_user_network
-        e2e/main/test_new_user e2e/main/test_wheel
+        unit/harness/* unit/tools/test_log_check e2e/main/test_new_user e2e/main/test_wheel
     """,
 }
 # What each area tests. A pattern is the beginning of a path in the checkout or in components/kubette.
@@ -171,4 +114,6 @@ def patterns(area: str) -> list[str]:
 
 
 def has(area: str, path: str) -> bool:
+    if path.startswith((f"tests/component/{area}/", f"tests/e2e/{area}/")):
+        return True
     return any(fnmatch.fnmatchcase(path, pattern) for pattern in patterns(area))

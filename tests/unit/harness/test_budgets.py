@@ -80,7 +80,15 @@ def test_a_listed_test_exists(entry):
 
 
 def test_every_file_is_in_an_area():
-    assert [path for path in sorted(FILES) if not any(areas.has(area, path) for area in areas.AREAS)] == []
+    without = [path for path in sorted(FILES) if not any(areas.has(area, path) for area in areas.AREAS)]
+    assert without == [], "move the file into an area's folder, or add it to tests/harness/session/areas.py"
+
+
+def test_the_files_with_processes_are_in_the_folders_of_the_areas():
+    folders = {"course", "main", *areas.AREAS}
+    with_processes = [path for path in sorted(FILES) if not path.startswith(sizes.IN_PROCESS)]
+    misplaced = [path for path in with_processes if path.split("/")[2] not in folders]
+    assert misplaced == [], f"move the file into one of these folders: {', '.join(areas.AREAS)}"
 
 
 @pytest.mark.parametrize("area", areas.AREAS)
