@@ -1,6 +1,6 @@
 # The manual as a site with search. scripts/docs builds it, and scripts/lint fails on a broken link.
 site_name: kubette
-hooks: [scripts/site_pages.py]  # It makes the paths below relative to the top of the checkout.
+hooks: [scripts/support/site_pages.py]  # It makes the paths below relative to the top of the checkout.
 strict: true
 validation: {absolute_links: warn, anchors: warn, omitted_files: warn, unrecognized_links: warn}
 theme: {name: readthedocs, highlightjs: false}  # The site loads nothing from other hosts.

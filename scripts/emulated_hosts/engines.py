@@ -9,10 +9,10 @@ import re
 import shutil
 from pathlib import Path
 
-import locked
 from emulated_hosts import installation, systems
 from emulated_hosts.catalogue import Host
 from emulated_hosts.commands import run
+from support import locked
 
 DRIVER = "engine_driver.py"
 # Without this, Debian 12's Podman copies the whole image for every container.

@@ -357,6 +357,13 @@ def test_every_script_and_document_that_is_named_exists() -> None:
     assert missing == []
 
 
+def test_the_top_of_scripts_has_only_what_a_person_runs() -> None:
+    files = [path for path in (ROOT / "scripts").iterdir() if path.is_file() and path.name != "README.md"]
+    listed = re.findall(r"^\| `scripts/([\w-]+)` \|", (ROOT / "scripts/README.md").read_text(), re.MULTILINE)
+    advice = "give a script a row in scripts/README.md, and put a helper into a directory, such as scripts/support"
+    assert {path.name for path in files} == set(listed), advice
+
+
 def test_one_module_reads_the_stat_file_of_a_process() -> None:
     path_of_stat = re.compile(r'(\}|/self)/stat"|/ "stat"')
     readers = [name for name, path in MODULES.items() if path_of_stat.search(path.read_text())]

@@ -8,7 +8,7 @@ def get_in(mapping: Mapping[Any, Any] | None, outer: Any, inner: Any, *deeper: A
     """Return `mapping[outer][inner]...`, or `default` if a key on the way is missing.
 
     A level on the way that is null or empty counts as missing, as it does in an API object. The last value is returned
-    as it is, even if it is None: `get_in(pod, "status", "phase")`. `scripts/mypy_fields.py` checks the keys.
+    as it is, even if it is None: `get_in(pod, "status", "phase")`. `scripts/support/mypy_fields.py` checks the keys.
     """
     level = mapping.get(outer) if mapping else None
     for key in deeper:

@@ -40,7 +40,7 @@ def test_mypy_finds_a_misspelt_field_however_it_is_read(tmp_path):
     for name in ("apimachinery/k8s.pyi", "stdx/mappings.py"):
         (tmp_path / "kubette" / name).parent.mkdir(parents=True)
         (tmp_path / "kubette" / name).symlink_to(ROOT / "components/kubette" / name)
-    (tmp_path / "mypy.ini").write_text(f"[mypy]\nstrict = true\nplugins = {ROOT}/scripts/mypy_fields.py\n")
+    (tmp_path / "mypy.ini").write_text(f"[mypy]\nstrict = true\nplugins = {ROOT}/scripts/support/mypy_fields.py\n")
     command = [sys.executable, "-m", "mypy", "--no-site-packages", "-c", MISSPELT]
     output = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False).stdout
     errors = re.findall(r'error: (?:.* has no key "(\w+)")?', output)

@@ -65,9 +65,9 @@ class Computer:
         self.environment = {"HOME": str(home), "PATH": str(home / "bin"), "KUBECONFIG": os.devnull}
         self.engine.mkdir()
         shutil.copytree(ROOT / "scripts/container", self.launcher.parent)
-        for name in ("components", "go", "manifests", "requirements", "systemd", ".devcontainer"):
+        for name in ("components", "go", "manifests", "requirements", "scripts/support", "systemd", ".devcontainer"):
             (self.checkout / name).mkdir()
-        scripts = ("scripts/up", "scripts/down", "scripts/route.sh", ".devcontainer/enable-cgroups.sh")
+        scripts = ("scripts/up", "scripts/down", "scripts/support/route.sh", ".devcontainer/enable-cgroups.sh")
         for name in (*scripts, "Containerfile", ".dockerignore", "pyproject.toml"):
             shutil.copy(ROOT / name, self.checkout / name)
         self.script(

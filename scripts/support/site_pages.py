@@ -14,7 +14,7 @@ from mkdocs.config.defaults import MkDocsConfig
 from mkdocs.structure.files import File, Files
 from mkdocs.structure.pages import Page
 
-ROOT = Path(__file__).resolve().parents[1]
+ROOT = Path(__file__).resolve().parents[2]
 LINK = re.compile(r"\]\(([^)#:]+)[#)]")
 # Without a blank line before it, a list or a table becomes part of the paragraph above.
 SWALLOWED = re.compile(r"<p>(?:(?!</p>).)*?\n(?:- |\d+\. |\|-)", re.DOTALL)
