@@ -43,6 +43,11 @@ def remember(context: ssl.SSLContext, digest: bytes) -> None:
     """Do nothing, because the certificate of a resumed session is now judged again."""
 
 
+judges_dates = property(lambda connection: True)  # Go's rules always include the dates.
+shaking = property(lambda context: None)  # No callback needs to know the connection any more.
+verified = property(lambda context: {})  # `remember` keeps nothing.
+
+
 def subject(authority: authenticators.CertificateAuthority, der: bytes) -> UserInfo | None:
     """Return the user of a certificate that one of the CAs has issued. Raises Unauthorized if it is out of date."""
     peer = tls_peers.Peer([der], is_client=True)
