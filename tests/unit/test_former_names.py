@@ -1,6 +1,7 @@
 """Modules and names that have moved keep working under their old names."""
 
 import asyncio
+import os
 import random
 import re
 import subprocess
@@ -11,6 +12,7 @@ from types import SimpleNamespace
 import dnslib
 import pytest
 
+from harness.releases import history
 from kubette import former
 from kubette.cluster_dns.query_metrics import QueryMetrics
 from kubette.cluster_dns.zone import Zone
@@ -22,6 +24,13 @@ from kubette.tools.lab import library
 
 pytestmark = [pytest.mark.slow, pytest.mark.more]  # scripts/lint runs this file.
 
+ROOT = Path(__file__).parents[2]
+ADVICE = """These released names no longer work, and users' programs may rely on them (docs/upgrading.md).
+- If you have renamed or moved something, give its old name a row in components/kubette/former/names.txt.
+- If it has no successor, move its code into components/kubette/former/, and give it a row too.
+- Put a new argument last, with a default. For any other change of arguments, write an adapter in
+  components/kubette/former/arguments.py, give it a row, and test it in tests/unit/test_former_arguments.py.
+"""
 # It runs in a new interpreter, because the order of imports matters: the old name must work when it comes first.
 COMPARE = """
 import importlib, pkgutil, sys
@@ -44,6 +53,22 @@ for old, new in zip(sys.argv[1::2], sys.argv[2::2]):
 
 def python(*words: str) -> subprocess.CompletedProcess[str]:
     return subprocess.run([sys.executable, *words], capture_output=True, text=True, check=False)
+
+
+@pytest.mark.needs("git")
+def test_every_released_name_still_works_with_its_arguments():
+    try:
+        history.require(ROOT, history.RELEASES)
+    except history.MissingHistoryError as error:
+        if os.environ.get("CI") == "true":
+            pytest.fail(str(error), pytrace=False)
+        pytest.skip(str(error))
+    # In this process, an earlier test's import or patch could make a lost name look present.
+    command = [sys.executable, "-m", "harness.releases.comparison", ROOT]
+    environment = {**os.environ, "PYTHONPATH": f"{ROOT / 'components'}:{ROOT / 'tests'}"}
+    lost = subprocess.check_output(command, env=environment, text=True)
+    if lost:
+        pytest.fail(f"{ADVICE}\n{lost}", pytrace=False)
 
 
 def test_every_old_name_is_the_same_object_as_its_new_name():

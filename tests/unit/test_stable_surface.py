@@ -1,10 +1,10 @@
-"""Compares what docs/upgrading.md promises with a committed list. `--rewrite` adds to the list, and never removes."""
+"""Compares what docs/upgrading.md promises with a committed list. `--rewrite` adds to the list, and never removes.
 
-import dataclasses
-import functools
+The list has no Python names, because `test_former_names.py` reads those from git's history.
+"""
+
 import importlib
 import inspect
-import pkgutil
 import re
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -12,14 +12,12 @@ from typing import Any
 
 import pytest
 
-import kubette
 from harness.documents import github_action
 from kubette.cli.__main__ import COMMANDS
 from kubette.cli.kind import __main__ as kind
 from kubette.cluster import config_file
 from kubette.component_base.cli.flags import FlagSet
 from kubette.component_base.installation import shipped_files
-from kubette.former import table
 from kubette.machines import layout
 from kubette.machines.host import cluster_contents
 from kubette.stdx import package
@@ -30,7 +28,6 @@ pytestmark = pytest.mark.slow
 
 LIST = Path(__file__).with_name("stable_surface.txt")
 VARIABLES = ("CLUSTER", "ETCD_MIRROR", "FAIL_ON_CAVEATS", "HOME", "KUBERNETES_MIRROR", "OFFLINE", "TRACEBACK")
-SPECIAL_METHODS = ("__call__", "__enter__", "__exit__", "__iter__", "__next__")
 
 
 def command(name: str, flags: FlagSet) -> Iterator[str]:
@@ -59,7 +56,7 @@ def commands() -> Iterator[str]:
 
 def parameters(name: str, function: Callable[..., object]) -> Iterator[str]:
     """Yield a line for each way to pass a parameter, so that moving it or making it required is a removal."""
-    given = [one for one in inspect.signature(function).parameters.values() if one.name not in ("self", "former")]
+    given = [one for one in inspect.signature(function).parameters.values() if one.name != "self"]
     for position, one in enumerate(given, 1):
         stars = {one.VAR_POSITIONAL: "*", one.VAR_KEYWORD: "**"}.get(one.kind, "")
         yield f"{name}({stars}{one.name})"
@@ -67,33 +64,6 @@ def parameters(name: str, function: Callable[..., object]) -> Iterator[str]:
             yield f"{name}({one.name}) is argument {position}"
         if one.default is not one.empty:
             yield f"{name}({one.name}) is optional"
-
-
-def members(public: type) -> set[str]:
-    names = {field.name for field in dataclasses.fields(public)} if dataclasses.is_dataclass(public) else set()
-    for owner in public.__mro__:
-        if owner.__module__.startswith("kubette."):
-            names.update(vars(owner))
-            names.update(re.findall(r"\bself\.(\w+)(?:: [^=\n]+)? = ", inspect.getsource(owner)))
-    return {name for name in names if not name.startswith("_") or name in SPECIAL_METHODS}
-
-
-def python_names() -> Iterator[str]:
-    for name in kubette.__all__:
-        public = getattr(kubette, name)
-        yield f"python {name}"
-        for member in members(public):
-            yield f"python {name}.{member}"
-            value = getattr(public, member, None)
-            if (inspect.isfunction(value) or inspect.ismethod(value)) and member != "__exit__":
-                yield from parameters(f"python {name}.{member}", value)
-
-
-def former_python_forms() -> Iterator[str]:
-    for old, adapter in table.ROWS.items():
-        if adapter.startswith("kubette.former.python_api:"):
-            method = old.partition(":")[2].removesuffix("()")
-            yield from parameters(f"python {method}", functools.partial(pkgutil.resolve_name(adapter), None))
 
 
 def pytest_names(config: pytest.Config) -> Iterator[str]:
@@ -150,7 +120,6 @@ def variables() -> Iterator[str]:
 def test_nothing_stable_is_removed_and_everything_new_is_listed(pytestconfig: pytest.Config) -> None:
     surface = {
         *commands(),
-        *python_names(),
         *pytest_names(pytestconfig),
         *keys(config_file.json_schema()),
         *go_names(),
@@ -162,7 +131,7 @@ def test_nothing_stable_is_removed_and_everything_new_is_listed(pytestconfig: py
     if pytestconfig.getoption("--rewrite"):
         listed |= surface
         LIST.write_text("".join(f"{line}\n" for line in sorted(listed)))
-    assert sorted(listed.difference(surface, former_python_forms())) == [], "users rely on these; see docs/upgrading.md"
+    assert sorted(listed - surface) == [], "users rely on these; see docs/upgrading.md"
     assert sorted(surface - listed) == [], "scripts/test tests/unit/test_stable_surface.py --rewrite"
 
 
