@@ -39,4 +39,6 @@ def test_the_setting_selects_reasons_and_refuses_a_misspelt_one(monkeypatch):
 
 def test_the_manual_explains_every_reason():
     pages = "".join((Path(__file__).parents[2] / "docs" / name).read_text() for name in ("production.md", "copy.md"))
-    assert [reason for reason in caveats.Reason if f"`{reason}`" not in pages] == []
+    assert [reason for reason in caveats.Reason if f"`{reason}`" not in pages] == [], (
+        "explain the reason in docs/production.md, or in docs/copy.md if it is a guess of a copy"
+    )

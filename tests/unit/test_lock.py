@@ -16,6 +16,10 @@ ROOT = Path(__file__).parents[2]
 PYPROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text())
 OF_USERS = [*PYPROJECT["project"]["dependencies"], *PYPROJECT["dependency-groups"]["checkout"]]
 OF_DEVELOPERS = [*OF_USERS, *PYPROJECT["project"]["optional-dependencies"]["dev"]]
+ON_DEPENDENCIES = (
+    "A dependency has one line in pyproject.toml that says why it is needed. "
+    "If you must use a private name of it, give it an upper bound and say why."
+)
 
 
 @pytest.mark.parametrize("python", ["3.11", "3.12", "3.13", "3.14"])
@@ -31,7 +35,7 @@ def test_the_lock_has_an_allowed_release_of_every_dependency(python):
     ):
         for requirement in map(Requirement, wanted):
             release = releases.get(canonicalize_name(requirement.name), "0")
-            assert release in requirement.specifier, f"run scripts/lock for {requirement}"
+            assert release in requirement.specifier, f"run scripts/lock for {requirement}. {ON_DEPENDENCIES}"
 
 
 @pytest.mark.parametrize("lock", ["run.txt", "dev.txt", "installer.txt"])
@@ -53,4 +57,4 @@ def test_every_package_that_the_source_imports_is_declared():
     declared = {canonicalize_name(Requirement(text).name) for text in OF_USERS}
     for module, packages in importlib.metadata.packages_distributions().items():
         if module in imported:
-            assert declared.intersection(map(canonicalize_name, packages)), module
+            assert declared.intersection(map(canonicalize_name, packages)), f"declare {module}. {ON_DEPENDENCIES}"

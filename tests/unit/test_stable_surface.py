@@ -132,7 +132,7 @@ def test_nothing_stable_is_removed_and_everything_new_is_listed(pytestconfig: py
         listed |= surface
         LIST.write_text("".join(f"{line}\n" for line in sorted(listed)))
     assert sorted(listed - surface) == [], "users rely on these; see docs/upgrading.md"
-    assert sorted(surface - listed) == [], "scripts/test tests/unit/test_stable_surface.py --rewrite"
+    assert sorted(surface - listed) == [], "run scripts/test tests/unit/test_stable_surface.py --rewrite"
 
 
 def test_one_table_of_the_manual_has_every_stable_variable() -> None:

@@ -332,7 +332,9 @@ def test_trees_on_the_host_are_deleted_only_with_proof_of_ownership() -> None:
 def test_a_purge_knows_every_entry_of_a_clusters_directory() -> None:
     names = set(re.findall(r'(?:cluster_dir|place|self)\.root / "([\w.-]+)"', "".join(host_sources().values())))
     known = {*cluster_contents.DIRECTORIES, *cluster_contents.FILES}
-    assert names - known == set(), "list the name in machines/host/cluster_contents.py"
+    assert names - known == set(), (
+        "list the name in machines/host/cluster_contents.py, or a purge leaves it behind as one of the user's files"
+    )
 
 
 def test_every_script_and_document_that_is_named_exists() -> None:
@@ -342,6 +344,7 @@ def test_every_script_and_document_that_is_named_exists() -> None:
     documents = [
         *ROOT.glob("*.md"),
         *(ROOT / "scripts").glob("*.md"),
+        *(ROOT / "tests").glob("*.md"),
         *(ROOT / "manifests").glob("*.md"),
         *(ROOT / "systemd").glob("*.md"),
     ]

@@ -41,6 +41,10 @@ _NAMES = re.compile(
 )
 _COMMANDS = re.compile(r"^(?:Available Commands|COMMANDS):\n(.*?)\n\n", re.MULTILINE | re.DOTALL)
 _COMMAND_NAME = re.compile(r"^\t([^\t]+)|^ +([\w.-]+)", re.MULTILINE)
+ADVICE = (
+    "these words are upstream's, so tell a learner in your own words what the thing does and when to change it. "
+    "The help of a kubelet flag that sets a field is in components/kubette/program_options/kubelet/field_help.py"
+)
 
 
 def runs_of(text: str) -> set[str]:
@@ -93,7 +97,7 @@ def pages(help_of: Callable[[Sequence[str]], str], words: Sequence[str] = ()) ->
 def test_no_help_repeats_the_real_programs_words(program: str, api: str) -> None:
     ours = "\n".join(pages(partial(our_help, program, api)))
     theirs = "\n".join(pages(partial(real_help, program, api)))
-    assert shared_runs(ours, theirs) == []
+    assert shared_runs(ours, theirs) == [], ADVICE
 
 
 @pytest.mark.needs("etcd")
@@ -105,4 +109,4 @@ def test_no_metric_of_etcd_repeats_the_real_ones_words(tmp_path: Path) -> None:
             urllib.request.urlopen(f"{member.url}/metrics", timeout=60) as response,
         ):
             texts[kind] = "\n".join(re.findall(r"^# HELP \S+ (.*)", response.read().decode(), re.MULTILINE))
-    assert shared_runs(texts[OURS], texts[REAL]) == []
+    assert shared_runs(texts[OURS], texts[REAL]) == [], ADVICE

@@ -1,4 +1,8 @@
-"""Every operation, cut short at every step by every fault, and then a command that a user would type next."""
+"""Every operation, cut short at every step by every fault, and then a command that a user would type next.
+
+An operation is stopped before, during and after each step, by SIGKILL, by Ctrl-C and with a full disk. The next
+command must either finish the operation or undo it completely.
+"""
 
 import contextlib
 import itertools
@@ -31,7 +35,10 @@ def trial_of(kind, user=""):
 
 
 def test_every_kind_of_operation_has_an_example():
-    assert EXAMPLES.keys() == KINDS.keys()
+    assert EXAMPLES.keys() == KINDS.keys(), (
+        "list each subclass of Operation in KINDS in components/kubette/cluster/operations/operation.py, and put its "
+        "command into EXAMPLES in tests/harness/faults/interruptions.py"
+    )
 
 
 @pytest.mark.parametrize("fault", MARKED_FAULTS)

@@ -133,8 +133,10 @@ def ask_during_and_after(cluster: Cluster, fault: str, count: int = MOMENTS, spa
 def test_every_outage_and_every_kind_of_fault_has_a_case() -> None:
     words = " ".join(FAULTS).replace(";", " ").split()
     kinds = {*request.FAULTS, *request.DISK_MODES, *request.DNS_MODES} - {"resume"}
-    assert kinds - set(words) == set()
-    assert sorted(OUTAGES) == sorted(outage_list.names())
+    assert kinds - set(words) == set(), (
+        "give the kind of fault a case in FAULTS here, and a row in tests/harness/faults/fault_table.py"
+    )
+    assert sorted(OUTAGES) == sorted(outage_list.names()), "give the outage a case in OUTAGES here"
 
 
 def test_no_advice_is_wrong_during_a_sample_fault(small: Cluster) -> None:

@@ -136,7 +136,9 @@ def test_the_places_know_the_fields() -> None:
         for kind, field, place in claims(READ)
         if not re.search(rf"{field[1:]}\b(?<=(?<!\w)[{field[0]}{field[0].upper()}]{field[1:]})", text(place))
     ]
-    assert strangers == []
+    assert strangers == [], (
+        "these modules do not read these fields, so move the rows in components/kubette/api/FIELDS.md"
+    )
 
 
 def test_every_stable_kind_is_served_or_named() -> None:
@@ -145,4 +147,7 @@ def test_every_stable_kind_is_served_or_named() -> None:
     named = {(group, kind) for group, names, _ in rows(NOT_SERVED) for kind in names.split(", ")}
     assert named == {
         kind for kind, name in stable_kinds().items() if kind not in served and short(name) not in reachable
-    }
+    }, (
+        "either serve the kind, with a row in components/kubette/api/kinds.py and rows for its fields in FIELDS.md, "
+        "or list it there as not served"
+    )

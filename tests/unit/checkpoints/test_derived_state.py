@@ -59,7 +59,10 @@ def test_all_state_is_forgotten_in_a_rollback_or_listed_with_a_reason() -> None:
     for program in PROGRAMS:
         for path in SOURCE.glob(f"{program}/**/*.py"):
             found.update(f"{path.relative_to(SOURCE)} {name}" for name in unregistered(path.read_text()))
-    assert sorted(found - listed()) == [], "use kubette.stdx.derived, or add these to kept_state.txt"
+    assert sorted(found - listed()) == [], (
+        "register a cache, a back-off or a rate limit with kubette.stdx.derived, so that a rollback resets it. If the "
+        "state may stay, list it under its reason in tests/unit/checkpoints/kept_state.txt"
+    )
     assert sorted(listed() - found) == [], "remove these from kept_state.txt"
 
 

@@ -45,7 +45,7 @@ def test_the_reference_has_every_command_and_flag(request):
     text = render()
     if request.config.getoption("--rewrite"):
         page.write_text(text)
-    assert page.read_text() == text, "scripts/test tests/unit/cli/test_reference.py --rewrite"
+    assert page.read_text() == text, "run scripts/test tests/unit/cli/test_reference.py --rewrite"
 
 
 def test_every_message_of_the_troubleshooting_page_is_in_the_source():

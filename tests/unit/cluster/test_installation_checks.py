@@ -17,7 +17,13 @@ def own_cache(tmp_path, monkeypatch):
 
 @pytest.mark.slow
 def test_the_pinned_package_has_upstreams_kubectl():
-    assert official_kubectl.checked().is_file()
+    try:
+        assert official_kubectl.checked().is_file()
+    except ClusterError as error:
+        pytest.fail(
+            "for a new kubectl, change its pin in pyproject.toml, put its release and upstream's checksums into "
+            f"components/kubette/machines/host/official_kubectl.py, and run scripts/lock: {error}"
+        )
 
 
 def test_a_kubectl_that_changes_after_its_check_stops_the_next_boot(tmp_path, monkeypatch):

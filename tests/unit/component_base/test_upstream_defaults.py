@@ -38,6 +38,7 @@ FILLED_IN = {
     },
     "kubeadm certs generate-csr": {"cert-dir": "/etc/kubernetes/pki"},
 }
+ADVICE = "take upstream's default, or list ours with a reason in tests/harness/documents/flags_page.py and run it"
 
 
 @pytest.fixture(autouse=True)
@@ -89,7 +90,7 @@ def test_a_flag_has_upstreams_default(program):
             continue
         if name in declared and (getattr(given, declared[name].dest, None) or None) != (declared[name].default or None):
             differing.add(f"--{name}")
-    assert differing == {name for name in other_defaults(program) if name.startswith("--")}
+    assert differing == {name for name in other_defaults(program) if name.startswith("--")}, ADVICE
 
 
 def kubelet_config(*arguments):
@@ -152,7 +153,7 @@ def test_a_field_of_the_kubelet_has_upstreams_default(tmp_path):
         if has_effect or is_reported or is_shown_otherwise:
             differing.add(".".join(path))
         assert not (field.idle and value is True and field.default is None), f"{path} lacks its default"
-    assert differing == {name for name in other_defaults("kubelet") if not name.startswith("--")}
+    assert differing == {name for name in other_defaults("kubelet") if not name.startswith("--")}, ADVICE
 
 
 def written_defaults(program, tmp_path, *arguments):
@@ -213,7 +214,7 @@ def test_a_field_of_the_scheduler_has_upstreams_default(tmp_path):
 
     assert ours.keys() == theirs.keys()
     differing = {name for name, value in theirs.items() if ours[name] != value}
-    assert differing == {name for name in other_defaults("kube-scheduler") if not name.startswith("--")}
+    assert differing == {name for name in other_defaults("kube-scheduler") if not name.startswith("--")}, ADVICE
 
 
 def kubeadm_commands(words=()):

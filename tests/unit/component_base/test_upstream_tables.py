@@ -86,7 +86,11 @@ def test_each_flag_is_in_one_class_and_its_program_agrees(minor: int, monkeypatc
         declared = {row.name for row in rows if row.section in ("works", "field")} - {"help", "version"}
         flags = make().flags
         # --profiling is declared, so that it can be false.
-        assert {row.name for row in rows if row.name in flags} - {"profiling"} == declared
+        assert {row.name for row in rows if row.name in flags} - {"profiling"} == declared, (
+            "a flag that works is an attribute of its program's class of options, and stands under [works] in "
+            "components/kubette/component_base/upstream/flags.txt. After moving it, run "
+            "tests/harness/documents/flags_page.py"
+        )
 
 
 def test_no_setting_whose_name_suggests_security_is_accepted_without_effect() -> None:

@@ -92,7 +92,7 @@ async def api(tmp_path: Path) -> AsyncIterator[Api]:
 def test_every_stored_kind_has_a_smallest_object() -> None:
     assert {(one["apiVersion"], one["kind"]) for one in SMALLEST} == {
         (kind.api_version, kind.kind) for kind in KINDS if kind.stored and "create" in kind.verbs
-    }
+    }, "add the kind's smallest valid object to tests/unit/kube_apiserver/smallest_objects.yaml"
 
 
 async def failure(api: Api, method: str, path: str, body: Any = None, **more: Any) -> list[str]:

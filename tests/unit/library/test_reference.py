@@ -166,4 +166,4 @@ def test_the_reference_has_every_public_name(request):
     text = "\n\n".join(parts) + "\n"
     if request.config.getoption("--rewrite"):
         PAGE.write_text(text)
-    assert PAGE.read_text() == text, "scripts/test tests/unit/library/test_reference.py --rewrite"
+    assert PAGE.read_text() == text, "run scripts/test tests/unit/library/test_reference.py --rewrite"

@@ -45,7 +45,11 @@ def all_of_ours() -> list[exercise.Exercise]:
 def test_the_manual_names_every_outage_with_its_postmortem() -> None:
     page = (ROOT / "docs/outages.md").read_text()
     rows = re.findall(r"^\| `([\w-]+)` \|.*\((https://\S+)\)", page, re.MULTILINE)
-    assert sorted(rows) == [(one.name, one.explanation.split()[-1]) for one in outages()]
+    assert sorted(rows) == [(one.name, one.explanation.split()[-1]) for one in outages()], (
+        "list the outage in docs/outages.md, and give it some wrong and right cures in tests/e2e/tools/outage_cures/. "
+        "Then run its cases of test_labs.py, test_outages.py, test_ui_verdict.py and test_doctor_moments.py in "
+        "tests/e2e/tools with --long"
+    )
 
 
 def test_no_outage_is_in_the_course_or_can_be_in_an_exam() -> None:
@@ -54,12 +58,20 @@ def test_no_outage_is_in_the_course_or_can_be_in_an_exam() -> None:
     assert [one.name for one in outages() if one.suits_exam] == []
 
 
+def test_every_exercise_is_in_the_course() -> None:
+    files = Path(library.__file__).parent.glob("exercises/*.yaml")
+    assert {file.stem for file in files} == set(library.names()), "list it in components/kubette/tools/lab/course.txt"
+
+
 def test_the_manual_names_every_exercise_under_its_topic() -> None:
     page = (ROOT / "docs/exercises.md").read_text()
     for topic in exercise.TOPICS:
         (row,) = re.findall(rf"^\| {topic} \|.*", page, re.MULTILINE)
         names = [name for name, one in library.load().items() if one.topic == topic]
-        assert re.findall(r"`([\w-]+)`", row) == names
+        assert re.findall(r"`([\w-]+)`", row) == names, (
+            "list the exercise in docs/exercises.md, in the order of the course. "
+            "Then run its case of tests/e2e/tools/test_labs.py with --long"
+        )
 
 
 def test_every_condition_an_exercise_names_is_one_of_the_doctors() -> None:

@@ -79,7 +79,9 @@ def leaf(key: Any = None, begin: str = BEGIN, end: str = END) -> str:
 
 
 async def test_every_stored_kind_has_its_file() -> None:
-    assert [kind.kind for kind in KINDS if kind.stored and type(strategy_for(kind)) is Strategy] == []
+    assert [kind.kind for kind in KINDS if kind.stored and type(strategy_for(kind)) is Strategy] == [], (
+        "give the kind a strategy in components/kubette/kube_apiserver/kinds/"
+    )
 
 
 @pytest.mark.parametrize(

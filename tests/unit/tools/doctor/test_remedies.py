@@ -67,13 +67,20 @@ def test_each_remedy_of_each_condition_has_a_breakage() -> None:
     for each in conditions.TABLE:
         rule = inspect.unwrap(each.find)
         offered |= {f"{each.id} {name}" for name in remedies_of(Path(rule.__code__.co_filename), rule.__name__)}
-    assert offered == {breakage.cure for breakage in breakages.with_cures()}
+    assert offered == {breakage.cure for breakage in breakages.with_cures()}, (
+        "for each condition that uses a remedy, give a breakage in scripts/judging/breakages.yaml that `cure`. Then "
+        "run its case of tests/e2e/tools/test_doctor_remedies.py with --long"
+    )
     defined = {name.replace("_", "-") for name in functions(DOCTOR / "remedies.py") if not name.startswith("_")}
-    assert defined == {cure.split()[1] for cure in offered}
+    assert defined == {cure.split()[1] for cure in offered}, (
+        "let a condition use each function of remedies.py, or delete the function"
+    )
 
 
 def test_no_changing_command_hides_in_a_sentence() -> None:
-    assert [(path.name, text) for path in ADVISERS for text in texts(parsed(path)) if changing_commands(text)] == []
+    assert [(path.name, text) for path in ADVISERS for text in texts(parsed(path)) if changing_commands(text)] == [], (
+        "write a command that changes anything as a function in components/kubette/tools/doctor/remedies.py"
+    )
 
 
 @pytest.mark.parametrize(
