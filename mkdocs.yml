@@ -74,6 +74,7 @@ nav:
 - Change kubette:
   - CONTRIBUTING.md
   - HACKING.md
+  - tests/README.md
   - ARCHITECTURE.md
   - components/README.md
   - STYLE.md

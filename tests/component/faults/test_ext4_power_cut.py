@@ -2,6 +2,8 @@
 
 ext4 is mounted with `dioread_lock`, because a renamed file is otherwise sometimes left full of zeros. To count the
 verdicts, run `python -m harness.faults.power_cuts 0 2000` as root in tests/.
+
+The operations are random. A failure prints its sequence, shortened as far as possible.
 """
 
 import functools

@@ -1,6 +1,9 @@
 """The table of faults, judged by real programs in real images. `harness/faults/fault_table.py` has its rows.
 
 The tests cover the pairs of a fault with a program, a shape, a path, and whatever else can happen meanwhile.
+
+The programs are nginx, PostgreSQL, Redis, a Go server and a JVM. The application must notice the fault, another
+application must not, and healing must leave no trace. The table also runs for an ordinary user.
 """
 
 import contextlib

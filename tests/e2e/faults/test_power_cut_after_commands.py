@@ -1,4 +1,7 @@
-"""Every command that changes a cluster, followed at once by a power cut of its machines or of the host."""
+"""Every command that changes a cluster, followed at once by a power cut of its machines or of the host.
+
+That host's disk is a loop device. What the command has done must still be there.
+"""
 
 import contextlib
 import random

@@ -1,4 +1,7 @@
-"""A cluster is stopped and started while it is broken. It stays on, the cause is named, and it can be repaired."""
+"""A cluster is stopped and started while it is broken. It stays on, the cause is named, and it can be repaired.
+
+The cases are those of scripts/judging/breakages.yaml that are compared with upstream.
+"""
 
 import random
 import re

@@ -1,4 +1,8 @@
-"""kubette's commands stay right while a user upgrades a cluster, rotates its keys, and changes its nodes by hand."""
+"""kubette's commands stay right while a user upgrades a cluster, rotates its keys, and changes its nodes by hand.
+
+The user also rotates the CAs, and renames, moves and replaces nodes. After each step, the tests check `status`,
+`doctor`, `backup`, `down`, `up` and `machine add`.
+"""
 
 import random
 from collections.abc import Callable

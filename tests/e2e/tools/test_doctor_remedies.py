@@ -1,6 +1,9 @@
 """Causes each condition for which the doctor prints commands, types them as printed, and sees the symptom go.
 
 The cases come from scripts/judging/breakages.yaml. A remedy heals the cluster, so the next case can use it too.
+
+No key, kubeconfig or manifest may be lost. The kubeadm cluster has its own virtual address, node names, networks and
+domain.
 """
 
 import random

@@ -1,4 +1,4 @@
-"""The rows of the course tests. HACKING.md says what they are, under "The course tests".
+"""The rows of the course tests. tests/README.md says what they are, under "The course tests".
 
 A row is one thing that KodeKloud's course for the CKA exam shows. Its id is ours: a letter for the topic, and a number.
 A test in `tests/e2e/course/` begins its name with its rows (`test_e02_…`, `test_r01_r02_…`). It types the commands on
