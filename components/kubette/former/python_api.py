@@ -1,7 +1,4 @@
-"""The former forms of the public Python API, as adapters like those in `arguments.py`.
-
-Each adapter has the parameters of its former form, which the test of the stable surface reads.
-"""
+"""The former forms of the public Python API, as adapters like those in `arguments.py`."""
 
 from typing import Any
 

@@ -95,7 +95,7 @@ def _takes(module: str, name: str, released: Signature, commit: Commit) -> bool:
     owner_name, _, member = name.rpartition(".")
     owner = pkgutil.resolve_name(f"{module}:{owner_name}")
     present = getattr(owner, member, None)
-    if _has_new_adapter(present, commit):
+    if any(_is_new(row, commit) for row in _adapter_rows(owner, member)):
         return True  # What an adapter makes of its arguments shows only in a call, so its own test judges it.
     if not callable(present):
         # A former method may stand for a method of an attribute, which only an object has.
@@ -109,12 +109,20 @@ def _takes(module: str, name: str, released: Signature, commit: Commit) -> bool:
     return all(_accepts(signature, call) for call in _calls(released))
 
 
-def _has_new_adapter(present: Any, commit: Commit) -> bool:
-    """Return whether calls go through an adapter that the release did not have yet, or had in another form."""
-    function = present.__init__ if inspect.isclass(present) else present
-    row = f"{getattr(function, '__module__', '')}:{getattr(function, '__qualname__', '')}()"
-    if row not in _rows():
-        return False
+def _adapter_rows(owner: Any, member: str) -> list[str]:
+    """Return the rows that send the calls of a function, a method or a class through an adapter."""
+    present = getattr(owner, member, None)
+    if inspect.isclass(present):
+        return _adapter_rows(present, "__init__")
+    if inspect.isclass(owner):
+        names = [f"{ancestor.__module__}:{ancestor.__qualname__}.{member}" for ancestor in owner.__mro__]
+    else:
+        names = [f"{getattr(present, '__module__', '')}:{getattr(present, '__name__', '')}"]
+    return [f"{name}()" for name in names if f"{name}()" in _rows()]
+
+
+def _is_new(row: str, commit: Commit) -> bool:
+    """Return whether the release did not have this adapter yet, or had it in another form."""
     adapter = pkgutil.resolve_name(_rows()[row])
     return row not in commit.former_names or inspect.getsource(adapter) not in commit.source(adapter.__module__)
 
