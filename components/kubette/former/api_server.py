@@ -86,3 +86,6 @@ def attempted(headers: Mapping[str, str], query: Mapping[str, str], has_certific
 
 class EtcdCancelled(Exception):
     """The request that was to send a shared probe was cancelled. Nothing raises this any more."""
+
+
+status_keeps_labels = property(lambda strategy: "labels" in strategy.status_keeps)

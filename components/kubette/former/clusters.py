@@ -62,3 +62,6 @@ def set_power(balancer: Any, on: set[str]) -> None:
 
 
 MOUNT_TABLE = Path("/proc/self/mountinfo")
+
+
+has_power = property(lambda backend: backend.is_up)  # The balancer learns of a power cut only by its health checks.

@@ -110,3 +110,7 @@ def wires_of_pods(directions: Sequence[sides.Direction], nodes: Mapping[str, pla
         sent = placement.narrowed(directions, node.pods, sides.EVERYWHERE)
         plan[name] = sent + placement.narrowed(directions, strangers, node.pods)
     return {place: taken for place, taken in plan.items() if taken}
+
+
+RIGHT_WITHIN_S = 0.01  # This much was allowed to remain of a clock's drift that had been healed.
+DISK_END_TIMEOUT_S = 10.0
