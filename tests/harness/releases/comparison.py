@@ -17,18 +17,19 @@ from pathlib import Path
 from typing import Any
 
 from harness.releases import definitions, history
+from harness.releases.definitions import Source
 from harness.releases.history import Commit
 
 Call = tuple[list[str], dict[str, str]]  # Each value names the parameter that it is meant for, or is empty.
 
 
 def losses(checkout: Path, releases: tuple[str, ...]) -> list[str]:
-    present = definitions.Source(functools.partial(_read, checkout))
+    present = Source(functools.partial(_read, checkout))
     found: dict[str, str] = {}
     for group in history.witnesses(checkout, releases):
         for loss in set.intersection(*(set(_losses_since(commit, present)) for commit in group)):
             found.setdefault(loss, group[0].name[:8])
-    return sorted(f"{loss} (released in {commit})" for loss, commit in found.items())
+    return sorted(f"{loss} (since {commit})" for loss, commit in found.items())
 
 
 def _read(checkout: Path, module: str) -> str:
@@ -37,30 +38,37 @@ def _read(checkout: Path, module: str) -> str:
     return paths[0].read_text() if paths else ""
 
 
-def _losses_since(commit: Commit, present: definitions.Source) -> Iterator[str]:
+def _losses_since(commit: Commit, present: Source) -> Iterator[str]:
     """Yield what is lost. Importing is slow, so only what the source no longer defines in the same way is imported."""
-    released = definitions.Source(commit.source)
+    released = Source(commit.source)
     for module in commit.changed_modules():
         if not definitions.is_public(module.removesuffix(".__main__")):
             continue
-        if not present.has(module) and not _exists(module, ""):
-            yield f"{module} is gone"
-            continue
-        changed = released.definitions(module).items() - present.definitions(module).items()
-        for name, signature in changed:
-            owner = name.rpartition(".")[0]
-            if owner and not _exists(module, owner):
-                continue  # The class itself is reported.
-            if not _exists(module, name):
-                yield f"{module}:{name} is gone"
-            elif signature is not None and not _takes(module, name, signature, commit):
-                yield f"{module}:{name}{_text(signature)} takes other arguments"
+        try:
+            yield from _losses_in(module, released, present, commit)
+        except ImportError as error:
+            # One removal can break the import of many modules, whose own names are not to blame.
+            yield f"an import fails: {error}"
     for row in commit.former_names - _rows().keys():
         module, _, name = row.partition(":")
         is_only_a_row = row.endswith(("()", "*"))
         is_public = definitions.is_public(row.replace(":", ".").removesuffix(".__init__()"))
         if is_public and (is_only_a_row or not _exists(module, name)):
             yield f"{row} has lost its row"
+
+
+def _losses_in(module: str, released: Source, present: Source, commit: Commit) -> Iterator[str]:
+    if not present.has(module) and not _exists(module, ""):
+        yield f"{module} is gone"
+        return
+    for name, signature in released.definitions(module).items() - present.definitions(module).items():
+        owner = name.rpartition(".")[0]
+        if owner and not _exists(module, owner):
+            continue  # The class itself is reported.
+        if not _exists(module, name):
+            yield f"{module}:{name} is gone"
+        elif signature is not None and not _takes(module, name, signature, commit):
+            yield f"{module}:{name}{_text(signature)} takes other arguments"
 
 
 def _rows() -> dict[str, str]:
@@ -70,7 +78,9 @@ def _rows() -> dict[str, str]:
 def _exists(module: str, name: str) -> bool:
     try:
         pkgutil.resolve_name(f"{module}:{name}")
-    except ImportError:
+    except ModuleNotFoundError as error:
+        if not f"{module}.".startswith(f"{error.name}."):
+            raise
         return False
     except AttributeError:
         owner, _, member = name.rpartition(".")

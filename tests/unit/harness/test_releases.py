@@ -63,7 +63,7 @@ class Project:
         command = [sys.executable, "-B", "-m", "harness.releases.comparison", self.root, self.release]
         environment = {"PATH": os.environ["PATH"], "PYTHONPATH": f"{self.package.parent}:{ROOT / 'tests'}"}
         lines = subprocess.check_output(command, env=environment, encoding="utf-8").splitlines()
-        return [line.partition(" (released")[0].removeprefix("kubette.shop:") for line in lines]
+        return [line.partition(" (since")[0].removeprefix("kubette.shop:") for line in lines]
 
 
 @pytest.fixture
@@ -89,6 +89,7 @@ def project(tmp_path):
         ("left, right", "right, left", ["Till.add(left, right) takes other arguments"]),
         ("self, place", "self", ["Till(place) takes other arguments"]),
         ("tip: int = 0", "tax: int = 0\n    tip: int = 0", ["Bill(total, tip=…) takes other arguments"]),
+        ("LIMIT = 3", "import kubette.lost", ["an import fails: No module named 'kubette.lost'"]),
         ("count=1", "count=2, price=0", []),
         ("hour", "hour, minute=0", []),
         ("_help", "_assist", []),
