@@ -22,12 +22,19 @@ from kubette.init.units.sockets import Socket
 from kubette.kube_apiserver.custom_schemas.decoding import Decoder
 from kubette.kube_apiserver.extensions.custom_resources import conversion
 from kubette.kubelet.agent import Agent
+from kubette.kubelet.containers.images import ImageInfo
+from kubette.machines.gateway.host_bindings import Destination
 from kubette.runtime.image.image_catalogue import Host, Image
 from kubette.runtime.streams import wire
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.testing import daemon
 from kubette.tools.check import watch_checks
 from kubette.tools.explore.recording import Recording, Request
+
+
+def test_a_field_is_given_with_or_without_its_former_underscore():
+    assert ImageInfo("a", 0, "", _needs_more_memory=True) == ImageInfo("a", 0, "", needs_more_memory=True)
+    assert Destination("a", _excluded_nodes=frozenset("b")).excluded_nodes == {"b"}
 
 
 def test_a_member_opens_without_the_servers_version():

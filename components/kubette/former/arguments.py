@@ -22,6 +22,11 @@ def caller_fd(present: Present, /, *args: Any, **kwargs: Any) -> Any:
     return present(*args, **kwargs)
 
 
+def underscored_fields(present: Present, /, *args: Any, **kwargs: Any) -> Any:
+    """Accept a keyword with the underscore that its field once had."""
+    return present(*args, **{name.removeprefix("_"): value for name, value in kwargs.items()})
+
+
 def version_codec(
     present: Present, codec: Any, /, converter: Any, api_version: str, storage_version: str, schemas: Any = None
 ) -> None:

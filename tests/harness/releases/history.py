@@ -18,7 +18,11 @@ import tarfile
 from pathlib import Path
 
 # These commits were the tip of `main`. Add a later one to guard its names at once in every clone.
-RELEASES = ("70c55eb19846c3865ea63c897ed2f909e3df921a", "b8cd518ff1d20777c731a4573ae4e2c7b8fa288d")
+RELEASES = (
+    "70c55eb19846c3865ea63c897ed2f909e3df921a",
+    "b8cd518ff1d20777c731a4573ae4e2c7b8fa288d",
+    "32307c049a61cba33b2bddc47985f5005fe00ba0",
+)
 _PACKAGE = "components/kubette"
 _TABLE = f"{_PACKAGE}/former/names.txt"
 _DAY_S = 24 * 60 * 60
