@@ -16,6 +16,29 @@ _CREATE = ("create",)
 _READ = ("get", "list")
 _STATUS = ("get", "patch", "update")
 _EVERY = (0, 99)
+# Kinds whose delete returns the object instead of a Status (upstream's ReturnDeletedObject).
+RETURNS_OBJECT = frozenset(
+    {
+        ("", "namespaces"),
+        ("", "persistentvolumeclaims"),
+        ("", "persistentvolumes"),
+        ("", "pods"),
+        ("", "podtemplates"),
+        ("", "resourcequotas"),
+        ("", "serviceaccounts"),
+        ("", "services"),
+        ("resource.k8s.io", "deviceclasses"),
+        ("resource.k8s.io", "devicetaintrules"),
+        ("resource.k8s.io", "resourceclaims"),
+        ("resource.k8s.io", "resourceclaimtemplates"),
+        ("resource.k8s.io", "resourceslices"),
+        ("storage.k8s.io", "csidrivers"),
+        ("storage.k8s.io", "csinodes"),
+        ("storage.k8s.io", "storageclasses"),
+        ("storage.k8s.io", "volumeattachments"),
+        ("storage.k8s.io", "volumeattributesclasses"),
+    }
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -96,6 +119,11 @@ class Kind:
     @property
     def stored_gv(self) -> GroupVersion:
         return GroupVersion(self.stored_group, self.stored_version) if self.stored_version else self.gv
+
+    @property
+    def deletion_returns_object(self) -> bool:
+        """Return whether a deletion that removes an object at once returns it. Otherwise it returns a Status."""
+        return (self.group, self.resource) in RETURNS_OBJECT
 
     def subresource(self, name: str) -> Subresource | None:
         for one in self.subresources:

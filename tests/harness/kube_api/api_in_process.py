@@ -104,7 +104,7 @@ class Api:
         try:
             return Answer(response.status, json.loads(data), response.headers)
         except ValueError:
-            return Answer(response.status, data.decode(), response.headers)
+            return Answer(response.status, data.decode(errors="replace"), response.headers)
 
 
 def _build(directory: Path, flags: Sequence[str], etcd: MemoryEtcd) -> app.App:

@@ -28,7 +28,7 @@ V3_SCHEMAS = "#/components/schemas/"
 V2_SCHEMAS = "#/definitions/"
 
 # Part of the hash in the index: to be raised when the way documents are made changes.
-_FORMAT = "4"
+_FORMAT = "5"
 
 _CUSTOM_INFO = {"title": "Kubernetes CRD Swagger", "version": "v0.1.0"}
 
@@ -45,6 +45,8 @@ _PATCH_TYPES = (
     "application/apply-patch+yaml",
 )
 _MEDIA_TYPES = ("application/json", "application/yaml")
+_BUILT_IN_MEDIA_TYPES = (*_MEDIA_TYPES, "application/vnd.kubernetes.protobuf")
+_WATCH_MEDIA_TYPES = ("application/json;stream=watch", "application/vnd.kubernetes.protobuf;stream=watch")
 
 # name → (type, description)
 _PARAMETERS: dict[str, tuple[str, str]] = {
@@ -501,13 +503,39 @@ def _parameters(operation: Operation, *, v3: bool) -> list[Object]:
     return out
 
 
+def _is_log(operation: Operation) -> bool:
+    return operation.subresource is not None and operation.subresource.name == "log"
+
+
 def _answer_name(operation: Operation, names: Names) -> str:
+    """Return the name of the response's schema, or an empty string if the response is plain text or a stream.
+
+    Clients are generated from upstream's document, so this repeats its mistakes. The deletion of a collection really
+    returns a list, that of a Namespace returns the object, and a Binding or an Eviction gets a Status.
+    """
+    kind = operation.kind
     gvk = _gvk(operation)
-    if operation.action == "deletecollection" or (operation.action == "delete" and operation.kind.group_kind != "Pod"):
+    if _is_log(operation):
+        return ""
+    if operation.action == "deletecollection":
         return _STATUS
-    return names.get(
-        (gvk["group"], gvk["version"], operation.kind.list_kind if operation.action == "list" else gvk["kind"]), ""
-    )
+    if operation.action == "delete" and (kind.group_kind == "Namespace" or not kind.deletion_returns_object):
+        return _STATUS
+    name = kind.list_kind if operation.action == "list" else gvk["kind"]
+    return names.get((gvk["group"], gvk["version"], name), "")
+
+
+def _produced(operation: Operation) -> list[str]:
+    """Return the media types of an operation's responses."""
+    if operation.kind.is_custom:
+        return list(_MEDIA_TYPES)
+    if operation.action == "connect":
+        return ["*/*"]
+    if operation.action == "list":
+        return [*_BUILT_IN_MEDIA_TYPES, *_WATCH_MEDIA_TYPES]
+    if _is_log(operation):
+        return ["text/plain", *_BUILT_IN_MEDIA_TYPES]
+    return list(_BUILT_IN_MEDIA_TYPES)
 
 
 def _body_name(operation: Operation, names: Names) -> str:
@@ -557,7 +585,7 @@ def _v3_operation(operation: Operation, names: Names, used: set[str]) -> Object:
     for code in _codes(operation):
         responses[code] = {
             "description": _REASONS[code],
-            "content": {media_type: {"schema": answer_schema} for media_type in _MEDIA_TYPES},
+            "content": {media_type: {"schema": answer_schema} for media_type in _produced(operation)},
         }
     responses["401"] = {"description": _REASONS["401"]}
     out["responses"] = responses
@@ -580,7 +608,7 @@ def _v2_operation(operation: Operation, names: Names, used: set[str]) -> Object:
             0, {"name": "body", "in": "body", "required": required, "schema": {"$ref": V2_SCHEMAS + body}}
         )
     out["consumes"] = _consumed(operation)
-    out["produces"] = list(_MEDIA_TYPES)
+    out["produces"] = _produced(operation)
     out["schemes"] = ["https"]
     if parameters:
         out["parameters"] = parameters

@@ -35,29 +35,6 @@ JOB_WARNING = (
 IGNORE_READ_ERROR = "ignoreStoreReadErrorWithClusterBreakingPotential"
 _DRY_ERASURE_SINCE_MINOR = 37
 DEFAULT_POD_GRACE_S = 30
-# Kinds whose delete returns the object instead of a Status (upstream's ReturnDeletedObject).
-RETURNS_OBJECT = frozenset(
-    {
-        ("", "namespaces"),
-        ("", "persistentvolumeclaims"),
-        ("", "persistentvolumes"),
-        ("", "pods"),
-        ("", "podtemplates"),
-        ("", "resourcequotas"),
-        ("", "serviceaccounts"),
-        ("", "services"),
-        ("resource.k8s.io", "deviceclasses"),
-        ("resource.k8s.io", "devicetaintrules"),
-        ("resource.k8s.io", "resourceclaims"),
-        ("resource.k8s.io", "resourceclaimtemplates"),
-        ("resource.k8s.io", "resourceslices"),
-        ("storage.k8s.io", "csidrivers"),
-        ("storage.k8s.io", "csinodes"),
-        ("storage.k8s.io", "storageclasses"),
-        ("storage.k8s.io", "volumeattachments"),
-        ("storage.k8s.io", "volumeattributesclasses"),
-    }
-)
 
 
 @dataclass(slots=True)
@@ -179,8 +156,7 @@ async def handle(call: Call) -> Answer:
     if opts.ignores_read_error:
         return await _erase(call, opts)
     obj, removed = await delete(call, opts)
-    stored = call.resource.stored
-    if removed and (stored.group, stored.resource) not in RETURNS_OBJECT:
+    if removed and not call.resource.stored.deletion_returns_object:
         kind = call.resource.kind
         details: Object = {"name": meta.name(obj)}
         if kind.group:
