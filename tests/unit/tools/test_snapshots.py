@@ -276,3 +276,85 @@ def test_a_restore_says_how_much_room_it_needs_before_it_takes_any(
     with pytest.raises(CommandError, match=f"it needs {needed_mb} MB, and the disk of .* has 100 MB free") as refusal:
         operation.steps()["prepare"]()
     assert causes.explain(refusal.value, tmp_path) is refusal.value
+
+
+class FakeMachines:
+    """Three members with one more key than the snapshot. A script fails if it asks a member that does not respond."""
+
+    def __init__(self, responding: set[str]) -> None:
+        self.cluster = SimpleNamespace(style="kubeadm", servers=[], nodes=[], etcd_members=[])
+        self.responding = responding
+        self.restored: list[str] = []
+
+    def healthy(self, members: Sequence[Member]) -> dict[str, bool]:
+        return {member.machine: member.machine in self.responding for member in members}
+
+    def carry_out(self, scripts: dict[str, Sequence[Line]]) -> None:
+        for machine, lines in scripts.items():
+            words = [word for line in lines if isinstance(line, Call) for word in line.words]
+            if any(word.endswith(":2379") for word in words) and machine not in self.responding:
+                raise CommandError(f"on {machine}: context deadline exceeded")
+            if "--mark-compacted" in words:
+                self.restored.append(machine)
+
+    def read(self, machine: str, work: str, name: str) -> str:
+        names = ["earlier", "later"] if name == plan.NOW else ["earlier"]
+        keys = [base64.b64encode(f"/registry/configmaps/default/{name}".encode()).decode() for name in names]
+        return json.dumps({"kvs": [{"key": key, "create_revision": 1, "mod_revision": 1} for key in keys]})
+
+    def values(self, machine: str, work: str, of: str, keys: Sequence[str]) -> list[str]:
+        return ["{}" for _ in keys]
+
+    def status(self, machine: str, work: str) -> plan.Status:
+        return plan.Status(hash=1, revision=1, keys=1, size=1)
+
+    def sum(self, machine: str, work: str, of: str) -> plan.Sum:
+        return plan.Sum(revision=1, hash=1, compacted=0, keys=1)
+
+    def bring(self, snapshot: Path, machine: str, work: str) -> None:
+        pass
+
+    def clean(self, machines: Sequence[str], work: str) -> None:
+        pass
+
+
+def restore_on(machines: FakeMachines, directory: Path, **recorded) -> restore.Restore:
+    snapshot = directory / "snapshot.db"
+    snapshot.touch()
+    request = restore.Request(str(snapshot), dry_run=False, confirm=lambda: True)
+    operation = restore.Restore(layout.Layout(directory), Progress(), str(snapshot), request, **recorded)
+    operation._machines = machines
+    operation._members = THREE
+    return operation
+
+
+@pytest.mark.parametrize(
+    ("responding", "said"),
+    [
+        (set(), "etcd does not respond, so kubette cannot list what would be lost."),
+        ({"cp2", "cp3"}, "  configmaps default/later"),
+        ({"cp1", "cp2", "cp3"}, "  configmaps default/later"),
+    ],
+)
+def test_a_restore_asks_only_the_members_that_respond_and_restores_all(
+    responding: set[str], said: str, tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(shutil, "disk_usage", lambda _: SimpleNamespace(total=1 << 40, free=1 << 40))
+    machines = FakeMachines(responding)
+    operation = restore_on(machines, tmp_path)
+    operation.steps()["prepare"]()
+    assert said in capsys.readouterr().out.splitlines()
+    assert machines.restored == ["cp1", "cp2", "cp3"]
+    assert operation.was_serving == bool(responding)
+
+
+@pytest.mark.parametrize(
+    ("was_serving", "responding", "is_finished"),
+    [(False, set(), True), (False, {"cp2", "cp3"}, False), (True, set(), False)],
+)
+def test_an_interrupted_restore_is_finished_if_the_old_etcd_was_down_and_still_is(
+    was_serving: bool, responding: set[str], is_finished: bool, tmp_path: Path
+) -> None:
+    machines = FakeMachines(responding)
+    operation = restore_on(machines, tmp_path, was_serving=was_serving, done=("prepare",), is_resumed=True)
+    assert operation.is_committed() == is_finished
