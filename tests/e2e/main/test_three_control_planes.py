@@ -1,4 +1,4 @@
-"""Three control planes are upgraded with kubeadm, lose a machine, and are restored from a backup, in that order."""
+"""Three control planes are upgraded with kubeadm, lose a machine, and are restored while etcd is down."""
 
 import pytest
 
@@ -75,13 +75,27 @@ def test_the_cluster_works_and_loses_no_write_without_the_machine_of_etcds_leade
     eventually(lambda: three.kubectl("uncordon", lost))
 
 
-def test_a_restore_takes_all_three_members_back_to_the_backup(three, tmp_path):
+def lose_log(cluster, machine):
+    """Take a member's write-ahead log away and kill the member, which then refuses to start.
+
+    Without any data it would start as an empty cluster of its own, because an upgraded manifest names no peers.
+    """
+    kill = "crictl stop --timeout=0 $(crictl ps --quiet --name='^etcd$')"
+    cluster.typed(machine, f"mv /var/lib/etcd/member/wal /root/ && {kill}")
+
+
+def test_a_restore_brings_back_an_etcd_that_has_lost_two_of_its_three_members(three, tmp_path):
     backup = str(tmp_path / "backup.db")
     three.kubectl("create", "configmap", "earlier")
     three("backup", backup)
     three.kubectl("delete", "configmap", "earlier")
     three.kubectl("create", "configmap", "later")
-    three("restore", backup, "--yes", timeout_s=TIMEOUT_S)
+    # The first member keeps running without a quorum. test_new_user.py restores a healthy etcd.
+    for machine in MACHINES[1:]:
+        lose_log(three, machine)
+    printed = three("restore", backup, "--yes", timeout_s=TIMEOUT_S)
+    assert "etcd does not respond" in printed
+    assert "another cluster" not in printed
     for machine in MACHINES:
         # Each API server reads from the member on its own machine.
         own_server = f"kubectl --kubeconfig=/etc/kubernetes/admin.conf --server=https://{machine}:6443"

@@ -6,7 +6,7 @@ FILES = (
     "tests/e2e/main/test_new_user.py",
     # A wheel is installed for the newest Python, outside the checkout, and runs a Deployment.
     "tests/e2e/main/test_wheel.py",
-    # Three control planes are upgraded with kubeadm, lose a machine, and are restored from a backup.
+    # Three control planes are upgraded with kubeadm, lose a machine, and are restored while etcd is down.
     "tests/e2e/main/test_three_control_planes.py",
     # A cluster of units is stopped, edited and restarted with systemctl, and is operated from the web page.
     "tests/e2e/main/test_units.py",
