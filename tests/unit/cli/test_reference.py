@@ -23,7 +23,24 @@ def listed(names):
     return f"{', '.join(names[:-1])} and {names[-1]}"
 
 
+def without_repeats(flag_lines, command, first_commands):
+    """Only name the flags that an earlier command has explained in the same words, if there are several of them."""
+    repeated = {}
+    for line in flag_lines:
+        first = first_commands.setdefault(" ".join(line.split()), command)
+        if first != command:
+            repeated.setdefault(first, []).append(line)
+    kept = list(flag_lines)
+    for first, same in repeated.items():
+        if len(same) > 1:
+            kept = [line for line in kept if line not in same]
+            names = [re.search(r"--\S+", line)[0] for line in same]
+            kept += ["", f"  As in kubette {first}: {', '.join(names)}"]
+    return kept
+
+
 def render():
+    first_commands = {}
     nameless = []
     printers = []
     lines = []
@@ -35,7 +52,7 @@ def render():
             printers.append(f"`{name}`")
         description = [f"  {line}".rstrip() for line in flags.description.splitlines()]
         own_flags = [line for line in flags.lines() if not NAME_FLAG.match(line) and not JSON_FLAG.match(line)]
-        text = "\n".join([*description, "", *own_flags]).rstrip()
+        text = "\n".join([*description, "", *without_repeats(own_flags, name, first_commands)]).rstrip()
         lines += ["", f"## kubette {name}", "```text", text, "```"]
     return HEAD.format(nameless=listed(nameless), printers=listed(printers)) + "\n".join(lines) + "\n"
 
