@@ -84,8 +84,6 @@ def signature(method: ast.FunctionDef) -> str:
     """Return the whole signature. A long one gets a line for each parameter, because a code block does not wrap."""
     returns = type_text(method.returns)
     decorators = [ast.unparse(decorator) for decorator in method.decorator_list]
-    if any("property" in decorator for decorator in decorators):
-        return f"{method.name}: {returns}"
     lines = [f"@{decorator}" for decorator in decorators if decorator in ("classmethod", "staticmethod")]
     one_line = f"{method.name}({', '.join(parameters(method.args))}) -> {returns}"
     if len(one_line) <= SIGNATURE_WIDTH_MAX:
@@ -106,10 +104,25 @@ def resolve_defaults(arguments: ast.arguments, public: type) -> None:
                 defaults[index] = ast.Constant(operator.attrgetter(ast.unparse(default))(module))
 
 
-def members(source: ast.ClassDef, public: type) -> Iterator[str]:
+def public_functions(source: ast.ClassDef) -> list[ast.FunctionDef]:
+    functions = [node for node in source.body if isinstance(node, ast.FunctionDef)]
+    return [node for node in functions if not node.name.startswith("_") or node.name == "__call__"]
+
+
+def is_property(method: ast.FunctionDef) -> bool:
+    return any("property" in ast.unparse(decorator) for decorator in method.decorator_list)
+
+
+def attributes(sources: list[ast.ClassDef]) -> Iterator[str]:
+    for source in sources:
+        for method in filter(is_property, public_functions(source)):
+            yield f"- `{method.name}: {type_text(method.returns)}`: {' '.join(prose(method).split())}"
+
+
+def methods(source: ast.ClassDef, public: type) -> Iterator[str]:
     overloads = []
-    for method in source.body:
-        if not isinstance(method, ast.FunctionDef) or (method.name.startswith("_") and method.name != "__call__"):
+    for method in public_functions(source):
+        if is_property(method):
             continue
         resolve_defaults(method.args, public)
         if "overload" in map(ast.unparse, method.decorator_list):
@@ -149,13 +162,17 @@ def section(public: type) -> Iterator[str]:
     yield f"## kubette.{public.__name__}\n{prose(source)}"
     if public in (kubette.ClusterConfig, kubette.MachineConfig):
         yield settings(public)
-    if not issubclass(public, Exception):
-        yield from members(source, public)
+    if issubclass(public, Exception):
+        return
+    sources = {public: source}
     if public is kubette.Cluster:
         for base in public.__mro__[1:-1]:
-            (inherited,) = ast.parse(inspect.getsource(base)).body
-            inherited.name = source.name
-            yield from members(inherited, base)
+            (sources[base],) = ast.parse(inspect.getsource(base)).body
+            sources[base].name = source.name
+    if listed := "\n".join(attributes(list(sources.values()))):
+        yield listed
+    for owner, owner_source in sources.items():
+        yield from methods(owner_source, owner)
 
 
 def test_the_reference_has_every_public_name(request):
