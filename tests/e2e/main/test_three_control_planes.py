@@ -84,6 +84,7 @@ def lose_log(cluster, machine):
     cluster.typed(machine, f"mv /var/lib/etcd/member/wal /root/ && {kill}")
 
 
+@pytest.mark.logs("but there is no log in")
 def test_a_restore_brings_back_an_etcd_that_has_lost_two_of_its_three_members(three, tmp_path):
     backup = str(tmp_path / "backup.db")
     three.kubectl("create", "configmap", "earlier")
