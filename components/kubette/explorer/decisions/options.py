@@ -11,7 +11,7 @@ HELP = {
     "faults": "Try only these faults, out of kill,pause,fail,delay,hide,stale.",
     "max-findings": "Stop after this many findings.",
     "runs": "Learn from this many undisturbed runs. The default is 3.",
-    "settle": "Take the cluster to be at rest after this long without a change. The default is 6s.",
+    "settle": "Consider the cluster settled after this long without a change. The default is 6s.",
     "patience": "Give the operator this long to repair a difference. The default is 70s.",
     "jobs": (
         "Run this many trials at once, each in a cluster of its own. "
