@@ -47,6 +47,7 @@ def install(folder: Path, **variables: str) -> subprocess.CompletedProcess[str]:
         "pyproject.toml",
         "requirements/run.txt",
         "components/kubette/component_base/installation/programs.py",
+        "components/kubette/stdx/package.py",
     ):
         (checkout / part).parent.mkdir(parents=True, exist_ok=True)
         shutil.copy(ROOT / part, checkout / part)
