@@ -255,8 +255,9 @@ def _read_index(raft: Member, message: Message) -> None:
         _answer_read(raft, message, raft.log.committed)
         return
     if raft.read_only.add_request(raft.log.committed, message):
-        raft.read_only.recv_ack(raft.id, message.context)
-        _broadcast_heartbeat(raft, message.context)
+        context = raft.read_only.last_context()
+        raft.read_only.recv_ack(raft.id, context)
+        _broadcast_heartbeat(raft, context)
 
 
 def _read_acknowledged(raft: Member, message: Message) -> None:

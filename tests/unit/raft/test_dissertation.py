@@ -524,9 +524,9 @@ def test_a_majority_must_acknowledge_the_round(heard: tuple[int, ...], answered:
     node = leader(5)
     node.step(Message(T.APP_RESP, 1, 3, 1, index=1))
     node.read_index(b"r")
-    assert {m.context for m in sent(finish(node), T.HEARTBEAT)} == {b"r"}
+    (context,) = {m.context for m in sent(finish(node), T.HEARTBEAT)}
     for peer in heard:
-        node.step(Message(T.HEARTBEAT_RESP, 1, peer, 1, context=b"r"))
+        node.step(Message(T.HEARTBEAT_RESP, 1, peer, 1, context=context))
     assert bool([state for ready in finish(node) for state in ready.read_states]) is answered
 
 
@@ -536,10 +536,24 @@ def test_an_older_round_confirms_nothing() -> None:
     """
     node = leader()
     node.read_index(b"old")
-    finish(node)
+    context = sent(finish(node), T.HEARTBEAT)[0].context
     node.read_index(b"new")
-    node.step(Message(T.HEARTBEAT_RESP, 1, 2, 1, context=b"old"))
+    node.step(Message(T.HEARTBEAT_RESP, 1, 2, 1, context=context))
     assert [state.context for ready in finish(node) for state in ready.read_states] == [b"old"]
+
+
+def test_a_repeated_read_does_not_revive_its_older_round() -> None:
+    """A follower repeats a request whose response is late. The leader may have been deposed since the first round."""
+    node = leader()
+    request = Message(T.READ_INDEX, 1, 2, context=b"old")
+    node.step(request)
+    context = sent(finish(node), T.HEARTBEAT)[0].context
+    node.step(Message(T.HEARTBEAT_RESP, 1, 2, 1, context=context))
+    assert sent(finish(node), T.READ_INDEX_RESP)
+    node.read_index(b"new")
+    node.step(request)
+    node.step(Message(T.HEARTBEAT_RESP, 1, 3, 1, context=context))
+    assert not [state for ready in finish(node) for state in ready.read_states]
 
 
 def test_a_learner_confirms_no_leader() -> None:

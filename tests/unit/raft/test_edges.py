@@ -183,9 +183,8 @@ def test_a_read_that_is_asked_twice_is_answered_once() -> None:
     node = leader()
     node.read_index(b"r")
     node.read_index(b"r")
-    finish(node)
-    node.step(Message(T.HEARTBEAT_RESP, 1, 2, 1, context=b"r"))
-    node.step(Message(T.HEARTBEAT_RESP, 1, 3, 1, context=b"r"))
+    for heartbeat in sent(finish(node), T.HEARTBEAT):
+        node.step(Message(T.HEARTBEAT_RESP, 1, heartbeat.to, 1, context=heartbeat.context))
     assert [state.context for ready in finish(node) for state in ready.read_states] == [b"r"]
 
 

@@ -458,8 +458,8 @@ def test_a_read_waits_for_a_round_of_heartbeats() -> None:
     node = leader()
     node.read_index(b"r")
     (first, second) = sent(finish(node), T.HEARTBEAT)
-    assert (first.context, second.context) == (b"r", b"r")
-    node.step(Message(T.HEARTBEAT_RESP, 1, 3, 1, context=b"r"))
+    assert (first.to, second.to) == (2, 3)
+    node.step(Message(T.HEARTBEAT_RESP, 1, 3, 1, context=second.context))
     assert [state for ready in finish(node) for state in ready.read_states] == [(1, b"r")]
 
 
@@ -472,7 +472,7 @@ def test_a_read_waits_for_the_first_commit_of_the_term() -> None:
     node.read_index(b"r")
     assert not sent(finish(node), T.HEARTBEAT)
     node.step(Message(T.APP_RESP, 1, 2, 1, index=1))
-    assert sent(finish(node), T.HEARTBEAT)[0].context == b"r"
+    assert sent(finish(node), T.HEARTBEAT)[0].context
 
 
 def test_leadership_is_handed_to_a_member_that_has_everything() -> None:
