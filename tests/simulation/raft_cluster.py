@@ -7,6 +7,7 @@ must make progress.
 """
 
 import hashlib
+import itertools
 import random
 from collections.abc import Iterator
 from dataclasses import dataclass, field
@@ -36,6 +37,8 @@ LIVENESS_ROUNDS = 400
 KEEP_BEHIND_SNAPSHOT = 3
 # seeds from here on do more: hand over, joint changes of every kind, larger clusters (those below stay what they were)
 WIDE = 1 << 20
+# From this seed on, the network also delivers messages again long after they were sent, and members compact eagerly.
+REPLAYS = 1 << 21
 
 
 @dataclass
@@ -112,6 +115,7 @@ class Cluster:
         self.seed = seed
         self.faults = Faults.draw(self.rng)
         self.wide = seed >= WIDE
+        self.replays = seed >= REPLAYS
         size = self.rng.choice((1, 2, 3, 3, 4, 5, 7) if self.wide else (1, 2, 3, 3, 3, 5, 5))
         voters = ConfState(tuple(range(1, size + 1)))
         self.members = {node: Member(node, Disk(snapshot=Snapshot(0, 0, voters))) for node in range(1, size + 1)}
@@ -120,6 +124,8 @@ class Cluster:
         # tell.
         self.bootstrap = Snapshot(0, 0, voters)
         self.network: list[Message] = []
+        self.ever_sent: dict[MessageType, list[Message]] = {}
+        self.replayed: set[MessageType] = set()
         self.cut: set[int] = set()
         self.invariants = Invariants()
         self.committed: dict[int, bytes] = {}
@@ -149,7 +155,7 @@ class Cluster:
         member.under_way = None
         member.applied, member.chain = disk.snapshot.index, disk.snapshot.data
         member.conf_state = disk.snapshot.conf_state
-        self.invariants.started(member.id, hard_state.term, disk.snapshot.index, disk.snapshot.index)
+        self.invariants.started(member.id, hard_state.term, max(hard_state.commit, member.applied), member.applied)
         member.reads = {}
         self.note(f"start {member.id}")
 
@@ -190,6 +196,10 @@ class Cluster:
             self.note(f"cut {sorted(self.cut)}")
         elif roll < faults.crash + faults.partition + faults.reconfigure:
             self.reconfigure()
+        elif self.replays and rng.random() < 0.15:
+            self.replay()
+        elif self.replays and rng.random() < 0.05:
+            self.rush()
         else:
             self.ordinary_step()
 
@@ -232,6 +242,29 @@ class Cluster:
             self.network.pop()
         self.hand_over(message)
 
+    def replay(self) -> None:
+        """Deliver any message of the past again. The type is chosen first, so that rare types get their turn."""
+        if not self.ever_sent:
+            return
+        kind = self.rng.choice(list(self.ever_sent))
+        self.replayed.add(kind)
+        self.hand_over(self.rng.choice(self.ever_sent[kind]))
+
+    def rush(self) -> None:
+        """Let the members get ahead of the old messages: they commit, read and compact without delays."""
+        for member in self.alive():
+            assert member.node is not None
+            member.node.tick()
+            self.check(member)
+            if member.node.is_leader:
+                self.propose(member)
+        if alive := self.alive():
+            self.read(self.rng.choice(alive))
+        for _ in itertools.islice(self.settle(), 8):
+            pass
+        for member in self.alive():
+            self.compact(member)
+
     def hand_over(self, message: Message) -> None:
         member = self.members.get(message.to)
         if member is None or member.node is None or (message.from_ in self.cut) != (message.to in self.cut):
@@ -249,6 +282,7 @@ class Cluster:
         for message in messages:  # type: ignore[attr-defined]
             if message.type is MessageType.SNAP:
                 message = self.freshest(message)
+            self.ever_sent.setdefault(message.type, []).append(message)
             if self.rng.random() >= self.faults.drop and len(self.network) < MAX_IN_NETWORK:
                 self.network.append(message)
             else:
@@ -292,6 +326,8 @@ class Cluster:
         assert ready is not None
         disk = member.disk
         if ready.snapshot is not None:
+            if ready.snapshot.index <= member.applied:
+                raise Violation(f"never back: {member.id} installs {ready.snapshot.index} after {member.applied}")
             disk.install(ready.snapshot)
             member.applied, member.chain, member.conf_state = (
                 ready.snapshot.index,
@@ -300,6 +336,8 @@ class Cluster:
             )
         disk.append(ready.entries)
         if ready.hard_state is not None:
+            if ready.hard_state.term < disk.hard_state.term or ready.hard_state.commit < disk.hard_state.commit:
+                raise Violation(f"never back: {member.id} writes {ready.hard_state} over {disk.hard_state}")
             disk.hard_state = ready.hard_state
         self.note(f"synced {member.id}: {[describe.entry(each) for each in ready.entries]} {ready.hard_state}")
         self.send(ready.messages_after_persist)
@@ -356,13 +394,14 @@ class Cluster:
         self.check(member)
 
     def compact(self, member: Member) -> None:
-        if self.rng.random() > self.faults.compact * 20 or member.node is None or member.under_way is not None:
+        chance = 0.7 if self.replays else self.faults.compact * 20
+        if self.rng.random() > chance or member.node is None or member.under_way is not None:
             return
         log = member.node.raft.log
         if log.pending_snapshot is not None or log.applied != member.applied or member.applied <= log.snapshot.index:
             return
         snapshot = Snapshot(member.applied, log.term(member.applied) or 0, member.conf_state, member.chain)
-        to = max(log.offset, member.applied - KEEP_BEHIND_SNAPSHOT)
+        to = max(log.offset, member.applied - (0 if self.replays else KEEP_BEHIND_SNAPSHOT))
         member.node.compact(to, snapshot)
         disk = member.disk
         # On disk the log may still be longer than in memory: keep what was synced after the new start.

@@ -2,7 +2,8 @@
 
 import pytest
 
-from simulation.raft_cluster import WIDE, Cluster, Violation, simulate
+from kubette.raft.messages import LOCAL, MessageType
+from simulation.raft_cluster import REPLAYS, WIDE, Cluster, Violation, simulate
 
 SCHEDULES = 2000  # scripts/simulate --raft runs more, and replays one.
 FEW = 50
@@ -12,6 +13,21 @@ BLOCKS = [range(start, start + 500) for start in range(0, SCHEDULES, 500)]
 @pytest.mark.slow
 def test_the_first_schedules_break_no_invariant() -> None:
     for seed in (*range(FEW), *range(WIDE, WIDE + FEW)):
+        simulate(seed)
+
+
+@pytest.mark.slow
+def test_old_and_repeated_messages_of_every_type_break_no_invariant() -> None:
+    replayed: set[MessageType] = set()
+    for seed in range(REPLAYS, REPLAYS + FEW):
+        replayed |= simulate(seed).replayed
+    assert replayed == set(MessageType) - LOCAL
+
+
+@pytest.mark.slow
+@pytest.mark.more
+def test_no_schedule_with_old_messages_breaks_an_invariant() -> None:
+    for seed in range(REPLAYS + FEW, REPLAYS + SCHEDULES // 4):
         simulate(seed)
 
 
