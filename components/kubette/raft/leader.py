@@ -49,9 +49,6 @@ def tick(raft: Member) -> None:
 
 def _check_quorum(raft: Member) -> None:
     """Step down if no majority has been heard from for an election timeout (diss. §6.2)."""
-    own = raft.tracker.progress.get(raft.id)
-    if own is not None:
-        own.recent_active = True
     if not raft.tracker.quorum_active():
         raft.note(f"{raft.id:x} stepped down to follower since quorum is not active")
         raft.become_follower(raft.term, NO_NODE)
@@ -149,7 +146,7 @@ def persisted(raft: Member) -> None:
 def _maybe_commit(raft: Member) -> bool:
     if not raft.log.maybe_commit(min(raft.tracker.committed(), raft.log.last_index), raft.term):
         return False
-    if raft.pending_reads and committed_in_term(raft):
+    if raft.pending_reads:
         pending = raft.pending_reads
         raft.pending_reads = []
         for message in pending:
@@ -211,7 +208,6 @@ def _append_accepted(raft: Member, node: int, index: int, progress: Progress) ->
         progress.become_replicate()
     elif progress.state is State.SNAPSHOT:
         if progress.match + 1 >= raft.log.first_index:
-            progress.become_probe()
             progress.become_replicate()
     else:
         progress.inflights.free_le(index)

@@ -162,6 +162,7 @@ class RaftLog:
 
     def restore(self, snapshot: Snapshot) -> None:
         """Replace the whole log by a snapshot received."""
+        assert snapshot.index > self.committed, f"snapshot {snapshot.index} would undo commit {self.committed}"
         self.offset = snapshot.index
         self.offset_term = snapshot.term
         self._entries = []

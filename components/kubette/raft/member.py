@@ -164,7 +164,7 @@ class Member:
         self.role = Role.LEADER
         progress = self.tracker.progress[self.id]
         progress.become_replicate()
-        progress.recent_active = True
+        progress.recent_active = True  # No quorum check clears the leader's own mark.
         # There may be a configuration change among the uncommitted entries: allow no other before they are applied.
         self.pending_conf_index = self.log.last_index
         self.note(f"{self.id:x} became leader at term {self.term}")
@@ -251,9 +251,7 @@ class Member:
             self.send(Message(MessageType.APP_RESP, to=message.from_, index=last))
             return
         # Hint where the logs may meet, so that the leader skips a whole term at a time (§5.3, last paragraph).
-        hint_index, hint_term = self.log.find_conflict_by_term(
-            min(message.index, self.log.last_index), message.log_term
-        )
+        hint_index, hint_term = self.log.find_conflict_by_term(message.index, message.log_term)
         self.send(
             Message(
                 MessageType.APP_RESP,
@@ -303,10 +301,7 @@ class Member:
         for node in sorted({*config.voters, *config.outgoing, *learners}):
             kept = self.tracker.progress.get(node)
             if kept is None:
-                match = self.log.stable if node == self.id else 0
-                kept = Progress(max(self.log.last_index, 1), self.tracker.new_inflights(), match)
-                if node == self.id:
-                    kept.next = self.log.last_index + 1
+                kept = Progress(max(self.log.last_index, 1), self.tracker.new_inflights())
                 # A newcomer counts as active, or the next quorum check could depose the leader that added it.
                 kept.recent_active = True
             kept.is_learner = node in learners
