@@ -18,7 +18,7 @@ def member(
     term: int = 0,
     vote: int = 0,
     commit: int = 0,
-    **options: bool,
+    **options: int,
 ) -> Node:
     """Member 1 of 1..voters; entries are (term, index)."""
     state = ConfState(tuple(range(1, voters + 1)))
@@ -41,7 +41,7 @@ def sent(readies: list[Ready], kind: MessageType | None = None) -> list[Message]
     return [m for m in messages if kind is None or m.type is kind]
 
 
-def leader(voters: int = 3, **options: bool) -> Node:
+def leader(voters: int = 3, **options: int) -> Node:
     """Member 1, elected at term 1, with its empty entry on disk and on member 2."""
     node = member(voters, **options)
     node.campaign()

@@ -38,7 +38,7 @@ from kubette.raft.tracker import Config
 )
 def test_what_is_local_does_not_come_from_the_network(kind: MessageType) -> None:
     node = member()
-    node.step(Message(kind, 1, 2))
+    node.step(Message(kind, 1, 2, 5))
     assert not node.has_ready()
 
 
@@ -47,6 +47,13 @@ def test_an_answer_of_nobody_is_not_counted() -> None:
     node.campaign()
     node.step(Message(T.VOTE_RESP, 1, 9, 1))
     assert node.raft.role is Role.CANDIDATE
+
+
+@pytest.mark.parametrize("kind", [T.APP_RESP, T.VOTE_RESP, T.PRE_VOTE_RESP, T.HEARTBEAT_RESP, T.READ_INDEX_RESP])
+def test_a_response_from_outside_the_cluster_deposes_no_leader(kind: MessageType) -> None:
+    node = leader()
+    node.step(Message(kind, 1, 9, 5, reject=True))
+    assert (node.is_leader, node.term) == (True, 1)
 
 
 def test_a_request_of_nobody_is_not_obeyed_by_a_leader() -> None:
@@ -183,7 +190,9 @@ def test_a_read_that_is_asked_twice_is_answered_once() -> None:
     node = leader()
     node.read_index(b"r")
     node.read_index(b"r")
-    for heartbeat in sent(finish(node), T.HEARTBEAT):
+    heartbeats = sent(finish(node), T.HEARTBEAT)
+    assert len(heartbeats) == 2
+    for heartbeat in heartbeats:
         node.step(Message(T.HEARTBEAT_RESP, 1, heartbeat.to, 1, context=heartbeat.context))
     assert [state.context for ready in finish(node) for state in ready.read_states] == [b"r"]
 
@@ -262,6 +271,29 @@ def test_an_update_and_nobody_change_nothing() -> None:
     config = Config((1, 2), learners=(3,))
     assert confchange.apply(config, ConfChange(((ADD, 0), (ConfChangeType.UPDATE_NODE, 2)))).voters == (1, 2)
     assert confchange.apply(config, ConfChange(((ConfChangeType.UPDATE_NODE, 2),))) == config
+
+
+@pytest.mark.parametrize(
+    ("kind", "after"),
+    [
+        (ADD, Config((1, 2, 3), (1, 2), auto_leave=True)),
+        (ConfChangeType.REMOVE_NODE, Config((1, 3), (1, 2), auto_leave=True)),
+    ],
+)
+def test_the_last_change_of_a_member_counts(kind: ConfChangeType, after: Config) -> None:
+    changes = ((ConfChangeType.ADD_LEARNER_NODE, 2), (ConfChangeType.UPDATE_NODE, 1), (kind, 2), (ADD, 3))
+    assert confchange.apply(Config((1, 2)), ConfChange(changes)) == after
+
+
+def test_a_learner_can_be_removed() -> None:
+    change = ConfChange(((ConfChangeType.REMOVE_NODE, 2),))
+    assert confchange.apply(Config((1,), learners=(2,)), change) == Config((1,))
+
+
+@pytest.mark.parametrize("learner", [1, 2])
+def test_no_snapshot_makes_a_voter_of_either_half_a_learner(learner: int) -> None:
+    with pytest.raises(AssertionError, match="both vote and learn"):
+        confchange.restore(ConfState(voters=(1,), learners=(learner,), voters_outgoing=(2,)))
 
 
 def test_a_leader_outside_the_configuration_persists_nothing_for_itself() -> None:

@@ -6,6 +6,7 @@ import copy
 import random
 from dataclasses import dataclass, field, replace
 
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -302,3 +303,63 @@ def test_what_is_committed_in_a_joint_configuration_has_both_majorities(
         )
         for half in halves
     )
+
+
+def test_a_window_is_full_at_exactly_its_bytes_and_frees_only_what_is_acknowledged() -> None:
+    window = Inflights(9, 30)
+    window.add(1, 10)
+    window.add(2, 19)
+    assert not window.full()
+    window.add(3, 1)
+    assert window.full()
+    window.free_le(1)
+    assert (len(window), window.bytes) == (2, 20)
+    window.reset()
+    assert (len(window), window.bytes) == (0, 0)
+
+
+@pytest.mark.parametrize(("max_bytes", "is_full"), [(0, False), (1, True)])
+def test_only_0_bytes_mean_no_limit(max_bytes: int, is_full: bool) -> None:
+    window = Inflights(9, max_bytes)
+    window.add(1, 10)
+    assert window.full() is is_full
+
+
+def test_a_message_stays_in_flight_until_its_last_entry_is_acknowledged() -> None:
+    progress = Progress(9, Inflights(9, 0))
+    assert not progress.is_learner
+    progress.become_replicate()
+    assert progress.next == 1
+    progress.sent_entries(3, 30)
+    progress.inflights.free_le(2)
+    assert len(progress.inflights) == 1
+    progress.inflights.free_le(3)
+    assert len(progress.inflights) == 0
+
+
+def test_an_empty_probe_does_not_pause_a_member() -> None:
+    progress = Progress(1, Inflights(9, 0))
+    progress.sent_entries(0, 0)
+    assert not progress.is_paused()
+
+
+@pytest.mark.parametrize(
+    ("state", "rejected", "hint", "lowered_to"),
+    [
+        (State.REPLICATE, 4, 0, None),
+        (State.REPLICATE, 5, 0, None),
+        (State.REPLICATE, 6, 0, 6),
+        (State.PROBE, 8, 7, None),
+        (State.PROBE, 10, 7, None),
+        (State.PROBE, 9, 7, 8),
+        (State.PROBE, 9, 20, 9),
+        (State.PROBE, 9, 0, 6),
+    ],
+)
+def test_only_a_current_rejection_lowers_next_and_never_to_what_matches(
+    state: State, rejected: int, hint: int, lowered_to: int | None
+) -> None:
+    progress = Progress(10, Inflights(9, 0), match=5)
+    progress.state = state
+    assert progress.maybe_decr_to(rejected, hint) is (lowered_to is not None)
+    assert progress.next == (lowered_to or 10)

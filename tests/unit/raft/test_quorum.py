@@ -46,3 +46,19 @@ def test_a_joint_quorum_needs_both_halves(
 ) -> None:
     joint = quorum.joint_committed_index(incoming, outgoing, match)
     assert joint == min(quorum.committed_index(incoming, match), quorum.committed_index(outgoing, match))
+
+
+def test_every_vote_of_two_small_halves_ends_as_their_majorities_say() -> None:
+    halves = ((1, 2, 3), (3, 4))
+    for ballots in itertools.product((True, False, None), repeat=4):
+        votes = {node: ballot for node, ballot in enumerate(ballots, 1) if ballot is not None}
+        expected = VoteResult.PENDING
+        if all(sum(votes.get(node, False) for node in half) >= 2 for half in halves):
+            expected = VoteResult.WON
+        if any(sum(votes.get(node, True) for node in half) < 2 for half in halves):
+            expected = VoteResult.LOST
+        assert quorum.joint_vote_result(*halves, votes) is expected, votes
+
+
+def test_a_voter_that_has_acknowledged_nothing_has_nothing() -> None:
+    assert quorum.committed_index((1, 2, 3), {1: 5}) == 0
