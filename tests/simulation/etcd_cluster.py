@@ -45,6 +45,7 @@ MOST_LEASE_STEPS = 200  # ends and elections until all leases are gone
 HEARTBEAT_S, ELECTION_TICKS = 0.2, 5  # elections as usual, half of the idle talk
 STEP_DOWN_S = 2.4  # two election timeouts, and two ticks
 FIRST_SEED_WITH_COMMITS = 1000  # Below it, only snapshots write the database, so a restart replays much of the log.
+FIRST_SEED_WITH_REPLAYS = 1 << 21  # From it on, messages and snapshots arrive again, seconds after they were sent.
 GARBAGE = 100_000  # objects between two collections
 TAIL = 60  # lines of the trace that a violation shows
 
@@ -502,6 +503,7 @@ class EtcdCluster:
             loss=rng.random() * 0.3 if faults.loss else 0.0,
             repeat=rng.random() * 0.3 if faults.repeat else 0.0,
             late=rng.random() * 0.3 if faults.late else 0.0,
+            replay=0.1 if self.seed >= FIRST_SEED_WITH_REPLAYS else 0.0,
         )
         for machine in self.machines:
             self.scheduler.after(rng.random() * 0.2, self._restart, machine)

@@ -373,6 +373,11 @@ class Machine:
             lambda: other.receive_snapshot(data, file.getvalue(), pipe, done, self),
             SNAPSHOT_S + self.rng.random() * 4 * SNAPSHOT_S,
         )
+        network = self.world.network
+        if network.weather.replay:
+            # Nobody waits for this copy, so it has a connection and a future of its own.
+            copy = (data, file.getvalue(), network.connect(self.name, other.name), self.loop.create_future(), self)
+            network.replay(self.name, other.name, lambda: other.receive_snapshot(*copy))
         arrived = await done
         self.pipes.pop(pipe, None)
         del self._snapshots_to[message.to]

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from simulation.etcd_cluster import FIRST_SEED_WITH_COMMITS, simulate_etcd
+from simulation.etcd_cluster import FIRST_SEED_WITH_COMMITS, FIRST_SEED_WITH_REPLAYS, simulate_etcd
 
 ROOT = Path(__file__).parents[2]
 SCHEDULES = 2000  # scripts/simulate runs more, and replays one.
@@ -22,6 +22,14 @@ def test_the_first_schedules_break_no_invariant() -> None:
     for seed in range(FEW):
         simulate_etcd(seed)
         simulate_etcd(FIRST_SEED_WITH_COMMITS + seed)
+        simulate_etcd(FIRST_SEED_WITH_REPLAYS + seed)
+
+
+@pytest.mark.slow
+@pytest.mark.more
+def test_no_schedule_with_old_messages_breaks_an_invariant() -> None:
+    for seed in range(FEW, 50):
+        simulate_etcd(FIRST_SEED_WITH_REPLAYS + seed)
 
 
 @pytest.mark.slow

@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from simulation.virtual_time import Scheduler
 
 LATENCY_S = 0.001
+REPLAY_S = 3.0
 
 
 @dataclass
@@ -22,6 +23,7 @@ class Weather:
     late: float = 0.0  # of the datagrams, by up to `late_s`
     late_s: float = 0.5
     jitter_s: float = 0.001
+    replay: float = 0.0  # of the datagrams arrive once more, up to REPLAY_S later
 
 
 class VirtualNetwork:
@@ -52,6 +54,12 @@ class VirtualNetwork:
             if weather.late and rng.random() < weather.late:
                 delay += rng.random() * weather.late_s
             self._scheduler.after(delay, self._arrive, source, target, deliver)
+        if not once and weather.replay and rng.random() < weather.replay:
+            self.replay(source, target, deliver)
+
+    def replay(self, source: str, target: str, deliver: Callable[[], object]) -> None:
+        """Deliver something so late that the term may be over, and either host may have restarted."""
+        self._scheduler.after(self._rng.random() * REPLAY_S, self._arrive, source, target, deliver)
 
     def _arrive(self, source: str, target: str, deliver: Callable[[], object]) -> None:
         if (source, target) not in self._cut:
