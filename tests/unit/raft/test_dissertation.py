@@ -553,7 +553,10 @@ def test_a_repeated_read_does_not_revive_its_older_round() -> None:
     node.read_index(b"new")
     node.step(request)
     node.step(Message(T.HEARTBEAT_RESP, 1, 3, 1, context=context))
-    assert not [state for ready in finish(node) for state in ready.read_states]
+    readies = finish(node)
+    assert not [state for ready in readies for state in ready.read_states]
+    node.step(Message(T.HEARTBEAT_RESP, 1, 3, 1, context=sent(readies, T.HEARTBEAT)[-1].context))
+    assert [m.context for m in sent(finish(node), T.READ_INDEX_RESP)] == [b"old"]
 
 
 def test_a_learner_confirms_no_leader() -> None:

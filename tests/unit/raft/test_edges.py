@@ -112,7 +112,9 @@ def test_a_snapshot_for_others_is_refused() -> None:
     """It would make this member forget that it is one."""
     node = member()
     node.step(Message(T.SNAP, 1, 2, 1, snapshot=Snapshot(5, 1, ConfState((2, 3)))))
-    assert sent(finish(node), T.APP_RESP)[0].index == 0
+    (ready,) = finish(node)
+    assert sent([ready], T.APP_RESP)[0].index == 0
+    assert "not in its ConfState" in ready.notes[-1]
     assert node.raft.tracker.config.voters == (1, 2, 3)
 
 
@@ -133,6 +135,7 @@ def test_nobody_stands_with_a_committed_change_still_to_apply() -> None:
     assert node.raft.role is Role.FOLLOWER
     assert ready.committed_entries
     node.advance()
+    assert [len(each.notes) for each in finish(node)] == [1], "the driver can log the reason"
     node.campaign()
     assert node.raft.role is Role.CANDIDATE
 

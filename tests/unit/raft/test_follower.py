@@ -78,6 +78,14 @@ def test_an_old_append_is_answered_with_the_commit_index() -> None:
     assert acknowledged(node) == [(2, 3, False)]
 
 
+def test_the_last_voter_commits_nothing_by_itself_while_it_follows() -> None:
+    node = member(2, term=1)
+    node.apply_conf_change(ConfChange(((REMOVE, 2),)))
+    node.step(Message(T.APP, 1, 2, 1, entries=(Entry(1, 1),)))
+    finish(node)
+    assert (node.stable, node.committed) == (1, 0)
+
+
 def test_a_candidate_takes_the_entries_of_the_winner() -> None:
     node = member()
     node.campaign()

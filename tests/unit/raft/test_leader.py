@@ -98,11 +98,12 @@ def test_a_leader_and_one_follower_are_a_quorum_in_every_period() -> None:
     assert node.is_leader
 
 
-def test_a_new_voter_has_one_period_to_respond() -> None:
+@pytest.mark.parametrize("proposals", [0, 2])
+def test_a_new_voter_is_probed_with_the_last_entry_and_has_one_period_to_respond(proposals: int) -> None:
     node = leader(1, check_quorum=True)
-    node.propose([b"x", b"x"])
+    node.propose([b"x"] * proposals)
     change(node, ADD, 2)
-    assert appends_to(node, 2) == [(2, 1)]
+    assert appends_to(node, 2) == [(proposals, 1)]
     tick(node, 19)
     assert node.is_leader
     node.tick()
@@ -230,6 +231,14 @@ def test_a_probed_member_is_found_again_although_it_has_everything() -> None:
     assert node.raft.tracker.progress[2].state is State.PROBE, "an old acknowledgement ends no probing"
     acknowledge(node, 2, 1)
     assert node.raft.tracker.progress[2].state is State.REPLICATE
+
+
+def test_one_acknowledgement_fills_the_whole_window() -> None:
+    node = leader(max_size_per_message=1, max_inflight_messages=4)
+    node.propose([b"x"] * 9)
+    finish(node)
+    acknowledge(node, 3, 1)
+    assert appends_to(node, 3) == [(1, 1), (2, 1), (3, 1), (4, 1)]
 
 
 def test_a_late_report_of_a_snapshot_does_not_pause_replication() -> None:
