@@ -76,11 +76,11 @@ class WatcherHub:
         else:
             self._by_key.setdefault(watcher.key, {})[watcher] = None
 
-    def _remove_synced(self, watcher: Watcher) -> bool:
+    def _remove_synced(self, watcher: Watcher) -> None:
         if watcher.range_end:
-            groups: dict[tuple[bytes, bytes], dict[Watcher, None]] = self._by_range
-            return _remove(groups, (watcher.key, watcher.range_end), watcher)
-        return _remove(self._by_key, watcher.key, watcher)
+            _remove(self._by_range, (watcher.key, watcher.range_end), watcher)
+        else:
+            _remove(self._by_key, watcher.key, watcher)
 
     def remove(self, watcher: Watcher) -> None:
         if watcher in self._unsynced:
@@ -186,11 +186,10 @@ class WatcherHub:
         return changes, following, size
 
 
-def _remove(groups: dict, key: object, watcher: Watcher) -> bool:  # type: ignore[type-arg]
+def _remove(groups: dict, key: object, watcher: Watcher) -> None:  # type: ignore[type-arg]
     group = groups.get(key)
     if group is None or watcher not in group:
-        return False
+        return
     del group[watcher]
     if not group:
         del groups[key]
-    return True
