@@ -223,6 +223,10 @@ def test_a_compaction_that_upstream_has_left_unfinished_is_read() -> None:
     store = Store()
     store.restore([record.row for record in records], 6)
     assert store.range(b"a", FROM_KEY).records == [records[2].row[1]]
+    transaction = store.begin()
+    transaction.put(b"c", b"v")
+    transaction.end()
+    store.compact(7)
     pair = KeyValue.FromString(store.begin().put(b"a", b"v").record)
     assert (pair.create_revision, pair.version) == (5, 2)
 

@@ -117,6 +117,20 @@ def test_a_watcher_without_room_is_passed_over(hub: WatcherHub) -> None:
     assert (full.received, other.received, hub.has_unsynced()) == ([], [(2, b"a")], True)
 
 
+def test_a_history_of_other_keys_is_no_delivery(hub: WatcherHub) -> None:
+    write(hub, b"x")
+    client = Client(hub, 2)
+    hub.sync()
+    assert (client.received, hub.has_unsynced()) == ([], False)
+
+
+def test_a_watcher_that_lacks_nothing_of_a_snapshot_needs_no_room(hub: WatcherHub) -> None:
+    Client(hub, 2).watcher.has_room = lambda: False
+    hub.replace_store(Store())
+    hub.sync()
+    assert not hub.has_unsynced()
+
+
 def test_a_watcher_that_a_compaction_overtakes_is_told_once(hub: WatcherHub) -> None:
     write(hub, b"a", b"a")
     clients = [Client(hub, 2), Client(hub, 2)]
@@ -159,11 +173,11 @@ def test_after_a_snapshot_each_watcher_resumes_where_it_stopped(hub: WatcherHub)
 
 
 def test_one_turn_feeds_one_batch_in_all(hub: WatcherHub, monkeypatch: pytest.MonkeyPatch) -> None:
-    write(hub, b"a", b"a", b"a")
+    write(hub, b"a", b"a", b"a", b"a")
     size = watchers.CHANGE_BYTES + len(hub.store.live_record(b"a") or b"")
-    monkeypatch.setattr(watchers, "BATCH_BYTES", 2 * size)
-    clients = [Client(hub, start) for start in (4, 4, 2)]
+    monkeypatch.setattr(watchers, "BATCH_BYTES", 3 * size)
+    clients = [Client(hub, start) for start in (5, 4, 2)]
     hub.sync()
-    assert [client.received for client in clients] == [[(4, b"a")], [(4, b"a")], []]
+    assert [client.received for client in clients] == [[(5, b"a")], [(5, b"aa")], []]
     hub.sync()
-    assert clients[2].received == [(3, b"aa")]
+    assert clients[2].received == [(4, b"aaa")]
