@@ -178,6 +178,27 @@ def test_a_wrong_length_is_not_taken_for_a_torn_write(tmp_path: Path, tail: byte
         wal.read(tmp_path, 0)
 
 
+def test_a_last_record_that_is_wrong_but_has_no_empty_sector_is_corrupt(tmp_path: Path) -> None:
+    content = b"".join(segment(entry(1, 1, b"right")))
+    store(tmp_path, content.replace(b"right", b"wrong") + bytes(2 * SECTOR))
+    with pytest.raises(wal.WalError, match="crc mismatch"):
+        wal.read(tmp_path, 0)
+
+
+def test_a_record_that_begins_with_an_endless_number_is_reported_as_damage(tmp_path: Path) -> None:
+    store(tmp_path, b"".join(segment()) + struct.pack("<Q", 16) + b"\x08" + b"\xff" * 12 + b"\x01xx")
+    with pytest.raises(wal.WalError, match="broken record"):
+        wal.read(tmp_path, 0)
+
+
+def test_the_bits_of_the_padding_count_only_with_the_sign_bit(tmp_path: Path) -> None:
+    for size in range(1, 9):  # One of these entries needs no padding.
+        *first, middle, last = segment(entry(1, 1, b"x" * size), entry(1, 2))
+        flags = middle[7] or 0x47
+        store(tmp_path, b"".join([*first, middle[:7], bytes([flags]), middle[8:], last]))
+        assert len(wal.read(tmp_path, 0).entries) == 2
+
+
 def test_a_record_may_be_as_large_as_the_limit(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     *whole, last = segment(entry(1, 1, b"x" * 100))
     (length,) = struct.unpack_from("<I", last)
@@ -231,6 +252,10 @@ def test_a_snapshot_discards_entries_only_if_it_contradicts_the_one_at_its_index
 ) -> None:
     contents = read(tmp_path, entry(2, 1), entry(2, 2), entry(2, 3), snapshot(index, term), after=after)
     assert [each.index for each in contents.entries] == kept
+
+
+def test_a_snapshot_does_not_contradict_an_entry_before_its_index(tmp_path: Path) -> None:
+    assert read(tmp_path, entry(1, 1), entry(2, 3), snapshot(2, 2), after=2).entries == [Entry(2, 3, b"x")]
 
 
 @pytest.mark.parametrize("tail", [b"", b"\x20"], ids=["whole", "torn"])

@@ -120,7 +120,7 @@ def test_what_a_crash_has_left_under_temporary_names_is_not_used(directory: Path
 
 
 @pytest.mark.parametrize("is_reopened", [False, True])
-@pytest.mark.parametrize(("last_entry", "snapshot", "following"), [(0, 0, 1), (3, 2, 4), (3, 7, 8)])
+@pytest.mark.parametrize(("last_entry", "snapshot", "following"), [(0, 0, 1), (3, 1, 4), (3, 7, 8)])
 def test_a_new_segment_is_named_for_the_next_index_and_stands_alone(
     directory: Path, disk: StrictDisk, is_reopened: bool, last_entry: int, snapshot: int, following: int
 ) -> None:
@@ -169,6 +169,18 @@ def test_only_surplus_segments_that_a_snapshot_covers_are_removed(
     assert first_indexes(directory) == [index for index in (0, 2, 3, 4, 5, 6, 7, 8) if index >= first]
 
 
+def test_no_segment_is_removed_from_the_middle(directory: Path, disk: StrictDisk) -> None:
+    """A leader has replaced entries here, so a later segment is named for a lower index."""
+    log = wal.Wal.create(directory, b"m", entries=[Entry(1, 1), Entry(1, 2)], disk=disk)
+    for entry in (Entry(1, 3, FILLS_A_SEGMENT), Entry(2, 2, FILLS_A_SEGMENT)):
+        log.save(None, [entry])
+        log.sync()
+    log.max_files = 1
+    log.release_to(3)
+    log.close()
+    assert first_indexes(directory) == [0, 4, 3]
+
+
 @pytest.mark.parametrize("call", ["write", "sync", "cut"])
 def test_a_failure_of_the_disk_names_the_call_and_the_file(directory: Path, disk: StrictDisk, call: str) -> None:
     log = wal.Wal.create(directory, b"m", disk=disk)
@@ -179,6 +191,20 @@ def test_a_failure_of_the_disk_names_the_call_and_the_file(directory: Path, disk
     log.save(None, [Entry(1, 2)])
     log.close()
     assert not disk.opened
+
+
+def test_what_was_collected_during_a_failed_sync_is_never_written(directory: Path, disk: StrictDisk) -> None:
+    log = wal.Wal.create(directory, b"m", disk=disk)
+
+    def fail(fd: int) -> None:
+        log.save(None, [Entry(1, 1)])
+        raise OSError(errno.EIO, os.strerror(errno.EIO))
+
+    disk.sync_data = fail
+    with pytest.raises(wal.WalError):
+        log.sync()
+    log.close()
+    assert wal.read(directory, 0).entries == []
 
 
 def test_a_log_that_cannot_be_read_is_not_left_locked(directory: Path, disk: StrictDisk) -> None:
