@@ -68,6 +68,7 @@ class History:
             assert transaction.put(key, b"v", pair.lease).record == pair.SerializeToString()
             written.append(Record(main, len(written), pair))
         self.records += written
+        assert transaction.revision == (main if written else self.current)
         for at, seen in ((0, self.visible(main)), (self.current, before)):
             assert transaction.range(b"a", FROM_KEY, at).records == [record.row[1] for record in seen.values()]
         assert [change.record for change in transaction.end()] == [record.row[1] for record in written]
@@ -212,7 +213,8 @@ def test_a_store_without_records_resumes_at_its_compaction() -> None:
     assert store.current == 9
 
 
-def test_a_compaction_that_upstream_has_left_unfinished_is_read() -> None:
+@pytest.mark.parametrize("compacts_again", [False, True])
+def test_a_compaction_that_upstream_has_left_unfinished_is_read(compacts_again: bool) -> None:
     """Upstream deletes in batches. So a key may have lost a tombstone, or all between two tombstones."""
     records = [
         Record(2, 0, KeyValue(key=b"a", create_revision=2, mod_revision=2, version=1)),
@@ -226,7 +228,8 @@ def test_a_compaction_that_upstream_has_left_unfinished_is_read() -> None:
     transaction = store.begin()
     transaction.put(b"c", b"v")
     transaction.end()
-    store.compact(7)
+    if compacts_again:
+        store.compact(7)
     pair = KeyValue.FromString(store.begin().put(b"a", b"v").record)
     assert (pair.create_revision, pair.version) == (5, 2)
 
