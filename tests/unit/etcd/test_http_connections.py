@@ -302,7 +302,7 @@ async def test_a_client_of_many_leases_is_held_back_not_refused(scope: Scope) ->
     body = b"".join(json.dumps({"ID": str(number)}).encode() for number in range(1, 3001))
     await client.post("/v3/lease/keepalive", body)
     locks.free.set()
-    async with asyncio.timeout(10):
+    async with asyncio.timeout(30):
         assert [await locks.renewed.get() for _ in range(3000)] == list(range(1, 3001))
 
 

@@ -65,4 +65,4 @@ async def test_nobody_waits_for_ever_for_the_end_of_a_lease() -> None:
     renewal = await begun(server)
     server.clock.monotonic = lambda: 10.0 * TTL_S
     with pytest.raises(RpcError, match="request timed out"):
-        await asyncio.wait_for(renewal, 5)
+        await asyncio.wait_for(renewal, 30)

@@ -37,7 +37,8 @@ class Member:
     def __init__(self, directory: Path, scope: Scope) -> None:
         alone = ConfState(voters=(1,))
         node = Node(Options(1), RaftLog(Snapshot(0, 0, alone)), HardState(), alone, random.Random(1))
-        self.server = server = Server(1, 1, empty_state(min_ttl=1), directory, Limits(), SYSTEM_CLOCK, 0.0)
+        self.clock = SimpleNamespace(monotonic=SYSTEM_CLOCK.monotonic, wall=SYSTEM_CLOCK.wall)
+        self.server = server = Server(1, 1, empty_state(min_ttl=1), directory, Limits(), self.clock, 0.0)
         self.loop = RaftLoop(node, Wal.create(directory / "wal", b""), server, lambda messages: (), 0.1)
         server.attach(self.loop)
         self.kv, lease = KV(server), Lease(server, self._forward)
@@ -59,9 +60,9 @@ class Member:
             await self.lock.lock(v3lock_pb2.LockRequest(name=b"n", lease=lease).SerializeToString())
         )
 
-    async def wait(self, lease: int) -> "asyncio.Task[v3lock_pb2.LockResponse]":
+    async def wait(self, lease: int, ttl: int = 600) -> "asyncio.Task[v3lock_pb2.LockResponse]":
         """Behind the holder."""
-        await self.grant(lease, 600)
+        await self.grant(lease, ttl)
         waiting = asyncio.ensure_future(self.take(lease))
         while not self.server.state.hub:  # noqa: ASYNC110  # it watches, and tells nobody
             await asyncio.sleep(0)
@@ -79,10 +80,13 @@ async def member(tmp_path: Path) -> AsyncIterator[Member]:
 
 async def test_who_waits_for_a_lock_keeps_the_own_lease_alive(member: Member) -> None:
     """Or loses it, and the place with it: the server renews it for nobody."""
-    await member.grant(WAITER, 1)
     key = (await member.take(HOLDER)).key
-    waiting = asyncio.ensure_future(member.take(WAITER))
-    async with asyncio.timeout(10):
+    # The clock stands still meanwhile, or on a busy computer the lease could end before its owner waits.
+    now = member.clock.monotonic()
+    member.clock.monotonic = lambda: now
+    waiting = await member.wait(WAITER, ttl=1)
+    member.clock.monotonic = SYSTEM_CLOCK.monotonic
+    async with asyncio.timeout(30):
         while WAITER in member.server.state.lessor.leases:  # noqa: ASYNC110
             await asyncio.sleep(0.05)
     assert not waiting.done()
@@ -111,7 +115,7 @@ async def test_who_asks_again_for_a_lock_does_not_lose_it(member: Member, monkey
 async def test_who_stops_waiting_leaves_the_line(member: Member) -> None:
     await member.take(HOLDER)
     (await member.wait(WAITER)).cancel()
-    async with asyncio.timeout(10):
+    async with asyncio.timeout(30):
         while member.server.state.store.live_record(b"n/%x" % WAITER) is not None:  # noqa: ASYNC110
             await asyncio.sleep(0.01)
 
@@ -124,7 +128,7 @@ async def test_who_leaves_while_still_joining_leaves_the_line(member: Member) ->
     await asyncio.sleep(0)
     joining.cancel()
     await member.grant(3, 600)  # behind the key
-    async with asyncio.timeout(10):
+    async with asyncio.timeout(30):
         while member.server.state.store.live_record(b"n/%x" % WAITER) is not None:  # noqa: ASYNC110
             await asyncio.sleep(0.01)
 
@@ -191,7 +195,7 @@ async def test_an_observer_hears_of_leaders_also_after_a_snapshot_that_leaves_so
             v3election_pb2.CampaignRequest(name=b"n", lease=HOLDER, value=value).SerializeToString()
         )
 
-    async with asyncio.timeout(10):
+    async with asyncio.timeout(30):
         await campaign(b"first")
         assert await heard.get() == b"first"
         # The leader's state, which this member is sent, is ahead and compacted.

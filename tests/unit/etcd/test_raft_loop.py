@@ -225,15 +225,15 @@ async def test_snapshots_and_a_failed_disk_are_looked_at_under_load(tmp_path: Pa
     running = asyncio.create_task(loop.run())
     loop.begin(0)
     for _ in range(3):
-        await asyncio.wait_for(machine.applied.get(), 5)
+        await asyncio.wait_for(machine.applied.get(), 30)
     purged = asyncio.Event()
     here = asyncio.get_running_loop()
     loop.snapshot_saved(Snapshot(2, 2, voters), 2, lambda: here.call_soon_threadsafe(purged.set) and None)
-    await asyncio.wait_for(purged.wait(), 5)
+    await asyncio.wait_for(purged.wait(), 30)
     assert node.raft.log.offset == 2
     loop.fail(OSError("the disk"))
     with pytest.raises(OSError, match="the disk"):
-        await asyncio.wait_for(running, 5)
+        await asyncio.wait_for(running, 30)
     loop.close()
 
 

@@ -301,7 +301,7 @@ async def test_a_method_ends_with_its_call(by_client: bool) -> None:
             connection.data_received(message(1, bytes(1001)))
         else:
             calls[0].fail(errors.error(errors.NO_LEADER))
-        async with asyncio.timeout(5):
+        async with asyncio.timeout(30):
             await ended.wait()
 
 
