@@ -269,30 +269,26 @@ class Member:
 
     def handle_snapshot(self, message: Message) -> None:
         assert message.snapshot is not None
-        restored = self._restore(message.snapshot)
-        self.send(
-            Message(
-                MessageType.APP_RESP, to=message.from_, index=self.log.last_index if restored else self.log.committed
-            )
-        )
+        self._restore(message.snapshot)
+        # Entries behind the commit index may differ from the leader's, so they are not acknowledged.
+        self.send(Message(MessageType.APP_RESP, to=message.from_, index=self.log.committed))
 
-    def _restore(self, snapshot: Snapshot) -> bool:
-        """Restore from a snapshot (§7). Return False if it has nothing new, or is not meant for this member."""
+    def _restore(self, snapshot: Snapshot) -> None:
+        """Restore from a snapshot (§7), unless it has nothing new or is not meant for this member."""
         if snapshot.index <= self.log.committed:
-            return False
+            return
         state = snapshot.conf_state
         if self.id not in (*state.voters, *state.learners, *state.voters_outgoing):
             self.note(f"{self.id:x} attempted to restore snapshot but it is not in its ConfState")
-            return False
+            return
         if self.log.match_term(snapshot.index, snapshot.term):
             # We have the entries already: only learn that they are committed.
             self.log.commit_to(snapshot.index)
-            return False
+            return
         self.log.restore(snapshot)
         self.tracker.progress = {}
         self._switch_config(confchange.restore(state))
         self.note(f"{self.id:x} restored snapshot [index: {snapshot.index}, term: {snapshot.term}]")
-        return True
 
     def _switch_config(self, config: Config) -> None:
         self.tracker.config = config
