@@ -103,6 +103,13 @@ def test_a_sole_voter_does_not_win_by_a_write_that_began_before_its_vote() -> No
     assert node.is_leader
 
 
+def test_a_restarted_member_does_not_win_among_no_voters() -> None:
+    """It has voted for itself, and has yet to replay the entries that tell it the configuration."""
+    node = member(0, entries=((1, 1),), term=1, vote=1, commit=1)
+    finish(node)
+    assert not node.is_leader
+
+
 def test_the_defaults_protect_a_leader_and_bound_its_memory() -> None:
     options = Options(1)
     assert (options.pre_vote, options.check_quorum) == (True, True)
