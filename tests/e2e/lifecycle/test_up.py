@@ -34,7 +34,7 @@ def refused(cluster: Cluster, *flags: str) -> str:
 
 PHASES = {
     "kubeadm": (
-        "Starting machines: controlplane ",
+        "Starting machines: controlplane, node01, node02",
         "kubeadm init on controlplane",
         "Joining: node01, node02",
         "Ready",

@@ -14,7 +14,6 @@ import yaml
 from kubette.cluster import removed_settings, stall
 from kubette.cluster.access import admin_kubeconfig, journal, kubeconfig_file
 from kubette.cluster.access.machine_commands import Batch
-from kubette.cluster.background_sync import BackgroundSync
 from kubette.cluster.errors import CommandError, PhaseError
 from kubette.cluster.progress import Progress
 from kubette.cluster.provision import (
@@ -86,16 +85,11 @@ def join_command(cluster: spec.Cluster, machine: spec.Machine, token: str, pin: 
     return command
 
 
-def for_init(cluster: spec.Cluster) -> list[spec.Machine]:
-    """Return the machines that must run before `kubeadm init` begins."""
-    return [m for m in cluster.machines if m in (cluster.control_planes[0], cluster.external_etcd)]
-
-
 def join_order(cluster: spec.Cluster, machines: Sequence[spec.Machine]) -> list[list[spec.Machine]]:
     """Return the groups of machines that join at the same time.
 
     etcd accepts a further member only five seconds after the last one has connected. So the first of several members
-    gets the processor to itself, and all other machines boot and join during that wait.
+    gets the processor to itself, and all other machines do their work during that wait.
     """
     members = [m for m in machines if m.role == "control-plane" and not cluster.external_etcd]
     if len(members) < 2:
@@ -116,9 +110,7 @@ class BringUp:
         self._token_is_known = False
         self._pids: dict[str, int] = {}
         self._started: dict[str, float] = {}
-        self._with_runtime: set[str] = set()  # the machines whose runtime has been seen to run
         self._spare_keys: spare_keys.SpareKeys | None = None
-        self._syncs: list[BackgroundSync] = []
 
     def run(self, api_socket: socket.socket) -> None:
         """Run all phases until the nodes are Ready. Raises PhaseError."""
@@ -131,15 +123,11 @@ class BringUp:
         if self._spare_keys:
             self._spare_keys.close()
             self._spare_keys = None
-        for sync in self._syncs:
-            with contextlib.suppress(OSError):  # Only a start that has failed already leaves one unfinished.
-                sync.wait()
 
     def boot(self, api_socket: socket.socket) -> None:
-        """Start the supervisor and the machines. Of a new cluster, start only those that `kubeadm init` needs."""
-        is_new = not (self.cluster.initialized or self.cluster.by_hand)
-        machines = for_init(self.cluster) if is_new else self.cluster.machines
-        if is_new:
+        """Start the supervisor and the machines."""
+        names = ", ".join(m.name for m in self.cluster.machines)
+        if not (self.cluster.initialized or self.cluster.by_hand):
             joining = len(self.cluster.control_planes) - 1
             count = spare_keys.FOR_INIT + joining * spare_keys.FOR_JOINING_CONTROL_PLANE
             self._spare_keys = spare_keys.SpareKeys(count)
@@ -150,13 +138,10 @@ class BringUp:
                 f"Writing certificates and the unit of etcd for {self.cluster.external_etcd.name}"
             ):
                 self._write_external_etcd(self.cluster.external_etcd)
-        with self._progress.phase(f"Starting machines: {', '.join(m.name for m in machines)}"):
+        with self._progress.phase(f"Starting machines: {names}"):
             launch.start(self._cluster_dir, self.cluster, api_socket)
             api_socket.close()
-            if is_new:
-                self._start_machines(machines)
-            else:
-                self.power_on()
+            self.power_on()
             if not (self._has_worked and self.cluster.joined):  # Otherwise no kubeadm follows.
                 self._wait_runtimes([m for m in self.cluster.nodes if m.name in self._pids])
 
@@ -184,13 +169,12 @@ class BringUp:
         if self.cluster.by_hand:
             return
         if joins and self.cluster.unjoined:
+            self._start_machines(self.cluster.unjoined)
             self._admit(self.cluster.unjoined, self._offer_storage, self._has_joined)
         else:
             self._offer_storage()
         nodes = [m for m in self.cluster.staying if m.name in self.cluster.joined and not m.found.is_reset]
         self._wait_ready(nodes, may_stall=not joins)
-        for sync in self._syncs:
-            sync.wait()
 
     def wait_restarted(self, machine: spec.Machine) -> None:
         """Wait until the node of a machine that has been switched on again is Ready."""
@@ -315,15 +299,6 @@ class BringUp:
             for machine in machines:
                 self._start_on(batch, machine, "containerd", ["systemctl", "start", "containerd.service"])
             batch.wait_all()
-        self._with_runtime.update(m.name for m in machines)
-
-    def _boot_for_join(self, machines: Sequence[spec.Machine]) -> None:
-        late = [m for m in machines if m.name not in self._with_runtime]
-        if late:
-            self._start_machines(late)
-            self._wait_runtimes(late)
-            # The sync that began after the first machine's boot has not seen these disks.
-            self._syncs.append(BackgroundSync(self._cluster_dir.root))
 
     def _batch_start(self, batch: Batch, machine: spec.Machine, command: list[str], keys: int) -> None:
         """Start kubeadm on a machine, with up to `keys` of the keys that were generated ahead."""
@@ -337,9 +312,6 @@ class BringUp:
             self._write_configuration(first, kubeadm_config.CONFIG)
             again = [_IGNORE_LEFTOVERS] if self._has_begun(first) else []
             self._batch_start(batch, first, init_command(self.cluster) + again, spare_keys.FOR_INIT)
-            # kubeadm keeps only one core busy at first.
-            next_group, *_ = join_order(self.cluster, [m for m in self.cluster.nodes if m is not first])
-            self._boot_for_join(next_group)
             batch.wait_all()
             self._token_is_known = True
             self._start_on(batch, first, ROOT_KUBECONFIG, [KUBECTL_FOR_ROOT])
@@ -374,7 +346,6 @@ class BringUp:
             self._finish_joins(batch, joined)
 
     def _start_joins(self, batch: Batch, machines: Sequence[spec.Machine], pin: str) -> None:
-        self._boot_for_join(machines)
         for machine in machines:
             if kubeadm_config.joins_by_file(self.cluster, machine):
                 self._write_join_configuration(machine, pin)

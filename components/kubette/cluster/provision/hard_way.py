@@ -81,7 +81,6 @@ class HardWay(BringUp):
         self, machines: Sequence[spec.Machine], meanwhile: Callable[[], None], joined: Callable[[spec.Machine], None]
     ) -> None:
         """Join the machines. Kubelets register themselves, and a control plane's etcd starts once it is a member."""
-        self._start_machines(machines)
         meanwhile()
         with self._progress.phase(f"Joining: {', '.join(m.name for m in machines)}"):
             for machine in machines:
