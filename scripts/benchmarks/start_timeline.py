@@ -20,6 +20,7 @@ import psutil
 
 INTERVAL_S = 0.1
 SHOWN_S_MIN = 0.05  # A process with less CPU time gets no row.
+_NAMING_INTERVALS = 10  # A new process gets its title and its machine within this time.
 _LEGEND = "A column is 0.1 s. A digit is the tenths of a core in use, and a dot is a wait for something else."
 
 
@@ -60,7 +61,7 @@ def _look(process: psutil.Process, track: Track, interval: int, role: Callable[[
     directory = Path("/proc", str(process.pid))
     queued_ns = int((directory / "schedstat").read_text().split()[1])
     track.note(interval, sum(process.cpu_times()[:2]), queued_ns / 1e9)
-    if len(track.cpu_s) <= 3:  # A new process soon gets its title and its machine.
+    if len(track.cpu_s) <= _NAMING_INTERVALS:
         hostname = directory / "root/etc/hostname"
         is_on_host = not hostname.exists() or hostname.samefile("/etc/hostname")
         track.name = role(process) if is_on_host else f"{hostname.read_text().strip()} {role(process)}"
