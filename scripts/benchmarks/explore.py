@@ -1,11 +1,10 @@
 """How many trials the explorer runs in a minute, with its default settings, on a correct database operator.
 
-The searches of public operators in docs/figures.md have no script, and the operators are not part of the project.
+The searches of public operators in docs/explore.md have no script, and the operators are not part of the project.
 Their source is unchanged, but they share the versions of their libraries.
 
 - A search from a sample takes the one in the operator's config/samples, and gives the operator an administrator's
-  rights. A Sandbox has only a pod template with one container, and agent-sandbox runs without its conversion webhook.
-  ollama-operator has a substitute for the library function that makes its random names.
+  rights.
 - Percona's operator runs in a pod, with its beta APIs moved to v1, and one scenario uses an imitation of cert-manager.
   Its Secrets claim that the database's users are set up, because a hollow pod accepts no connection. The bugs are
   K8SPXC-716, 725 and 763 with a stale cache, 896 and 897 with a crash, and 918 with a hidden step.
