@@ -18,20 +18,31 @@ from urllib.parse import unquote
 import hpack
 
 from kubette.component_base import error_text
+from kubette.component_base.http.http2_frames import (
+    ACK,
+    CANCEL,
+    CONTINUATION,
+    DATA,
+    ENABLE_PUSH,
+    END_HEADERS,
+    END_STREAM,
+    GOAWAY,
+    HAS_PRIORITY,
+    HEADER_TABLE_SIZE,
+    HEADERS,
+    INITIAL_WINDOW_SIZE,
+    MAX_CONCURRENT_STREAMS,
+    PADDED,
+    PING,
+    REFUSED_STREAM,
+    RST_STREAM,
+    SETTINGS,
+    WINDOW_UPDATE,
+)
 from kubette.etcd_api.errors import Code
 from kubette.etcd_client import header_blocks
 from kubette.etcd_client.errors import EtcdError, from_status
 from kubette.stdx import tcp_keepalive
-
-DATA, HEADERS, PRIORITY, RST_STREAM, SETTINGS, PUSH_PROMISE, PING, GOAWAY, WINDOW_UPDATE, CONTINUATION = range(10)
-ACK = 1
-END_STREAM = 1
-END_HEADERS = 4
-PADDED = 8
-HAS_PRIORITY = 32
-HEADER_TABLE_SIZE, ENABLE_PUSH, MAX_CONCURRENT_STREAMS, INITIAL_WINDOW_SIZE = range(1, 5)
-REFUSED_STREAM = 7
-CANCEL = 8
 
 # The keepalive settings of upstream's API server.
 KEEPALIVE_S = 30.0
