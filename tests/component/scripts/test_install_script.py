@@ -200,7 +200,7 @@ def write_checkout(checkout: Path, wheels: Mapping[str, Path]) -> None:
     """Write the real installer, and a kubette that has only the modules which the installer uses."""
     shutil.copytree(ROOT / "scripts/installing", checkout / "scripts/installing")
     files = {"pyproject.toml": PYPROJECT, "backend.py": BACKEND}
-    for module in ("__init__", "machines/disk/programs", "component_base/installation/programs"):
+    for module in ("__init__", "machines/disk/programs", "component_base/installation/programs", "stdx/package"):
         files[f"components/kubette/{module}.py"] = ""
     for module in ("cluster/progress", "stdx/printable"):
         files[f"components/kubette/{module}.py"] = (ROOT / f"components/kubette/{module}.py").read_text()
