@@ -8,7 +8,8 @@ from kubette.api.kinds import Kind
 from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery.object_meta import OBJECT_META
 from kubette.apimachinery.objects import Object
-from kubette.kube_apiserver.catalogue.openapi import LIST_META, V2_SCHEMAS
+from kubette.kube_apiserver.catalogue.openapi import LIST_META
+from kubette.kube_apiserver.catalogue.openapi_paths import V2_SCHEMAS
 from kubette.kube_apiserver.custom_schemas import keywords
 from kubette.kube_apiserver.custom_schemas.keywords import EMBEDDED, INT_OR_STRING, INTEGER_OR_STRING, PRESERVE, Node
 
