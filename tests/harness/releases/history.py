@@ -22,6 +22,7 @@ RELEASES = (
     "70c55eb19846c3865ea63c897ed2f909e3df921a",
     "b8cd518ff1d20777c731a4573ae4e2c7b8fa288d",
     "32307c049a61cba33b2bddc47985f5005fe00ba0",
+    "d274ec2a3132637828664d67356430ff5c48ea5e",
 )
 _PACKAGE = "components/kubette"
 _TABLE = f"{_PACKAGE}/former/names.txt"
