@@ -206,10 +206,11 @@ def test_a_row_whose_name_is_no_revision_is_refused(key: bytes) -> None:
         Store().restore([(key, b"")], -1)
 
 
-def test_a_store_without_records_resumes_at_its_compaction() -> None:
+@pytest.mark.parametrize("transactions", [(), (b"a",)])
+def test_a_store_resumes_no_earlier_than_its_compaction(transactions: tuple[bytes, ...]) -> None:
     """An older etcd drops the tombstone at the compacted revision. The revision must not be used again."""
     store = Store()
-    store.restore([], 9)
+    store.restore(written(*transactions).items(), 9)
     assert store.current == 9
 
 
@@ -232,6 +233,39 @@ def test_a_compaction_that_upstream_has_left_unfinished_is_read(compacts_again: 
         store.compact(7)
     pair = KeyValue.FromString(store.begin().put(b"a", b"v").record)
     assert (pair.create_revision, pair.version) == (5, 2)
+
+
+def test_a_value_whose_tombstone_is_missing_does_not_come_back() -> None:
+    pairs = [KeyValue(key=b"a", create_revision=main, mod_revision=main, version=1) for main in (2, 5)]
+    store = Store()
+    store.restore([Record(pair.mod_revision, 0, pair).row for pair in pairs], 4)
+    for change in (lambda each: each.delete_range(b"a"), lambda each: each.put(b"b", b"v")):
+        transaction = store.begin()
+        change(transaction)
+        transaction.end()
+    store.compact(store.current)
+    assert (store.live_record(b"a"), store.record_count) == (None, 1)
+
+
+@pytest.mark.parametrize(("deletes", "version"), [(True, 2), (False, 3)])
+def test_a_key_that_one_transaction_has_put_twice_survives_a_restart(deletes: bool, version: int) -> None:
+    store = Store()
+    transaction = store.begin()
+    transaction.put(b"a", b"first")
+    if deletes:
+        transaction.delete_range(b"a")
+    last = transaction.put(b"a", b"last")
+    transaction.end()
+    if not deletes:
+        store.compact(2)
+    restarted = Store()
+    restarted.restore(store.items(), store.compacted)
+    change = restarted.begin().put(b"a", b"next")
+    assert (change.previous, KeyValue.FromString(change.record).version) == (last.record, version)
+
+
+def test_a_negative_limit_is_no_limit() -> None:
+    assert len(written(b"abc").range(b"a", FROM_KEY, limit=-1).records) == 3
 
 
 def test_a_key_with_one_put_is_a_bare_number_after_a_compaction_and_after_a_restart() -> None:

@@ -14,7 +14,7 @@ Counterpart of etcd's keyIndex; here the last generation is never empty, and `en
 large store are put only once. Such a key is stored as that one revision, which is an integer instead of four objects.
 """
 
-from bisect import bisect_right
+from bisect import bisect_left
 
 from kubette.etcd.mvcc import revision
 
@@ -60,14 +60,8 @@ class KeyIndex:
 
     def restore(self, at: int, created_main: int, version: int) -> None:
         """Record a put that was read from disk. Earlier puts of its generation may have been compacted."""
-        if (
-            not self.generations
-            or self.generations[-1].ended
-            or revision.main_of(self.generations[-1].created) != created_main
-        ):
-            self.generations.append(Generation(revision.pack(created_main)))
-        generation = self.generations[-1]
-        generation.revisions.append(at)
+        generation = self.put(at)
+        generation.created = revision.pack(created_main)
         generation.version = version
 
     def tombstone(self, at: int) -> None:
@@ -82,7 +76,7 @@ class KeyIndex:
             revisions = generation.revisions
             if revisions[0] >= before:
                 continue
-            position = bisect_right(revisions, before - 1)
+            position = bisect_left(revisions, before)
             if generation.ended and position == len(revisions):
                 return 0
             return revisions[position - 1]
@@ -95,10 +89,10 @@ class KeyIndex:
         kept: list[Generation] = []
         for generation in self.generations:
             revisions = generation.revisions
-            position = bisect_right(revisions, before - 1)
+            position = bisect_left(revisions, before)
             if position == 0:
                 kept.append(generation)
-            elif generation.ended and position == len(revisions) and revision.main_of(revisions[-1]) < main:
+            elif generation.ended and revision.main_of(revisions[-1]) < main:
                 dropped += revisions
             else:
                 dropped += revisions[: position - 1]
@@ -135,8 +129,5 @@ def widened(known: Known) -> KeyIndex:
 def narrowed(index: KeyIndex) -> Known:
     """Reduce the index to a bare revision if that loses no information."""
     only = index.generations[0]
-    return (
-        only.revisions[0]
-        if len(index.generations) == 1 and only.version == 1 and not only.ended and only.revisions
-        else index
-    )
+    has_one_revision = len(index.generations) == 1 and len(only.revisions) == 1
+    return only.revisions[0] if has_one_revision and only.version == 1 and not only.ended else index
