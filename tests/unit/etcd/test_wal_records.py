@@ -145,11 +145,18 @@ def test_a_short_record_is_torn_if_its_part_in_the_next_sector_is_empty(tmp_path
     ("tail", "is_corrupt"),
     [
         (struct.pack("<Q", AFTER_SYNC | 9) + b"\x08\x02\x10", True),
+        (struct.pack("<Q", AFTER_SYNC | wal.MAX_RECORD_BYTES) + b"\x08\x02\x10", True),
         (struct.pack("<Q", 9) + b"\x08\x02\x10", False),
         (bytes(1) + struct.pack("<Q", AFTER_SYNC | 9) + b"\x08\x02\x10", False),
         (struct.pack("<Q", AFTER_SYNC | 1 << 40) + b"\x08\x02\x10", False),
     ],
-    ids=["a record after a sync", "a record of the same write", "data that is not aligned", "data with no such length"],
+    ids=[
+        "a record after a sync",
+        "the largest record after a sync",
+        "a record of the same write",
+        "data that is not aligned",
+        "data with no such length",
+    ],
 )
 def test_a_hole_is_corruption_only_before_a_record_that_followed_a_sync(
     tmp_path: Path, tail: bytes, is_corrupt: bool
@@ -163,11 +170,20 @@ def test_a_hole_is_corruption_only_before_a_record_that_followed_a_sync(
         assert wal.read(tmp_path, 0).is_torn
 
 
+def test_a_torn_value_that_looks_like_later_records_is_still_torn(tmp_path: Path) -> None:
+    imitation = struct.pack("<Q", AFTER_SYNC | 9) + b"\x08\x02\x10xxxxx"
+    for shift in range(8):  # One of these values is aligned like real records.
+        torn = bytearray(b"".join(segment(entry(1, 1, b"x" * shift + imitation * 100))))
+        torn[SECTOR : 2 * SECTOR] = bytes(SECTOR)
+        store(tmp_path, bytes(torn))
+        assert wal.read(tmp_path, 0).is_torn
+
+
 @pytest.mark.parametrize(
     "tail",
     [
         struct.pack("<Q", 1 << 40),
-        struct.pack("<Q", 99) + b"\x09",
+        struct.pack("<Q", 99) + b"\x09\x00",
         struct.pack("<Q", 99) + b"\x08\x02\x10\x01\x1a\x05",
     ],
     ids=["larger than any record", "before no record", "not the record's own"],
@@ -178,8 +194,9 @@ def test_a_wrong_length_is_not_taken_for_a_torn_write(tmp_path: Path, tail: byte
         wal.read(tmp_path, 0)
 
 
-def test_a_last_record_that_is_wrong_but_has_no_empty_sector_is_corrupt(tmp_path: Path) -> None:
-    content = b"".join(segment(entry(1, 1, b"right")))
+@pytest.mark.parametrize("filler", [b"", b"x\0" * 3 * SECTOR], ids=["in one sector", "over several sectors"])
+def test_a_last_record_that_is_wrong_but_has_no_empty_sector_is_corrupt(tmp_path: Path, filler: bytes) -> None:
+    content = b"".join(segment(entry(1, 1, filler + b"right")))
     store(tmp_path, content.replace(b"right", b"wrong") + bytes(2 * SECTOR))
     with pytest.raises(wal.WalError, match="crc mismatch"):
         wal.read(tmp_path, 0)

@@ -151,6 +151,23 @@ def test_a_segment_that_is_exactly_full_is_cut(
     assert wal.segments(directory)[0].stat().st_size == size
 
 
+def test_an_overfull_segment_keeps_its_end_on_a_disk_without_fallocate(
+    directory: Path, disk: StrictDisk, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """etcd has stopped between its last write and the start of a new segment."""
+
+    def unsupported(*_: int) -> None:
+        raise OSError(errno.EOPNOTSUPP, os.strerror(errno.EOPNOTSUPP))
+
+    monkeypatch.setattr(os, "posix_fallocate", unsupported)
+    entries = [Entry(1, 1, FILLS_A_SEGMENT)]
+    log = wal.Wal.create(directory, b"m", disk=disk)
+    log.save(None, entries)
+    log.close()
+    wal.Wal.open(directory, 0, disk)[0].close()
+    assert wal.read(directory, 0).entries == entries
+
+
 @pytest.mark.parametrize(
     ("max_files", "snapshot", "first"),
     [(None, 99, 4), (2, 99, 7), (1, 99, 8), (1, 4, 4), (1, 3, 3), (1, 1, 0), (0, 99, 0), (8, 99, 0), (9, 99, 0)],

@@ -26,7 +26,7 @@ from kubette.raft.messages import (
     Transition,
 )
 from kubette.raft.progress import Inflights, Progress, State
-from kubette.raft.read_index import MAX_PENDING
+from kubette.raft.read_index import MAX_PENDING, ReadOnly
 from kubette.raft.tracker import Config
 
 # Messages
@@ -129,7 +129,8 @@ def test_a_snapshot_of_entries_that_are_there_only_commits_them() -> None:
 def test_nobody_stands_with_a_committed_change_still_to_apply() -> None:
     """It might count the votes of a configuration that is over."""
     node = member(term=1)
-    node.step(Message(T.APP, 1, 2, 1, entries=(Entry(1, 1, b"v4", EntryType.CONF_CHANGE_V2),), commit=1))
+    entries = (Entry(1, 1), Entry(1, 2, b"v4", EntryType.CONF_CHANGE_V2), Entry(1, 3))
+    node.step(Message(T.APP, 1, 2, 1, entries=entries, commit=3))
     ready = node.ready()
     node.campaign()
     assert node.raft.role is Role.FOLLOWER
@@ -198,6 +199,20 @@ def test_a_read_that_is_asked_twice_is_answered_once() -> None:
     for heartbeat in heartbeats:
         node.step(Message(T.HEARTBEAT_RESP, 1, heartbeat.to, 1, context=heartbeat.context))
     assert [state.context for ready in finish(node) for state in ready.read_states] == [b"r"]
+
+
+def test_an_unknown_round_releases_no_read() -> None:
+    reads = ReadOnly()
+    reads.add_request(1, Message(T.READ_INDEX, context=b"r"))
+    assert (reads.advance(b"unknown"), len(reads)) == ([], 1)
+
+
+def test_one_acknowledgement_frees_every_message_up_to_its_index() -> None:
+    window = Inflights(4, 0)
+    for last_index in (1, 3, 5):
+        window.add(last_index, 10)
+    window.free_le(4)
+    assert (len(window), window.bytes) == (1, 10)
 
 
 def test_nothing_is_sent_while_a_snapshot_is_under_way() -> None:

@@ -154,6 +154,15 @@ def test_a_learner_that_hears_no_leader_stays_free_to_vote() -> None:
     assert grants(node, Message(T.VOTE, 1, 3, 2))
 
 
+def test_a_learner_that_is_promoted_after_its_timeout_campaigns_at_once() -> None:
+    node = member()
+    node.apply_conf_change(ConfChange(((ConfChangeType.ADD_LEARNER_NODE, 1),)))
+    for _ in range(node.raft.randomized_election_ticks + 1):
+        node.tick()
+    node.apply_conf_change(ConfChange(((ConfChangeType.ADD_NODE, 1),)))
+    assert ticks_until_campaign(node) == 1
+
+
 @pytest.mark.parametrize(
     ("changes", "is_granted"),
     [

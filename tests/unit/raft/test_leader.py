@@ -233,6 +233,13 @@ def test_a_probed_member_is_found_again_although_it_has_everything() -> None:
     assert node.raft.tracker.progress[2].state is State.REPLICATE
 
 
+def test_a_rejected_probe_is_repeated_although_it_has_no_entries() -> None:
+    node = leader()
+    node.report_unreachable(2)
+    node.step(Message(T.APP_RESP, 1, 2, 1, index=1, reject=True))
+    assert appends_to(node, 2) == [(1, 0)]
+
+
 def test_one_acknowledgement_fills_the_whole_window() -> None:
     node = leader(max_size_per_message=1, max_inflight_messages=4)
     node.propose([b"x"] * 9)
@@ -274,7 +281,7 @@ def sending_a_snapshot() -> Node:
     return node
 
 
-@pytest.mark.parametrize(("index", "state"), [(2, State.SNAPSHOT), (3, State.REPLICATE)])
+@pytest.mark.parametrize(("index", "state"), [(2, State.SNAPSHOT), (3, State.REPLICATE), (4, State.REPLICATE)])
 def test_the_wait_for_a_snapshot_ends_once_the_log_reaches_the_member(index: int, state: State) -> None:
     node = sending_a_snapshot()
     acknowledge(node, 3, index)

@@ -37,7 +37,16 @@ def test_an_append_replaces_the_rest_of_the_log(log: RaftLog) -> None:
 
 @pytest.mark.parametrize(
     ("index", "term", "hint"),
-    [(9, 9, (7, 5)), (7, 4, (6, 4)), (5, 4, (5, 4)), (7, 3, (4, 2)), (3, 2, (3, 2)), (7, 1, (3, 0)), (2, 2, (2, 0))],
+    [
+        (9, 9, (7, 5)),
+        (7, 4, (6, 4)),
+        (5, 4, (5, 4)),
+        (7, 3, (4, 2)),
+        (3, 3, (3, 2)),
+        (3, 2, (3, 2)),
+        (7, 1, (3, 0)),
+        (2, 2, (2, 0)),
+    ],
 )
 def test_a_hint_is_the_last_position_that_may_match(log: RaftLog, index: int, term: int, hint: tuple[int, int]) -> None:
     assert log.find_conflict_by_term(index, term) == hint
