@@ -73,8 +73,7 @@ class Raft(Member):
         if kind is MessageType.PRE_VOTE or (kind is MessageType.PRE_VOTE_RESP and not message.reject):
             # A pre-vote is about a future term, which no member enters before the real election.
             return True
-        from_leader = kind in (MessageType.APP, MessageType.HEARTBEAT, MessageType.SNAP)
-        self.become_follower(message.term, message.from_ if from_leader else NO_NODE)
+        self.become_follower(message.term, NO_NODE)  # If a leader has sent the message, follower.py records that.
         return True
 
     def _answer_lower_term(self, message: Message) -> None:

@@ -144,7 +144,7 @@ def persisted(raft: Member) -> None:
 
 
 def _maybe_commit(raft: Member) -> bool:
-    if not raft.log.maybe_commit(min(raft.tracker.committed(), raft.log.last_index), raft.term):
+    if not raft.log.maybe_commit(raft.tracker.committed(), raft.term):
         return False
     if raft.pending_reads:
         pending = raft.pending_reads
@@ -257,8 +257,6 @@ def _read_index(raft: Member, message: Message) -> None:
 
 
 def _read_acknowledged(raft: Member, message: Message) -> None:
-    if not message.context:
-        return
     acks = raft.read_only.recv_ack(message.from_, message.context)
     config = raft.tracker.config
     if not acks or joint_vote_result(config.voters, config.outgoing, acks) is not VoteResult.WON:

@@ -184,9 +184,7 @@ class Member:
         self.campaign(campaign)
 
     def _committed_conf_change_waits(self) -> bool:
-        low = max(self.log.applied, self.log.offset) + 1
-        high = self.log.committed + 1
-        return low < high and any(entry.type is not EntryType.NORMAL for entry in self.log.slice(low, high))
+        return any(entry.type is not EntryType.NORMAL for entry in self.log.next_committed_entries())
 
     def campaign(self, campaign: Campaign) -> None:
         if campaign is Campaign.PRE_ELECTION:
@@ -286,7 +284,6 @@ class Member:
             self.log.commit_to(snapshot.index)
             return
         self.log.restore(snapshot)
-        self.tracker.progress = {}
         self._switch_config(confchange.restore(state))
         self.note(f"{self.id:x} restored snapshot [index: {snapshot.index}, term: {snapshot.term}]")
 

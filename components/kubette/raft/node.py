@@ -270,13 +270,14 @@ class Node:
         self._under_way = None
         assert ready is not None, "nothing to advance"
         log = self.raft.log
-        if ready.snapshot is not None and log.pending_snapshot is ready.snapshot:
+        if ready.snapshot is not None:
+            assert log.pending_snapshot is ready.snapshot, "`step` holds a newer snapshot back until now"
             log.pending_snapshot = None
             self.raft.applied_to(ready.snapshot.index, ())
         if ready.entries:
             last = ready.entries[-1]
             self.raft.stable_to(last.index, last.term)
-        if ready.committed_entries and log.applied < ready.committed_entries[-1].index:
+        if ready.committed_entries:
             self.raft.applied_to(ready.committed_entries[-1].index, ready.committed_entries)
         if self._hard_state[:2] == (self.raft.term, self.raft.id):
             self.raft.vote_persisted()

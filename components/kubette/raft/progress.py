@@ -84,14 +84,9 @@ class Progress:
         self.inflights.reset()
 
     def become_probe(self) -> None:
-        if self.state is State.SNAPSHOT:
-            # If the snapshot has arrived, continue right after it.
-            pending = self.pending_snapshot
-            self._reset(State.PROBE)
-            self.next = max(self.match + 1, pending + 1)
-        else:
-            self._reset(State.PROBE)
-            self.next = self.match + 1
+        # If a snapshot has arrived, continue right after it.
+        self.next = max(self.match, self.pending_snapshot) + 1
+        self._reset(State.PROBE)
 
     def become_replicate(self) -> None:
         self._reset(State.REPLICATE)

@@ -52,7 +52,7 @@ class Tracker:
 
     def quorum_active(self) -> bool:
         """Return whether a quorum has been active since the last check."""
-        active = {node: progress.recent_active for node, progress in self.progress.items() if not progress.is_learner}
+        active = {node: progress.recent_active for node, progress in self.progress.items()}
         return quorum.joint_vote_result(self.config.voters, self.config.outgoing, active) is quorum.VoteResult.WON
 
     def reset_votes(self) -> None:

@@ -85,8 +85,6 @@ class Store:
         if range_end == FROM_KEY:
             found: Iterator[bytes] = self._keys.irange(key)
             return found
-        if range_end <= key:
-            return ()
         inside: Iterator[bytes] = self._keys.irange(key, range_end, inclusive=(True, False))
         return inside
 
@@ -167,9 +165,7 @@ class Store:
         return Change(at, key, record, True, previous)
 
     def _widen(self, key: bytes, known: Known) -> KeyIndex:
-        entry = key_index.widened(known)
-        if entry is not known:
-            self._index[key] = entry
+        entry = self._index[key] = key_index.widened(known)
         return entry
 
     def _add_record(self, at: int, record: bytes) -> None:
@@ -200,7 +196,7 @@ class Store:
         record = self._records[at]
         key = KeyValue.FromString(record).key
         previous = key_index.get(self._index[key], at)
-        return Change(at, key, record, at in self._tombstones, self._records.get(previous) if previous else None)
+        return Change(at, key, record, at in self._tombstones, self._records.get(previous))
 
     def check_compaction(self, main: int) -> None:
         """Raise CompactedError or FutureRevisionError if the store cannot be compacted to `main`."""
@@ -219,9 +215,8 @@ class Store:
         count = 0
         kept: list[bytes] = []
         for key in keys:
-            known = self._index.get(key)
-            if known is None or isinstance(known, int):
-                continue
+            known = self._index[key]
+            assert isinstance(known, KeyIndex), "a key with garbage has more than one put, or a tombstone"
             for dropped in known.compact(main):
                 self.size -= len(self._records.pop(dropped))
                 self._tombstones.discard(dropped)
@@ -253,7 +248,7 @@ class Store:
         until = revision.end_of(main or self.current)
         compacted = self.compacted
         # What a compaction is about to remove does not count: only some of the members may have done so already.
-        compacted_until = revision.end_of(max(0, compacted))
+        compacted_until = revision.end_of(compacted)
         kept = (
             {seen for known in self._index.values() if (seen := key_index.get(known, until))}
             if compacted > 0
@@ -330,7 +325,7 @@ class Store:
             records[at] = record
             order.append(at)
             size += len(record)
-        self.size += size
+        self.size = size
         self._keys = SortedList(index)
         self.current = current
         return list(leases.items())

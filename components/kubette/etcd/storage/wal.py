@@ -118,13 +118,13 @@ def _next_record(path: Path, content: bytes | mmap.mmap, size: int, position: _P
     (word,) = _WORD.unpack_from(content, offset)
     if word == 0:
         # This is unused preallocated space. A disk writes whole sectors, so the rest of the sector must be zero too.
-        if any(content[offset : min(size, (offset // SECTOR_BYTES + 1) * SECTOR_BYTES)]):
+        if any(content[offset : _sector_end(offset)]):
             raise WalError(f"wal: record length 0 in {path}, offset {offset}")
         return None
     length = word & _LENGTH
     end = offset + 8 + length + ((word >> 56) & 0x7 if word >> 63 else 0)
     if length > MAX_RECORD_BYTES or end > size:
-        if last and length <= MAX_RECORD_BYTES and _says_length(content, offset + 8, size, length):
+        if last and length <= MAX_RECORD_BYTES and _says_length(content, offset + 8, length):
             raise TornTailError(path, offset)
         raise WalError(f"wal: record length {length} is beyond the end of {path}, offset {offset}")
     broken = ""
@@ -144,7 +144,7 @@ def _next_record(path: Path, content: bytes | mmap.mmap, size: int, position: _P
             else:
                 broken = "walpb: crc mismatch"
     if broken:
-        if last and _says_length(content, offset + 8, size, length) and _torn(content, offset, end, size):
+        if last and _says_length(content, offset + 8, length) and _torn(content, offset, end):
             raise TornTailError(path, offset)
         raise WalError(f"{broken} in {path}, offset {offset}")
     position.start = offset
@@ -152,9 +152,13 @@ def _next_record(path: Path, content: bytes | mmap.mmap, size: int, position: _P
     return record
 
 
-def _says_length(content: bytes | mmap.mmap, start: int, size: int, length: int) -> bool:
+def _sector_end(offset: int) -> int:
+    return (offset // SECTOR_BYTES + 1) * SECTOR_BYTES
+
+
+def _says_length(content: bytes | mmap.mmap, start: int, length: int) -> bool:
     """Return whether what is left of an incomplete record agrees with `length`. If not, the length word is corrupt."""
-    head = content[start : min(size, start + 24)]
+    head = content[start : start + 24]
     at = 0
     for tag in (0x08, 0x10, 0x1A):
         if at >= len(head):
@@ -165,21 +169,19 @@ def _says_length(content: bytes | mmap.mmap, start: int, size: int, length: int)
             value, at = varints.decode(head, at + 1, bytes_max=len(head))
         except IndexError:
             return True
-        if tag == 0x1A:
-            # A sector may end right before the length, or inside of it: no length but 0 ends in a zero byte.
-            return at + value == length or not any(head[at - 1 :])
-    return False
+    # The last number is the data's length, and a sector may end before it or inside it. Only 0 ends in a zero byte.
+    return at + value == length or not any(head[at - 1 :])
 
 
-def _torn(content: bytes | mmap.mmap, offset: int, end: int, size: int) -> bool:
+def _torn(content: bytes | mmap.mmap, offset: int, end: int) -> bool:
     """Return whether a broken record comes from a torn write. A disk writes sectors in any order, so a torn write
     leaves a whole sector, or the rest of one, zeroed.
     """
     if _was_synced(content, end):
         return False
     start = offset
-    while start < min(end, size):
-        stop = min((start // SECTOR_BYTES + 1) * SECTOR_BYTES, end, size)
+    while start < end:
+        stop = min(_sector_end(start), end)
         if not any(content[start:stop]):
             return True
         start = stop
