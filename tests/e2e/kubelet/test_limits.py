@@ -203,13 +203,14 @@ def test_set_property_limits_a_service_that_runs_and_its_next_start(cluster: Clu
 
 
 def test_a_component_is_killed_at_a_limit_that_a_stand_in_may_exceed_with_a_warning(kubectl: Kubectl) -> None:
+    """The limit is too low even for the start. At a few MiB, the kill may come before or after the start."""
     image = kubectl.jsonpath("{..image}", "deployment", "coredns", "--namespace=kube-system")
     kubectl("create", "configmap", "corefile", "--from-literal=Corefile=.:5353 {\n whoami\n}")
     dns = {
         "name": "dns",
         "image": image,
         "args": ["-conf", "/etc/coredns/Corefile"],
-        "resources": {"limits": {"memory": "4Mi"}},
+        "resources": {"limits": {"memory": "512Ki"}},
         "volumeMounts": [{"name": "corefile", "mountPath": "/etc/coredns"}],
     }
     volume = {"name": "corefile", "configMap": {"name": "corefile"}}
@@ -218,7 +219,10 @@ def test_a_component_is_killed_at_a_limit_that_a_stand_in_may_exceed_with_a_warn
     stand_in["spec"]["containers"][0]["image"] = "busybox"
     kubectl.apply(stand_in)
 
-    kubectl.wait("jsonpath={.status.containerStatuses[0].state.terminated.reason}=OOMKilled", "pod/dns")
+    kubectl.wait("jsonpath={.status.containerStatuses[0].state.terminated.reason}=StartError", "pod/dns")
+    assert kubectl.jsonpath("{..terminated.message}", "pod/dns").endswith(
+        "unable to start container process: container init was OOM-killed (memory limit too low?): unknown"
+    )
     kubectl.wait("condition=Ready", "pod/stand-in")
     assert own_limits(kubectl, "stand-in")[-1] == str(48 << 20)
     warning = "The memory limit of 4Mi is raised to 48Mi"

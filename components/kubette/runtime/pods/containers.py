@@ -16,6 +16,7 @@ import secrets
 import signal
 import stat
 import sys
+from collections.abc import Iterator
 from pathlib import Path
 
 from google.protobuf import json_format
@@ -272,7 +273,8 @@ class Containers:
             image = self._images.find(status.image_id)
             is_stand_in = image is not None and image.stored is None
             wait_s = first_attach.compute_wait_s(container.config, is_stand_in)
-            await sandboxes.launch(self._init, container.unit, description, bundle, stdin, output, wait_s)
+            with self._explaining_oom_kill(container):
+                await sandboxes.launch(self._init, container.unit, description, bundle, stdin, output, wait_s)
             status.started_at = self._now_ns()
             status.pid = int((bundle / "pid_file").read_text())
             self.store.save(container)
@@ -293,6 +295,16 @@ class Containers:
             self._start_ended.pop(container.id).set()
         # init may have reported its exit before it was recorded as started.
         self.unit_changed(container, told)
+
+    @contextlib.contextmanager
+    def _explaining_oom_kill(self, container: records.Container) -> Iterator[None]:
+        """A launcher that is killed for its memory cannot say why the start has failed."""
+        try:
+            yield
+        except CriError as error:
+            if self._cgroups.has_killed_for_memory(self._group(container)):
+                raise sandboxes.start_error("container init was OOM-killed (memory limit too low?)") from error
+            raise
 
     def _confine(self, container: records.Container, spec: specs.Spec) -> None:
         """Create the container's cgroup, and name it in the specification."""

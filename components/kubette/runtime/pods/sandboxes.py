@@ -330,8 +330,12 @@ async def launch(
     elif failure and (bundle / "pid_file").exists():
         failure = ""  # The process ran and ended before init could check. That is an exit, not a failed start.
     if failure:
-        text = f"unable to start container process: error during container init: {failure}"
-        raise CriError("UNKNOWN", f"{_CREATE_FAILED}: {text}: unknown")
+        raise start_error(f"error during container init: {failure}")
+
+
+def start_error(cause: str) -> CriError:
+    """Word the failure of a start as containerd and runc do."""
+    return CriError("UNKNOWN", f"{_CREATE_FAILED}: unable to start container process: {cause}: unknown")
 
 
 def _name(meta: api_pb2.PodSandboxMetadata) -> str:
