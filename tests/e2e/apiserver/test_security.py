@@ -4,10 +4,10 @@ import json
 import ssl
 import urllib.error
 import urllib.request
-from collections.abc import Callable
 
 import pytest
 
+from harness.clusters import real_etcdctl
 from harness.clusters.cluster import Cluster
 from harness.kube_api import api
 from harness.processes.eventually import eventually
@@ -113,9 +113,10 @@ def test_a_node_changes_itself_and_no_other(style: str, cluster: Cluster) -> Non
     assert "labeled" in cluster.typed("node01", command.format("node01"))
 
 
-def test_etcd_refuses_a_client_without_certificate(style: str, cluster: Cluster, judge: Callable[[str], str]) -> None:
+def test_etcd_refuses_a_client_without_certificate(style: str, cluster: Cluster) -> None:
+    etcdctl = real_etcdctl.copy(cluster, "controlplane")
     trusting = (
-        f"ETCDCTL_API=3 {judge('etcdctl')} --endpoints=https://127.0.0.1:2379 --cacert={ETCD_AUTHORITY[style]} "
+        f"ETCDCTL_API=3 {etcdctl} --endpoints=https://127.0.0.1:2379 --cacert={ETCD_AUTHORITY[style]} "
         "--command-timeout=3s --dial-timeout=3s"
     )
     of_another_authority = f"--cert={KUBELET_CLIENT[style]}.crt --key={KUBELET_CLIENT[style]}.key"

@@ -7,8 +7,8 @@ from collections.abc import Callable
 
 import pytest
 
+from harness.clusters import real_etcdctl
 from harness.clusters.cluster import Cluster
-from harness.clusters.real_etcdctl import CERTIFICATES
 from harness.processes.kubectl import Kubectl
 
 # How the command lines on the control plane begin.
@@ -38,9 +38,10 @@ DESCRIPTION = {"kubeadm": "kubelet: The Kubernetes Node Agent", "systemd": "Kube
 
 
 @pytest.fixture
-def etcdctl(style: str, cluster: Cluster, judge: Callable[[str], str]) -> Callable[..., str]:
+def etcdctl(style: str, cluster: Cluster) -> Callable[..., str]:
     """The real etcdctl on the control plane, with the certificates of its etcd."""
-    program = f"ETCDCTL_API=3 {judge('etcdctl')} --endpoints=https://127.0.0.1:2379 {CERTIFICATES[style]}"
+    path = real_etcdctl.copy(cluster, "controlplane")
+    program = f"ETCDCTL_API=3 {path} --endpoints=https://127.0.0.1:2379 {real_etcdctl.CERTIFICATES[style]}"
     return lambda *args: cluster.typed("controlplane", f"{program} {' '.join(args)}")
 
 

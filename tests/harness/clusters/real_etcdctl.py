@@ -16,14 +16,18 @@ CERTIFICATES = {
 }
 
 
-def install(cluster: Cluster, machine: str) -> None:
+def copy(cluster: Cluster, machine: str) -> str:
+    """Return the path of a copy that is not on the PATH. The judge's own path leads to our etcdctl on a machine."""
     program = judges.find("etcdctl")
     if program is None:
         judges.skip_outside_ci(judges.missing("etcdctl"))
-    disk = cluster.home / cluster.name / "machines" / machine
-    if not (disk / "usr/local/bin/etcdctl").exists():
-        shutil.copy(program, disk / "root/etcdctl")
-        cluster.on(machine, "mv /root/etcdctl /usr/local/bin/")
+    shutil.copy(program, cluster.home / cluster.name / "machines" / machine / "root/etcdctl")
+    return "/root/etcdctl"
+
+
+def install(cluster: Cluster, machine: str) -> None:
+    if not (cluster.home / cluster.name / "machines" / machine / "usr/local/bin/etcdctl").exists():
+        cluster.on(machine, f"mv {copy(cluster, machine)} /usr/local/bin/")
     assert cluster.typed(machine, "etcdctl version").startswith("etcdctl version: 3.4.")
 
 
