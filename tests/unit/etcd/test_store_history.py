@@ -95,7 +95,8 @@ class History:
         store = self.store
         rows = [record.row for record in self.records]
         assert list(store.items()) == rows
-        assert (store.current, store.record_count) == (self.current, len(rows))
+        assert (store.current, store.compacted, store.record_count) == (self.current, self.compacted, len(rows))
+        assert store.hash_kv() == store.hashing()() == store.hash_kv(self.current)
         assert store.size == sum(len(value) for _, value in rows)
         assert store.key_count == len({record.pair.key for record in self.records})
         after = self.rng.choice((0, self.rng.randint(1, self.current)))
@@ -236,9 +237,11 @@ def test_a_compaction_that_upstream_has_left_unfinished_is_read(compacts_again: 
 
 
 def test_a_value_whose_tombstone_is_missing_does_not_come_back() -> None:
-    pairs = [KeyValue(key=b"a", create_revision=main, mod_revision=main, version=1) for main in (2, 5)]
+    pairs = [KeyValue(key=b"a", create_revision=main, mod_revision=main, version=1) for main in (2, 5, 8)]
     store = Store()
     store.restore([Record(pair.mod_revision, 0, pair).row for pair in pairs], 4)
+    store.compact(5)
+    assert store.live_record(b"a") == pairs[-1].SerializeToString()
     for change in (lambda each: each.delete_range(b"a"), lambda each: each.put(b"b", b"v")):
         transaction = store.begin()
         change(transaction)

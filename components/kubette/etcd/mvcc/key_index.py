@@ -128,6 +128,5 @@ def widened(known: Known) -> KeyIndex:
 
 def narrowed(index: KeyIndex) -> Known:
     """Reduce the index to a bare revision if that loses no information."""
-    only = index.generations[0]
-    has_one_revision = len(index.generations) == 1 and len(only.revisions) == 1
-    return only.revisions[0] if has_one_revision and only.version == 1 and not only.ended else index
+    first = index.generations[0]  # Unless it has ended, it is the only one.
+    return first.revisions[0] if not first.ended and first.version == 1 and len(first.revisions) == 1 else index
