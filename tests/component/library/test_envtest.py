@@ -147,6 +147,8 @@ def test_with_garbage_collection_owned_objects_and_deleted_namespaces_go_away(
         assert not run("get", "replicasets,serviceaccounts", "--output=name")
         if deletes_namespace:
             run("delete", "namespace", "shop", "--timeout=60s")
-        (server,) = [each for each in psutil.Process().children() if f"--cert-dir={tmp_path}" in each.cmdline()]
+        # Earlier tests may have left zombies, which have no command line.
+        children = [each for each in psutil.Process().children() if each.status() != psutil.STATUS_ZOMBIE]
+        (server,) = [each for each in children if f"--cert-dir={tmp_path}" in each.cmdline()]
         (manager,) = [each for each in server.children() if "--leader-elect=false" in each.cmdline()]
     eventually(lambda: not Path(f"/proc/{manager.pid}/cwd").exists())

@@ -20,10 +20,10 @@ def test_both_servers_have_the_same_resources_and_print_the_same() -> None:
     command = [sys.executable, ROOT / "scripts/judge-api", "Pod", "--changes=2", "--sequences=20"]
     judged = subprocess.run(command, stdout=subprocess.PIPE, text=True, check=False)
     report = judged.stdout
-    *table, sequences = report.splitlines()[-9:]
+    *table, sequences = report.splitlines()[-10:]
     rows = {way: figures for way, _, *figures in map(str.split, table)}
-    assert list(rows) == ["resources", "create", "merge", "strategic", "apply", "status", "get", "table"]
-    assert rows["resources"] == rows["get"] == rows["table"] == ["100.00"] * 4, report
+    assert list(rows) == ["resources", "defaults", "create", "merge", "strategic", "apply", "status", "get", "table"]
+    assert rows["resources"] == rows["defaults"] == rows["get"] == rows["table"] == ["100.00"] * 4, report
     assert sequences.startswith("20 of 20 sequences agree"), report
     assert judged.returncode == 0, report
 
@@ -35,7 +35,7 @@ def test_a_needless_write_is_a_known_difference_only_if_it_is_upstreams(monkeypa
     request = "sequence Job\n    operator: apply / {}"
     ours = Difference("sequence", request, "written", "unchanged", "")
     upstreams = Difference("sequence", request, "unchanged", "written", "")
-    new, known = sort_out([ours, upstreams])
+    new, known = sort_out([ours, upstreams], minor=34)
     assert new == [ours]
     assert known.total() == 1
 
