@@ -33,9 +33,13 @@ class Track:
     queued_s: Counter[int] = field(default_factory=Counter)  # how long it could have run, but had no core
 
     def note(self, interval: int, cpu_s: float, queued_s: float) -> None:
-        """Take in the totals since the process began."""
-        self.cpu_s[interval] += cpu_s - self.cpu_s.total()
-        self.queued_s[interval] += queued_s - self.queued_s.total()
+        """Take in the totals since the process began. A late look is spread over the intervals that it has missed."""
+        first = min(max(self.cpu_s, default=interval) + 1, interval)
+        covered = range(first, interval + 1)
+        for counter, total_s in ((self.cpu_s, cpu_s), (self.queued_s, queued_s)):
+            share_s = (total_s - counter.total()) / len(covered)
+            for each in covered:
+                counter[each] += share_s
 
 
 def record(command: subprocess.Popen[bytes], role: Callable[[psutil.Process], str]) -> tuple[list[Track], list[str]]:

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks import go_clients
+from benchmarks import go_clients, start_timeline
 from harness.session import go_tools, isolation
 
 ROOT = Path(__file__).parents[3]
@@ -175,6 +175,14 @@ def test_bench_explore_prints_the_rate_of_trials() -> None:
     command = [sys.executable, ROOT / "scripts" / "bench", "explore", "--quick"]
     done = subprocess.run(command, capture_output=True, text=True, timeout=500)
     assert re.search(r"^\| trials[^|]*\| [\d.]+/min", done.stdout, re.MULTILINE), done.stdout + done.stderr
+
+
+def test_a_late_look_leaves_no_gap_in_the_timeline_of_a_start() -> None:
+    track = start_timeline.Track("kubelet")
+    track.note(0, cpu_s=0.05, queued_s=0.05)
+    track.note(3, cpu_s=0.11, queued_s=0.29)
+    assert start_timeline.drawn([track])[-1] == "kubelet 0.11 s 0.29 s  5222"
+    assert start_timeline.longest_chain_s([track]) == pytest.approx(0.11)
 
 
 @pytest.mark.long
