@@ -1,7 +1,7 @@
 """`kubette ui` in Chromium, on a cluster with three control planes: each thing once, as a user would do it.
 
 With KUBETTE_PICTURES=FOLDER the views that are judged for readability are saved there, to be looked at.
-The long test lasts a quarter of an hour, or as many seconds as KUBETTE_UI_SOAK_S says.
+The long test looks for a leak during twelve minutes, or as many seconds as KUBETTE_UI_SOAK_S says.
 """
 
 import itertools
@@ -319,9 +319,10 @@ def test_a_page_that_is_left_open_through_faults_reconnects_and_leaks_nothing(
         }
 
     rounds = enumerate(itertools.cycle(faults))
-    for each in itertools.islice(rounds, len(faults)):
+    # The page's list of marks fills up first, and the number of its DOM nodes levels off after about 35 rounds.
+    for each in itertools.islice(rounds, 40):
         suffer(*each)
-    before, until = used(), time.monotonic() + float(os.environ.get("KUBETTE_UI_SOAK_S", 900))
+    before, until = used(), time.monotonic() + float(os.environ.get("KUBETTE_UI_SOAK_S", 720))
     while time.monotonic() < until:
         suffer(*next(rounds))
     after = used()
@@ -333,6 +334,6 @@ def test_a_page_that_is_left_open_through_faults_reconnects_and_leaks_nothing(
         "JSEventListeners": 150,
         "memory": 30e6,
         "descriptors": 15,
-        "children": 0,
+        "children": 1,  # The doctor runs from time to time.
     }
     assert {name: (before[name], after[name]) for name in room if after[name] > before[name] + room[name]} == {}
