@@ -79,6 +79,22 @@ def version_of(cluster: Cluster, node: str) -> str:
     return cluster.kubectl.jsonpath("{.status.nodeInfo.kubeletVersion}", "node", node)
 
 
+def leading_manager(cluster: Cluster) -> str:
+    return cluster.kubectl.jsonpath("{.spec.holderIdentity}", "lease", "kube-controller-manager", "-nkube-system")
+
+
+def upgrade_node(cluster: Cluster, machine: str, minor: int) -> None:
+    cluster.typed("controlplane", f"kubectl drain {machine} --ignore-daemonsets")
+    if machine in WORKERS:
+        new_packages(cluster, machine, minor, "kubeadm")
+        cluster.typed(machine, "kubeadm upgrade node")
+    new_packages(cluster, machine, minor, "kubelet")
+    cluster.typed(machine, "systemctl daemon-reload && systemctl restart kubelet")
+    eventually(lambda: version_of(cluster, machine) == f"v1.{minor}.0", timeout_s=60)
+    cluster.kubectl.wait("condition=Ready", f"node/{machine}")
+    cluster.typed("controlplane", f"kubectl uncordon {machine}")
+
+
 def upgrade(cluster: Cluster, minor: int) -> None:
     """As upstream's page "Upgrading kubeadm clusters" has it."""
     new_packages(cluster, "controlplane", minor, "kubeadm")
@@ -86,16 +102,12 @@ def upgrade(cluster: Cluster, minor: int) -> None:
     assert f'"v1.{minor}.0"' in said[said.index("SUCCESS!") :]
     # The new controller manager first waits for its Lease. A pod that is evicted meanwhile stays in its Service.
     cluster.kubectl("rollout", "status", "daemonset/kube-proxy", "--namespace=kube-system", timeout_s=120)
-    for machine in ("controlplane", *WORKERS):
-        cluster.typed("controlplane", f"kubectl drain {machine} --ignore-daemonsets")
-        if machine in WORKERS:
-            new_packages(cluster, machine, minor, "kubeadm")
-            cluster.typed(machine, "kubeadm upgrade node")
-        new_packages(cluster, machine, minor, "kubelet")
-        cluster.typed(machine, "systemctl daemon-reload && systemctl restart kubelet")
-        eventually(lambda machine=machine: version_of(cluster, machine) == f"v1.{minor}.0", timeout_s=60)  # type: ignore[misc]
-        cluster.kubectl.wait("condition=Ready", f"node/{machine}")
-        cluster.typed("controlplane", f"kubectl uncordon {machine}")
+    before = leading_manager(cluster)
+    upgrade_node(cluster, "controlplane", minor)
+    # The new kubelet has restarted its static pods, so the controller manager waits for its Lease once more.
+    eventually(lambda: leading_manager(cluster) != before, timeout_s=120)
+    for machine in WORKERS:
+        upgrade_node(cluster, machine, minor)
 
 
 @pytest.mark.long
