@@ -1,8 +1,9 @@
 """Compares what docs/upgrading.md promises with a committed list. `--rewrite` adds to the list, and never removes.
 
-The list has no Python names, because `test_former_names.py` reads those from git's history.
+Remove a line by hand only if users gain from that, and put the upgrade step into the changelog.
 """
 
+import dataclasses
 import importlib
 import inspect
 import re
@@ -12,14 +13,17 @@ from typing import Any
 
 import pytest
 
+import kubette
 from harness.documents import github_action
 from kubette.cli.__main__ import COMMANDS
 from kubette.cli.kind import __main__ as kind
 from kubette.cluster import config_file
 from kubette.component_base.cli.flags import FlagSet
-from kubette.component_base.installation import shipped_files
+from kubette.component_base.installation import programs, shipped_files
+from kubette.kube_scheduler import framework, node_info, own_plugins
 from kubette.machines import layout
 from kubette.machines.host import cluster_contents
+from kubette.runtime.image import image_catalogue, image_commands
 from kubette.stdx import package
 from kubette.testing import plugin
 from kubette.testing.clusters import Clusters
@@ -64,6 +68,50 @@ def parameters(name: str, function: Callable[..., object]) -> Iterator[str]:
             yield f"{name}({one.name}) is argument {position}"
         if one.default is not one.empty:
             yield f"{name}({one.name}) is optional"
+
+
+def members(name: str, public: type) -> Iterator[str]:
+    """Yield a class, and the public fields, properties and methods that kubette has given it."""
+    yield name
+    if issubclass(public, Exception):
+        return  # The reference shows none of their members.
+    if dataclasses.is_dataclass(public):
+        yield from (f"{name}.{field.name}" for field in dataclasses.fields(public) if not field.name.startswith("_"))
+    for owner in public.__mro__:
+        if not owner.__module__.startswith("kubette."):
+            continue
+        for member, value in vars(owner).items():
+            if member.startswith("_") and member != "__call__":
+                continue
+            yield f"{name}.{member}"
+            if inspect.isroutine(value) and callable(getattr(public, member)):
+                yield from parameters(f"{name}.{member}", getattr(public, member))
+
+
+def python_names() -> Iterator[str]:
+    for name in kubette.__all__:
+        yield from members(f"python kubette.{name}", getattr(kubette, name))
+
+
+def scheduler_plugin_names() -> Iterator[str]:
+    yield f"scheduler entry points {own_plugins.GROUP}"
+    yield from members("scheduler Plugin", framework.Plugin)
+    for function in (framework.unresolvable, framework.unschedulable):
+        yield from parameters(f"scheduler {function.__name__}", function)
+    fields = {field.name for field in dataclasses.fields(node_info.NodeInfo)}
+    documented = {"allocatable", "labels", "name", "node", "pods", "requested", "taints"}
+    yield from (f"scheduler node.{name}" for name in fields & documented)
+
+
+def entry_points() -> Iterator[str]:
+    """Yield the functions that stored scripts import: those of the packages, the hard way and the stand-in images."""
+    targets = set(programs.PROGRAMS.values())
+    for image in image_catalogue.entries(image_commands.Host()).values():
+        targets |= {target for _, target in image.programs if target.startswith("kubette.")}
+    for target in targets:
+        module, _, function = target.partition(":")
+        if callable(getattr(importlib.import_module(module), function, None)):
+            yield f"entry point {target}"
 
 
 def pytest_names(config: pytest.Config) -> Iterator[str]:
@@ -120,6 +168,9 @@ def variables() -> Iterator[str]:
 def test_nothing_stable_is_removed_and_everything_new_is_listed(pytestconfig: pytest.Config) -> None:
     surface = {
         *commands(),
+        *python_names(),
+        *scheduler_plugin_names(),
+        *entry_points(),
         *pytest_names(pytestconfig),
         *keys(config_file.json_schema()),
         *go_names(),
