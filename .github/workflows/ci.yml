@@ -60,7 +60,6 @@ jobs:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
-          fetch-depth: 0 # tests/unit/test_former_names.py reads the released names from the history.
           ref: ${{ github.event.pull_request.head.sha }} # GitHub's merge commit would choose another seed.
       - uses: mamba-org/setup-micromamba@v3
         with:

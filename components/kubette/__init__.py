@@ -8,10 +8,6 @@
 Every process of a cluster imports this package, so the public names are imported only when they are used.
 """
 
-import sys
-
-from kubette import former
-
 _EXPORTS = {
     "Cluster": "kubette.library.cluster",
     "ClusterConfig": "kubette.cluster.config",
@@ -100,6 +96,3 @@ else:
 
     def __dir__() -> list[str]:
         return sorted([*globals(), *_EXPORTS, "__version__"])
-
-
-former.install(sys.modules[__name__])

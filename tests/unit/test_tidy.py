@@ -39,7 +39,6 @@ IMPURE = {
         "os",
         "pathlib",
         "psutil",
-        "pyroute2",
         "secrets",
     ),
     *(
@@ -74,9 +73,9 @@ BANS = {
     r"\.get\([^(),]*\) or \{\}\)\.get\(": ("stdx.mappings.get_in", r"apimachinery/meta\.py"),
     r"\bkubette\.__(version|file)__": ("stdx.package", r"^$"),
     r"strerror.*\.lower\(\)": ("stdx.system_errors", r"kernel/.*"),
-    r"^\s*(from|import) pyroute2": ("stdx.netlink", r"former/.*"),
+    r"^\s*(from|import) pyroute2": ("stdx.netlink", r"^$"),
     r"\bAF_NETLINK\b": ("stdx.netlink_messages", r"stdx/netlink_messages\.py"),
-    r"/mountinfo\"|\(\"/proc/(self/)?mounts": ("kernel.mount_table", r"kernel/mount_table\.py|former/.*"),
+    r"/mountinfo\"|\(\"/proc/(self/)?mounts": ("kernel.mount_table", r"kernel/mount_table\.py"),
     r"\bSEEK_(DATA|HOLE)\b": ("stdx.holes", r"stdx/holes\.py"),
     r"\bTarInfo\(": ("stdx.tar", r"stdx/tar\.py"),
     r"strconv\.(Atoi|ParseInt|ParseUint):": ("stdx.go_integers", r"^$"),
@@ -95,7 +94,7 @@ BANS = {
 # write.
 PRINTERS = re.compile(
     r"^(cli|cluster/(progress|failure)|tools/(snapshots|ui/(app|calls)|lab/request|"
-    r"doctor|audit/survey|check|chaos/daemon)|former/disk_tracer|etcdctl|kubeadm/"
+    r"doctor|audit/survey|check|chaos/daemon)|etcdctl|kubeadm/"
     r"cli|runtime/(__main__|crictl|ctr|launcher|stand_ins/.*)|"
     r"init/(commands|__main__|execution/spawn)|component_base/run|"
     r"machines/(packages/apt|commands))(/|\.py$|$)"

@@ -2,7 +2,7 @@
 
 import os
 
-VERSION = "0.2.0"
+VERSION = "0.3.0"
 DIRECTORY = os.path.dirname(os.path.dirname(__file__))  # Importing `pathlib` would slow the start of every command.
 
 

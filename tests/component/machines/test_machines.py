@@ -3,8 +3,6 @@
 PID 1 is a placeholder (init has tests of its own).
 """
 
-import errno
-import json
 import os
 import select
 import subprocess
@@ -116,16 +114,6 @@ def test_the_supervisor_survives_a_request_that_is_nested_too_deeply(cluster_dir
         connection.sendall(b"[" * 60_000 + b"\n")
         assert json_lines.receive(connection)["error"]["message"].startswith("malformed request")
     assert pid_of(cluster_dir, "node01")
-
-
-def test_the_former_program_for_a_bad_disk_works_until_its_input_ends(cluster_dir: layout.Layout) -> None:
-    fault = [str(pid_of(cluster_dir, "node01")), "full", "/etc", "0"]
-    command = [sys.executable, "-m", "kubette.tools.chaos.tracer", *fault]
-    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as program:
-        assert json.loads(program.stdout.readline())["error"] == errno.ENOSPC
-        assert "No space left" in ssh(cluster_dir, "node01", "mkdir /etc/more")[1]
-        assert json.loads(program.communicate()[0])["hits"]["mkdir"] == 1
-    assert ssh(cluster_dir, "node01", "mkdir /etc/more") == (0, "")
 
 
 def test_nothing_of_the_user_is_seen_on_a_machine(cluster_dir: layout.Layout) -> None:

@@ -30,7 +30,7 @@ statement = re.compile(r"^ *(?:from (\w[\w.]*) import |import (\w[\w.]*)( as \w+
 source = pathlib.Path(kubette.__file__).parent
 for path in source.rglob("*.py"):
     # These are pytest's, which runs on the host.
-    if not path.is_relative_to(source / "testing") and not path.is_relative_to(source / "former"):
+    if not path.is_relative_to(source / "testing"):
         for found in statement.finditer(path.read_text()):
             importlib.import_module(found[1] or found[2])
 for module in list(sys.modules.values()):

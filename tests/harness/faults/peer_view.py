@@ -11,8 +11,8 @@ import psutil
 from harness.clusters.cluster import Cluster
 from harness.networks import outside
 from harness.processes.eventually import eventually
+from kubette.kernel import syscalls
 from kubette.machines import layout, spec
-from kubette.runtime import syscalls
 
 VICTIM = "node01"
 # The test has a network of its own, so these ports are free.

@@ -23,7 +23,7 @@ from harness.kube_api import api
 from harness.networks import outside
 from harness.processes.eventually import eventually
 from harness.tls.pki import Authority
-from kubette.runtime import syscalls
+from kubette.kernel import syscalls
 
 MACHINE = "controlplane"
 PODS = "/api/v1/namespaces/default/pods"

@@ -93,7 +93,7 @@ SOURCES = {
     "explorer": "explorer/ cli/explore testing/explor tools/chaos/clients/",
     "faults": "tools/chaos/ tools/check/ machines/go_clock/ machines/tracing/ cli/chaos cli/check.py cli/clock",
     "tools": "tools/ cli/doctor cli/lab",
-    "base": "component_base/ former/ program_options/ stdx/",
+    "base": "component_base/ program_options/ stdx/",
     "manual": "*.md manifests/examples/",
     "scripts": "scripts/ tests/harness/ .github/ pyproject.toml requirements/ components/wheel_contents.py",
 }

@@ -84,7 +84,7 @@ def test_no_spelling_hides_a_duplicate_key(body: bytes) -> None:
 
 
 def test_yaml_is_read_as_json_would_be() -> None:
-    assert codec.decode(b"a: 2020-01-01\nb: 0644\nc: yes\nd: null\n1: x\n", codec.YAML) == {
+    assert codec.decode_yaml(b"a: 2020-01-01\nb: 0644\nc: yes\nd: null\n1: x\n") == {
         "a": "2020-01-01",
         "b": 0o644,
         "c": True,
@@ -92,7 +92,7 @@ def test_yaml_is_read_as_json_would_be() -> None:
         "1": "x",
     }
     with pytest.raises(codec.CodecError, match='key "a" already set in map'):
-        codec.decode(b"a: 1\na: 2\n", codec.YAML)
+        codec.decode_yaml(b"a: 1\na: 2\n")
 
 
 def test_a_json_patch_works_or_says_why_not() -> None:

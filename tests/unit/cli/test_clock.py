@@ -163,7 +163,7 @@ def test_a_start_renews_what_has_ended_also_without_kubeadm(
     assert certificates.renew(cluster_dir, cluster) == 0
     Clock(cluster_dir).step(years * spans.YEAR_S)
     admin = cluster_dir.machine_root("controlplane") / cluster.admin_kubeconfig
-    assert certificates.has_ended(cluster_dir, admin)
+    assert certificates.ended(cluster_dir)
 
     assert certificates.renew(cluster_dir, cluster) > 0
     assert certificates.ended(cluster_dir) == []

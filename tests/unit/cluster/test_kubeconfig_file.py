@@ -7,6 +7,7 @@ import yaml
 
 from kubette.cluster.access import kubeconfig_file
 from kubette.cluster.errors import CommandError
+from kubette.machines import layout
 
 ADMIN = {
     "clusters": [
@@ -29,27 +30,29 @@ OTHERS = {
 
 
 def test_a_context_comes_and_goes_beside_others(tmp_path: Path) -> None:
+    cluster_dir = layout.Layout(tmp_path / "kubette")
     path = tmp_path / "config"
     path.write_text(yaml.safe_dump(OTHERS))
     path.chmod(0o640)
-    kubeconfig_file.add(path, kubeconfig_file.for_host(ADMIN, "kubette", 6444))
-    kubeconfig_file.add(path, kubeconfig_file.for_host(ADMIN, "kubette", 6445))
+    kubeconfig_file.add(path, kubeconfig_file.for_host(ADMIN, "kubette", 6444), cluster_dir)
+    kubeconfig_file.add(path, kubeconfig_file.for_host(ADMIN, "kubette", 6445), cluster_dir)
     config = yaml.safe_load(path.read_text())
     assert [c["name"] for c in config["contexts"]] == ["prod", "kubette"]
     assert config["clusters"][1]["cluster"]["server"] == "https://127.0.0.1:6445"
     assert config["current-context"] == "kubette"
     assert path.stat().st_mode & 0o777 == 0o640
-    kubeconfig_file.remove(path, "kubette")
+    kubeconfig_file.remove_cluster(path, cluster_dir)
     assert yaml.safe_load(path.read_text()) == OTHERS | {"current-context": ""}
     assert not path.with_name("config.lock").exists()
 
 
 def test_removing_what_is_not_there_writes_nothing(tmp_path: Path) -> None:
+    cluster_dir = layout.Layout(tmp_path / "kubette")
     path = tmp_path / "config"
-    kubeconfig_file.remove(path, "kubette")
+    kubeconfig_file.remove_cluster(path, cluster_dir)
     assert not path.exists()
     path.write_text("# a comment that a rewrite would lose\n" + yaml.safe_dump(OTHERS))
-    kubeconfig_file.remove(path, "kubette")
+    kubeconfig_file.remove_cluster(path, cluster_dir)
     assert path.read_text().startswith("# a comment")
 
 

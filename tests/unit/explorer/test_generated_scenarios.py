@@ -5,7 +5,6 @@ import re
 
 import pytest
 
-from kubette.explorer.decisions.reference import Difference
 from kubette.explorer.generated import patterns, proposals, sample, scenario, values
 from kubette.explorer.generated.agenda import Agenda
 from kubette.explorer.generated.scenario import Edit
@@ -187,26 +186,6 @@ def batches(schema, spec):
     agenda = Agenda(derived(schema, spec), random.Random(0))
     agenda.waiting += agenda.take_unvetted()
     return list(iter(agenda.take, None))
-
-
-def test_a_former_batch_has_several_changes_of_which_none_undoes_another():
-    schema = fields(a=NUMBER, b=NUMBER, ports={"type": "array", "items": NUMBER}, labels=OPEN)
-    spec = {"ports": [1, 2], "labels": {"team": "a"}}
-    found = batches(schema, spec)
-    assert sum(len(batch.proposals) for batch in found) == len(derived(schema, spec)) > len(found)
-    for batch in found:
-        for proposal in batch.proposals:
-            name = proposal.edit.path[1]
-            if name != "labels":
-                assert spec_of(spec, batch.after).get(name) == spec_of(spec, proposal.after).get(name)
-
-
-def test_a_former_batch_gives_up_the_change_that_a_difference_names_or_else_is_halved():
-    batch = batches(fields(**dict.fromkeys(["one", "two", "three", "four"], SWITCH)), {})[0]
-    named, others = batch.parts([Difference("ConfigMap default/a", ".data.two", "is 1 instead of unset")])
-    assert [str(each.edit) for each in named.proposals] == ["spec.two=true"]
-    assert len(others.proposals) == 3
-    assert [len(part.proposals) for part in batch.parts()] == [2, 2]
 
 
 def test_the_changes_behind_an_unusable_value_are_dropped():

@@ -13,7 +13,6 @@ import pytest
 from kubette.explorer.decisions import results, settings
 from kubette.explorer.decisions.recording import Recording, Request
 from kubette.explorer.generated import checks, coverage, reactions, scenario, stops, turns
-from kubette.explorer.generated.agenda import Batch
 from kubette.explorer.generated.examination import Examiner
 from kubette.explorer.generated.judgements import Judgement, Outcome
 from kubette.explorer.generated.ledger import Ledger
@@ -642,34 +641,3 @@ def test_the_faults_get_few_scenarios_that_have_all_writes():
 def test_confirmations_and_faults_get_their_turn_beside_the_screening(spent, busy, before_screening):
     order = turns.preferences(spent, busy, workers=4, has_named_faults=False)
     assert order[: order.index(Work.SCREENING)] == before_screening
-
-
-def test_the_former_method_examine_confirms_its_own_suspicions():
-    def examine(examiner, changes):
-        examiner.examine(Batch(tuple(changes)))
-
-    report = searched(only_creates, 'spec.title="new"', confirms=False, screen=examine)
-    assert [result.verdict for result in report.results] == [results.FOUND]
-
-
-def test_the_former_method_check_confirms_its_own_suspicions():
-    class Leaky(FakeWorker):
-        def _store(self, kind, name, content):
-            if content or kind == "Shop":
-                super()._store(kind, name, content)
-
-    def check(examiner, _):
-        examiner.check(scenario.Scenario((SAMPLE, None)))
-
-    report = searched(
-        lambda spec, maps: maps.update({"books-front": spec}), 'spec.title="new"', Leaky, confirms=False, screen=check
-    )
-    assert [result.verdict for result in report.results] == [results.FOUND]
-
-
-def test_the_former_attribute_coverage_has_the_verdicts():
-    def screen(examiner, changes):
-        examiner.screen(Batch(tuple(changes)))
-        assert [each.verdict for each in examiner._ledger.coverage.fields()] == ["checked", "checked"]
-
-    assert verdicts(correct, "spec.a=1 spec.b=1", screen=screen) == [results.PASSED] * 2

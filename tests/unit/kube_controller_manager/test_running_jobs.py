@@ -11,10 +11,7 @@ from kubette.apimachinery import meta, timestamps
 from kubette.apimachinery.objects import Object
 from kubette.client.resources import CRONJOBS, JOBS, PODS
 from kubette.component_base import version
-from kubette.kube_controller_manager.job import plan as job_plan
-from kubette.kube_controller_manager.job import tracking
 from kubette.kube_controller_manager.job.tracking import FINALIZER
-from kubette.kube_controller_manager.statefulset import plan as statefulset_plan
 
 pytestmark = pytest.mark.slow
 
@@ -127,17 +124,6 @@ async def test_a_cron_job_tells_of_a_missing_job_and_of_one_that_it_did_not_star
         by_hand["metadata"]["ownerReferences"] = [meta.controller_reference(cron_job, "batch/v1", "CronJob")]
         await cluster.create(JOBS, by_hand)
         await cluster.until(lambda: cluster.messages("UnexpectedJob") and "active" not in cluster.status(CRONJOBS, "c"))
-
-
-def test_the_earlier_names_of_the_plans_still_work() -> None:
-    metadata = {"uid": "u", "creationTimestamp": "1970-01-01T00:00:00Z", "finalizers": [tracking.FINALIZER]}
-    failed = {"metadata": metadata, "spec": {}, "status": {"phase": "Failed"}}
-    counts = job_plan.count_pods({"metadata": {}, "spec": {}}, [failed], 0.0)
-    assert (counts.failed, counts.uncounted_failed, counts.newly_failed) == (0, ["u"], [failed])
-    assert job_plan.backoff_left_s([failed], 0.0) == job_plan.BACKOFF_BASE_S < job_plan.BACKOFF_CAP_S
-    assert job_plan.is_decided({"status": {"conditions": [{"type": "FailureTarget", "status": "True"}]}})
-    plan = statefulset_plan.Plan([(0, True)], [failed])
-    assert (plan.create, plan.delete) == ([(0, True)], [failed])
 
 
 @pytest.mark.parametrize(

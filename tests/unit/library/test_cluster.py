@@ -5,7 +5,6 @@ import inspect
 import json
 import os
 import pickle
-import signal
 import subprocess
 import sys
 from pathlib import Path
@@ -116,43 +115,14 @@ def test_one_class_catches_every_error_and_the_former_classes_still_do():
         assert str(pickle.loads(pickle.dumps(failure.value))) == str(failure.value)
 
 
-def test_no_mistaken_call_of_delete_or_list_is_taken_for_the_cluster(tmp_path):
-    cluster = stopped("a")
-    for method in (cluster.delete, cluster.list):
-        for args in ([None], [""], [None, None], ["", ""], ["pods"]):
-            with pytest.raises((kubette.ClusterError, TypeError)):
-                method(*args)
-        for keywords in ({"resource": None}, {"name": ""}, {"namespace": "default"}, {"missing_ok": False}):
-            with pytest.raises((kubette.ClusterError, TypeError)):
-                method(**keywords)
-    with pytest.raises(TypeError, match="for objects"):
-        kubette.Cluster.list("pods")
-    assert [each.name for each in cluster.list()] == ["a"]
-    assert cluster.list(home=tmp_path / "other") == kubette.Cluster.list(home=tmp_path / "other") == []
-
-
-def test_the_former_forms_of_list_start_stop_and_delete_work():
-    cluster = stopped("a")
-    stopped("b")
-    (cluster.cluster_dir.root / "logs").mkdir()
-    assert cluster.start("sh", "-c", "exit $CODE", env={"CODE": "3"}).process.wait() == 3
-    sleeper = cluster.spawn("sleep", "600")
-    sleeper.stop(grace_s=60)
-    assert sleeper.process.returncode == -signal.SIGTERM
-    cluster.delete()
-    assert [each.name for each in kubette.Cluster.list()] == ["b"]
-
-
-@pytest.mark.parametrize("keyword", ["timeout", "timeout_s"])
-def test_a_timeout_reaches_its_job_by_the_present_and_the_former_keyword(keyword, monkeypatch):
+def test_a_timeout_reaches_its_job(monkeypatch):
     cluster = stopped("a")
     jobs = []
     monkeypatch.setattr(worker, "call", lambda job, *_: jobs.append(inspect.signature(job.func).bind(*job.args, None)))
-    cluster.remove_machine("cp1", **{keyword: 0})
-    cluster.swap("etcd", "/bin/true", **{keyword: 1})
-    cluster.swap_back("etcd", **{keyword: 2})
+    cluster.remove_machine("cp1", timeout=0)
+    cluster.swap("etcd", "/bin/true", timeout=1)
+    cluster.swap_back("etcd", timeout=2)
     assert [job.arguments["timeout_s"] for job in jobs] == [0, 1, 2]
-    assert "timeout" in inspect.signature(cluster.swap).parameters
 
 
 def test_a_short_name_finds_a_machine_but_the_name_of_a_removed_one_does_not():

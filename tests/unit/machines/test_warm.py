@@ -80,16 +80,14 @@ gc.collect()
 before = collections()
 warm.load_early("kubette.cluster.boots")
 print(collections() - before, gc.isenabled())
-warm.load()
-print("pyroute2" in sys.modules)
 """
 
 
 @pytest.mark.slow
 @pytest.mark.more
-def test_a_boot_imports_without_collecting_garbage_and_without_pyroute2() -> None:
+def test_a_boot_imports_without_collecting_garbage() -> None:
     done = subprocess.run([sys.executable, "-c", BOOT], capture_output=True, text=True, check=True)
-    assert done.stdout.split() == ["0", "True", "False"]
+    assert done.stdout.split() == ["0", "True"]
 
 
 @pytest.mark.more

@@ -148,8 +148,7 @@ def test_it(kubectl):
     # These hold the text of the options.
     for_help = {"kubette.explorer", "kubette.explorer.decisions", "kubette.explorer.decisions.options"}
     imported = {name for name in sys.modules if name.startswith("kubette")}
-    former_names = {"kubette.former", "kubette.former.table"}
-    assert imported - former_names == {"kubette", "kubette.testing", "kubette.testing.plugin", *for_help}
+    assert imported == {"kubette", "kubette.testing", "kubette.testing.plugin", *for_help}
 """
     assert "1 passed" in run_pytest(tmp_path, {"test_it.py": test})
     assert not (tmp_path / "home").exists()
@@ -237,12 +236,6 @@ def test_keywords_are_a_configuration_and_may_be_the_text_of_their_flags() -> No
         shape.config({"wokers": 1})
     with pytest.raises(ClusterError, match="takes no name"):
         shape.config({}, ClusterConfig(name="mine"))
-
-
-def test_keywords_are_flags() -> None:
-    assert shape.flags({"offline": True, "host_ports": [1, 2]}) == ("--host-ports=1,2", "--offline=true", "--workers=0")
-    with pytest.raises(ClusterError, match="takes no name"):
-        shape.flags({"name": "mine"})
 
 
 @pytest.mark.parametrize(

@@ -18,7 +18,7 @@ def test_no_component_knows_of_faults():
         path
         for path in SOURCE.rglob("*.py")
         if path.relative_to(SOURCE).parts[0]
-        not in ("former", "cli", "testing", "explorer", "library", "tools", "cluster", "__init__.py")
+        not in ("cli", "testing", "explorer", "library", "tools", "cluster", "__init__.py")
     ]
     assert len(components) > 500
     arming = re.compile(r"fail_?point|fault_?point|gofail|tools\.chaos|keeper\.sock", re.IGNORECASE)
