@@ -18,8 +18,8 @@ from kubette.component_base.crypto import self_signed, tls
 from kubette.component_base.http import http_server
 from kubette.component_base.monitoring.metrics import Registry
 from kubette.component_base.run import StartupError
-from kubette.kube_controller_manager import config as controller_manager_config
-from kubette.kube_scheduler import config as scheduler_config
+from kubette.program_options.kube_controller_manager import options as controller_manager_options
+from kubette.program_options.kube_scheduler import options as scheduler_options
 
 
 def serving(certificates):
@@ -98,7 +98,7 @@ async def test_plain_http_is_told_that_the_port_speaks_tls():
         silent.close()
 
 
-@pytest.mark.parametrize("program", [controller_manager_config, scheduler_config])
+@pytest.mark.parametrize("program", [controller_manager_options, scheduler_options])
 async def test_the_tls_flags_limit_the_port(program):
     async def agreed_cipher(flag, offered):
         port = free_port()

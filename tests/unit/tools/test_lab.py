@@ -3,7 +3,6 @@ missing.
 """
 
 import collections
-import dataclasses
 import random
 import re
 import subprocess
@@ -16,8 +15,7 @@ from harness.documents.documentation import ROOT
 from kubette.cli.lab import flags, run
 from kubette.cluster.errors import CommandError
 from kubette.machines import layout, spec
-from kubette.tools.lab import exam, exercise, library, outage_list, texts
-from kubette.tools.lab.session import Session
+from kubette.tools.lab import attempt, exam, exercise, library, outage_list, texts
 
 DOCUMENT: dict[str, Any] = {
     "title": "A title",
@@ -178,7 +176,7 @@ def test_only_the_exercise_that_is_under_way_can_be_worked_on(tmp_path: Path, mo
     cluster_dir = layout.of("kubette")
     cluster_dir.root.mkdir(parents=True)
     cluster_dir.save(spec.plan("kubette", 1, 2, "v1.37.1"))
-    Session(cluster_dir).save("taint")
+    attempt.Attempt(library.own("taint")).save(cluster_dir)
 
     for verb in ("hint", "check", "solve", "reset"):
         with pytest.raises(CommandError, match='exercise "taint" is under way, not "uncordon"'):
@@ -205,13 +203,8 @@ def test_the_course_has_every_exercise_once_from_easy_to_hard() -> None:
 def test_an_exercise_takes_rows_or_a_topic() -> None:
     with_rows = {key: value for key, value in DOCUMENT.items() if key != "topic"} | {"rows": ["S04", "K01"]}
     old = exercise.parse("x", with_rows)
-    assert (old.rows, old.topic) == (("S04", "K01"), "scheduler")
+    assert old.topic == "scheduler"
     assert old.steps("reset", "kubeadm") == (exercise.Step("", "rm -f /done"),)
-    rest = {"task": old.task, "hints": old.hints, "checks": old.checks, "scripts": old.scripts}
-    assert exercise.Exercise("x", old.title, old.rows, *rest.values()) == old
-    assert exercise.Exercise("x", old.title, rows=old.rows, **rest) == old
-    assert dataclasses.replace(old, rows=("E01",)).topic == "etcd"
-    assert exercise.Exercise("x", old.title, "storage", *rest.values()) == exercise.parse("x", DOCUMENT)
 
 
 def test_quantities_are_compared_by_value() -> None:

@@ -91,7 +91,6 @@ class Exercise:
     creates: tuple[str, ...] = ()
     explanation: str = ""
     suits_exam: bool = True
-    given_rows: tuple[str, ...] = ()
 
     def steps(self, which: str, style: str) -> tuple[Step, ...]:
         return self.scripts[which, style]
@@ -170,7 +169,6 @@ def _parse_variant(name: str, document: Mapping[str, Any]) -> Exercise:
         creates=tuple(document.get("creates") or ()),
         explanation=_explanation(name, document.get("explanation") or ""),
         suits_exam=bool(document.get("exam", True)),
-        given_rows=rows,
     )
 
 

@@ -14,8 +14,9 @@ from cryptography.hazmat.primitives.asymmetric import ed25519, rsa
 
 from harness.kube_api.verdicts.objects import signing_request
 from kubette.apimachinery import timestamps
+from kubette.component_base.crypto.go_x509 import certificates
 from kubette.kube_apiserver.auth import reviews
-from kubette.kube_apiserver.auth.authenticators import CertificateAuthority, TokenFile, Union
+from kubette.kube_apiserver.auth.authenticators import TokenFile, Union, owner
 from kubette.kube_apiserver.auth.interfaces import Credentials, Unauthorized
 from kubette.kube_apiserver.auth.modes import UnionAuthorizer
 from kubette.kube_apiserver.auth.service_account_tokens import ServiceAccountToken, TokenIssuer
@@ -89,7 +90,7 @@ async def test_a_token_ends_a_minute_after_its_expiry_or_a_deletion_that_a_final
         await recogniser.authenticate(bearer(jwt.encode(claims | {"iat": claims["iat"] + 600}, key, "RS256")))
 
 
-def test_the_approver_and_the_authenticator_both_take_the_last_common_name(tmp_path: Path) -> None:
+def test_the_approver_and_the_authenticator_both_take_the_last_common_name() -> None:
     request = signing_request("first", "last")
     assert requests.parse(request).common_name == "last"
     subject = x509.load_pem_x509_csr(requests.pem_of(request)).subject
@@ -98,9 +99,7 @@ def test_the_approver_and_the_authenticator_both_take_the_last_common_name(tmp_p
     day = datetime.timedelta(days=1)
     builder = x509.CertificateBuilder(subject, subject, key.public_key(), 1)
     certificate = builder.not_valid_before(now - day).not_valid_after(now + day).sign(key, None)
-    ca_file = tmp_path / "ca.crt"
-    ca_file.write_bytes(certificate.public_bytes(serialization.Encoding.PEM))
-    user = CertificateAuthority(str(ca_file)).subject(certificate.public_bytes(serialization.Encoding.DER))
+    user = owner(certificates.parse_pem(certificate.public_bytes(serialization.Encoding.PEM))[0])
     assert user is not None
     assert user.name == "last"
 
