@@ -10,21 +10,20 @@ import ssl
 import sys
 from collections.abc import Callable, Iterable, Sequence
 
-from kubette.kernel import libc
+from kubette.kernel import callbacks, libc
 
 # In CPython up to 3.14, the pointer to the SSL_CTX is the first field after the object's header.
 _POINTER_OFFSET = object.__basicsize__
 _PROBED_BYTES = 512  # An SSL_CTX is larger than this, and has its options within.
 _SSL_CTRL_SET_GROUPS_LIST = 92
 _POINTER = ctypes.c_void_p
-_VERIFICATION = ctypes.CFUNCTYPE(ctypes.c_int, _POINTER, _POINTER)
 # The result type and the argument types of each function.
 _SIGNATURES = {
     "SSL_CTX_get_options": (ctypes.c_ulong, (_POINTER,)),
     "SSL_CTX_ctrl": (ctypes.c_long, (_POINTER, ctypes.c_int, ctypes.c_long, ctypes.c_char_p)),
     "SSL_CTX_set_client_CA_list": (None, (_POINTER, _POINTER)),
     "SSL_add_file_cert_subjects_to_stack": (ctypes.c_int, (_POINTER, ctypes.c_char_p)),
-    "SSL_CTX_set_cert_verify_callback": (None, (_POINTER, _VERIFICATION, _POINTER)),
+    "SSL_CTX_set_cert_verify_callback": (None, (_POINTER, _POINTER, _POINTER)),
     "X509_STORE_CTX_get0_untrusted": (_POINTER, (_POINTER,)),
     "X509_STORE_CTX_set_error": (None, (_POINTER, ctypes.c_int)),
     "OPENSSL_sk_num": (ctypes.c_int, (_POINTER,)),
@@ -63,32 +62,35 @@ def name_client_authorities(context: ssl.SSLContext, ca_files: Iterable[str]) ->
     library.SSL_CTX_set_client_CA_list(pointer, names)  # The context now owns the list.
 
 
-def maybe_replace_verification(context: ssl.SSLContext, judge: Callable[[Sequence[bytes]], int]) -> bool:
+def maybe_replace_verification(
+    context: ssl.SSLContext, judge: Callable[[Sequence[bytes]], int], on_error: Callable[[BaseException], None]
+) -> bool:
     """Let `judge` decide on a peer's certificates (DER) in OpenSSL's place, unless OpenSSL is out of reach.
 
-    `judge` returns 0 to accept them, or else an X509_V_ERR code. It is kept for as long as the process lives.
+    `judge` returns 0 to accept them, or else an X509_V_ERR code. An exception refuses them too, and goes to `on_error`.
+    Both functions are kept for as long as the process lives.
     """
     if (found := reach(context)) is None:
         return False
     library, pointer = found
-    library.SSL_CTX_set_cert_verify_callback(pointer, _as_verification(library, judge), None)
+    library.SSL_CTX_set_cert_verify_callback(pointer, _verification_address(library, judge, on_error), None)
     return True
 
 
 @functools.cache
-def _as_verification(library: ctypes.PyDLL, judge: Callable[[Sequence[bytes]], int]) -> object:
-    def verify(store: int, _argument: int | None) -> int:
-        try:
-            # In a handshake, the untrusted certificates are all that the peer has sent, with its own first.
-            sent = library.X509_STORE_CTX_get0_untrusted(store)
-            pointers = [library.OPENSSL_sk_value(sent, index) for index in range(library.OPENSSL_sk_num(sent))]
-            code = judge([encoded(library, certificate) for certificate in pointers])
-            library.X509_STORE_CTX_set_error(store, code)
-            return int(code == 0)
-        except BaseException:  # ctypes would hand OpenSSL an undefined result.
-            return 0
+def _verification_address(
+    library: ctypes.PyDLL, judge: Callable[[Sequence[bytes]], int], on_error: Callable[[BaseException], None]
+) -> int:
+    def verify(store: int, _argument: int) -> int:
+        # In a handshake, the untrusted certificates are all that the peer has sent, with its own first.
+        sent = library.X509_STORE_CTX_get0_untrusted(store)
+        pointers = [library.OPENSSL_sk_value(sent, index) for index in range(library.OPENSSL_sk_num(sent))]
+        code = judge([encoded(library, certificate) for certificate in pointers])
+        library.X509_STORE_CTX_set_error(store, code)
+        return int(code == 0)
 
-    return _VERIFICATION(verify)
+    # The two pointers are declared as integers, because `ctypes` takes them in that form.
+    return callbacks.address_of(callbacks.permanent("int(uintptr_t, uintptr_t)", verify, on_error))
 
 
 def encoded(library: ctypes.PyDLL, certificate: int | None) -> bytes:

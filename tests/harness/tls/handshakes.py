@@ -12,13 +12,18 @@ def shake_hands(
         client.wrap_bio(to_client, to_server, server_hostname=host),
         server.wrap_bio(to_server, to_client, server_side=True),
     )
+    take_turns(*ends)
+    return ends
+
+
+def take_turns(*ends: ssl.SSLObject) -> None:
+    """Let both ends do their parts of the handshake."""
     for _ in range(3):
         for end in ends:
             try:
                 end.do_handshake()
             except ssl.SSLWantReadError:
                 pass
-    return ends
 
 
 def unverified_client() -> ssl.SSLContext:

@@ -1,14 +1,20 @@
-"""Certificates that are renewed under a running server."""
+"""TLS contexts: their settings, certificates that are renewed under a running server, and OpenSSL's callbacks."""
 
+import itertools
 import os
 import ssl
+import subprocess
+import sys
 from pathlib import Path
+from types import FrameType
 from typing import Any
 
 import pytest
 
+from harness.tls import first_contexts
 from harness.tls.engines import openssl_library  # noqa: F401
-from harness.tls.handshakes import shake_hands, unverified_client
+from harness.tls.handshakes import shake_hands, take_turns, unverified_client
+from harness.tls.pki import Authority
 from kubette.component_base.crypto import self_signed, tls
 from kubette.component_base.run import StartupError
 from kubette.kernel.openssl_library import is_in_reach
@@ -103,3 +109,59 @@ def test_tls_works_if_python_keeps_its_pointer_to_openssl_elsewhere(offset, monk
     monkeypatch.setattr("kubette.kernel.openssl_library._POINTER_OFFSET", offset)
     client = tls.client_context(verify=False)
     assert shake_hands(client, self_signed.server_context("localhost"))[0].version() == "TLSv1.3"
+
+
+@pytest.mark.slow
+def test_threads_that_make_the_first_contexts_together_all_get_a_working_one(tmp_path: Path) -> None:
+    """The chaos daemon does that when it asks all members of etcd for their leader."""
+    trusted = Authority(tmp_path, "trusted")
+    known = trusted.issue("known", names=["localhost"])
+    stranger = Authority(tmp_path, "other").issue("stranger", names=["localhost"])
+    files = trusted.cert, known.cert, known.key, stranger.cert, stranger.key
+    command = [sys.executable, first_contexts.__file__, "reachable" if is_in_reach() else "unreachable", *files]
+    environment = {**os.environ, "PYTHONMALLOC": "debug", "PYTHONPATH": os.pathsep.join(sys.path)}
+    done = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=100, check=False)
+    assert (done.returncode, done.stderr) == (0, "")
+    assert done.stdout.splitlines() == ["accepted refused"] * first_contexts.THREADS
+
+
+class CtrlC:
+    """A profiler that raises KeyboardInterrupt where a signal's handler would: at the start of a callback."""
+
+    def __init__(self, callbacks_spared: int) -> None:
+        self._callbacks_spared = callbacks_spared
+        self._waiting_frame: FrameType | None = None
+        self.has_struck = False
+
+    def __call__(self, frame: FrameType, event: str, function: Any) -> None:
+        if event.startswith("c_") and function.__name__.endswith("do_handshake"):
+            self._waiting_frame = frame if event == "c_call" else None
+        elif event == "call" and frame.f_back is self._waiting_frame:
+            if not self._callbacks_spared:
+                self.has_struck = True
+                raise KeyboardInterrupt
+            self._callbacks_spared -= 1
+
+
+def test_ctrl_c_in_any_callback_of_openssl_reaches_the_caller_and_lets_no_stranger_in(tmp_path: Path) -> None:
+    client = tls.client_context(Authority(tmp_path, "trusted").cert)
+    stranger = Authority(tmp_path, "other").issue("stranger", names=["localhost"])
+    server = tls.server_context(stranger.cert, stranger.key)
+    for spared in itertools.count():
+        up = ssl.MemoryBIO()
+        down = ssl.MemoryBIO()
+        calling = client.wrap_bio(down, up, server_hostname="localhost")
+        serving = server.wrap_bio(up, down, server_side=True)
+        ctrl_c = CtrlC(spared)
+        sys.setprofile(ctrl_c)
+        try:
+            with pytest.raises((KeyboardInterrupt, ssl.SSLCertVerificationError)) as raised:
+                take_turns(calling, serving)
+        finally:
+            sys.setprofile(None)
+        assert (raised.type is KeyboardInterrupt) == ctrl_c.has_struck
+        with pytest.raises(ssl.SSLError):  # The client's OpenSSL has not sent its last message.
+            serving.do_handshake()
+        if not ctrl_c.has_struck:
+            break
+    assert spared > 0

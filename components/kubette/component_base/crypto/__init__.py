@@ -10,7 +10,8 @@ that. It is out of reach from Python 3.15, and wherever `_ssl` is built in, as i
 verify a certificate run on pyOpenSSL, behind the same `ssl` classes (`tls_fallback.py`), and only the order of key
 exchanges is lost. A trick that turns itself off may cost speed, but must never change behaviour, so the TLS tests run
 both ways. The fallback needs a few names that are not public: two callbacks in `cryptography`'s bindings, and the `ssl`
-module's inner connection object and certificate decoder.
+module's inner connection object and certificate decoder. It is not the only way because it is slower: Python code has
+to move every record, so a small request takes about half as much CPU time again.
 
 Our API client opens a connection for each watch, where Go's client uses one HTTP/2 connection. It resumes its TLS
 session for five seconds (`tls_resumption.py`), which halves the cost of such a burst.

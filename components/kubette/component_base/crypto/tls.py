@@ -89,7 +89,7 @@ class Context(ssl.SSLContext):
         self.trust = tls_peers.Trust()
         self.intermediates = tls_peers.Intermediates()
         self._fallback: tls_fallback.Counterpart | None = None
-        if not openssl_library.maybe_replace_verification(self, tls_peers.on_certificates):
+        if not openssl_library.maybe_replace_verification(self, tls_peers.on_certificates, tls_peers.on_error):
             from kubette.component_base.crypto.tls_fallback import Counterpart
 
             self._fallback = Counterpart()

@@ -24,7 +24,7 @@ from cryptography.hazmat.bindings.openssl.binding import Binding
 from OpenSSL import SSL, crypto
 
 from kubette.component_base.crypto import tls_peers, tls_words
-from kubette.kernel import descriptors
+from kubette.kernel import callbacks, descriptors
 from kubette.stdx import go_addresses
 
 _T = TypeVar("_T")
@@ -126,8 +126,10 @@ def _replace_verification(built: SSL.Context, is_required: bool) -> None:
 @functools.cache
 def _callbacks() -> tuple[object, object]:
     """Return the two callbacks as C functions. If one of them raises an exception, its result is 0."""
-    on_message = _ffi.callback("void(int, int, int, const void *, size_t, SSL *, void *)", _on_message)
-    return on_message, _ffi.callback("int(int, X509_STORE_CTX *)", _on_finding)
+    message_type = "void(int, int, int, const void *, size_t, SSL *, void *)"
+    on_message = callbacks.permanent(message_type, _on_message, tls_peers.on_error)
+    on_finding = callbacks.permanent("int(int, X509_STORE_CTX *)", _on_finding, tls_peers.on_error)
+    return on_message, on_finding
 
 
 def _on_message(is_sent: int, version: int, record_type: int, content: object, size: int, *_: object) -> None:

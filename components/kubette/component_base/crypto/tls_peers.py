@@ -172,9 +172,14 @@ class Handshake:
         try:
             self.judge(encoded)
         except BaseException as error:
-            self._failure = error
+            self.fail(error)
             return error.verify_code if isinstance(error, Refused) else BAD_CERTIFICATE
         return 0
+
+    def fail(self, error: BaseException) -> None:
+        """Make `run` raise this error. A refusal never hides another error, which may be its cause or a Ctrl-C."""
+        if self._failure is None or not isinstance(error, Refused):
+            self._failure = error
 
 
 def on_certificates(encoded: Sequence[bytes]) -> int:
@@ -183,3 +188,11 @@ def on_certificates(encoded: Sequence[bytes]) -> int:
     if handshake is None:  # This is a renegotiation, or a handshake that nobody has asked for.
         return BAD_CERTIFICATE
     return handshake.verdict(encoded)
+
+
+def on_error(error: BaseException) -> None:
+    """Take an exception that has ended one of OpenSSL's callbacks, such as that of a Ctrl-C, to the handshake."""
+    handshake = _running.get()
+    if handshake is None:
+        raise error  # No caller can be reached from here, so Python prints it.
+    handshake.fail(error)
