@@ -18,7 +18,7 @@ import execnet
 import pytest
 
 from harness.clusters import prepared_states
-from harness.session import isolation, judges, selection
+from harness.session import isolation, judges, library_search, selection
 from harness.session.course_table import Table
 from harness.session.overheads import Overheads
 from kubette.component_base import run
@@ -71,6 +71,7 @@ def pytest_addoption(parser: pytest.Parser, pluginmanager: pytest.PytestPluginMa
 def pytest_configure(config: pytest.Config) -> None:
     config.pluginmanager.register(Table())
     config.pluginmanager.register(Overheads())
+    config.pluginmanager.register(library_search.Guard())
     config.pluginmanager.register(selection.Selection(config))
     set_up_hypothesis()
     if sys.version_info < (3, 11, 5):

@@ -30,6 +30,7 @@ from cryptography import x509
 
 from harness.clusters.kubeadm_fakes import MAPS, PODS, SECRETS, Api, Etcd, Runtime, node
 from harness.nodes.closed_loop import ClosedLoop
+from harness.session import library_search
 from kubette import kubeadm
 from kubette.client.transport import Transport
 from kubette.component_base import version
@@ -266,6 +267,7 @@ def running(root, release="v1.34.0", name="cp", address="192.0.2.10"):
             machine.write(f"/bin/{program}", "#!/bin/python\nfrom kubette.kubelet.__main__ import main\n")
             machine.path(f"/bin/{program}").chmod(0o755)
         machine.path(CRI).parent.mkdir(parents=True, exist_ok=True)
+        library_search.prepare_root(root)
         patch.setenv("PATH", "/bin")
         patch.setenv("HOME", "/root")
         for variable in ("KUBECONFIG", "https_proxy", "HTTPS_PROXY"):
