@@ -11,7 +11,10 @@ from kubette.machines.sshd import client_config
 
 
 def flags() -> FlagSet:
-    description = "Print a configuration for ssh, scp, sftp and Ansible. Save it in a file, and pass that with -F."
+    description = (
+        "Print a configuration for ssh, scp, sftp and Ansible. Save it in a file, and pass that with -F. "
+        "They then reach the machines and no other host."
+    )
     return common_flags.flag_set("ssh-config", description)
 
 
@@ -19,7 +22,8 @@ def run(options: common_flags.ClusterOptions) -> int:
     spec.check_name(options.name)
     cluster = layout.of(options.name).load()
     addresses = {machine.name: machine.address for machine in cluster.machines}
-    print(client_config.text(options.name, addresses, _own_command()), end="")
+    # With a launcher, ssh may run on macOS.
+    print(client_config.text(options.name, addresses, _own_command(), may_lack_proc=launcher.is_present()), end="")
     return 0
 
 
