@@ -1,6 +1,7 @@
 """`kubette fork NAME`: start a copy of a cluster beside it, with its own port and context."""
 
 import os
+from collections.abc import Iterator
 
 from kubette.cli import announcement, common_flags
 from kubette.cluster import lifecycle
@@ -8,6 +9,7 @@ from kubette.cluster.access import kubeconfig_file
 from kubette.cluster.progress import Progress
 from kubette.component_base.cli import option
 from kubette.component_base.cli.flags import FlagSet
+from kubette.machines import spec
 
 USAGE = "kubette fork NAME"
 
@@ -35,8 +37,22 @@ def run(options: Options) -> int:
     progress = Progress()
     changes = {"api_port": options.api_port if "api-port" in options.changed else None}
     cluster = lifecycle.fork(source, target, changes, progress, kubeconfig=announcement.users_kubeconfig())
-    announcement.describe(target, cluster, progress, before)
-    from kubette.tools.doctor import last_healthy  # It loads the API client, which `--help` does not need.
+    # These load the API client, which `--help` does not need.
+    from kubette.tools.addons import commands as addons
+    from kubette.tools.doctor import last_healthy
 
+    addons.adapt_to_fork(target)
+    for line in _differences(source.load(), cluster):
+        progress.say(line)
+    announcement.describe(target, cluster, progress, before)
     last_healthy.remember(target, cluster)
     return 0
+
+
+def _differences(original: spec.Cluster, fork: spec.Cluster) -> Iterator[str]:
+    """Say where the user finds the fork's own files and ports."""
+    for old, new in zip(original.all_mounts, fork.all_mounts, strict=False):
+        if new != old:
+            yield f"The fork mounts its own copy of {old.host_path}, which is {new.host_path}."
+    for old_port, port in zip(original.all_ports, fork.all_ports, strict=False):
+        yield f"The fork has port {port.host_port}/{port.protocol} in place of {old_port.host_port}."

@@ -100,9 +100,8 @@ def check(cluster: spec.Cluster) -> None:
     for (one, first), (other, second) in itertools.combinations(networks, 2):
         if first.overlaps(second):
             raise ConfigError(f"{one} {first} overlaps {other} {second}")
-    ports = [*cluster.ports, *itertools.chain.from_iterable(machine.ports for machine in cluster.machines)]
     addresses_of_port: dict[tuple[str, Family], set[str]] = {}
-    for port in ports:
+    for port in cluster.all_ports:
         name = f"{port.host_port}/{port.protocol}"
         family = ip_family.of(port.address)
         taken = addresses_of_port.setdefault((name, family), set())

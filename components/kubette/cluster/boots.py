@@ -12,6 +12,7 @@ from kubette.cluster import (
     causes,
     cluster_copy,
     diagnosis,
+    fork_ports,
     kept_tmp,
     kubelet_client_binding,
     removed_settings,
@@ -111,7 +112,8 @@ class Start(Operation):
         if (self.failure is not None or not self.waits) and not self.cluster_dir.load().by_hand:
             # The step that usually writes this may not have run.
             admin_kubeconfig.write(self.cluster_dir, self.cluster_dir.load())
-        add_context(self.cluster_dir, self.kubeconfig)
+        # The command that finishes an interrupted boot may be any, and its user has not asked for another context.
+        add_context(self.cluster_dir, self.kubeconfig, selects=not self.is_resumed)
         has_api = self.failure is None and self.waits
         removed_settings.review(self.cluster_dir, self.progress, has_api)
         if has_api and not self.is_first:
@@ -233,18 +235,22 @@ class Import(Create):
 class Fork(Create):
     """The creation of a cluster as a copy of another.
 
-    `source` is the original's directory. A `source_lock` takes the place of the original's own lock.
+    `source` is the original's directory. A source with a `source_lock` is a prepared state, which never runs. It only
+    spares the creation of a cluster, so the new one keeps its mounts and its ports.
     """
 
     source: str = ""
     changes: Mapping[str, Any] = dataclasses.field(default_factory=dict, metadata=TRANSIENT)
     source_lock: contextlib.AbstractContextManager[object] | None = dataclasses.field(default=None, metadata=TRANSIENT)
+    node_ports: fork_ports.Renumbering = dataclasses.field(default_factory=dict)
 
     def command(self) -> str:
         return f"fork {self.cluster_dir.root.name}"
 
     def steps(self) -> Steps:
-        return {"copy": self._copy, **super().steps()}
+        # The new node ports are in the journal before any Service has one.
+        renumbering = {"choose-node-ports": self._choose_node_ports, "node-ports": self._renumber_node_ports}
+        return {"copy": self._copy, **super().steps(), **renumbering}
 
     def explain(self, error: Exception) -> Exception:
         return super().explain(error) if self.cluster_dir.exists() else error
@@ -256,14 +262,37 @@ class Fork(Create):
         assert self.launch is not None, self.done
         source = layout.Layout(Path(self.source))
         if self.source_lock is None:
-            cluster = cluster_copy.copy_locked(source, self.cluster_dir, self.progress)
+            cluster = cluster_copy.copy_for_fork(source, self.cluster_dir, self.progress)
+            cluster = fork_ports.with_own_host_ports(cluster)
         else:
             with self.source_lock:
                 cluster = cluster_copy.copy(source, self.cluster_dir)
         self.launch = dataclasses.replace(self.launch, cluster=cluster_config.changed(cluster, self.changes))
 
+    def _choose_node_ports(self) -> None:
+        cluster = self.cluster_dir.load()
+        if cluster.is_copy or not cluster.is_fork:  # A copy opens no node ports.
+            return
+        # A fork that has not become ready has had its time, but its API may work.
+        timeout_s = fork_ports.API_TIMEOUT_S if self.failure is None else 0.0
+        try:
+            self.node_ports = fork_ports.choose_node_ports(self.cluster_dir, timeout_s)
+        except PhaseError as error:
+            self.failure = self.failure or error
 
-def add_context(cluster_dir: layout.Layout, kubeconfig: str) -> None:
+    def _renumber_node_ports(self) -> None:
+        if not self.node_ports:
+            return
+        try:
+            with self.progress.phase("Giving the Services new node ports"):
+                fork_ports.renumber_node_ports(self.cluster_dir, self.node_ports)
+        except PhaseError as error:
+            self.failure = self.failure or error
+
+
+def add_context(cluster_dir: layout.Layout, kubeconfig: str, *, selects: bool = True) -> None:
     """Put the cluster's context into a kubeconfig of the user's, if one is named and the cluster has a context."""
     if kubeconfig and not cluster_dir.load().by_hand and cluster_dir.kubeconfig.exists():
-        kubeconfig_file.add(Path(kubeconfig), kubeconfig_file.read(cluster_dir.kubeconfig), cluster_dir)
+        kubeconfig_file.add(
+            Path(kubeconfig), kubeconfig_file.read(cluster_dir.kubeconfig), cluster_dir, selects=selects
+        )

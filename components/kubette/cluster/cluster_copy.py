@@ -7,14 +7,15 @@ import uuid
 from collections.abc import Callable
 from pathlib import Path
 
-from kubette.cluster import child_process
+from kubette.apimachinery import timestamps
+from kubette.cluster import child_process, fork_mounts
 from kubette.cluster.errors import CommandError
 from kubette.cluster.operations import report, session
-from kubette.cluster.operations.operation import Operation, Steps
+from kubette.cluster.operations.operation import TRANSIENT, Operation, Steps
 from kubette.cluster.progress import Progress
 from kubette.machines import client, layout, spec
-from kubette.machines.disk import clock_errors, damage, replacements
-from kubette.machines.host.tree_copy import TreeCopy
+from kubette.machines.disk import clock_errors, clocks, damage, replacements
+from kubette.machines.host import tree_copy
 from kubette.machines.isolation import namespaces, standstill
 from kubette.machines.supervision import image_users
 from kubette.oci import index, layers, store, store_protocol
@@ -30,12 +31,26 @@ class Copy(Operation):
 
     target: str
     running: list[str]
+    mounts: fork_mounts.Copies = dataclasses.field(default_factory=dict, metadata=TRANSIENT)
 
     def command(self) -> str:
         return f"fork {Path(self.target).name}"
 
     def steps(self) -> Steps:
-        return {"copy": lambda: copy(self.cluster_dir, layout.Layout(Path(self.target)))}
+        return {"copy": self._copy}
+
+    def _copy(self) -> None:
+        target = layout.Layout(Path(self.target))
+
+        def work(control: client.Control | None) -> None:
+            try:
+                _copy(self.cluster_dir, target, control, keeps_identity=False, mounts=self.mounts)
+            except OSError as error:
+                if any(map(Path(str(error.filename)).is_relative_to, self.mounts)):
+                    raise CommandError(f"{cause_of(error)}; {fork_mounts.ADVICE}") from None
+                raise
+
+        as_owner(self.cluster_dir, "copy", work)
 
     def undo(self) -> None:
         resume(self.cluster_dir, self.running)
@@ -48,14 +63,22 @@ def resume(cluster_dir: layout.Layout, machines: list[str]) -> None:
             control.call("ResumeMachine", name=name)
 
 
-def copy_locked(source: layout.Layout, target: layout.Layout, progress: Progress) -> spec.Cluster:
-    """Like `copy`, but as an operation on the original."""
+def copy_for_fork(source: layout.Layout, target: layout.Layout, progress: Progress) -> spec.Cluster:
+    """Like `copy`, but as an operation on the original, and with the files of its writable mounts."""
     with session.recovered(source, progress) as current:
         if current.interrupted:
             raise CommandError(f'cannot copy cluster "{source.root.name}": {report.lines(source)[0]}')
-        with progress.phase("Copying the machines' disks"):
-            current.run(Copy(source, progress, str(target.root), machines_in(source, "running")))
-        return renamed(source.load(), target)
+        original = source.load()
+        mounts = fork_mounts.choose(original, target)
+        with progress.phase("Copying the machines' disks and mounts" if mounts else "Copying the machines' disks"):
+            current.run(Copy(source, progress, str(target.root), machines_in(source, "running"), mounts))
+        ids = [user.id for user in image_users.of(source) if user.id]
+        fork = dataclasses.replace(
+            original,
+            forked_at=timestamps.format_time(clocks.now(source)),
+            ancestor_machine_ids=(*original.ancestor_machine_ids, *ids),
+        )
+        return renamed(fork_mounts.redirected(fork, mounts), target)
 
 
 def copy(source: layout.Layout, target: layout.Layout, keeps_identity: bool = False) -> spec.Cluster:
@@ -64,7 +87,7 @@ def copy(source: layout.Layout, target: layout.Layout, keeps_identity: bool = Fa
     With `keeps_identity` the machines keep their IDs, so the copy may only ever take the original's place.
     The process must have one thread. Raises CommandError.
     """
-    as_owner(source, "copy", lambda control: _copy(source, target, control, keeps_identity))
+    as_owner(source, "copy", lambda control: _copy(source, target, control, keeps_identity, {}))
     return renamed(source.load(), target)
 
 
@@ -108,8 +131,18 @@ def cause_of(error: Exception) -> str:
     )
 
 
-def _copy(source: layout.Layout, target: layout.Layout, control: client.Control | None, keeps_identity: bool) -> None:
-    trees = [TreeCopy(source.root / name, target.root / name) for name in COPIED if (source.root / name).exists()]
+def _copy(
+    source: layout.Layout,
+    target: layout.Layout,
+    control: client.Control | None,
+    keeps_identity: bool,
+    mounts: fork_mounts.Copies,
+) -> None:
+    fork_mounts.check_room(mounts, target)
+    for copied in mounts.values():
+        copied.parent.mkdir(parents=True)
+    paths = {source.root / name: target.root / name for name in COPIED} | dict(mounts)
+    trees = [tree_copy.TreeCopy(path, copied) for path, copied in paths.items() if path.is_dir()]
     for tree in trees if control else ():
         tree.draft()
     with standstill.of_cluster(control) if control else contextlib.nullcontext(set[int]()) as mapped:
@@ -117,6 +150,8 @@ def _copy(source: layout.Layout, target: layout.Layout, control: client.Control 
         damages = damage.read_all(source)
         for tree in trees:
             tree.finish(mapped)
+        for path in filter(Path.is_file, mounts):
+            tree_copy.copy_file(path, mounts[path].parent)
         damages = damage.read_all(source) | damages
     damage.repair(target, damages.values())
     clock_errors.remove_all(target)

@@ -2,6 +2,7 @@
 
 import contextlib
 import errno
+import itertools
 import os
 import shutil
 import socket
@@ -11,6 +12,7 @@ from kubette.cluster import causes
 from kubette.cluster.access import launcher
 from kubette.cluster.errors import CommandError
 from kubette.cluster.operations import lock
+from kubette.component_base.node import load_balancer_network
 from kubette.machines import layout, spec
 from kubette.machines.host import official_kubectl, ownership
 from kubette.machines.isolation import namespaces
@@ -66,8 +68,8 @@ def check_memory(machines: int) -> None:
 
 def check_mounts(cluster: spec.Cluster) -> None:
     """Check that the source of every mount exists, unless one of the mounts asks to create it."""
-    created = [Path(mount.host_path) for mount in _mounts(cluster) if mount.create]
-    for mount in _mounts(cluster):
+    created = [Path(mount.host_path) for mount in cluster.all_mounts if mount.create]
+    for mount in cluster.all_mounts:
         launcher.share(mount.host_path)
         try:
             os.stat(mount.host_path)
@@ -80,19 +82,12 @@ def check_mounts(cluster: spec.Cluster) -> None:
 def prepare_mounts(cluster: spec.Cluster) -> None:
     """Check the sources of the mounts, and create those that are missing."""
     check_mounts(cluster)
-    for mount in _mounts(cluster):
+    for mount in cluster.all_mounts:
         try:
             if mount.create and not os.path.exists(mount.host_path):
                 os.makedirs(mount.host_path)
         except OSError as error:
             raise _unmountable(mount, error) from None
-
-
-def _mounts(cluster: spec.Cluster) -> list[spec.Mount]:
-    mounts = list(cluster.mounts)
-    for machine in cluster.machines:
-        mounts += machine.mounts
-    return mounts
 
 
 def _unmountable(mount: spec.Mount, error: OSError) -> CommandError:
@@ -112,6 +107,9 @@ def reserve_api_port(name: str, wanted: int, is_chosen: bool, address: str = HOS
     if not 1 <= wanted <= 65535:
         raise CommandError(f'invalid argument "{wanted}" for "--api-port" flag: must be between 1 and 65535')
     for port in range(wanted, min(wanted + PORTS_TRIED_MAX, 65536)):
+        # A stopped cluster's context still names its port, and a fork would accept the credentials of its original.
+        if port != wanted and port in api_ports(layout.clusters()).values():
+            continue
         try:
             return _listen(port, address)
         except PermissionError:
@@ -128,14 +126,35 @@ def reserve_api_port(name: str, wanted: int, is_chosen: bool, address: str = HOS
     raise CommandError(f"no free port from {wanted} on; choose one with --api-port")
 
 
-def reserve_port_after(port: int, address: str = HOST_ADDRESS) -> socket.socket:
-    """Listen on the next free port that no other cluster remembers, or else on any port."""
-    remembered = _api_ports(layout.clusters())
-    for candidate in range(port + 1, min(port + PORTS_TRIED_MAX, 65536)):
-        if candidate not in remembered:
-            with contextlib.suppress(OSError):
-                return _listen(candidate, address)
-    return reserve_any_port(address)
+def reserve_api_port_of_fork(name: str, original: spec.Cluster, wanted: int | None) -> socket.socket:
+    """Listen on `wanted`, on any port if that is 0, or by default on the next free one after the original's.
+
+    No cluster may remember the port, because its context would lead to the fork. The port also decides the addresses
+    of the load balancers, which must differ from the original's.
+    """
+    address = original.api_address
+    remembered = api_ports(layout.clusters())
+
+    def obstacle(port: int) -> str:
+        for cluster_dir, its_port in remembered.items():
+            if port == its_port:
+                return f'it belongs to cluster "{cluster_dir.root.name}"'
+        if load_balancer_network.block_of(port) == load_balancer_network.block_of(original.api_port):
+            return "the fork's load balancers would get the addresses of the original's"
+        return ""
+
+    if wanted:
+        if cause := obstacle(wanted):
+            raise CommandError(f"cannot use port {wanted}: {cause}; choose another with --api-port")
+        return reserve_api_port(name, wanted, True, address)
+    following = range(original.api_port + 1, min(original.api_port + PORTS_TRIED_MAX, 65536)) if wanted is None else ()
+    for port in itertools.filterfalse(obstacle, following):
+        with contextlib.suppress(OSError):
+            return _listen(port, address)
+    with contextlib.ExitStack() as unsuitable:  # They stay open, so that the kernel offers other ports.
+        while obstacle((sock := reserve_any_port(address)).getsockname()[1]):
+            unsuitable.enter_context(sock)
+        return sock
 
 
 def reserve_any_port(address: str = HOST_ADDRESS) -> socket.socket:
@@ -169,14 +188,14 @@ def _may_be_of_another_cluster(port: int, name: str) -> bool:
     # The locks come first, because a cluster that gives up its lock meanwhile is running by then.
     if any(lock.is_held(other) for other in others):
         return True
-    return port in _api_ports([other for other in others if other.is_running()])
+    return port in api_ports([other for other in others if other.is_running()]).values()
 
 
-def _api_ports(clusters: list[layout.Layout]) -> set[int]:
-    ports = set()
+def api_ports(clusters: list[layout.Layout]) -> dict[layout.Layout, int]:
+    ports = {}
     for cluster_dir in clusters:
         with contextlib.suppress(spec.SpecError):  # Another cluster may be damaged, or being removed.
-            ports.add(cluster_dir.load().api_port)
+            ports[cluster_dir] = cluster_dir.load().api_port
     return ports
 
 

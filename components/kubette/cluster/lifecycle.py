@@ -326,7 +326,7 @@ def fork(
             return start(cluster_dir, changes, progress, kubeconfig=kubeconfig)
         _check_unused(current)
         cluster = cluster_copy.renamed(original, cluster_dir)
-        with _prepared(cluster_dir, cluster, wanted.api_port, kubeconfig, is_copy=True) as api_socket:
+        with _prepared(cluster_dir, cluster, wanted.api_port, kubeconfig, original) as api_socket:
             progress.say(f'Forking cluster "{original.name}" as "{cluster.name}" ...')
             boot = boots.Fork(
                 cluster_dir,
@@ -455,9 +455,9 @@ def _prepared(
     cluster: spec.Cluster,
     api_port: int | None,
     kubeconfig: str,
-    is_copy: bool = False,
+    original: spec.Cluster | None = None,
 ) -> socket.socket:
-    """Make the checks that come before every boot, and return the API's listening socket."""
+    """Make the checks that come before every boot, and return the API's listening socket. A fork has an `original`."""
     from kubette.cluster.access import kubeconfig_file
 
     if kubeconfig and not cluster.by_hand:
@@ -466,13 +466,27 @@ def _prepared(
     host_checks.check_folder(cluster_dir.root.parent)
     check_host(cluster)
     own_python.enter(cluster_dir.python)
+    if original is not None:
+        return host_checks.reserve_api_port_of_fork(cluster.name, original, api_port)
     if api_port == ANY_PORT:
         return host_checks.reserve_any_port(cluster.api_address)
     if api_port is not None:
+        if api_port != cluster.api_port:
+            _check_port_of_relatives(cluster_dir, api_port)
         return host_checks.reserve_api_port(cluster_dir.root.name, api_port, True, cluster.api_address)
-    if is_copy:
-        return host_checks.reserve_port_after(cluster.api_port, cluster.api_address)
     return host_checks.reserve_api_port(cluster_dir.root.name, cluster.api_port, False, cluster.api_address)
+
+
+def _check_port_of_relatives(cluster_dir: layout.Layout, api_port: int) -> None:
+    """Refuse the port of a stopped fork or original. Its context would lead here, and TLS would not notice."""
+    from kubette.cluster.access import kubeconfig_owner
+
+    for other, port in host_checks.api_ports(layout.clusters()).items():
+        if port == api_port and kubeconfig_owner.has_same_authority(cluster_dir, other):
+            raise CommandError(
+                f'port {port} belongs to cluster "{other.root.name}", which has the same CA, so kubectl would take '
+                "one cluster for the other; choose another with --api-port"
+            )
 
 
 def interrupt_on_signals() -> None:

@@ -159,7 +159,8 @@ class Cluster(ClusterObjects):
     def fork(self, name: str | None = None, *, api_port: int | None = None) -> Cluster:
         """Copy the cluster as it is now, boot the copy beside it, and return the copy when its nodes are Ready.
 
-        Only disks are copied, so to the copy it is as if all machines had lost power.
+        Only disks are copied, so to the copy it is as if all machines had lost power. It gets its own copy of each
+        writable mount, and new numbers for its host ports and node ports.
         Without a `name` the copy is temporary, as in `create`.
         A copy that does not become ready stays on. The `NotReadyError` has its name, so that you can open it.
         """

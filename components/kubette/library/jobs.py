@@ -76,9 +76,11 @@ def fork(
     progress: Progress,
 ) -> None:
     from kubette.cluster import images, lifecycle
+    from kubette.tools.addons import commands as addons
 
     try:
         lifecycle.fork(source, cluster_dir, changes, progress)
+        addons.adapt_to_fork(cluster_dir)
     finally:  # A copy that is not ready stays too.
         if is_temporary and cluster_dir.exists():
             images.mark_temporary(cluster_dir, cluster_dir.root.name)

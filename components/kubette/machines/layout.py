@@ -105,6 +105,11 @@ class Layout:
         return self.root / "shared-volumes"
 
     @property
+    def forked_mounts(self) -> Path:
+        """Return the directory with a fork's own copies of what its original mounts."""
+        return self.root / "forked-mounts"
+
+    @property
     def shared_mount(self) -> spec.Mount:
         return spec.Mount(str(self.shared_volumes), spec.SHARED_VOLUMES)
 

@@ -213,6 +213,9 @@ class Cluster:
     recorded: Mapping[str, Any] = field(default_factory=dict, compare=False)
     copied_from: tuple[str, ...] = ()  # the inputs of a copy, which it does not need again
     inputs_fingerprint: str = ""
+    forked_at: str = ""  # It is in the cluster's own time, and in the form of an object's timestamps.
+    # A fork's machines get new IDs. These are the ones that they had in its original, and in that one's originals.
+    ancestor_machine_ids: tuple[str, ...] = ()
 
     def __post_init__(self) -> None:
         if any(machine.network != self.machine_network for machine in self.machines):
@@ -322,6 +325,20 @@ class Cluster:
     def is_copy(self) -> bool:
         """Return whether the cluster was made from the files of another one, so that it must run and dial nothing."""
         return bool(self.copied_from)
+
+    @property
+    def is_fork(self) -> bool:
+        return bool(self.forked_at)
+
+    @property
+    def all_mounts(self) -> tuple[Mount, ...]:
+        """Return the cluster's mounts and those of single machines."""
+        return sum((machine.mounts for machine in self.machines), self.mounts)
+
+    @property
+    def all_ports(self) -> tuple[PortMapping, ...]:
+        """Return the cluster's ports and those of single machines."""
+        return sum((machine.ports for machine in self.machines), self.ports)
 
     def refuse_if_copy(self, action: str, advice: str = "") -> None:
         """Raise SpecError in a copy. `action` is what could run the original's pods, or needs a node that does."""
@@ -471,6 +488,8 @@ class Cluster:
             "swapped": {name: asdict(program) for name, program in self.swapped.items()},
             "copiedFrom": list(self.copied_from),
             "inputsFingerprint": self.inputs_fingerprint,
+            "forkedAt": self.forked_at,
+            "ancestorMachineIDs": list(self.ancestor_machine_ids),
             "machines": [machine.to_json() for machine in self.machines],
         }
 
@@ -513,6 +532,8 @@ def from_json(data: dict[str, Any]) -> Cluster:
             swapped=_programs_from_json(data.get("swapped", {})),
             copied_from=tuple(data.get("copiedFrom", ())),
             inputs_fingerprint=data.get("inputsFingerprint", ""),
+            forked_at=data.get("forkedAt", ""),
+            ancestor_machine_ids=tuple(data.get("ancestorMachineIDs", ())),
         )
     except (KeyError, TypeError, ValueError) as error:
         raise SpecError(f"cluster.json is not readable: missing or wrong {error}") from error

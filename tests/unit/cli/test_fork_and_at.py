@@ -1,16 +1,22 @@
 """What `kubette fork` and `kubette at` decide and refuse without a cluster."""
 
+import dataclasses
+import os
+import shutil
+import socket
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
 from kubette.cli import __main__ as cli
 from kubette.cli import at
-from kubette.cluster import cluster_copy, lifecycle
+from kubette.cluster import cluster_copy, fork_ports, host_checks, lifecycle
 from kubette.cluster.errors import CommandError
 from kubette.cluster.progress import Progress
 from kubette.cluster.provision import leader_leases
-from kubette.machines import layout, spec
+from kubette.machines import attachments, layout, os_errors, spec
+from kubette.machines.host import ownership
 from kubette.machines.supervision import image_users
 from kubette.oci import index, store
 from kubette.tools.at import paths
@@ -109,3 +115,72 @@ def test_a_copy_that_fails_says_why_and_leaves_no_half(original: layout.Layout) 
     with pytest.raises(CommandError, match=r'cannot copy cluster "kubette": cannot read .*index'):
         lifecycle.fork(original, copy, {}, Progress())
     assert not copy.root.exists()
+
+
+def with_mounts(original: layout.Layout, *mounts: str) -> None:
+    original.save(dataclasses.replace(original.load(), mounts=tuple(map(attachments.parse_mount, mounts))))
+
+
+def forked(original: layout.Layout, name: str) -> dict[str, Path]:
+    """Copy the disks for a fork, and return the host path of each of its mounts."""
+    fork_dir = layout.of(name)
+    ownership.claim(fork_dir.root)
+    fork_dir.save(cluster_copy.copy_for_fork(original, fork_dir, Progress()))
+    return {mount.machine_path: Path(mount.host_path) for mount in fork_dir.load().all_mounts}
+
+
+def test_a_fork_shares_only_what_it_cannot_change(original: layout.Layout, tmp_path_factory) -> None:
+    host = tmp_path_factory.mktemp("host")
+    for name in ("one/data/inner", "two/data", "docs"):
+        (host / name).mkdir(parents=True)
+        (host / name / "file").write_text(name)
+    (host / "link").symlink_to("one/data")
+    os.mkfifo(host / "pipe")
+    with_mounts(
+        original,
+        f"{host}/one/data:/one",
+        f"{host}/link/inner:/inner:ro",
+        f"{host}/docs:/docs:ro",
+        f"{host}/pipe:/pipe",
+        "/proc/sys:/settings",
+    )
+    machine = dataclasses.replace(original.load().machines[0], mounts=(spec.Mount(f"{host}/two/data", "/two"),))
+    original.save(dataclasses.replace(original.load(), machines=(machine,)))
+
+    for source, name in ((original, "fork"), (layout.of("fork"), "second")):
+        paths = forked(source, name)
+        own = {target for target, path in paths.items() if path.is_relative_to(layout.of(name).root)}
+        assert own == {"/one", "/two", "/inner"}
+        assert paths["/inner"] == paths["/one"] / "inner"
+        assert [(paths[each] / "file").read_text() for each in ("/inner", "/two")] == ["one/data/inner", "two/data"]
+
+
+def test_a_mount_that_cannot_be_copied_is_refused_with_its_cause(
+    original: layout.Layout, tmp_path_factory, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    with_mounts(original, f"{original.root.parent.parent}:/home")
+    with pytest.raises(CommandError, match=r"it holds the fork itself; .* mount it with :ro"):
+        forked(original, "fork")
+    large = tmp_path_factory.mktemp("large")
+    (large / "file").write_bytes(b"x" * (2 << 20))
+    with_mounts(original, f"{large}:/data")
+    free = os_errors.FREE_BYTES_MIN + (1 << 20)
+    monkeypatch.setattr(shutil, "disk_usage", lambda _: SimpleNamespace(total=1 << 40, free=free))
+    with pytest.raises(CommandError, match=f"{large} does not fit into the"):
+        forked(original, "fork")
+
+
+@pytest.mark.parametrize(("offset", "said"), [(0, 'belongs to cluster "kubette"'), (256, "addresses of the original")])
+def test_a_fork_gets_no_api_port_by_which_it_would_pass_for_the_original(original, offset: int, said: str) -> None:
+    with pytest.raises(CommandError, match=said):
+        host_checks.reserve_api_port_of_fork("fork", original.load(), original.load().api_port + offset)
+
+
+def test_a_fork_takes_no_host_port_of_a_stopped_cluster_or_of_a_program(original: layout.Layout) -> None:
+    with socket.create_server(("127.0.0.1", 0)) as program:
+        busy = program.getsockname()[1]
+        texts = (f"{busy - 10000}:80", f"{busy - 10000}:53/udp", "1080:80", "11080:81")
+        original.save(dataclasses.replace(original.load(), ports=tuple(map(attachments.parse_port, texts))))
+        tcp, udp, *others = fork_ports.with_own_host_ports(original.load()).ports
+    assert tcp.host_port == udp.host_port not in (busy, busy - 10000)
+    assert list(map(str, others)) == ["21080:80", "31080:81"]

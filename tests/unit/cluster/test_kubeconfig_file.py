@@ -79,18 +79,3 @@ def test_the_context_that_kubectl_uses_is_that_of_the_first_file_that_names_one(
     assert kubeconfig_file.current_context({"KUBECONFIG": f"{tmp_path}/a:{tmp_path}/missing:{tmp_path}/b"}) == "prod"
     assert kubeconfig_file.current_context({"KUBECONFIG": f"{tmp_path}/a"}) == ""
     assert kubeconfig_file.current_context({"KUBECONFIG": f"{tmp_path}/stale"}) == ""
-
-
-def test_the_last_other_cluster_of_ours_becomes_current_when_the_current_one_goes() -> None:
-    def config(*names: str) -> dict[str, object]:
-        entries = [{"name": name} for name in names]
-        return {"clusters": entries, "users": entries, "contexts": entries, "current-context": names[-1]}
-
-    assert (
-        kubeconfig_file.without(config("production", "kubette", "kubette-ha"), "kubette-ha")["current-context"]
-        == "kubette"
-    )
-    # somebody else's: never unasked
-    assert kubeconfig_file.without(config("production", "kubette-ha"), "kubette-ha")["current-context"] == ""
-    assert kubeconfig_file.without(config("kubette", "kubette-a", "kubette-b"), "kubette-b")["current-context"] == ""
-    assert kubeconfig_file.without(config("kubette-ha", "production"), "kubette-ha")["current-context"] == "production"

@@ -53,6 +53,13 @@ def current_context(environ: dict[str, str]) -> str:
     )
 
 
+def current_cluster(environ: dict[str, str]) -> str:
+    """Return the name of the cluster entry that kubectl uses. The user may have made a context of any name for it."""
+    name = current_context(environ)
+    contexts = (kubeconfig_owner.entry(read(path), "context", name) for path in all_paths(environ))
+    return str(next(filter(None, contexts), {}).get("cluster", ""))
+
+
 def for_host(admin: dict[str, Any], context: str, api_port: int) -> dict[str, Any]:
     """Return admin.conf for the host, with the loopback port and the cluster's own names."""
     cluster = dict(admin["clusters"][0]["cluster"]) | {"server": f"https://127.0.0.1:{api_port}"}
@@ -119,13 +126,12 @@ def _with_user_settings(current: dict[str, Any], addition: dict[str, Any]) -> di
 
 
 def without(current: dict[str, Any], context: str, sections: Iterable[str] = SECTIONS) -> dict[str, Any]:
-    """Return `current` without our entries. If they were current, a sole other context of ours takes over."""
+    """Return `current` without the entries of this name. If that was the current context, none is."""
     result = dict(current)
     for section in sections:
         result[section] = [e for e in current.get(section) or [] if e.get("name") != context]
     if current.get("current-context") == context and not kubeconfig_owner.entry(result, "context", context):
-        ours = [e["name"] for e in result.get("contexts") or [] if e.get("name", "").partition("-")[0] == "kubette"]
-        result["current-context"] = ours[0] if len(ours) == 1 else ""
+        result["current-context"] = ""
     return result
 
 
@@ -247,13 +253,19 @@ def _check_free(paths: list[Path], cluster_dir: layout.Layout | None, name: str,
         )
 
 
-def add(path: Path, addition: dict[str, Any], cluster_dir: layout.Layout | None = None) -> None:
+def add(
+    path: Path, addition: dict[str, Any], cluster_dir: layout.Layout | None = None, *, selects: bool = True
+) -> None:
     """Add a cluster's entries, or refuse like `check_free`. By default, the cluster is looked up in the home."""
     name = addition["current-context"]
     cluster_dir = cluster_dir or kubeconfig_owner.find_cluster(addition, name)
     with locked(path):
         _check_free([path], cluster_dir, name, addition)
-        write(path, kubeconfig_owner.marked(merged(read(path), addition), name, cluster_dir))
+        before = read(path)
+        config = merged(before, addition)
+        if not selects:
+            config["current-context"] = before.get("current-context", "")
+        write(path, kubeconfig_owner.marked(config, name, cluster_dir))
 
 
 def path_to_renew(cluster_dir: layout.Layout, environment: dict[str, str]) -> str:
@@ -280,7 +292,31 @@ def remove_cluster(path: Path, cluster_dir: layout.Layout) -> None:
     current = read(path)
     if _without_cluster(current, cluster_dir) != current:
         with locked(path):
-            write(path, _without_cluster(read(path), cluster_dir))
+            current = read(path)
+            remaining = _without_cluster(current, cluster_dir)
+            if remaining.get("current-context") != current.get("current-context"):
+                remaining["current-context"] = _next_context(path, remaining, current["current-context"])
+            write(path, remaining)
+
+
+def _next_context(path: Path, remaining: dict[str, Any], removed: str) -> str:
+    """Return the current context of a file that has lost its own. It must not lead a script to a surprising cluster."""
+    own = kubeconfig_owner.own_contexts(remaining)
+    if len(own) == 1:
+        ((name, cluster),) = own.items()
+        if not cluster.is_copy and not cluster.is_fork:
+            return name
+    # If this file named no context, kubectl would take that of a later file, which may be production's.
+    paths = [each.absolute() for each in all_paths(dict(os.environ))]
+    later = paths[paths.index(path.absolute()) + 1 :] if path.absolute() in paths else []
+    return removed if any(map(_may_name_context, later)) else ""
+
+
+def _may_name_context(path: Path) -> bool:
+    try:
+        return bool(read(path).get("current-context"))
+    except CommandError:
+        return True
 
 
 def _without_cluster(config: dict[str, Any], cluster_dir: layout.Layout) -> dict[str, Any]:

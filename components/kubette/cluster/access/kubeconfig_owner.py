@@ -7,6 +7,7 @@ their certificates.
 """
 
 import base64
+import contextlib
 import copy
 import hashlib
 import json
@@ -77,6 +78,31 @@ def find_cluster(config: dict[str, object], name: str) -> layout.Layout | None:
         if _is_same_cluster(config, own_config(cluster_dir), name):
             return cluster_dir
     return None
+
+
+def own_contexts(config: dict[str, object]) -> dict[str, spec.Cluster]:
+    """Return the contexts that kubette has written and that still lead to their clusters, by name."""
+    found = {}
+    for name in (str(each.get("name")) for each in _mappings(config.get("contexts"))):
+        cluster = entry(config, "cluster", name)
+        mark = _valid_mark(cluster, name)
+        # The servers that take over an export have the same CA, so the address must be ours too.
+        has_our_server = mark.get("server-digest") == _digest(cluster.get("server"))
+        if has_our_server and mark.get("directory") and entry(config, "context", name).get("cluster") == name:
+            with contextlib.suppress(OSError, spec.SpecError):  # The cluster is gone or damaged.
+                found[name] = layout.Layout(Path(str(mark["directory"]))).load()
+    return found
+
+
+def has_same_authority(one: layout.Layout, other: layout.Layout) -> bool:
+    """Return whether kubectl would take either cluster for the other, as it does a fork for its original."""
+    first, second = (_authorities(own_config(each)) for each in (one, other))
+    return not first.isdisjoint(second)
+
+
+def _authorities(config: dict[str, object]) -> set[object]:
+    names = [str(each.get("name")) for each in _mappings(config.get("clusters"))]
+    return {entry(config, "cluster", name).get(_CA) for name in names} - {None}
 
 
 def judge(config: dict[str, object], name: str, cluster_dir: layout.Layout | None, own: dict[str, object]) -> Verdict:

@@ -23,6 +23,7 @@ from kubette.machines import layout, spec
 from kubette.machines.host import ownership
 from kubette.machines.isolation import processes
 from kubette.tools import host_view
+from kubette.tools.addons import commands as addons
 from kubette.tools.checkpoints import in_place, recording
 from kubette.tools.snapshots import backup
 
@@ -65,6 +66,7 @@ def start(cluster_dir: layout.Layout, config: ClusterConfig, states: prepared.St
 def start_copy(source: layout.Layout, cluster_dir: layout.Layout) -> None:
     """Boot a copy of a test's cluster."""
     lifecycle.fork(source, cluster_dir, {"api_port": ANY_PORT}, _silent())
+    addons.adapt_to_fork(cluster_dir)
     _wait_serving(cluster_dir, may_stall=True)
 
 

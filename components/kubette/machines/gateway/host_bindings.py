@@ -53,6 +53,7 @@ class Destination:
     fallback: "Destination | None" = None  # It gets the connections that no machine accepts.
     family: Family | None = None  # A Service may lack the cluster's primary family.
     excluded_nodes: frozenset[str] = frozenset()  # Their `port` is not used, whatever `machines` says.
+    is_inherited: bool = False  # The binding belongs to this fork's original, so only a substitute may be opened.
 
     def admits(self, client: str) -> bool:
         if not self.source_ranges:
@@ -115,12 +116,13 @@ def _binding(mapping: spec.PortMapping) -> Binding:
     return Binding(mapping.address, mapping.host_port, mapping.protocol)
 
 
-def substitutes(binding: Binding, wanted: Collection[Binding]) -> Iterator[int]:
+def substitutes(binding: Binding, wanted: Collection[Binding], is_inherited: bool = False) -> Iterator[int]:
     """Yield the ports to try when a binding's own port cannot be opened.
 
     They follow from the port, so that a restart gives the same one. Ports that are `wanted` themselves are left out.
     """
-    is_low = binding.port < FIRST_UNPRIVILEGED_PORT
+    # An ordinary user's original has the usual substitute of a low port.
+    is_low = binding.port < FIRST_UNPRIVILEGED_PORT and not is_inherited
     first = binding.port + (LOW_PORT_OFFSET if is_low else SUBSTITUTE_STEP)
     for port in range(first, 1 << 16, SUBSTITUTE_STEP):
         substitute = replace(binding, port=port)

@@ -82,30 +82,36 @@ class HostListeners:
             self._listeners[binding] = listener
 
     async def _open(self, listener: Listener, wanted: Collection[Binding]) -> None:
-        binding = listener.binding
-        try:
-            await self._listen(listener, binding.port)
-        except OSError as error:
-            await self._note_failure(listener, error)
-        else:
-            listener.error = ""
-            log.info("Opened host port", address=binding.address, port=binding.port, protocol=binding.protocol)
+        is_inherited = listener.destination.is_inherited
+        if is_inherited:
+            listener.error = "it belongs to the cluster from which this one was forked"
+        elif await self._maybe_open_own_port(listener):
             return
         # A node port has no substitute: its number is all that a client knows of it.
         if listener.forwarder is not None or listener.destination.purpose == host_bindings.NODE_PORT:
             return
-        for port in host_bindings.substitutes(binding, wanted):
+        for port in host_bindings.substitutes(listener.binding, wanted, is_inherited):
             try:
                 await self._listen(listener, port)
             except OSError:
                 continue
             return
 
+    async def _maybe_open_own_port(self, listener: Listener) -> bool:
+        binding = listener.binding
+        try:
+            await self._listen(listener, binding.port)
+        except OSError as error:
+            await self._note_failure(listener, error)
+            return False
+        listener.error = ""
+        log.info("Opened host port", address=binding.address, port=binding.port, protocol=binding.protocol)
+        return True
+
     async def _listen(self, listener: Listener, port: int) -> None:
         binding = Binding(listener.binding.address, port, listener.binding.protocol)
-        is_shared = self._shares_port(listener, port)
-        loop = asyncio.get_running_loop()
-        sock = await loop.run_in_executor(self._host_side, _bind, binding, is_shared)
+        bind = _bind_own_address if listener.destination.purpose == host_bindings.LOAD_BALANCER_PORT else _bind
+        sock = await asyncio.get_running_loop().run_in_executor(self._host_side, bind, binding)
         await _close(listener)  # its substitute
         listener.open_port = sock.getsockname()[1]
         kind = forwarding.TcpForwarder if binding.protocol == "TCP" else forwarding.UdpForwarder
@@ -115,16 +121,6 @@ class HostListeners:
             admits=lambda client: listener.destination.admits(client),
         )
         await listener.forwarder.start(sock)
-
-    def _shares_port(self, listener: Listener, port: int) -> bool:
-        """Return whether this is a Service's own address, and this cluster has the same port open on every address."""
-        if listener.destination.purpose != host_bindings.LOAD_BALANCER_PORT:
-            return False
-        for other in self._listeners.values():
-            is_same_port = other.open_port == port and other.binding.protocol == listener.binding.protocol
-            if is_same_port and other.binding.address == ANY_ADDRESS:
-                return True
-        return False
 
     async def _note_failure(self, listener: Listener, error: OSError) -> None:
         binding = listener.binding
@@ -154,7 +150,20 @@ async def _close(listener: Listener) -> None:
         await listener.forwarder.close()
 
 
-def _bind(binding: Binding, is_shared: bool) -> socket.socket:
+def _bind_own_address(binding: Binding) -> socket.socket:
+    """Listen on a Service's own address, even if a cluster has that port open on every address.
+
+    That may be this cluster, or the original of this fork, which would otherwise get the Service's connections.
+    """
+    try:
+        return _bind(binding)
+    except OSError as error:
+        if error.errno != errno.EADDRINUSE:
+            raise
+    return _bind(binding, is_shared=True)
+
+
+def _bind(binding: Binding, is_shared: bool = False) -> socket.socket:
     """Open a listening socket. This must run in the thread that stayed in the host's network."""
     family = ip_family.of(binding.address).number
     is_tcp = binding.protocol == "TCP"

@@ -13,6 +13,7 @@ DIRECTORIES = (
     "clock",
     "copying",
     "foreign-programs",
+    "forked-mounts",
     "guard",
     "kubectl-cache",
     "logs",

@@ -35,7 +35,7 @@ class TreeCopy:
         target.mkdir(mode=0o700)
         self._settled_before_ns = target.stat().st_ctime_ns - TIME_GRAIN_NS
         self._copied: dict[str, tuple[int, int]] = {}  # maps each path to its inode and ctime when it was copied
-        self._first_names: dict[int, str] = {}
+        self._first_names: dict[tuple[int, int], str] = {}  # by device and inode
         self._is_draft = False
         self._distrusted: Collection[int] = ()
 
@@ -87,11 +87,12 @@ class TreeCopy:
                 self._folder(inner, copy, f"{path}/")
             return
         stamp = (found.st_ino, found.st_ctime_ns)
+        identity = (found.st_dev, found.st_ino)  # A directory of the host may have other file systems below it.
         if not is_present or self._copied.pop(path, None) != stamp or found.st_ino in self._distrusted:
             if is_present:
                 _remove(target, name)
-            if found.st_ino in self._first_names:
-                os.link(self._target / self._first_names[found.st_ino], name, dst_dir_fd=target, follow_symlinks=False)
+            if identity in self._first_names:
+                os.link(self._target / self._first_names[identity], name, dst_dir_fd=target, follow_symlinks=False)
             elif stat.S_ISREG(found.st_mode):
                 _copy_file(source, target, name, self._on_copied)
             elif stat.S_ISSOCK(found.st_mode):
@@ -99,9 +100,15 @@ class TreeCopy:
             else:
                 _copy_special(source, target, name, found)
         if found.st_nlink > 1:
-            self._first_names.setdefault(found.st_ino, path)
+            self._first_names.setdefault(identity, path)
         if found.st_ctime_ns < self._settled_before_ns:
             self._copied[path] = stamp
+
+
+def copy_file(source: Path, directory: Path) -> None:
+    """Copy a single regular file into a directory, as faithfully as `TreeCopy` does."""
+    with opened(source.parent, os.O_PATH | os.O_CLOEXEC) as old, opened(directory, os.O_PATH | os.O_CLOEXEC) as new:
+        _copy_file(old, new, source.name, lambda _: None)
 
 
 @contextlib.contextmanager

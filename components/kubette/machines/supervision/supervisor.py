@@ -141,8 +141,7 @@ class Supervisor:
         )
         root_tree.write_units(self._layout.units)
         host_packages.write_layer(self._layout.programs)
-        mounts = sum((machine.mounts for machine in self._cluster.machines), self._cluster.mounts)
-        usr_layers.prepare(self._layout.programs, [mount.machine_path for mount in mounts])
+        usr_layers.prepare(self._layout.programs, [mount.machine_path for mount in self._cluster.all_mounts])
         self._cgroup = (cgroups.make_with_controllers if self._cluster.has_containerd else cgroups.make)(
             self._cluster.name
         )

@@ -10,7 +10,7 @@ from kubette.program_options.kube_apiserver.auth_options import AuthOptions
 ADDRESS_TYPES = ("Hostname", "InternalDNS", "InternalIP", "ExternalDNS", "ExternalIP")
 
 _SERVICE_RANGE = "10.0.0.0/24"
-_NODE_PORTS = "30000-32767"
+NODE_PORTS = "30000-32767"
 
 
 def _advertise_address(text: str) -> str:
@@ -21,7 +21,7 @@ def _advertise_address(text: str) -> str:
 
 def _node_ports(text: str) -> str:
     """Return any form of a range as FIRST-LAST. Port 0 is left out, because a Service uses it to ask for any port."""
-    ports = addresses.parse_port_range(text.strip() or _NODE_PORTS)
+    ports = addresses.parse_port_range(text.strip() or NODE_PORTS)
     if ports[-1] == 0:
         raise ValueError("the range has no port above 0")
     return f"{max(ports[0], 1)}-{ports[-1]}"
@@ -240,7 +240,7 @@ class Options(AuditOptions, AuthOptions, ComponentOptions, ProfilingOptions):
         kind="string",
     )
     service_node_port_range: str = option.custom(
-        _NODE_PORTS,
+        NODE_PORTS,
         _node_ports,
         "The ports that a Service may open on the nodes, as FIRST-LAST. Widen it if you need a nodePort outside it.",
         kind="portRange",

@@ -158,6 +158,13 @@ def disable(cluster_dir: layout.Layout, name: str, timeout_s: float) -> None:
         raise operation.failure
 
 
+def adapt_to_fork(fork_dir: layout.Layout) -> None:
+    """Change what the add-ons of a new fork still say about the original."""
+    fork = fork_dir.load()
+    if not fork.is_copy and not fork.by_hand:
+        _run(fork_dir, "announce the fork's registry", registry.announce_in_fork)
+
+
 def _count_intact(cluster_dir: layout.Layout, name: str, verb: str = "read") -> int:
     all_objects = _IMPLEMENTATIONS[name].all_objects
     return _run(

@@ -11,10 +11,10 @@ from kubette.cluster.access import on_machines
 from kubette.cluster.errors import CommandError
 from kubette.machines import attachments
 from kubette.machines.host import port_holder
-from kubette.stdx import ip_family
+from kubette.stdx import ip_family, polling
 from kubette.tools.addons import objects
 from kubette.tools.addons.addon import Addon, Request
-from kubette.tools.addons.site import Site
+from kubette.tools.addons.site import POLL_S, Site
 
 ADDON = Addon(
     name="registry",
@@ -36,11 +36,24 @@ async def enable(site: Site, request: Request) -> list[str]:
     await objects.apply(site.client, objects.read("registry", image=request.image or ADDON.image, port=port))
     where = await site.wait_serving(ADDON, port, request.timeout_s)
     host = ip_family.host_port(where.host, where.port)
+    await _announce(site, host, port)
+    return [f"The registry is at {host}. Push an image as {host}/app:dev, and use the same name in pods."]
+
+
+async def announce_in_fork(site: Site) -> None:
+    """Tell tools and containerd of the fork's own port, because they would push to the original's registry."""
+    port = _port_of(await site.service(ADDON))
+    if not port:
+        return
+    where = await polling.until(lambda: site.host_port(ADDON, port), COMMAND_TIMEOUT_S, POLL_S)
+    await _announce(site, ip_family.host_port(where.host, where.port) if where else "", port)
+
+
+async def _announce(site: Site, host: str, port: int) -> None:
     service = await site.service(ADDON)
-    if site.cluster.has_containerd and service is not None:
+    if site.cluster.has_containerd and host and service is not None:
         _point_containerd(site, host, f"http://{ip_family.host_port(service['spec']['clusterIP'], port)}")
     await objects.apply(site.client, _hosting(site, host, port))
-    return [f"The registry is at {host}. Push an image as {host}/app:dev, and use the same name in pods."]
 
 
 async def disable(site: Site, timeout_s: float) -> None:

@@ -41,7 +41,8 @@ def wanted(
                 continue
             destination = dataclasses.replace(_destination(service, port, slices), excluded_nodes=excluded_nodes)
             found[Binding(plan.address_of(service), port["port"], protocol)] = destination
-            shared = dataclasses.replace(destination, purpose=host_bindings.SHARED_PORT)
+            is_inherited = cluster.is_fork and _age(service)[0] <= cluster.forked_at
+            shared = dataclasses.replace(destination, purpose=host_bindings.SHARED_PORT, is_inherited=is_inherited)
             found.setdefault(Binding(cluster.listen_address, port["port"], protocol), shared)
     return found
 

@@ -117,6 +117,8 @@ class ServiceController:
         except plan.NoAddressError as error:
             message = f"Error syncing load balancer: failed to ensure load balancer: {error}"
             self._tell(service, events.WARNING, "SyncLoadBalancerFailed", message)
+            if plan.address_of(service) and not plan.address_of(service, self._block):
+                await self._clear_address(service)  # In a fork, that address leads to the original.
             raise NotYetError(message) from error
         if plan.FINALIZER not in meta.finalizers(service):
             await self._set_finalizers(service, [*meta.finalizers(service), plan.FINALIZER])
@@ -138,13 +140,16 @@ class ServiceController:
     async def _clean_up(self, service: k8s.Service) -> None:
         if plan.address_of(service) and meta.finalizers(service) != [plan.FINALIZER]:
             # Another finalizer keeps the Service, so its address and ports must be given up here.
-            version = service["metadata"]["resourceVersion"]
-            patch = {"metadata": {"resourceVersion": version}, "status": {"loadBalancer": {"ingress": None}}}
-            await self._patch(service, patch, "status")
+            await self._clear_address(service)
             return
         await self._set_finalizers(service, [each for each in meta.finalizers(service) if each != plan.FINALIZER])
         self._tell(service, events.NORMAL, "DeletingLoadBalancer", "Deleting load balancer")
         self._tell(service, events.NORMAL, "DeletedLoadBalancer", "Deleted load balancer")
+
+    async def _clear_address(self, service: k8s.Service) -> None:
+        version = service["metadata"]["resourceVersion"]
+        patch = {"metadata": {"resourceVersion": version}, "status": {"loadBalancer": {"ingress": None}}}
+        await self._patch(service, patch, "status")
 
     async def _set_finalizers(self, service: k8s.Service, finalizers: list[str]) -> None:
         version = service["metadata"]["resourceVersion"]
