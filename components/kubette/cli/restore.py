@@ -5,7 +5,7 @@ from kubette.cluster import lifecycle
 from kubette.cluster.progress import Progress
 from kubette.component_base.cli import option
 from kubette.component_base.cli.flags import FlagSet
-from kubette.tools.snapshots import origin, restore
+from kubette.tools.snapshots import restore
 
 USAGE = "kubette restore [FILE]"
 
@@ -13,6 +13,9 @@ USAGE = "kubette restore [FILE]"
 class Options(common_flags.ClusterOptions):
     yes: bool = option.boolean(False, "Do not ask.", shorthand="y")
     dry_run: bool = option.boolean(False, "Print what would be lost and the steps, but change nothing.")
+    allow_foreign: bool = option.boolean(
+        False, "Accept a snapshot that may be another cluster's, and run its pods with its Secrets."
+    )
 
 
 def flags() -> FlagSet:
@@ -20,17 +23,18 @@ def flags() -> FlagSet:
     return common_flags.flag_set("restore", description, positional=True, options=Options)
 
 
+def discards(options: Options) -> bool:
+    return not options.dry_run
+
+
 def run(options: Options) -> int:
     lifecycle.interrupt_on_signals()
     words = common_flags.arguments(options, USAGE, 0, 1)
 
-    def confirm(whose: origin.Origin = origin.Origin.OWN) -> bool:
-        return options.yes or questions.agreed(origin.question(whose, options.name))
-
     request = restore.Request(
         file=words[0] if words else None,
         dry_run=options.dry_run,
-        confirm=confirm,
-        confirm_other=confirm,
+        confirm=lambda: options.yes or questions.agreed(f'Restore cluster "{options.name}"?'),
+        allow_foreign=options.allow_foreign,
     )
     return 0 if restore.run(lifecycle.locate(options.name), request, Progress()) else 1

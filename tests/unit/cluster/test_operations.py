@@ -122,6 +122,13 @@ def test_a_second_operation_names_the_first_and_does_not_wait_for_ever(cluster_d
     assert output.getvalue().startswith('Waiting for "kubette touch"')
 
 
+def test_a_restore_that_version_0_2_has_left_unfinished_can_be_resumed(cluster_dir):
+    arguments = {"snapshot": "/s.db", "identity": "7", "keys": 1, "was_serving": True, "whose": "own", "uid": "u"}
+    journal.write(cluster_dir, [journal.Entry("restore", "restore /s.db", arguments, done=("prepare",))])
+    (entry,) = journal.read(cluster_dir)
+    assert operation.resumed(entry, cluster_dir, Progress()).command() == "restore /s.db"
+
+
 def test_the_records_of_format_1_move_into_the_journal_once(cluster_dir):
     cluster_dir.save(dataclasses.replace(cluster_dir.load(), joined=("controlplane", "node01"), leaving=("node01",)))
     former = {"identity": "7", "snapshot": "/s.db", "keys": 1, "done": ["restore", "stop-apiserver"]}

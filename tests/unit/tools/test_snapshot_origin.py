@@ -1,4 +1,4 @@
-"""Whose snapshot it is: the decision, the marks in etcd's values, and the warning."""
+"""Whose snapshot it is: the decision, the marks in etcd's values, and the refusal."""
 
 import base64
 import json
@@ -14,7 +14,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from kubette.apimachinery import protobuf_encoding
 from kubette.tools.doctor import pki
 from kubette.tools.snapshots import marks, origin
-from kubette.tools.snapshots.origin import Marks, Origin, Restored
+from kubette.tools.snapshots.origin import Marks, Origin
 
 NONE: frozenset[str] = frozenset()
 OURS = Marks("ours", frozenset({"ca", "front-proxy"}), frozenset({"controlplane"}), frozenset({"id"}))
@@ -23,7 +23,8 @@ NEIGHBOUR = replace(PRODUCTION, nodes=OURS.nodes, machine_ids=frozenset({"their 
 ENCRYPTED = Marks("digest", nodes=OURS.nodes)
 DOWN = replace(OURS, uid="")
 ROTATED = replace(OURS, authorities=frozenset({"new"}))
-FORK = replace(OURS, machine_ids=frozenset({"new id"}))
+FORK = replace(OURS, machine_ids=frozenset({"new id", "id"}))
+COPY = Marks("theirs", frozenset({"the copy's ca"}))
 
 CASES = {
     "own": (OURS, OURS, Origin.OWN),
@@ -43,6 +44,15 @@ CASES = {
     "no nodes and another CA": (replace(PRODUCTION, nodes=NONE), OURS, Origin.FOREIGN),
     "no nodes and another CA, etcd down": (replace(PRODUCTION, nodes=NONE), DOWN, Origin.UNKNOWN),
     "our CA on other servers": (replace(PRODUCTION, authorities=OURS.authorities), OURS, Origin.UNKNOWN),
+    "the servers that took over our export": (
+        replace(OURS, nodes=PRODUCTION.nodes, machine_ids=NONE),
+        OURS,
+        Origin.UNKNOWN,
+    ),
+    "our fork": (replace(OURS, machine_ids=frozenset({"new id"})), OURS, Origin.UNKNOWN),
+    "a copy's own": (replace(NEIGHBOUR, authorities=COPY.authorities), COPY, Origin.OWN),
+    "a copy's original": (NEIGHBOUR, COPY, Origin.FOREIGN),
+    "a copy's, in an ordinary cluster": (replace(NEIGHBOUR, authorities=COPY.authorities), OURS, Origin.FOREIGN),
     "encrypted, etcd down": (ENCRYPTED, DOWN, Origin.UNKNOWN),
     "no Kubernetes, etcd down": (Marks(), DOWN, Origin.UNKNOWN),
 }
@@ -51,13 +61,6 @@ CASES = {
 @pytest.mark.parametrize(("snapshot", "cluster", "expected"), CASES.values(), ids=CASES)
 def test_the_evidence_decides_whose_snapshot_it_is(snapshot: Marks, cluster: Marks, expected: Origin) -> None:
     assert origin.decide(snapshot, cluster) is expected
-
-
-def test_restored_data_stays_foreign_after_this_cluster_has_written_its_marks_into_it() -> None:
-    history = [Restored("theirs", Origin.FOREIGN, "/prod.db", "")]
-    taken_over = replace(OURS, uid="theirs")
-    assert origin.decide(taken_over, taken_over, history) is Origin.FOREIGN
-    assert origin.decide(OURS, taken_over, history) is Origin.OWN
 
 
 def response(key: str, value: bytes) -> str:
@@ -98,17 +101,16 @@ def test_an_unreadable_namespace_is_known_by_its_bytes(value: bytes) -> None:
     assert read(value).uid != read(value + b" ").uid
 
 
-def test_the_warning_names_a_few_nodes_and_quotes_the_file() -> None:
+def test_the_refusal_names_a_few_nodes_and_quotes_the_file() -> None:
     file = "/tmp/it's $HOME.db"
     nodes = frozenset({"a\x1b[2J", *(f"server{index}" for index in range(500))})
-    lines = origin.warning(Origin.FOREIGN, file, Marks(nodes=nodes)).split("\n")
-    assert lines[0].startswith(f"warning: {file} is a snapshot of another cluster.")
+    lines = origin.refusal(Origin.FOREIGN, file, Marks(nodes=nodes)).split("\n")
+    assert lines[0].startswith(f"cannot restore {file}: it is a snapshot of another cluster.")
     assert "server0" in lines[0]
     assert lines[0].isprintable()
     assert len(lines[0]) < 200
-    assert shlex.split(lines[-1]) == ["kubette", "up", "--name", "copy", "--from", file]
+    assert shlex.split(lines[-2]) == ["kubette", "up", "--name", "copy", "--from", file]
 
 
 def test_a_doubt_is_worded_as_a_doubt() -> None:
-    assert origin.warning(Origin.UNKNOWN, "/a.db", Marks()).startswith("warning: kubette cannot tell whether /a.db is")
-    assert "may be another cluster's" in origin.question(Origin.UNKNOWN, "dev")
+    assert origin.refusal(Origin.UNKNOWN, "/a.db", Marks()).startswith("cannot restore /a.db: kubette cannot tell")

@@ -282,7 +282,7 @@ class FakeMachines:
     """Three members with one more key than the snapshot. A script fails if it asks a member that does not respond."""
 
     def __init__(self, responding: set[str]) -> None:
-        self.cluster = SimpleNamespace(style="kubeadm", servers=[], nodes=[], etcd_members=[])
+        self.cluster = SimpleNamespace(style="kubeadm", servers=[], nodes=[], ancestor_machine_ids=(), is_copy=False)
         self.responding = responding
         self.restored: list[str] = []
 
@@ -318,10 +318,10 @@ class FakeMachines:
         pass
 
 
-def restore_on(machines: FakeMachines, directory: Path, **recorded) -> restore.Restore:
+def restore_on(machines: FakeMachines, directory: Path, allow_foreign: bool = True, **recorded) -> restore.Restore:
     snapshot = directory / "snapshot.db"
     snapshot.touch()
-    request = restore.Request(str(snapshot), dry_run=False, confirm=lambda: True)
+    request = restore.Request(str(snapshot), dry_run=False, confirm=lambda: True, allow_foreign=allow_foreign)
     operation = restore.Restore(layout.Layout(directory), Progress(), str(snapshot), request, **recorded)
     operation._machines = machines
     operation._members = THREE
@@ -346,6 +346,14 @@ def test_a_restore_asks_only_the_members_that_respond_and_restores_all(
     assert said in capsys.readouterr().out.splitlines()
     assert machines.restored == ["cp1", "cp2", "cp3"]
     assert operation.was_serving == bool(responding)
+
+
+def test_a_snapshot_of_unknown_origin_is_refused_although_the_restore_is_confirmed(tmp_path, monkeypatch) -> None:
+    monkeypatch.setattr(shutil, "disk_usage", lambda _: SimpleNamespace(total=1 << 40, free=1 << 40))
+    machines = FakeMachines(set())
+    with pytest.raises(CommandError, match="cannot tell whether it is a snapshot of another cluster"):
+        restore_on(machines, tmp_path, allow_foreign=False).steps()["prepare"]()
+    assert machines.restored == []
 
 
 @pytest.mark.parametrize(

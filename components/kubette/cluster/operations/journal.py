@@ -13,6 +13,7 @@ from typing import Any
 
 from kubette.machines import layout, spec
 from kubette.stdx import files
+from kubette.stdx.mappings import without_keys
 
 # Format 1 recorded a restore in a file of its own, with finer steps. These are the last ones of today's steps.
 _FORMER_RESTORE_FILE = "restore.json"
@@ -78,6 +79,8 @@ def write(cluster_dir: layout.Layout, entries: Sequence[Entry]) -> None:
 
 def _entry(fields: dict[str, Any]) -> Entry:
     entry = Entry(**fields)
+    if entry.kind == "restore":  # Version 0.2.0 also recorded whose snapshot it is.
+        entry = dataclasses.replace(entry, arguments=without_keys(entry.arguments, ("whose", "uid")))
     return dataclasses.replace(entry, steps=tuple(entry.steps), done=tuple(entry.done))
 
 

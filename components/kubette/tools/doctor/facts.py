@@ -18,7 +18,6 @@ from kubette.machines.statuses import GatewayStatus
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import failures
 from kubette.tools.log_check.incidents import Incident
-from kubette.tools.snapshots.origin import Restored
 
 CONTROL_PLANE = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
 HOLLOW_NODES = "hollow-nodes"  # the unit that plays the nodes of a copy
@@ -312,7 +311,6 @@ class Facts:
     kubectl_complaint: str = ""  # why the user's kubectl cannot use the cluster
     stopped: Mapping[str, int] = field(default_factory=dict)  # a process that waits for SIGCONT → its PID on the host
     silent: Mapping[str, str] = field(default_factory=dict)  # a process of kubette → what it has not responded to
-    restored: tuple[Restored, ...] = ()  # the snapshots that were not known to be this cluster's
     client_authorities: tuple[str, ...] = ()  # the keys of the client CAs that API servers have ever published in etcd
     copy: Copy | None = None
     fault_proofs: Mapping[str, str] = field(default_factory=dict)  # a fault in force that has hit → what it has done

@@ -31,7 +31,6 @@ from kubette.tools.doctor.facts import MANIFESTS, Facts, Machine, Need, Outcome,
 from kubette.tools.doctor.failures import Failure, classify
 from kubette.tools.doctor.probes import from_host, from_machines, lists, targets
 from kubette.tools.log_check import reader
-from kubette.tools.snapshots import history
 
 SCRIPT_TIMEOUT_S = 30.0
 # The second round gets what the first has left of the whole time, but enough for a slow computer.
@@ -94,7 +93,6 @@ def gather(cluster_dir: layout.Layout, cluster: spec.Cluster, silent: Collection
         moved_installation=next((path for path in installation if not os.path.exists(path)), ""),
         checks_etcd_version=etcd_support.is_checked(cluster),
         name="" if cluster_dir.root.name == spec.DEFAULT_NAME else cluster_dir.root.name,
-        restored=tuple(history.read(cluster_dir, cluster)),
         copy=copy_facts.read(cluster_dir, cluster),
     )
     named = tuple(dataclasses.replace(each, node=settings.node_name(facts, each)) for each in machines)

@@ -51,7 +51,7 @@ def of_etcd(responses: Sequence[str], all_keys: Iterable[str] = ()) -> Marks:
 def of_machines(cluster_dir: layout.Layout, cluster: spec.Cluster, uid: str) -> Marks:
     """Return this cluster's marks. `uid` is the one that its etcd has now."""
     authorities: set[str] = set()
-    machine_ids = set()
+    machine_ids = set(cluster.ancestor_machine_ids)  # A fork may restore the backups of its original.
     for machine in cluster.nodes:
         root = cluster_dir.machine_root(machine.name)
         machine_ids.add(Disk(root).text("/etc/machine-id").strip())
@@ -59,6 +59,8 @@ def of_machines(cluster_dir: layout.Layout, cluster: spec.Cluster, uid: str) -> 
             # A kubeconfig may be for any cluster.
             if not pki.is_kubeconfig(path):
                 authorities.update(pki.certificate_keys(file.text))
+    if cluster.is_copy:  # Its machine is no node, and the names and IDs of its Nodes are the original's.
+        return Marks(uid, frozenset(authorities))
     nodes = frozenset(machine.node_name for machine in cluster.nodes)
     return Marks(uid, frozenset(authorities), nodes, frozenset(machine_ids - {""}))
 

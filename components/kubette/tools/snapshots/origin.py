@@ -1,23 +1,17 @@
-"""Pure: decides whether a snapshot is of this cluster, and words the warning if it may not be.
+"""Pure: decides whether a snapshot is of this cluster, and words the refusal if it may not be.
 
 No single sign is enough. The UID of kube-system changes when etcd starts empty, and it becomes the other cluster's once
 that cluster's snapshot has been restored. A CA can be rotated, and a fork's machines have new IDs. The names of nodes
 are the same in all of kubette's clusters. So the CAs and the machines' IDs count first, because they are on the
-machines' disks, and any one of them that is also in the snapshot makes it this cluster's.
-
-Within seconds of a restore, the control plane writes its own CAs into the restored data, and kubelets write their IDs.
-A backup of that data would look like this cluster's. So each restore of other data is remembered as a `Restored`.
+machines' disks. One of the machines' IDs makes a snapshot this cluster's, and so does a CA unless the nodes differ.
 """
 
-from collections.abc import Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 
 from kubette.api import caveats
 from kubette.stdx import shell_quoting
 from kubette.stdx.printable import one_line
-
-HISTORY = "/var/lib/kubette/foreign-restores.json"  # On etcd's machines, it lists each `Restored`.
 
 
 class Origin(StrEnum):
@@ -40,32 +34,19 @@ class Marks:
     machine_ids: frozenset[str] = frozenset()
 
 
-@dataclass(frozen=True, slots=True)
-class Restored:
-    """A restored snapshot that was not known to be this cluster's. `previous` says where the data before it is."""
-
-    uid: str
-    origin: Origin
-    file: str
-    previous: str
-    is_latest: bool = True  # No other restore has followed it.
-
-
-def decide(snapshot: Marks, cluster: Marks, restored: Sequence[Restored] = ()) -> Origin:
+def decide(snapshot: Marks, cluster: Marks) -> Origin:
     """Return whose snapshot it is. The cluster's `uid` is from its etcd, and its other marks are from its machines."""
-    for earlier in restored:
-        if snapshot.uid and earlier.uid == snapshot.uid:
-            return earlier.origin
     is_in_etcd = bool(snapshot.uid) and snapshot.uid == cluster.uid
     has_other_nodes = bool(snapshot.nodes) and snapshot.nodes.isdisjoint(cluster.nodes)
+    has_other_machines = bool(snapshot.machine_ids and cluster.machine_ids)
     if snapshot.machine_ids & cluster.machine_ids:
         return Origin.OWN
     if snapshot.authorities & cluster.authorities:
-        # Two clusters can share a CA, as after `kubette export`.
-        return Origin.UNKNOWN if has_other_nodes and not is_in_etcd else Origin.OWN
+        # A fork has this cluster's CAs and UID, and so have the real servers that took over an export.
+        may_be_descendant = bool(cluster.nodes) and (has_other_nodes or has_other_machines)
+        return Origin.UNKNOWN if may_be_descendant else Origin.OWN
     if has_other_nodes:
         return Origin.FOREIGN
-    has_other_machines = bool(snapshot.machine_ids and cluster.machine_ids)
     has_other_authorities = bool(snapshot.authorities and cluster.authorities)
     if is_in_etcd:
         # Either a fork has rotated all its CAs, or another cluster's snapshot was restored by hand.
@@ -76,26 +57,17 @@ def decide(snapshot: Marks, cluster: Marks, restored: Sequence[Restored] = ()) -
     return Origin.UNKNOWN
 
 
-def warning(origin: Origin, file: str, snapshot: Marks) -> str:
-    """Return the warning about a snapshot that is not known to be this cluster's."""
-    whose = f"{one_line(file)} is a snapshot of another cluster"
+def refusal(origin: Origin, file: str, snapshot: Marks) -> str:
+    """Return the error for a snapshot that is not known to be this cluster's."""
+    whose = "it is a snapshot of another cluster"
     if origin is Origin.UNKNOWN:
         whose = f"kubette cannot tell whether {whose}"
     nodes = one_line(caveats.abridged(sorted(snapshot.nodes)))
     lines = [
-        f"warning: {whose}." + (f" Its nodes are {nodes}." if nodes else ""),
-        "If you restore another cluster's snapshot, this cluster's nodes will run its pods with its Secrets.",
-        "The API server will call its webhooks. Both can reach the systems that the other cluster uses.",
+        f"cannot restore {one_line(file)}: {whose}." + (f" Its nodes are {nodes}." if nodes else ""),
+        "This cluster would run its pods with its Secrets, and call its webhooks. Nothing was changed.",
         "To look at the snapshot safely, make a copy that runs and calls nothing:",
-        f"  {shell_quoting.command('kubette up', flags=['--name', 'copy', '--from', file])}",
+        f"  {one_line(shell_quoting.command('kubette up', flags=['--name', 'copy', '--from', file]))}",
+        "To run those pods here, as with the backup of a cluster that you have purged, add --allow-foreign.",
     ]
     return "\n".join(lines)
-
-
-def question(origin: Origin, cluster: str) -> str:
-    """Return the question that is asked before a restore."""
-    if origin is Origin.FOREIGN:
-        return f'Restore another cluster\'s snapshot into cluster "{cluster}", and run its pods with its Secrets?'
-    if origin is Origin.UNKNOWN:
-        return f'Restore cluster "{cluster}" from a snapshot that may be another cluster\'s?'
-    return f'Restore cluster "{cluster}"?'

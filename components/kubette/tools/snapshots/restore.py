@@ -1,6 +1,6 @@
 """Takes etcd of a running cluster back to a snapshot, on all its members.
 
-It first warns if the snapshot may be another cluster's, and prints what would be lost. The restore is committed when
+It refuses a snapshot that may be another cluster's, and first prints what would be lost. The restore is committed when
 the data directories have been exchanged. Until then the old data is in use, and afterwards the new data is, so neither
 a rollback nor a completion loses a write. The old data stays on the machines.
 """
@@ -17,7 +17,7 @@ from kubette.cluster.operations.operation import TRANSIENT, Needs, Operation, St
 from kubette.cluster.progress import Progress
 from kubette.machines import layout, spec
 from kubette.stdx import shell_quoting
-from kubette.tools.snapshots import backup, history, loss, marks, origin, plan, shell
+from kubette.tools.snapshots import backup, loss, marks, origin, plan, shell
 from kubette.tools.snapshots.loss import Revisions
 from kubette.tools.snapshots.member import Member
 from kubette.tools.snapshots.origin import Marks, Origin
@@ -29,19 +29,14 @@ RETURN_TIMEOUT_S = 60.0  # for the API after a rollback
 class Request:
     """What the user has asked to restore.
 
-    `file` is None for the newest backup. `confirm` is called after the losses have been printed. If the snapshot is
-    not known to be this cluster's, `confirm_other` is called in its place, provided that there is one.
+    `file` is None for the newest backup. `confirm` is called after the losses have been printed. A snapshot that is
+    not known to be this cluster's needs `allow_foreign`.
     """
 
     file: str | None
     dry_run: bool
     confirm: Callable[[], bool]
-    confirm_other: Callable[[Origin], bool] | None = None
-
-    def is_confirmed(self, whose: Origin) -> bool:
-        if whose is not Origin.OWN and self.confirm_other is not None:
-            return self.confirm_other(whose)
-        return self.confirm()
+    allow_foreign: bool = False
 
 
 class _NotWanted(Exception):
@@ -54,7 +49,7 @@ class Restore(Operation):
 
     `keys` is the number of keys in the snapshot, and `was_serving` says whether etcd responded beforehand. A snapshot
     does not repair a broken manifest. If etcd or an API server does not come back, the restore is complete all the
-    same, and `failure` says so. `whose` is the snapshot's `Origin`, and `uid` is from its `Marks`.
+    same, and `failure` says so.
     """
 
     snapshot: str
@@ -62,8 +57,6 @@ class Restore(Operation):
     identity: str = field(default_factory=shell.new_identity)
     keys: int = 0
     was_serving: bool = True
-    whose: str = Origin.OWN
-    uid: str = ""
     failure: PhaseError | None = field(default=None, kw_only=True, metadata=TRANSIENT)
 
     def command(self) -> str:
@@ -157,21 +150,14 @@ class Restore(Operation):
             # Its Secrets would be unreadable, and its pods would take after those of the first original.
             advice = "make a new copy with: kubette up --name NAME --from FILE"
             self._machines.cluster.refuse_if_copy("restore a snapshot that is not its own backup", advice)
-        self.whose = whose
-        self.uid = found.uid
-        warning = "" if whose is Origin.OWN else origin.warning(whose, self.snapshot, found)
-        if warning:
-            print(warning, end="\n\n")
+        if whose is not Origin.OWN and not self.request.allow_foreign:
+            raise CommandError(origin.refusal(whose, self.snapshot, found))
         print(summary, self._lost(serving, then), sep="\n", flush=True)
         if self.request.dry_run:
             steps = [f"  {step.title} ({', '.join(step.scripts)})" for step in self._plan()]
             print("What would be done:", *steps, sep="\n", flush=True)
-        if warning:
-            # The list has pushed the first warning off the screen, and a script may have discarded the output.
-            self.progress.say(f"\n{warning}")
-        if self.request.dry_run:
             raise _NotWanted
-        if not self.request.is_confirmed(whose):
+        if not self.request.confirm():
             print("aborted: nothing was changed", flush=True)
             raise _NotWanted
         self._carry_out("restore")
@@ -212,7 +198,7 @@ class Restore(Operation):
             machines.carry_out({member.machine: plan.value_calls(member, self._work, plan.NOW, [namespace_key])})
             uid = marks.of_etcd(machines.values(member.machine, self._work, plan.NOW, [namespace_key])).uid
         own = marks.of_machines(self.cluster_dir, machines.cluster, uid)
-        return origin.decide(snapshot, own, history.read(self.cluster_dir, machines.cluster))
+        return origin.decide(snapshot, own)
 
     def _lost(self, serving: Sequence[Member], then: Revisions) -> str:
         """Describe what the cluster has and the snapshot has not, and the reverse."""
@@ -233,9 +219,6 @@ class Restore(Operation):
 
     def _start(self) -> None:
         kept = ", ".join(f"{member.machine}:{plan.old(member, self.identity)}" for member in self._members)
-        # The record comes first, because the control plane writes its own marks into the data as soon as it starts.
-        restored = origin.Restored(self.uid, Origin(self.whose), self.snapshot, kept)
-        history.add(self.cluster_dir, self._machines.cluster, restored)
         etcd = self._step("start-etcd")
         with self._tolerated(), self.progress.phase(etcd.title):
             self._machines.wait_for("etcd", etcd.scripts)

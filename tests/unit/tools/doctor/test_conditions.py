@@ -232,18 +232,12 @@ def test_what_an_emptied_etcd_has_lost_is_not_named_piece_by_piece() -> None:
     assert [one.id for one in found(emptied(healthy.facts()))] == ["etcd-emptied"]
 
 
-@pytest.mark.parametrize("restored", [foreign_data.BY_KUBETTE, foreign_data.BY_HAND])
-def test_no_repair_is_advised_that_would_start_the_pods_of_another_cluster(restored: Break) -> None:
+def test_no_repair_is_advised_that_would_start_the_pods_of_another_cluster() -> None:
     assert "node-missing" in fault_ids(foreign_data.OTHER_NODES)
-    facts = both(restored, foreign_data.OTHER_NODES, probed(Need.WRITE, "webhook mesh", BAD_WEBHOOK))(healthy.facts())
+    facts = both(foreign_data.BY_HAND, probed(Need.WRITE, "webhook mesh", BAD_WEBHOOK))(healthy.facts())
     findings = found(facts)
     assert [one.id for one in findings] == ["etcd-foreign-data"]
     assert report.text("kubette", findings, 1, facts.probes).splitlines()[1:3] == ["", "✗ etcd  [etcd-foreign-data]"]
-
-
-def test_without_an_api_server_a_foreign_restore_comes_first_and_hides_nothing() -> None:
-    assert fault_ids(both(foreign_data.BY_KUBETTE, without_api)) == ["etcd-foreign-data", "apiserver-unreachable"]
-    assert fault_ids(both(foreign_data.restored(is_latest=False), without_api)) == ["apiserver-unreachable"]
 
 
 def test_without_an_api_server_nothing_is_said_about_objects() -> None:

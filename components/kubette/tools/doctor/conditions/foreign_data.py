@@ -1,4 +1,4 @@
-"""Pure: etcd holds another cluster's data.
+"""Pure: etcd holds another cluster's data, usually after a restore by hand.
 
 Such a cluster fails in many ways, and the usual cure of each brings it closer to running the other cluster's pods. So
 this finding takes the place of the others.
@@ -12,7 +12,6 @@ from kubette.tools.doctor.conditions import host, nodes
 from kubette.tools.doctor.facts import Facts
 from kubette.tools.doctor.finding import ERROR, Seen, rule, rules_of
 from kubette.tools.doctor.links import link
-from kubette.tools.snapshots.origin import HISTORY, Origin
 
 ID = "etcd-foreign-data"
 _WHY = (
@@ -21,32 +20,18 @@ _WHY = (
 )
 _WAY_BACK = "do not repair this cluster, but restore one of its own backups (see kubette restore --help)"
 _COPY = "to look at the snapshot safely, make a copy with --from (see kubette up --help)"
-_ACCEPTANCE = f"if you do want those pods to run here, delete {HISTORY} on etcd's machines"
 _OTHERS = link(sparing=tuple(each.id for each in rules_of(host)))
 
 
 @rule(ID, ERROR, "etcd holds another cluster's data")
 def foreign_data(facts: Facts) -> Iterator[Seen]:
-    namespace = facts.find(resources.NAMESPACES, "kube-system")
-    for restored in facts.restored:
-        if restored.origin is not Origin.FOREIGN:
-            continue
-        remedy = f"{_WAY_BACK}, or point etcd at its previous data in {restored.previous}; {_COPY}; {_ACCEPTANCE}"
-        what = f"another cluster's data, from {restored.file}"
-        if namespace and meta.uid(namespace) == restored.uid:
-            yield Seen("etcd", f"it holds {what}", _WHY, remedy, effects=(_OTHERS,))
-            return
-        # The user may have gone back by hand, so the other findings stay.
-        if not namespace and restored.is_latest:
-            yield Seen("etcd", f"the last restore gave it {what}", _WHY, remedy)
-            return
-    if _is_restored_by_hand(facts):
+    if _is_foreign(facts):
         what = "it holds another cluster's data, with a CA and Nodes that belong to none of the machines"
         remedy = f"{_WAY_BACK}, or point etcd at its previous data directory; {_COPY}"
         yield Seen("etcd", what, _WHY, remedy, effects=(_OTHERS,))
 
 
-def _is_restored_by_hand(facts: Facts) -> bool:
+def _is_foreign(facts: Facts) -> bool:
     """Go by a client CA that no machine has. A rotation leaves one too, so all the Nodes must be unknown as well."""
     names = [meta.name(node) for node in facts.all(resources.NODES)]
     if not names or any(map(facts.machine_of, names)) or not any(nodes.missing(facts)):
