@@ -15,7 +15,8 @@ from kubette.stdx import linux_only
 from kubette.stdx.printable import printable
 
 # Each command has a line in `--help`, under a heading. The module of the same name has `flags()` and
-# `run(options) -> int`, and is imported when it is called.
+# `run(options) -> int`, and is imported when it is called. If the command can destroy something of the user's, its
+# module also has `discards(options) -> bool`.
 _GROUPS = {
     "Cluster Commands": {
         "up": "Create a cluster, or start an existing one",
@@ -162,7 +163,9 @@ def _run(name: str, words: list[str]) -> int:
         cluster_name = getattr(options, "name", "")
         if name not in _BOOTING:  # A boot needs more, and says so.
             causes.check_open_files()
-        if is_unnamed:
+        if is_unnamed and hasattr(command, "discards") and command.discards(options):
+            forgotten_name.refuse_to_guess(cluster_name)
+        elif is_unnamed:
             _note(forgotten_name.other_context(cluster_name))
         code: int = command.run(options)
         print(end="", flush=True)  # The output may go to a full disk.

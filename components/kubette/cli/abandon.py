@@ -17,6 +17,10 @@ def flags() -> FlagSet:
     return common_flags.flag_set("abandon", description, options=Options)
 
 
+def discards(options: Options) -> bool:
+    return True
+
+
 def run(options: Options) -> int:
     def confirm(loss: str) -> bool:
         return options.yes or questions.agreed(f"warning: {loss}. Go on?")

@@ -38,6 +38,10 @@ def flags() -> FlagSet:
     return common_flags.flag_set("addon", description, positional=True, options=Options)
 
 
+def discards(options: Options) -> bool:
+    return options.args[:1] == ["disable"]
+
+
 def run(options: Options) -> int:
     _check(options)
     cluster_dir = lifecycle.locate(options.name)

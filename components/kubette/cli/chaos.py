@@ -23,6 +23,11 @@ def parse(words: Sequence[str]) -> Options:
     return request.parse_options(words)
 
 
+def discards(options: Options) -> bool:
+    """A disk fault can damage a file for good, and a storm or a file may have one."""
+    return options.verb in ("disk", "storm", "run") and not options.dry_run
+
+
 def run(options: Options) -> int:
     if options.verb in request.FAULTS:
         request.parse(options.words)  # A mistake in the command line is reported even without a cluster.

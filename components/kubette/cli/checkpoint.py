@@ -27,6 +27,10 @@ def flags() -> FlagSet:
     return common_flags.flag_set("checkpoint", description, positional=True, options=Options)
 
 
+def discards(options: Options) -> bool:
+    return options.delete
+
+
 def run(options: Options) -> int:
     common_flags.check_output(options.output)
     if options.list and options.delete:

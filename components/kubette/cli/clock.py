@@ -36,6 +36,11 @@ def parse(words: Sequence[str]) -> Options:
     return flags().parse_as(Options, words)
 
 
+def discards(options: Options) -> bool:
+    """The clock never goes back, and what expires meanwhile is gone."""
+    return bool(options.args) or "speed" in options.changed
+
+
 def run(options: Options) -> int:
     common_flags.check_output(options.output)
     steps = [_seconds(word) for word in common_flags.arguments(options, USAGE, 0, 1)]

@@ -24,6 +24,10 @@ def flags() -> FlagSet:
     return common_flags.flag_set("down", description, options=Options)
 
 
+def discards(options: Options) -> bool:
+    return options.purge
+
+
 def run(options: Options) -> int:
     if confinement.copy():
         print("This is a trial of kubette explore, which removes its cluster itself.")

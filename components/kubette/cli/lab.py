@@ -39,6 +39,11 @@ def flags() -> FlagSet:
     return common_flags.flag_set("lab", "\n".join(lines), positional=True, options=Options)
 
 
+def discards(options: Options) -> bool:
+    """These verbs break the cluster on purpose, or roll it back."""
+    return bool(options.args) and options.args[0] in ("start", "solve", "reset", "exam", "finish")
+
+
 def run(options: Options) -> int:
     from kubette.cluster import lifecycle
     from kubette.tools.lab import verbs

@@ -56,6 +56,10 @@ def flags() -> FlagSet:
     return common_flags.flag_set("machine", description, positional=True, options=Options)
 
 
+def discards(options: Options) -> bool:
+    return options.args[:1] == ["remove"]
+
+
 def run(options: Options) -> int:
     verb = options.args[0] if options.args else ""
     if verb not in ("", *VERBS):

@@ -26,6 +26,10 @@ def flags() -> FlagSet:
     return common_flags.flag_set("rollback", description, positional=True, options=Options)
 
 
+def discards(options: Options) -> bool:
+    return True
+
+
 def run(options: Options) -> int:
     common_flags.check_output(options.output)
     lifecycle.interrupt_on_signals()

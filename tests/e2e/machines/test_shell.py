@@ -92,5 +92,6 @@ def test_a_forgotten_name_is_noticed(school, environment):
         assert f'works on cluster "kubette", but kubectl uses "{school.name}"' in done.stderr
         assert kubette(environment, "ssh", "--name=kubette", "cp1", "true").stderr == ""
         assert kubette({**environment, "KUBECONFIG": os.devnull}, "ssh", "cp1", "true").stderr == ""
+        assert kubette(environment, "down", "--purge").returncode == 1
     finally:
-        kubette(environment, "down", "--purge")
+        kubette(environment, "down", "--name=kubette", "--purge")
