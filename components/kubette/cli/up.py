@@ -32,7 +32,7 @@ def _choice(setting: str) -> str:
 
 
 _DEFAULT = ClusterConfig()
-_ATTRIBUTE_OF_FLAG = {"way-out": "egress", "from": "from_"}
+_ATTRIBUTE_OF_FLAG = {"from": "from_"}
 _SETTING_OF_FLAG = {"mount": "mounts", "port": "ports"}
 
 
@@ -85,9 +85,7 @@ class Options(ShapeOptions, common_flags.ClusterOptions):
 
 def flags() -> FlagSet:
     description = "Create a cluster, or boot the machines of an existing one. The cluster remembers its flags."
-    flag_set = common_flags.flag_set("up", description, options=Options)
-    flag_set.rename("way-out", "egress", "use --egress instead")
-    return flag_set
+    return common_flags.flag_set("up", description, options=Options)
 
 
 def run(options: Options) -> int:

@@ -16,7 +16,6 @@ _REFUSED = {
     "machines_only": "a test gets a cluster that is ready",
 }
 _DESCRIPTORS = ("/dev/stdin", "/dev/fd/", "/proc/self/fd/")
-_RENAMED = {"way_out": "egress"}
 # A keyword also accepts the text of its flag, such as a value from an environment variable.
 _PARSERS: dict[str, Callable[[str], object]] = {
     "control_planes": int,
@@ -33,7 +32,7 @@ def config(keywords: Mapping[str, object], base: ClusterConfig | None = None) ->
     if base is None and "machines" not in keywords:
         settings |= DEFAULTS
     for keyword, value in keywords.items():
-        settings[_RENAMED.get(keyword, keyword)] = _parsed(keyword, value)
+        settings[keyword] = _parsed(keyword, value)
     check_allowed(settings)
     wanted = ClusterConfig.from_dict(settings)
     # A daemon reads the inputs, and it lacks the caller's descriptors.

@@ -144,7 +144,7 @@ def test_a_machine_reaches_the_world_and_of_the_hosts_loopback_what_was_asked_fo
 @pytest.mark.needs("pasta")
 @pytest.mark.parametrize("user", ["nobody", pytest.param("root", marks=pytest.mark.long)])
 def test_pasta_carries_pages_and_datagrams_and_ends_with_the_gateway(world: World, user: str) -> None:
-    with started(world, user, "--machines-only", "--way-out=pasta") as cluster:
+    with started(world, user, "--machines-only", "--egress=pasta") as cluster:
         status = eventually(cluster.status, lambda status: status["gateway"].get("wayOut") == {"carrier": "pasta"})
         machine = status["machines"][0]["pid"]
         assert cluster.on("controlplane", "curl", "-sSk", f"https://{NAME}") == f"hello, {outside.HOST}"

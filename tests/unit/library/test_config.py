@@ -44,11 +44,6 @@ def test_fields_keywords_and_flags_are_the_same_settings():
     assert flags - config.FIELDS.keys() == {"retain", "config", "mount", "port"}
 
 
-@pytest.mark.parametrize("flag", ["--egress", "--way-out"])
-def test_egress_can_be_given_by_its_former_flag(flag):
-    assert up.flags().parse([f"{flag}=relay"]).settings() == {"name": "kubette", "egress": "relay"}
-
-
 def test_a_start_changes_only_what_it_names_and_refuses_a_new_shape(monkeypatch):
     monkeypatch.delenv("KUBETTE_OFFLINE")
     cluster = config.plan(ClusterConfig(workers=1, host_ports=[80], offline=True))

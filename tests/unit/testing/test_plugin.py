@@ -228,9 +228,7 @@ def test_a_started_program_and_its_children_end_with_a_process_that_is_killed(tm
 def test_keywords_are_a_configuration_and_may_be_the_text_of_their_flags() -> None:
     expected = ClusterConfig(workers=0, control_planes=3, offline=False, egress="relay", host_ports=(1, 2))
     assert shape.config({"control_planes": 3, "offline": False, "egress": "relay", "host_ports": [2, 1]}) == expected
-    assert (
-        shape.config({"control_planes": "3", "offline": "false", "way_out": "relay", "host_ports": "1,2"}) == expected
-    )
+    assert shape.config({"control_planes": "3", "offline": "false", "egress": "relay", "host_ports": "1,2"}) == expected
     assert shape.config({"host_ports": 80}, ClusterConfig(workers=2)) == ClusterConfig(workers=2, host_ports=[80])
     with pytest.raises(ClusterError, match='unknown setting "wokers"'):
         shape.config({"wokers": 1})

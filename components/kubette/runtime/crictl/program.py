@@ -9,7 +9,7 @@ from kubette.component_base import version
 from kubette.component_base.cli import flags
 from kubette.oci import reference as image_reference
 from kubette.runtime.crictl import settings
-from kubette.runtime.crictl.client import Client, Failure, WrongArguments, log, warn_of_difference
+from kubette.runtime.crictl.client import Client, Failure, WrongArguments, log
 from kubette.runtime.crictl.command_line import Parser
 from kubette.runtime.crictl.commands import ALIASES, ARGUMENTS_MAX, COMMANDS, DESCRIPTIONS, LOCAL_FLAGS
 from kubette.runtime.crictl.settings import GlobalOptions
@@ -100,17 +100,7 @@ def _parser(command: str) -> Parser:
 def _options(command: str, words: Sequence[str]) -> Options:
     parser = _parser(command)
     found, rest = parser.split(words)
-    if command == "exec":
-        return parser.parse(Options, found, rest)
-    # Earlier versions of this crictl took flags after the arguments too, so they still work.
-    args = []
-    while rest:
-        args.append(rest[0])
-        late, rest = parser.split(rest[1:])
-        if late:
-            warn_of_difference("reads flags only before the arguments")
-        found += late
-    return parser.parse(Options, found, args)
+    return parser.parse(Options, found, rest)
 
 
 def _complete(command: str, options: Options, stored: dict[str, Any]) -> None:
