@@ -163,6 +163,8 @@ def _run(name: str, words: list[str]) -> int:
         cluster_name = getattr(options, "name", "")
         if name not in _BOOTING:  # A boot needs more, and says so.
             causes.check_open_files()
+        if cluster_name and name != "down":
+            _check_build(cluster_name)
         if is_unnamed and hasattr(command, "discards") and command.discards(options):
             forgotten_name.refuse_to_guess(cluster_name)
         elif is_unnamed:
@@ -184,6 +186,13 @@ def _run(name: str, words: list[str]) -> int:
         if is_unnamed:
             _note(forgotten_name.other_clusters(cluster_name))
     return 1
+
+
+def _check_build(cluster_name: str) -> None:
+    from kubette.machines import layout, spec
+
+    spec.check_name(cluster_name)
+    layout.of(cluster_name).check_build()
 
 
 def _note(text: str) -> None:

@@ -76,8 +76,7 @@ def run(options: Options) -> int:
         service_account=options.service_account,
         webhooks=webhooks,
         webhook_port=options.webhook_port,
-        # A spawner of an earlier release may still be running, and does not know this option.
-        **({"cluster_network": True} if options.cluster_network else {}),
+        cluster_network=options.cluster_network,
     )
     if options.output:
         print(json.dumps(started, indent=2))

@@ -31,10 +31,8 @@ _LOOPBACK_OF = {"0.0.0.0": "127.0.0.1", "::": "::1"}
 
 
 def main(words: Sequence[str]) -> NoReturn:
-    help_file = ""
-    if words and words[0].startswith(_HELP_FILE):  # The scripts of earlier releases do not pass it.
-        help_file = words[0].removeprefix(_HELP_FILE)
-        words = words[1:]
+    help_file = words[0].removeprefix(_HELP_FILE)
+    words = words[1:]
     envtest_programs.give_way_to_explorer("kube-apiserver", words)
     if {"-h", "--help", "--version"}.intersection(words):  # envtest asks which flags there are.
         envtest_programs.main("kube-apiserver", help_file, words)

@@ -86,7 +86,7 @@ def in_force(cluster_dir: layout.Layout) -> list[Record]:
 
 
 def daemon_socket(cluster_dir: layout.Layout) -> Path:
-    return folder(cluster_dir) / "keeper.sock"  # Daemons of earlier releases may still be listening there.
+    return folder(cluster_dir) / "daemon.sock"
 
 
 def daemon_lock(cluster_dir: layout.Layout) -> Path:

@@ -284,13 +284,7 @@ def _changing_machines(cluster_dir: layout.Layout, progress: Progress) -> Iterat
         own_python.enter(cluster_dir.python)
         _refresh_kubeconfig(cluster_dir)
         with client.Control(cluster_dir) as control:
-            try:
-                control.call("ReloadMachines")
-            except client.ControlError as error:
-                raise CommandError(
-                    f'cannot change the machines of cluster "{name}": {error}; if an earlier release of kubette '
-                    "started it, restart it with kubette down and kubette up"
-                ) from None
+            control.call("ReloadMachines")
         yield
 
 

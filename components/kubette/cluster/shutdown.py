@@ -103,7 +103,7 @@ class Purge(Operation):
 def is_up(cluster_dir: layout.Layout) -> bool:
     """Whether the supervisor takes requests. One that has been told to shut down refuses them, and goes on alone."""
     try:
-        with client.Control(cluster_dir) as control:
+        with client.Control(cluster_dir, any_build=True) as control:
             control.call("ReloadGateway")
     except (client.ControlError, ConnectionError):
         return False
@@ -115,8 +115,9 @@ def power_off(cluster_dir: layout.Layout, timeout_s: float = power.DOWN_TIMEOUT_
     if cluster_dir.is_running():
         _end_supervisor(cluster_dir, timeout_s)
     fault_journal.wait_for_daemon(cluster_dir)  # It undoes faults on the disks, which must not race with a purge.
-    with contextlib.suppress(OSError):  # The disk may be read-only, and the socket is in nobody's way.
+    with contextlib.suppress(OSError):  # The disk may be read-only, and neither file is in anybody's way.
         ownership.remove(cluster_dir.control_socket)
+        os.truncate(cluster_dir.lock_file, 0)  # A build that records nothing there may be the next to start.
     cgroups.remove_leftovers(cluster_dir.root.name)
     clocks.calm(cluster_dir)
     with contextlib.suppress(OSError, spec.SpecError):  # The next start tries again, and reports the error.
@@ -126,7 +127,7 @@ def power_off(cluster_dir: layout.Layout, timeout_s: float = power.DOWN_TIMEOUT_
 def _end_supervisor(cluster_dir: layout.Layout, timeout_s: float) -> None:
     with contextlib.ExitStack() as stack:
         try:
-            control = stack.enter_context(client.Control(cluster_dir))
+            control = stack.enter_context(client.Control(cluster_dir, any_build=True))
             pidfd = descriptors.pidfd_open(control.status()["pid"])
             stack.callback(os.close, pidfd)
             control.call("Shutdown", timeout=timeout_s)

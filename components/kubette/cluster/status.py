@@ -15,7 +15,7 @@ def read(cluster_dir: layout.Layout) -> dict[str, Any]:
             status: dict[str, Any] = {"running": True, **control.status()}
     else:
         status = _stopped(cluster)
-    # The supervisor learns of a change on a machine a moment later, or never if it is of an earlier release.
+    # The supervisor learns of a change on a machine only a moment later.
     facts = {m.name: {"role": m.role, "address": m.address, "node": _node(cluster, m)} for m in cluster.machines}
     return status | {
         "kubernetesVersion": cluster.kubernetes_version,

@@ -18,9 +18,14 @@ ANSWER_TIMEOUT_S = 120.0  # a stop waits for the machine's own time limit
 
 
 class Control:
-    """One connection to the supervisor. Responses arrive in the order of the calls."""
+    """One connection to the supervisor. Responses arrive in the order of the calls.
 
-    def __init__(self, cluster_dir: layout.Layout) -> None:
+    Only `Status`, `ReloadGateway` and `Shutdown` are the same in every build, so only a stop may pass `any_build`.
+    """
+
+    def __init__(self, cluster_dir: layout.Layout, *, any_build: bool = False) -> None:
+        if not any_build:
+            cluster_dir.check_build()
         try:
             self._sock = unix_sockets.connect(cluster_dir.control_socket, ANSWER_TIMEOUT_S)
         except OSError as error:

@@ -16,3 +16,7 @@ class ControlError(ClusterError):
 
 class OwnershipError(ClusterError):
     """Something that kubette did not make is in the way."""
+
+
+class OtherBuildError(ClusterError):
+    """Another build of kubette runs the cluster."""

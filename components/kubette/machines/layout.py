@@ -7,7 +7,8 @@ import os
 from dataclasses import dataclass
 from pathlib import Path
 
-from kubette.machines import confinement, observed, spec
+from kubette.machines import builds, confinement, observed, spec
+from kubette.machines.errors import OtherBuildError
 from kubette.machines.host import ownership
 from kubette.stdx import files
 
@@ -167,6 +168,19 @@ class Layout:
 
     def save(self, cluster: spec.Cluster) -> None:
         files.write_atomic(self.cluster_file, json.dumps(cluster.to_json(), indent=2) + "\n", durable=True)
+
+    def check_build(self) -> None:
+        """Raise OtherBuildError if the cluster is running, and another build of kubette has started it."""
+        if not self.is_running():
+            return
+        build = self.lock_file.read_text()
+        if builds.is_own(build):
+            return
+        flag = "" if self.root.name == spec.DEFAULT_NAME else f" --name {self.root.name}"
+        raise OtherBuildError(
+            f'cluster "{self.root.name}" was started by another build of kubette ({build or "before 0.3.0"}), and '
+            f"this one ({builds.own()}) can only stop it; run kubette down{flag} and kubette up{flag}"
+        )
 
     def is_running(self) -> bool:
         """Return whether a supervisor is running. The lock is reliable even after a `kill -9`."""

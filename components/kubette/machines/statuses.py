@@ -1,7 +1,7 @@
 """Pure: the types of the supervisor's response to `Status`."""
 
 from collections.abc import Sequence
-from typing import NotRequired, TypedDict
+from typing import TypedDict
 
 
 class MachineStatus(TypedDict):
@@ -47,4 +47,4 @@ class SupervisorStatus(TypedDict):
     kubernetesVersion: str
     machines: list[MachineStatus]
     gateway: GatewayStatus
-    installation: NotRequired[list[str]]  # The directories of its source and its Python. Older supervisors omit them.
+    installation: list[str]  # These are the directories of its source and its Python.

@@ -50,10 +50,6 @@ def ask(connection: socket.socket, verb: str, argument: object = None, fds: Sequ
     if not received:
         raise OSError(errno.ECONNRESET, "the machine's tracer has ended")
     response = json.loads(received)
-    if isinstance(response, list):  # Earlier releases know only the clock, and list the programs that follow it.
-        if verb != MOVED:
-            raise OSError(errno.EPROTO, "an earlier release of kubette has started this cluster; restart it")
-        return {"following": response, "reasons": {}}
     if "error" in response:
         raise OSError(errno.EPERM, response["error"])
     return dict(response)

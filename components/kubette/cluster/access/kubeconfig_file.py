@@ -174,10 +174,9 @@ def locked(path: Path) -> Iterator[None]:
     """Hold kubectl's own lock, so that a concurrent `kubectl config` loses nothing."""
     path.parent.mkdir(parents=True, exist_ok=True, mode=0o750)
     lock = path.with_name(path.name + ".lock")
-    for attempt in polling.Attempts(pause=LOCK_PAUSE_S, count_max=LOCK_ATTEMPTS):
+    for _ in polling.Attempts(pause=LOCK_PAUSE_S, count_max=LOCK_ATTEMPTS):
         try:
-            # Earlier releases hold no flock, so they get some time to finish.
-            fd = _maybe_lock(lock, may_take_over=attempt >= LOCK_ATTEMPTS // 4)
+            fd = _maybe_lock(lock)
         except OSError as error:
             raise CommandError(f"cannot write kubeconfig {path}: {error.strerror}") from error
         if fd is not None:
@@ -191,14 +190,12 @@ def locked(path: Path) -> Iterator[None]:
         os.close(fd)
 
 
-def _maybe_lock(lock: Path, may_take_over: bool) -> int | None:
+def _maybe_lock(lock: Path) -> int | None:
     """Return the descriptor that holds the lock. A file with our mode and no flock was left by a killed kubette."""
     try:
         fd = os.open(lock, os.O_RDWR | os.O_CREAT | os.O_EXCL, _LOCK_MODE)
         is_ours = True
     except FileExistsError:
-        if not may_take_over:
-            return None
         try:
             fd = os.open(lock, os.O_RDWR | os.O_NOFOLLOW)
         except OSError:

@@ -119,6 +119,7 @@ class Clock:
 
     @contextlib.contextmanager
     def _changing(self) -> Iterator[None]:
+        self._cluster_dir.check_build()
         try:
             with clocks.locked(self._cluster_dir):
                 yield

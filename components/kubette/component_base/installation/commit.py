@@ -1,5 +1,6 @@
 """Finds the commit from which this installation was made."""
 
+import functools
 import json
 import os
 import re
@@ -11,10 +12,13 @@ GIT_TIMEOUT_S = 10.0
 _STAMP = "component_base/installation/commit.txt"
 
 
-def find(package_directory: str) -> str:
-    """Return the short hash, with `-dirty` if a checkout has changes. Return an empty string if it is unknown."""
+def find(package_directory: str, notes_changes: bool = True) -> str:
+    """Return the short hash, or an empty string if it is unknown.
+
+    With `notes_changes`, which is much slower, the hash ends in `-dirty` if a checkout has changes.
+    """
     directory = Path(package_directory)
-    for source in (_of_checkout, _of_archive, _of_git_url):
+    for source in (functools.partial(_of_checkout, notes_changes=notes_changes), _of_archive, _of_git_url):
         try:
             if found := source(directory):
                 return found
@@ -23,19 +27,23 @@ def find(package_directory: str) -> str:
     return ""
 
 
-def _of_checkout(directory: Path) -> str:
+def _of_checkout(directory: Path, notes_changes: bool) -> str:
     checkout = directory.parent.parent
     # git would search upwards, and find the project that holds the user's virtual environment.
     if directory.parent.name != "components" or not (checkout / ".git").exists():
         return ""
+    found = _shortened(_git(checkout, "rev-parse", "HEAD"))
+    if found and notes_changes and _git(checkout, "status", "--porcelain", "--untracked-files=no"):
+        return f"{found}-dirty"
+    return found
+
+
+def _git(checkout: Path, *words: str) -> str:
     # In a hook, these variables name another repository.
     variables = {name: value for name, value in os.environ.items() if not name.startswith("GIT_")}
-    command = ["git", "--no-optional-locks", "status", "--porcelain=v2", "--branch", "--untracked-files=no"]
+    command = ["git", "--no-optional-locks", *words]
     done = subprocess.run(command, cwd=checkout, env=variables, capture_output=True, timeout=GIT_TIMEOUT_S, check=True)
-    head, *lines = os.fsdecode(done.stdout).splitlines()
-    found = _shortened(head.removeprefix("# branch.oid "))
-    has_changes = any(not line.startswith("#") for line in lines)
-    return f"{found}-dirty" if found and has_changes else found
+    return os.fsdecode(done.stdout).strip()
 
 
 def _of_archive(directory: Path) -> str:

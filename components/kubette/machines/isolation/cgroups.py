@@ -160,8 +160,7 @@ def _is_leftover(group: Path) -> bool:
     another PID namespace only seems dead.
     """
     try:
-        # Earlier releases set no mark, so their groups are recognised by the machines in them.
-        is_ours = bool(group.stat().st_mode & _MARK) or any(group.glob("*/system.slice"))
+        is_ours = bool(group.stat().st_mode & _MARK)
         return is_ours and "populated 0" in (group / "cgroup.events").read_text()
     except OSError:
         return False

@@ -6,7 +6,7 @@ import os
 import signal
 import socket
 
-from kubette.machines import layout, spec
+from kubette.machines import builds, layout, spec
 from kubette.machines.errors import ClusterError
 from kubette.machines.isolation import apparmor, namespaces
 from kubette.machines.supervision import machine, supervisor, warm
@@ -60,12 +60,14 @@ def _daemon(
         os.chdir("/")
         os.umask(0o022)
         machine.redirect_output(machine.open_log(cluster_dir.supervisor_log))
+        build = builds.own().encode()  # Finding it takes a moment, and other commands read it once we have the lock.
         lock = os.open(cluster_dir.lock_file, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
         try:
             fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:
             os.write(ready_fd, f'cluster "{cluster.name}" is already running'.encode())
             return 1
+        os.ftruncate(lock, os.write(lock, build))
         if os.geteuid() != 0:
             namespaces.enter_user_namespace()
         apparmor.maybe_enter_cluster_profile()

@@ -67,8 +67,8 @@ def _fit_exec(path: str, withheld: list[str]) -> None:
         json.dump(process, file)
 
 
-def _main(usr_lowerdir: str = "/usr", withheld: str = "", process_path: str = "") -> None:
-    """Fit a bundle or a process. A machine that an earlier kubette has booted passes fewer arguments."""
+def _main(usr_lowerdir: str, withheld: str, process_path: str = "") -> None:
+    """Fit a bundle or a process."""
     if process_path:
         _fit_exec(process_path, withheld.split("|"))
         return

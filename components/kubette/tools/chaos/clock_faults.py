@@ -59,8 +59,6 @@ class WrongClock(Fault):
         return ""
 
     def undo(self) -> str:
-        if "key" not in self.memo:
-            self._undo_for_earlier_release()
         changed = []
         for machine in self.machines:
             if clock_errors.maybe_remove(self.site.cluster_dir, machine, self.memo.get("key", "")):
@@ -70,14 +68,6 @@ class WrongClock(Fault):
             return f"the clock of {', '.join(self.machines)} has been set since, and is left as it is"
         errors = {machine: clocks.read(self.site.cluster_dir, machine) for machine in changed}
         return ", ".join(f"the clock of {machine} {_error_in_words(error)}" for machine, error in errors.items())
-
-    def _undo_for_earlier_release(self) -> None:
-        """Undo a fault of an earlier release, whose daemon changed the skew directly and recorded only the time."""
-        cluster_clock = api.Clock(self.site.cluster_dir)
-        for machine, since in self.memo["since"].items():
-            now = cluster_clock.setting(machine)
-            added_s = self.request.step_s + self.request.drift * (SYSTEM_CLOCK.host_wall() - since)
-            cluster_clock.skew(machine, round(now.skew_s - added_s, 2), round(now.drift - self.request.drift, 9))
 
 
 def _error_in_words(setting: clock_setting.Setting) -> str:

@@ -18,6 +18,7 @@ _PROMPT_S = 5.0
 
 def call(cluster_dir: layout.Layout, method: str, **params: Any) -> Any:
     """Call a method of the daemon, and start the daemon first if it does not run. Raises ChaosError."""
+    cluster_dir.check_build()
     with _connect(cluster_dir) or _start_daemon(cluster_dir) as daemon:
         try:
             json_lines.send(daemon, {"method": method, "params": params})
@@ -34,12 +35,7 @@ def call(cluster_dir: layout.Layout, method: str, **params: Any) -> Any:
 
 def lapses(cluster_dir: layout.Layout) -> dict[str, str]:
     """Return why each fault that has stopped holding has done so, by its number. Raises ChaosError."""
-    try:
-        return dict(call(cluster_dir, "Lapses"))
-    except ChaosError as error:
-        if "KeyError('Lapses')" in str(error):  # The daemon of an earlier release is still running.
-            return {}
-        raise
+    return dict(call(cluster_dir, "Lapses"))
 
 
 def lapses_if_prompt(cluster_dir: layout.Layout) -> dict[str, str] | None:

@@ -14,7 +14,6 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from kubette.cluster import fault_journal
 from kubette.cluster.errors import CommandError
 from kubette.component_base.cli.flags import format_duration
 from kubette.machines.disk import damage
@@ -170,16 +169,7 @@ class Damage(DiskFault):
         return damage.maybe_repair(fd, self._noted())
 
     def _noted(self) -> damage.Damage:
-        memo = self.memo
-        if "note" in memo:
-            return damage.read(self.site.cluster_dir, memo["note"])
-        # The daemon of an earlier release has left its facts in the journal.
-        context = bytes.fromhex(memo["context"])
-        if "kept" in memo:
-            end = (fault_journal.folder(self.site.cluster_dir) / memo["kept"]).read_bytes()
-            return damage.Damage(self.machines[0], memo["path"], memo["at"], memo["size"], context, b"", end)
-        original = bytes([memo["before"]])
-        return damage.Damage(self.machines[0], memo["path"], memo["at"], 0, context[:-1], context[-1:], original)
+        return damage.read(self.site.cluster_dir, self.memo["note"])
 
 
 class Flip(Damage):

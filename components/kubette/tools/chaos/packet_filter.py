@@ -123,8 +123,7 @@ class Tables:
         return [(self._name_of_marks, nft.NETDEV), (self._name, nft.NETDEV), (self._name, nft.INET)]
 
     def remove(self) -> None:
-        # An earlier release used the bridge family, and its daemon may have left a table.
-        for name, family in (*self._all(), (self._name, nft.BRIDGE)):
+        for name, family in self._all():
             table = nft.Batch(name, family)
             table.delete_table()
             try:

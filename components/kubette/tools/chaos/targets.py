@@ -98,9 +98,7 @@ class Process:
 
     @classmethod
     def from_memo(cls, memo: Sequence[Any]) -> "Process":
-        """Rebuild a process from a memo. Earlier releases journaled only the first two values."""
-        pid, started, *rest = memo
-        machine, name, inner_pid = rest or ("", "process", pid)
+        pid, started, machine, name, inner_pid = memo
         return cls(machine, name, pid, started, inner_pid)
 
     def command_line(self) -> list[str]:

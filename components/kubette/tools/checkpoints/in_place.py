@@ -183,8 +183,7 @@ class _Rollback:
         if checks_first:
             await self._leftovers()
         # The controllers must not react to the writes with what they remember, such as that an owner is gone.
-        if not self._live.maybe_make_forget():
-            raise _ObstacleError("an earlier release of kubette has started the cluster")
+        self._live.make_forget()
         await self._maybe_undo_writes()
         self._maybe_kill_containers()
         await self._wait_retransmissions()
@@ -205,7 +204,7 @@ class _Rollback:
                 continue
             if not leftovers:
                 self._remove_kubectl_caches()
-                self._live.maybe_make_forget()  # The rollback's own writes have left their traces too.
+                self._live.make_forget()  # The rollback's own writes have left their traces too.
                 return
             if leftovers != earlier:
                 stuck_at = SYSTEM_CLOCK.monotonic() + STUCK_S

@@ -56,14 +56,14 @@ class LiveCluster:
         for machine in self.processes.values():
             yield from machine.directories()
 
-    def maybe_make_forget(self) -> bool:
-        """Make our programs forget what they have derived. Those that an earlier release has started do not listen.
+    def make_forget(self) -> None:
+        """Make our programs forget what they have derived.
 
         No response is awaited. A program is woken before this returns, so it forgets before it is next idle.
         """
         for machine in self.init_pids:
             bell.maybe_ring(clocks.folder(self.cluster_dir, machine) / FORGET_BELL)
-        return bell.maybe_ring(clocks.folder(self.cluster_dir) / FORGET_BELL)  # The gateway listens here.
+        bell.maybe_ring(clocks.folder(self.cluster_dir) / FORGET_BELL)  # The gateway listens here.
 
     async def facts(self, mirror: Mirror) -> dict[str, dict[str, str]]:
         """Return the facts of each machine, and under the empty name those of etcd, the gateway and shared volumes."""

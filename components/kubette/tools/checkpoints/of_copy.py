@@ -35,7 +35,7 @@ async def roll_back(
             try:
                 await _switch(live.init_pids[machine], "StopUnit", units)
                 obstacle = await _undo_writes(wanted, etcd, space)
-                live.maybe_make_forget()
+                live.make_forget()
             finally:
                 await _switch(live.init_pids[machine], "StartUnit", units)
     except (OSError, init_client.InitError) as error:

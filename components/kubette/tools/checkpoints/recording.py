@@ -109,7 +109,7 @@ async def _observe(
         if earlier is not None:
             await etcd.carry_out(space.plan_events(earlier.entries, etcd.entries))
         await etcd.catch_up()
-        live.maybe_make_forget()  # The cluster must continue from a checkpoint just as it does from a rollback.
+        live.make_forget()  # The cluster must continue from a checkpoint just as it does from a rollback.
         return baseline.Baseline(
             outline=baseline.outline(cluster_dir),
             entries=dict(etcd.entries),

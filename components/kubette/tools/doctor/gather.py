@@ -49,7 +49,7 @@ def gather(cluster_dir: layout.Layout, cluster: spec.Cluster, silent: Collection
     load_before = _threads_per_cpu()
     status = host_view.status(cluster_dir) if cluster_dir.is_running() else None
     states = {each["name"]: each for each in status["machines"]} if status else {}
-    installation = status.get("installation", []) if status else []
+    installation = status["installation"] if status else []
     wanted = {
         m.name: machine_report.Wanted(
             cluster.style, m.role == "control-plane", m in cluster.etcd_members, cluster.is_copy

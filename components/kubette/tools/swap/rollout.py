@@ -18,7 +18,6 @@ from kubette.cluster.operations.operation import TRANSIENT, Operation, Steps
 from kubette.cluster.progress import Progress
 from kubette.cluster.provision import leader_leases
 from kubette.cluster.upstream import etcd_support, inspection, report
-from kubette.component_base.installation import replacement
 from kubette.component_base.installation.foreign_program import ForeignProgram, describe
 from kubette.machines import layout, spec
 from kubette.machines.disk import clocks, replacements
@@ -198,8 +197,6 @@ class _Rollout:
         status = self._site.machines()[machine]
         if status["state"] != "running":
             _refuse(self._component, f'machine "{machine}" is {status["state"]}, so its health cannot be checked')
-        if not os.path.isdir(f"/proc/{status['pid']}/root{replacement.DIRECTORY}"):
-            _refuse(self._component, "an earlier release of kubette started this cluster; run kubette down and up")
         runner = runners.of(cluster_dir, self._wanted, machine, status["pid"], self._component)
         return _Instance(machine, runner, replacements.selected(cluster_dir, machine, self._component))
 
