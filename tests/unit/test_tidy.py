@@ -87,6 +87,10 @@ BANS = {
     ),
     r"\.fromisoformat\(": ("stdx.go_time", r"runtime/crictl/container_logs\.py|tools/log_check/reader\.py"),
     r"illegal base64 data": ("stdx.go_base64", r"stdx/go_base64\.py"),
+    r"minor(\(\))?(\[1\])? ([<>]=?|==|(not )?in) \(?(1, )?3\d\b": (
+        "a named change from api.changes",
+        r"kubeadm/cli/.*",
+    ),
     r"\bFIXME\b|\bXXX\b": ("an issue, and its number", r"^$"),
     r"^\s*except Exception:\s*(pass|\.\.\.)": ("handle it, or say why not", r"^$"),
 }

@@ -1,5 +1,6 @@
 """Pure: the quality of service of a pod, by what it asks for (pkg/apis/core/v1/helper/qos)."""
 
+from kubette.api import changes
 from kubette.api.pod_containers import without_ephemeral
 from kubette.apimachinery import k8s, quantity
 from kubette.stdx.mappings import get_in
@@ -18,7 +19,8 @@ def qos_class(pod: k8s.Pod, minor: int = 0) -> str:
     spec = pod.get("spec") or {}
     pod_level = spec.get("resources")
     is_empty = pod_level is not None and not (pod_level.get("requests") or pod_level.get("limits"))
-    if is_empty and (minor >= 37 or get_in(pod, "status", "qosClass") in (GUARANTEED, BURSTABLE)):
+    has_class = get_in(pod, "status", "qosClass") in (GUARANTEED, BURSTABLE)
+    if is_empty and (changes.QOS_IGNORES_EMPTY_RESOURCES.is_in(minor) or has_class):
         pod_level = None
     sources = [pod_level] if pod_level is not None else [one.get("resources") or {} for one in without_ephemeral(spec)]
     requests: dict[str, quantity.Quantity] = {}

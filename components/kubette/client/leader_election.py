@@ -12,6 +12,7 @@ import uuid
 from collections.abc import Awaitable, Callable, Iterator
 from dataclasses import dataclass, field
 
+from kubette.api import changes
 from kubette.apimachinery import k8s, status, timestamps
 from kubette.client import events, reflector, resources
 from kubette.client.rest import FAILURES, Client
@@ -260,7 +261,7 @@ class LeaderElector:
             yield
         except FAILURES as error:
             lock = f"{self._config.namespace}/{self._config.name}"
-            if message == _CANNOT_READ and version.major_minor() <= (1, 34):
+            if message == _CANNOT_READ and not changes.STRUCTURED_ELECTION_LOG.is_in(version.minor()):
                 log.unstructured("E", f"error retrieving resource lock {lock}: {error}")
             elif not _is_lost_race(error):
                 log.error(message, err=error, lock=lock)

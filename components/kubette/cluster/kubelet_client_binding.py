@@ -7,11 +7,11 @@ upstream's does. So without the binding, logs and exec would fail as soon as the
 import asyncio
 import contextlib
 
-from kubette.api import releases
+from kubette.api import changes, releases
 from kubette.client import kubeconfig, resources, rest
 from kubette.component_base import version
 from kubette.component_base.crypto.go_x509 import certificates
-from kubette.kubeadm import changes, cluster_api
+from kubette.kubeadm import cluster_api
 from kubette.kubeadm.bootstrap import rbac
 from kubette.machines import layout
 from kubette.machines.disk.outside_view import Disk

@@ -60,6 +60,10 @@ def major_minor() -> tuple[int, int]:
     return int(major), int(minor)
 
 
+def minor() -> int:
+    return major_minor()[1]
+
+
 def version_info() -> dict[str, str]:
     """Return the body of `/version` (apimachinery's version.Info)."""
     major, minor = major_minor()

@@ -143,7 +143,7 @@ class App:
         features.show(registry)
         process_metrics.register_component(registry)
         self.at_rest = self._at_rest(registry, features) if options.encryption_provider_config else None
-        self._storage_measures = Measures(registry, self.client, version.major_minor()[1])
+        self._storage_measures = Measures(registry, self.client, version.minor())
         self.feed = Feed(self.client, options.etcd_prefix, is_sealed=self.at_rest is not None)
         self._leases = Leases(self.client, ClusterClock(self.clock))
         self.feed.when_reset(self._leases.forget)

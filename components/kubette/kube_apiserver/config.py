@@ -141,7 +141,7 @@ def _network(text: str, index: int, faults: list[str]) -> ipaddress.IPv4Network 
 
 def _runtime_config(given: dict[str, str], faults: list[str]) -> frozenset[str]:
     try:
-        return runtime_config.disabled(given, KindTable(version.major_minor()[1]))
+        return runtime_config.disabled(given, KindTable(version.minor()))
     except ValueError as error:
         faults.append(str(error))
         return frozenset()

@@ -127,7 +127,7 @@ def build(
 
 def _build(options: Options, lister: Lister, lifetimes: Histogram | None, registry: Registry) -> Identity:
     gates = FeatureGates(version.git_version(), options.feature_gates)
-    minor = int(version.major_minor()[1])
+    minor = int(version.minor())
     connections = webhook_client.new_connections()
     chain = Chain(options, lister, gates, minor, registry, connections)
     known: list[Authenticator] = []

@@ -25,7 +25,7 @@ def validate(options: Options) -> list[controllers.Entry]:
         signers = signing_files.by_signer(options)
     except ValueError as error:
         raise StartupError(str(error)) from None
-    minor = version.major_minor()[1]
+    minor = version.minor()
     chosen = [e for e in chosen if e.since <= minor]
     if not options.enable_garbage_collector:
         chosen = [e for e in chosen if e.name != "garbage-collector-controller"]

@@ -2,6 +2,7 @@
 
 from collections.abc import Sequence
 
+from kubette.api import changes
 from kubette.component_base import version
 from kubette.component_base.crypto import tls
 from kubette.component_base.crypto.go_x509 import certificates
@@ -11,13 +12,9 @@ from kubette.program_options.kube_controller_manager import controllers
 from kubette.program_options.kube_controller_manager.options import Options
 
 
-def _builds_first() -> bool:
-    """Return whether this release builds all controllers before it starts any, which changes its error messages."""
-    return version.major_minor() > (1, 34)
-
-
 def failure(cause: object) -> FatalError:
-    return FatalError(f"Error {'building' if _builds_first() else 'starting'} controllers", str(cause))
+    verb = "building" if changes.BUILDS_CONTROLLERS_FIRST.is_in(version.minor()) else "starting"
+    return FatalError(f"Error {verb} controllers", str(cause))
 
 
 def check_files(options: Options, chosen: Sequence[controllers.Entry]) -> None:
@@ -35,7 +32,7 @@ def check_files(options: Options, chosen: Sequence[controllers.Entry]) -> None:
         signers = signing_files.by_signer(options) if signs else {}
         for signer in sorted(signers, key=lambda name: not name.endswith("kubelet-serving")):
             files = signers[signer]
-            verb = "init" if _builds_first() else "start"
+            verb = "init" if changes.BUILDS_CONTROLLERS_FIRST.is_in(version.minor()) else "start"
             step = f'failed to {verb} {signer} certificate controller: error reading CA cert file "{files.cert_file}"'
             tls.check_pair(files.cert_file, files.key_file)
     except (StartupError, ValueError) as error:

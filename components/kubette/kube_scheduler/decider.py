@@ -5,6 +5,7 @@ import random
 from collections.abc import Awaitable, Callable, Sequence
 from typing import TypeVar
 
+from kubette.api import changes
 from kubette.apimachinery import k8s, meta, selectors
 from kubette.apimachinery.objects import Kind
 from kubette.client import resources
@@ -55,8 +56,9 @@ _SCORED_NODES_MIN = 100  # whatever percentageOfNodesToScore says
 
 
 def storage_resources() -> tuple[resources.Resource, ...]:
-    """Return the resources in the field order of `Storage`. Before 1.32 a scheduler may not read VolumeAttachments."""
-    return (*STORAGE, resources.VOLUMEATTACHMENTS) if version.major_minor() >= (1, 32) else STORAGE
+    """Return the resources in the field order of `Storage`."""
+    reads_attachments = changes.SCHEDULER_READS_ATTACHMENTS.is_in(version.minor())
+    return (*STORAGE, resources.VOLUMEATTACHMENTS) if reads_attachments else STORAGE
 
 
 class Decider:
@@ -231,7 +233,7 @@ class Decider:
                     extender.preempt(pod, candidates, snapshot.nodes), extender.is_ignorable, candidates
                 )
         best = min(candidates, key=preemption.cost, default=None)
-        if best is not None and version.major_minor() >= (1, 37):
+        if best is not None and changes.PREEMPTION_NAMES_ITS_NODE.is_in(version.minor()):
             placement = f"found a potential placement for pod on node {best.node}"
             failure.post_filter = f"preemption: {placement}, preempting {len(best.victims)} victims"
         return best

@@ -2,6 +2,9 @@
 
 from typing import NamedTuple
 
+from kubette.api import changes
+from kubette.api.releases import NEWEST_MINOR
+
 PHASED_SINCE_MINOR = 32
 SHORT_CLEANUP_SINCE_MINOR = 33
 SHORT_FAILURE_SINCE_MINOR = 34  # preflight prints its findings itself, and the error is one line
@@ -51,11 +54,14 @@ def of(minor: int) -> Words:
 
 
 def _spec(minor: int, api_version: str, kind: str) -> str:
-    return f'API spec: "{api_version}"' if minor == 30 else f'API spec: "{api_version}" (kind: "{kind}")'
+    words = f'API spec: "{api_version}"'
+    names_kind = changes.NAMES_KIND_OF_OLD_DOCUMENT.is_in(minor or NEWEST_MINOR)
+    return f'{words} (kind: "{kind}")' if names_kind else words
 
 
 def _migration(minor: int) -> str:
-    old, new = ("old.yaml", "new.yaml") if 30 <= minor <= 32 else ("old-config-file", "new-config-file")
+    has_placeholders = changes.MIGRATION_HINT_HAS_PLACEHOLDERS.is_in(minor or NEWEST_MINOR)
+    old, new = ("old-config-file", "new-config-file") if has_placeholders else ("old.yaml", "new.yaml")
     return (
         f"'kubeadm config migrate --old-config {old} --new-config {new}', which will write the new, similar spec "
         "using a newer API version."

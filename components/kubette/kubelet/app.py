@@ -4,6 +4,7 @@ import contextlib
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from kubette.api import changes
 from kubette.client import resources
 from kubette.client.events import CaveatRecorder, Recorder
 from kubette.client.informer import Informer
@@ -71,7 +72,7 @@ async def serve(options: Options) -> None:
     logs.set_verbosity(settings.verbosity)
     startup.prepare_files(settings)
     log.info("Kubelet version", kubeletVersion=version.git_version())
-    if version.major_minor() >= (1, 37):
+    if changes.LOGS_EFFECTIVE_CONFIGURATION.is_in(version.minor()):
         log.info("Effective KubeletConfiguration", config=go_yaml.dump(config.effective(settings)))
     async with contextlib.AsyncExitStack() as stack:
         metrics = Registry()
@@ -96,7 +97,7 @@ def _provided_credentials(
         providers = configuration.load(
             settings.credential_provider_config,
             settings.credential_provider_bin_dir,
-            version.major_minor()[1],
+            version.minor(),
             allows_tokens=settings.features["KubeletServiceAccountTokenForCredentialProviders"],
         )
     except ConfigError as error:
@@ -122,7 +123,7 @@ async def _run(
     tokens = TokenManager(client, SYSTEM_CLOCK)
     provided = _provided_credentials(settings, client, tokens, metrics)
     cgroup_driver = await startup.cgroup_driver(cri, settings)
-    salt = await static_pod_upgrade.run(Path(settings.root_dir), version.major_minor()[1], cri)
+    salt = await static_pod_upgrade.run(Path(settings.root_dir), version.minor(), cri)
     kubelet = _Kubelet(settings, client, cri, scope, metrics, measures, node, tokens, provided, cgroup_driver, salt)
     kubelet.start()
     from kubette.kubelet.serving import server
@@ -379,7 +380,7 @@ def _node_facts(settings: config.Config, node: NodeState, cgroups: Tree, cgroup_
         max_pods=settings.max_pods,
         pinned_resources=tuple(name for name, policy in policies.items() if policy.lower() == "static"),
         throttles_own_cpus=not settings.features["DisableCPUQuotaWithExclusiveCPUs"],
-        minor=version.major_minor()[1],
+        minor=version.minor(),
     )
 
 

@@ -4,6 +4,7 @@ import contextlib
 import re
 from collections.abc import Callable, Iterator
 
+from kubette.api import changes
 from kubette.component_base import version
 from kubette.component_base.monitoring.metrics import DEFAULT_BUCKETS, Registry
 from kubette.stdx.clock import SYSTEM_CLOCK
@@ -141,7 +142,8 @@ class Measures:
             "[ALPHA] Containers that failed to start, by the error.",
             ("code", "container_type"),
         )
-        self.terminated_containers = (registry if version.major_minor() >= (1, 36) else Registry()).counter(
+        is_served = changes.COUNTS_TERMINATED_CONTAINERS.is_in(version.minor())
+        self.terminated_containers = (registry if is_served else Registry()).counter(
             "kubelet_terminated_containers_total",
             "[ALPHA] Containers that have ended.",
             ("container_type", "exit_code", "reason"),

@@ -2,13 +2,12 @@
 
 from collections.abc import Sequence
 
-from kubette.api import releases
+from kubette.api import changes, releases
 from kubette.cluster import label_syntax
 from kubette.cluster.errors import ConfigError
 from kubette.cluster.provision import component_flags, external_etcd, graduated, kubeadm_patches, outdated_kubeadm
 from kubette.cluster.provision.kubeadm_patches import Document
 from kubette.component_base.installation import foreign_program, shipped_files
-from kubette.kubeadm import changes
 from kubette.machines import spec
 from kubette.stdx.mappings import get_dotted
 
@@ -67,7 +66,7 @@ def audit_policy() -> str:
 
 
 def _is_old(cluster: spec.Cluster) -> bool:
-    return releases.parse(cluster.kubernetes_version).minor <= 30
+    return not changes.WRITES_V1BETA4.is_in(releases.parse(cluster.kubernetes_version).minor)
 
 
 def _version(cluster: spec.Cluster) -> str:

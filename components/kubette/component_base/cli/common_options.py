@@ -18,7 +18,7 @@ def know_upstream_flags(flag_set: flags.FlagSet, minor: int | None = None) -> fl
     def undeclared() -> list[flags.Flag]:
         from kubette.component_base.upstream import known_flags
 
-        return known_flags.stand_ins(flag_set.program, minor or version.major_minor()[1])
+        return known_flags.stand_ins(flag_set.program, minor or version.minor())
 
     flag_set.takes_underscores = True
     flag_set.undeclared = undeclared

@@ -38,7 +38,7 @@ def document(name: str, **fields: Schema) -> Schema:
 
 def refuses_unknown_fields() -> bool:
     """Return whether this release is strict about the file itself, and about the document of ResourceQuota."""
-    return version.major_minor()[1] >= _STRICT_SINCE_MINOR
+    return version.minor() >= _STRICT_SINCE_MINOR
 
 
 def decode(found: object, schema: Schema, api_versions: frozenset[str], is_strict: bool = True) -> Object:

@@ -103,7 +103,7 @@ class NodeRestriction(Plugin):
         self._lister = lister
         self._audience_authorizer = audience_authorizer
         self._signer_authorizer = signer_authorizer
-        self._minor = minor or int(version.major_minor()[1])
+        self._minor = minor or int(version.minor())
 
     def handles(self, attrs: AdmissionAttributes) -> bool:
         return is_node(attrs.user) and attrs.operation is not Operation.connect

@@ -48,7 +48,7 @@ REASON = "authorization.k8s.io/reason"
 def read_policy(path: str) -> Policy:
     """Load the audit policy. Raises StartupError."""
     try:
-        policy, unknown = audit_policy.load(config_file.read_document(path), version.major_minor()[1])
+        policy, unknown = audit_policy.load(config_file.read_document(path), version.minor())
     except ConfigFileError as error:
         why = (
             f'failed to read file path "{path}": {error}'
@@ -93,7 +93,7 @@ def _output(options: Options, clock: Clock) -> log_backend.Output | None:
         options.audit_log_maxbackup,
         options.audit_log_maxage,
         clock,
-        rotates=bool(options.audit_log_maxsize) or version.major_minor()[1] < audit_options.LIMITED_LOGS_SINCE,
+        rotates=bool(options.audit_log_maxsize) or version.minor() < audit_options.LIMITED_LOGS_SINCE,
         compresses=options.audit_log_compress,
     )
 

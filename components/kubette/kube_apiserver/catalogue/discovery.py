@@ -12,6 +12,7 @@ from functools import cached_property
 
 import orjson
 
+from kubette.api import changes
 from kubette.api.kinds import GROUP_PRIORITY_MINIMUM, Kind, KindTable, Subresource, version_priority
 from kubette.apimachinery import gvk
 from kubette.apimachinery.objects import Object
@@ -150,7 +151,7 @@ class Discovery:
                 continue
             versions = [self._aggregated_version(group, version) for version in names]
             metadata: Object = {"name": group} if group else {}
-            if self._kinds.minor < 34:
+            if not changes.DISCOVERY_OMITS_CREATION_TIMESTAMP.is_in(self._kinds.minor):
                 metadata["creationTimestamp"] = None
             items.append({"metadata": metadata, "versions": versions})
         api_version = f"apidiscovery.k8s.io/{form}"

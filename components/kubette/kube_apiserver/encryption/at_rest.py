@@ -91,7 +91,7 @@ def read(path: str, is_reloaded: bool, metrics: Metrics, allows_kms_v1: bool = F
     try:
         content, digest = _content(path)
         try:
-            rules = configuration.load(config_file.parse_document(content, path), is_reloaded, version.major_minor()[1])
+            rules = configuration.load(config_file.parse_document(content, path), is_reloaded, version.minor())
         except ConfigFileError as error:
             raise ShapeError(
                 f'error decoding encryption provider configuration file "{path}": {error.cause}'

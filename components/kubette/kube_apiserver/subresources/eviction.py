@@ -6,6 +6,7 @@ The budget is decremented by compare-and-swap before the pod is deleted, so that
 from dataclasses import replace
 from typing import cast
 
+from kubette.api import changes
 from kubette.apimachinery import field_errors, k8s, meta, selectors, status
 from kubette.apimachinery.gvk import GroupVersionKind
 from kubette.apimachinery.objects import Object
@@ -170,7 +171,7 @@ def _why_blocked(budget: Object, minor: int) -> str:
 
 def _invalid_budget(call: Call, name: str, why: str, cause: str) -> status.ApiError:
     error = status.forbidden("poddisruptionbudget.policy", name, why)
-    if call.resource.minor >= 37:
+    if changes.EVICTION_NAMES_INVALID_BUDGET.is_in(call.resource.minor):
         message = f"The disruption budget {name} does not allow evicting pods currently: {cause}"
         error.details["causes"] = [{"reason": "DisruptionBudget", "message": message}]
     return error

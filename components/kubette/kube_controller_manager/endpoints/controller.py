@@ -1,5 +1,6 @@
 """Keeps the Endpoints object of every service that selects pods."""
 
+from kubette.api import changes
 from kubette.apimachinery import k8s, meta, status
 from kubette.apimachinery.meta import split_key
 from kubette.client import events, resources
@@ -53,7 +54,8 @@ class EndpointsController:
         members = self._watch.members(
             service, include_terminating=bool(service["spec"].get("publishNotReadyAddresses"))
         )
-        wanted = plan.plan_endpoints(service, members, existing, managed_label=version.major_minor() >= (1, 33))
+        has_label = changes.ENDPOINTS_NAME_THEIR_MANAGER.is_in(version.minor())
+        wanted = plan.plan_endpoints(service, members, existing, managed_label=has_label)
         if wanted is not None:
             await self._write(key, wanted, is_new=existing is None)
         return DONE

@@ -4,6 +4,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import cast
 
+from kubette.api import changes
 from kubette.apimachinery import k8s, meta, quantity, selectors, status, timestamps
 from kubette.apimachinery.objects import Object
 from kubette.client import resources
@@ -477,6 +478,6 @@ def _shown(found: Sequence[k8s.MetricStatus | None]) -> list[k8s.MetricStatus] |
 
 
 def _amount(milli: int, resource: str = "") -> str:
-    """Format milli-units as a quantity. Memory has binary suffixes since 1.34."""
-    is_binary = resource == "memory" and version.major_minor() >= (1, 34)
+    """Format milli-units as a quantity."""
+    is_binary = resource == "memory" and changes.AUTOSCALER_SHOWS_BINARY_MEMORY.is_in(version.minor())
     return str(quantity.of_milli(milli, quantity.BINARY_SI if is_binary else quantity.DECIMAL_SI))

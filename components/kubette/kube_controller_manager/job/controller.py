@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping
 
-from kubette.api import pod_containers
+from kubette.api import changes, pod_containers
 from kubette.apimachinery import k8s, meta, selectors
 from kubette.apimachinery.meta import key as key_of
 from kubette.client import resources
@@ -30,8 +30,8 @@ class JobController:
         self._client = context.client_of("job-controller")
         self._recorder = context.recorder("job-controller", self._client)
         self._clock = context.clock
-        self._clears_start_time = version.major_minor() >= (1, 36)
-        self._awaits_pods = version.major_minor() >= (1, 31)
+        self._clears_start_time = changes.SUSPENSION_CLEARS_START_TIME.is_in(version.minor())
+        self._awaits_pods = changes.JOB_AWAITS_ITS_PODS.is_in(version.minor())
         self._expectations = expectations.Expectations()
         self._batches = PodBatches(
             pod_control.PodControl(self._client, self._recorder), self._expectations, self._clock

@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 from dataclasses import dataclass
 
+from kubette.api import changes
 from kubette.apimachinery import k8s, meta, status
 from kubette.client import resources
 from kubette.client.controller import DONE, Result
@@ -57,7 +58,7 @@ class NamespaceController(QueueController):
     def __init__(self, context: Context) -> None:
         self._client = context.client_of("namespace-controller")
         self._clock = context.clock
-        self._deletes_pods_first = version.major_minor() >= (1, 33)  # upstream's OrderedNamespaceDeletion
+        self._deletes_pods_first = changes.ORDERED_NAMESPACE_DELETION.is_in(version.minor())
         self._namespaces = context.informer(resources.NAMESPACES)
         self._controller = context.controller(
             "namespace", self.reconcile, (self._namespaces,), context.options.concurrent_namespace_syncs, _SYNC_RETRIES

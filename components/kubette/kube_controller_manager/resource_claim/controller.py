@@ -132,7 +132,7 @@ class ResourceClaimController:
         if template is None:
             missing = status.not_found("resourceclaimtemplate.resource.k8s.io", name)
             raise device_claims.ClaimError(f'resource claim template "{name}": {missing}')
-        body = plan.claim_for(pod, entry, template, version.major_minor()[1])
+        body = plan.claim_for(pod, entry, template, version.minor())
         try:
             claim = await self._client.create(_CLAIMS, meta.namespace(pod), body)
         except FAILURES:

@@ -1,6 +1,6 @@
 """Pure: the claim that a template gives a pod, and when a pod has finished with its claims."""
 
-from kubette.api import device_claims
+from kubette.api import changes, device_claims
 from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import k8s, meta
 from kubette.kube_controller_manager import objects, pods
@@ -14,7 +14,7 @@ def claim_for(
 ) -> k8s.ResourceClaim:
     given = template["spec"].get("metadata") or {}
     owner = meta.controller_reference(pod, "v1", "Pod")
-    if minor >= 35:
+    if changes.CLAIM_DOES_NOT_BLOCK_ITS_POD.is_in(minor):
         owner = objects.without(owner, "blockOwnerDeletion")
     metadata: k8s.ObjectMeta = {
         "generateName": _prefix(meta.name(pod), entry["name"]),

@@ -78,7 +78,7 @@ class StatefulSetController(QueueController):
             meta.name(update),
             self._clock.wall(),
             room,
-            version.major_minor()[1],
+            version.minor(),
         )
         error = await self._run_stages(stateful_set, decided, current, update)
         await self._write_status(stateful_set, decided.status or {})

@@ -11,6 +11,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
+from kubette.api import changes
 from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import k8s, meta
 from kubette.kube_controller_manager import objects, pods
@@ -148,9 +149,10 @@ def plan_set(
     elif not _scale_in_order(plan, members, current == update):
         return plan
     if is_rolling(stateful_set):
+        is_parallel = spec(stateful_set).get("podManagementPolicy") == "Parallel"
         if room is None:
             outdated = _next_outdated(members, update)
-        elif minor >= 37 and spec(stateful_set).get("podManagementPolicy") == "Parallel":
+        elif is_parallel and changes.PARALLEL_ROLLING_UPDATE.is_in(minor):
             outdated = _outdated_in_parallel(members, update, room)
             # This count can decide the revision of the replacements, and an unscheduled pod is gone at once.
             found["currentReplicas"] -= sum(pods_of.revision_of(pod) == current for pod in outdated)
@@ -287,8 +289,7 @@ def _status(members: _Members, current: str, update: str, minor: int) -> k8s.Sta
     if status(stateful_set).get("conditions"):
         found["conditions"] = status(stateful_set)["conditions"]
     is_complete = len(all_pods) == len(ready) == found["updatedReplicas"] == len(members.wanted)
-    # Before 1.37, an update with the strategy OnDelete never counts as complete.
-    if is_complete and (is_rolling(stateful_set) or minor >= 37):
+    if is_complete and (is_rolling(stateful_set) or changes.COMPLETES_ON_DELETE.is_in(minor)):
         found["currentReplicas"] = found["updatedReplicas"]
         found["currentRevision"] = update
     return found

@@ -1,5 +1,6 @@
 """Writing the pods and claims of a StatefulSet, with upstream's events (stateful_pod_control.go)."""
 
+from kubette.api import changes
 from kubette.apimachinery import k8s, meta, status
 from kubette.client import events, resources
 from kubette.client.controller import NotYetError
@@ -17,7 +18,7 @@ class PodWriter:
         self._client = client
         self._recorder = recorder
         self._claims = claim_cache
-        self._capitalizes_events = version.major_minor() >= (1, 35)
+        self._capitalizes_events = changes.STATEFUL_SET_CAPITALIZES_EVENTS.is_in(version.minor())
 
     async def create(self, stateful_set: k8s.StatefulSet, revision: k8s.ControllerRevision, number: int) -> None:
         """Create the pod of an ordinal from a revision, after its claims."""

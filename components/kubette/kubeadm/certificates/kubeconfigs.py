@@ -3,6 +3,8 @@
 import base64
 from typing import Any, TypedDict
 
+from kubette.api import changes
+
 
 class _Entry(TypedDict, total=False):
     name: str
@@ -47,7 +49,7 @@ def document(server: str, cluster: str, user: str, ca: bytes, credentials: dict[
 def as_written_by(minor: int, kubeconfig: Kubeconfig) -> Kubeconfig:
     """Return the kubeconfig without its empty `preferences`, if the release no longer writes them."""
     found = kubeconfig.copy()
-    if minor >= 34:
+    if changes.OMITS_PREFERENCES.is_in(minor):
         del found["preferences"]
     return found
 

@@ -18,11 +18,11 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
+from kubette.api import changes
 from kubette.component_base.cli import flags
 from kubette.component_base.crypto import private_keys, tls
 from kubette.component_base.crypto.go_x509 import certificates
 from kubette.component_base.run import StartupError
-from kubette.kubeadm import changes
 from kubette.kubeadm.bootstrap import rbac
 from kubette.kubeadm.configuration import config
 from kubette.kubeadm.configuration.config import Cluster, ConfigError, Local

@@ -7,6 +7,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+from kubette.api import changes
 from kubette.component_base import logs, version
 from kubette.component_base.cli.flags import FlagSet
 from kubette.kubeadm.cli import command_line
@@ -152,7 +153,8 @@ def images_pull(flag_set: FlagSet, words: list[str]) -> int:
 
     async def pull() -> None:
         endpoint = socket or container_runtime.detect_socket()
-        if command_line.own_release().minor > 30 and (failure := await container_runtime.connection_failure(endpoint)):
+        connects = changes.OWN_CRI_CLIENT.is_in(command_line.own_release().minor)
+        if connects and (failure := await container_runtime.connection_failure(endpoint)):
             raise ConfigError(failure)
         for image in wanted:
             try:

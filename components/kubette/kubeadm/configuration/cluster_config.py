@@ -53,7 +53,7 @@ def _warn(text: str) -> None:
 def stored(cluster: Cluster, waits: Mapping[str, float]) -> str:
     """Return the ClusterConfiguration as YAML, in the version that this release writes."""
     texts = {name: timeouts.text(wait_s) for name, wait_s in waits.items()}
-    return go_yaml.dump(schemas.to_version(cluster.to_dict(), schemas.written_by(version.major_minor()[1]), texts))
+    return go_yaml.dump(schemas.to_version(cluster.to_dict(), schemas.written_by(version.minor()), texts))
 
 
 async def fetch(client: Client, prefix: str, say: Callable[[str], None]) -> Cluster:
@@ -66,7 +66,7 @@ async def fetch_with_kubelet(
     client: Client, prefix: str, say: Callable[[str], None], timeout_s: float = 0.0
 ) -> tuple[Cluster, dict[str, Any]]:
     """Like `fetch`, and also return the kubelets' configuration. Failed requests are repeated for `timeout_s`."""
-    words = release_words.of(version.major_minor()[1])
+    words = release_words.of(version.minor())
     say(f"[{prefix}] {words.config_read}")
     say(f"[{prefix}] {words.config_hint}")
     async for _ in patience.Deadline(timeout_s).attempts(_PAUSE_S):
@@ -98,7 +98,7 @@ def decode(config_map: k8s.ConfigMap) -> Cluster:
     try:
         document = go_yaml.load(text)
         stored_as = document["apiVersion"].removeprefix("kubeadm.k8s.io/")
-        if stored_as not in schemas.VERSIONS or schemas.last_reader(stored_as, version.major_minor()[1]):
+        if stored_as not in schemas.VERSIONS or schemas.last_reader(stored_as, version.minor()):
             raise ValueError(f'no kind "ClusterConfiguration" is registered for version "{document["apiVersion"]}"')
         cluster = Cluster.from_dict(decoding.decode(document | {"kind": "ClusterConfiguration"}, _warn))
     except (ConfigError, ValueError, KeyError, TypeError, AttributeError) as error:

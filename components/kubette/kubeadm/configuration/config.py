@@ -9,9 +9,8 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from kubette.api import releases
+from kubette.api import changes, releases
 from kubette.apimachinery import k8s
-from kubette.kubeadm import changes
 from kubette.kubeadm.configuration import feature_gates, schemas, validation
 from kubette.kubeadm.configuration.parts import ExternalEtcd, HostPathMount
 from kubette.kubeadm.control_plane import images
@@ -59,7 +58,7 @@ def command_flags(defaults: Mapping[str, str], extra: Arguments = (), keeps_orde
 
 
 def encryption_algorithms(minor: int) -> list[str]:
-    return [name for name in ENCRYPTION_ALGORITHMS if minor >= 34 or name != "ECDSA-P384"]
+    return [name for name in ENCRYPTION_ALGORITHMS if name != "ECDSA-P384" or changes.HAS_ECDSA_P384.is_in(minor)]
 
 
 def refuse(problems: Iterable[str]) -> None:

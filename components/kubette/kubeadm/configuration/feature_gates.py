@@ -8,6 +8,7 @@ implements only that.
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 
+from kubette.api import changes
 from kubette.component_base.cli import flags
 from kubette.component_base.upstream import support
 
@@ -100,9 +101,11 @@ def outdated(wanted: Mapping[str, bool], minor: int) -> Iterator[str]:
 
 
 def _shown(wanted: Mapping[str, bool], minor: int) -> str:
-    """Return the gates as an error shows them, which is JSON since v1.34 and was Go's syntax before."""
+    """Return the gates as an error shows them."""
     pairs = [f'"{name}":{str(value).lower()}' for name, value in sorted(wanted.items())]
-    return f"{{{','.join(pairs)}}}" if minor >= 34 else f"map[string]bool{{{', '.join(pairs)}}}"
+    if changes.SHOWS_GATES_AS_JSON.is_in(minor):
+        return f"{{{','.join(pairs)}}}"
+    return f"map[string]bool{{{', '.join(pairs)}}}"
 
 
 def problems(wanted: Mapping[str, bool], minor: int) -> Iterator[str]:

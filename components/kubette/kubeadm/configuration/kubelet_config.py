@@ -1,5 +1,6 @@
 """Pure: the kubelet's configuration in a kubeadm cluster (upstream: cmd/kubeadm/app/componentconfigs/kubelet.go)."""
 
+from kubette.api import changes
 from kubette.kubeadm.configuration import config, feature_gates
 from kubette.kubeadm.configuration.config import Cluster, Local
 
@@ -25,7 +26,7 @@ def kubelet_configuration(cluster: Cluster) -> dict[str, object]:
         "clusterDomain": cluster.dns_domain,
         "containerRuntimeEndpoint": "",
         "cpuManagerReconcilePeriod": "0s",
-        **({"crashLoopBackOff": {}} if cluster.kubeadm.minor >= 32 else {}),
+        **({"crashLoopBackOff": {}} if changes.WRITES_CRASH_LOOP_BACK_OFF.is_in(cluster.kubeadm.minor) else {}),
         "evictionPressureTransitionPeriod": "0s",
         "fileCheckFrequency": "0s",
         "healthzBindAddress": "127.0.0.1",

@@ -107,7 +107,7 @@ def load(directory: str, say: Callable[[str], None]) -> Patches:
     ignored = []
     try:
         for path in _files(Path(directory)):
-            if reason := _reason_to_ignore(path.name, targets(version.major_minor()[1])):
+            if reason := _reason_to_ignore(path.name, targets(version.minor())):
                 say(f'[patches] Ignoring file "{path.name}": {reason}')
                 ignored.append(path.name)
             elif not (text := path.read_bytes()):

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator, Mapping
 
+from kubette.api import changes
 from kubette.kubeadm.configuration import kubelet_config
 from kubette.kubeadm.configuration.config import Cluster
 from kubette.stdx import go_addresses, ip_family
@@ -35,7 +36,7 @@ def warnings(cluster: Cluster, proxy: Mapping[str, object], kubelet: Mapping[str
 def _proxy_warnings(cluster: Cluster, proxy: Mapping[str, object]) -> Iterator[str]:
     kind = "KubeProxyConfiguration"
     address = str(proxy.get("bindAddress") or "")
-    if cluster.kubeadm.minor < 37:
+    if not changes.CHECKS_PROXY_ADDRESS_AND_MODE.is_in(cluster.kubeadm.minor):
         if address != ip_family.IPV4.any_address:  # Our kube-proxy keeps IPv4's wildcard in an IPv6 cluster too.
             yield from _differences(kind, {"bindAddress": ip_family.of(cluster.dns_ip).any_address}, proxy)
         return

@@ -3,6 +3,7 @@
 from collections.abc import Mapping
 from typing import Any, Final
 
+from kubette.api import changes
 from kubette.component_base.configuration import versioned_config
 from kubette.component_base.configuration.config_shape import Adapted, Struct
 from kubette.component_base.configuration.versioned_config import INT32
@@ -231,8 +232,8 @@ def versions_of(kind: str) -> tuple[str, ...]:
 
 
 def written_by(minor: int) -> str:
-    """Return the version that the kubeadm of a minor writes. v1beta4 was an experiment until v1.31."""
-    return "v1beta3" if minor < 31 else LATEST
+    """Return the version that the kubeadm of a minor writes."""
+    return LATEST if changes.WRITES_V1BETA4.is_in(minor) else "v1beta3"
 
 
 def last_reader(version: str, minor: int) -> str:

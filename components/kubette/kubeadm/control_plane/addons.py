@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from string import Template
 from typing import cast
 
+from kubette.api import changes
 from kubette.apimachinery import k8s
 from kubette.component_base.installation import shipped_files
 from kubette.kubeadm.configuration import checksums, component_defaults
@@ -29,10 +30,10 @@ def coredns(cluster: Cluster) -> list[k8s.KubeObject]:
         return []
     values = {"image": cluster.dns_image, "dns_domain": cluster.dns_domain, "dns_ip": cluster.dns_ip}
     found = objects("coredns", values)
-    if cluster.kubeadm.minor < 32:  # These releases also cache the cluster's own names.
+    if not changes.DNS_DOES_NOT_CACHE_CLUSTER.is_in(cluster.kubeadm.minor):
         data = _config_map(found)["data"]
         data["Corefile"] = re.sub(r"(cache 30) \{[^}]*\}", r"\1", data["Corefile"])
-    if cluster.kubeadm.minor < 34:
+    if not changes.PROBES_NAME_THEIR_PORTS.is_in(cluster.kubeadm.minor):
         deployment = next(cast(k8s.Deployment, body) for body in found if body["kind"] == "Deployment")
         _number_probe_ports(deployment["spec"]["template"]["spec"]["containers"][0])
     return found

@@ -3,8 +3,8 @@
 from collections.abc import Sequence
 from dataclasses import dataclass
 
+from kubette.api import changes
 from kubette.api.releases import Release
-from kubette.kubeadm import changes
 
 
 @dataclass(frozen=True, slots=True)

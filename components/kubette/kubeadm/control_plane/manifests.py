@@ -5,6 +5,7 @@ Command lines are ordered like upstream's: the program first, then its flags by 
 
 import re
 
+from kubette.api import changes
 from kubette.apimachinery import k8s
 from kubette.kubeadm.configuration import config
 from kubette.kubeadm.configuration.config import Cluster, Local
@@ -19,10 +20,12 @@ def _loopback(address: str, port: int) -> str:
 
 
 def _has_graduated_flags(cluster: Cluster) -> bool:
-    """Return whether etcd gets the names that 3.6 gave to two experimental flags. Only v1.34 and v1.35 ask its tag."""
+    """Return whether etcd gets the names that 3.6 gave to two experimental flags."""
     minor = cluster.kubeadm.minor
-    if minor not in (34, 35):
-        return minor > 35
+    if changes.ASSUMES_ETCD_3_6.is_in(minor):
+        return True
+    if not changes.KNOWS_FLAGS_OF_ETCD_3_6.is_in(minor):
+        return False
     numbers = re.match(r"v?(\d+)\.(\d+)\.\d+", images.tag_of(cluster.etcd_image))
     return numbers is not None and (int(numbers[1]), int(numbers[2])) >= (3, 6)
 
@@ -151,7 +154,7 @@ def _probes(
     cluster: Cluster, host: str, port: int, scheme: str = "HTTPS", *, live: str, start: str, ready: str = ""
 ) -> k8s.Container:
     """Return the probes of these paths. To boot sooner, the startup probe runs every second and not every ten."""
-    is_named = cluster.kubeadm.minor >= 34
+    is_named = changes.PROBES_NAME_THEIR_PORTS.is_in(cluster.kubeadm.minor)
 
     def probe(path: str, failures: int, period: int) -> k8s.Probe:
         get: k8s.HTTPGetAction = {"path": path, "port": "probe-port" if is_named else port, "scheme": scheme}
@@ -243,7 +246,7 @@ def etcd(
     cluster: Cluster, local: Local, initial_cluster: dict[str, str], state: str = "new", lacks_livez: bool = False
 ) -> k8s.Pod:
     """Return etcd's static Pod. With `lacks_livez`, the probes are those for an etcd before 3.5.11."""
-    is_oldest = cluster.kubeadm.minor <= 30  # That release has the same probes, and none for readiness.
+    is_oldest = not changes.ETCD_HAS_READINESS_PROBE.is_in(cluster.kubeadm.minor)
     lacks_livez = lacks_livez or is_oldest
     live = "/health?exclude=NOSPACE&serializable=true" if lacks_livez else "/livez"
     ready = "/health?serializable=false" if lacks_livez else "/readyz"
@@ -283,7 +286,8 @@ def kube_controller_manager(cluster: Cluster, local: Local, external_ca: bool = 
 
 def kube_scheduler(cluster: Cluster, local: Local) -> k8s.Pod:
     container = _container(cluster, "kube-scheduler", "scheduler", scheduler_flags(), cpu="100m")
-    live, ready = ("/livez", "/readyz") if cluster.kubeadm.minor >= 32 else ("/healthz", "")
+    has_readiness = changes.SCHEDULER_HAS_READINESS_PROBE.is_in(cluster.kubeadm.minor)
+    live, ready = ("/livez", "/readyz") if has_readiness else ("/healthz", "")
     container |= _probes(cluster, _bound_address(cluster, "scheduler"), 10259, live=live, start=live, ready=ready)
     kubeconfig = _mount("kubeconfig", f"{config.KUBERNETES_DIR}/scheduler.conf", "FileOrCreate")
     return _static_pod(container, [kubeconfig, *cluster.extra_volumes("scheduler")], annotations={})

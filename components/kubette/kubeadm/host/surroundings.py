@@ -7,12 +7,12 @@ import socket
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
+from kubette.api import changes
 from kubette.api.releases import NEWEST_MINOR, Release
 from kubette.apimachinery import names
 from kubette.component_base import error_text
 from kubette.component_base.http import proxy_rules
 from kubette.component_base.node import swap_areas
-from kubette.kubeadm import changes
 from kubette.kubeadm.host import helper_programs
 from kubette.stdx import control_groups, go_addresses, go_urls
 
@@ -43,7 +43,7 @@ def hostname(name: str) -> Iterator[tuple[str, str]]:
 def swap(minor: int = NEWEST_MINOR) -> Iterator[tuple[str, str]]:
     if not swap_areas.rows():
         return
-    if minor <= 30:
+    if not changes.SWAP_IS_SUPPORTED.is_in(minor):
         gate = "the NodeSwap feature gate of the kubelet is beta but disabled by default"
         yield "Swap", f"swap is supported for cgroup v2 only; {gate}"
     else:
@@ -59,7 +59,7 @@ def _has_unit(name: str) -> bool:
 
 
 def kubelet_service(minor: int) -> Iterator[tuple[str, str]]:
-    name = "Service-kubelet" if minor >= 35 else "Service-Kubelet"
+    name = "Service-kubelet" if changes.KUBELET_CHECK_IN_LOWER_CASE.is_in(minor) else "Service-Kubelet"
     if not _has_unit("kubelet"):
         yield name, "kubelet service does not exist"
     elif not os.path.lexists(_KUBELET_ENABLED):
@@ -77,23 +77,23 @@ def cgroups(minor: int) -> Iterator[tuple[str, str]]:
             "configuration option 'FailCgroupV1' to 'false'. You must also explicitly skip this validation. For more "
             "information, see https://git.k8s.io/enhancements/keps/sig-node/5573-remove-cgroup-v1",
         )
-    elif is_v1 and minor >= 32:
+    elif is_v1 and changes.WARNS_OF_CGROUP_V1.is_in(minor):
         yield "SystemVerification", "cgroups v1 support is in maintenance mode, please migrate to cgroups v2"
 
 
 def expected_programs(kubeadm: Release, control_plane: Release | None) -> tuple[list[str], list[str]]:
     """Return the programs that a kubeadm demands, and those that it recommends. A join knows no `control_plane`."""
-    needs_conntrack = kubeadm.minor < 32 or (control_plane is not None and control_plane.minor < 32)
-    demanded = ["conntrack"] if needs_conntrack else []
-    if kubeadm.minor >= 33:
+    oldest = min(kubeadm, control_plane or kubeadm)
+    demanded = [] if changes.NO_CONNTRACK.is_in(oldest.minor) else ["conntrack"]
+    if changes.EXPECTS_FEWER_PROGRAMS.is_in(kubeadm.minor):
         return [*demanded, "losetup", "mount", "cp"], []
     demanded += ["ip", "iptables", "mount", "nsenter"]
     recommended = ["ethtool", "tc", "touch"]
     if not changes.NO_SOCAT.is_in(kubeadm):
         recommended += ["ebtables", "socat"]
-    if kubeadm.minor == 30:
+    if not changes.OWN_CRI_CLIENT.is_in(kubeadm.minor):
         demanded.append("crictl")
-    elif kubeadm.minor == 31:
+    elif not changes.NO_CRICTL.is_in(kubeadm.minor):
         recommended.append("crictl")
     return demanded, recommended
 

@@ -4,10 +4,11 @@ import re
 from collections.abc import AsyncIterator
 from pathlib import Path
 
+from kubette.api import changes
 from kubette.client.kubeconfig import ClientConfig
 from kubette.client.rest import FAILURES
 from kubette.component_base import logs
-from kubette.kubeadm import changes, cluster_api
+from kubette.kubeadm import cluster_api
 from kubette.kubeadm.configuration.config import Cluster
 
 _PATIENCE_S = 15.0

@@ -4,10 +4,11 @@ import dataclasses
 from collections.abc import Awaitable, Callable, Sequence
 from pathlib import Path
 
+from kubette.api import changes
 from kubette.client import kubeconfig as kubeconfig_file
 from kubette.client.kubeconfig import ClientConfig
 from kubette.client.rest import Client
-from kubette.kubeadm import changes, cluster_api, dry_run
+from kubette.kubeadm import cluster_api, dry_run
 from kubette.kubeadm.bootstrap import rbac
 from kubette.kubeadm.certificates import pki
 from kubette.kubeadm.configuration import config

@@ -7,12 +7,13 @@ import ipaddress
 from collections.abc import Sequence
 from pathlib import Path
 
+from kubette.api import changes
 from kubette.apimachinery import meta
 from kubette.apimachinery.status import ApiError
 from kubette.client import resources
 from kubette.client.rest import FAILURES, Client
 from kubette.component_base import logs
-from kubette.kubeadm import changes, cluster_api, dry_run
+from kubette.kubeadm import cluster_api, dry_run
 from kubette.kubeadm.bootstrap import discovery, rbac
 from kubette.kubeadm.certificates import kubeconfigs, shared_certs
 from kubette.kubeadm.configuration import cluster_config, config, feature_gates

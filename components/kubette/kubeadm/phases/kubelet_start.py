@@ -20,7 +20,7 @@ def write(context: Context) -> None:
     """Write config.yaml and kubeadm-flags.env."""
     directory = context.kubelet_dir
     directory.mkdir(parents=True, exist_ok=True)
-    minor = version.major_minor()[1]
+    minor = version.minor()
     flags = kubelet_config.kubeadm_flags_env(
         context.cluster,
         context.local,

@@ -10,7 +10,7 @@ import sys
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
-from kubette.api import releases
+from kubette.api import changes, releases
 from kubette.api.releases import Release
 from kubette.component_base import logs, version
 from kubette.component_base.node import machine_size
@@ -298,7 +298,7 @@ async def pull_images(context: Context, prefix: str = "preflight", ignored: froz
     ignored = context.local.ignore_preflight_errors if ignored is None else ignored
     minor = context.cluster.kubeadm.minor
     endpoint = context.local.cri_socket
-    if minor > 30 and (failure := await container_runtime.connection_failure(endpoint)):
+    if changes.OWN_CRI_CLIENT.is_in(minor) and (failure := await container_runtime.connection_failure(endpoint)):
         if minor < runtime_checks.STRICT_SINCE_MINOR:
             raise _failure(failure)  # This belongs to no check, so it cannot be ignored.
         judge([("ImagePull", f"{runtime_checks.UNREACHABLE}: {failure}")], ignored)

@@ -6,6 +6,7 @@ goes on to join, and a control plane fails at its images. Since v1.35, `CRI` and
 
 import json
 
+from kubette.api import changes
 from kubette.component_base import logs
 from kubette.kubeadm.host import container_runtime
 from kubette.stdx.clock import utc_now
@@ -21,7 +22,7 @@ log = logs.logger(__name__)
 async def readiness(socket: str, minor: int) -> Findings:
     """Return the errors of the check `CRI`."""
     log.line("I", "validating the container runtime", level=1)
-    if minor <= 30:
+    if not changes.OWN_CRI_CLIENT.is_in(minor):
         failure = await container_runtime.service_failure(socket, "runtime")
         return [("CRI", f"container runtime is not running: {_as_crictl(failure)}")] if failure else []
     if failure := await container_runtime.connection_failure(socket):
@@ -64,7 +65,7 @@ async def age(socket: str, minor: int) -> tuple[Findings, Findings]:
 async def warn_of_sandbox_image(socket: str, wanted: str, minor: int) -> None:
     found = await container_runtime.sandbox_image(socket)
     if found and found != wanted:
-        gap = "" if minor < 34 else " "
+        gap = " " if changes.SANDBOX_WARNING_HAS_SPACE.is_in(minor) else ""
         log.line(
             "W",
             f'detected that the sandbox image "{found}" of the container runtime is inconsistent with that used by '

@@ -206,7 +206,7 @@ async def check_cluster(
         await _check_coredns(client, ignored)
     say("[upgrade] Running cluster health checks")
     findings = await cluster_state.unhealthy(client)
-    minor = version.major_minor()[1]
+    minor = version.minor()
     if with_job:
         timeout_s = upgrade_health.timeout_s_of(minor)
         findings += await upgrade_health.create_job(client, version.git_version(), cluster.image_repository, timeout_s)

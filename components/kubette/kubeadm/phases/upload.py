@@ -5,10 +5,11 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import cast
 
+from kubette.api import changes
 from kubette.apimachinery import k8s
 from kubette.client import resources
 from kubette.client.rest import Client, PatchType
-from kubette.kubeadm import changes, cluster_api
+from kubette.kubeadm import cluster_api
 from kubette.kubeadm.bootstrap import rbac, tokens
 from kubette.kubeadm.certificates import kubeconfigs, shared_certs
 from kubette.kubeadm.configuration import checksums, cluster_config, kubelet_config

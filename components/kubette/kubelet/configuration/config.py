@@ -261,7 +261,7 @@ def _read(path: str, what: str) -> Object:
         step = f'read kubelet config file "{absolute}", error' if error.is_unreadable else "decode"
         raise StartupError(f"{failed} failed to {step}: {error.cause}") from error
     try:
-        decoded, unknown = config_fields.decode(document, version.major_minor()[1])
+        decoded, unknown = config_fields.decode(document, version.minor())
     except config_shape.ShapeError as error:
         raise StartupError(f"{failed} failed to decode: {error}") from None
     if unknown:
@@ -273,7 +273,7 @@ def _read(path: str, what: str) -> Object:
 
 def _with_flags(document: Object, options: Options) -> Object:
     """Return the document with its fields overridden by the flags that were given."""
-    for path, one in config_fields.flags_of(version.major_minor()[1]):
+    for path, one in config_fields.flags_of(version.minor()):
         if one.flag not in options.changed:
             continue
         value = getattr(options, one.flag.replace("-", "_"))

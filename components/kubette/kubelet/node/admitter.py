@@ -5,6 +5,7 @@ A restarted kubelet checks its running pods again, as upstream's does.
 
 from dataclasses import dataclass, field, replace
 
+from kubette.api import changes
 from kubette.apimachinery import k8s
 from kubette.component_base import version
 from kubette.kubelet.decisions import admission, app_armor, preemption
@@ -65,6 +66,7 @@ def _first_start(node: NodeState, pod: k8s.Pod, now: float) -> Rejection | None:
         return NO_APP_ARMOR
     is_strict = get_in(pod["spec"], "securityContext", "supplementalGroupsPolicy") == "Strict"
     # Until the runtime has answered, nothing is known of its abilities.
-    if is_strict and node.runtime_conditions and not node.abilities.strict_groups and version.major_minor() >= (1, 33):
+    lacks_strict_groups = node.runtime_conditions and not node.abilities.strict_groups
+    if is_strict and lacks_strict_groups and changes.REFUSES_UNSUPPORTED_STRICT_GROUPS.is_in(version.minor()):
         return NO_STRICT_GROUPS
     return admission.under_pressure(pod, node.evicting.conditions(now))

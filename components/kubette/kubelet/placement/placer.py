@@ -45,7 +45,7 @@ class Placer:
         """Build the configured policies, and load their state. Raises StartupError."""
         self._config = config
         self._topology = topology
-        minor = version.major_minor()[1]
+        minor = version.minor()
         try:
             self._policy = policies.of_topology(config, topology, minor)
             self.cpus = policies.of_cpus(config, topology, minor)

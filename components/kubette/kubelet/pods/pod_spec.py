@@ -3,7 +3,7 @@
 import hashlib
 from collections.abc import Iterator
 
-from kubette.api import pod_containers
+from kubette.api import changes, pod_containers
 from kubette.api.priorities import SYSTEM_CRITICAL_PRIORITY
 from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import k8s
@@ -152,7 +152,7 @@ def container_hash(container: k8s.Container, minor: int = NEWEST_MINOR) -> str:
 
     The kubelet of 1.30 has another hash. So its upgrade restarts every container on the node, as upstream's does.
     """
-    era = "" if minor >= 31 else "1.30\0"
+    era = "" if changes.HASHES_NAME_AND_IMAGE.is_in(minor) else "1.30\0"
     return hashlib.sha256(f"{era}{container['name']}\0{container.get('image', '')}".encode()).hexdigest()[:8]
 
 

@@ -13,6 +13,7 @@ import random
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
+from kubette.api import changes
 from kubette.apimachinery import k8s
 from kubette.component_base import logs, version
 from kubette.component_base.http.health_line import HealthLine
@@ -188,7 +189,7 @@ class Prober:
             state.run = worker.state.run
         is_established = container.started_at < self._started_at - _ESTABLISHED_S
         is_assumed = reported_results.is_assumed(worker.pod, worker.kind, container.id)
-        if is_established and is_assumed and version.major_minor() >= (1, 35):
+        if is_established and is_assumed and changes.RESTART_KEEPS_PROBE_RESULTS.is_in(version.minor()):
             state.result = Result.SUCCESS
         return state
 

@@ -7,7 +7,7 @@ and kubernetes-cni that came out with it.
 
 import re
 
-from kubette.api import releases
+from kubette.api import changes, releases
 from kubette.machines.packages.control_file import Stanza
 from kubette.machines.packages.sources import Source
 
@@ -96,9 +96,10 @@ def companion_packages(minor: int, architecture: str) -> list[Stanza]:
 
 def package(name: str, package_version: str, minor: int, architecture: str) -> Stanza:
     """Return the index's stanza of one package."""
-    depends = {"kubelet": "kubernetes-cni (>= 1.2.0)", "kubeadm": "cri-tools (>= 1.30.0)" if minor < 32 else ""}.get(
-        name, ""
-    )
+    dependencies = {"kubelet": "kubernetes-cni (>= 1.2.0)"}
+    if not changes.NO_CRICTL.is_in(minor):
+        dependencies["kubeadm"] = "cri-tools (>= 1.30.0)"
+    depends = dependencies.get(name, "")
     return {
         "Package": name,
         "Priority": "optional",

@@ -34,7 +34,7 @@ def _log_limit(newer_default: int, help: str) -> int:
     """Declare a limit whose default was 0 in older releases."""
 
     def add(flag_set: flags.FlagSet, name: str) -> None:
-        is_newer = version.major_minor()[1] >= LIMITED_LOGS_SINCE
+        is_newer = version.minor() >= LIMITED_LOGS_SINCE
         flag_set.int(name, newer_default if is_newer else 0, help)
 
     declared: int = option.added_by(add)

@@ -2,6 +2,7 @@
 
 from dataclasses import dataclass
 
+from kubette.api import changes
 from kubette.apimachinery.objects import Object
 from kubette.kubeadm.configuration import config
 from kubette.kubeadm.control_plane import manifests
@@ -52,7 +53,7 @@ def compute(facts: Facts, read: Reader) -> Configuration:
 
 def api_version(facts: Facts) -> str:
     """Return the version of kubeadm's documents. All documents of one file must have the same."""
-    of_release = _OLD_API if facts.release.minor <= 30 else _NEW_API
+    of_release = _NEW_API if changes.WRITES_V1BETA4.is_in(facts.release.minor) else _OLD_API
     return get_in(facts.stored, "ClusterConfiguration", "apiVersion") or of_release
 
 

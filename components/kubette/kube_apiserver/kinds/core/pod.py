@@ -1,6 +1,6 @@
 """Pure: pods (upstream's `pkg/registry/core/pod`). What they share with templates is in `pod_spec`."""
 
-from kubette.api import mirror_pod, qos
+from kubette.api import changes, mirror_pod, qos
 from kubette.api.kinds import Kind
 from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import go_structs, k8s, meta, names
@@ -142,12 +142,13 @@ class PodStrategy(Strategy[k8s.Pod]):
         pod_status.default(obj.get("status") or {})
         pod_status.drop_disabled(obj.get("status") or {}, self.minor)
         has_claims = self.has_feature("DynamicResourceAllocation") or get_in(old, "spec", "resourceClaims")
-        if self.minor >= 33 and not has_claims:  # Earlier releases refuse them.
+        if changes.DROPS_DISABLED_CLAIM_STATUSES.is_in(self.minor) and not has_claims:
             drop(obj.get("status") or {}, "resourceClaimStatuses")
         pod_status.keep_observed_generations(obj.get("status") or {}, old.get("status") or {})
-        # An older client drops the fields that it does not know.
-        of_claims = ("resourceClaimStatuses", "extendedResourceClaimStatus") if self.minor >= 37 else ()
-        for field in ("qosClass", *of_claims) if self.minor >= 32 else ():
+        kept = ["qosClass"] if changes.KEEPS_QOS_CLASS.is_in(self.minor) else []
+        if changes.KEEPS_CLAIM_STATUSES.is_in(self.minor):
+            kept += ["resourceClaimStatuses", "extendedResourceClaimStatus"]
+        for field in kept:
             if get_in(old, "status", field) and field not in obj.setdefault("status", {}):
                 restore(obj["status"], old["status"], field)
 

@@ -4,7 +4,7 @@ import functools
 from collections.abc import Sequence
 from typing import Final, Literal
 
-from kubette.api import pod_containers
+from kubette.api import changes, pod_containers
 from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import field_errors, k8s, names
 from kubette.apimachinery.field_errors import Errors, FieldError, child
@@ -218,7 +218,7 @@ def _may_restart(spec: k8s.PodSpec, listed_in: _Statuses, name: str | None, exit
 
 
 def _claims(statuses: Sequence[k8s.PodResourceClaimStatus], spec: k8s.PodSpec, path: str, minor: int) -> Errors:
-    blamed = "resourceClaimName" if minor >= 36 else "name"
+    blamed = "resourceClaimName" if changes.CLAIM_STATUS_BLAMES_CLAIM_NAME.is_in(minor) else "name"
     errors: Errors = []
     wanted = {one.get("name") for one in spec.get("resourceClaims", ())}
     seen = set()

@@ -3,6 +3,7 @@
 from collections.abc import Callable
 from typing import Any
 
+from kubette.api import changes
 from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import field_errors, k8s, meta, names, object_meta
 from kubette.apimachinery.field_errors import Errors
@@ -82,9 +83,10 @@ def warnings(obj: k8s.Service, minor: int = NEWEST_MINOR) -> list[str]:
         texts.append(
             f"annotation {_TOPOLOGY_HINTS} is deprecated, please use service.kubernetes.io/topology-mode instead"
         )
+    uses_external_ips = spec.get("externalIPs") and spec.get("type") != "ExternalName"
     if spec.get("type") == "ClusterIP" and spec.get("clusterIP") == "None":
         texts += _ignored_when_headless(spec, minor)
-    elif spec.get("externalIPs") and spec.get("type") != "ExternalName" and minor >= 36:
+    elif uses_external_ips and changes.EXTERNAL_IPS_ARE_DEPRECATED.is_in(minor):
         texts.append("spec.externalIPs is deprecated and may no longer be implemented in some clusters")
     fields = Field(obj)["spec"]
     texts += addresses.ip_warnings([*fields["clusterIPs"], *fields["externalIPs"], fields["loadBalancerIP"]], minor)
@@ -93,13 +95,13 @@ def warnings(obj: k8s.Service, minor: int = NEWEST_MINOR) -> list[str]:
         texts.append('spec.externalIPs is ignored when spec.type is "ExternalName"')
     if spec.get("type") != "ExternalName" and spec.get("externalName"):
         texts.append('spec.externalName is ignored when spec.type is not "ExternalName"')
-    if spec.get("trafficDistribution") == "PreferClose" and minor >= 35:
+    if spec.get("trafficDistribution") == "PreferClose" and changes.PREFER_CLOSE_IS_DEPRECATED.is_in(minor):
         texts.append('spec.trafficDistribution: "PreferClose" is deprecated; use "PreferSameZone"')
     return texts
 
 
 def _ignored_when_headless(spec: k8s.ServiceSpec, minor: int) -> list[str]:
-    if minor < 34:
+    if not changes.WARNS_OF_HEADLESS_FIELDS.is_in(minor):
         return []
     ignored = [name for name in ("loadBalancerIP", "externalIPs") if spec.get(name)]
     if spec.get("sessionAffinity") != "None":

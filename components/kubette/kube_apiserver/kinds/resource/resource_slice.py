@@ -3,6 +3,7 @@
 import re
 from functools import partial
 
+from kubette.api import changes
 from kubette.api.kinds import Kind
 from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import field_errors, k8s, names, quantity
@@ -71,7 +72,7 @@ class ResourceSliceStrategy(Strategy[k8s.ResourceSlice]):
 
     def __init__(self, kind: Kind, minor: int = NEWEST_MINOR, features: FeatureGates | None = None) -> None:
         super().__init__(kind, minor, features)
-        if minor >= 37:
+        if changes.SLICES_ARE_SELECTED_BY_POOL.is_in(minor):
             self.selectable += ("spec.pool.name",)
 
     def default(self, obj: k8s.ResourceSlice) -> None:

@@ -2,6 +2,7 @@
 
 from collections.abc import Sequence
 
+from kubette.api import changes
 from kubette.apimachinery import field_errors, k8s, meta, names
 from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.admission.defaults import newest_default
@@ -58,9 +59,8 @@ class StorageClassStrategy(Strategy[k8s.StorageClass]):
         return texts
 
     def table(self, objects: Sequence[k8s.StorageClass], now: float) -> tuple[list[ColumnDefinition], list[Row]]:
-        """From 1.37 on, a list marks only the default class that new claims get."""
         columns, rows = super().table(objects, now)
-        if self.minor >= 37 and (effective := newest_default(objects, _DEFAULT)):
+        if changes.MARKS_ONE_DEFAULT_CLASS.is_in(self.minor) and (effective := newest_default(objects, _DEFAULT)):
             for obj, row in zip(objects, rows, strict=True):
                 if meta.name(obj) != effective:
                     row["cells"][0] = meta.name(obj)

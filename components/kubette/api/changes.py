@@ -1,0 +1,118 @@
+"""Pure: the table of what upstream has changed between releases. Other code asks for a change by its name.
+
+A rule of validation, a column or a message that only one module knows may have a named constant in that module instead.
+"""
+
+from typing import NamedTuple
+
+from kubette.api import backports
+from kubette.api.releases import Release
+
+
+class Change(NamedTuple):
+    """A change that came with a minor release."""
+
+    since_minor: int
+
+    def is_in(self, minor: int) -> bool:
+        return minor >= self.since_minor
+
+
+class Backport(NamedTuple):
+    """A change, by the first release of each line that got it late. The following lines have it from the beginning."""
+
+    firsts: tuple[str, ...]
+
+    def is_in(self, release: Release) -> bool:
+        return backports.has_change(release, *self.firsts)
+
+
+# These are changes of the API server.
+# A status that lacks qosClass keeps the stored one, because an older client drops what it does not know.
+KEEPS_QOS_CLASS = Change(32)
+# A pod's resourceClaimStatuses are dropped while their gate is off. Before, they were refused.
+DROPS_DISABLED_CLAIM_STATUSES = Change(33)
+DISCOVERY_OMITS_CREATION_TIMESTAMP = Change(34)  # Aggregated discovery has no `creationTimestamp: null`.
+WARNS_OF_HEADLESS_FIELDS = Change(34)  # A headless Service gets warnings about the fields that it ignores.
+PREFER_CLOSE_IS_DEPRECATED = Change(35)
+# An invalid claim's name in a pod's status is reported under resourceClaimName.
+CLAIM_STATUS_BLAMES_CLAIM_NAME = Change(36)
+EXTERNAL_IPS_ARE_DEPRECATED = Change(36)
+KEEPS_CLAIM_STATUSES = Change(37)  # The same holds for the statuses of a pod's claims.
+QOS_IGNORES_EMPTY_RESOURCES = Change(37)  # An empty `resources` of a pod does not decide its QoS class.
+SLICES_ARE_SELECTED_BY_POOL = Change(37)
+MARKS_ONE_DEFAULT_CLASS = Change(37)  # A table of StorageClasses marks only the default that new claims get.
+EVICTION_NAMES_INVALID_BUDGET = Change(37)  # The refusal has the budget among its causes.
+
+# These are changes of the controller manager and the scheduler.
+JOB_AWAITS_ITS_PODS = Change(31)  # A Job is complete or failed only when its pods have ended.
+LONGER_NODE_GRACE_PERIOD = Change(32)  # A node may miss five status updates (kubernetes/kubernetes#126287).
+SCHEDULER_READS_ATTACHMENTS = Change(32)  # The scheduler may read VolumeAttachments.
+ENDPOINTS_NAME_THEIR_MANAGER = Change(33)  # Endpoints get the label managed-by.
+ORDERED_NAMESPACE_DELETION = Change(33)  # A namespace's pods are deleted before its other objects.
+AUTOSCALER_SHOWS_BINARY_MEMORY = Change(34)
+STRUCTURED_ELECTION_LOG = Change(35)
+CLAIM_DOES_NOT_BLOCK_ITS_POD = Change(35)  # A generated ResourceClaim has no blockOwnerDeletion.
+# All controllers are built before any starts, which changes the messages of errors.
+BUILDS_CONTROLLERS_FIRST = Change(35)
+STATEFUL_SET_CAPITALIZES_EVENTS = Change(35)
+SUSPENSION_CLEARS_START_TIME = Change(36)
+# A StatefulSet with the policy Parallel replaces unavailable pods beyond maxUnavailable.
+PARALLEL_ROLLING_UPDATE = Change(37)
+COMPLETES_ON_DELETE = Change(37)  # An update of a StatefulSet with the strategy OnDelete can count as complete.
+PREEMPTION_NAMES_ITS_NODE = Change(37)  # The message of a pod that preempts has the node and the number of victims.
+
+# These are changes of the kubelet.
+HASHES_NAME_AND_IMAGE = Change(31)  # A container's hash has other contents, so this upgrade restarts every container.
+# A pod with strict supplemental groups is refused if the runtime lacks them.
+REFUSES_UNSUPPORTED_STRICT_GROUPS = Change(33)
+# A restarted kubelet assumes the last reported results of a container's probes.
+RESTART_KEEPS_PROBE_RESULTS = Change(35)
+COUNTS_TERMINATED_CONTAINERS = Change(36)
+LOGS_EFFECTIVE_CONFIGURATION = Change(37)
+
+# These are changes of kubeadm.
+WRITES_V1BETA4 = Change(31)  # Before, that version was an experiment.
+OWN_CRI_CLIENT = Change(31)  # kubeadm connects to the runtime itself. Before, it ran crictl.
+ETCD_HAS_READINESS_PROBE = Change(31)  # Before, etcd's probes were those for a release without /livez.
+SWAP_IS_SUPPORTED = Change(31)  # The warning about swap does not call its gate disabled.
+NAMES_KIND_OF_OLD_DOCUMENT = Change(31)
+_EXTERNAL_ETCD_3_5_11 = Change(31)
+NO_CRICTL = Change(32)  # The preflight does not look for crictl, and the package does not depend on cri-tools.
+NO_CONNTRACK = Change(32)  # The preflight does not look for conntrack.
+WARNS_OF_CGROUP_V1 = Change(32)
+WRITES_CRASH_LOOP_BACK_OFF = Change(32)
+DNS_DOES_NOT_CACHE_CLUSTER = Change(32)  # CoreDNS does not cache the cluster's own names.
+SCHEDULER_HAS_READINESS_PROBE = Change(32)
+EXPECTS_FEWER_PROGRAMS = Change(33)
+MIGRATION_HINT_HAS_PLACEHOLDERS = Change(33)
+OMITS_PREFERENCES = Change(34)  # A kubeconfig has no empty `preferences`.
+HAS_ECDSA_P384 = Change(34)
+SHOWS_GATES_AS_JSON = Change(34)  # Before, an error had them in Go's syntax.
+PROBES_NAME_THEIR_PORTS = Change(34)
+SANDBOX_WARNING_HAS_SPACE = Change(34)
+# etcd gets the new names of two experimental flags, if its image's tag is 3.6 or later.
+KNOWS_FLAGS_OF_ETCD_3_6 = Change(34)
+KUBELET_CHECK_IN_LOWER_CASE = Change(35)  # The preflight check is named Service-kubelet.
+ASSUMES_ETCD_3_6 = Change(36)  # It gets them whatever its tag is.
+CHECKS_PROXY_ADDRESS_AND_MODE = Change(37)
+
+# A component's `extraArgs` follow the default flags in their own order. Before, all flags were sorted together.
+ORDERED_EXTRA_ARGS = Backport(("1.32.12", "1.33.8", "1.34.4", "1.35.1"))
+# The API server reaches the kubelets by a role of its own. Before, its certificate made it an administrator.
+KUBELET_CLIENT_ROLE = Backport(("1.33.12", "1.34.8", "1.35.5", "1.36.1"))
+# init talks to its own API server, so it does not depend on the load balancer.
+INIT_USES_LOCAL_SERVER = Backport(("1.33.12", "1.34.8", "1.35.5", "1.36.1"))
+# A quorum of etcd is enough for a join or an upgrade. Before, every member had to respond.
+ETCD_QUORUM = Backport(("1.33.12", "1.34.8", "1.35.5", "1.36.1"))
+# The preflight no longer looks for socat and ebtables.
+NO_SOCAT = Backport(("1.31.2",))
+# An external etcd must have the fix for upgrades to 3.6.
+_EXTERNAL_ETCD_3_5_24 = Backport(("1.31.14", "1.32.10", "1.33.6", "1.34.2"))
+
+
+def oldest_external_etcd(kubeadm: Release) -> str:
+    """Return the oldest external etcd that a kubeadm takes."""
+    if _EXTERNAL_ETCD_3_5_24.is_in(kubeadm):
+        return "3.5.24-0"
+    return "3.5.11-0" if _EXTERNAL_ETCD_3_5_11.is_in(kubeadm.minor) else "3.4.13-4"
