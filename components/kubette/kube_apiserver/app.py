@@ -107,8 +107,10 @@ async def serve(options: Options) -> None:
             version.report_as(options.reported_version)
         except ValueError as error:
             raise StartupError(f'invalid argument "{options.reported_version}" for "--version" flag: {error}') from None
-    original = copy_marker.read(record.PATH) if copy_marker.is_set() else None
-    app = App(config.load(options), original)
+    if copy_marker.is_set():
+        app = App(config.load(options), copy_marker.read(record.PATH), copy_marker.cluster_name())
+    else:
+        app = App(config.load(options))
     gc.freeze()  # The code and the schemas stay for good, and the first collection would pause to examine them all.
     await app.run()
 
@@ -129,9 +131,9 @@ def _etcd_client(options: Options) -> Client:
 
 
 class App:
-    """Every object of the process. `original` is given in a copy of another cluster."""
+    """Every object of the process. `original` and `copy_name` are given in a copy of another cluster."""
 
-    def __init__(self, cfg: Config, original: record.Original | None = None) -> None:
+    def __init__(self, cfg: Config, original: record.Original | None = None, copy_name: str = "") -> None:
         self.config = cfg
         self._original = original
         options = cfg.options
@@ -182,7 +184,7 @@ class App:
         seats = options.max_requests_inflight + options.max_mutating_requests_inflight
         self.gate = Gate(seats, registry) if options.enable_priority_and_fairness and seats else None
         self.server = Server(
-            self.core, self.identity.authenticator, subresources.build(), others, custom, self.gate, recent
+            self.core, self.identity.authenticator, subresources.build(), others, custom, self.gate, recent, copy_name
         )
 
     def _catalogue(self, features: FeatureGates) -> Catalogue:

@@ -38,6 +38,7 @@ from kubette.kube_apiserver.auth.interfaces import (
 from kubette.kube_apiserver.batch import ALONE, Batch
 from kubette.kube_apiserver.catalogue.definition import Definition
 from kubette.kube_apiserver.core import Call, Core
+from kubette.kube_apiserver.extensions.copies import reminder
 from kubette.kube_apiserver.extensions.custom_resources.serving import Serving
 from kubette.kube_apiserver.filters import answer, authentication, negotiation
 from kubette.kube_apiserver.filters.answer import Answer
@@ -109,7 +110,9 @@ class Server:
         custom: Serving | None,
         gate: Gate | None,
         recent: RecentRequests,
+        copy_name: str,
     ) -> None:
+        self._copy_name = copy_name  # It is empty unless the cluster is a copy of another one.
         self._recent = recent
         self._custom = custom
         self._gate = gate
@@ -160,6 +163,10 @@ class Server:
         audit_id = progress.audit_id
         started = core.clock.monotonic()
         info = request_info.resolve(request.method, request.rel_url.raw_path, request.query)
+        if self._copy_name:  # This comes before every filter, so that a refusal has the warning too.
+            is_write = request.method not in READ_METHODS
+            if reminder.is_due(is_write, request.headers.get("Kubectl-Command", "")):
+                progress.warnings.append(reminder.text(self._copy_name))
         try:
             result = await self._serve(request, info, progress)
         except ApiError as error:

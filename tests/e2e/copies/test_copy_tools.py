@@ -138,3 +138,61 @@ def test_a_command_that_needs_real_pods_is_refused(copy: Cluster, line: str) -> 
     done = copy.run(*line.split())
     assert done.returncode == 1
     assert "is a copy, which runs no pods" in done.stderr
+
+
+def reminder(name: str) -> str:
+    return f'Warning: this is kubette\'s copy "{name}", and not the original cluster\n'
+
+
+def test_every_change_through_kubectl_is_told_that_this_is_the_copy(copy: Cluster) -> None:
+    settings = json.dumps({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "settings"}})
+    # The second of two equal commands finds nothing to do, and sends no write.
+    lines = [
+        *["cordon a"] * 2,
+        "drain a --dry-run=server",
+        *["drain a --timeout=30s"] * 2,
+        *["apply --validate=false -f -"] * 2,
+        "replace --validate=false -f -",
+        "create --validate=false -f -",  # It exists.
+        "create configmap other --as=nobody",
+        "patch replicaset web --subresource=status --type=merge -p {}",
+        "scale replicaset web --replicas=3",
+        "delete configmap settings",
+        "delete configmap --selector=app=none",
+        "delete --raw /api/v1/namespaces/default/configmaps",
+    ]
+    copy("checkpoint", "unchanged")
+    for line in lines:
+        assert copy.kubectl.run(*line.split(), stdin=settings).stderr.count(reminder(copy.name)) == 1, line
+    editing = copy.kubectl.command("edit", "node/b")
+    edited = subprocess.run(editing, env={**copy.environment, "KUBE_EDITOR": "true"}, capture_output=True, text=True)
+    assert reminder(copy.name) in edited.stderr
+    assert copy.kubectl.run("get", "nodes").stderr == ""
+    assert "not the original" not in copy("logs", "controlplane")
+    copy("rollback", "unchanged")
+    assert copy.kubectl.run("uncordon", "a").stderr == reminder(copy.name)
+
+
+def test_a_fork_gives_its_own_name_also_after_a_restart_and_a_rollback_that_boots(copy: Cluster) -> None:
+    fork = Cluster("copy-fork", copy.directory, copy.as_user)
+    # The fork would take kubectl's context from the other tests.
+    context = copy.kubectl("config", "current-context").strip()
+
+    def said(cluster: Cluster) -> str:
+        return kubette.Cluster.open(cluster.name, home=cluster.home).kubectl.run("uncordon", "a").stderr
+
+    try:
+        copy("fork", fork.name, timeout_s=240)
+        assert [said(copy), said(fork)] == [reminder(copy.name), reminder(fork.name)]
+        fork("checkpoint", "forked")
+        fork("down")
+        # Earlier releases have stored this file without the name.
+        (fork.home / fork.name / "replacements/controlplane/copy").write_text("")
+        fork.up()
+        assert said(fork) == reminder(fork.name)
+        fork.on("controlplane", "systemctl", "stop", "kube-apiserver")
+        assert json.loads(fork("rollback", "forked", "-o", "json"))["rebooted"]
+        assert said(fork) == reminder(fork.name)
+    finally:
+        fork.run("down", "--purge")
+        copy.kubectl("config", "use-context", context)

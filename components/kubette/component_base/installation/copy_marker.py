@@ -2,6 +2,7 @@
 
 The marker lies in the machine's read-only directory of replacement programs. The host writes it at each start, so no
 edit of a unit or a file on the machine can turn a copy into a cluster that runs pods or calls webhooks.
+It holds the copy's name, which a fork must not inherit with its disks.
 """
 
 import json
@@ -17,6 +18,10 @@ NAME = "copy"
 
 def is_set() -> bool:
     return (replacement.DIRECTORY / NAME).exists()
+
+
+def cluster_name() -> str:
+    return (replacement.DIRECTORY / NAME).read_text()
 
 
 def exit_if_set(program: str) -> None:

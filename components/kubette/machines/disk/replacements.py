@@ -67,7 +67,7 @@ def install(cluster_dir: layout.Layout, cluster: spec.Cluster, machine: str) -> 
         select(cluster_dir, machine, component, cluster.foreign_programs.get(component))
     if cluster.is_copy:
         cluster_dir.replacements(machine).mkdir(parents=True, exist_ok=True)
-        (cluster_dir.replacements(machine) / copy_marker.NAME).touch()
+        files.write_atomic(cluster_dir.replacements(machine) / copy_marker.NAME, cluster.name)
 
 
 def select(cluster_dir: layout.Layout, machine: str, component: str, program: ForeignProgram | None) -> None:
