@@ -109,7 +109,7 @@ class BrokenMachine:
 
     def with_findings(self, seen: Symptoms) -> Symptoms:
         """Add what the doctor says about this machine. Other machines are broken at the same time."""
-        facts = gather.gather(self._cluster_dir, self._cluster_dir.load())
+        facts = gather.gather(self._cluster_dir, self._cluster_dir.load(), is_asked=True)
         faults = finding.faults(finding.examine(facts, conditions.TABLE))
         texts = [f"[{each.id}] {each.where}: {each.what}: {each.why}" for each in faults]
         others = [machine.name for machine in facts.machines if machine.name != self._name]

@@ -53,7 +53,7 @@ def run(options: Options) -> int:
         return _check_host(as_json=options.output == "json")
     cluster = operations.load(cluster_dir)
     exam_record.refuse_diagnosis(cluster_dir)
-    examined = examination.run(cluster_dir, cluster, os.environ, remembers=True)
+    examined = examination.run(cluster_dir, cluster, os.environ, is_asked=True)
     print(json.dumps(examined.document(), indent=2) if options.output == "json" else examined.text())
     return 1 if examined.has_failure else 0
 

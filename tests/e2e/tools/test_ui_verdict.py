@@ -10,6 +10,7 @@ from harness.clusters import lab_errors
 from harness.clusters.learner import lab
 from harness.documents import page as pages
 from harness.documents.page import button, judge_looks, region
+from harness.processes.eventually import eventually
 from kubette.tools.lab import library
 
 pytestmark = pytest.mark.needs("chromium")
@@ -38,6 +39,16 @@ BY_HAND = {
         "kubectl -n kube-system scale deployment coredns --replicas=2",
     ),
 }
+# The doctor may connect to a Service's pod, to port 9 of any pod, and through the API server to both kinds of webhook.
+PORTS = {"web": 80, "discard": 9, "admission": 8443, "conversion": 8444}
+TELL_CONNECTIONS = f"""
+import select, socket
+servers = [socket.create_server(("", port)) for port in {list(PORTS.values())}]
+while True:
+    for server in select.select(servers, [], [])[0]:
+        server.accept()[0].close()
+        print(server.getsockname()[1], flush=True)
+"""
 
 
 @pytest.fixture(scope="module")
@@ -119,6 +130,74 @@ def test_a_pod_that_is_said_to_run_without_a_process_is_shown_as_both(page, mine
     mine.on("node02", "systemctl", "start", "kubelet")
     mine.kubectl("delete", "namespace", "first", "second", timeout_s=180)
     expect_level(page, "ok")
+
+
+def listener(node):
+    main = {"name": "main", "image": "python", "command": ["python3", "-c", TELL_CONNECTIONS]}
+    spec = {"nodeName": node, "terminationGracePeriodSeconds": 0, "containers": [main]}
+    return {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": node, "labels": {"app": "shop"}}, "spec": spec}
+
+
+def ways_to_listeners():
+    """Return a Service, an admission webhook and a conversion webhook."""
+
+    def thing(api_version, kind, name, **fields):
+        return {"apiVersion": api_version, "kind": kind, "metadata": {"name": name}, **fields}
+
+    def client_config(port):
+        return {"service": {"namespace": "default", "name": "shop", "port": PORTS[port]}}
+
+    ports = [{"name": name, "port": port} for name, port in PORTS.items()]
+    hook = {
+        "name": "shop.example.com",
+        "clientConfig": client_config("admission"),
+        "rules": [{"operations": ["CREATE"], "apiGroups": [""], "apiVersions": ["v1"], "resources": ["secrets"]}],
+        "failurePolicy": "Ignore",
+        "sideEffects": "None",
+        "admissionReviewVersions": ["v1"],
+    }
+    version = {"served": True, "schema": {"openAPIV3Schema": {"type": "object"}}}
+    converter = {"clientConfig": client_config("conversion"), "conversionReviewVersions": ["v1"]}
+    definition = {
+        "group": "example.com",
+        "scope": "Cluster",
+        "names": {"plural": "carts", "kind": "Cart"},
+        "versions": [{"name": "v2", "storage": True, **version}, {"name": "v1", "storage": False, **version}],
+        "conversion": {"strategy": "Webhook", "webhook": converter},
+    }
+    return [
+        thing("v1", "Service", "shop", spec={"selector": {"app": "shop"}, "ports": ports}),
+        thing("admissionregistration.k8s.io/v1", "ValidatingWebhookConfiguration", "shop", webhooks=[hook]),
+        thing("apiextensions.k8s.io/v1", "CustomResourceDefinition", "carts.example.com", spec=definition),
+    ]
+
+
+@pytest.mark.logs("conversion webhook")
+def test_the_page_notices_a_broken_network_but_reaches_the_users_programs_only_when_asked(page, mine, tmp_path):
+    nodes = ("node01", "node02")
+
+    def reached():
+        return {int(port) for node in nodes for port in mine.kubectl("logs", node).split()}
+
+    mine.kubectl.apply(*map(listener, nodes))
+    mine.kubectl.wait("condition=Ready", "pods", *nodes)
+    mine.kubectl.apply(*ways_to_listeners())
+    mine.kubectl.wait("condition=Established", "crd/carts.example.com")
+    mine.kubectl.apply({"apiVersion": "example.com/v2", "kind": "Cart", "metadata": {"name": "first"}})
+    page.get_by_role("navigation").get_by_role("button", name="Why").click()
+
+    mine.on("node02", "sysctl", "-w", "net.ipv4.ip_forward=0")
+    expect_level(page, "failing")
+    expect(region(page, "Details")).to_contain_text("Traffic from pods fails on node02")
+    mine.on("node02", "sysctl", "-w", "net.ipv4.ip_forward=1")
+    expect_level(page, "ok")
+    mine("logs", f"--export={tmp_path / 'logs'}")
+    assert reached() == set()
+
+    button(page, "Run the whole doctor").click()
+    eventually(reached, lambda ports: ports == set(PORTS.values()))
+    mine.kubectl("delete", "validatingwebhookconfiguration/shop", "crd/carts.example.com", "service/shop")
+    mine.kubectl("delete", "pods", *nodes)
 
 
 def test_after_a_rollback_that_boots_the_page_has_etcds_revision(page, mine):

@@ -50,11 +50,15 @@ def run(
     cluster_dir: layout.Layout,
     cluster: spec.Cluster,
     user_env: Mapping[str, str] | None = None,
-    remembers: bool = False,
+    is_asked: bool = False,
 ) -> Examination:
-    """Examine a cluster. `user_env` names a kubeconfig to try too. With `remembers`, a healthy cluster is recorded."""
+    """Examine a cluster. `user_env` names a kubeconfig to try too.
+
+    `is_asked` means that the user has asked for the doctor. Only then may the probes reach their programs, and only
+    then is a healthy cluster recorded, because their next question is compared with that record.
+    """
     began = SYSTEM_CLOCK.monotonic()
-    facts = _gather(cluster_dir, cluster)
+    facts = _gather(cluster_dir, cluster, is_asked)
     if user_env is not None and facts.knows("namespaces") and not cluster.by_hand:
         complaint = user_kubeconfig.complaint(dict(user_env), cluster.api_port, facts)
         facts = replace(facts, kubectl_complaint=complaint)
@@ -71,15 +75,15 @@ def run(
         obstacles = machine_report.obstacles(host_view.running_machines(cluster_dir), facts.machines[0].address)
         observed = replace(observed, obstacles=obstacles)
     is_doubtful = facts.injected_faults or facts.operations or is_busy
-    if remembers and not has_failure and not is_doubtful:
+    if is_asked and not has_failure and not is_doubtful:
         last_healthy.remember(cluster_dir, cluster, present)
     return Examination(cluster_dir.root.name, facts, findings, observed, len(copies.TABLE if facts.copy else table))
 
 
-def _gather(cluster_dir: layout.Layout, cluster: spec.Cluster) -> Facts:
+def _gather(cluster_dir: layout.Layout, cluster: spec.Cluster, is_asked: bool) -> Facts:
     """Return the facts with the processes that are stalled. Without the supervisor, the facts have no machines."""
     if not cluster_dir.is_running():
-        return gather.gather(cluster_dir, cluster)
+        return gather.gather(cluster_dir, cluster, is_asked=is_asked)
     stopped = dict(plumbing.on_host(cluster_dir))
     silent = {}
     if plumbing.SUPERVISOR in stopped or plumbing.is_supervisor_silent(cluster_dir):
@@ -90,7 +94,8 @@ def _gather(cluster_dir: layout.Layout, cluster: spec.Cluster) -> Facts:
     paused = {before[pid]: pid for pid in sorted(processes.stopped_by_signal() & before.keys())}
     stopped |= {plumbing.name(*component): pid for component, pid in paused.items()}
     began = SYSTEM_CLOCK.monotonic()
-    facts = gather.gather(cluster_dir, cluster, [name for program, name in paused if program == plumbing.INIT])
+    frozen = [name for program, name in paused if program == plumbing.INIT]
+    facts = gather.gather(cluster_dir, cluster, frozen, is_asked=is_asked)
     changed = before.items() ^ plumbing.components(init_pids).items()
     restarted = tuple(sorted({machine for _, (program, machine) in changed if program == "kube-apiserver"}))
     if facts.objects is None and plumbing.has_waiting_connections(cluster.api_port):

@@ -297,6 +297,7 @@ class Facts:
     wants_cni: bool = True  # `--disable-default-cni` leaves the network plugin to the user.
     by_hand: bool = False  # `--machines-only` leaves all of Kubernetes to the user.
     dns_domain: str = "cluster.local"
+    is_asked: bool = True  # Unless the user has asked for the doctor, no probe may reach one of their programs.
     probes: tuple[Probe, ...] = ()
     # resource, such as `widgets.example.com` → its objects that have a deletionTimestamp
     being_deleted: Mapping[str, list[Object]] = field(default_factory=dict)

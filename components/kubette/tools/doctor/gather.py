@@ -40,7 +40,7 @@ BUSY_TIMEOUT_S = 12.0  # On a busy computer, a silent API server gets this long 
 RECOVERY_S = 90.0  # For this long after a fault, leases, back-offs and the nodes' statuses may still show it.
 
 
-def gather(cluster_dir: layout.Layout, cluster: spec.Cluster, silent: Collection[str] = ()) -> Facts:
+def gather(cluster_dir: layout.Layout, cluster: spec.Cluster, silent: Collection[str] = (), *, is_asked: bool) -> Facts:
     """Collect all facts about a cluster, and try what a user needs of it. Nothing in the cluster is changed.
 
     The machines in `silent` are not asked for a report, because their PID 1 would not respond.
@@ -59,10 +59,10 @@ def gather(cluster_dir: layout.Layout, cluster: spec.Cluster, silent: Collection
     pids = {name: each["pid"] for name, each in states.items() if each["state"] == "running" and name in wanted}
     started = machine_report.start_all({name: pid for name, pid in pids.items() if name not in silent}, wanted)
     try:
-        listing = _listing(cluster_dir, cluster) if states else lists.Listing(error="the cluster is stopped")
+        listing = _listing(cluster_dir, cluster, is_asked) if states else lists.Listing(error="the cluster is stopped")
         is_late = Failure.TIMEOUT in (classify(listing.error), *(probe.failure for probe in listing.probes))
         if is_late and max(load_before, _threads_per_cpu()) >= BUSY_THREADS_PER_CPU:
-            listing = _listing(cluster_dir, cluster, BUSY_TIMEOUT_S)
+            listing = _listing(cluster_dir, cluster, is_asked, BUSY_TIMEOUT_S)
         # Ages are counted from here, so that slow probes do not make a lease look old.
         now = clocks.now(cluster_dir)
     finally:
@@ -84,6 +84,7 @@ def gather(cluster_dir: layout.Layout, cluster: spec.Cluster, silent: Collection
         wants_cni=cluster.has_default_cni,
         by_hand=cluster.by_hand,
         dns_domain=cluster.dns_domain,
+        is_asked=is_asked,
         being_deleted=listing.being_deleted(),
         custom_objects=listing.custom_objects(),
         utc_offset_s=time.localtime(now).tm_gmtoff,
@@ -186,10 +187,12 @@ def _machine(
     )
 
 
-def _listing(cluster_dir: layout.Layout, cluster: spec.Cluster, timeout_s: float = lists.TIMEOUT_S) -> lists.Listing:
+def _listing(
+    cluster_dir: layout.Layout, cluster: spec.Cluster, is_asked: bool, timeout_s: float = lists.TIMEOUT_S
+) -> lists.Listing:
     try:
         config = kubeconfig.from_file(str(admin_kubeconfig.of_cluster(cluster_dir, cluster)))
-        return asyncio.run(lists.run(config, not cluster.is_copy, timeout_s))
+        return asyncio.run(lists.run(config, not cluster.is_copy, timeout_s, is_asked))
     except (*rest.FAILURES, CommandError) as error:
         return lists.Listing(error=str(error))
     except (OSError, ValueError, LookupError, kubeconfig.KubeconfigError) as error:

@@ -81,8 +81,7 @@ def _doctor(cluster_dir: layout.Layout, action: str, values: Values) -> int:
     from kubette.tools.lab import exam_record
 
     exam_record.refuse_diagnosis(cluster_dir)
-    # A trial is not the user's own question, so it must not replace the record with which their next one compares.
-    examined = examination.run(cluster_dir, operations.load(cluster_dir), remembers="trial" not in values)
+    examined = examination.run(cluster_dir, operations.load(cluster_dir), is_asked="asked" in values)
     print(json.dumps(examined.document(), indent=2))
     return 1 if examined.has_failure else 0
 

@@ -1,6 +1,7 @@
 """Lets the doctor try the cluster again and again while a page is open, and keeps the result as the thing `trial/`.
 
-No status shows that pods cannot reach each other, or that names do not resolve. Only a trial does.
+No status shows that pods cannot reach each other, or that names do not resolve. Only a trial does. Nobody has asked
+for it, so it leaves the user's own programs alone (`doctor/probes/`).
 """
 
 import asyncio
@@ -67,7 +68,7 @@ class Trials:
             return {"skipped": IN_EXAM}
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(TIMEOUT_S):
-                output = await runner.output_of_call(self._cluster_dir.root.name, "doctor", {"trial": "true"})
+                output = await runner.output_of_call(self._cluster_dir.root.name, "doctor", {})
                 return self._outcome(output)
         return {"error": f"it has not ended within {TIMEOUT_S:.0f} seconds"}
 

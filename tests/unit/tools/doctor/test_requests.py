@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from harness.kube_api import controllers_in_process
-from kubette.client import resources
+from kubette.client import discovery, resources
 from kubette.tools.doctor.facts import Need, Outcome
 from kubette.tools.doctor.probes import from_host, lists
 
@@ -40,11 +40,12 @@ def webhook(operation, resource, **fields):
     return {"name": f"{operation} {resource}", "rules": [rule], **fields}
 
 
-async def try_writes(cluster, *webhooks):
+async def try_writes(cluster, *webhooks, is_asked=True):
     """Return the outcome of each write by its subject. Only the doctor knows the webhooks, so none stops a write."""
     listing = await lists.run(cluster.client.config)
     objects = listing.objects() | {"validatingwebhookconfigurations": [healthy.obj("guard", webhooks=webhooks)]}
-    probes = await from_host.run(listing, replace(healthy.facts(), objects=objects), from_host.WRITE_TIMEOUT_S)
+    facts = replace(healthy.facts(), objects=objects, is_asked=is_asked)
+    probes = await from_host.run(listing, facts, from_host.WRITE_TIMEOUT_S)
     return {probe.subject: probe.outcome for probe in probes if probe.need is Need.WRITE}
 
 
@@ -67,6 +68,37 @@ async def test_a_webhook_that_no_write_has_surely_reached_is_not_said_to_work(cl
     outcomes = await try_writes(cluster, conditional, webhook("DELETE", "secrets"))
     assert outcomes["webhook DELETE pods"] is Outcome.UNTRIED
     assert outcomes["webhook DELETE secrets"] is Outcome.UNTRIED
+
+
+async def test_unasked_the_doctor_sends_only_the_writes_that_no_webhooks_server_can_see(cluster):
+    webhooks = [
+        webhook("CREATE", "secrets", clientConfig={"url": "https://127.0.0.1:1"}, failurePolicy="Ignore"),
+        webhook("DELETE", "pods", clientConfig={"url": "https://127.0.0.1:1"}),
+        webhook("CREATE", "configmaps", clientConfig={"service": {"namespace": "default", "name": "gone"}}),
+    ]
+    cluster.writes.clear()
+    outcomes = await try_writes(cluster, *webhooks, is_asked=False)
+    assert set(cluster.writes) == {f"POST {CORE}/{resource}" for resource in ("configmaps", "pods", "services")}
+    assert outcomes["create secrets in default"] is Outcome.UNTRIED
+
+
+async def test_unasked_the_doctor_lists_nothing_of_an_aggregated_api(cluster, monkeypatch):
+    readings = resources.Resource("example.com", "v1", "readings", "Reading")
+    spec = {"group": "example.com", "version": "v1", "groupPriorityMinimum": 1, "versionPriority": 1}
+    spec["service"] = {"namespace": "default", "name": "meter"}
+    await cluster.client.create(resources.APISERVICES, "", {"metadata": {"name": "v1.example.com"}, "spec": spec})
+    found = await discovery.discover(cluster.client)
+    found.resources.append(resources.Discovered(readings, frozenset({"list"})))
+
+    async def discover(api):
+        return found
+
+    monkeypatch.setattr(discovery, "discover", discover)
+    for is_asked in (True, False):
+        listing = await lists.run(cluster.client.config, is_asked=is_asked)
+        listed = {each.resource.resource for each in listing.served}
+        assert ("readings" in listed) == is_asked
+        assert "podtemplates" in listed
 
 
 async def test_writes_fail_if_the_server_refuses_the_doctors_credentials(cluster):

@@ -10,4 +10,8 @@
 - A read from each member of etcd, and a connection to its peers.
 - A connection to the server in `cluster-info`, from each machine that has yet to join.
 - A look at whether Leases, statuses and EndpointSlices are up to date, and whether a deletion is stuck.
+
+The page, a failed start and an export of logs run the doctor unasked. Then no probe reaches a program of the user's,
+because a connection or a call can have effects. Only the Service `kubernetes` and DNS are connected to, and no request
+is sent that the API server would pass to a webhook or to an aggregated API.
 """

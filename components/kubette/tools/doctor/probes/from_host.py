@@ -28,22 +28,27 @@ async def run(listing: lists.Listing, facts: Facts, timeout_s: float) -> list[Pr
         return [Probe(need, "", Outcome.UNTRIED, "the API server lists neither nodes nor Services") for need in needs]
     timeout_s = min(timeout_s, WRITE_TIMEOUT_S)
     async with rest.Client(listing.config, user_agent="kubette") as api, asyncio.TaskGroup() as group:
-        tasks = [group.create_task(_write(api, None, [write], timeout_s)) for write in writes.plain()]
+        tasks = [group.create_task(_write(api, facts, None, [write], timeout_s)) for write in writes.plain()]
         for gate in writes.gates(facts):
             candidates = writes.candidates(gate, facts, listing.served, listing.items)
-            tasks.append(group.create_task(_write(api, gate, candidates, timeout_s)))
+            tasks.append(group.create_task(_write(api, facts, gate, candidates, timeout_s)))
         nodes = [machine for machine in facts.powered if facts.find(resources.NODES, machine.node_name)]
         tasks += [group.create_task(_logs(api, facts, machine)) for machine in nodes]
         controllers = group.create_task(_controllers(api, facts))
     return [*(task.result() for task in tasks), *controllers.result()]
 
 
-async def _write(api: rest.Client, gate: writes.Gate | None, candidates: list[writes.Write], timeout_s: float) -> Probe:
+async def _write(
+    api: rest.Client, facts: Facts, gate: writes.Gate | None, candidates: list[writes.Write], timeout_s: float
+) -> Probe:
     """Send dry runs until one of them shows whether the gate works."""
     subject = gate.subject if gate else str(candidates[0])
     untried = "no dry run that the doctor can make matches it"
     deadline = asyncio.get_running_loop().time() + timeout_s
     for write in candidates:
+        if not facts.is_asked and writes.may_call_webhook(facts, write):
+            untried = 'only "kubette doctor" sends dry runs that a webhook may see'
+            continue
         try:
             async with asyncio.timeout_at(deadline):
                 await _send_dry_run(api, write)

@@ -120,21 +120,24 @@ def _is_custom(resource: Resource) -> bool:
     return resource.group not in _BUILT_IN_GROUPS
 
 
-async def run(config: ClientConfig, discovers: bool = True, timeout_s: float = TIMEOUT_S) -> Listing:
+async def run(
+    config: ClientConfig, discovers: bool = True, timeout_s: float = TIMEOUT_S, is_asked: bool = True
+) -> Listing:
     """Return all lists. Raises one of `rest.FAILURES` if the API server does not respond at all.
 
     Without `discovers` only `LISTED` is asked for, which needs no aggregated API and no conversion webhook.
+    Without `is_asked` only the kinds that need one of those are left out.
     """
     try:
-        return await _run(config, discovers, timeout_s)
+        return await _run(config, discovers, timeout_s, is_asked)
     except TransportError as error:
         if "certificate is valid for" not in str(error) or config.tls_server_name:
             raise
     # A certificate that the user has made again has no reason to name the host's loopback address.
-    return await _run(dataclasses.replace(config, tls_server_name="kubernetes"), discovers, timeout_s)
+    return await _run(dataclasses.replace(config, tls_server_name="kubernetes"), discovers, timeout_s, is_asked)
 
 
-async def _run(config: ClientConfig, discovers: bool, timeout_s: float) -> Listing:
+async def _run(config: ClientConfig, discovers: bool, timeout_s: float, is_asked: bool) -> Listing:
     async with rest.Client(config, user_agent="kubette") as api:
         version = await api.request("GET", "/version", timeout_s=timeout_s)
         patience = Patience(timeout_s)
@@ -143,6 +146,9 @@ async def _run(config: ClientConfig, discovers: bool, timeout_s: float) -> Listi
             known = [group.create_task(_list(api, patience, resource, listing)) for resource in LISTED]
             if discovers:
                 await _discover(api, patience, listing)
+            if not is_asked:
+                await asyncio.wait(known)
+                listing.served = [each for each in listing.served if _needs_no_other_server(listing, each.resource)]
             for each in listing.served:
                 if "list" in each.verbs and each.resource.group_resource not in (*_WHOLE, _SKIPPED):
                     group.create_task(_list(api, patience, each.resource, listing))
@@ -166,6 +172,17 @@ async def _discover(api: rest.Client, patience: Patience, listing: Listing) -> N
         listing.probes.append(Probe(Need.LIST, "most kinds", Outcome.UNTRIED, "the server has no aggregated discovery"))
     for group_version, why in found.failed.items():
         listing.probes.append(Probe(Need.LIST, group_version, Outcome.FAILED, why))
+
+
+def _needs_no_other_server(listing: Listing, resource: Resource) -> bool:
+    """Return whether a resource surely has neither an aggregated API nor a conversion webhook."""
+    for service in listing.items.get(resources.APISERVICES, ()):
+        if get_in(service, "spec", "service") and get_in(service, "spec", "group") == resource.group:
+            return False
+    for definition in listing.items.get(resources.CUSTOMRESOURCEDEFINITIONS, ()):
+        if meta.name(definition) == resource.group_resource:
+            return bool(get_in(definition, "spec", "conversion", "strategy") != "Webhook")
+    return resources.APISERVICES in listing.items and not _is_custom(resource)
 
 
 def _converted_versions(listing: Listing) -> Iterator[Resource]:

@@ -172,6 +172,10 @@ def _is_api(service: k8s.Service) -> bool:
     return meta.key(service) == "default/kubernetes"
 
 
+def _may_connect(facts: Facts, service: k8s.Service) -> bool:
+    return facts.is_asked or _is_api(service) or service is settings.dns_service(facts)
+
+
 def _connections(facts: Facts, machine: Machine) -> Iterator[Connection | ProxyHealth]:
     excuse = _proxy_excuse(facts, machine)
     slices = reading.slices_by_service(facts.all(resources.ENDPOINTSLICES))
@@ -181,7 +185,7 @@ def _connections(facts: Facts, machine: Machine) -> Iterator[Connection | ProxyH
         address = _cluster_ip(service)
         subject = str(ref("service", service))
         port = next((port for port in spec.get("ports") or () if port.get("protocol", "TCP") == "TCP"), None)
-        if port is None:
+        if port is None or not _may_connect(facts, service):
             continue
         is_foreign = "service.kubernetes.io/service-proxy-name" in meta.labels(service)
         if _is_api(service):
@@ -206,6 +210,8 @@ def port_subject(service: k8s.Service, port: k8s.ServicePort) -> str:
 def _pod_ports(facts: Facts, machine: Machine) -> Iterator[PodPort]:
     """Look at each targetPort of each Service, in one of its pods."""
     for service in facts.all(resources.SERVICES):
+        if not _may_connect(facts, service):
+            continue
         pod = _oldest(reading.pods_of(facts, service))
         if pod is None or pod["spec"].get("nodeName") != machine.node_name:
             continue
@@ -223,24 +229,26 @@ def _oldest(pods: Iterable[k8s.Pod]) -> k8s.Pod | None:
     return min(serving, key=meta.creation_timestamp, default=None)
 
 
-def _unrestricted_pod(facts: Facts, machine: Machine, direction: str) -> k8s.Pod | None:
+def _unrestricted_pod(facts: Facts, pods: Iterable[k8s.Pod], machine: Machine, direction: str) -> k8s.Pod | None:
     running = {(each.namespace, each.pod) for each in machine.containers if each.state == "CONTAINER_RUNNING"}
-    here = [pod for pod in facts.all(resources.PODS) if (meta.namespace(pod), meta.name(pod)) in running]
+    here = [pod for pod in pods if (meta.namespace(pod), meta.name(pod)) in running]
     routed = [pod for pod in here if not pod["spec"].get("hostNetwork")]
     return _oldest(pod for pod in routed if not pod_states.policies(facts, pod, direction))
 
 
 def _from_pod(facts: Facts, machine: Machine, of_node: Iterable[Target]) -> Iterator[FromPod]:
     """Let one pod try the Services and names that its node tries, and a pod of each other node."""
-    pod = _unrestricted_pod(facts, machine, "Egress")
+    pods = facts.all(resources.PODS)
+    pod = _unrestricted_pod(facts, pods, machine, "Egress")
     if pod is None:
         return
     address = pod["status"]["podIP"]
     for goal in of_node:
         if isinstance(goal, Connection | Lookup):
             yield FromPod(goal.subject, address, goal, goal.excuse)
+    peers = pods if facts.is_asked else reading.system_pods(facts, "kube-dns")
     for other in facts.powered:
-        if other is not machine and (peer := _unrestricted_pod(facts, other, "Ingress")):
+        if other is not machine and (peer := _unrestricted_pod(facts, peers, other, "Ingress")):
             subject = f"{pod_states.where(peer)} on {other.name}"
             yield FromPod(subject, address, peer["status"]["podIP"], _boot(machine) or _boot(other))
 

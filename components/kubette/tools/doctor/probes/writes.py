@@ -18,6 +18,7 @@ from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.client.resources import Discovered, Resource
 from kubette.stdx.mappings import get_in
+from kubette.tools.doctor import reading
 from kubette.tools.doctor.facts import Facts, Outcome
 from kubette.tools.doctor.probes import samples
 
@@ -75,11 +76,7 @@ def plain() -> list[Write]:
 
 def gates(facts: Facts) -> Iterator[Gate]:
     """Yield the gates whose failure refuses a request."""
-    for resource in WEBHOOK_RESOURCES:
-        for configuration in facts.listed(resource):
-            for hook in filter(_fails_closed, configuration.get("webhooks") or ()):
-                matcher = {**hook, "resourceRules": hook.get("rules") or [{}]}
-                yield Gate(hook["name"], f"webhook {hook['name']}", (matcher,), bool(hook.get("matchConditions")))
+    yield from map(_gate_of, filter(_fails_closed, _webhooks(facts)))
     for resource, bindings in _POLICY_RESOURCES.items():
         policies = {meta.name(policy): policy["spec"] for policy in facts.listed(resource)}
         for binding in facts.listed(bindings):
@@ -89,8 +86,43 @@ def gates(facts: Facts) -> Iterator[Gate]:
                 yield Gate(name, f"policy {name}", matchers, bool(policies[name].get("matchConditions")))
 
 
+def _webhooks(facts: Facts) -> Iterator[Object]:
+    for resource in WEBHOOK_RESOURCES:
+        for configuration in facts.listed(resource):
+            yield from configuration.get("webhooks") or ()
+
+
+def _gate_of(hook: Object) -> Gate:
+    matcher = {**hook, "resourceRules": hook.get("rules") or [{}]}
+    return Gate(hook["name"], f"webhook {hook['name']}", (matcher,), bool(hook.get("matchConditions")))
+
+
 def _fails_closed(gate: Mapping[str, Any]) -> bool:
     return bool(gate.get("failurePolicy", "Fail") == "Fail")
+
+
+def may_call_webhook(facts: Facts, write: Write) -> bool:
+    """Return whether a webhook's server might see a write. Selectors and conditions are taken to match."""
+    if not all(map(facts.knows, WEBHOOK_RESOURCES)):
+        return True
+    name = write.name or get_in(write.body, "metadata", "name")
+    for hook in _webhooks(facts):
+        is_matched = _matches(_gate_of(hook), write.operation, write.resource, write.subresource, name)
+        if is_matched and _has_server(facts, hook):
+            return True
+    return False
+
+
+def _has_server(facts: Facts, hook: Object) -> bool:
+    """Return False only if a call of the webhook surely fails inside the API server."""
+    service = get_in(hook, "clientConfig", "service")
+    if service is None or not (facts.knows("services") and facts.knows("endpointslices")):
+        return True
+    key = f"{service.get('namespace')}/{service.get('name')}"
+    if get_in(facts.find(resources.SERVICES, key), "spec", "type") == "ExternalName":
+        return True
+    slices = reading.slices_by_service(facts.all(resources.ENDPOINTSLICES))
+    return bool(reading.ready_endpoints(slices.get(key, ())))
 
 
 def candidates(

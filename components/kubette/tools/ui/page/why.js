@@ -66,7 +66,15 @@ export function WhyPod({ pod }) {
   </section>`;
 }
 
-const Doctor = () => html`<${Awaited} answer=${useJson("doctor", {}, [])} show=${(report) => html`<${Report} report=${report} />`} />`;
+const Examination = ({ values }) => html`<${Awaited} answer=${useJson("doctor", values, [])} show=${(report) => html`<${Report} report=${report} />`} />`;
+
+/** The report that appears by itself leaves the user's programs alone. Only a click runs the whole doctor, and only once. */
+function Doctor() {
+  const [clicks, setClicks] = useState(0);
+  return html`<${Examination} key=${clicks} values=${clicks ? { asked: true } : {}} />
+    ${!clicks && html`<p class="quiet">Your own Services and webhooks have not been tried.</p>`}
+    <div class="action"><div class="controls"><button onClick=${() => setClicks(clicks + 1)}>Run the whole doctor</button></div><${Line} text=${lineOf("doctor").replace(" -o json", "")} /></div>`;
+}
 
 /** Returns the kind of a pod's trouble, if it has any. */
 function troubleOf(things, pod) {
@@ -81,7 +89,6 @@ function Problem({ problem: { level, text, about } }) {
 }
 
 export function Why() {
-  const [round, setRound] = useState(0);
   const { things } = store;
   const verdict = things.get("verdict/");
   const troubles = groupBy(things.list("pod"), (pod) => troubleOf(things, pod));
@@ -98,6 +105,5 @@ export function Why() {
       <${Pods} pods=${pods} />
     </details>`)}
     <h3>The doctor's report</h3>
-    <${Doctor} key="${round} ${store.live.get("verdict/")?.level === "ok"}" />
-    <div class="action"><div class="controls"><button onClick=${() => setRound(round + 1)}>Ask again</button></div><${Line} text=${lineOf("doctor").replace(" -o json", "")} /></div>`;
+    <${Doctor} key="is ok: ${store.live.get("verdict/")?.level === "ok"}" />`;
 }
