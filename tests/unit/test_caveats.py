@@ -7,7 +7,7 @@ import pytest
 from kubette.api import caveats
 from kubette.cluster.errors import ClusterError
 from kubette.machines import caveat_log
-from kubette.testing import strictness
+from kubette.testing import caveat_summary, strictness
 
 
 def test_each_event_is_read_once_even_if_a_new_gateway_lists_it_again(tmp_path):
@@ -24,6 +24,12 @@ def test_each_event_is_read_once_even_if_a_new_gateway_lists_it_again(tmp_path):
     assert listed("") == []
     assert listed("a") == ["Why: pod n/a: Text."]
     assert listed("abcde") == ["Why: pod n/b, pod n/c, pod n/d and 1 more: Text."]
+
+
+def test_the_summary_of_a_run_keeps_a_caveat_on_its_line():
+    report = pytest.TestReport("test_it", ("", 0, ""), {}, "passed", None, "call")
+    setattr(report, caveat_summary.CAVEATS_ATTRIBUTE, [("Why", "role a\nb", "Text\x1b[2J.", "1")])
+    assert list(caveat_summary.lines([report])) == [r"Why: role a\nb: Text\x1b[2J.", "    in test_it"]
 
 
 def test_the_setting_selects_reasons_and_refuses_a_misspelt_one(monkeypatch):

@@ -5,6 +5,7 @@ from kubette.cluster import lifecycle
 from kubette.cluster.progress import Progress
 from kubette.component_base.cli import option
 from kubette.component_base.cli.flags import FlagSet
+from kubette.stdx.terminal import print_out
 
 
 class Options(common_flags.ClusterOptions):
@@ -27,5 +28,5 @@ def run(options: Options) -> int:
 
     if lifecycle.abandon(lifecycle.locate(options.name), Progress(), confirm, options.force):
         return 0
-    print("aborted: the operation stays unfinished")
+    print_out("aborted: the operation stays unfinished")
     return 1

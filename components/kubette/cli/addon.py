@@ -10,6 +10,7 @@ from kubette.component_base.cli import option
 from kubette.component_base.cli.flags import FlagError, FlagSet
 from kubette.oci import reference
 from kubette.stdx.tables import table
+from kubette.stdx.terminal import print_exact, print_out
 from kubette.tools.addons import addon, commands
 
 USAGE = "kubette addon list|enable|disable [NAME]"
@@ -52,11 +53,11 @@ def run(options: Options) -> int:
     name = options.args[1]
     if verb == "disable":
         commands.disable(cluster_dir, name, options.timeout)
-        print(f'add-on "{name}" disabled')
+        print_out(f'add-on "{name}" disabled')
         return 0
     file = Path(options.gateway_api_file) if options.gateway_api_file else None
     lines = commands.enable(cluster_dir, name, addon.Request(options.image, options.port, file, options.timeout))
-    print(f'add-on "{name}" enabled', *lines, sep="\n")
+    print_out(f'add-on "{name}" enabled', *lines)
     return 0
 
 
@@ -84,8 +85,8 @@ def _check(options: Options) -> None:
 
 def _print_states(states: list[commands.State], output: str) -> None:
     if output == "json":
-        print(json.dumps([dataclasses.asdict(state) for state in states], indent=2))
+        print_exact(json.dumps([dataclasses.asdict(state) for state in states], indent=2))
         return
     rows = [("NAME", "STATUS", "ADDRESS", "IMAGE", "DESCRIPTION")]
     rows += [(each.name, each.status, each.address or "-", each.image, each.description) for each in states]
-    print(table(rows))
+    print_out(table(rows))

@@ -11,6 +11,7 @@ from kubette.cli import common_flags
 from kubette.cluster.errors import CommandError
 from kubette.component_base.cli.flags import FlagError, FlagSet
 from kubette.library.cluster import Cluster
+from kubette.stdx.terminal import print_exact, print_out
 
 
 class Options(common_flags.ClusterOptions):
@@ -45,7 +46,7 @@ def run(options: Options) -> int:
     facts = gather.gather(cluster_dir, cluster)
     results = check.examine(facts, [one for one in benchmark.CHECKS if not numbers or any(map(one.is_under, numbers))])
     if options.output == "json":
-        print(json.dumps(report.document(options.name, results, facts.unexamined), indent=2))
+        print_exact(json.dumps(report.document(options.name, results, facts.unexamined), indent=2))
     else:
-        print(report.text(options.name, results, facts.unexamined))
+        print_out(report.text(options.name, results, facts.unexamined))
     return 0 if report.has_passed(results, facts.unexamined) else 1

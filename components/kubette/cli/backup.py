@@ -4,6 +4,7 @@ from kubette.cli import common_flags
 from kubette.cluster import lifecycle
 from kubette.cluster.progress import Progress
 from kubette.component_base.cli.flags import FlagSet
+from kubette.stdx.terminal import print_out
 from kubette.tools.snapshots import backup
 
 USAGE = "kubette backup [FILE]"
@@ -20,5 +21,5 @@ def flags() -> FlagSet:
 def run(options: common_flags.ClusterOptions) -> int:
     lifecycle.interrupt_on_signals()
     words = common_flags.arguments(options, USAGE, 0, 1)
-    print(backup.save(lifecycle.locate(options.name), words[0] if words else None, Progress()))
+    print_out(backup.save(lifecycle.locate(options.name), words[0] if words else None, Progress()))
     return 0

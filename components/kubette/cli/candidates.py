@@ -15,6 +15,7 @@ from kubette.component_base.cli import shell_scripts
 from kubette.component_base.cli.flags import Flag
 from kubette.component_base.cli.shell_scripts import Directive
 from kubette.machines import layout, spec
+from kubette.stdx.terminal import print_exact
 
 _FIXED_VERBS = {
     "addon": ("list", "enable", "disable"),
@@ -44,9 +45,9 @@ def respond(commands: Mapping[str, str], words: Sequence[str]) -> int:
         choices = []
     for choice in sorted(choices):
         if choice.startswith(begun):
-            print(choice)
+            print_exact(choice)
     directive = Directive.NoFileComp if choices and "/" not in begun else Directive.Default
-    print(f":{directive.value}")
+    print_exact(f":{directive.value}")
     return 0
 
 

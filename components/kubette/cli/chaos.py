@@ -10,6 +10,7 @@ from kubette.cluster.fault_journal import Record
 from kubette.component_base.cli.flags import FlagError, FlagSet, format_duration
 from kubette.library.cluster import Cluster
 from kubette.stdx.tables import table
+from kubette.stdx.terminal import print_exact, print_out
 from kubette.tools.chaos import request
 from kubette.tools.chaos.api import Chaos
 from kubette.tools.chaos.request import Options
@@ -39,7 +40,7 @@ def run(options: Options) -> int:
         healed = chaos.heal(_ids(options.args) or None)
         _tell(healed, options)
         if not healed and not options.output:
-            print("Nothing to heal.")
+            print_out("Nothing to heal.")
     elif options.verb == "wait":
         (number,) = _ids(options.arguments(request.usage("wait"), 1, 1))
         _tell([chaos.wait(number, options.timeout)], options)
@@ -68,28 +69,34 @@ def _play(chaos: Chaos, options: Options) -> None:
             chaos.cluster_dir.load(), options.seed, options.for_s, options.faults, not options.lose_quorum
         )
     if options.dry_run:
-        print(json.dumps(plan.document(made), indent=2) if options.output else plan.text(made))
+        if options.output:
+            print_exact(json.dumps(plan.document(made), indent=2))
+        else:
+            print_out(plan.text(made))
         return
     if options.verb == "storm" and not options.lose_quorum:
         player.check_whole(chaos)
     if not options.output:
-        print(f"{len(made.steps)} faults in {format_duration(made.length_s)}, seed {made.seed}", flush=True)
+        print_out(f"{len(made.steps)} faults in {format_duration(made.length_s)}, seed {made.seed}")
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # Active faults are healed on the way out.
     player.play(chaos, made, lambda records: _tell(records, options))
     if not options.output:
-        print(f"All {len(made.steps)} faults hit and are healed.")
+        print_out(f"All {len(made.steps)} faults hit and are healed.")
 
 
 def _tell(records: Iterable[Record], options: Options) -> None:
     for record in records:
-        print(json.dumps(record) if options.output else fault_journal.summary(record), flush=True)
+        if options.output:
+            print_exact(json.dumps(record))
+        else:
+            print_out(fault_journal.summary(record))
 
 
 def _list(records: Sequence[Record], options: Options) -> None:
     if options.output:
-        print(json.dumps(records, indent=2))
+        print_exact(json.dumps(records, indent=2))
     elif not records:
-        print("No faults." if options.all else "No faults in force.")
+        print_out("No faults." if options.all else "No faults in force.")
     else:
         rows = [("ID", "TIME", "EVENT", "COMMAND", "PROOF")]
         for record in records:
@@ -103,4 +110,4 @@ def _list(records: Sequence[Record], options: Options) -> None:
                     record["proof"],
                 )
             )
-        print(table(rows))
+        print_out(table(rows))

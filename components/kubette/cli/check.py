@@ -6,7 +6,6 @@ all guarantees hold, 1 if one is violated, and 2 if none is violated but some co
 
 import contextlib
 import json
-import sys
 import tempfile
 from collections.abc import Iterable, Iterator
 from pathlib import Path
@@ -18,7 +17,7 @@ from kubette.component_base.cli import option
 from kubette.component_base.cli.flags import FlagError, FlagSet, format_duration
 from kubette.machines.host import ownership
 from kubette.stdx import system_errors
-from kubette.stdx.printable import printable
+from kubette.stdx.terminal import print_err, print_exact, print_out
 
 if TYPE_CHECKING:
     from kubette.tools.check.history import History
@@ -67,15 +66,13 @@ def run(options: Options) -> int:
         file = None if words else stack.enter_context(_recorded(options))
         history = _load(words[0]) if file is None else _parse("the recording", file)
         verdicts = verdict.judge(history)
-        print(
-            json.dumps(report.document(history, verdicts), indent=2)
-            if options.output
-            else printable(report.text(history, verdicts)),
-            flush=True,
-        )
+        if options.output:
+            print_exact(json.dumps(report.document(history, verdicts), indent=2))
+        else:
+            print_out(report.text(history, verdicts))
         code = report.outcome(*verdicts)
         if file is not None and code == report.VIOLATED and not options.save:
-            print(f"The whole history: {_keep(options.name, history, file)}", file=sys.stderr)
+            print_err(f"The whole history: {_keep(options.name, history, file)}")
     return code
 
 
@@ -95,14 +92,10 @@ def _recorded(options: Options) -> Iterator[IO[str]]:
     with tempfile.TemporaryFile("w+", dir=cluster_dir.root) as file:
         with recorder.recording(cluster_dir, recorder.Plan(duration_s, options.settle), file) as errand:
             try:
-                print(
-                    f'Recording cluster "{options.name}" for {format_duration(duration_s)} ...',
-                    file=sys.stderr,
-                    flush=True,
-                )
+                print_err(f'Recording cluster "{options.name}" for {format_duration(duration_s)} ...')
                 errand.wait()
             except KeyboardInterrupt:
-                print("\nChecking what was recorded so far. Press Ctrl-C again to give up.", file=sys.stderr)
+                print_err("", "Checking what was recorded so far. Press Ctrl-C again to give up.")
         if options.save:
             file.seek(0)
             _write(Path(options.save), file)

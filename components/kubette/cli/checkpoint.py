@@ -11,6 +11,7 @@ from kubette.component_base.cli import option
 from kubette.component_base.cli.flags import FlagError, FlagSet
 from kubette.library.cluster import Cluster
 from kubette.stdx.tables import table
+from kubette.stdx.terminal import print_exact, print_out
 from kubette.testing import spawner_client
 
 USAGE = "kubette checkpoint [NAME]"
@@ -46,7 +47,10 @@ def run(options: Options) -> int:
     if options.delete:
         (name,) = common_flags.arguments(options, "kubette checkpoint --delete NAME", 1, 1)
         taking.delete(cluster_dir, name, Progress())
-        print(json.dumps({"name": name}, indent=2) if options.output else f'Deleted checkpoint "{name}".')
+        if options.output:
+            print_exact(json.dumps({"name": name}, indent=2))
+        else:
+            print_out(f'Deleted checkpoint "{name}".')
         return 0
     words = common_flags.arguments(options, USAGE, 0, 1)
     wanted = words[0] if words else None
@@ -55,9 +59,9 @@ def run(options: Options) -> int:
     else:
         name = taking.take(cluster_dir, wanted, (), Progress())
     if options.output:
-        print(json.dumps({"name": name}, indent=2))
+        print_exact(json.dumps({"name": name}, indent=2))
     else:
-        print(f'Saved checkpoint "{name}". {report.typed(cluster_dir, f"rollback {name}")} returns to it.')
+        print_out(f'Saved checkpoint "{name}". {report.typed(cluster_dir, f"rollback {name}")} returns to it.')
     return 0
 
 
@@ -74,6 +78,6 @@ def _print_list(cluster: Cluster, options: Options) -> None:
         rows.append((checkpoint.name, created, f"{own / 1e6:.1f}MB", f"{shared / 1e6:.1f}MB"))
         documents.append({"name": checkpoint.name, "created": created, "sizeBytes": own, "sharedBytes": shared})
     if options.output:
-        print(json.dumps(documents, indent=2))
+        print_exact(json.dumps(documents, indent=2))
     else:
-        print(table(rows) if checkpoints else f'Cluster "{cluster.name}" has no checkpoint.')
+        print_out(table(rows) if checkpoints else f'Cluster "{cluster.name}" has no checkpoint.')

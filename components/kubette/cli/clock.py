@@ -2,7 +2,6 @@
 
 import json
 import re
-import sys
 from collections.abc import Sequence
 
 from kubette.apimachinery import timestamps
@@ -13,6 +12,8 @@ from kubette.component_base.cli import option
 from kubette.component_base.cli.flags import FlagError, FlagSet
 from kubette.library.cluster import Cluster
 from kubette.machines import layout
+from kubette.stdx.printable import printable
+from kubette.stdx.terminal import print_err, print_exact, print_out
 
 USAGE = "kubette clock [+DURATION] [--speed N]"
 PROGRAMS_SHOWN = 10
@@ -52,21 +53,18 @@ def run(options: Options) -> int:
         clock.set_speed(options.speed)
     for seconds in steps:
         for machine in clock.step(seconds):
-            print(
-                (
-                    f"warning: the kubelet of {machine} did not rotate its certificate in time, and the "
-                    "certificate has expired"
-                ),
-                file=sys.stderr,
+            print_err(
+                f"warning: the kubelet of {machine} did not rotate its certificate in time, and the "
+                "certificate has expired"
             )
     if steps:
         _warn_of_certificates(cluster.cluster_dir)
     behind = _programs_behind(cluster)
     if options.output:
         names = {owner: list(reasons) for owner, reasons in behind.items()}
-        print(json.dumps({**_report(clock), "programsInHostTime": names, "reasonsForHostTime": behind}, indent=2))
+        print_exact(json.dumps({**_report(clock), "programsInHostTime": names, "reasonsForHostTime": behind}, indent=2))
     else:
-        print("\n".join([_text(clock), *_lines_of(behind)]))
+        print_out(_text(clock), *_lines_of(behind))
     return 0
 
 
@@ -96,12 +94,9 @@ def _warn_of_certificates(cluster_dir: layout.Layout) -> None:
     from kubette.cluster.clock import certificates
 
     if ended := certificates.ended(cluster_dir):
-        print(
-            (
-                f"warning: {len(ended)} certificates have expired; renew them as on any cluster, or let the "
-                "next kubette up do it"
-            ),
-            file=sys.stderr,
+        print_err(
+            f"warning: {len(ended)} certificates have expired; renew them as on any cluster, or let the "
+            "next kubette up do it"
         )
 
 
@@ -147,4 +142,4 @@ def _text(clock: Clock) -> str:
         if setting.skew_s or setting.drift:
             skew = spans.text(setting.skew_s) if abs(setting.skew_s) >= 1 else f"{setting.skew_s * 1000:+.0f}ms"
             lines.append(f"Skew:    {name} {skew}" + (f", {setting.drift:+g}s a second" if setting.drift else ""))
-    return "\n".join(lines)
+    return printable(*lines)

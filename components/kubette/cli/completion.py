@@ -3,6 +3,7 @@
 from kubette.cli import common_flags
 from kubette.component_base.cli import shell_scripts
 from kubette.component_base.cli.flags import FlagError, FlagSet, Options
+from kubette.stdx.terminal import print_exact
 
 USAGE = f"kubette completion {'|'.join(shell_scripts.SHELLS)}"
 
@@ -19,5 +20,5 @@ def run(options: Options) -> int:
     (shell,) = common_flags.arguments(options, USAGE, 1, 1)
     if shell not in shell_scripts.SHELLS:
         raise FlagError(f'unknown shell "{shell}"; the shells are {", ".join(shell_scripts.SHELLS)}')
-    print(shell_scripts.script(shell, "kubette", "__complete"), end="")
+    print_exact(shell_scripts.script(shell, "kubette", "__complete"), end="")
     return 0

@@ -7,6 +7,7 @@ from kubette.cluster import config as cluster_config
 from kubette.cluster import config_file
 from kubette.cluster.progress import Progress
 from kubette.component_base.cli.flags import FlagError, FlagSet, Options
+from kubette.stdx.terminal import print_exact
 
 USAGE = "kubette config check FILE | schema"
 
@@ -19,7 +20,7 @@ def flags() -> FlagSet:
 def run(options: Options) -> int:
     match options.args:
         case ["schema"]:
-            print(json.dumps(config_file.json_schema(), indent=2))
+            print_exact(json.dumps(config_file.json_schema(), indent=2))
         case ["check", path]:
             _check(path)
         case _:
@@ -36,4 +37,4 @@ def _check(path: str) -> None:
     config = cluster_config.ClusterConfig.from_dict(config_file.read(path, warn=progress.warn))
     with config_file.naming_look_alikes(path):
         lifecycle.check(config, progress)
-    print(yaml.safe_dump(config_file.document(config), sort_keys=False, allow_unicode=True), end="")
+    print_exact(yaml.safe_dump(config_file.document(config), sort_keys=False, allow_unicode=True), end="")

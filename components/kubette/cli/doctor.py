@@ -10,6 +10,7 @@ from kubette.cli import common_flags
 from kubette.cluster import host_programs
 from kubette.component_base.cli import option
 from kubette.component_base.cli.flags import FlagSet
+from kubette.stdx.terminal import print_exact, print_out
 
 
 class Options(common_flags.ClusterOptions):
@@ -41,11 +42,11 @@ def run(options: Options) -> int:
 
     common_flags.check_output(options.output)
     if options.list:
-        print(table(report.known(conditions.TABLE)))
+        print_out(table(report.known(conditions.TABLE)))
         return 0
     if options.apparmor_profile:
         program = interpreter.installed_program("kubette", "kubette").resolve()
-        print(apparmor.profile(program, host_programs.kind_path().resolve()), end="")
+        print_exact(apparmor.profile(program, host_programs.kind_path().resolve()), end="")
         return 0
     spec.check_name(options.name)
     cluster_dir = layout.of(options.name)
@@ -54,7 +55,10 @@ def run(options: Options) -> int:
     cluster = operations.load(cluster_dir)
     exam_record.refuse_diagnosis(cluster_dir)
     examined = examination.run(cluster_dir, cluster, os.environ, is_asked=True)
-    print(json.dumps(examined.document(), indent=2) if options.output == "json" else examined.text())
+    if options.output == "json":
+        print_exact(json.dumps(examined.document(), indent=2))
+    else:
+        print_out(examined.text())
     return 1 if examined.has_failure else 0
 
 
@@ -62,5 +66,8 @@ def _check_host(as_json: bool) -> int:
     from kubette.tools.doctor import host
 
     verdicts = host.examine()
-    print(json.dumps(host.document(verdicts), indent=2) if as_json else host.text(verdicts))
+    if as_json:
+        print_exact(json.dumps(host.document(verdicts), indent=2))
+    else:
+        print_out(host.text(verdicts))
     return 0 if verdicts[0].works else 1

@@ -9,6 +9,7 @@ from kubette.component_base import version
 from kubette.component_base.cli import option
 from kubette.component_base.cli.flags import FlagError, FlagSet
 from kubette.component_base.cli.flags import Options as BaseOptions
+from kubette.stdx.terminal import print_path
 
 
 class Options(BaseOptions):
@@ -26,7 +27,7 @@ def flags() -> FlagSet:
 
 
 def run(options: Options) -> int:
-    print(host_programs.envtest(_release(options.kubernetes_version), options.garbage_collection))
+    print_path(host_programs.envtest(_release(options.kubernetes_version), options.garbage_collection))
     return 0
 
 

@@ -23,6 +23,7 @@ from kubette.explorer.running.spawning import Webhooks
 from kubette.library.cluster import Cluster
 from kubette.machines.spec import DEFAULT_NAME
 from kubette.stdx import shell_quoting
+from kubette.stdx.terminal import print_err, print_out
 
 USAGE = "kubette explore [FLAGS] -- COMMAND..."
 
@@ -85,16 +86,16 @@ def _publish(report: Report, directory: Path) -> None:
         output.write(report, directory)  # This comes first, because it settles the numbers of the findings.
     finally:
         if report.planned:
-            print(report.text())
+            print_out(report.text())
     for line in output.places(report, directory):
-        print(line)
+        print_out(line)
 
 
 def _source(options: Options) -> copies.Source:
     """Return the cluster to copy, or a new one. A user whose script creates its own cluster may have none."""
     if "name" in options.changed or os.path.lexists(lifecycle.locate(options.name).root):
         return Cluster.open(options.name)
-    print(f'note: there is no cluster "{options.name}", so a new one with one node is used', file=sys.stderr)
+    print_err(f'note: there is no cluster "{options.name}", so a new one with one node is used')
     return copies.NewCluster()
 
 

@@ -7,6 +7,8 @@ from kubette.cluster import lifecycle
 from kubette.cluster.progress import Progress
 from kubette.component_base.cli import option
 from kubette.component_base.cli.flags import FlagSet
+from kubette.stdx.printable import multiline
+from kubette.stdx.terminal import print_out
 from kubette.tools.export import export
 
 USAGE = "kubette export DIR"
@@ -30,6 +32,6 @@ def run(options: Options) -> int:
     lifecycle.interrupt_on_signals()
     (directory,) = common_flags.arguments(options, USAGE, 1, 1)
     text = export.export(lifecycle.locate(options.name), Path(directory), Progress(), options.data)
-    print(f'Exported cluster "{options.name}" to {directory}. Keep it private, because it holds every Secret.\n')
-    print(text, end="")
+    print_out(f'Exported cluster "{options.name}" to {directory}. Keep it private, because it holds every Secret.', "")
+    print_out(multiline(text.removesuffix("\n")))
     return 0

@@ -9,6 +9,7 @@ from kubette.component_base.cli.flags import FlagSet, Options
 from kubette.component_base.installation import shipped_files
 from kubette.machines.host import ownership
 from kubette.stdx import files, system_errors
+from kubette.stdx.terminal import print_out
 
 USAGE = "kubette go-package DIR"
 # Go's tools know this form, and leave such files out of reviews and of lint.
@@ -36,7 +37,7 @@ def run(options: Options) -> int:
             path.unlink()
     except OSError as error:
         raise CommandError(f"cannot write the package to {directory}: {system_errors.cause(error)}") from None
-    print(f"Wrote the Go package kubette to {directory}.")
+    print_out(f"Wrote the Go package kubette to {directory}.")
     return 0
 
 

@@ -12,6 +12,7 @@ from kubette.machines import confinement, layout
 from kubette.machines.supervision import image_users
 from kubette.oci import index, layers, store
 from kubette.stdx.tables import table
+from kubette.stdx.terminal import print_out
 
 
 class Options(BaseOptions):
@@ -28,7 +29,7 @@ def run(options: Options) -> int:
         confinement.refuse("prune the images of all clusters")
     with store_access.entered("prune the image store" if options.prune else "read the image store") as kept:
         if not (kept.root / "layers").exists():
-            print("No images.")
+            print_out("No images.")
         elif options.prune:
             _prune(kept)
         else:
@@ -49,9 +50,9 @@ def _show(root: Path) -> None:
             clusters or "-",
         )
         rows += [(name, *cells) for name in _shown(contents, image.id)]
-    print(table([("IMAGE", "IMAGE ID", "SIZE", "SOURCE", "USED BY"), *sorted(rows)]) if rows else "No images.")
+    print_out(table([("IMAGE", "IMAGE ID", "SIZE", "SOURCE", "USED BY"), *sorted(rows)]) if rows else "No images.")
     if present := [layer.name for layer in root.glob("layers/*")]:
-        print(f"{_size(_bytes(root, present))} in {root}; a layer is kept once.")
+        print_out(f"{_size(_bytes(root, present))} in {root}; a layer is kept once.")
 
 
 def _prune(kept: store.Store) -> None:
@@ -63,7 +64,7 @@ def _prune(kept: store.Store) -> None:
             removed += _shown(contents, image_id)
             contents.remove(image_id)
     freed = kept.sweep()
-    print(*(f"Deleted: {name}" for name in sorted(removed)), f"Total reclaimed space: {_size(freed)}", sep="\n")
+    print_out(*(f"Deleted: {name}" for name in sorted(removed)), f"Total reclaimed space: {_size(freed)}")
 
 
 def _shown(contents: index.Index, image_id: str) -> list[str]:

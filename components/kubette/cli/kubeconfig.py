@@ -4,6 +4,7 @@ from kubette.cli import common_flags
 from kubette.component_base.cli import option
 from kubette.component_base.cli.flags import FlagSet
 from kubette.library.cluster import Cluster
+from kubette.stdx.terminal import print_exact, print_path
 
 
 class Options(common_flags.ClusterOptions):
@@ -17,5 +18,8 @@ def flags() -> FlagSet:
 
 def run(options: Options) -> int:
     path = Cluster.open(options.name).kubeconfig
-    print(path if options.path else path.read_text(), end="\n" if options.path else "")
+    if options.path:
+        print_path(path)
+    else:
+        print_exact(path.read_text(), end="")
     return 0

@@ -1,7 +1,6 @@
 """`kubette list`: the clusters of this user."""
 
 import json
-import sys
 from typing import Any
 
 from kubette.cli import common_flags
@@ -11,8 +10,8 @@ from kubette.component_base.cli.flags import FlagSet
 from kubette.component_base.cli.flags import Options as BaseOptions
 from kubette.library.cluster import Cluster
 from kubette.machines import layout
-from kubette.stdx.printable import printable
 from kubette.stdx.tables import table
+from kubette.stdx.terminal import print_err, print_exact, print_out
 
 _COLUMNS = {
     "NAME": "name",
@@ -38,16 +37,16 @@ def run(options: Options) -> int:
     unreadable = causes.unreadable_clusters(layout.home())
     clusters = [_description(cluster) for cluster in Cluster.open_all()]
     if options.output:
-        print(json.dumps(clusters, indent=2))
+        print_exact(json.dumps(clusters, indent=2))
     elif clusters:
-        print(table([tuple(_COLUMNS), *map(_row, clusters)]))
+        print_out(table([tuple(_COLUMNS), *map(_row, clusters)]))
         for cluster in clusters:
             if inputs := cluster.get("copiedFrom"):
-                print(printable(f"{cluster['name']} is a copy of {', '.join(inputs)}"))
+                print_out(f"{cluster['name']} is a copy of {', '.join(inputs)}")
     elif not unreadable:
-        print("No clusters found; start one with: kubette up")
+        print_out("No clusters found; start one with: kubette up")
     for line in unreadable + report.incomplete_clusters(layout.home()):
-        print(f"warning: {line}", file=sys.stderr)
+        print_err(f"warning: {line}")
     return 0
 
 

@@ -13,7 +13,7 @@ from kubette.component_base.cli.flags import FlagError, FlagSet
 from kubette.library.cluster import Cluster
 from kubette.machines import layout
 from kubette.oci import reference
-from kubette.stdx.printable import printable
+from kubette.stdx.terminal import print_err, print_exact, print_out
 
 
 class Options(common_flags.ClusterOptions):
@@ -53,12 +53,12 @@ def run(options: Options) -> int:
     documents = []
     for image in loaded:
         for warning in image.warnings:
-            print(printable(f"Warning: {warning}"), file=sys.stderr)
+            print_err(f"Warning: {warning}")
         documents.append({"id": image.id, "names": image.names})
         if not options.output:
-            print(*(f"Loaded image: {name}" for name in image.names), sep="\n")
+            print_out(*(f"Loaded image: {name}" for name in image.names))
     if options.output:
-        print(json.dumps(documents, indent=2))
+        print_exact(json.dumps(documents, indent=2))
     return 0
 
 

@@ -1,6 +1,5 @@
 """`kubette logs MACHINE [UNIT]`: the journal of a machine, also of one that is off. `--export` saves all logs."""
 
-import sys
 from pathlib import Path
 
 from kubette.cli import common_flags, path_flag
@@ -8,7 +7,7 @@ from kubette.cluster.access import journal
 from kubette.component_base.cli import option
 from kubette.component_base.cli.flags import FlagError, FlagSet
 from kubette.library.cluster import Cluster
-from kubette.stdx.printable import printable
+from kubette.stdx.terminal import print_err, print_out
 
 
 class Options(common_flags.ClusterOptions):
@@ -43,6 +42,6 @@ def _export(options: Options) -> int:
     if options.args or options.follow or options.tail:
         raise FlagError("--export saves the whole cluster's logs, so it takes no machine, --follow or --tail")
     for missing in export.export(Cluster.open(options.name).cluster_dir, Path(options.export)):
-        print(printable(f"Warning: not exported: {missing}"), file=sys.stderr)
-    print(f'Exported the logs of cluster "{options.name}" to {options.export}')
+        print_err(f"Warning: not exported: {missing}")
+    print_out(f'Exported the logs of cluster "{options.name}" to {options.export}')
     return 0

@@ -12,6 +12,7 @@ from kubette.component_base.cli import option
 from kubette.component_base.cli.flags import FlagError, FlagSet
 from kubette.machines import attachments
 from kubette.machines.supervision import power
+from kubette.stdx.terminal import print_out
 
 USAGE = f"kubette machine {'|'.join(SWITCHES)} NAME"
 VERBS = ("add", "remove", *SWITCHES)
@@ -76,9 +77,9 @@ def run(options: Options) -> int:
         cluster_dir = lifecycle.locate(options.name)
         machine = cluster_dir.full_name(machine)
         proof = machine_power.switch(cluster_dir, verb, machine, options.timeout, options.force)
-        print(f'machine "{machine}" {SWITCHES[verb].done}', flush=True)
+        print_out(f'machine "{machine}" {SWITCHES[verb].done}')
         if proof:
-            print(proof)
+            print_out(proof)
         if verb == "start":
             machine_power.wait_ready(cluster_dir, machine, Progress())
     return 0
@@ -98,7 +99,7 @@ def _add(options: Options) -> None:
     )
     lifecycle.interrupt_on_signals()
     machine = lifecycle.add_machine(lifecycle.locate(options.name), wanted, Progress())
-    print(f'machine "{machine.name}" added')
+    print_out(f'machine "{machine.name}" added')
 
 
 def _remove(options: Options) -> None:
@@ -110,4 +111,4 @@ def _remove(options: Options) -> None:
     cluster_dir = lifecycle.locate(options.name)
     machine = cluster_dir.full_name(machine)
     lifecycle.remove_machine(cluster_dir, machine, Progress(), timeout_s, options.force)
-    print(f'machine "{machine}" removed')
+    print_out(f'machine "{machine}" removed')

@@ -9,6 +9,7 @@ from kubette.cluster.errors import CommandError
 from kubette.component_base.cli.flags import FlagError, FlagSet
 from kubette.machines import layout
 from kubette.stdx import system_errors
+from kubette.stdx.terminal import print_out
 
 _USAGE = """Reach the nodes at their own addresses.
 
@@ -32,7 +33,7 @@ def run(options: common_flags.ClusterOptions) -> int:
         case ["connect"]:
             cluster_network.connect(cluster_dir)
             networks = " and ".join(map(str, cluster_dir.load().networks))
-            print(f"This computer reaches {networks} until the cluster stops.")
+            print_out(f"This computer reaches {networks} until the cluster stops.")
         case ["disconnect"]:
             cluster_network.disconnect(cluster_dir)
         case _:

@@ -7,6 +7,8 @@ from kubette.component_base.cli import option
 from kubette.component_base.cli.flags import FlagError, FlagSet
 from kubette.library.cluster import Cluster
 from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.stdx.printable import multiline
+from kubette.stdx.terminal import print_exact, print_out
 from kubette.testing import spawner_client
 
 
@@ -36,8 +38,8 @@ def run(options: Options) -> int:
 
         sections = report.sections_since(cluster, since, since)
     if options.output:
-        print(json.dumps([{"title": title, "text": text} for title, text in sections], indent=2))
+        print_exact(json.dumps([{"title": title, "text": text} for title, text in sections], indent=2))
         return 0
     for title, text in sections:
-        print(f"--- {title} ---\n{text}")
+        print_out(f"--- {title} ---", multiline(text))  # The text is printable, but JSON has lost its type.
     return 0

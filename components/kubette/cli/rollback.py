@@ -10,6 +10,7 @@ from kubette.cluster.progress import Progress
 from kubette.component_base.cli import option
 from kubette.component_base.cli.flags import FlagSet
 from kubette.machines import layout
+from kubette.stdx.terminal import print_exact, print_out
 from kubette.testing import spawner_client
 from kubette.tools.checkpoints import storage
 
@@ -39,9 +40,9 @@ def run(options: Options) -> int:
     name = storage.find(cluster_dir, words[0] if words else None).name
     reason = _roll_back(cluster_dir, name, options.reboot)
     if options.output:
-        print(json.dumps({"name": name, "rebooted": bool(reason), "reason": reason}, indent=2))
+        print_exact(json.dumps({"name": name, "rebooted": bool(reason), "reason": reason}, indent=2))
     else:
-        print(f'Cluster "{options.name}" is back at checkpoint "{name}".')
+        print_out(f'Cluster "{options.name}" is back at checkpoint "{name}".')
     return 0
 
 

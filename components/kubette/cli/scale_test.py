@@ -14,7 +14,7 @@ from kubette.component_base.configuration import config_file
 from kubette.component_base.installation import shipped_files
 from kubette.library.cluster import Cluster
 from kubette.machines.host import ownership
-from kubette.stdx.printable import printable
+from kubette.stdx.terminal import print_out
 from kubette.tools.scale_test import load, plot, report, steps
 
 USAGE = "kubette scale-test FILE"
@@ -46,13 +46,13 @@ def run(options: Options) -> int:
         connection = kubeconfig.from_file(options.kubeconfig or _own_kubeconfig(options.name))
         folder.mkdir(parents=True, exist_ok=True)
         result = asyncio.run(load.run(connection, test, Progress(), options.keep))
-        print(printable(report.text(result)))
+        print_out(report.text(result))
         _check_outputs(folder)
         (folder / "report.json").write_text(json.dumps(result, indent=2))
         (folder / "plot.svg").write_text(plot.svg(result))
     except (config_file.ConfigFileError, kubeconfig.KubeconfigError, OSError, *rest.FAILURES) as error:
         raise CommandError(str(error)) from None
-    print(f"\nFigures: {folder / 'report.json'}  Plot: {folder / 'plot.svg'}")
+    print_out("", f"Figures: {folder / 'report.json'}  Plot: {folder / 'plot.svg'}")
     return 0 if result["passed"] else 1
 
 

@@ -3,6 +3,7 @@
 from kubette.cli import common_flags
 from kubette.cluster import host_programs
 from kubette.component_base.cli.flags import FlagError, FlagSet, Options
+from kubette.stdx.terminal import print_path
 
 
 def flags() -> FlagSet:
@@ -14,5 +15,5 @@ def run(options: Options) -> int:
     (name,) = common_flags.arguments(options, "kubette shim kind", 1, 1)
     if name != "kind":
         raise FlagError(f'unknown shim "{name}"; the only one is kind')
-    print(host_programs.kind())
+    print_path(host_programs.kind())
     return 0

@@ -12,6 +12,7 @@ from kubette.component_base.cli.flags import FlagError, FlagSet
 from kubette.library.cluster import Cluster
 from kubette.library.cluster_programs import WEBHOOK_PORT
 from kubette.machines import confinement
+from kubette.stdx.terminal import print_exact, print_out
 from kubette.testing import spawner_client
 from kubette.tools.chaos import names
 
@@ -79,9 +80,9 @@ def run(options: Options) -> int:
         cluster_network=options.cluster_network,
     )
     if options.output:
-        print(json.dumps(started, indent=2))
+        print_exact(json.dumps(started, indent=2))
     else:
-        print(f"Started {started['target']} (pid {started['pid']}). Its output goes to {started['log']}.")
+        print_out(f"Started {started['target']} (pid {started['pid']}). Its output goes to {started['log']}.")
     return 0
 
 
@@ -95,4 +96,7 @@ def _stop(options: Options) -> None:
         raise CommandError(f'cluster "{options.name}" has no program from kubette spawn')
     spawner.call("Stop", name=name)
     target = names.PROGRAM + name
-    print(json.dumps({"name": name, "target": target}, indent=2) if options.output else f"Stopped {target}.")
+    if options.output:
+        print_exact(json.dumps({"name": name, "target": target}, indent=2))
+    else:
+        print_out(f"Stopped {target}.")

@@ -14,6 +14,7 @@ from kubette.machines.supervision import image_users
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.printable import printable
 from kubette.stdx.tables import table
+from kubette.stdx.terminal import print_exact, print_out
 
 
 class Options(common_flags.ClusterOptions):
@@ -32,40 +33,40 @@ def run(options: Options) -> int:
     cluster = cluster_dir.load()
     status = opened.status()
     if options.output == "json":
-        print(json.dumps(status, indent=2))
+        print_exact(json.dumps(status, indent=2))
         return 0
-    print(
+    print_out(
         f'Cluster "{cluster.name}" {cluster.kubernetes_version} is {"running" if status["running"] else "stopped"}; '
         f"API https://127.0.0.1:{cluster.api_port}"
     )
     if cluster.is_copy:
-        print(printable(f"It is a copy of {', '.join(cluster.copied_from)}. Its nodes have no machines."))
+        print_out(f"It is a copy of {', '.join(cluster.copied_from)}. Its nodes have no machines.")
     for operation in status["operations"]:
-        print(f"{operation['message']}; {operation['remedy']}")
+        print_out(f"{operation['message']}; {operation['remedy']}")
     rows = [("MACHINE", "ROLE", "ADDRESS", "STATE", "UPTIME", "REASON")]
     for machine in status["machines"]:
         uptime = age(SYSTEM_CLOCK.wall() - machine["startedAt"]) if machine["startedAt"] else "-"
         rows.append(
             (machine["name"], machine["role"], machine["address"], machine["state"], uptime, machine["reason"] or "-")
         )
-    print(table(rows))
+    print_out(table(rows))
     for each in cluster.nodes:
         if each.found.is_reset:
-            print(f"{each.name} was reset, and is not a node")
+            print_out(f"{each.name} was reset, and is not a node")
         elif each.node_name != each.name:
-            print(f"{each.name} is the node {printable(each.node_name)}")
-    print(_programs(status["programs"]))
+            print_out(f"{each.name} is the node {each.node_name}")
+    print_out(_programs(status["programs"]))
     for note in report.notes(cluster):
-        print(note)
-    print(surroundings.network(cluster, status))
+        print_out(note)
+    print_out(surroundings.network(cluster, status))
     for port in surroundings.ports(status):
-        print(printable(port))
+        print_out(port)
     for complaint in surroundings.complaints(status):
-        print(printable(complaint))
+        print_out(complaint)
     for line in _faults(cluster_dir):
-        print(printable(line))
+        print_out(line)
     if refusal := next((user.no_overlay for user in image_users.of(cluster_dir) if user.no_overlay), ""):
-        print(f"each container gets a copy of its image, which takes time and disk: {refusal}")
+        print_out(f"each container gets a copy of its image, which takes time and disk: {refusal}")
     return 0
 
 
@@ -96,7 +97,7 @@ def _programs(programs: list[dict[str, Any]]) -> str:
         if components.count(name) > 1:  # A swap is under way, or was interrupted.
             name += f" on {','.join(program['machines'])}"
         rows.append((name, program["owner"], program["version"] or "-", program["source"] or "-"))
-    return f"\n{table(rows)}\n"
+    return printable("", table(rows), "")
 
 
 def age(seconds: float) -> str:

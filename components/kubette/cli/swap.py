@@ -9,6 +9,7 @@ from kubette.component_base.cli import option
 from kubette.component_base.cli.flags import FlagSet
 from kubette.component_base.installation import foreign_program
 from kubette.machines.supervision import power
+from kubette.stdx.terminal import print_out
 
 USAGE = "kubette swap COMPONENT PROGRAM|--back"
 
@@ -34,5 +35,5 @@ def run(options: Options) -> int:
     path = None if options.back else Path(words[1]).absolute()
     cluster_dir = lifecycle.locate(options.name)
     rollout.swap(cluster_dir, component, path, Progress(), options.timeout)
-    print(f"{component} is now {foreign_program.describe(cluster_dir.load().foreign_programs.get(component))}")
+    print_out(f"{component} is now {foreign_program.describe(cluster_dir.load().foreign_programs.get(component))}")
     return 0

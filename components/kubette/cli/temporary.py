@@ -7,7 +7,6 @@ import select
 import shutil
 import signal
 import subprocess
-import sys
 import threading
 from collections.abc import Mapping, Sequence
 from typing import NoReturn
@@ -29,7 +28,7 @@ from kubette.library.process_tree import ProcessTree
 from kubette.machines import caveat_log, confinement
 from kubette.machines.host import official_kubectl
 from kubette.stdx import forking, shell_quoting
-from kubette.stdx.printable import printable
+from kubette.stdx.terminal import print_err, print_exact, print_out
 from kubette.testing import shape, spawner_client, strictness
 from kubette.testing.spawner import Served, Spawner
 
@@ -86,16 +85,12 @@ def _serve(cluster: Served, options: Options, failing: set[str]) -> int:
     with spawner_client.listen(cluster.cluster_dir) as listener:
         spawner = Spawner(cluster, listener)
         if options.output:
-            print(json.dumps(_description(cluster, variables, failing)), flush=True)
+            print_exact(json.dumps(_description(cluster, variables, failing)))
         if options.args:
             return _run_command(options.args, variables, spawner)
         if not options.output:
-            print(f'Cluster "{cluster.name}" is up: {cluster.server}. Ctrl-C removes it. To use it:', file=sys.stderr)
-            print(
-                *(f"export {name}={shell_quoting.quote(value)}" for name, value in variables.items()),
-                sep="\n",
-                flush=True,
-            )
+            print_err(f'Cluster "{cluster.name}" is up: {cluster.server}. Ctrl-C removes it. To use it:')
+            print_out(*(f"export {name}={shell_quoting.quote(value)}" for name, value in variables.items()))
         with contextlib.suppress(KeyboardInterrupt):  # It is the usual end.
             spawner.serve()
     return 0
@@ -105,9 +100,9 @@ def _report_caveats(cluster: Served, failing: set[str], code: int) -> int:
     """List the cluster's caveats, and return the exit code."""
     found = caveats.merged(caveat_log.Reader(cluster.cluster_dir.caveat_log).take())
     for caveat in found:
-        print(printable(f"This may fail in production: {caveat}"), file=sys.stderr)
+        print_err(f"This may fail in production: {caveat}")
     if code == 0 and any(caveat.reason in failing for caveat in found):
-        print(f"{strictness.VARIABLE} makes this a failure.", file=sys.stderr)
+        print_err(f"{strictness.VARIABLE} makes this a failure.")
         return 1
     return code
 

@@ -1,13 +1,12 @@
 """`kubette trace pod/web` shows a pod's way from the request to the kubelet's report, with times."""
 
 import json
-import sys
 
 from kubette.cli import common_flags
 from kubette.component_base.cli import option
 from kubette.component_base.cli.flags import FlagSet
 from kubette.library.cluster import Cluster
-from kubette.stdx.printable import printable
+from kubette.stdx.terminal import print_err, print_exact, print_out
 
 USAGE = "kubette trace KIND/NAME"
 
@@ -38,12 +37,11 @@ def run(options: Options) -> int:
         steps = story.tell(records)
     except story.MissingRecords as error:
         raise CommandError(str(error)) from None
-    print(
-        json.dumps(story.as_json(records.pod, steps), indent=2)
-        if options.output
-        else printable(story.render(records.pod, steps))
-    )
+    if options.output:
+        print_exact(json.dumps(story.as_json(records.pod, steps), indent=2))
+    else:
+        print_out(story.render(records.pod, steps))
     if "kube-apiserver" in cluster.foreign_programs:
         for caveat in story.caveats(records):
-            print(f"note: {caveat}", file=sys.stderr)
+            print_err(f"note: {caveat}")
     return 0

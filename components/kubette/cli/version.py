@@ -8,6 +8,7 @@ from kubette.component_base.cli.flags import FlagSet
 from kubette.component_base.cli.flags import Options as BaseOptions
 from kubette.component_base.installation import commit
 from kubette.stdx import package
+from kubette.stdx.terminal import print_exact, print_out
 
 
 class Options(BaseOptions):
@@ -28,7 +29,7 @@ def run(options: Options) -> int:
     found = commit.find(package.real_directory())
     if options.output:
         document = {"version": package.VERSION, "kubernetesVersion": version.DEFAULT_VERSION, "commit": found or ""}
-        print(json.dumps(document, indent=2))
+        print_exact(json.dumps(document, indent=2))
     else:
-        print(f"{summary()} commit {found}" if found else summary())
+        print_out(f"{summary()} commit {found}" if found else summary())
     return 0

@@ -9,6 +9,7 @@ from kubette.cluster.errors import CommandError
 from kubette.component_base.cli.flags import FlagError, FlagSet
 from kubette.component_base.cli.flags import Options as BaseOptions
 from kubette.stdx.tables import table
+from kubette.stdx.terminal import print_exact, print_out
 
 
 class Options(BaseOptions):
@@ -27,9 +28,9 @@ def run(options: Options) -> int:
     shown = _of_line(options.args[0]) if options.args else _newest_of_lines()
     rows = [_row(release) for release in shown]
     if options.output == "json":
-        print(json.dumps(rows, indent=2))
+        print_exact(json.dumps(rows, indent=2))
     else:
-        print(
+        print_out(
             table(
                 [
                     ("VERSION", "STAGE", "SUPPORT", "END-OF-LIFE", "ETCD", "COREDNS", "PAUSE"),

@@ -1,14 +1,13 @@
 """`kubette why pod/web`: node by node, which plugin refuses the pod and which scores it gets."""
 
 import json
-import sys
 
 from kubette.cli import common_flags
 from kubette.cluster.errors import CommandError
 from kubette.component_base.cli import option
 from kubette.component_base.cli.flags import FlagError, FlagSet
 from kubette.library.cluster import Cluster
-from kubette.stdx.printable import printable
+from kubette.stdx.terminal import print_err, print_exact, print_out
 from kubette.tools import why
 
 USAGE = "kubette why pod/NAME"
@@ -34,15 +33,13 @@ def run(options: Options) -> int:
     if not cluster.is_running:
         raise CommandError(f'cluster "{options.name}" is stopped; kubette up --name {options.name} starts it')
     answer = why.explain(cluster.cluster_dir, options.namespace, name)
-    print(
-        json.dumps(answer, indent=2)
-        if options.output == "json"
-        else printable(why.render(answer, options.output == "wide"))
-    )
+    if options.output == "json":
+        print_exact(json.dumps(answer, indent=2))
+    else:
+        print_out(why.render(answer, options.output == "wide"))
     if scheduler := cluster.cluster_dir.load().foreign_programs.get("kube-scheduler"):
-        print(
+        print_err(
             f"note: the cluster's scheduler ({scheduler}) cannot be asked for its reasons. "
-            "This is how kubette's scheduler decides with the same configuration.",
-            file=sys.stderr,
+            "This is how kubette's scheduler decides with the same configuration."
         )
     return 0

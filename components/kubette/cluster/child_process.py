@@ -7,6 +7,7 @@ from collections.abc import Callable
 from kubette.cluster.errors import CommandError
 from kubette.machines.isolation import namespaces
 from kubette.stdx import forking
+from kubette.stdx.printable import multiline, printable
 
 
 def call(work: Callable[[], object], describe: Callable[[Exception], str] = str) -> str:
@@ -33,7 +34,7 @@ def call(work: Callable[[], object], describe: Callable[[Exception], str] = str)
                 os.write(writing, result.encode(errors="replace"))
             return 0
         except Exception as error:
-            os.write(writing, describe(error).encode(errors="replace"))
+            os.write(writing, printable(describe(error)).encode())
             return 1
 
     child = forking.start(run)
@@ -50,7 +51,7 @@ def call(work: Callable[[], object], describe: Callable[[Exception], str] = str)
         os.close(go)
         status = os.waitpid(child, 0)[1]
     if status:
-        raise CommandError(text or "the process that did the work was killed")
+        raise CommandError(multiline(text) or "the process that did the work was killed")
     return text
 
 

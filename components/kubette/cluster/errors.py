@@ -1,6 +1,7 @@
 """Pure: the errors of the library and the command line. Messages are for the user, without a leading `error:`."""
 
 from kubette.machines.errors import ClusterError
+from kubette.stdx.printable import multiline, printable
 
 __all__ = ["ClusterError", "CommandError", "ConfigError", "NotReadyError", "PhaseError", "ProgramError"]
 
@@ -61,4 +62,6 @@ class ProgramError(ClusterError):
         self.stderr = stderr
 
     def __str__(self) -> str:
-        return f"{self.command}: exit code {self.returncode}\n{self.stdout}{self.stderr}".rstrip()
+        heading = f"{self.command}: exit code {self.returncode}"
+        output = (self.stdout + self.stderr).rstrip()
+        return printable(heading, multiline(output)) if output else heading

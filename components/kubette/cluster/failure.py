@@ -27,6 +27,6 @@ def explained(error: Exception, cluster_name: str = "") -> ClusterError:
 def _flush_or_drop_output() -> None:
     """Flush the output or discard it. Otherwise the interpreter would try again at exit, and print an exception."""
     try:
-        print(end="", flush=True)
+        sys.stdout.flush()
     except OSError:
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())

@@ -23,6 +23,7 @@ from kubette.kubeadm import cluster_api
 from kubette.machines import client, layout, spec
 from kubette.machines.supervision import power
 from kubette.stdx.mappings import get_in
+from kubette.stdx.printable import printable
 
 T = TypeVar("T")
 _HOSTNAME = "kubernetes.io/hostname"
@@ -220,8 +221,9 @@ def _drain(cluster_dir: layout.Layout, cluster: spec.Cluster, name: str, timeout
         command.append("--skip-wait-for-delete-timeout=1")  # No kubelet will confirm that a pod has ended.
     done = on_machines.run(_sponsor_pid(cluster_dir, cluster, name), command, timeout_s + _KUBECTL_MARGIN_S)
     if done.code:
-        said = "\n".join(f"  {line}" for line in list(dict.fromkeys(done.output.splitlines()))[-8:])
-        raise CommandError(f'cannot drain machine "{name}"; kubectl said:\n{said}\n--force removes the machine anyway')
+        said = [f"  {line}" for line in dict.fromkeys(done.output.rstrip().split("\n"))]
+        heading = f'cannot drain machine "{name}"; kubectl said:'
+        raise CommandError(printable(heading, *said[-8:], "--force removes the machine anyway"))
 
 
 def _leave_etcd(cluster_dir: layout.Layout, cluster: spec.Cluster, machine: spec.Machine) -> None:

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import TextIO
 
-from kubette.stdx.printable import printable
+from kubette.stdx.printable import prefixed, printable
 
 _TERMINAL_PERIOD_S = 0.1
 _LOG_PERIOD_S = 2.0
@@ -21,11 +21,12 @@ class Progress:
         self._title = ""
         self._shown_at = 0.0
 
-    def say(self, text: str) -> None:
-        print(printable(text), file=self._out, flush=True)
+    def say(self, *lines: str) -> None:
+        """Print each argument as one line, unless it is `Printable` already."""
+        print(printable(*lines), file=self._out, flush=True)
 
     def warn(self, text: str) -> None:
-        self.say(f"warning: {text}")
+        self.say(prefixed("warning: ", text))
 
     def advance(self, amount: str) -> None:
         """Show how far the running phase has come. A terminal's line is rewritten, and a log gets a line at times."""
@@ -39,6 +40,7 @@ class Progress:
     @contextmanager
     def phase(self, title: str) -> Iterator[None]:
         """Show the block as ` ✓ title  1.2s`, or as ` ✗ …` if it raises."""
+        title = printable(title)
         if self._is_terminal:
             print(f" • {title} …", end="", file=self._out, flush=True)
         started = time.monotonic()

@@ -17,6 +17,7 @@ from kubette.importer.survey import Survey
 from kubette.kernel import syscalls
 from kubette.stdx import files, system_errors
 from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.stdx.printable import printable
 
 
 def run(request: protocol.Request) -> protocol.Report:
@@ -69,9 +70,9 @@ def main() -> int:
     try:
         report = run(request)
     except (InputError, snapshot_files.SnapshotFileError) as error:
-        sys.exit(str(error))
+        sys.exit(printable(str(error)))
     except OSError as error:
-        sys.exit(f"cannot write the copy: {error.filename or request['root']}: {system_errors.cause(error)}")
+        sys.exit(printable(f"cannot write the copy: {error.filename or request['root']}: {system_errors.cause(error)}"))
     except MemoryError:
         sys.exit("cannot read the inputs: this computer has too little memory for them")
     json.dump(report, sys.stdout)

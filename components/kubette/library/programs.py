@@ -20,6 +20,7 @@ from kubette.library.webhooks.bind_trap import BindTrap
 from kubette.machines.host import official_kubectl
 from kubette.stdx import polling, shell_quoting
 from kubette.stdx.errors import KubetteError
+from kubette.stdx.printable import with_log
 from kubette.tools import faketime
 from kubette.tools.chaos.targets import with_descendants
 
@@ -247,7 +248,7 @@ class Started:
         else:
             cause = f"it ended with exit code {self.process.returncode} before it {listened}"
         problem = f"cannot give {self.command[0]} its webhooks: {cause}"
-        raise ClusterError("\n  ".join([problem, *tail(self.log, LAST_LINES)]))
+        raise ClusterError(with_log(problem, tail(self.log, LAST_LINES)))
 
     def _attend(self, identity: "Identity", process: ProcessTree, stopped: threading.Event) -> None:
         """Wait for the end of one process, and replace it if that is due."""

@@ -25,6 +25,7 @@ from kubette.cluster.progress import Progress
 from kubette.kernel import descriptors
 from kubette.machines import layout, os_errors
 from kubette.machines.isolation import apparmor, namespaces
+from kubette.stdx.printable import with_log
 
 T = TypeVar("T")
 _OUTPUT = "output"
@@ -81,7 +82,9 @@ def _run_worker(function: Callable[[Progress], object], home: Path, output: Text
         if kind is None:
             log.seek(0)
             printed = log.read().decode(errors="replace")
-            raise ClusterError(f"kubette's worker process ended with status {process.returncode}\n{printed}".rstrip())
+            raise ClusterError(
+                with_log(f"kubette's worker process ended with status {process.returncode}", printed.splitlines())
+            )
     return kind, value
 
 
@@ -132,7 +135,7 @@ def _explained(error: Exception) -> Exception:
     if isinstance(error, NotReadyError) and error.diagnosis:
         error.add_note(error.diagnosis)
     elif isinstance(error, PhaseError) and error.tail:
-        error.add_note("\n  ".join([f"{error.component}, last log lines:", *error.tail]))
+        error.add_note(with_log(f"{error.component}, last log lines:", error.tail))
     if isinstance(error, ClusterError):
         return error
     explained = ClusterError(str(error) or type(error).__name__)

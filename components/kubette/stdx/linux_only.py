@@ -5,6 +5,8 @@ No dependency is installed on those systems, so this module imports only `sys`.
 
 import sys
 
+from kubette.stdx.printable import printable
+
 _SYSTEMS = {"darwin": "macOS", "win32": "Windows", "cygwin": "Windows", "msys": "Windows"}
 _REMEDIES = {
     "macOS": "run it in a Linux virtual machine made by Lima: brew install lima && limactl start {template}",
@@ -24,4 +26,4 @@ def explanation() -> str:
     parent = __file__.removesuffix("stdx/linux_only.py").removesuffix("components/kubette/")
     template = parent + "manifests/hosts/kubette.yaml"
     remedies = f"In a checkout, scripts/up runs it in a container. Or {remedy.format(template=template)}"
-    return f"kubette needs Linux, and this computer runs {system}.\n{remedies}"
+    return printable(f"kubette needs Linux, and this computer runs {system}.", remedies)

@@ -1,29 +1,73 @@
-"""Pure: makes text that someone else wrote safe to print.
+"""Pure: keeps text that someone else wrote on its line, and keeps it from controlling a terminal.
 
-A terminal obeys some characters instead of showing them. With those, the writer of an event or a log could erase or
-overwrite lines of a report, fill the clipboard, or make a command read differently from what it does.
+A terminal obeys some characters instead of showing them. With those, whoever names an object or writes an event could
+erase lines of a report, add lines that pass for advice, or fill the clipboard.
+
+Once lines are joined, nobody can tell our line feeds from theirs. So a report is joined by `printable`, whose result
+has a type of its own, and the functions of `terminal` take any other string for one line. If you forget that, your own
+line feeds show as `\\n`, and nobody else's get through.
+
+Backslashes stay single, because commands that are meant to be pasted have them. So a name that spells out `\\n` looks
+like one that has a line feed.
 """
 
 import re
+import unicodedata
+from collections.abc import Iterable
 
-# Every command imports this module, so the patterns are compiled only when they are needed.
-_COLOUR = r"\x1b\[[0-9;]*m"
-_CONTROL = (
-    r"[\x00-\x08\x0b-\x1f\x7f-\x9f"  # C0 without the tab and the line feed, DEL, and C1.
-    r"\u061c\u200e\u200f\u202a-\u202e\u2066-\u2069"  # These change the direction of the text.
-    r"\u2028\u2029"  # Some viewers break the line at these.
-    r"\ud800-\udfff]"  # A lone surrogate cannot be encoded, so printing it would fail.
-)
+_COLOUR = r"\x1b\[[0-9;]*m"  # Every command imports this module, so it is compiled only when it is needed.
 
 
-def printable(text: str) -> str:
-    """Drop the text's colours, and replace each control character by `?`. Tabs and line feeds stay."""
-    if text.isprintable():
-        return text
+class Printable(str):
+    """Text whose line feeds are meant. Any string that is made from it is a plain one again."""
+
+    __slots__ = ()
+
+    def __str__(self) -> "Printable":
+        """Keep the type, so that it survives as the message of an exception."""
+        return self
+
+    def plain(self) -> str:
+        """Return an ordinary string, for a serializer that refuses subclasses."""
+        return super().__str__()
+
+
+def printable(*lines: str) -> Printable:
+    """Return a line for each argument, with escapes such as `\\x1b` and `\\n`. A `Printable` stays as it is."""
+    return Printable("\n".join(line if isinstance(line, Printable) else _escaped(line) for line in lines))
+
+
+def paragraphs(*texts: str) -> Printable:
+    """Like `printable`, but with an empty line between the texts."""
+    return Printable("\n\n".join(map(printable, texts)))
+
+
+def prefixed(prefix: str, text: str) -> Printable:
+    """Begin the first line of a text with `prefix`. An f-string would make one line of them all."""
+    return Printable(printable(prefix) + printable(text))
+
+
+def multiline(text: str) -> Printable:
+    """Make a text printable whose author may begin lines, such as a log or a help text. Its colours are dropped."""
     plain = re.sub(_COLOUR, "", text).replace("\r\n", "\n")
-    return re.sub(_CONTROL, "?", plain)
+    return Printable(_escaped(plain, kept="\n\t"))
+
+
+def with_log(message: str, log: Iterable[str]) -> Printable:
+    """Return a message, and below it some indented lines of a log."""
+    return printable(message, *(multiline(f"  {line}") for line in log))
 
 
 def one_line(text: str) -> str:
-    """Make a text printable for a report in which a line of its own could pass for advice or for a command."""
-    return printable(text).replace("\n", " ")
+    return printable(text)
+
+
+def _escaped(text: str, kept: str = "") -> str:
+    if text.isprintable():
+        return text
+    return "".join(char if char in kept or _is_shown(char) else ascii(char)[1:-1] for char in text)
+
+
+def _is_shown(char: str) -> bool:
+    """Python also takes a space of another width for unprintable, though it is harmless."""
+    return char.isprintable() or unicodedata.category(char) == "Zs"

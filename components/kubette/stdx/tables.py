@@ -2,14 +2,14 @@
 
 from collections.abc import Sequence
 
-from kubette.stdx.printable import printable
+from kubette.stdx.printable import Printable, printable
 
 
-def table(rows: Sequence[tuple[str, ...]]) -> str:
+def table(rows: Sequence[tuple[str, ...]]) -> Printable:
     """Format rows as kubectl does, with three spaces between the columns."""
     shown = [tuple(map(printable, row)) for row in rows]
     widths = column_widths(shown)
-    return "\n".join("   ".join(padded(row, widths)).rstrip() for row in shown)
+    return printable(*("   ".join(padded(row, widths)).rstrip() for row in shown))
 
 
 def column_widths(rows: Sequence[Sequence[str]]) -> list[int]:

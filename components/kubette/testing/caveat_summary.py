@@ -7,6 +7,7 @@ import pytest
 
 from kubette.api import caveats
 from kubette.machines import caveat_log, layout
+from kubette.stdx.printable import printable
 from kubette.testing import CAVEATS_ATTRIBUTE, strictness
 
 
@@ -52,7 +53,8 @@ class Collector:
         failing = caveats.merged(caveat for caveat in found if caveat.reason in self._failing)
         if failing and report.passed and not hasattr(report, "wasxfail"):
             report.outcome = "failed"
-            report.longrepr = "\n".join([*map(str, failing), f"{strictness.VARIABLE} makes this a failure."])
+            text = printable(*map(str, failing), f"{strictness.VARIABLE} makes this a failure.")
+            report.longrepr = text.plain()
 
 
 def lines(reports: Iterable[pytest.TestReport]) -> Iterator[str]:
@@ -65,5 +67,5 @@ def lines(reports: Iterable[pytest.TestReport]) -> Iterator[str]:
             found.append(caveat)
             tests.setdefault((caveat.reason, caveat.message), []).append(report.nodeid)
     for caveat in caveats.merged(found):
-        yield str(caveat)
-        yield f"    in {caveats.abridged(tests[caveat.reason, caveat.message])}"
+        yield printable(str(caveat))
+        yield printable(f"    in {caveats.abridged(tests[caveat.reason, caveat.message])}")

@@ -18,6 +18,7 @@ from kubette.cluster.errors import ClusterError, NotReadyError
 from kubette.library.checkpoint import Checkpoint
 from kubette.library.keeper.orders import Order, Orders
 from kubette.machines import confinement, layout
+from kubette.stdx.printable import prefixed, printable
 from kubette.testing import caveat_summary, report, shape
 from kubette.testing.cluster import Cluster
 from kubette.tools.chaos.api import Chaos
@@ -288,7 +289,7 @@ class Clusters:
 
     def _report_boot(self, cluster: Cluster, reason: str) -> None:
         if reason:
-            text = f"Cluster {cluster.name} was not rolled back in place, because {reason}.\n"
+            text = f"Cluster {cluster.name} was not rolled back in place, because {printable(reason)}.\n"
             self._position.item.add_report_section("teardown", "kubette", text)
 
     def _return_to_checkpoints(self, used: list[Cluster]) -> None:
@@ -341,4 +342,4 @@ def _in_one_line() -> Iterator[None]:
     try:
         yield
     except ClusterError as error:
-        raise pytest.fail.Exception(f"kubette: {error}", pytrace=False) from None
+        raise pytest.fail.Exception(prefixed("kubette: ", str(error)), pytrace=False) from None

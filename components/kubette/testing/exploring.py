@@ -30,6 +30,7 @@ from kubette.explorer.running.run import OUTPUT, Run
 from kubette.explorer.running.search import FaultSearch
 from kubette.explorer.running.workers import LocalWorker, Worker
 from kubette.stdx import shell_quoting
+from kubette.stdx.printable import multiline, paragraphs, prefixed, printable
 from kubette.testing import explorer_workers
 from kubette.testing.cluster import Cluster
 from kubette.testing.clusters import EXPLORER, HAS_VERDICT, Clusters
@@ -61,9 +62,11 @@ class Exploration:
             if self._failed is not None and self._failed.skipped:
                 return
             if isinstance(error, NoOperatorError) and self._marker is None and "replay" not in self._given:
-                warnings.warn(pytest.PytestWarning(f"{self._item.nodeid} was not explored: {error}"), stacklevel=1)
+                warnings.warn(
+                    pytest.PytestWarning(f"{self._item.nodeid} was not explored: {printable(str(error))}"), stacklevel=1
+                )
                 return
-            problem = f"kubette: {error}"
+            problem = prefixed("kubette: ", str(error))
         self._item.stash[HAS_VERDICT] = True
         vars(self._item).update(setup=lambda: None, runtest=lambda: self._conclude(problem))
 
@@ -76,15 +79,15 @@ class Exploration:
     def _conclude(self, problem: str) -> None:
         parts = [problem]
         if self._failed is not None:
-            parts.append(self._failed.longreprtext)
+            parts.append(multiline(self._failed.longreprtext))
             for title, text in self._failed.sections:
                 self._item.add_report_section("call", title, text)
         if self._report.planned:
             parts.append(self._report.text())
             self._item.user_properties.append(("kubette_explore", self._report.summary()))
-        parts.append("\n".join(output.places(self._report, self._directory())))
+        parts.append(printable(*output.places(self._report, self._directory())))
         if problem or self._report.finding_count:
-            pytest.fail("\n\n".join(filter(None, parts)), pytrace=False)
+            pytest.fail(paragraphs(*filter(None, parts)), pytrace=False)
 
     def _settings(self) -> settings.Settings:
         if self._marker and self._marker.args:
@@ -112,7 +115,7 @@ class Exploration:
                 FaultSearch(pool, wanted, self._report, bar, memory).explore()
             finally:
                 if self._report.planned:
-                    bar.say("\n".join([*self._report.about_earlier(), *self._report.notes, self._report.summary()]))
+                    bar.say(printable(*self._report.about_earlier(), *self._report.notes, self._report.summary()))
                 output.write(self._report, self._directory())
 
     @contextlib.contextmanager

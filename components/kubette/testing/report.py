@@ -14,7 +14,7 @@ from kubette.cluster.access import journal
 from kubette.cluster.access.machine_commands import tail
 from kubette.library.cluster import Cluster
 from kubette.stdx import shell_quoting
-from kubette.stdx.printable import printable
+from kubette.stdx.printable import Printable, multiline, printable
 from kubette.testing import operator_report
 from kubette.testing.cluster import Cluster as FixtureCluster
 from kubette.tools.log_check import reader
@@ -33,18 +33,18 @@ _LOOKS = (
 
 
 def sections(cluster: FixtureCluster, test_started_at: float = 0.0) -> list[tuple[str, str]]:
-    return sections_since(cluster, cluster.handed_out_at, max(test_started_at, cluster.handed_out_at))
+    found = sections_since(cluster, cluster.handed_out_at, max(test_started_at, cluster.handed_out_at))
+    return [(title.plain(), text.plain()) for title, text in found]  # xdist sends them to its main process.
 
 
-def sections_since(cluster: Cluster, faults_since: float, requests_since: float) -> list[tuple[str, str]]:
+def sections_since(cluster: Cluster, faults_since: float, requests_since: float) -> list[tuple[Printable, Printable]]:
     """Return titles and texts. What most likely explains the failure comes last, next to the summary."""
     found = [*_system_logs(cluster), *_looks(cluster), *operator_report.custom_resources(cluster)]
     found.append(("faults", _faults(cluster, faults_since)))
     found += operator_report.last_requests(cluster, requests_since)
     found += _own_logs(cluster)
     found.append(("a fault in kubette, and not in your test", _own_faults(cluster)))
-    texts = [(f"kubette {cluster.name}: {title}", "\n".join(lines)) for title, lines in found if lines]
-    return [(printable(title), printable(text)) for title, text in texts]
+    return [(printable(f"kubette {cluster.name}: {title}"), printable(*lines)) for title, lines in found if lines]
 
 
 def _looks(cluster: Cluster) -> Iterator[tuple[str, list[str]]]:
@@ -54,7 +54,7 @@ def _looks(cluster: Cluster) -> Iterator[tuple[str, list[str]]]:
         except subprocess.TimeoutExpired:
             yield words[0], [f"no response within {ANSWER_TIMEOUT_S:.0f} s"]
             return
-        lines = (done.stdout + done.stderr).splitlines()
+        lines = (done.stdout + done.stderr).rstrip("\n").split("\n")
         yield words[0], lines[-1:] if done.returncode else lines[:1] + lines[1:][-ROWS_MAX:]
         if done.returncode:
             return
@@ -73,7 +73,7 @@ def _faults(cluster: Cluster, since: float) -> list[str]:
 
 def _own_faults(cluster: Cluster) -> list[str]:
     faults = reader.recent_faults(cluster.cluster_dir)[-OWN_FAULTS_MAX:]
-    return [line for fault in faults for line in (str(fault), *fault.details)]
+    return [line for fault in faults for line in map(multiline, (str(fault), *fault.details))]
 
 
 def _system_logs(cluster: Cluster) -> Iterator[tuple[str, list[str]]]:
@@ -85,7 +85,7 @@ def _system_logs(cluster: Cluster) -> Iterator[tuple[str, list[str]]]:
                 for log in _runs(folder)[-1:]
                 for line in tail(log, LINES_OF_SYSTEM)
             ]
-        yield f"journal and system pods of {root.name}", lines
+        yield f"journal and system pods of {root.name}", list(map(multiline, lines))
 
 
 def _own_logs(cluster: Cluster) -> Iterator[tuple[str, list[str]]]:
@@ -100,13 +100,13 @@ def _own_logs(cluster: Cluster) -> Iterator[tuple[str, list[str]]]:
             restarted = f" after restart {log.stem}" if int(log.stem) else ""
             yield (
                 f"log of {pod}, container {folder.name}{restarted}",
-                [diagnosis.content(line) for line in tail(log, LINES_OF_OWN)],
+                [multiline(diagnosis.content(line)) for line in tail(log, LINES_OF_OWN)],
             )
     for started in cluster.started:
         code = started.process.poll()
         yield (
             f"output of {shell_quoting.join(started.command)}",
-            tail(started.log, LINES_OF_OWN) + ([] if code is None else [f"(exit code {code})"]),
+            list(map(multiline, tail(started.log, LINES_OF_OWN))) + ([] if code is None else [f"(exit code {code})"]),
         )
 
 

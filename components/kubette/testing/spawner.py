@@ -33,6 +33,7 @@ from kubette.library.keeper.orders import Orders
 from kubette.library.programs import GRACE_S
 from kubette.machines import layout
 from kubette.stdx import json_lines
+from kubette.stdx.printable import multiline, printable
 from kubette.testing import report
 from kubette.tools import host_view
 from kubette.tools.chaos import names, targets
@@ -55,7 +56,7 @@ class Served(Cluster):
             return super()._roll_back(name, programs, reboot)
         reason = self.orders.roll_back(self.cluster_dir, name, programs, reboot).reason()
         if reason and self._output:
-            self._output.write(f"The checkpoint's disks were booted, because {reason}.\n")
+            self._output.write(f"The checkpoint's disks were booted, because {printable(reason)}.\n")
         return reason
 
     @contextlib.contextmanager
@@ -147,7 +148,7 @@ class Spawner:
 
     def _explain(self, error: Exception) -> str:
         explained = failure.explained(error, self._cluster.name)
-        return "\n".join([str(explained), *getattr(explained, "__notes__", ())])
+        return printable(str(explained), *map(multiline, getattr(explained, "__notes__", ())))
 
     def _spawn(
         self, command: Sequence[str], name: str, environment: dict[str, str], **options: Any

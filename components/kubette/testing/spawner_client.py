@@ -12,6 +12,7 @@ from kubette.cluster.errors import CommandError
 from kubette.machines import layout, stopped_processes
 from kubette.machines.isolation import apparmor
 from kubette.stdx import json_lines, unix_sockets
+from kubette.stdx.printable import multiline
 
 _MODULE = "kubette.testing.spawner"
 
@@ -32,7 +33,7 @@ class Connection:
                     stopped_processes.wait_for_response(self._socket, self._cluster_dir)
                     message = json_lines.receive(self._socket)
                     if "error" in message:
-                        raise CommandError(message["error"])
+                        raise CommandError(multiline(message["error"]))  # The spawner has made it printable.
                     if "result" in message:
                         return message["result"]
                     sys.stderr.write(message["output"])

@@ -11,6 +11,7 @@ from kubette.client import kubeconfig, resources, rest
 from kubette.cluster.access import admin_kubeconfig, calls, on_machines
 from kubette.cluster.errors import CommandError
 from kubette.machines import layout, spec
+from kubette.stdx.printable import paragraphs, printable
 from kubette.stdx.tables import table
 from kubette.tools import host_view
 
@@ -85,8 +86,8 @@ def render(answer: Object, is_wide: bool) -> str:
             (node["name"], *map(str, (node["total"], *node["scores"].values())))
             for node in shown(fitting, _SCORED_ROWS)
         ]
-        more = f"\n({len(fitting) - len(rows)} more; -o wide shows all)" if len(rows) < len(fitting) else ""
-        parts.append(table([("NODE", "TOTAL", *fitting[0]["scores"]), *rows]) + more)
+        more = [f"({len(fitting) - len(rows)} more; -o wide shows all)"] if len(rows) < len(fitting) else []
+        parts.append(printable(table([("NODE", "TOTAL", *fitting[0]["scores"]), *rows]), *more))
     refusals: dict[tuple[str, str], list[Object]] = {}
     for node in nodes[len(fitting) :]:
         refusals.setdefault((node["refusedBy"], ", ".join(node["reasons"])), []).append(node)
@@ -100,4 +101,4 @@ def render(answer: Object, is_wide: bool) -> str:
         parts.append(answer["message"])
     if room := answer.get("preemption"):
         parts.append(f"Preemption makes room on {room['node']} by evicting {', '.join(room['victims'])}.")
-    return "\n\n".join(parts)
+    return paragraphs(*parts)

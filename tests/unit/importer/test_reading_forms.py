@@ -141,7 +141,7 @@ def test_a_link_in_an_archive_is_not_followed(tmp_path: Path) -> None:
         archive.addfile(link)
     contents = read(tmp_path, files.tar({"../a": JSON, "links": file.getvalue()}))
     assert names(contents) == ["a", "b"]
-    assert contents.notes == [f"Skipped 1 link or device in {tmp_path}/input0: links/?[2Jlink."]
+    assert contents.notes == [f"Skipped 1 link or device in {tmp_path}/input0: links/\\x1b[2Jlink."]
 
 
 def test_a_pipe_is_read() -> None:

@@ -1,12 +1,13 @@
 """Text is the same text in any Unicode encoding, with any line ends, and it controls neither a terminal nor a shell."""
 
+import pickle
 import subprocess
 
 import pytest
 
 from harness.samples import spellings
 from kubette.stdx import saved_text, shell_quoting
-from kubette.stdx.printable import printable
+from kubette.stdx.printable import multiline, prefixed, printable
 
 TEXT = "name: Grüße\n\nsize: 3 µm\n"
 
@@ -45,8 +46,23 @@ def test_what_must_be_read_is_read_with_a_mark_in_place_of_a_strange_letter() ->
 
 
 def test_printable_text_cannot_control_a_terminal() -> None:
-    assert printable("a\x1b[2K\rb\x9b1A\x07\u202ec\u2066\udc80") == "a?[2K?b?1A??c??"
-    assert printable("\x1b[31mGrüße\x1b[0m\r\n\t日本\n") == "Grüße\n\t日本\n"
+    assert printable("a\x1b[2K\rb\x9b1A\n\t\u202ec\u200b\udc80") == r"a\x1b[2K\rb\x9b1A\n\t\u202ec\u200b\udc80"
+    assert printable("Grüße", "日本\u3000語") == "Grüße\n日本\u3000語"
+    assert multiline("\x1b[31mGrüße\x1b[0m\r\n\t日本\x1b[2J\n") == "Grüße\n\t日本\\x1b[2J\n"
+
+
+def test_different_control_characters_look_different() -> None:
+    names = [f"a{chr(code)}b" for code in range(0x3000)]
+    assert len(set(map(printable, names))) == len(names)
+
+
+def test_only_the_line_feeds_of_a_joined_text_survive_also_in_an_error() -> None:
+    report = printable("first", "a\nb")
+    assert printable("title", report) == "title\nfirst\na\\nb"
+    assert printable(f"forgotten: {report}") == r"forgotten: first\na\nb"
+    error = pickle.loads(pickle.dumps(ValueError(report)))
+    assert prefixed("error: ", str(error)) == "error: first\na\\nb"
+    assert type(report.plain()) is str
 
 
 def test_each_word_of_a_printed_command_reaches_its_program_whole() -> None:

@@ -222,7 +222,7 @@ def test_the_name_of_a_role_stays_text() -> None:
     role = {"kind": "ClusterRole", "metadata": {"name": "-a;b\n\x1b[2K"}, "rules": [rule]}
     lines = report.text("c", [results((*DEFAULTS, role))["5.1.3"]], ()).split("\n")
     assert all(line.isprintable() for line in lines)
-    assert lines[2].startswith("    seen: clusterrole -a;b ?[2K: ")
+    assert lines[2].startswith("    seen: clusterrole -a;b\\n\\x1b[2K: ")
     assert lines[4].endswith(r"kubectl edit -- clusterrole $'-a;b\x0a\x1b[2K'")
 
 

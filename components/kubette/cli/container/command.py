@@ -4,7 +4,6 @@ import contextlib
 import os
 import signal
 import subprocess
-import sys
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -12,6 +11,8 @@ from kubette.cli.container import kubectl, outputs, paths, sessions
 from kubette.cluster.access import launcher
 from kubette.cluster.errors import ClusterError, CommandError, ConfigError
 from kubette.machines import layout
+from kubette.stdx.printable import prefixed
+from kubette.stdx.terminal import print_err
 
 # After these commands, the ports of the running clusters are published.
 _WITH_PORTS = ("up", "down", "fork", "machine", "addon", "lab", "rollback", "status", "ui")
@@ -34,7 +35,7 @@ def run(session: sessions.Session, home: str, directory: str, program: str, word
         try:
             code = _run(session, home, directory, program, paths.with_home(words, home))
         except ClusterError as error:
-            print(f"error: {error}", file=sys.stderr)
+            print_err(prefixed("error: ", str(error)))
             code = 1
         except KeyboardInterrupt:
             code = _KILLED_BASE + signal.SIGINT
@@ -86,7 +87,7 @@ def _run(session: sessions.Session, home: str, directory: str, program: str, wor
 
         for problem in ports.synchronize():
             with contextlib.suppress(OSError):  # The terminal may be closed.
-                print(f"warning: {problem}", file=sys.stderr)
+                print_err(f"warning: {problem}")
     return code if code >= 0 else _KILLED_BASE - code
 
 
@@ -130,7 +131,7 @@ def _enter(directory: str) -> None:
         launcher.share(directory)
         os.chdir(directory)
     except (CommandError, OSError) as error:
-        print(f"warning: the files of the current directory cannot be used: {error}", file=sys.stderr)
+        print_err(f"warning: the files of the current directory cannot be used: {error}")
         os.chdir(_NOWHERE)
 
 

@@ -8,6 +8,7 @@ import sys
 from collections.abc import Mapping, Sequence
 
 from kubette.cluster.access import launcher
+from kubette.stdx.terminal import print_err
 
 SERVING_COMMANDS = ("port-forward", "proxy")
 # Every other flag that may come before the command takes a value.
@@ -61,5 +62,5 @@ def choose_editor(words: Sequence[str], environment: Mapping[str, str]) -> dict[
     quoted = re.match(r"""(["'])(.+?)\1""", wish)
     if quoted and shutil.which(quoted[2]):
         return {}
-    print(f"warning: the container does not have your editor ({wish}), so kubectl uses vim", file=sys.stderr)
+    print_err(f"warning: the container does not have your editor ({wish}), so kubectl uses vim")
     return {"KUBE_EDITOR": "vim"}

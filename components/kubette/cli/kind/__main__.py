@@ -15,6 +15,8 @@ from kubette.cluster.access.engine_images import SaveError
 from kubette.cluster.errors import CommandError, PhaseError
 from kubette.component_base.cli import option
 from kubette.component_base.cli.flags import FlagError, FlagSet, HelpRequested, VersionRequested
+from kubette.stdx.printable import multiline, prefixed
+from kubette.stdx.terminal import print_out
 
 
 @dataclass(frozen=True, slots=True)
@@ -78,7 +80,6 @@ def _run(words: list[str]) -> int:
         if (given := _parse(name, rest)) is not None:
             verbosity = given.verbosity
             _call(name, given)
-        print(end="", flush=True)  # The output may go to a full disk.
     except BrokenPipeError:
         raise
     except Exception as error:
@@ -120,11 +121,11 @@ def _parse(name: str, words: list[str]) -> options.Global | None:
     try:
         return _flags(name).parse_as(COMMANDS[name].options_type, words)
     except HelpRequested:
-        print(_help(name))
+        print_out(_help(name))
     except VersionRequested:
         if name != "kind":
             raise FlagError("unknown flag: --version") from None
-        print(f"kind version {version.NUMBER}")
+        print_out(f"kind version {version.NUMBER}")
     return None
 
 
@@ -134,7 +135,7 @@ def _call(name: str, given: options.Global) -> None:
             causes.check_open_files()
         run(given)
         return
-    print(_help(name))
+    print_out(_help(name))
     if name != "kind":
         raise FlagError("Subcommand is required")
 
@@ -150,19 +151,20 @@ def _help(name: str) -> str:
             parent, _, word = full_name.rpartition(" ")
             if parent == name:
                 lines.append(f"  {word:<13} {child.summary}")
-    return "\n".join([*lines, "", "Flags:", *_flags(name).lines(f"help for {name.split()[-1]}")])
+    return multiline("\n".join([*lines, "", "Flags:", *_flags(name).lines(f"help for {name.split()[-1]}")]))
 
 
 def _report(error: Exception, verbosity: int) -> None:
     if isinstance(error, SaveError):
-        options.say(f'ERROR: image: "{error.image}" not present locally\n\nCommand Output: {error.output}')
+        output = prefixed("Command Output: ", multiline(error.output))
+        options.say(f'ERROR: image: "{error.image}" not present locally', "", output)
     else:
-        options.say(f"ERROR: {error}")
+        options.say(prefixed("ERROR: ", str(error)))
     cause = error.__cause__
     if isinstance(cause, PhaseError) and cause.tail:
-        options.say("\nCommand Output: " + "\n".join(cause.tail))
+        options.say("", multiline("Command Output: " + "\n".join(cause.tail)))
     if verbosity > 0:
-        options.say("\nStack Trace: " + "".join(traceback.format_exception(error)))
+        options.say("", multiline("Stack Trace: " + "".join(traceback.format_exception(error))))
 
 
 if __name__ == "__main__":

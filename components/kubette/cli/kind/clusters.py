@@ -14,6 +14,7 @@ from kubette.cluster.progress import Progress
 from kubette.component_base.cli.flags import FlagError
 from kubette.machines import layout
 from kubette.stdx import shell_quoting
+from kubette.stdx.terminal import print_out
 
 
 def create(given: options.Create) -> None:
@@ -28,7 +29,7 @@ def create(given: options.Create) -> None:
     if given.kubeconfig:
         example += f" --kubeconfig {shell_quoting.quote(given.kubeconfig)}"
     say(f'Set kubectl context to "{context}"')
-    say(f"You can now use your cluster with:\n\n{example}")
+    say("You can now use your cluster with:", "", example)
 
 
 def _create(given: options.Create, document: dict[str, Any]) -> str:
@@ -139,6 +140,6 @@ def list_nodes(given: options.GetNodes) -> None:
 
 def _print_lines(lines: list[str], if_empty: str) -> None:
     if lines:
-        print("\n".join(lines))
+        print_out(*lines)
     else:
         say(if_empty)

@@ -6,10 +6,11 @@ import yaml
 
 from kubette.cli.kind import in_trial, names, options
 from kubette.cluster.access import admin_kubeconfig, kubeconfig_file
+from kubette.stdx.terminal import print_exact
 
 
 def get(given: options.GetKubeconfig) -> None:
-    print(yaml.safe_dump(_kubeconfig(given)))
+    print_exact(yaml.safe_dump(_kubeconfig(given)))
 
 
 def export(given: options.ExportKubeconfig) -> None:

@@ -5,6 +5,7 @@ from pathlib import Path
 
 from kubette.cli.kind import names, options
 from kubette.component_base.cli.flags import FlagError
+from kubette.stdx.terminal import print_path
 
 
 def export(given: options.Named) -> None:
@@ -16,6 +17,6 @@ def export(given: options.Named) -> None:
     cluster_dir = names.find(name, f'unknown cluster "{name}"')
     directory = given.args[0] if given.args else tempfile.mkdtemp()
     options.say(f'Exporting logs for cluster "{name}" to:')
-    print(directory, flush=True)
+    print_path(directory)
     for missing in log_export.export(cluster_dir, Path(directory)):
         options.say(f"WARNING: not exported: {missing}")

@@ -1,20 +1,20 @@
 """The flags of kind's commands."""
 
 import os
-import sys
 from pathlib import Path
 
 from kubette.cli import path_flag
 from kubette.component_base.cli import option
 from kubette.component_base.cli.flags import Options
+from kubette.stdx.terminal import print_err
 
 DEFAULT_NAME = "kind"
 NAME_VARIABLE = "KIND_CLUSTER_NAME"
 
 
-def say(message: str) -> None:
+def say(*lines: str) -> None:
     """Print a message that is not a result. `--quiet` discards it."""
-    print(message, file=sys.stderr, flush=True)
+    print_err(*lines)
 
 
 class Global(Options):

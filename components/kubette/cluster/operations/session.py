@@ -21,6 +21,7 @@ from kubette.cluster.progress import Progress
 from kubette.machines import layout, spec
 from kubette.machines.host import ownership
 from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.stdx.printable import prefixed
 
 API_TIMEOUT_S = 60.0
 
@@ -94,7 +95,7 @@ class Session:
         try:
             self.recover(available)
         except ClusterError as error:
-            self._progress.say(f"warning: {error}")
+            self._progress.warn(str(error))
 
     def abandon(self, confirm: Callable[[str], bool]) -> bool:
         """Roll back the interrupted operations, also committed ones. Return false if `confirm` refuses a loss."""
@@ -180,7 +181,7 @@ class Session:
             if not operation.is_committed():
                 self._undo(slot, operation)
         except (ClusterError, OSError) as error:
-            self._progress.say(f"warning: cannot roll back {slot.entry}: {self._explained(error)}")
+            self._progress.warn(prefixed(f"cannot roll back {slot.entry}: ", str(self._explained(error))))
         finally:
             signal.signal(signal.SIGINT, handler)
         if slot in self._slots:

@@ -16,6 +16,7 @@ from kubette.cluster.provision import component_checks
 from kubette.machines import layout, spec
 from kubette.machines.supervision import warm
 from kubette.stdx import ip_family
+from kubette.stdx.printable import multiline
 
 _DATA_DIR = "/var/lib/etcd"
 
@@ -67,4 +68,4 @@ def _failure(code: int, errors: str) -> str:
         return "cannot read the inputs: the process that read them was killed, perhaps for lack of memory"
     if errors.startswith("Traceback") and not os.environ.get("KUBETTE_TRACEBACK"):
         return f"cannot read the inputs: internal error: {errors.splitlines()[-1]}; KUBETTE_TRACEBACK=1 shows more"
-    return errors.strip()
+    return multiline(errors.strip())  # The importer has made its own messages printable.

@@ -122,4 +122,5 @@ def interpret(content: bytes, path: str | Path, meaning: Callable[[Any], Result]
     except (ConfigFileError, ValueError) as error:
         cause = error.cause if isinstance(error, ConfigFileError) else str(error)
         cause = look_alikes.explain(cause, content, lambda text: meaning(go_yaml.load(text, strict=True)))
-        raise ConfigFileError(path, cause) from error
+        # Go's parser gives each repeated key a line, but kubette prints an error's cause on one.
+        raise ConfigFileError(path, cause.replace("\n  ", " ")) from error

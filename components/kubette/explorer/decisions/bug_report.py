@@ -11,7 +11,7 @@ from kubette.apimachinery.objects import Object
 from kubette.explorer.decisions.recording import Request
 from kubette.explorer.decisions.results import EVENTS, SIGNATURE, Report, Result
 from kubette.stdx import go_yaml, shell_quoting
-from kubette.stdx.printable import printable
+from kubette.stdx.printable import multiline
 from kubette.tools.chaos.clients import calls
 
 STEPS_MAX = 60
@@ -58,7 +58,7 @@ def as_markdown(report: Report, finding: Result) -> str:
 
 def _block(lines: Sequence[str], language: str = "text") -> str:
     """Return a code block that no text inside it can end."""
-    text = printable("\n".join(filter(None, lines)))
+    text = multiline("\n".join(filter(None, lines)))
     fence = "`" + max(["``", *re.findall("`+", text)], key=len)
     return f"{fence}{language}\n{text}\n{fence}"
 
@@ -169,7 +169,7 @@ def _with_manifest(words: Sequence[str], manifest: object) -> str:
 
 def _with_input(words: Sequence[str], text: str) -> str:
     # A line of the text that equals the delimiter would end it, and the shell would run the rest.
-    lines = printable(text).split("\n")
+    lines = multiline(text).split("\n")
     delimiter = "END"
     while delimiter in lines:
         delimiter += "_"

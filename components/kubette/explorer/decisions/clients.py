@@ -6,6 +6,7 @@ from collections.abc import Iterable
 from kubette.explorer.decisions.recording import Recording
 from kubette.explorer.decisions.reference import Reference
 from kubette.stdx import shell_quoting
+from kubette.stdx.printable import printable
 from kubette.tools.chaos.names import PROGRAM, SERVICE_ACCOUNT
 
 
@@ -23,7 +24,7 @@ def announcement(reference: Reference, flag: str) -> str:
     for client in found:
         resources = sorted({write.base for write in reference.runs[0].writes(client)})
         lines.append(f"  {flag}={shell_quoting.quote(client)} (writes {', '.join(resources)})")
-    return "\n".join(lines)
+    return printable(*lines)
 
 
 def varying_operators(reference: Reference) -> tuple[str, ...]:

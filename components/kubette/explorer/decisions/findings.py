@@ -8,6 +8,8 @@ import json
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
+from kubette.stdx.printable import printable
+
 
 class KeptFinding(NamedTuple):
     """One finding. `logs` is a directory below that of the report, and the `marks` describe the finding's cause.
@@ -29,7 +31,7 @@ class KeptFinding(NamedTuple):
         lines = [f"Finding {self.number}, from an earlier call: {self.story}"]
         lines += [f"  - {difference}" for difference in self.differences[:1]]
         lines.append(f"  Replay: {self.replay}")
-        return "\n".join(lines)
+        return printable(*lines)
 
 
 class FindingIndex(NamedTuple):

@@ -12,7 +12,7 @@ from kubette.explorer.decisions.recording import Recording, Request
 from kubette.explorer.decisions.reference import LEFT_OVER, MISSING, Difference, Reference
 from kubette.explorer.decisions.trial import SkippedState, Trial
 from kubette.stdx import shell_quoting
-from kubette.stdx.printable import printable
+from kubette.stdx.printable import paragraphs, prefixed, printable
 
 SIGNATURE = "kubette explore"  # It is near the beginning of every file of a report.
 LOGS = "trial-logs"
@@ -224,7 +224,7 @@ class Report:
             lines.append(f"  Test of {variant.trial}: {variant.test_file}")
         if flags := self.accept_flags(result):
             lines.append(f"  If this is intended: {flags}")
-        return "\n".join(lines)
+        return printable(*lines)
 
     def when(self, result: Result) -> str:
         """Say at which moment the differences were seen, unless it was at the end."""
@@ -239,23 +239,23 @@ class Report:
         return " ".join(f"{self.accept_flag}={shell_quoting.quote(pattern)}" for pattern in result.accept_patterns())
 
     def announcement(self, finding: Result) -> str:
-        return f"Finding {self.number_of(finding)}: {self.explained(finding)}"
+        return prefixed(f"Finding {self.number_of(finding)}: ", self.explained(finding))
 
     def about_earlier(self) -> list[str]:
         """Return a paragraph for each earlier finding that is not among the results."""
-        paragraphs = [f"Finding {each.number} is gone: its trial shows it no more." for each in self.gone()]
+        texts = [f"Finding {each.number} is gone: its trial shows it no more." for each in self.gone()]
         for each in self.earlier.of_scenario(self.scenario).values():
             if self.has_settled(each.trial) and (others := self.unsettled_variants(each)):
                 reason = f"another of its trials has not passed: {others[0]}"
-                paragraphs.append(f"Finding {each.number} stays, because {reason}")
+                texts.append(f"Finding {each.number} stays, because {reason}")
         if not self.is_replay:
-            paragraphs += map(str, self.kept())
-        return paragraphs
+            texts += map(str, self.kept())
+        return texts
 
     def text(self) -> str:
         parts = [*map(self.announcement, self.numbered().values()), *self.about_earlier()]
-        warnings = [f"Warning: {warning}" for warning in self.warnings]
-        return printable("\n\n".join([*parts, *warnings, *self.notes, *self._advice(), self.summary()]))
+        warnings = [prefixed("Warning: ", warning) for warning in self.warnings]
+        return paragraphs(*parts, *warnings, *self.notes, *self._advice(), self.summary())
 
     def _advice(self) -> list[str]:
         if not any(result.verdict == TOO_SLOW for result in self.results):

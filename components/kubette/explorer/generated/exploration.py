@@ -52,6 +52,7 @@ from kubette.explorer.running.spawning import NO_WEBHOOKS, Webhooks
 from kubette.library.cluster import Cluster
 from kubette.stdx import go_yaml
 from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.stdx.printable import prefixed
 
 NOT_RUN_MAX = 500
 _WORKERS_PER_CORE = 3  # Up to half of them only wait for the patience to end, while they confirm a suspicion.
@@ -202,7 +203,7 @@ class Exploration:
     def _warn(self, trouble: Trouble | None) -> None:
         """Say at once that the sample is not healthy, and take that back if it was only slow."""
         if trouble and not self._report.warnings:
-            self._bar.say(f"Warning: {trouble}")
+            self._bar.say(prefixed("Warning: ", str(trouble)))
         elif not trouble and self._report.warnings:
             self._bar.say("The sample has become healthy after all.")
         self._report.warnings = [str(trouble)] if trouble else []

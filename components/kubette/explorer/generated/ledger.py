@@ -28,6 +28,7 @@ from kubette.explorer.generated.scenario import (
 )
 from kubette.explorer.generated.stops import Stop
 from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.stdx.printable import printable
 
 STARTUP_MARGIN = 1.5
 EXPECTATIONS_MAX = 256  # Each holds the state of a whole cluster.
@@ -432,7 +433,7 @@ class Ledger:
             )
         numbers = {str(finding.trial): number for number, finding in report.numbered().items()}
         report.fields = coverage.compute_fields(self._planned, self._records, numbers)
-        report.notes += [*self.notes(), "\n".join(coverage.summary(report.fields))]
+        report.notes += [*self.notes(), printable(*coverage.summary(report.fields))]
 
     def notes(self) -> list[str]:
         notes = []

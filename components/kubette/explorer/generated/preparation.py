@@ -18,6 +18,7 @@ from kubette.explorer.running.spawning import NO_WEBHOOKS, Webhooks
 from kubette.library.cluster import Cluster
 from kubette.library.programs import Started
 from kubette.stdx import input_files, look_alikes, polling
+from kubette.stdx.printable import printable
 
 DEFINITION_WAIT_S = 30.0  # Some operators install their CRDs when they start.
 _DEFINITION = "CustomResourceDefinition"
@@ -163,13 +164,15 @@ def _definition(cluster: Cluster, resource: Object, programs: Sequence[Started])
         if any(program.process.poll() for program in programs):
             break
     message = f"the cluster has no CRD for the {resource['kind']} of {resource['apiVersion']}"
-    raise CommandError(f"{message}: apply it first, or put it into the sample's file{_last_errors(programs)}")
+    raise CommandError(
+        printable(f"{message}: apply it first, or put it into the sample's file", *_last_errors(programs))
+    )
 
 
-def _last_errors(programs: Sequence[Started]) -> str:
+def _last_errors(programs: Sequence[Started]) -> list[str]:
     """Return a line for each program, to append to an error."""
     logs = [(each.command[-1], each.log.read_text(errors="replace")) for each in programs]
-    return "".join(f"\n{command}: {signs.last_error(log)}" for command, log in logs)
+    return [f"{command}: {signs.last_error(log)}" for command, log in logs]
 
 
 def _remove(cluster: Cluster, subject: Subject, patience_s: float) -> None:

@@ -15,6 +15,7 @@ from kubette.explorer.generated import health, signs, stops, values
 from kubette.explorer.generated.checks import OPERATOR, Expectation
 from kubette.explorer.generated.scenario import Version
 from kubette.explorer.generated.stops import Stop
+from kubette.stdx.printable import printable
 
 REASONS_MAX = 4
 REPEATS_OF_LASTING_ERROR = 3
@@ -44,7 +45,7 @@ class Trouble(NamedTuple):
             *(f"  * {reason}" for reason in self.reasons),
             f"  {self.remedy}.",
         ]
-        return "\n".join(lines)
+        return printable(*lines)
 
 
 def reports_success(stop: Stop, subject: str) -> bool:

@@ -18,6 +18,7 @@ from kubette.library.cluster_programs import HELM_OVERRIDES
 from kubette.library.keeper import runs
 from kubette.library.keeper.orders import Orders
 from kubette.machines import confinement, layout
+from kubette.stdx.printable import printable
 
 
 @dataclass(frozen=True, slots=True)
@@ -113,5 +114,5 @@ def _boot(orders: Orders, source: Source) -> layout.Layout:
     try:
         return orders.fork(source.cluster_dir).wait()
     except NotReadyError as error:
-        message = f'a copy of cluster "{source.name}" has not become ready: {error.cause}\n{error.diagnosis}'
-        raise CommandError(message.strip()) from None
+        message = f'a copy of cluster "{source.name}" has not become ready: {error.cause}'
+        raise CommandError(printable(message, error.diagnosis) if error.diagnosis else message) from None

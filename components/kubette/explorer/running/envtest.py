@@ -22,6 +22,7 @@ from kubette.explorer.running import envtest_stand_ins
 from kubette.library.cluster import Cluster
 from kubette.machines import layout
 from kubette.stdx import files, polling
+from kubette.stdx.printable import multiline, printable
 
 GO_TIMEOUT_S = 30.0
 RESTART_TIMEOUT_S = 120.0
@@ -170,7 +171,8 @@ def reduce(cluster: Cluster, suite: Suite) -> None:
         return cluster.kubectl.run("get", "--raw=/readyz").returncode == 0
 
     if not any(is_ready() for _ in polling.Attempts(RESTART_TIMEOUT_S, LOOK_S)):
-        raise CommandError(f"cannot start the API server with envtest's flags:\n{machine.logs('kube-apiserver', 10)}")
+        log = multiline(machine.logs("kube-apiserver", 10))
+        raise CommandError(printable("cannot start the API server with envtest's flags:", log))
     cluster.kubectl("delete", "nodes,csinodes,storageclasses,serviceaccounts,configmaps", "--all", "--wait=false")
     if suite.has_garbage_collection:
         machine.run("systemctl start kube-controller-manager")

@@ -1,6 +1,6 @@
 """Pure: the error of an input that cannot be used."""
 
-from kubette.stdx.printable import one_line
+from kubette.stdx.printable import printable
 
 
 class InputError(Exception):
@@ -9,4 +9,4 @@ class InputError(Exception):
 
 def unreadable(name: str, cause: str) -> InputError:
     """Return the error about a file. An archive chooses the names of its files, so they are made safe to print."""
-    return InputError(one_line(f"cannot read {name}: {cause}"))
+    return InputError(printable(f"cannot read {name}: {cause}"))

@@ -15,7 +15,7 @@ from kubette.importer.reading.gathering import Gathered
 from kubette.importer.reading.preparation import Preparer
 from kubette.importer.reading.raw import Dumped, Raw
 from kubette.kube_apiserver.storage import record
-from kubette.stdx.printable import one_line
+from kubette.stdx.printable import printable
 
 Found = tuple[int, Raw]  # with the position of its input
 
@@ -64,7 +64,9 @@ class Merger:
             if problem := allocator.fill_in(service):
                 name = _name(entries.pop(key))
                 del self._origins[key]
-                self._left_out["services", name] = LeftOut(Cause.INVALID, "services", one_line(name), one_line(problem))
+                self._left_out["services", name] = LeftOut(
+                    Cause.INVALID, "services", printable(name), printable(problem)
+                )
             else:
                 entries[key] = _with_object(entries[key], cast(Object, service))
 
@@ -74,14 +76,14 @@ class Merger:
         counts = Counter(self._origins.values())
         for position, gathered in enumerate(inputs):
             contents.sources.append(Source(gathered.path, gathered.description, counts[position]))
-            contents.notes += map(one_line, gathered.notes)
+            contents.notes += map(printable, gathered.notes)
         has_velero = any(gathered.is_velero for gathered in inputs)
         for left_out in self._left_out.values():
             # The file beside Velero's archive describes the backup, and is not one of its objects.
             if not (has_velero and left_out.resource == "backups.velero.io"):
                 contents.left_out.append(left_out)
         if self._recreated:
-            first = one_line(min(self._recreated))
+            first = printable(min(self._recreated))
             which = first if len(self._recreated) == 1 else f"{len(self._recreated):,} objects, such as {first},"
             contents.notes.append(f"The inputs have {which} with different uids. The later one was taken.")
 

@@ -20,7 +20,7 @@ from kubette.kube_apiserver.kinds import lookup
 from kubette.kube_apiserver.kinds.strategy import Context, Strategy
 from kubette.kube_apiserver.storage import record
 from kubette.stdx.clock import SYSTEM_CLOCK
-from kubette.stdx.printable import one_line
+from kubette.stdx.printable import printable
 
 DEFINITIONS = "customresourcedefinitions.apiextensions.k8s.io"
 _DEFINITION_KEYS = b"/registry/apiextensions.k8s.io/customresourcedefinitions/"
@@ -259,4 +259,4 @@ def _guessed_resource(group: str, kind: str) -> str:
 
 def _left_out(refused: _Refused, resource: str, name: str) -> LeftOut:
     detail = str(refused)[:_DETAIL_CHARACTERS_MAX]
-    return LeftOut(refused.cause, one_line(resource), one_line(name), one_line(detail))
+    return LeftOut(refused.cause, printable(resource), printable(name), printable(detail))

@@ -28,6 +28,7 @@ from kubette.machines import layout
 from kubette.machines.isolation import namespaces
 from kubette.machines.supervision import warm
 from kubette.stdx import forking, json_lines
+from kubette.stdx.printable import printable, with_log
 
 ORDER_BYTES_MAX = 1 << 16
 _EXPLAINED = (ClusterError, OSError)
@@ -96,9 +97,9 @@ class Daemon:
             cause = error.cause
             return {"notReady": [cause.component, str(cause), cause.tail], "diagnosis": error.diagnosis}
         except PhaseError as error:
-            return "\n  ".join([str(error), *error.tail])
+            return with_log(str(error), error.tail)
         except _EXPLAINED as error:
-            return str(error)
+            return printable(str(error))
         return None
 
     def _fork(self, work: Callable[[], None]) -> None:

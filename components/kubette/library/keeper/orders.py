@@ -18,6 +18,7 @@ from kubette.library.keeper import runs
 from kubette.machines import layout
 from kubette.machines.disk import own_python
 from kubette.machines.isolation import apparmor
+from kubette.stdx.printable import multiline, with_log
 
 _DAEMON = "kubette.library.keeper.daemon"
 
@@ -37,13 +38,13 @@ class Order:
             with self._answers:
                 self._line = self._answers.readline()
         if not self._line:
-            raise ClusterError("\n  ".join(["the daemon of this run's clusters has ended", *tail(self._run.log)]))
+            raise ClusterError(with_log("the daemon of this run's clusters has ended", tail(self._run.log)))
         outcome = json.loads(self._line)
         if isinstance(outcome, str):
-            raise ClusterError(outcome)
+            raise ClusterError(multiline(outcome))  # The daemon has made it printable.
         if outcome and "notReady" in outcome:
             error = NotReadyError(self.cluster_dir.root.name, PhaseError(*outcome["notReady"]))
-            error.diagnosis = outcome["diagnosis"]
+            error.diagnosis = multiline(outcome["diagnosis"])
             error.add_note(error.diagnosis)
             raise error
         return self.cluster_dir
@@ -125,5 +126,5 @@ class Orders:
         os.close(self._lock)
         if self._run.folder.exists():
             raise ClusterError(
-                "\n  ".join(["clusters of this run are left, for the next run to remove", *tail(self._run.log)])
+                with_log("clusters of this run are left, for the next run to remove", tail(self._run.log))
             )

@@ -80,7 +80,7 @@ class _Change(Operation):
             causes.check_disk(self.cluster_dir.root)
             self.failure = error
             if self.is_resumed:
-                self.progress.say(f"warning: {error}")
+                self.progress.warn(str(error))
 
     def _disable(self) -> None:
         disable = _IMPLEMENTATIONS[self.name].disable

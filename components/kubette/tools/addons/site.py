@@ -14,6 +14,7 @@ from kubette.machines import attachments, layout, spec
 from kubette.machines.gateway import host_bindings
 from kubette.stdx import polling, shell_quoting
 from kubette.stdx.mappings import get_in
+from kubette.stdx.printable import printable
 from kubette.tools.addons import objects
 from kubette.tools.addons.addon import Addon
 
@@ -104,10 +105,9 @@ class Site:
             if pod["spec"]["containers"][0]["image"] != image:
                 continue
             if waiting.get("reason") in _PULL_FAILURES:
-                raise CommandError(
-                    f'cannot pull the image of add-on "{addon.name}": {waiting.get("message", "")}\n'
-                    f'When {image} can be pulled, or you have loaded it with "kubette load", run this command again.'
-                )
+                cause = f'cannot pull the image of add-on "{addon.name}": {waiting.get("message", "")}'
+                way = f'When {image} can be pulled, or you have loaded it with "kubette load", run this command again.'
+                raise CommandError(printable(cause, way))
             if waiting.get("reason") == _CRASH_LOOP:
                 look = shell_quoting.command("kubectl logs", meta.name(pod), flags=["-n", addon.namespace])
                 raise CommandError(f'add-on "{addon.name}" keeps crashing; see {look}')

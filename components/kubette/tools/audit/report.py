@@ -4,7 +4,7 @@ import collections
 from collections.abc import Iterator, Sequence
 from dataclasses import asdict
 
-from kubette.stdx.printable import one_line
+from kubette.stdx.printable import printable
 from kubette.tools.audit import benchmark
 from kubette.tools.audit.check import Result, Shortfall, Status
 
@@ -28,7 +28,7 @@ def text(cluster: str, results: Sequence[Result], unexamined: Sequence[str]) -> 
     totals = ", ".join(f"{count} {status}" for status, count in _totals(results).items())
     verdict = "passes" if has_passed(results, unexamined) else "does not pass"
     lines.append(f'Cluster "{cluster}" {verdict} ({benchmark.NAME}): {totals}.')
-    return "\n".join(map(one_line, lines))
+    return printable(*lines)
 
 
 def _lines(result: Result) -> Iterator[str]:

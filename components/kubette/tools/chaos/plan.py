@@ -20,6 +20,7 @@ from kubette.component_base.cli.flags import FlagError, format_duration
 from kubette.component_base.configuration import config_shape
 from kubette.component_base.configuration.config_shape import Between, Required, ShapeError
 from kubette.machines import spec
+from kubette.stdx.printable import printable
 from kubette.tools.chaos import names, pod_groups, request, sides
 
 ANY = "any"
@@ -129,7 +130,7 @@ def text(plan: Plan) -> str:
         f"- {{at: {step['at']}, for: {step['for']}, fault: {json.dumps(step['fault'])}}}"
         for step in document(plan)["steps"]
     ]
-    return "\n".join([f"seed: {plan.seed}", "steps:", *lines])
+    return printable(f"seed: {plan.seed}", "steps:", *lines)
 
 
 def timeline(plan: Plan) -> list[tuple[float, bool, list[int]]]:

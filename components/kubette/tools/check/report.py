@@ -2,6 +2,7 @@
 
 from collections.abc import Sequence
 
+from kubette.stdx.printable import printable
 from kubette.tools.check.history import Fault, History
 from kubette.tools.check.verdict import VIOLATIONS_MAX, Verdict, Violation
 
@@ -51,7 +52,7 @@ def text(history: History, verdicts: Sequence[Verdict]) -> str:
         else "nothing to judge",
     }[outcome(*verdicts)]
     subject = f'Cluster "{history.begin.cluster}"' if history.begin.cluster else "History"
-    return "\n".join([*lines, "", f"{subject}, {history.duration_s:.0f} s: {summary}."])
+    return printable(*lines, "", f"{subject}, {history.duration_s:.0f} s: {summary}.")
 
 
 def _before(faults: Sequence[Fault], violation: Violation) -> list[Fault]:

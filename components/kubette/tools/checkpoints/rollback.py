@@ -15,6 +15,7 @@ from kubette.machines import layout
 from kubette.machines.disk import damage, replacements
 from kubette.machines.host import ownership
 from kubette.stdx import files
+from kubette.stdx.printable import printable
 from kubette.tools.chaos import targets
 from kubette.tools.checkpoints import in_place, machine_images, packing, storage, tmp_files
 from kubette.tools.checkpoints.desk import Desk
@@ -108,10 +109,11 @@ class Rollback(Operation):
             files.sync_file_system(self._draft.root)
 
     def _farewell(self) -> str:
+        reason = printable(self.reason)  # It may name an object or a file.
         if not self.desk:
-            return f'The machines reboot to return to checkpoint "{self.name}", because {self.reason}.'
+            return f'The machines reboot to return to checkpoint "{self.name}", because {reason}.'
         return (
-            f"The machines reboot to change the task, because {self.reason}.\n"
+            f"The machines reboot to change the task, because {reason}.\n"
             "Your own files and your history are kept. Log in again when the machines are back."
         )
 

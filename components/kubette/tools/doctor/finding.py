@@ -8,7 +8,7 @@ from types import ModuleType
 from typing import Any
 
 from kubette.client.resources import Resource
-from kubette.stdx.printable import one_line
+from kubette.stdx.printable import printable
 from kubette.tools.doctor.facts import Facts, Need, NotListedError, Outcome
 from kubette.tools.doctor.failures import OF_CONNECTION, Failure
 from kubette.tools.doctor.links import SYMPTOMS, Link, Topic
@@ -168,7 +168,7 @@ def _blame(suspect: Finding, found: list[Finding], cases: dict[Finding, Seen]) -
 
 def _finding(condition: Condition, seen: Seen) -> Finding:
     """Make a case fit for any report. Its texts quote the cluster, so they may contain anything."""
-    where, what, why, remedy = map(one_line, (seen.where, seen.what, seen.why, str(seen.remedy)))
+    where, what, why, remedy = map(printable, (seen.where, seen.what, seen.why, str(seen.remedy)))
     severity = ERROR if seen.is_error else condition.severity
     severity = NOTE if seen.is_note else severity
     cure = seen.remedy if isinstance(seen.remedy, Remedy) else None

@@ -11,6 +11,7 @@ from kubette.machines.host import seccomp_listener
 from kubette.machines.isolation import apparmor
 from kubette.oci import network
 from kubette.stdx import inotify, system_trust
+from kubette.stdx.printable import printable
 from kubette.tools.doctor import host_trials
 
 
@@ -173,7 +174,7 @@ def text(verdicts: Sequence[Verdict]) -> str:
         lines.append(f"{'✓' if verdict.works else '✗'} {verdict.name}")
         details = {"why:": verdict.cause, "so:": verdict.without, "do:": verdict.remedy}
         lines += [f"    {label:5} {detail}" for label, detail in details.items() if detail]
-    return "\n".join(lines)
+    return printable(*lines)
 
 
 def document(verdicts: Sequence[Verdict]) -> dict[str, object]:

@@ -8,7 +8,7 @@ import re
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from kubette.stdx.printable import one_line
+from kubette.stdx.printable import printable
 from kubette.tools.doctor import reading
 from kubette.tools.doctor.commands import Ref, ref
 from kubette.tools.doctor.facts import Facts, Machine
@@ -79,7 +79,7 @@ class Link:
 
     def covers(self, finding: "Finding", about: tuple[Topic, ...]) -> bool:
         is_kind = finding.id not in self.sparing and (not self.ids or finding.id in self.ids)
-        is_there = not self.at or finding.where in map(one_line, self.at)
+        is_there = not self.at or any(finding.where == printable(place) for place in self.at)
         return is_kind and is_there and self.about in (None, *about)
 
 

@@ -15,6 +15,7 @@ from kubette.machines import layout
 from kubette.machines.disk import clocks
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.mappings import get_in
+from kubette.stdx.printable import multiline
 from kubette.tools.doctor import errors, log_causes, pod_states, reading
 from kubette.tools.doctor.errors import Entry, Line
 from kubette.tools.doctor.facts import CONTROL_PLANE, Container, Facts, Machine
@@ -89,7 +90,8 @@ def _aged(lines: Sequence[Line], silent_s: float) -> list[Line]:
             aged[-1] = aged[-1]._replace(text=aged[-1].text + line.text)
         elif line.age_s < lines[-1].age_s + 1:  # Otherwise the clock has been set back since.
             aged.append(line._replace(age_s=silent_s + lines[-1].age_s - line.age_s))
-    return aged
+    # A program's colours and tabs would show as escapes where its line is quoted.
+    return [line._replace(text=multiline(line.text).replace("\t", " ")) for line in aged]
 
 
 def _journal(root: Path, machine: Machine) -> list[Line]:

@@ -3,7 +3,6 @@
 from kubette.apimachinery import meta
 from kubette.client import resources
 from kubette.machines import layout
-from kubette.stdx.printable import one_line
 from kubette.tools.doctor import logs, reading
 from kubette.tools.doctor.facts import Facts, LogLine, Machine
 
@@ -22,5 +21,5 @@ def read(cluster_dir: layout.Layout, facts: Facts) -> dict[tuple[str, str, int],
             newest = status.get("restartCount", 0)
             for run in (newest - 1, newest):
                 if lines := logs.of_run(directory / status["name"] / f"{run}.log", name, of_any_boot):
-                    found[meta.uid(pod), status["name"], run] = tuple(LogLine(one_line(x.text), x.age_s) for x in lines)
+                    found[meta.uid(pod), status["name"], run] = tuple(LogLine(x.text, x.age_s) for x in lines)
     return found

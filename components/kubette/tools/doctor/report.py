@@ -8,7 +8,7 @@ from dataclasses import asdict, dataclass, field, replace
 from typing import Any, NamedTuple
 
 from kubette.apimachinery import timestamps
-from kubette.stdx.printable import printable
+from kubette.stdx.printable import multiline, printable
 from kubette.tools.doctor import errors
 from kubette.tools.doctor.changes import Change
 from kubette.tools.doctor.commands import listed
@@ -84,8 +84,7 @@ def text(
         lines += [*(f"note: {note.where}: {note.what}  [{note.id}]" for note in alike), *_advice(alike[0])]
     if background:
         lines.append(f"note: -o json lists the stand-ins and caveats of {listed(note.where for note in background)}")
-    # A line feed in a quotation could forge a line of advice.
-    return "\n".join(line.replace("\n", " ") for line in _printable(lines))
+    return printable(*lines)
 
 
 def _kind(finding: Finding) -> Finding:
@@ -100,7 +99,7 @@ def _printable(value: Any) -> Any:
         return {key: _printable(item) for key, item in value.items()}
     if isinstance(value, list | tuple):
         return [_printable(item) for item in value]
-    return printable(value) if isinstance(value, str) else value
+    return multiline(value) if isinstance(value, str) else value
 
 
 def _verdict(cluster: str, findings: Sequence[Finding], checked: int) -> str:

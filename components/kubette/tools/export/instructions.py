@@ -13,7 +13,7 @@ from kubette.machines.gateway.service_balancers.plan import FINALIZER, address_o
 from kubette.stdx import shell_quoting
 from kubette.stdx.ip_family import IPV6
 from kubette.stdx.mappings import get_in
-from kubette.stdx.printable import one_line
+from kubette.stdx.printable import printable
 from kubette.tools.export import configuration, left_behind, volumes, webhooks
 from kubette.tools.export.facts import CONTROLLER_MANAGER, Facts
 
@@ -52,7 +52,7 @@ def text(facts: Facts, notes: Sequence[str]) -> str:
     for number, step in enumerate(_steps(facts), 1):
         lines += [f"{number}. {step.lines[0]}", *(f"   {line}" for line in step.lines[1:])]
         lines += [f"     {command}" for command in step.commands]
-    return "\n".join(map(one_line, lines)) + "\n"
+    return printable(*lines, "")
 
 
 def _warnings(facts: Facts) -> Iterator[str]:

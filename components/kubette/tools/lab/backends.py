@@ -6,6 +6,7 @@ A scenario may depend on them without saying so. For example, it expects a preem
 import re
 
 from kubette.machines import spec
+from kubette.stdx.printable import printable
 
 _NAME = "killercoda"
 _USUAL_MEMORY_GIB = 2
@@ -37,8 +38,8 @@ def advice(backend: str, cluster: spec.Cluster) -> str | None:
         nodes = f"two nodes with {memory_gib} GiB of memory each"
     config = f"{{apiVersion: kubette.io/v1alpha1, kind: Cluster, machines: [{', '.join(machines)}]}}"
     name = f"{_NAME}-{count}x{memory_gib}g"
-    return (
-        f"was written for {nodes}, and may refuse a right answer in any other cluster.\n"
-        f"Create such a cluster, and then pass --name {name} to kubette lab:\n"
-        f"  echo '{config}' | kubette up --name {name} --config -"
+    return printable(
+        f"was written for {nodes}, and may refuse a right answer in any other cluster.",
+        f"Create such a cluster, and then pass --name {name} to kubette lab:",
+        f"  echo '{config}' | kubette up --name {name} --config -",
     )

@@ -115,7 +115,7 @@ def _list(request: Request, record: Record, opened: int) -> None:
     for number, task in enumerate(record.tasks, 1):
         rows.append((str(number), task.source.exercise().topic, "open" if number == opened else task.state))
     request.say(table(rows))
-    request.say(f"\nYou have {texts.clock(record.left_s())} left.")
+    request.say("", f"You have {texts.clock(record.left_s())} left.")
     request.say(f"{request.typed('start N')} opens a task. On the host, {request.typed('finish')} ends the exam.")
 
 

@@ -21,6 +21,8 @@ from kubette.cluster.progress import Progress
 from kubette.component_base.cli import flags, option
 from kubette.machines import layout
 from kubette.stdx import json_lines
+from kubette.stdx.printable import multiline, prefixed
+from kubette.stdx.terminal import print_err
 from kubette.tools.lab import attempt, exam_record, library, outage_list, verbs
 from kubette.tools.lab.request import Request
 
@@ -81,7 +83,7 @@ def respond(cluster_dir: layout.Layout, line: bytes, send: _Send | None = None) 
         try:
             code = _run(cluster_dir, *_decoded(line))
         except Exception as error:
-            errors.write(f"error: {failure.explained(error, cluster_dir.root.name)}\n")
+            print_err(prefixed("error: ", str(failure.explained(error, cluster_dir.root.name))))
             code = 1
     return {"code": code, "output": output.getvalue(), "errors": errors.getvalue()}
 
@@ -100,7 +102,7 @@ def _run(cluster_dir: layout.Layout, words: list[str], columns: int) -> int:
     try:
         options = flag_set.parse(words)
     except flags.HelpRequested:
-        Request(cluster_dir).say(flag_set.usage())
+        Request(cluster_dir).say(multiline(flag_set.usage()))
         return 0
     except flags.VersionRequested:
         raise CommandError(limit) from None

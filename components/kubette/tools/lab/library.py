@@ -13,6 +13,7 @@ import yaml
 
 from kubette.cluster.errors import CommandError
 from kubette.stdx import go_yaml, input_files, look_alikes, system_errors
+from kubette.stdx.printable import multiline, prefixed, printable
 from kubette.tools.lab import exercise, killercoda, outage_list
 from kubette.tools.lab.exercise import Exercise
 
@@ -93,7 +94,7 @@ def find(wanted: str) -> tuple[list[Source], list[str]]:
         except CommandError as error:
             errors.append(str(error))
     if not sources:
-        raise CommandError("\n".join(errors) or f"{wanted} has no exercise: expected YAML files or {killercoda.INDEX}")
+        raise CommandError(printable(*errors) or f"{wanted} has no exercise: expected YAML files or {killercoda.INDEX}")
     return sources, errors
 
 
@@ -162,7 +163,7 @@ def _reading(path: Path) -> Iterator[None]:
     except OSError as error:
         raise CommandError(f"cannot read {error.filename or path}: {system_errors.cause(error)}") from None
     except (go_yaml.YamlError, ValueError) as error:
-        raise CommandError(f"cannot read {path}: {error}") from None
+        raise CommandError(prefixed(f"cannot read {path}: ", multiline(str(error)))) from None
 
 
 def _read(path: Path) -> Source:

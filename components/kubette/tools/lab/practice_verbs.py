@@ -7,6 +7,7 @@ from kubette.cluster.operations import report
 from kubette.cluster.operations.session import locked
 from kubette.stdx import shell_quoting
 from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.stdx.printable import multiline, prefixed, printable
 from kubette.stdx.tables import table
 from kubette.tools.lab import attempt, backends, course, exercise, library, texts
 from kubette.tools.lab.attempt import Attempt
@@ -111,9 +112,10 @@ def _to_be_undone(request: Request) -> Attempt | None:
 def _check_suits(request: Request, source: Source) -> None:
     session = attempt.session_after_reset(request.cluster_dir)
     if refusal := session.refusal(source.exercise()):
+        lines = [f'exercise "{source.name}" is not for this cluster: {refusal}']
         if advice := backends.advice(source.backend, session.cluster):
-            refusal += f"\nIt {advice}"
-        raise CommandError(f'exercise "{source.name}" is not for this cluster: {refusal}')
+            lines.append(prefixed("It ", advice))
+        raise CommandError(printable(*lines))
 
 
 def _choose(request: Request, sources: list[Source]) -> Source:
@@ -125,14 +127,14 @@ def _choose(request: Request, sources: list[Source]) -> Source:
         if not lacking:
             chosen = source
             break
-        request.progress.say(f"note: {source.name} is skipped, because {_with_names(session, lacking[0])}")
+        request.progress.say(prefixed(f"note: {source.name} is skipped, because ", _with_names(session, lacking[0])))
     if lacking := session.failing(chosen.exercise().preconditions()):
-        raise CommandError(f'cannot start exercise "{chosen.name}": {_with_names(session, lacking[0])}')
+        raise CommandError(prefixed(f'cannot start exercise "{chosen.name}": ', _with_names(session, lacking[0])))
     return chosen
 
 
 def _with_names(session: Session, advice: str) -> str:
-    return texts.with_names(advice, session.cluster.name, session.machine(exercise.FIRST))
+    return multiline(texts.with_names(advice, session.cluster.name, session.machine(exercise.FIRST)))
 
 
 def _following(request: Request, source: Source, sources: list[Source]) -> str:
@@ -200,7 +202,7 @@ def _hint(request: Request) -> int:
         return 0
     current.hints = min(current.hints + 1, len(hints))
     current.save(request.cluster_dir)
-    request.say(f"hint {current.hints} of {len(hints)}: {hints[current.hints - 1]}")
+    request.say(multiline(f"hint {current.hints} of {len(hints)}: {hints[current.hints - 1]}"))
     return 0
 
 
@@ -213,7 +215,7 @@ def _grade(request: Request, graded: Attempt, wait_s: float) -> int:
     missing = graded.session(request.cluster_dir).wait(one, lambda seen: not seen, wait_s)
     if missing:
         request.say(f"{one.name}: {len(one.checks) - len(missing)} of {len(one.checks)} done; still missing:")
-        request.say("\n".join(f"  - {text}" for text in missing))
+        request.say(*texts.still_missing(missing))
         request.warn_of_backend(graded.source)
         return 1
     with locked(request.cluster_dir, request.progress):
@@ -232,7 +234,7 @@ def _advance(request: Request, current: Attempt) -> None:
     outcome = "is done" if current.source.is_graded(current.step) else "has no check, so nothing was graded"
     current.step += 1
     current.hints = 0
-    request.say(f"{current.name}: step {current.step} {outcome}.\n")
+    request.say(f"{current.name}: step {current.step} {outcome}.", "")
     request.workspace().set_up(current)
     _show(request, current)
 
@@ -268,8 +270,8 @@ def _solve(request: Request) -> int:
     if not has_script:
         request.say(f"This solution is for you to type. {request.typed('check')} then grades it.")
         return 0
-    if failed := session.run_script(one, "solve", lambda text: request.say(text.removesuffix("\n"))):
-        raise CommandError(f'a command in the solution of "{one.name}" failed\n{failed}')
+    if failed := session.run_script(one, "solve", lambda text: request.say(multiline(text.removesuffix("\n")))):
+        raise CommandError(printable(f'a command in the solution of "{one.name}" failed', failed))
     return _grade(request, current, SOLVED_WITHIN_S)
 
 

@@ -7,7 +7,8 @@ from typing import TYPE_CHECKING
 from kubette.cluster.operations import report
 from kubette.cluster.progress import Progress
 from kubette.machines import layout
-from kubette.stdx.printable import printable
+from kubette.stdx.printable import multiline, prefixed
+from kubette.stdx.terminal import print_out
 from kubette.tools.lab import backends, exam, library, texts
 
 if TYPE_CHECKING:
@@ -25,21 +26,21 @@ class Request:
     progress: Progress = dataclasses.field(default_factory=Progress)
     seed: int | None = None  # Without one, an exercise has the course's variant, and an exam is drawn at random.
 
-    def say(self, text: str) -> None:
-        print(printable(text), flush=True)
+    def say(self, *lines: str) -> None:
+        print_out(*lines)
 
     def say_task(self, heading: str, task: str) -> None:
         login = report.typed(self.cluster_dir, f"ssh {self.cluster_dir.load().first_server.name}")
-        self.say(f"{heading}\n\n{texts.wrapped(task, self.columns)}\n")
+        self.say(heading, "", multiline(texts.wrapped(task, self.columns)), "")
         self.say(f'Work in cluster "{self.cluster_dir.root.name}". {login} logs you in.')
 
     def say_explanation(self, explanation: str) -> None:
         if explanation:
-            self.say(f"{texts.wrapped(explanation, self.columns)}\n")
+            self.say(multiline(texts.wrapped(explanation, self.columns)), "")
 
     def warn_of_backend(self, source: library.Source) -> None:
         if advice := backends.advice(source.backend, self.cluster_dir.load()):
-            self.progress.warn(f"this scenario {advice}")
+            self.progress.warn(prefixed("this scenario ", advice))
 
     def typed(self, words: str) -> str:
         return report.typed(self.cluster_dir, f"lab {words}")
@@ -47,7 +48,7 @@ class Request:
     def sources(self) -> list[library.Source]:
         sources, errors = library.find(self.name)
         for error in errors:
-            self.progress.warn(printable(error))
+            self.progress.warn(error)
         return sources
 
     def workspace(self) -> "Workspace":

@@ -12,6 +12,7 @@ from kubette.machines.supervision import power
 from kubette.stdx import polling
 from kubette.stdx.backoff import Backoff
 from kubette.stdx.ip_family import IPV4
+from kubette.stdx.printable import multiline
 from kubette.tools.lab import transcript
 from kubette.tools.lab.exercise import REBOOT, Check, Exercise, checking, missing
 from kubette.tools.lab.library import helpers
@@ -85,7 +86,7 @@ class Session:
                     failed.append(f"{machine}# {each}")
             if failed:
                 break
-        return "\n".join(failed)
+        return multiline("\n".join(failed))
 
     def _reboot(self, machine: str) -> None:
         from kubette.cluster import kept_tmp  # A check does not need its imports.

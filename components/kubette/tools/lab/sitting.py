@@ -12,6 +12,7 @@ from collections.abc import Sequence
 from kubette.cluster.errors import CommandError, NotReadyError
 from kubette.cluster.operations import report
 from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.stdx.printable import printable
 from kubette.tools.lab import attempt, course, exam, texts
 from kubette.tools.lab.attempt import Attempt
 from kubette.tools.lab.exam_record import Record, Task
@@ -129,7 +130,8 @@ def _set_up(space: Workspace, record: Record, number: int) -> None:
         task.missing = space.set_up(Attempt(task.source, record.checkpoint, exam_task=number))
     except CommandError as error:
         task.is_void = True
-        raise CommandError(f"{error}\nTask {number} does not count. The exam goes on with the other tasks.") from None
+        outcome = f"Task {number} does not count. The exam goes on with the other tasks."
+        raise CommandError(printable(str(error), outcome)) from None
     task.note_start()
 
 

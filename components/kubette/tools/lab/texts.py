@@ -5,7 +5,7 @@ import re
 import textwrap
 from collections.abc import Mapping, Sequence
 
-from kubette.stdx.printable import printable
+from kubette.stdx.printable import multiline, printable
 from kubette.stdx.tables import table
 from kubette.tools.lab import exam
 from kubette.tools.lab.exercise import Exercise
@@ -82,7 +82,7 @@ def undoing(cluster: str, what: str, objects: Sequence[str] | None, files: Seque
         if names:
             more = f", and {len(names) - _NAMES_MAX} more" if len(names) > _NAMES_MAX else ""
             lines.append(f"  {noun}: {', '.join(names[:_NAMES_MAX])}{more}")
-    return printable("\n".join(lines))
+    return printable(*lines)
 
 
 def with_names(advice: str, cluster: str, machine: str) -> str:
@@ -93,8 +93,8 @@ def with_names(advice: str, cluster: str, machine: str) -> str:
 def left_out(names_by_reason: Mapping[str, Sequence[str]]) -> str:
     lines = ["note: the exam leaves out these exercises. Add what they need before your next exam, not during one."]
     for reason, names in names_by_reason.items():
-        lines.append(textwrap.indent(f"{', '.join(names)}: {reason}", "  "))
-    return printable("\n".join(lines))
+        lines.append(multiline(textwrap.indent(f"{', '.join(names)}: {reason}", "  ")))
+    return printable(*lines)
 
 
 def clock(seconds: float) -> str:
@@ -128,11 +128,20 @@ def of_result(result: Result) -> str:
     lines = []
     for number, task in enumerate(result.tasks, 1):
         lines.append(f"Task {number}, {task.title} ({task.name}): {task.score}")
-        lines += [f"  - {text}" for text in task.missing]
+        lines += still_missing(task.missing)
         if task.explanation:
-            lines += ["  Explanation:", textwrap.indent(wrapped(task.explanation, _EXPLANATION_COLUMNS), "    ")]
+            lines += ["  Explanation:", _indented(wrapped(task.explanation, _EXPLANATION_COLUMNS))]
         if task.solution:
-            lines += ["  Solution:", textwrap.indent(task.solution, "    ")]
+            lines += ["  Solution:", _indented(task.solution)]
         lines.append("")
     rows = [(domain.topic, f"{domain.weight}%", f"{domain.score}%") for domain in result.domains]
-    return "\n".join([*lines, table([("DOMAIN", "WEIGHT", "SCORE"), *rows]), "", result.verdict])
+    return printable(*lines, table([("DOMAIN", "WEIGHT", "SCORE"), *rows]), "", result.verdict)
+
+
+def still_missing(messages: Sequence[str]) -> list[str]:
+    """Return the list of the checks that have failed. What a check has printed follows on indented lines."""
+    return [multiline(f"  - {text}") for text in messages]
+
+
+def _indented(text: str) -> str:
+    return multiline(textwrap.indent(text, "    "))

@@ -95,7 +95,7 @@ class Workspace:
         shown: list[str] = []
         with self.progress.phase("Setting up the task"):
             if failed := self._run_setup(attempt, shown.append):
-                raise CommandError(f'cannot set up exercise "{attempt.name}":\n{failed}')
+                raise CommandError(printable(f'cannot set up exercise "{attempt.name}":', failed))
             missing = self._wait_situation(attempt)
             if not missing:
                 raise CommandError(f'cannot set up exercise "{attempt.name}", because its checks already pass')
@@ -103,7 +103,7 @@ class Workspace:
             if not attempt.step and not attempt.setup_files:
                 attempt.untouched = self._digest(attempt)
         for warning in _WARNING.findall("\n".join(shown)):
-            self.progress.warn(printable(warning))
+            self.progress.warn(warning)
         attempt.is_set_up = True
         attempt.save(self.cluster_dir)
         return missing
@@ -228,7 +228,7 @@ class Workspace:
         start: storage.Stored | None = None,
     ) -> bool:
         if files.of_system and not reason:
-            reason = printable(f"{files.of_system[0]} has changed")
+            reason = f"{files.of_system[0]} has changed"
         desk = Desk(stored, files.of_task, start) if stored.is_packed() else None
         operation = rollback.Rollback(self.cluster_dir, self.progress, stored.name, reason, (), desk, self._before_boot)
         kubeconfig = kubeconfig_file.path_to_renew(self.cluster_dir, dict(os.environ))
@@ -253,7 +253,7 @@ class Workspace:
             self.out.say("Its solution is run instead, to repair what the exercise broke.")
             if failed := session.run_script(exercise, "solve"):
                 doctor = report.typed(self.cluster_dir, "doctor")
-                self.progress.warn(f"the solution has failed, and {doctor} says what is still wrong\n{failed}")
+                self.progress.warn(printable(f"the solution has failed, and {doctor} says what is still wrong", failed))
         self.out.say("All other changes stay.")
         if exercise.creates:
             self.out.say(f"The exercise has used these, which you may want to remove: {', '.join(exercise.creates)}")

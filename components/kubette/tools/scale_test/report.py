@@ -2,6 +2,7 @@
 
 from typing import TypedDict
 
+from kubette.stdx.printable import paragraphs, printable
 from kubette.stdx.tables import table
 from kubette.tools.scale_test.service_levels import CallLatency, Level
 
@@ -47,7 +48,7 @@ def text(result: Report) -> str:
         verdict = "MISSED" if level["missed"] else "not seen" if level["seconds"] is None else "met"
         levels.append((level["title"], _time(level["seconds"]), f"{level['limit']:g}s", verdict, level["of"]))
     failures = [f'Step "{one["name"]}" failed: {one["error"]}' for one in result["steps"] if one["error"]]
-    return "\n" + "\n\n".join([table(steps), table(levels), *failures])
+    return printable("", paragraphs(table(steps), table(levels), *failures))
 
 
 def _time(seconds: float | None) -> str:

@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from kubette.api.kinds import KINDS
+from kubette.stdx.printable import printable
 
 Revisions = dict[str, tuple[int, int]]  # key → create_revision and mod_revision
 
@@ -36,7 +37,7 @@ def revisions(answer: str) -> Revisions:
     """Return what `etcdctl get --prefix --keys-only -w json` says."""
     found = json.loads(answer).get("kvs") or []
     return {
-        base64.b64decode(kv["key"]).decode(errors="replace"): (kv["create_revision"], kv["mod_revision"])
+        base64.b64decode(kv["key"]).decode(errors="backslashreplace"): (kv["create_revision"], kv["mod_revision"])
         for kv in found
     }
 
@@ -90,4 +91,4 @@ def text(loss: Loss) -> str:
     if loss.restless:
         counted = ", ".join(f"{count} {resource}" for resource, count in sorted(loss.restless.items()))
         parts.append(f"Also {counted}, which change all the time.")
-    return "\n".join(parts) or "Nothing is newer than the snapshot."
+    return printable(*parts) or "Nothing is newer than the snapshot."

@@ -15,6 +15,7 @@ from kubette.machines import layout, os_errors, spec
 from kubette.machines.host import ownership
 from kubette.stdx import files
 from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.stdx.printable import multiline, printable
 from kubette.tools import host_view
 from kubette.tools.doctor import machine_files
 from kubette.tools.doctor.facts import MANIFESTS
@@ -70,7 +71,9 @@ class Machines:
                     if done.code == on_machines.TIMED_OUT
                     else f"exit code {done.code}"
                 )
-                raise CommandError("\n".join([f"on {name}: {why}", *done.output.splitlines()[-TAIL_LINES:]]))
+                raise CommandError(
+                    printable(f"on {name}: {why}", *map(multiline, done.output.splitlines()[-TAIL_LINES:]))
+                )
 
     def wait_for(self, component: str, scripts: Mapping[str, Sequence[Line]]) -> None:
         """Run scripts that end when a component works. Raises PhaseError if it does not, once the wait has stalled."""

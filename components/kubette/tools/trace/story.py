@@ -17,6 +17,7 @@ from kubette.apimachinery import k8s, meta, timestamps
 from kubette.apimachinery.objects import Object
 from kubette.stdx import tables
 from kubette.stdx.mappings import get_in
+from kubette.stdx.printable import printable
 from kubette.tools.trace import audit_records as audit
 from kubette.tools.trace.audit_records import Record
 
@@ -432,7 +433,13 @@ def render(pod: k8s.Pod, steps: Sequence[Step]) -> str:
     rows = [
         ("TIME", "MS", "STEP", "BY", "WHAT"),
         *(
-            (timestamps.format_micro_time(s.time)[11:-1], f"{(s.time - zero) * 1000:+.1f}", s.name, s.by, s.what)
+            (
+                timestamps.format_micro_time(s.time)[11:-1],
+                f"{(s.time - zero) * 1000:+.1f}",
+                s.name,
+                printable(s.by),
+                s.what,
+            )
             for s in steps
         ),
     ]
@@ -445,7 +452,7 @@ def render(pod: k8s.Pod, steps: Sequence[Step]) -> str:
                 f"{by.ljust(widths[3])}   {what}"
             ).rstrip()
         )
-    return "\n".join(lines)
+    return printable(*lines)
 
 
 def as_json(pod: k8s.Pod, steps: Sequence[Step]) -> dict[str, object]:

@@ -21,6 +21,7 @@ from kubette.component_base.http import http_server
 from kubette.machines import layout, spec
 from kubette.stdx import system_errors, tasks
 from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.stdx.terminal import print_err, print_out
 from kubette.tools.ui.api_watch import ApiWatch
 from kubette.tools.ui.etcd_watch import EtcdWatch
 from kubette.tools.ui.machine_ports import MachinePorts
@@ -92,12 +93,10 @@ async def _serve(
             for part in parts:
                 scope.start(tasks.guard(part, _report))
             await web.SockSite(runner, listener).start()
-            print(
-                (
-                    f'Cluster "{cluster.name}" is shown at\n{url}\nAnyone with this address has full control '
-                    "of the cluster. Press Ctrl-C to stop."
-                ),
-                flush=True,
+            print_out(
+                f'Cluster "{cluster.name}" is shown at',
+                url,
+                "Anyone with this address has full control of the cluster. Press Ctrl-C to stop.",
             )
             await ended.wait()
         finally:
@@ -105,7 +104,7 @@ async def _serve(
 
 
 def _report(error: BaseException) -> None:
-    print(f"warning: a watch failed and begins again: {type(error).__name__}: {error}", file=sys.stderr, flush=True)
+    print_err(f"warning: a watch failed and begins again: {type(error).__name__}: {error}")
 
 
 @contextlib.contextmanager

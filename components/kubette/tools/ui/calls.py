@@ -11,6 +11,8 @@ from collections.abc import Mapping
 from kubette.cluster import failure
 from kubette.cluster.errors import CommandError
 from kubette.machines import client, layout
+from kubette.stdx.printable import prefixed, printable
+from kubette.stdx.terminal import print_err, print_exact, print_out
 
 TAIL_LINES = 200
 Values = Mapping[str, str]
@@ -34,7 +36,7 @@ def _chaos(cluster_dir: layout.Layout, action: str, values: Values) -> int:
     else:
         inject = chaos.kill if action == "kill" else chaos.pause
         records = [inject(values["target"], machine=values.get("machine")).record]
-    print("\n".join(map(fault_journal.summary, records)) or "Nothing to heal.")
+    print_out(printable(*map(fault_journal.summary, records)) or "Nothing to heal.")
     return 0
 
 
@@ -42,7 +44,7 @@ def _power(cluster_dir: layout.Layout, action: str, values: Values) -> int:
     from kubette.cluster import machine_power
 
     machine_power.switch(cluster_dir, action, values["machine"])
-    print(f'machine "{values["machine"]}" {machine_power.SWITCHES[action].done}')
+    print_out(f'machine "{values["machine"]}" {machine_power.SWITCHES[action].done}')
     return 0
 
 
@@ -71,7 +73,7 @@ def _why(cluster_dir: layout.Layout, action: str, values: Values) -> int:
     from kubette.tools import why
 
     client.Control(cluster_dir).close()
-    print(json.dumps(why.explain(cluster_dir, values["namespace"], values["name"]), indent=2))
+    print_exact(json.dumps(why.explain(cluster_dir, values["namespace"], values["name"]), indent=2))
     return 0
 
 
@@ -82,7 +84,7 @@ def _doctor(cluster_dir: layout.Layout, action: str, values: Values) -> int:
 
     exam_record.refuse_diagnosis(cluster_dir)
     examined = examination.run(cluster_dir, operations.load(cluster_dir), is_asked="asked" in values)
-    print(json.dumps(examined.document(), indent=2))
+    print_exact(json.dumps(examined.document(), indent=2))
     return 1 if examined.has_failure else 0
 
 
@@ -111,7 +113,7 @@ def main(cluster: str, action: str, values: str) -> int:
     try:
         return CALLS[action](layout.of(cluster), action, json.loads(values))
     except Exception as error:
-        print(f"error: {failure.explained(error, cluster)}", file=sys.stderr)
+        print_err(prefixed("error: ", str(failure.explained(error, cluster))))
         return 1
 
 
