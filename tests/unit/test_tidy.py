@@ -95,10 +95,10 @@ BANS = {
     r"^\s*except Exception:\s*(pass|\.\.\.)": ("handle it, or say why not", r"^$"),
 }
 # Programs talk to people; the rest logs. A container's launcher and stand-ins write what the programs they stand for
-# write.
+# write. kubette's own commands print through stdx/terminal.py, and only their helpers on machines print directly.
 PRINTERS = re.compile(
-    r"^(cli|cluster/(progress|failure)|tools/(snapshots|ui/(app|calls)|lab/request|"
-    r"doctor|audit/survey|check|chaos/daemon)|etcdctl|kubeadm/"
+    r"^(stdx/terminal|cluster/progress|cli/container/sessions|tools/(snapshots/script|audit/survey|check/node_rules|"
+    r"doctor/(machine_report|probes/from_machines))|etcdctl|kubeadm/"
     r"cli|runtime/(__main__|crictl|ctr|launcher|stand_ins/.*)|"
     r"init/(commands|__main__|execution/spawn)|component_base/run|"
     r"machines/(packages/apt|commands))(/|\.py$|$)"
@@ -256,7 +256,7 @@ def test_the_source_keeps_the_rules_of_style() -> None:
 
 def test_only_programs_print() -> None:
     found = [
-        f"{relative(path)}:{node.lineno}: log it (component_base.logs)"
+        f"{relative(path)}:{node.lineno}: log it (component_base.logs), or use stdx/terminal.py"
         for module, path in MODULES.items()
         if not PRINTERS.match(relative(path)) and "print(" in path.read_text()
         for node in ast.walk(tree(module))

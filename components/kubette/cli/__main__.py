@@ -12,7 +12,8 @@ from kubette.component_base.cli.flags import FlagError, HelpRequested, VersionRe
 from kubette.component_base.crypto import serial_numbers
 from kubette.machines.isolation import apparmor
 from kubette.stdx import linux_only
-from kubette.stdx.printable import printable
+from kubette.stdx.printable import multiline, prefixed, printable, with_log
+from kubette.stdx.terminal import print_err, print_out
 
 # Each command has a line in `--help`, under a heading. The module of the same name has `flags()` and
 # `run(options) -> int`, and is imported when it is called. If the command can destroy something of the user's, its
@@ -84,19 +85,19 @@ _CREATING = ("up", "temporary")
 def main(argv: Sequence[str] | None = None) -> int:
     """Run the `kubette` command."""
     if not linux_only.is_linux():
-        print(f"error: {linux_only.explanation()}", file=sys.stderr)
+        print_err(prefixed("error: ", linux_only.explanation()))
         return 1
     if argv is None:
         encoding.use_utf8()
         serial_numbers.tolerate_zero()
     words = sys.argv[1:] if argv is None else list(argv)
     if not words or words[0] in ("-h", "--help", "help"):
-        print(_help())
+        print_out(_help())
         return 0
     if words[0] == "--version":
         from kubette.cli import version
 
-        print(version.summary())
+        print_out(version.summary())
         return 0
     if words[0] == apparmor.EXEC_ARGUMENT and words[1:]:
         return _become(words[1:])
@@ -111,7 +112,7 @@ def main(argv: Sequence[str] | None = None) -> int:
             if name.startswith("-")
             else f'unknown command "{name}" for "kubette"'
         )
-        print(f"error: {what}\nSee 'kubette --help' for usage.", file=sys.stderr)
+        print_err(f"error: {what}", "See 'kubette --help' for usage.")
         return 1
     try:
         code = _run(name, words[1:])
@@ -124,7 +125,7 @@ def main(argv: Sequence[str] | None = None) -> int:
         os.dup2(os.open(os.devnull, os.O_WRONLY), 1)
         return 1
     except OSError as error:  # Even the module that explains failures could not be read.
-        print(f"error: cannot start kubette: {error}", file=sys.stderr)
+        print_err(f"error: cannot start kubette: {error}")
         return 1
     except KeyboardInterrupt:
         return 130
@@ -135,7 +136,7 @@ def _become(command: list[str]) -> int:
     try:
         os.execv(command[0], command)
     except (OSError, ValueError) as error:
-        print(f"error: cannot execute {command[0]}: {error}", file=sys.stderr)
+        print_err(f"error: cannot execute {command[0]}: {error}")
     return 1
 
 
@@ -170,15 +171,14 @@ def _run(name: str, words: list[str]) -> int:
         elif is_unnamed:
             _note(forgotten_name.other_context(cluster_name))
         code: int = command.run(options)
-        print(end="", flush=True)  # The output may go to a full disk.
         return code
     except HelpRequested:
-        print(flag_set.usage())
+        print_out(multiline(flag_set.usage()))
         return 0
     except VersionRequested:
-        print(f"error: unknown flag: --version\nSee 'kubette {name} --help' for usage.", file=sys.stderr)
+        print_err("error: unknown flag: --version", f"See 'kubette {name} --help' for usage.")
     except FlagError as error:
-        print(f"error: {error}\nSee 'kubette {name} --help' for usage.", file=sys.stderr)
+        print_err(f"error: {error}", f"See 'kubette {name} --help' for usage.")
     except BrokenPipeError:
         raise
     except Exception as error:
@@ -197,21 +197,20 @@ def _check_build(cluster_name: str) -> None:
 
 def _note(text: str) -> None:
     if text:
-        print(f"note: {printable(text)}", file=sys.stderr, flush=True)
+        print_err(f"note: {text}")
 
 
 def _report(error: Exception) -> None:
-    print(printable(f"error: {error}"), file=sys.stderr, flush=True)
+    print_err(prefixed("error: ", str(error)))
     if isinstance(error, NotReadyError):
         from kubette.tools.doctor import verdict
 
         verdict.diagnose(error)
         if error.diagnosis:
-            print(f"\n{error.diagnosis}", file=sys.stderr)
+            print_err("", error.diagnosis)
             return
     if isinstance(error, PhaseError) and error.tail:
-        lines = [f"  {printable(line)}" for line in error.tail]
-        print(f"{error.component}, last log lines:", *lines, sep="\n", file=sys.stderr)
+        print_err(with_log(f"{error.component}, last log lines:", error.tail))
 
 
 def _help() -> str:
@@ -224,7 +223,7 @@ def _help() -> str:
     for heading, commands in _GROUPS.items():
         lines += ["", f"{heading}:"]
         lines += [f"  {name:<11} {text}" for name, text in commands.items()]
-    return "\n".join([*lines, "", "Add --help to any command to see what it does and which flags it takes."])
+    return printable(*lines, "", "Add --help to any command to see what it does and which flags it takes.")
 
 
 def _main_of_module() -> int:

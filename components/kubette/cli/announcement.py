@@ -14,6 +14,7 @@ from kubette.machines.host import logout, official_kubectl, seccomp_listener
 from kubette.machines.isolation import apparmor
 from kubette.oci import network
 from kubette.stdx import shell_quoting
+from kubette.stdx.terminal import print_out
 
 
 def users_kubeconfig() -> str:
@@ -36,7 +37,7 @@ def describe(cluster_dir: layout.Layout, cluster: spec.Cluster, progress: Progre
     typed = next_steps.Typed(programs, dict(os.environ))
     if cluster.foreign_programs:
         running = ", ".join(f"{name} ({program})" for name, program in cluster.foreign_programs.items())
-        progress.say(f"\nThese components are not kubette's: {running}.")
+        progress.say("", f"These components are not kubette's: {running}.")
     for note in report.notes(cluster):
         progress.say(f"note: {note}")
     complaints = (
@@ -49,28 +50,33 @@ def describe(cluster_dir: layout.Layout, cluster: spec.Cluster, progress: Progre
         progress.warn(complaint)
     if cluster.by_hand:
         progress.say(
-            f'\nThe machines of cluster "{cluster.name}" are up: {", ".join(m.name for m in cluster.machines)}.\n'
-            "Try next:\n"
+            "",
+            f'The machines of cluster "{cluster.name}" are up: {", ".join(m.name for m in cluster.machines)}.',
+            "Try next:",
+            "",
         )
         steps = next_steps.of_own_cluster if _is_set_up(cluster_dir, cluster) else next_steps.by_hand
-        print(*steps(cluster, typed), sep="\n")
+        print_out(*steps(cluster, typed))
         return
     progress.say(
-        f'\nCluster "{cluster.name}" is up: https://127.0.0.1:{cluster.api_port}. kubectl context '
-        f'"{cluster.context}" is in {config}.'
+        "",
+        f'Cluster "{cluster.name}" is up: https://127.0.0.1:{cluster.api_port}. kubectl context '
+        f'"{cluster.context}" is in {config}.',
     )
     if before not in ("", cluster.context):
         back = shell_quoting.command(f"{typed('kubectl')} config use-context", before)
         progress.say(f'kubectl was switched to it from context "{before}"; to go back: {back}')
     if cluster.is_copy:
-        progress.say("It is a copy. Its pods are only simulated, and nothing in it reaches the original.\nTry next:\n")
-        print(*next_steps.of_copy(cluster, typed), sep="\n")
+        progress.say(
+            "It is a copy. Its pods are only simulated, and nothing in it reaches the original.", "Try next:", ""
+        )
+        print_out(*next_steps.of_copy(cluster, typed))
         return
     if notice := network.notice(cluster.offline):
         progress.say(notice)
     if not cluster.has_default_cni:
         progress.say(f"Nodes are NotReady until they have a CNI plugin. The pod network is {cluster.pod_network}.")
-    progress.say("Try next:\n")
-    print(*next_steps.of_cluster(cluster, typed), sep="\n")
+    progress.say("Try next:", "")
+    print_out(*next_steps.of_cluster(cluster, typed))
     for complaint in surroundings.complaints(status.read(cluster_dir)):
         progress.say(f"warning: {complaint}")

@@ -12,6 +12,7 @@ from kubette.cluster.progress import Progress
 from kubette.component_base.cli import option
 from kubette.component_base.cli.flags import FlagSet
 from kubette.machines import confinement, layout, stopped_processes
+from kubette.stdx.terminal import print_out
 from kubette.testing import spawner_client
 
 
@@ -30,7 +31,7 @@ def discards(options: Options) -> bool:
 
 def run(options: Options) -> int:
     if confinement.copy():
-        print("This is a trial of kubette explore, which removes its cluster itself.")
+        print_out("This is a trial of kubette explore, which removes its cluster itself.")
         return 0
     cluster_dir = lifecycle.locate(options.name)
     progress = Progress()
@@ -41,7 +42,7 @@ def run(options: Options) -> int:
             _stop(cluster_dir, options, progress)
     except session.NoClusterError:
         if options.purge and lifecycle.maybe_remove_contexts(cluster_dir, kubeconfig_file.all_paths(dict(os.environ))):
-            print(f'Cluster "{options.name}" was already removed, and now its context is too.')
+            print_out(f'Cluster "{options.name}" was already removed, and now its context is too.')
             return 0
         stranger = f"; kubette did not make {cluster_dir.root}" if os.path.lexists(cluster_dir.root) else ""
         raise session.NoClusterError(f'no cluster "{options.name}" found{stranger}') from None
@@ -62,7 +63,7 @@ def _stop_programs(cluster_dir: layout.Layout) -> None:
 
 def _stop(cluster_dir: layout.Layout, options: Options, progress: Progress) -> None:
     was_running = lifecycle.stop(cluster_dir, progress=progress)
-    print(f'Cluster "{options.name}" {"stopped" if was_running else "was not running"}.')
+    print_out(f'Cluster "{options.name}" {"stopped" if was_running else "was not running"}.')
     if options.purge:
         lifecycle.purge(cluster_dir, progress, kubeconfig_file.all_paths(dict(os.environ)))
-        print(f'Cluster "{options.name}" removed.')
+        print_out(f'Cluster "{options.name}" removed.')

@@ -8,6 +8,7 @@ from kubette.cluster.access import launcher
 from kubette.component_base.cli.flags import FlagSet
 from kubette.machines import layout, spec
 from kubette.machines.sshd import client_config
+from kubette.stdx.terminal import print_exact
 
 
 def flags() -> FlagSet:
@@ -23,7 +24,9 @@ def run(options: common_flags.ClusterOptions) -> int:
     cluster = layout.of(options.name).load()
     addresses = {machine.name: machine.address for machine in cluster.machines}
     # With a launcher, ssh may run on macOS.
-    print(client_config.text(options.name, addresses, _own_command(), may_lack_proc=launcher.is_present()), end="")
+    print_exact(
+        client_config.text(options.name, addresses, _own_command(), may_lack_proc=launcher.is_present()), end=""
+    )
     return 0
 
 

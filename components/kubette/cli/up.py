@@ -14,6 +14,7 @@ from kubette.component_base.cli import option
 from kubette.component_base.cli.flags import FlagSet
 from kubette.component_base.cli.flags import Options as BaseOptions
 from kubette.machines import confinement, spec
+from kubette.stdx.terminal import print_out
 
 
 def _help(setting: str) -> str:
@@ -93,7 +94,7 @@ def run(options: Options) -> int:
     common_flags.check_api_port(options.api_port)
     settings = options.settings()
     if confinement.copy():
-        print("This is a trial of kubette explore. Its cluster is running, and is used as it is.")
+        print_out("This is a trial of kubette explore. Its cluster is running, and is used as it is.")
         return 0
     before = kubeconfig_file.current_context(dict(os.environ))
     progress = Progress()

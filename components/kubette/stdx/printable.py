@@ -58,10 +58,6 @@ def with_log(message: str, log: Iterable[str]) -> Printable:
     return printable(message, *(multiline(f"  {line}") for line in log))
 
 
-def one_line(text: str) -> str:
-    return printable(text)
-
-
 def _escaped(text: str, kept: str = "") -> str:
     if text.isprintable():
         return text

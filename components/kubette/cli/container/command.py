@@ -43,7 +43,7 @@ def run(session: sessions.Session, home: str, directory: str, program: str, word
         if _is_any_cluster_running() and not sessions.is_any_watching():
             launcher.ask("watch_ports", "", launcher.PORT_ANSWER_TIMEOUT_S)
         session.end()
-        print(_state_of_container(), file=requests)
+        requests.write(f"{_state_of_container()}\n")
     return code
 
 

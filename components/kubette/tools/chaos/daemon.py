@@ -34,6 +34,7 @@ from kubette.machines.isolation import namespaces
 from kubette.machines.supervision import daemon_log
 from kubette.stdx import forking, json_lines, polling, system_errors, unix_sockets
 from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.stdx.terminal import print_err
 from kubette.tools import host_view
 from kubette.tools.chaos import (
     aiming,
@@ -258,7 +259,7 @@ class Daemon:
                     self._undo(held, how)
         except _TOLD as error:
             with contextlib.suppress(OSError):
-                print(f"fault {held.record['id']}: {_cause(error)}", file=sys.stderr, flush=True)
+                print_err(f"fault {held.record['id']}: {_cause(error)}")
 
     def _heal_on_request(self, ids: Iterable[int]) -> list[Record]:
         records = self._heal(ids)

@@ -11,7 +11,7 @@ from enum import StrEnum
 
 from kubette.api import caveats
 from kubette.stdx import shell_quoting
-from kubette.stdx.printable import one_line
+from kubette.stdx.printable import printable
 
 
 class Origin(StrEnum):
@@ -62,12 +62,12 @@ def refusal(origin: Origin, file: str, snapshot: Marks) -> str:
     whose = "it is a snapshot of another cluster"
     if origin is Origin.UNKNOWN:
         whose = f"kubette cannot tell whether {whose}"
-    nodes = one_line(caveats.abridged(sorted(snapshot.nodes)))
+    nodes = caveats.abridged(sorted(snapshot.nodes))
     lines = [
-        f"cannot restore {one_line(file)}: {whose}." + (f" Its nodes are {nodes}." if nodes else ""),
+        f"cannot restore {file}: {whose}." + (f" Its nodes are {nodes}." if nodes else ""),
         "This cluster would run its pods with its Secrets, and call its webhooks. Nothing was changed.",
         "To look at the snapshot safely, make a copy that runs and calls nothing:",
-        f"  {one_line(shell_quoting.command('kubette up', flags=['--name', 'copy', '--from', file]))}",
+        f"  {shell_quoting.command('kubette up', flags=['--name', 'copy', '--from', file])}",
         "To run those pods here, as with the backup of a cluster that you have purged, add --allow-foreign.",
     ]
-    return "\n".join(lines)
+    return printable(*lines)

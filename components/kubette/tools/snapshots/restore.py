@@ -17,6 +17,7 @@ from kubette.cluster.operations.operation import TRANSIENT, Needs, Operation, St
 from kubette.cluster.progress import Progress
 from kubette.machines import layout, spec
 from kubette.stdx import shell_quoting
+from kubette.stdx.terminal import print_out
 from kubette.tools.snapshots import backup, loss, marks, origin, plan, shell
 from kubette.tools.snapshots.loss import Revisions
 from kubette.tools.snapshots.member import Member
@@ -152,13 +153,13 @@ class Restore(Operation):
             self._machines.cluster.refuse_if_copy("restore a snapshot that is not its own backup", advice)
         if whose is not Origin.OWN and not self.request.allow_foreign:
             raise CommandError(origin.refusal(whose, self.snapshot, found))
-        print(summary, self._lost(serving, then), sep="\n", flush=True)
+        print_out(summary, self._lost(serving, then))
         if self.request.dry_run:
             steps = [f"  {step.title} ({', '.join(step.scripts)})" for step in self._plan()]
-            print("What would be done:", *steps, sep="\n", flush=True)
+            print_out("What would be done:", *steps)
             raise _NotWanted
         if not self.request.confirm():
-            print("aborted: nothing was changed", flush=True)
+            print_out("aborted: nothing was changed")
             raise _NotWanted
         self._carry_out("restore")
 
@@ -265,7 +266,7 @@ def run(cluster_dir: layout.Layout, request: Request, progress: Progress) -> boo
         _running_members(shell.Machines(cluster_dir))
         snapshot = _snapshot(cluster_dir, request.file, current.interrupted)
         if request.dry_run and current.interrupted:
-            print(f"A restore would first finish or roll back {current.interrupted[-1]}, which was interrupted.")
+            print_out(f"A restore would first finish or roll back {current.interrupted[-1]}, which was interrupted.")
             return True
         current.recover()
         restore = Restore(cluster_dir, progress, str(snapshot), request)
