@@ -143,8 +143,8 @@ def _are_all_tainted(nodes: list[k8s.Node]) -> bool:
 async def _rehearse(kubette: Kubette) -> dict[Row, float]:
     async with Client(kubeconfig.from_file(str(kubette.home / "kubeconfig"))) as client:
         figures = {FIRST: await _replace_one(client)}
-        _wait_idle(kubette.processes())
-        processes = kubette.processes()  # Those that only make spare keys have ended by now.
+        processes = kubette.processes()
+        _wait_idle(processes)
         figures[MEMORY] = _memory_mb(processes)
         figures |= await _lose_zone(client, processes)
     return figures | {MEMORY_AFTER: _memory_mb(processes)}

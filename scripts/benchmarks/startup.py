@@ -101,7 +101,6 @@ def _draw_start(programs: Path, control_planes: int) -> None:
             tracks, phases = start_timeline.record(up, _role)
         if up.returncode:
             raise SystemExit(f"{command[0]} up failed while its timeline was recorded")
-        time.sleep(PODS_START_S)  # The cluster leaves spare keys for the next one.
     print(UP[control_planes].title, *start_timeline.drawn(tracks), *phases, sep="\n")
     print(f"The longest chain takes about {start_timeline.longest_chain_s(tracks):.1f} s.\n", flush=True)
 
@@ -139,7 +138,7 @@ def measure(quick: bool, ha: bool, other: Path | None) -> None:
     rounds = 1 if quick else ROUNDS
     print(f"New clusters on {os.cpu_count()} cores; the times are medians of {rounds}\n", flush=True)
     measured = checkouts.programs(other)
-    # The idle clusters come first, because a checkout's first start also compiles its source and leaves spare keys.
+    # The idle clusters come first, because a checkout's first start also compiles its source.
     idle = [_idle(programs, quick) for programs in measured]
     sides: list[dict[Row, list[float]]] = [defaultdict(list) for _ in measured]
     for control_planes in (1, 3) if ha else (1,):

@@ -25,10 +25,11 @@ from kubette.cluster.clock import start as clock_start
 from kubette.cluster.errors import NotReadyError, PhaseError
 from kubette.cluster.operations import journal, session
 from kubette.cluster.operations.operation import TRANSIENT, Needs, Operation, Steps
-from kubette.cluster.provision import copy_bring_up, hollow_nodes, importing, spare_keys, styles
+from kubette.cluster.provision import copy_bring_up, hollow_nodes, importing, styles
 from kubette.cluster.provision.bring_up import BringUp
 from kubette.machines import layout, spec
 from kubette.machines.disk import replacements
+from kubette.machines.host import user_cache
 
 
 @dataclasses.dataclass(frozen=True, slots=True)
@@ -118,7 +119,7 @@ class Start(Operation):
         removed_settings.review(self.cluster_dir, self.progress, has_api)
         if has_api and not self.is_first:
             kubelet_client_binding.add_if_needed(self.cluster_dir)
-        spare_keys.restock(self.cluster_dir)
+        user_cache.remove_retired()
         if self.failure is not None and self.is_resumed:
             self.progress.warn(f"the cluster has not become ready: {self.failure}")
 

@@ -10,17 +10,14 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 
-import psutil
 import pytest
 
 from harness.nodes import placeholder_init
-from harness.processes.eventually import eventually
 from harness.session import judges
 from kubette.cluster import lifecycle
 from kubette.kernel import descriptors
 from kubette.machines import client, layout, spec
 from kubette.machines.isolation import cgroups, namespaces, network, processes
-from kubette.machines.supervision import key_stock
 from kubette.stdx import json_lines, unix_sockets
 
 pytestmark = pytest.mark.slow
@@ -270,21 +267,3 @@ def test_a_killed_supervisor_takes_its_machines_along_and_down_cleans_up(tmp_pat
         group for group, _, _ in os.walk(base) if group.endswith(f"/kubette-lost-{status['pid']}")
     ]
     lifecycle.purge(cluster_dir)
-
-
-def test_the_supervisor_refills_the_stock_of_keys_until_the_cluster_stops(tmp_path: Path) -> None:
-    if refusal := namespaces.probe():
-        judges.skip_outside_ci(refusal)
-    cluster_dir = layout.Layout(tmp_path / "test")
-    cluster_dir.root.mkdir()
-    cluster_dir.save(spec.plan("test", 1, 0, "v1.37.0"))
-    stock = tmp_path / "cache/kubette/spare-keys"
-    launched(cluster_dir)
-    try:
-        with client.Control(cluster_dir) as control:
-            control.call("RefillKeys", directory=str(stock))
-            eventually(lambda: key_stock.count(stock))
-            children = psutil.Process(control.status()["pid"]).children()
-    finally:
-        lifecycle.stop(cluster_dir, timeout_s=0.0)
-    assert not [child for child in children if child.is_running()]

@@ -98,8 +98,7 @@ def test_the_first_of_several_etcd_members_joins_alone() -> None:
     assert order(3) == [["controlplane02"], ["controlplane03", "node01"]]
 
 
-def test_a_key_that_was_generated_ahead_is_used_once_and_only_for_its_algorithm(monkeypatch, tmp_path) -> None:
-    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
+def test_a_key_that_was_generated_ahead_is_used_once_and_only_for_its_algorithm(monkeypatch) -> None:
     monkeypatch.setattr(os, "sched_getaffinity", lambda _: {0, 1})
     monkeypatch.setattr(os, "nice", lambda _: 0)  # On a busy computer, the key would never be ready.
     with contextlib.closing(spare_keys.SpareKeys(1)) as spare:

@@ -303,7 +303,7 @@ class BringUp:
     def _batch_start(self, batch: Batch, machine: spec.Machine, command: list[str], keys: int) -> None:
         """Start kubeadm on a machine, with up to `keys` of the keys that were generated ahead."""
         log = self._cluster_dir.root / "logs" / f"kubeadm-{machine.name}.log"
-        with pki.spare_keys(self._spare_keys.take(keys)) if self._spare_keys else spare_keys.from_stock(keys):
+        with pki.spare_keys(self._spare_keys.take(keys) if self._spare_keys else ()):
             batch.start(machine.name, self._pids[machine.name], " ".join(command[:2]), command, log)
 
     def _initialize(self) -> None:

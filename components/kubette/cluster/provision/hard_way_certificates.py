@@ -9,7 +9,6 @@ front proxy, for aggregated APIs.
 import datetime
 from pathlib import Path
 
-from kubette.cluster.provision import spare_keys
 from kubette.cluster.provision.hard_way_files import KUBERNETES, Pairs
 from kubette.kubeadm.certificates import pki
 from kubette.machines import spec
@@ -66,9 +65,7 @@ def leaves(cluster: spec.Cluster) -> list[pki.Leaf]:
 def issue(cluster: spec.Cluster, now: datetime.datetime) -> dict[str, tuple[bytes, bytes]]:
     """Return each new certificate and its key in PEM, by the file's stem."""
     wanted = leaves(cluster)
-    count = len(AUTHORITIES) + len(wanted)
-    with spare_keys.from_stock(count):
-        keys = pki.new_keys(count)
+    keys = pki.new_keys(len(AUTHORITIES) + len(wanted))
     authorities = {stem: pki.new_authority(name, keys.pop(), now) for stem, name in AUTHORITIES.items()}
     pairs = {
         stem: (pki.pem(authority.certificate), pki.key_pem(authority.key)) for stem, authority in authorities.items()

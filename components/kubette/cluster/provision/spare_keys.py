@@ -1,8 +1,7 @@
 """Has a new cluster's RSA keys ready before kubeadm needs them.
 
-They come from the stock that an earlier cluster has left (`machines/supervision/key_stock.py`). What the stock lacks is
-generated in memory, on the cores that the beginning of a boot leaves idle. Each key is handed out once, and kubeadm
-generates those that are not ready in time.
+They are generated in memory, on the cores that the beginning of a boot leaves idle. Each key is handed out once, and
+kubeadm generates those that are not ready in time.
 """
 
 import contextlib
@@ -10,9 +9,7 @@ import os
 import signal
 
 from kubette.kubeadm.certificates import pki
-from kubette.machines import client, layout
 from kubette.machines.isolation import namespaces
-from kubette.machines.supervision import key_stock
 from kubette.stdx import forking
 
 FOR_INIT = 16
@@ -24,27 +21,21 @@ _LOWEST_PRIORITY = 19
 
 
 class SpareKeys:
-    """A supply of `count` keys. The processes that generate the missing ones end when they are done, or with `close`.
+    """A supply of `count` keys. The processes that generate them end when they are done, or with `close`.
 
     Keys are read only when they are needed, because the machines inherit the memory that this process has before then.
     """
 
     def __init__(self, count: int) -> None:
-        self._stock = key_stock.of_user()
-        missing = max(0, count - key_stock.count(self._stock))
         self._pipe, write_end = os.pipe2(os.O_CLOEXEC)
         os.set_blocking(self._pipe, False)
         idle_cores = len(os.sched_getaffinity(0)) - 1
-        processes = min(idle_cores, _PROCESSES_MAX, missing)
-        self._pids = [_start(len(range(index, missing, processes)), write_end) for index in range(processes)]
+        processes = min(idle_cores, _PROCESSES_MAX, count)
+        self._pids = [_start(len(range(index, count, processes)), write_end) for index in range(processes)]
         os.close(write_end)
 
     def take(self, count: int) -> list[bytes]:
         """Return up to `count` keys in PEM, without waiting for any."""
-        generated = self._take_generated(count)
-        return generated + key_stock.take(self._stock, count - len(generated))
-
-    def _take_generated(self, count: int) -> list[bytes]:
         try:
             data = os.read(self._pipe, count * _RECORD_BYTES)
         except BlockingIOError:
@@ -56,20 +47,6 @@ class SpareKeys:
             os.kill(pid, signal.SIGKILL)
             os.waitpid(pid, 0)
         os.close(self._pipe)
-
-
-def from_stock(count: int) -> contextlib.AbstractContextManager[None]:
-    """Let the block use up to `count` keys of the stock instead of new ones."""
-    return pki.spare_keys(key_stock.take(key_stock.of_user(), count))
-
-
-def restock(cluster_dir: layout.Layout) -> None:
-    """Have a running cluster's supervisor fill the stock. This does not wait, and a failure only costs time later."""
-    stock = key_stock.of_user()
-    if stock is None or key_stock.count(stock) >= key_stock.SIZE:
-        return
-    with contextlib.suppress(client.ControlError, OSError), client.Control(cluster_dir) as control:
-        control.call("RefillKeys", directory=str(stock))
 
 
 def _start(count: int, pipe: int) -> int:

@@ -2,12 +2,17 @@
 
 import contextlib
 import os
+import re
 from collections.abc import Iterator
 from pathlib import Path
 
 from kubette.machines.host import ownership
 
 _OF_OTHERS = 0o077
+# The files in which earlier releases kept secrets, by their directory.
+_RETIRED = {
+    "spare-keys": r"[0-9a-f]{32}-[0-9a-f]{32}\.key",
+}
 
 
 def directory(name: str) -> Path | None:
@@ -27,6 +32,18 @@ def make(path: Path) -> None:
         parent.mkdir(mode=0o700, exist_ok=True)
     if not os.path.lexists(path) or (not path.is_symlink() and path.stat().st_uid == os.geteuid()):
         ownership.claim(path)
+
+
+def remove_retired() -> None:
+    """Delete the secrets that earlier releases have cached, because CI systems save these directories."""
+    for name, pattern in _RETIRED.items():
+        path = directory(name)
+        with contextlib.suppress(OSError):
+            if path is None or not (path / ownership.MARK).is_file():
+                continue
+            for file in path.iterdir():
+                if re.fullmatch(pattern, file.name):
+                    file.unlink(missing_ok=True)
 
 
 @contextlib.contextmanager

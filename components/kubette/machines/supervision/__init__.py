@@ -14,10 +14,7 @@ read five seconds later. Single starts vary by a fifth. With all tricks, a start
 without `tls_groups`, on a host whose `openssl.cnf` prefers the slow P-384, and 6.00 s without `dataclass_cache`.
 Without `shared_heap`, but with a frozen heap, it took 509 MB. `fresh_randomness` saves nothing.
 
-A new cluster's RSA keys come from a stock in the user's cache directory (`key_stock.py`). A process claims a key by
-deleting its file. The file's name holds a checksum, and binds the key to this boot of the host and to this directory.
-So nothing is synced, and a backup or a disk image cannot give two clusters the same key. The supervisor refills the
-stock after each boot. Missing keys are generated in memory while `kubette up` imports the components
+A new cluster's RSA keys are generated in memory while `kubette up` imports the components
 (`cluster/provision/spare_keys.py`).
 
 OpenSSL notices a fork only by a changed process ID, and IDs repeat across PID namespaces. `fresh_randomness.py`

@@ -4,8 +4,8 @@ It lives in the host's network and mount namespaces and, for an ordinary user, i
 holds the switch's network namespace, the host's API socket and the machines' PID 1s as its children.
 
 Methods: `Status`, `StartMachine`, `StopMachine`, `RebootMachine`, `KillMachine`, `PauseMachine`, `ResumeMachine` (each
-`{"name", …}`), `ReloadGateway`, `ReloadMachines`, `RefillKeys {"directory"}`, `Shutdown {"timeout"}`. A method that
-changes a machine's power responds when the change is complete.
+`{"name", …}`), `ReloadGateway`, `ReloadMachines`, `Shutdown {"timeout"}`. A method that changes a machine's power
+responds when the change is complete.
 
 `KillMachine`, `PauseMachine` and `ResumeMachine` also take `together`, the names of more machines to change at the same
 moment. They change either all or none. The response is about `name`, and `WaitMachine` awaits each of the others.
@@ -32,7 +32,6 @@ from kubette.machines.packages import host_packages
 from kubette.machines.statuses import MachineStatus, SupervisorStatus
 from kubette.machines.supervision import (
     image_server,
-    key_stock,
     lab_server,
     machine,
     power,
@@ -107,7 +106,6 @@ class Supervisor:
         self._guards: dict[str, _guard_server.Guard] = {}  # Only the machines of root's clusters need one.
         self._cgroup: Path | None = None
         self._gateway = GatewayProcess(self._loop, self._observe_machines)
-        self._refill_pid = 0
         self._closing: list[Call] = []
         self._is_closing = False
         self._methods: dict[str, Callable[[Call, Params], None]] = {
@@ -121,7 +119,6 @@ class Supervisor:
             "ResumeMachine": self._resume_machine,
             "ReloadGateway": self._reload_gateway,
             "ReloadMachines": self._reload_machines,
-            "RefillKeys": self._refill_keys,
             "Shutdown": self._shutdown,
         }
 
@@ -167,9 +164,6 @@ class Supervisor:
         try:
             self._loop.run()
         finally:
-            if self._refill_pid:
-                os.kill(self._refill_pid, signal.SIGKILL)
-                os.waitpid(self._refill_pid, 0)
             for listener in listeners:
                 listener.close()
             for path in sockets:
@@ -330,15 +324,6 @@ class Supervisor:
         for each in cluster.machines:
             self._slots[each.name].machine = each
 
-    def _refill_keys(self, call: Call, params: Params) -> None:
-        """Generate keys for the user's next cluster. The response comes first, so that nobody waits for the fork."""
-        directory = Path(params.get("directory", ""))
-        if not directory.is_absolute():
-            raise ControlError("the directory of the keys must be an absolute path")
-        call.answer({})
-        with contextlib.suppress(OSError):
-            self._refill_pid = self._refill_pid or key_stock.start_refill(directory)
-
     def _shutdown(self, call: Call, params: Params) -> None:
         self._closing.append(call)
         self._close_down(float(params.get("timeout", power.DOWN_TIMEOUT_S)))
@@ -420,9 +405,6 @@ class Supervisor:
             self._ended(pid, os.waitstatus_to_exitcode(status))
 
     def _ended(self, pid: int, code: int) -> None:
-        if pid == self._refill_pid:
-            self._refill_pid = 0
-            return
         if pid == self._gateway.pid:
             self._gateway_ended(code)
             return
