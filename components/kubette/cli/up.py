@@ -57,6 +57,7 @@ class ShapeOptions(BaseOptions):
     offline: bool = option.boolean(False, _help("offline"))
     egress: str = _choice("egress")
     host_ports: tuple[int, ...] = option.custom((), spec.parse_host_ports, _help("host_ports"), "ints")
+    host_login: bool = option.boolean(False, _help("host_login"))
     mount: list[str] = option.array(_help("mounts") + " May be repeated.")
     port: list[str] = option.array(_help("ports") + " May be repeated.")
     listen_address: str = option.string(_DEFAULT.listen_address, _help("listen_address"))

@@ -91,6 +91,9 @@ class ClusterConfig:
     host_ports: Sequence[int] = setting(
         (), f"Ports of this computer's loopback that pods may reach, as {spec.HOST_NAME}."
     )
+    host_login: bool = setting(
+        False, "Let all pods pull images with this computer's registry logins, such as those of docker login."
+    )
     mounts: Sequence[str] = setting((), f"Host paths on every machine, as {attachments.MOUNT_SYNTAX}.")
     ports: Sequence[str] = setting((), f"Host ports that lead to the nodes, as {attachments.PORT_SYNTAX}.")
     listen_address: str = setting(attachments.LOOPBACK, "The host's address for node ports and load balancers.")
@@ -214,6 +217,7 @@ class Settings(TypedDict, total=False):
     offline: bool | None
     egress: Egress
     host_ports: Sequence[int]
+    host_login: bool
     mounts: Sequence[str]
     ports: Sequence[str]
     listen_address: str
@@ -339,11 +343,14 @@ def plan(config: ClusterConfig, taken: Sequence[ip_family.Network] = ()) -> spec
 
 def _with_changeable(cluster: spec.Cluster, settings: Mapping[str, Any]) -> spec.Cluster:
     """Apply the settings that can change at each start. Raises SpecError."""
+    if settings["host_login"] and cluster.has_containerd:
+        raise spec.SpecError("--host-login needs the embedded runtime, because containerd pulls on the machines")
     cluster = dataclasses.replace(
         cluster,
         offline=bool(settings["offline"]),
         way_out=settings["egress"],
         host_ports=tuple(settings["host_ports"]),
+        host_login=settings["host_login"],
         mounts=tuple(map(attachments.parse_mount, settings["mounts"])),
         ports=tuple(map(attachments.parse_port, settings["ports"])),
         listen_address=settings["listen_address"],
@@ -403,6 +410,7 @@ def stored_settings(cluster: spec.Cluster) -> dict[str, Any]:
         "offline": cluster.offline,
         "egress": cluster.egress,
         "host_ports": cluster.host_ports,
+        "host_login": cluster.host_login,
         "mounts": tuple(map(str, cluster.mounts)),
         "ports": tuple(map(str, cluster.ports)),
         "listen_address": cluster.listen_address,

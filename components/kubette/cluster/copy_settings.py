@@ -24,7 +24,7 @@ _FREE = (
 _NO_WAY_OUT = "it must reach nothing"
 _NO_PODS = "it runs no pods, and its nodes and networks are those of the original"
 _REASONS = {
-    **dict.fromkeys(("offline", "egress", "host_ports", "mounts"), _NO_WAY_OUT),
+    **dict.fromkeys(("offline", "egress", "host_ports", "host_login", "mounts"), _NO_WAY_OUT),
     **dict.fromkeys(("api_address", "listen_address", "ports"), "only you may reach it"),
     "context": "its context must not be mistaken for the original's",
     "upstream": "upstream's API server would call the original's webhooks",

@@ -23,6 +23,7 @@ def read(cluster_dir: layout.Layout) -> dict[str, Any]:
         "copiedFrom": list(cluster.copied_from),
         "offline": cluster.offline,
         "hostPorts": cluster.host_ports,
+        "hostLogin": cluster.host_login,
         "runtime": cluster.runtime,
         "upstream": cluster.upstream,
         "programs": report.programs(cluster_dir, cluster),

@@ -25,6 +25,7 @@ def network(cluster: spec.Cluster, status: Mapping[str, Any]) -> str:
         [
             f"Network: {outside}",
             *(f"{spec.HOST_NAME}:{port} is this computer's localhost:{port}" for port in cluster.host_ports),
+            *(["pods pull with this computer's registry logins"] if cluster.host_login else []),
         ]
     )
 

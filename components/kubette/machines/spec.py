@@ -187,6 +187,7 @@ class Cluster:
     offline: bool = True
     way_out: str = "auto"
     host_ports: tuple[int, ...] = ()
+    host_login: bool = False  # Pulls may use the user's registry logins.
     runtime: str = "embedded"
     hollow_nodes: int = 0
     pod_network: str = POD_NETWORK
@@ -466,6 +467,7 @@ class Cluster:
             "offline": self.offline,
             "wayOut": self.way_out,
             "hostPorts": list(self.host_ports),
+            "hostLogin": self.host_login,
             "runtime": self.runtime,
             "hollowNodes": self.hollow_nodes,
             "podNetwork": self.pod_network,
@@ -510,6 +512,7 @@ def from_json(data: dict[str, Any]) -> Cluster:
             offline=data.get("offline", True),  # A cluster that was created without egress stays offline by default.
             way_out=data.get("wayOut", "auto"),
             host_ports=tuple(data.get("hostPorts", ())),
+            host_login=data.get("hostLogin", False),
             hollow_nodes=data.get("hollowNodes", 0),
             pod_network=data.get("podNetwork", POD_NETWORK),
             runtime=data.get("runtime", "embedded"),

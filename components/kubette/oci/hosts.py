@@ -3,7 +3,7 @@ certificate files.
 """
 
 from collections.abc import Iterable
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
@@ -30,6 +30,10 @@ class Host:
     @property
     def name(self) -> str:
         return go_urls.parse_or_empty(self.url).netloc
+
+    def anonymous(self) -> "Host":
+        """Return the same host without what tells it who we are. Any header may hold a token."""
+        return replace(self, client="", headers={})
 
 
 def is_loopback(hostname: str) -> bool:
@@ -88,8 +92,9 @@ def _host(place: Path, address: str, settings: Any) -> Host:
     if not manifests.member(settings, "override_path", bool) and not path.endswith("/v2"):
         path += "/v2"
     clients = _listed(settings.get("client"))
+    name = parts.netloc.rpartition("@")[2]  # A password in the address is never sent, and errors would show it.
     return Host(
-        url=f"{parts.scheme}://{DOCKER_HUB if parts.netloc == reference.DEFAULT_DOMAIN else parts.netloc}{path}",
+        url=f"{parts.scheme}://{DOCKER_HUB if name == reference.DEFAULT_DOMAIN else name}{path}",
         capabilities=[str(one).lower() for one in manifests.member(settings, "capabilities", list)]
         or ["pull", "resolve"],
         authorities=_contents(place, settings.get("ca")),

@@ -24,7 +24,6 @@ class Outcome:
     image_id: str
     source: str  # in words, for the pull's event
     silent: bool = False  # The registry has timed out.
-    host_login: str = ""  # This registry has accepted the host's login, and refuses the image without it.
     failure: str = ""  # A real node would have failed with this error.
 
 
@@ -34,17 +33,22 @@ def repositories(
     known: Sequence[hosts.Host],
     given: Credentials,
     logins: Mapping[str, Credentials] | None = None,
+    has_host_login: bool = False,
 ) -> list[registry.Repository]:
-    """Return the repositories to try. The machine's and the pod's settings take precedence over the host's."""
-    places = known or _hosts_of_user(image) or [hosts.default(image.registry)]
+    """Return the repositories to try. The machine's and the pod's settings take precedence over the host's.
+
+    Without `has_host_login`, the host's settings supply only mirrors and CAs, and nothing that identifies the user.
+    """
+    places = known or [host if has_host_login else host.anonymous() for host in _hosts_of_user(image)]
 
     def login(host_name: str) -> Credentials:
-        return docker_config.lookup(f"{host_name}/{image.path}")
+        return docker_config.lookup(f"{host_name}/{image.path}") if has_host_login else Credentials()
 
     def credentials(host: hosts.Host) -> Credentials:
         return given or (logins or {}).get(host.name) or Credentials()
 
-    return [registry.Repository(way, host, image, functools.partial(credentials, host), login) for host in places]
+    places = places or [hosts.default(image.registry)]
+    return [registry.Repository(way, host, image, credentials(host), login) for host in places]
 
 
 def _hosts_of_user(image: Reference) -> list[hosts.Host]:
@@ -64,9 +68,9 @@ def _resolvers(image: Reference, places: Sequence[registry.Repository]) -> list[
 
 
 def is_denied(image: Reference, places: Sequence[registry.Repository]) -> bool:
-    """Return whether a node would be refused the image without the host's login. Some registries say "not found"."""
+    """Return whether the registry refuses the image. Some registries say "not found"."""
     try:
-        _first(_resolvers(image, places), lambda place: place.without_login().resolve(image.digest or image.tag))
+        _first(_resolvers(image, places), lambda place: place.resolve(image.digest or image.tag))
     except ImageError as error:
         return isinstance(error, Denied | NotFound)
     return False
@@ -90,15 +94,12 @@ def pull(kept: store.Store, image: Reference, places: Sequence[registry.Reposito
             raise ImageError(f"failed to copy: {error}") from error
         with kept.editing() as contents:
             contents.add(found, list(dict.fromkeys([image.key, by_digest])), [machine])
-            if answering.has_sent_credentials and by_digest not in contents.had_login:
+            if answering.has_identified and by_digest not in contents.had_login:
                 contents.had_login.append(by_digest)
-    # The login is tried first even for a public image, because it raises the registry's rate limit.
-    needs_login = answering.has_used_login and is_denied(image, resolvers[len(failed) :])
     waited_s = sum(place.waited_s for place in places)
     return Outcome(
         found.id,
         answering.host.name + (f", after waiting {waited_s:.0f}s for its 429 Too Many Requests" if waited_s else ""),
-        host_login=answering.host.name if needs_login else "",
     )
 
 

@@ -32,7 +32,7 @@ Response = http.client.HTTPResponse
 class Repository:
     """A client of one repository, which several threads may share.
 
-    `credentials` is called when the registry asks who we are. If it has none, `login` is called with the registry's
+    `credentials` are sent when the registry asks who we are. Without any, `login` is called with the registry's
     name, for the login of kubette's user. It is also called for another host that the registry has redirected to, if
     that host asks too: like containerd, we authenticate against each host by itself.
     """
@@ -42,13 +42,12 @@ class Repository:
         way: transport.Transport,
         host: hosts.Host,
         image: Reference,
-        credentials: Callable[[], Credentials],
+        credentials: Credentials = Credentials(),
         login: Callable[[str], Credentials] = lambda _: Credentials(),
     ) -> None:
         self.host = host
         self.waited_s = 0.0  # because of 429
-        self.has_sent_credentials = False
-        self.has_used_login = False
+        self._has_sent_credentials = False
         self._transport = way
         self._image = image
         self._credentials = credentials
@@ -62,9 +61,14 @@ class Repository:
         self._credentials_trouble = ""
         self._authorizing = threading.Lock()
 
-    def without_login(self) -> "Repository":
-        """Return a client that has only the credentials which a real node would have."""
-        return Repository(self._transport, self.host, self._image, self._credentials)
+    @property
+    def has_identified(self) -> bool:
+        """Whether the registry may have been told who we are."""
+        return self._has_sent_credentials or self.host != self.host.anonymous()
+
+    def anonymous(self) -> "Repository":
+        """Return a client without any credentials."""
+        return Repository(self._transport, self.host.anonymous(), self._image)
 
     def resolve(self, tag_or_digest: str) -> str:
         """Return a manifest's digest. Docker Hub does not count HEAD as a pull, but only GET says why it fails."""
@@ -183,16 +187,13 @@ class Repository:
         return self._login(host_name)
 
     def _authorize(self, origin: str, challenges: list[str]) -> str:
-        given = Credentials()
+        given = self._credentials if origin == _origin(self._base) else Credentials()
         try:
-            if origin == _origin(self._base):
-                given = self._credentials()
             known = given or self._login_for(origin)
         except ImageError as error:  # a broken helper is no reason to go without public images
             known = Credentials()
             self._credentials_trouble = f" ({error})"
-        self.has_sent_credentials |= bool(known)
-        self.has_used_login |= bool(known and not given)
+        self._has_sent_credentials |= bool(known)
         # A pod's refused credentials fail the pull, as on a real node. That node would not have the user's login.
         fetch_token = self._token if given else self._token_or_anonymous
         if known.registry_token:

@@ -22,6 +22,7 @@ _PARSERS: dict[str, Callable[[str], object]] = {
     "workers": int,
     "hollow_nodes": int,
     "offline": parse_bool,
+    "host_login": parse_bool,
     "host_ports": spec.parse_host_ports,
 }
 

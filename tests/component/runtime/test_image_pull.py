@@ -7,6 +7,7 @@ import gzip
 import json
 import os
 import random
+import re
 import select
 import socket
 import subprocess
@@ -81,6 +82,7 @@ class Home:
 
     def __init__(self, path: Path) -> None:
         self.path, self.store = path, store.Store(path / "store")
+        self.has_host_login = True
 
     def write(self, name: str, text: str) -> None:
         (self.path / name).parent.mkdir(parents=True, exist_ok=True)
@@ -93,9 +95,8 @@ class Home:
     def pull(self, name: str, given: Credentials = Credentials(), offline: bool = False, says: str = "hello") -> str:
         """Where it came from."""
         image = reference.parse(name)
-        outcome = pull.pull(
-            self.store, image, pull.repositories(image, transport.Transport(offline), [], given), "machine"
-        )
+        places = pull.repositories(image, transport.Transport(offline), [], given, has_host_login=self.has_host_login)
+        outcome = pull.pull(self.store, image, places, "machine")
         assert self.says(self.store.find(outcome.image_id)) == says
         return outcome.source
 
@@ -186,6 +187,37 @@ def test_a_broken_login_is_named_and_does_not_keep_public_images_away(home: Home
     assert home.pull(f"{TOKENS}/library/app") == TOKENS
 
 
+@pytest.mark.parametrize("address", [PRIVATE, TOKENS])
+def test_no_login_is_sent_and_no_helper_is_started_unless_the_cluster_was_given_them(
+    home: Home, address: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    config = json.dumps({"auths": {address: {"auth": registries.AUTH}}, "credsStore": "test"})
+    home.write("elsewhere/config.json", config)
+    monkeypatch.setenv("DOCKER_CONFIG", str(home.path / "elsewhere"))
+    home.write("docker-credential-test", f"#!/bin/sh\ntouch {home.path}/started\necho credentials not found\nexit 1")
+    home.has_host_login = False
+    assert "pull access denied" in home.refused(f"{address}/me/app")
+    assert not (home.path / "started").exists()
+    home.has_host_login = True
+    assert home.pull(f"{address}/me/app") == address
+    assert (home.path / "started").exists()
+
+
+def test_the_hosts_mirror_gets_its_headers_only_from_a_cluster_that_was_given_the_login(home: Home) -> None:
+    def mirror(request: Request) -> None:
+        request.reply(*(request.ask(PLAIN) if request.headers["X-Key"] == "sesame" else (403,)))
+
+    with registries.serving(mirror) as address:
+        settings = f'server = "http://me:sesame@{address}"\n[header]\nx-key = "sesame"\n'
+        home.write(".config/containerd/certs.d/_default/hosts.toml", settings)
+        home.has_host_login = False
+        error = home.refused("registry.test/me/app")
+        assert "403 Forbidden" in error
+        assert "sesame" not in error
+        home.has_host_login = True
+        assert home.pull("registry.test/me/app") == address
+
+
 def test_hosts_toml_gives_mirrors_authorities_and_client_certificates(
     home: Home, folder: Path, authority: pki.Authority
 ) -> None:
@@ -204,6 +236,9 @@ def test_hosts_toml_gives_mirrors_authorities_and_client_certificates(
             home.write(name, text)
             assert why in home.refused("registry.test/me/app")
         home.write(name, f'{hosts}ca = "{authority.cert}"\nclient = [["{issued.cert}", "{issued.key}"]]')
+        home.has_host_login = False
+        assert re.search("bad certificate|certificate required", home.refused("registry.test/me/app"))
+        home.has_host_login = True
         assert home.pull("registry.test/me/app") == mirror
     assert home.pull("registry.test/me/app") == "the image store, because registry.test cannot be reached"
 

@@ -12,6 +12,7 @@ from kubette.machines import spec
 OPENINGS = [
     {"offline": False},
     {"host_ports": [8080]},
+    {"host_login": True},
     {"workers": 2},
     {"control_planes": 3},
     {"style": "kubeadm"},

@@ -9,6 +9,7 @@ import pytest
 from kubette import ClusterConfig, ConfigError
 from kubette.cli import up
 from kubette.cluster import config, lifecycle
+from kubette.machines import spec
 
 
 @pytest.mark.parametrize(
@@ -23,6 +24,7 @@ from kubette.cluster import config, lifecycle
         ({"style": "magic"}, "must be one of kubeadm, systemd"),
         ({"host_ports": 80}, "must be a list"),
         ({"host_ports": [53]}, "port 53"),
+        ({"host_login": True, "runtime": "containerd"}, "needs the embedded runtime"),
         ({"api_port": 70000}, "must be between 0 and 65535"),
         ({"kubernetes_version": "latest"}, "must look like"),
         ({"machines_only": True, "hollow_nodes": 1}, "needs a control plane"),
@@ -42,6 +44,16 @@ def test_fields_keywords_and_flags_are_the_same_settings():
     assert typing.get_type_hints(config.Settings) == typing.get_type_hints(ClusterConfig)
     flags = {flag.dest for flag in up.flags().flags.values()}
     assert flags - config.FIELDS.keys() == {"retain", "config", "mount", "port"}
+
+
+def test_the_hosts_login_is_given_only_on_request_and_until_it_is_taken_back():
+    record = config.plan(ClusterConfig()).to_json()
+    del record["hostLogin"]  # as an earlier release has stored it
+    cluster = spec.from_json(record)
+    assert not lifecycle.resolve(cluster, {}).host_login
+    given = spec.from_json(lifecycle.resolve(cluster, {"host_login": True}).to_json())
+    assert lifecycle.resolve(given, {}).host_login
+    assert not lifecycle.resolve(given, {"host_login": False}).host_login
 
 
 def test_a_start_changes_only_what_it_names_and_refuses_a_new_shape(monkeypatch):

@@ -39,8 +39,9 @@ def start(cluster_dir: layout.Layout, config: ClusterConfig, states: prepared.St
     wanted = lifecycle.resolve(cluster_config.plan(config), config.to_dict())
     hollow = hollow_nodes.read(cluster_dir, wanted, config.hollow_config)
     # What a cluster may reach is decided at each start, so one state serves all network settings.
-    sealed = dataclasses.replace(config, offline=True, egress="auto", host_ports=())
+    sealed = dataclasses.replace(config, offline=True, egress="auto", host_ports=(), host_login=False)
     changes = {"api_port": ANY_PORT, "offline": wanted.offline, "host_ports": wanted.host_ports}
+    changes["host_login"] = wanted.host_login
     if not wanted.offline:
         changes["egress"] = wanted.egress
     # The programs' checksums are part of the shape, so a new build gets a new state.

@@ -1,6 +1,7 @@
 """Serves the machines' requests for images (`oci/store_protocol.py`), each in its own child of the supervisor.
 
-So a pull has the host's network, proxies and logins, which no machine sees, and its memory is freed afterwards.
+So a pull has the host's network and proxies, and its memory is freed afterwards. It has the user's logins only if the
+cluster was given them, and no machine sees them even then.
 """
 
 import contextlib
@@ -24,6 +25,11 @@ from kubette.stdx.ip_family import IPV4, Family
 
 REQUEST_BYTES_MAX = 4 << 20
 SWEEP_WAIT_S = 1.0  # A kubelet checks the disk after each removal, but a sweep may have to wait for a long pull.
+_CERTIFICATE_ALERTS = ("bad certificate", "certificate required")
+_LOGIN_ADVICE = (
+    "a private image needs a pull secret; to let all pods use this computer's logins instead, stop the cluster and "
+    "start it with kubette up --host-login"
+)
 
 
 def answer(connection: socket.socket, cluster_dir: layout.Layout, cluster: spec.Cluster) -> None:
@@ -121,7 +127,17 @@ def _pull(kept: store.Store, request: dict[str, Any], pid: int, cluster: spec.Cl
     if request["silence"]:
         with contextlib.suppress(errors.Unreachable):  # Without a copy the registry is asked again.
             return pull.stored_copy(kept, image, request["machine"], errors.Unreachable(request["silence"]))
-    return pull.pull(kept, image, _repositories(image, request, pid, cluster), request["machine"])
+    try:
+        return pull.pull(kept, image, _repositories(image, request, pid, cluster), request["machine"])
+    except errors.ImageError as error:
+        if cluster.host_login or Credentials(**request["credentials"]) or not _may_need_login(error):
+            raise
+        raise type(error)(f"{error} ({_LOGIN_ADVICE})") from error
+
+
+def _may_need_login(error: errors.ImageError) -> bool:
+    """Return whether a registry has refused the pull, or has ended the handshake for lack of a client certificate."""
+    return isinstance(error, errors.Denied) or any(alert in str(error) for alert in _CERTIFICATE_ALERTS)
 
 
 def _repositories(
@@ -133,9 +149,8 @@ def _repositories(
     way = transport.Transport(
         cluster.offline, request["patience_s"], inner, node_socket, request.get("authorities", ())
     )
-    return pull.repositories(
-        image, way, [hosts.Host(**host) for host in request["hosts"]], Credentials(**request["credentials"]), logins
-    )
+    known = [hosts.Host(**host) for host in request["hosts"]]
+    return pull.repositories(image, way, known, Credentials(**request["credentials"]), logins, cluster.host_login)
 
 
 def _inner(cluster: spec.Cluster, pid: int, names: dict[str, str], name: str) -> tuple[socket.socket, str] | None:

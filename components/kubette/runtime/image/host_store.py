@@ -106,12 +106,11 @@ class HostStore:
             raise
         if answer["silent"]:
             self._silent_until[image.registry] = self._clock.monotonic() + SILENCE_S
-        told = {services.HOST_LOGIN: answer.get("host_login"), services.PULL_FAILURE: answer.get("failure")}
-        self._last_pulls[answer["image_id"]] = {key: value for key, value in told.items() if value}
+        self._last_pulls[answer["image_id"]] = {services.PULL_FAILURE: answer["failure"]} if answer["failure"] else {}
         return answer["image_id"], answer["source"]
 
     async def is_denied(self, image: Reference, credentials: Credentials) -> bool:
-        """Return whether the registry refuses the image to this machine, without the host's login."""
+        """Return whether the registry refuses the image to this machine with these credentials."""
         answer = await self._ask(method="check", **self._access(image, credentials), patience_s=PATIENCE_S)
         return bool(answer["denied"])
 

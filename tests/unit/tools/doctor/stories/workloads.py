@@ -46,7 +46,7 @@ def warned(kind: str, count: int = 3, ago_s: float = 5) -> Break:
 
 
 def caveat() -> Break:
-    event = obj("e", "shop", involvedObject={"kind": "Pod", "name": "a"}, reason="HostLoginUsed", message="Text.")
+    event = obj("e", "shop", involvedObject={"kind": "Pod", "name": "a"}, reason="ImageNotPulled", message="Text.")
     event["metadata"]["labels"] = {"kubette.dev/caveat": "true"}
     return listed("events", event)
 
@@ -72,7 +72,7 @@ STORIES: list[tuple[str, Break, str]] = [
     ("pods-refused", refused("daemonsets", desiredNumberScheduled=2), "daemonset/a"),
     ("autoscaler-failing", autoscaler("FailedGetResourceMetric", "missing request for cpu"), "missing request for cpu"),
     ("warning-repeats", warned("Certificate", count=30, ago_s=200), "kubectl describe certificate/a -n shop"),
-    ("caveat", caveat(), "HostLoginUsed: Text."),
+    ("caveat", caveat(), "ImageNotPulled: Text."),
     ("rollout-paused", spec("deployments", "coredns", paused=True), "do not follow its template"),
     ("budgets-overlap", both(budget("a"), budget("b")), "poddisruptionbudget/a, b"),
     ("budget-blocks-drain", both(budget("a"), spec("nodes", "node01", unschedulable=True)), "web-1 stays on its"),
