@@ -25,6 +25,7 @@ from kubette.kubelet.containers.object_cache import ObjectCache
 from kubette.kubelet.containers.pod_groups import PodGroups
 from kubette.kubelet.containers.pod_runner import PodRunner
 from kubette.kubelet.containers.runtime_classes import RuntimeClasses
+from kubette.kubelet.credential_providers import node_logins
 from kubette.kubelet.cri.cri_client import CriClient
 from kubette.kubelet.cri.pleg import Pleg
 from kubette.kubelet.csi.support import CsiSupport
@@ -254,6 +255,7 @@ class _Kubelet:
             TokenBucket(self.settings.pulls_per_s, self.settings.pulls_burst, SYSTEM_CLOCK.monotonic()),
             lambda pod, name: self.objects.of_pod(pod, "secrets", name),
             provided,
+            node_logins.search_path(self.settings.root_dir),
         )
 
     def _agent(self, images: ImageManager, facts: NodeFacts, measures: Measures) -> Agent:

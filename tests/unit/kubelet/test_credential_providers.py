@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from kubette.component_base.configuration.versioned_config import ConfigError
-from kubette.kubelet.credential_providers import configuration, plugin
+from kubette.kubelet.credential_providers import configuration, node_logins, plugin
 
 API_VERSION = "credentialprovider.kubelet.k8s.io/v1"
 GOOD = f"""\
@@ -109,3 +109,15 @@ def test_each_rule_of_a_provider_is_checked(tmp_path):
     assert provider.token == configuration.TokenAttributes("a", False, True, [], ["a"])
     with pytest.raises(ConfigError, match="feature gate is disabled"):
         configuration.load(f"{tmp_path}/providers.yaml", str(tmp_path), 34, allows_tokens=False)
+
+
+def test_a_node_has_the_logins_of_its_first_readable_config_json(tmp_path):
+    def auths(user):
+        return json.dumps({"auths": {"one.test": {"username": user}, "two.test": {"username": "other"}}})
+
+    for name, text in {"damaged": "{", "first": auths("first"), "second": auths("second")}.items():
+        (tmp_path / name).mkdir()
+        (tmp_path / name / "config.json").write_text(text)
+    directories = [tmp_path / name for name in ("missing", "damaged", "first", "second")]
+    assert [login.username for login in node_logins.lookup(directories, "one.test/app")] == ["first"]
+    assert node_logins.lookup(directories, "three.test/app") == []

@@ -3,8 +3,9 @@
 import asyncio
 import base64
 import json
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import asdict, dataclass
+from pathlib import Path
 
 from kubette.api.caveats import Reason
 from kubette.apimachinery import k8s
@@ -12,6 +13,7 @@ from kubette.component_base import logs
 from kubette.cri import api_pb2, services
 from kubette.kubelet.containers import event_texts
 from kubette.kubelet.containers.backoff import KeyedBackoff
+from kubette.kubelet.credential_providers import node_logins
 from kubette.kubelet.cri.cri_client import CriClient, CriError
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.recorder import NORMAL, WARNING, EventRecorder
@@ -45,6 +47,7 @@ class ImageManager:
     """Makes sure that the image of a container is present.
 
     `secret` returns a pull secret of a namespace, or None. `provided` asks the image credential providers.
+    `login_directories` are searched for the node's config.json.
     """
 
     def __init__(
@@ -57,7 +60,9 @@ class ImageManager:
         limit: TokenBucket,
         secret: Callable[[k8s.Pod, str], Awaitable[k8s.ConfigMap | k8s.Secret | None]],
         provided: ProvidedCredentials | None = None,
+        login_directories: Sequence[Path] = (),
     ) -> None:
+        self._login_directories = login_directories
         self._provided = provided
         self._cri = cri
         self._recorder = recorder
@@ -169,16 +174,18 @@ class ImageManager:
         """Return the credentials that fit the repository, and the names of the pull secrets that are missing."""
         fitting: list[api_pb2.AuthConfig | None] = []
         missing = []
+        repository = reference.parse(image).repository
         for entry in pod["spec"].get("imagePullSecrets") or []:
             secret = await self._secret(pod, entry["name"])
             if secret is None:
                 missing.append(entry["name"])
                 log.warning("Image pull secret was not found", pod=pod_spec.key(pod), secrets=f"[{entry['name']}]")
                 continue
-            fitting.extend(credentials_of(secret, reference.parse(image).repository))
+            fitting.extend(credentials_of(secret, repository))
+        of_node = node_logins.lookup(self._login_directories, repository)
         if self._provided is not None:
-            provided = await self._provided(pod, reference.parse(image).repository)
-            fitting += [api_pb2.AuthConfig(**asdict(one)) for one in provided]
+            of_node += await self._provided(pod, repository)
+        fitting += [api_pb2.AuthConfig(**asdict(one)) for one in of_node]
         return fitting, missing
 
     async def _pull_with_secrets(self, pod: k8s.Pod, image: str, sandbox: api_pb2.PodSandboxConfig) -> str:

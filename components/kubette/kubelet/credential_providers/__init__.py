@@ -1,1 +1,1 @@
-"""Image credential providers: programs that the kubelet runs to get the credentials for a registry."""
+"""A node's own credentials for registries: those in its config.json, and those of the programs that it runs."""
