@@ -79,14 +79,14 @@ def mismatch(found: str, expected: str) -> ImageError:
 def document(content: bytes) -> Any:
     try:
         return json.loads(content)
-    except (ValueError, RecursionError) as error:
-        raise ImageError(f"failed to unmarshal {content[:40]!r}: {error}") from error
+    except (ValueError, RecursionError) as error:  # It is not quoted, because it may be from any port of the host.
+        raise ImageError(f"failed to unmarshal: {error}") from error
 
 
 def member(parent: object, name: str, kind: type) -> Any:
     """Return a member of a JSON object and check its type. An absent or null member gives the type's empty value."""
     if not isinstance(parent, dict):
-        raise ImageError(f"failed to unmarshal: expected an object with {name}, found {parent!r:.40}")
+        raise ImageError(f"failed to unmarshal: expected an object with {name}")
     value = parent.get(name)
     if value is not None and not isinstance(value, kind):
         raise ImageError(f"failed to unmarshal: {name} cannot be {value!r:.40}")

@@ -26,7 +26,7 @@ _PASSING = (408, 500, 502, 503, 504)
 _PARAMETER = re.compile(r'(\w+)=(?:"([^"]*)"|([^\s,]*))')
 _DENIED = "pull access denied, repository does not exist or may require authorization"
 
-Response = http.client.HTTPResponse
+Response = http_client.Response
 
 
 class Repository:
@@ -116,8 +116,7 @@ class Repository:
                 response.close()
                 with self._authorizing:
                     if self._authorizations.get(origin) == sent.get(origin):
-                        challenges = response.headers.get_all("WWW-Authenticate") or []
-                        self._authorizations[origin] = self._authorize(origin, challenges)
+                        self._authorizations[origin] = self._authorize(origin, response)
                 authorized.add(origin)
                 continue
             if response.status != 429 and response.status not in _PASSING:
@@ -159,19 +158,21 @@ class Repository:
         headers: dict[str, str],
         private: dict[str, dict[str, str]],
         body: bytes | None = None,
+        referrer: Response | None = None,
     ) -> tuple[Response, str]:
         """Return the response behind redirects, and its origin.
 
-        `private` has the headers for each origin. Only the first origin sees `body`.
+        `private` has the headers for each origin. Only the first origin sees `body`. `referrer` has named `url`.
         """
         first = _origin(url)
         for _ in range(REDIRECTS_MAX):
             origin = _origin(url)
             sent = {"User-Agent": f"kubette/{package.VERSION}", **headers, **private.get(origin, {})}
-            response = self._transport.send(self.host, method, url, sent, body if origin == first else None)
+            response = self._transport.send(self.host, method, url, sent, body if origin == first else None, referrer)
             if response.status not in _REDIRECTS or "Location" not in response.headers:
                 return response, origin
             response.close()
+            referrer = response
             try:
                 url = urllib.parse.urljoin(url, response.headers["Location"])
             except ValueError as error:
@@ -186,7 +187,7 @@ class Repository:
             return Credentials()  # A redirect must not make us send a password in plain text.
         return self._login(host_name)
 
-    def _authorize(self, origin: str, challenges: list[str]) -> str:
+    def _authorize(self, origin: str, refusal: Response) -> str:
         given = self._credentials if origin == _origin(self._base) else Credentials()
         try:
             known = given or self._login_for(origin)
@@ -198,26 +199,26 @@ class Repository:
         fetch_token = self._token if given else self._token_or_anonymous
         if known.registry_token:
             return f"Bearer {known.registry_token}"
-        for challenge in challenges:
+        for challenge in refusal.headers.get_all("WWW-Authenticate") or ():
             if challenge.lower().startswith("bearer "):
                 parameters = {name.lower(): quoted or bare for name, quoted, bare in _PARAMETER.findall(challenge)}
-                return f"Bearer {fetch_token(parameters, known)}"
+                return f"Bearer {fetch_token(parameters, known, refusal)}"
         if not known.username:
             raise Denied(f"{_DENIED}: authorization failed: no basic auth credentials{self._credentials_trouble}")
         return http_client.basic(known.username, known.password)
 
-    def _token_or_anonymous(self, challenge: dict[str, str], known: Credentials) -> str:
+    def _token_or_anonymous(self, challenge: dict[str, str], known: Credentials, refusal: Response) -> str:
         """Fetch a token. If the credentials are refused, as those of an expired login are, try anonymously."""
         try:
-            return self._token(challenge, known)
+            return self._token(challenge, known, refusal)
         except Denied as error:
             if known:
                 self._credentials_trouble = f" ({error})"
                 with contextlib.suppress(Denied):
-                    return self._token(challenge, Credentials())
+                    return self._token(challenge, Credentials(), refusal)
             raise
 
-    def _token(self, challenge: dict[str, str], known: Credentials) -> str:
+    def _token(self, challenge: dict[str, str], known: Credentials, refusal: Response) -> str:
         realm = challenge.get("realm", "")
         doing = f"failed to authorize: failed to fetch {'oauth' if known else 'anonymous'} token"
         scopes = challenge.get("scope", "").split() or [f"repository:{self._image.path}:pull"]
@@ -231,7 +232,7 @@ class Repository:
                 ]
                 method = "POST"
                 headers = {"Content-Type": "application/x-www-form-urlencoded"}
-                response, _ = self._follow(method, realm, headers, {}, urllib.parse.urlencode(form).encode())
+                response, _ = self._follow(method, realm, headers, {}, urllib.parse.urlencode(form).encode(), refusal)
             else:
                 method = "GET"
                 headers = {"Authorization": http_client.basic(known.username, known.password)} if known else {}
@@ -240,6 +241,7 @@ class Repository:
                     f"{realm}{'&' if '?' in realm else '?'}{urllib.parse.urlencode(form)}",
                     {},
                     {_origin(realm): headers},
+                    referrer=refusal,
                 )
             with response:
                 if response.status != 200:

@@ -1,16 +1,24 @@
-"""Dials registries and download sites: within a deadline even if a name server is silent, and never when offline."""
+"""Dials registries and download sites: within a deadline even if a name server is silent, and never when offline.
+
+Pods cannot reach the host's loopback or its link-local addresses, which are *local*. A pull can, for the sake of a
+registry on `localhost`. But a pod's author may run a registry, which can name any URL in a redirect or as its token
+service, and which is then sent the token that it finds there. So only a local server of the host can refer to another.
+"""
 
 import contextlib
 import errno
 import functools
 import http.client
+import ipaddress
 import queue
 import socket
 import ssl
 import threading
 import time
 import urllib.parse
-from collections.abc import Callable, Sequence
+import weakref
+from collections.abc import Callable, Collection, Sequence
+from typing import NamedTuple
 
 from kubette.component_base.http import http_client
 from kubette.oci import errors, hosts, network
@@ -38,12 +46,23 @@ class _SilentResolver(_Nowhere, Silent):
     """The name server did not answer in time."""
 
 
+class _Forbidden(ImageError):
+    """A server has referred to a local address, and has no right to."""
+
+
+class _Connection(NamedTuple):
+    sock: socket.socket
+    proxy: urllib.parse.SplitResult | None = None
+    is_local: bool = False
+
+
 class Transport:
     """Sends requests to registries. `patience_s` is for each connection, with its name lookup.
 
     For a name that only the cluster knows, `inner` returns a socket of the cluster's network and the address there.
     `node_socket` returns such a socket too. It is for a port of `localhost` on which the host has no server.
     `node_authorities` are the CAs of the machine's own store, as PEM texts.
+    `cluster_ports` are the ports of the host that lead into the cluster.
     """
 
     def __init__(
@@ -53,7 +72,11 @@ class Transport:
         inner: Callable[[str], tuple[socket.socket, str] | None] = lambda _: None,
         node_socket: Callable[[], socket.socket] | None = None,
         node_authorities: Sequence[str] = (),
+        cluster_ports: Collection[int] = (),
     ) -> None:
+        self._cluster_ports = cluster_ports
+        # By response, because a name may resolve to another address each time.
+        self._local_servers = weakref.WeakKeyDictionary[http_client.Response, tuple[str, int]]()
         self._node_authorities = tuple(node_authorities)
         self._offline = offline
         self._patience_s = patience_s
@@ -61,12 +84,21 @@ class Transport:
         self._node_socket = node_socket
 
     def send(
-        self, host: hosts.Host, method: str, url: str, headers: dict[str, str], body: bytes | None = None
+        self,
+        host: hosts.Host,
+        method: str,
+        url: str,
+        headers: dict[str, str],
+        body: bytes | None = None,
+        referrer: http_client.Response | None = None,
     ) -> http_client.Response:
-        """Return a request's response, whatever its status. Closing it closes the connection. Raises ImageError."""
+        """Return a request's response, whatever its status. Closing it closes the connection. Raises ImageError.
+
+        `referrer` is the response that has named the URL.
+        """
         doing = f'failed to do request: {method.title()} "{url.partition("?")[0]}"'  # a query may hold a signature
         try:
-            return self._send(host, method, go_urls.parse(url), headers, body)
+            return self._send(host, method, go_urls.parse(url), headers, body, referrer)
         except ImageError as error:
             raise error.within(doing) from error
         except ssl.SSLCertVerificationError as error:
@@ -79,13 +111,22 @@ class Transport:
             ):
                 raise NoTls(f"{doing}: http: server gave HTTP response to HTTPS client") from error
             raise TlsFailed(f"{doing}: tls: {system_errors.of_transfer(error)}") from error
-        except (OSError, ValueError, http.client.HTTPException) as error:
+        except (OSError, ValueError, http.client.InvalidURL) as error:
             raise ImageError(f"{doing}: {system_errors.of_transfer(error)}") from error
+        except http.client.HTTPException as error:  # Its text would show a pod's author what some server has said.
+            raise ImageError(f"{doing}: malformed HTTP response") from error
 
     def _send(
-        self, host: hosts.Host, method: str, url: urllib.parse.SplitResult, headers: dict[str, str], body: bytes | None
+        self,
+        host: hosts.Host,
+        method: str,
+        url: urllib.parse.SplitResult,
+        headers: dict[str, str],
+        body: bytes | None,
+        referrer: http_client.Response | None,
     ) -> http_client.Response:
-        sock, proxy = self._connect(url)
+        server = http_client.address_of(url)
+        sock, proxy, is_local = self._connect(url, self._may_be_local(server, referrer))
         sock.settimeout(self._patience_s)
         tls = None
         if url.scheme == "https":
@@ -93,42 +134,58 @@ class Transport:
             skip_verify = host.skip_verify and (not host.plain_too or hosts.is_loopback(url.hostname or ""))
             tls = _context(host.authorities, host.client, skip_verify, system_trust.source(), self._node_authorities)
         try:
-            return http_client.send_on(sock, proxy, method, url, headers, body, tls, READ_TIMEOUT_S)
+            response = http_client.send_on(sock, proxy, method, url, headers, body, tls, READ_TIMEOUT_S)
         except http_client.ProxyError as error:
             if not error.status:
                 raise Silent(str(error)) from error
             # With a status below 500 the proxy refuses. Otherwise it could not reach the registry either.
             kind = errors.Denied if error.status < 500 else Unreachable
             raise kind(str(error)) from error
+        if is_local:
+            self._local_servers[response] = server
+        return response
 
-    def _connect(self, url: urllib.parse.SplitResult) -> tuple[socket.socket, urllib.parse.SplitResult | None]:
+    def _may_be_local(self, server: tuple[str, int], referrer: http_client.Response | None) -> bool:
+        if referrer is None:
+            return True
+        if referrer not in self._local_servers:
+            return False
+        name, port = self._local_servers[referrer]
+        return (name, port) == server or port not in self._cluster_ports
+
+    def _connect(self, url: urllib.parse.SplitResult, may_be_local: bool) -> _Connection:
         name, port = http_client.address_of(url)
-        proxy = None
-        inner = self._inner(name)
-        if inner is not None:
-            sock = _connected(inner[0], (inner[1], port), self._patience_s)
-        elif hosts.is_loopback(name):
-            sock = self._dial_loopback("localhost" if name.endswith(".localhost") else name, port)
-        elif self._offline:
+        if inner := self._inner(name):
+            return _Connection(_connected(inner[0], (inner[1], port), self._patience_s))
+        if hosts.is_loopback(name):
+            return self._dial_loopback("localhost" if name.endswith(".localhost") else name, port, may_be_local)
+        if self._offline:
             raise errors.Offline(network.OFFLINE)
-        elif (proxy := http_client.proxy_for(url)) is not None:
+        if (proxy := http_client.proxy_for(url)) is not None:
             try:
-                sock = _dial(*http_client.address_of(proxy), self._patience_s)
+                return _Connection(_dial(*http_client.address_of(proxy), self._patience_s), proxy)
             except ImageError as error:
                 raise error.within("proxyconnect tcp") from error
-        else:
-            sock = _dial_outside(name, port, self._patience_s)
-        return sock, proxy
+        sock = _dial_outside(name, port, self._patience_s, may_be_local)
+        return _Connection(sock, is_local=is_local_address(sock.getpeername()[0]))
 
-    def _dial_loopback(self, name: str, port: int) -> socket.socket:
+    def _dial_loopback(self, name: str, port: int, may_be_local: bool) -> _Connection:
+        """Dial the host's loopback, or else the machine's, as a real node would."""
         try:
-            return _dial(name, port, self._patience_s)
-        except Unreachable as error:
+            return _Connection(_dial(name, port, self._patience_s, may_be_local), is_local=True)
+        except (Unreachable, _Forbidden) as error:
             is_ipv6 = ":" in name
             if self._node_socket is None or is_ipv6 or isinstance(error, Silent):
                 raise
         address = "127.0.0.1" if name == "localhost" else name
-        return _connected(self._node_socket(), (address, port), self._patience_s)
+        return _Connection(_connected(self._node_socket(), (address, port), self._patience_s))
+
+
+def is_local_address(text: str) -> bool:
+    """Return whether an IP address is of the loopback or link-local. Linux takes 0.0.0.0 for the loopback."""
+    address = ipaddress.ip_address(text)
+    address = getattr(address, "ipv4_mapped", None) or address
+    return address.is_loopback or address.is_link_local or address.is_unspecified
 
 
 @functools.cache
@@ -190,10 +247,14 @@ def _lookup(name: str, port: int, timeout_s: float) -> list[tuple[socket.Address
     return sorted(found, key=lambda one: [other for other in found if other[0] == one[0]].index(one))
 
 
-def _dial(name: str, port: int, timeout_s: float) -> socket.socket:
+def _dial(name: str, port: int, timeout_s: float, may_be_local: bool = True) -> socket.socket:
     """Connect to the first of a hostname's addresses that responds."""
     deadline = time.monotonic() + timeout_s
     waiting = _lookup(name, port, timeout_s)
+    if not may_be_local and any(is_local_address(str(address[0])) for _, address in waiting):
+        raise _Forbidden(
+            f"dial tcp {ip_family.host_port(name, port)}: only a registry on this computer may refer to that address"
+        )
     outcomes: queue.SimpleQueue[socket.socket | ImageError] = queue.SimpleQueue()
 
     def attempt(family: socket.AddressFamily, address: tuple[object, ...]) -> None:
@@ -218,10 +279,10 @@ def _dial(name: str, port: int, timeout_s: float) -> socket.socket:
     raise min(reversed(failures), key=lambda failure: (not isinstance(failure, Silent), isinstance(failure, _Nowhere)))
 
 
-def _dial_outside(name: str, port: int, timeout_s: float) -> socket.socket:
+def _dial_outside(name: str, port: int, timeout_s: float, may_be_local: bool) -> socket.socket:
     """Dial a host. Check for an internet route only after a failure, because a local registry needs none."""
     try:
-        return _dial(name, port, timeout_s)
+        return _dial(name, port, timeout_s, may_be_local)
     except _Nowhere as error:
         if network.why_stand_ins(offline=False):
             raise errors.NoRoute(str(error)) from error

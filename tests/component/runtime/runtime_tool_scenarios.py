@@ -38,7 +38,7 @@ cluster = layout.Layout(pathlib.Path("/var/lib/kubette/cluster"))
 pathlib.Path(sys.argv[1]).symlink_to(cluster.image_store)
 listener = socket.socket(fileno=0)
 while True:
-    image_server.answer(listener.accept()[0], cluster, None)
+    image_server.answer(listener.accept()[0], cluster, None, {})
 """
 _PLUGIN = """#!/bin/sh
 echo "$CNI_COMMAND ${0##*/} $(cat)" >>/run/cni-calls

@@ -22,7 +22,7 @@ from harness.clusters.cluster import KUBETTE
 from harness.images import registries
 from harness.images.oci_images import Layout, digest, file, layer, skopeo
 from harness.images.registries import Request
-from harness.session import isolation
+from harness.session import isolation, judges
 from harness.tls import pki
 from kubette.component_base import version
 from kubette.component_base.crypto import tls
@@ -35,6 +35,7 @@ from kubette.stdx import system_trust
 pytestmark = [pytest.mark.root, pytest.mark.slow, pytest.mark.needs("docker-registry", "skopeo")]
 
 PLAIN, PRIVATE, TOKENS = "127.0.0.1:5001", "127.0.0.1:5002", "127.0.0.1:5003"
+REMOTE = "192.0.2.200"  # It plays another computer.
 BIG, SMALL = layer(file("big", random.Random(0).randbytes(1 << 20))), layer(file("says", "hello"))
 BIG_BLOB, SMALL_BLOB = (digest(gzip.compress(one, 0, mtime=0)) for one in (BIG, SMALL))
 ME = Credentials(registries.USER, registries.PASSWORD)
@@ -50,14 +51,21 @@ def authority(folder: Path) -> pki.Authority:
     return pki.Authority(folder, "own")
 
 
+@contextlib.contextmanager
+def sealed_network() -> Iterator[None]:
+    with isolation.sealed():
+        subprocess.run([judges.find("ip"), "address", "add", f"{REMOTE}/32", "dev", "lo"], check=True)
+        yield
+
+
 @pytest.fixture(scope="module", autouse=True)
 def app(folder: Path, authority: pki.Authority) -> Iterator[str]:
     """skopeo's name of the image that the registries have as library/app and me/app."""
     images = Layout(folder / "layout")
     tls = registries.with_tls(authority.issue("registry", addresses=["127.0.0.1"], names=["registry.test"]))
     with (
-        isolation.sealed(),
-        registries.with_tokens(authority) as tokens,
+        sealed_network(),
+        registries.with_tokens(authority, REMOTE) as tokens,
         registries.registry(folder, PLAIN),
         registries.registry(folder, PRIVATE, tls, registries.with_password(folder)),
         registries.registry(folder, TOKENS, tls, tokens),
@@ -290,6 +298,56 @@ def test_the_target_of_a_redirect_is_authenticated_against_with_its_own_login_on
         shown.clear()
         assert home.pull(f"{address}/me/app", other) == address
     assert shown == {None, http_client.basic("other", "secret")}
+
+
+@pytest.mark.parametrize("alias", ["127.0.0.1", "localhost", "any.localhost", "0.0.0.0", "127.1", "[::ffff:127.0.0.1]"])
+@pytest.mark.parametrize("is_redirect", [True, False])
+@pytest.mark.parametrize("place", ["another computer", "a node port", "the host"])
+def test_only_a_registry_of_the_host_can_send_a_pull_to_the_hosts_loopback(
+    home: Home, place: str, is_redirect: bool, alias: str
+) -> None:
+    asked = []
+
+    def service(request: Request) -> None:
+        asked.append(request.path)
+        request.reply(404)
+
+    def registry(request: Request) -> None:
+        url = f"http://{alias}:{target.partition(':')[2]}/private"
+        if is_redirect:
+            request.reply(307, headers={"Location": url})
+        else:
+            request.reply(401, headers={"WWW-Authenticate": f'Bearer realm="{url}"'})
+
+    with (
+        registries.serving(service) as target,
+        registries.serving(registry, REMOTE if place == "another computer" else "127.0.0.1") as address,
+    ):
+        image = reference.parse(f"{address}/app")
+        way = transport.Transport(cluster_ports=[int(address.partition(":")[2])] if place == "a node port" else [])
+        places = pull.repositories(image, way, [hosts.Host(f"http://{address}/v2")], Credentials())
+        with pytest.raises(errors.ImageError, match="404|not found" if place == "the host" else "may refer"):
+            pull.pull(home.store, image, places, "machine")
+    assert bool(asked) == (place == "the host")
+
+
+def test_link_local_addresses_count_as_the_hosts_own() -> None:
+    assert all(map(transport.is_local_address, ["169.254.7.7", "::ffff:169.254.7.7", "fe80::7%lo", "::"]))
+    assert not any(map(transport.is_local_address, ["10.0.0.7", "fd00::7"]))
+
+
+@pytest.mark.parametrize("page", [b"sesame is the password", b'["sesame"]', None])
+def test_an_error_does_not_quote_a_server_that_is_no_registry(home: Home, page: bytes | None) -> None:
+    def service(request: Request) -> None:
+        if page:
+            request.reply(200, page)
+        else:
+            request.wfile.write(b"+OK sesame\r\n")
+
+    with registries.serving(service) as address:
+        error = home.refused(f"{address}/app")
+    assert ("failed to unmarshal" if page else "malformed HTTP response") in error
+    assert "sesame" not in error
 
 
 def test_the_systems_bundle_is_trusted_where_python_knows_none(

@@ -96,7 +96,9 @@ def world() -> Iterator[World]:
         tls = registries.with_tls(made.authority.issue("registries", names=["registry-1.docker.io", "ghcr.io"]))
         stack.enter_context(registries.registry(folder, "127.0.0.1:5001"))
         stack.enter_context(
-            registries.registry(folder, f"{HUB}:443", tls, stack.enter_context(registries.with_tokens(made.authority)))
+            registries.registry(
+                folder, f"{HUB}:443", tls, stack.enter_context(registries.with_tokens(made.authority, HUB))
+            )
         )
         stack.enter_context(registries.registry(folder, f"{GHCR}:443", tls, registries.with_password(folder)))
         for image in ("nginx:1.27", "postgres:16", "redis:7", "layered:1", "odd:1"):

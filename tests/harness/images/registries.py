@@ -104,19 +104,19 @@ class Request(http.server.BaseHTTPRequestHandler):
 
 
 @contextlib.contextmanager
-def serving(answer: Callable[[Request], None]) -> Iterator[str]:
-    """A web server on loopback; yields its address."""
+def serving(answer: Callable[[Request], None], host: str = "127.0.0.1") -> Iterator[str]:
+    """A web server; yields its address."""
     handler = type("Handler", (Request,), {f"do_{method}": answer for method in ("GET", "HEAD", "POST", "CONNECT")})
-    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), handler) as server:
+    with http.server.ThreadingHTTPServer((host, 0), handler) as server:
         threading.Thread(target=server.serve_forever, args=(0.05,), daemon=True).start()
         try:
-            yield f"127.0.0.1:{server.server_port}"
+            yield f"{host}:{server.server_port}"
         finally:
             server.shutdown()
 
 
 @contextlib.contextmanager
-def with_tokens(authority: pki.Authority) -> Iterator[dict[str, Any]]:
+def with_tokens(authority: pki.Authority, host: str = "127.0.0.1") -> Iterator[dict[str, Any]]:
     """A token service: `library/` is for everybody, the rest for USER."""
     signer = authority.issue("tokens")
     chain = [base64.b64encode(ssl.PEM_cert_to_DER_cert(Path(signer.cert).read_text())).decode()]
@@ -137,7 +137,7 @@ def with_tokens(authority: pki.Authority) -> Iterator[dict[str, Any]]:
         token = jwt.encode(claims, Path(signer.key).read_text(), "ES256", {"x5c": chain})
         request.reply(200, json.dumps({"access_token" if posted else "token": token}).encode())
 
-    with serving(answer) as address:
+    with serving(answer, host) as address:
         yield {
             "token": {
                 "realm": f"http://{address}/token",

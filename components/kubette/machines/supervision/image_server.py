@@ -17,6 +17,7 @@ from typing import Any
 
 from kubette.machines import layout, spec
 from kubette.machines.isolation import namespaces
+from kubette.machines.statuses import GatewayStatus
 from kubette.machines.supervision import image_users
 from kubette.oci import archive, errors, hosts, network, pull, reference, registry, store, transport
 from kubette.oci.credentials import Credentials
@@ -32,7 +33,9 @@ _LOGIN_ADVICE = (
 )
 
 
-def answer(connection: socket.socket, cluster_dir: layout.Layout, cluster: spec.Cluster) -> None:
+def answer(
+    connection: socket.socket, cluster_dir: layout.Layout, cluster: spec.Cluster, gateway: GatewayStatus
+) -> None:
     """Serve one request. This needs a process of its own, because it exits when the client goes away."""
     signal.signal(signal.SIGPIPE, signal.SIG_IGN)
     request = json_lines.receive(connection, REQUEST_BYTES_MAX)
@@ -45,7 +48,7 @@ def answer(connection: socket.socket, cluster_dir: layout.Layout, cluster: spec.
     kept = _store_of(cluster_dir)
     is_adding = request["method"] != "remove"
     try:
-        result = _serve(kept, request, connection, cluster)
+        result = _serve(kept, request, connection, cluster, gateway)
     except (errors.ImageError, OSError) as error:
         result = {"error": system_errors.of_transfer(error), "kind": _kind(error)}
     except Exception as error:  # Pass the error on, because users look for it in the pod's events.
@@ -60,14 +63,17 @@ def _store_of(cluster_dir: layout.Layout) -> store.Store:
     return store.Store(cluster_dir.image_store, [user.id for user in image_users.of(cluster_dir)])
 
 
-def _serve(kept: store.Store, request: dict[str, Any], connection: socket.socket, cluster: spec.Cluster) -> object:
+def _serve(
+    kept: store.Store, request: dict[str, Any], connection: socket.socket, cluster: spec.Cluster, gateway: GatewayStatus
+) -> object:
     pid = peers.credentials(connection).pid
     match request["method"]:
         case "pull":
-            return asdict(_pull(kept, request, pid, cluster))
+            return asdict(_pull(kept, request, _transport(request, pid, cluster, gateway), cluster))
         case "check":
             image = reference.parse(request["image"])
-            return {"denied": pull.is_denied(image, _repositories(image, request, pid, cluster))}
+            places = _repositories(image, request, _transport(request, pid, cluster, gateway), cluster)
+            return {"denied": pull.is_denied(image, places)}
         case "load":
             path = f"/proc/{pid}/fd/{int(request['descriptor'])}"
             return {"names": _load(kept, path, request["machine"], request.get("digest_repository", ""))}
@@ -122,13 +128,13 @@ def _end_with_client(connection: socket.socket, answered: threading.Event) -> No
         os._exit(0)  # The store tolerates an exit at any moment.
 
 
-def _pull(kept: store.Store, request: dict[str, Any], pid: int, cluster: spec.Cluster) -> pull.Outcome:
+def _pull(kept: store.Store, request: dict[str, Any], way: transport.Transport, cluster: spec.Cluster) -> pull.Outcome:
     image = reference.parse(request["image"])
     if request["silence"]:
         with contextlib.suppress(errors.Unreachable):  # Without a copy the registry is asked again.
             return pull.stored_copy(kept, image, request["machine"], errors.Unreachable(request["silence"]))
     try:
-        return pull.pull(kept, image, _repositories(image, request, pid, cluster), request["machine"])
+        return pull.pull(kept, image, _repositories(image, request, way, cluster), request["machine"])
     except errors.ImageError as error:
         if cluster.host_login or Credentials(**request["credentials"]) or not _may_need_login(error):
             raise
@@ -141,16 +147,21 @@ def _may_need_login(error: errors.ImageError) -> bool:
 
 
 def _repositories(
-    image: reference.Reference, request: dict[str, Any], pid: int, cluster: spec.Cluster
+    image: reference.Reference, request: dict[str, Any], way: transport.Transport, cluster: spec.Cluster
 ) -> list[registry.Repository]:
     logins = {name: Credentials(**login) for name, login in request.get("logins", {}).items()}
-    inner = functools.partial(_inner, cluster, pid, request["names"])
-    node_socket = functools.partial(_socket_of, pid)
-    way = transport.Transport(
-        cluster.offline, request["patience_s"], inner, node_socket, request.get("authorities", ())
-    )
     known = [hosts.Host(**host) for host in request["hosts"]]
     return pull.repositories(image, way, known, Credentials(**request["credentials"]), logins, cluster.host_login)
+
+
+def _transport(request: dict[str, Any], pid: int, cluster: spec.Cluster, gateway: GatewayStatus) -> transport.Transport:
+    inner = functools.partial(_inner, cluster, pid, request["names"])
+    node_socket = functools.partial(_socket_of, pid)
+    ports = {port["port"] for port in gateway.get("nodePorts", ())}
+    ports |= {port["openPort"] for port in gateway.get("ports", ())}
+    return transport.Transport(
+        cluster.offline, request["patience_s"], inner, node_socket, request.get("authorities", ()), ports
+    )
 
 
 def _inner(cluster: spec.Cluster, pid: int, names: dict[str, str], name: str) -> tuple[socket.socket, str] | None:

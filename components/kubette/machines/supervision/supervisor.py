@@ -190,7 +190,7 @@ class Supervisor:
             log.error("Refused a client", error)
 
     def _answer_about_images(self, client: socket.socket) -> None:
-        image_server.answer(client, self._layout, self._cluster)
+        image_server.answer(client, self._layout, self._cluster, self._gateway.status)
 
     def _init_pid(self, host: str) -> int:
         """Find a machine by its name, or by any of its addresses. /etc/hosts has only those of the primary family."""
