@@ -1,6 +1,6 @@
-"""`kubette images [--prune]`: the one store of all clusters."""
+"""`kubette images [--prune]`: the store that all clusters share, and their private images."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from pathlib import Path
 
 from kubette.cli import common_flags
@@ -20,7 +20,7 @@ class Options(BaseOptions):
 
 
 def flags() -> FlagSet:
-    description = "List the images that were pulled or loaded. All clusters share them."
+    description = "List the images that were pulled or loaded. All clusters share those that need no login."
     return common_flags.flag_set("images", description, options=Options)
 
 
@@ -40,19 +40,44 @@ def run(options: Options) -> int:
 def _show(root: Path) -> None:
     contents = index.read(root)
     users = image_users.everywhere(layout.home())
+    private = _private_images()
     rows = []
-    for image in contents.images.values():
+    for listed in contents.images.values():
+        place, image = private.get(listed.id, (root, listed))
+        if not image.owners:  # It was a private image of a cluster that is gone.
+            continue
         clusters = ",".join(sorted({user.cluster for user in users if image.id in user.in_use}))
         cells = (
             image.id.partition(":")[2][:13],
-            _size(_bytes(root, image.layers)),
-            "loaded" if image.loaded else "pulled",
+            _size(_bytes(place, image.layers)),
+            "private" if place != root else "loaded" if image.loaded else "pulled",
             clusters or "-",
         )
         rows += [(name, *cells) for name in _shown(contents, image.id)]
     print_out(table([("IMAGE", "IMAGE ID", "SIZE", "SOURCE", "USED BY"), *sorted(rows)]) if rows else "No images.")
     if present := [layer.name for layer in root.glob("layers/*")]:
         print_out(f"{_size(_bytes(root, present))} in {root}; a layer is kept once.")
+
+
+def _private_images() -> dict[str, tuple[Path, index.Image]]:
+    """Return each private image with a store that has it, by its ID."""
+    found = {}
+    for cluster_dir in layout.clusters():
+        for image in index.read(cluster_dir.private_images).images.values():
+            found[image.id] = (cluster_dir.private_images, image)
+    return found
+
+
+def _prune_private(cluster_dir: layout.Layout, users: Sequence[image_users.User]) -> int:
+    """Remove a cluster's unused private images, and return the bytes that this has freed."""
+    if not index.read(cluster_dir.private_images).images:
+        return 0
+    kept = store.Store(cluster_dir.private_images)
+    with kept.editing() as contents:
+        for image_id in list(contents.images):
+            if not any(image_id in user.in_use for user in users if user.cluster == cluster_dir.root.name):
+                contents.remove(image_id)
+    return kept.sweep()
 
 
 def _prune(kept: store.Store) -> None:
@@ -63,7 +88,7 @@ def _prune(kept: store.Store) -> None:
         for image_id in contents.images.keys() - {image_id for user in users for image_id in user.in_use}:
             removed += _shown(contents, image_id)
             contents.remove(image_id)
-    freed = kept.sweep()
+    freed = kept.sweep() + sum(_prune_private(cluster_dir, users) for cluster_dir in layout.clusters())
     print_out(*(f"Deleted: {name}" for name in sorted(removed)), f"Total reclaimed space: {_size(freed)}")
 
 

@@ -66,6 +66,11 @@ class Layout:
         return self.root.parent / IMAGE_STORE
 
     @property
+    def private_images(self) -> Path:
+        """Return the store of the images that this cluster has needed a login for."""
+        return self.root / "private-images"
+
+    @property
     def lock_file(self) -> Path:
         """Return the file that the supervisor keeps locked as long as it runs."""
         return self.root / "lock"

@@ -39,7 +39,9 @@ class Index:
     names: dict[str, str] = field(default_factory=dict)  # the image that each name meant last
     # a machine's images, with the names they have there
     machines: dict[str, dict[str, list[str]]] = field(default_factory=dict)
-    had_login: list[str] = field(default_factory=list)  # the names by digest that were pulled with credentials
+    had_login: list[str] = field(
+        default_factory=list
+    )  # the names by digest that their registry serves only with a login
 
     def add(self, image: Image, names: list[str], machines: list[str]) -> None:
         """Add an image. A name of another image moves to this one, and the other image stays, maybe without a name."""
@@ -76,6 +78,11 @@ class Index:
         latest = self.names.get(name)
         # If the machines disagree, the name means what was loaded last.
         return loaded[0] if loaded and latest not in loaded else latest
+
+    def needs_login(self, name: str, image_id: str) -> bool:
+        """Return whether the repository of a name with a tag or a digest has wanted a login for this image."""
+        repository = name.rpartition("@" if "@" in name else ":")[0]
+        return any(each.startswith(f"{repository}@") and self.names.get(each) == image_id for each in self.had_login)
 
     def names_of(self, image_id: str) -> list[str]:
         return [name for name, meant in self.names.items() if meant == image_id]

@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import TypeVar
 
 from kubette.oci import docker_config, hosts, index, manifests, network, registry, store, streams, transport
+from kubette.oci.cluster_store import ClusterStore
 from kubette.oci.credentials import Credentials
 from kubette.oci.errors import Denied, ImageError, NoRoute, NotFound, Offline, Silent, Unreachable
 from kubette.oci.reference import Reference
@@ -56,7 +57,7 @@ def _hosts_of_user(image: Reference) -> list[hosts.Host]:
     return hosts.configured(image.registry, [own, *hosts.FOLDERS])
 
 
-def may_be_at_hand(kept: store.Store, image: Reference, urls: Sequence[str]) -> bool:
+def may_be_at_hand(kept: ClusterStore, image: Reference, urls: Sequence[str]) -> bool:
     """Return whether the image might be available without the internet: from the store, or from a mirror."""
     known = urls or [host.url for host in _hosts_of_user(image)]
     has_mirror = any(url != hosts.default(image.registry).url for url in known)
@@ -76,7 +77,7 @@ def is_denied(image: Reference, places: Sequence[registry.Repository]) -> bool:
     return False
 
 
-def pull(kept: store.Store, image: Reference, places: Sequence[registry.Repository], machine: str) -> Outcome:
+def pull(kept: ClusterStore, image: Reference, places: Sequence[registry.Repository], machine: str) -> Outcome:
     """Pull an image for a machine. Raises ImageError, which is Unreachable only if no registry has responded."""
     resolvers = _resolvers(image, places)
     try:
@@ -89,13 +90,10 @@ def pull(kept: store.Store, image: Reference, places: Sequence[registry.Reposito
     by_digest = f"{image.repository}@{digest}"
     with kept.adding():
         try:
-            found = kept.find(by_digest) or _fetch(kept, sources, digest)
+            found = kept.find(by_digest) or _fetch(kept, answering, sources, image, digest)
         except Unreachable as error:
             raise ImageError(f"failed to copy: {error}") from error
-        with kept.editing() as contents:
-            contents.add(found, list(dict.fromkeys([image.key, by_digest])), [machine])
-            if answering.has_identified and by_digest not in contents.had_login:
-                contents.had_login.append(by_digest)
+        kept.record(found, list(dict.fromkeys([image.key, by_digest])), by_digest, machine)
     waited_s = sum(place.waited_s for place in places)
     return Outcome(
         found.id,
@@ -103,7 +101,7 @@ def pull(kept: store.Store, image: Reference, places: Sequence[registry.Reposito
     )
 
 
-def stored_copy(kept: store.Store, image: Reference, machine: str, failure: ImageError) -> Outcome:
+def stored_copy(kept: ClusterStore, image: Reference, machine: str, failure: ImageError) -> Outcome:
     """Fall back to the stored image if its registry is unreachable, or if it was loaded and no registry has it.
 
     Otherwise raise `failure`.
@@ -148,7 +146,13 @@ def _most_telling(failures: Sequence[ImageError]) -> ImageError:
     return min(reversed(failures), key=lambda error: (isinstance(error, Unreachable), isinstance(error, NoRoute)))
 
 
-def _fetch(kept: store.Store, places: Sequence[registry.Repository], digest: str) -> index.Image:
+def _fetch(
+    kept: ClusterStore,
+    resolver: registry.Repository,
+    places: Sequence[registry.Repository],
+    image: Reference,
+    digest: str,
+) -> index.Image:
     def document(kind: str, wanted: str) -> bytes:
         return _first(places, lambda place: manifests.verified(place.document(f"{kind}/{wanted}"), wanted))
 
@@ -156,7 +160,25 @@ def _fetch(kept: store.Store, places: Sequence[registry.Repository], digest: str
     config, blobs = manifests.descend(document("manifests", digest), platform, functools.partial(document, "manifests"))
     configuration = manifests.configuration(document("blobs", config.digest), platform, len(blobs))
     sources = [store.Source(blob, functools.partial(_download, places, blob)) for blob in blobs]
+    # A login is sent for a public image too, because it raises the registry's rate limit.
+    has_identified = any(place.has_identified for place in (resolver, *places))
+    if has_identified and not _is_public(resolver, places, image, config):
+        return kept.unpack_private(configuration, sources)
+    with kept.editing() as contents:
+        contents.had_login = [name for name in contents.had_login if name != f"{image.repository}@{digest}"]
     return kept.unpack(configuration, sources)
+
+
+def _is_public(
+    resolver: registry.Repository, places: Sequence[registry.Repository], image: Reference, config: manifests.Blob
+) -> bool:
+    """Return whether a client without credentials gets the manifest and a blob. If in doubt, it does not."""
+    try:
+        resolver.anonymous().resolve(image.digest or image.tag)
+        _first(places, lambda place: place.anonymous().document(f"blobs/{config.digest}"))
+    except ImageError:
+        return False
+    return True
 
 
 def _download(places: Sequence[registry.Repository], blob: manifests.Blob, spool: Path) -> streams.Pieces:

@@ -1,4 +1,4 @@
-"""The one store of a user, for all machines and clusters; many processes write it at once.
+"""A store of images. All clusters share one (see `cluster_store.py`), and many processes write it at once.
 
     index.json        images, names, and who has them (`index`)
     layers/NAME/      a layer, by the digest of its uncompressed archive; renamed into place when it is whole and
@@ -52,14 +52,10 @@ def _locked(path: Path, how: int = fcntl.LOCK_EX) -> Iterator[None]:
 
 
 class Store:
-    """Stores images and their layers. The caller must be root, on the host or in a user namespace.
+    """Stores images and their layers. The caller must be root, on the host or in a user namespace."""
 
-    `machines` are the IDs of the machines of the cluster that asks, which may have loaded names of its own.
-    """
-
-    def __init__(self, root: Path, machines: Sequence[str] = ()) -> None:
+    def __init__(self, root: Path) -> None:
         self.root = root
-        self._machines = machines
         self._incoming = root / "incoming"
         self._owners = id_maps.fingerprint()
 
@@ -81,7 +77,7 @@ class Store:
 
     def find(self, name_or_id: str) -> index.Image | None:
         contents = index.read(self.root)
-        image = contents.images.get(contents.meant_by(name_or_id, self._machines) or name_or_id)
+        image = contents.images.get(contents.meant_by(name_or_id) or name_or_id)
         return image if image is not None and index.is_usable(self.root, image, self._owners) else None
 
     def unpack(self, configuration: manifests.Configuration, sources: Sequence[Source]) -> index.Image:

@@ -28,6 +28,7 @@ With `silence`, a registry's recent failure, the store is looked at first.
 
 SOCKET = "/run/kubette/images.sock"
 STORE = "/var/lib/kubette/images"  # read-only
+PRIVATE_STORE = "/dev/.udev/private-images"  # read-only; `stdx/host_paths.py` explains the place
 CATALOGUE_PATHS = ("/own/v2", "/all/v2")  # how the catalogue's two mirrors end in the hosts.toml of a real containerd
 MACHINE_ID = "/etc/machine-id"
 # Below the runtime's root, written by it and read by the host, also while the machine has no power.

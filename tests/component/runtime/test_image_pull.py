@@ -28,7 +28,8 @@ from kubette.component_base import version
 from kubette.component_base.crypto import tls
 from kubette.component_base.http import http_client
 from kubette.machines import layout, spec
-from kubette.oci import archive, errors, hosts, index, layers, pull, reference, store, transport
+from kubette.oci import archive, errors, hosts, index, layers, pull, reference, transport
+from kubette.oci.cluster_store import ClusterStore
 from kubette.oci.credentials import Credentials
 from kubette.stdx import system_trust
 
@@ -88,8 +89,10 @@ def app(folder: Path, authority: pki.Authority) -> Iterator[str]:
 class Home:
     """A user's settings and store."""
 
-    def __init__(self, path: Path) -> None:
-        self.path, self.store = path, store.Store(path / "store")
+    def __init__(self, path: Path, cluster: str = "mine") -> None:
+        self.path = path
+        self.machine = f"machine of {cluster}"
+        self.store = ClusterStore(path / "store", path / cluster, [self.machine])
         self.has_host_login = True
 
     def write(self, name: str, text: str) -> None:
@@ -98,13 +101,14 @@ class Home:
         (self.path / name).chmod(0o755)
 
     def says(self, image: index.Image) -> str:
-        return layers.Stack([str(index.layer_path(self.store.root, name)) for name in image.layers]).text("/says")
+        root = self.store.private.root if self.store.private.find(image.id) else self.store.root
+        return layers.Stack([str(index.layer_path(root, name)) for name in image.layers]).text("/says")
 
     def pull(self, name: str, given: Credentials = Credentials(), offline: bool = False, says: str = "hello") -> str:
         """Where it came from."""
         image = reference.parse(name)
         places = pull.repositories(image, transport.Transport(offline), [], given, has_host_login=self.has_host_login)
-        outcome = pull.pull(self.store, image, places, "machine")
+        outcome = pull.pull(self.store, image, places, self.machine)
         assert self.says(self.store.find(outcome.image_id)) == says
         return outcome.source
 
@@ -224,6 +228,44 @@ def test_the_hosts_mirror_gets_its_headers_only_from_a_cluster_that_was_given_th
         assert "sesame" not in error
         home.has_host_login = True
         assert home.pull("registry.test/me/app") == address
+
+
+@pytest.mark.parametrize("header", ["Authorization", "X-Key"])
+@pytest.mark.parametrize("guarded", ["/", "/manifests/", "/blobs/"])
+def test_a_private_image_stays_with_the_cluster_that_has_pulled_it(home: Home, header: str, guarded: str) -> None:
+    def registry(request: Request) -> None:
+        if guarded in request.path and not request.headers[header]:
+            request.reply(401, headers={"WWW-Authenticate": "Basic"})
+        else:
+            request.reply(*request.ask(PLAIN))
+
+    other = Home(home.path, "other")
+    other.has_host_login = False
+    with registries.serving(registry) as address:
+        if header == "X-Key":
+            settings = f'server = "http://{address}"\n[header]\nx-key = "sesame"\n'
+            home.write(".config/containerd/certs.d/_default/hosts.toml", settings)
+        assert home.pull(f"{address}/me/app", ME if header == "Authorization" else Credentials()) == address
+        assert "pull access denied" in other.refused(f"{address}/me/app")
+    for name in index.read(home.store.root).names:
+        assert "connection refused" in other.refused(name)
+        assert home.pull(name).startswith("the image store")
+    assert not list(home.store.root.glob("layers/*"))
+    assert [image.configuration.diff_ids for image in index.read(home.store.root).images.values()] == [[]]
+
+
+def test_a_public_image_is_shared_although_it_was_pulled_with_a_login(home: Home) -> None:
+    assert home.pull(f"{TOKENS}/library/app", ME) == TOKENS
+    assert Home(home.path, "other").store.find(f"{TOKENS}/library/app:latest")
+
+
+def test_a_private_image_that_an_earlier_release_has_shared_serves_only_the_clusters_that_have_it(home: Home) -> None:
+    home.pull(f"{PLAIN}/me/app")
+    with home.store.editing() as contents:
+        contents.had_login = [name for name in contents.names if "@" in name]
+    for name in contents.names:
+        assert home.store.find(name)
+        assert not Home(home.path, "other").store.find(name)
 
 
 def test_hosts_toml_gives_mirrors_authorities_and_client_certificates(

@@ -30,6 +30,7 @@ from harness.processes.eventually import eventually
 from harness.samples import timekeeper
 from harness.session import isolation, judges
 from harness.tls import pki
+from kubette.oci import store_protocol
 
 pytestmark = [
     pytest.mark.root,
@@ -431,11 +432,16 @@ class AtTheEnd:
 class Once:
     """What does not depend on the user."""
 
-    def test_a_private_image_needs_a_secret_or_the_hosts_login(self, mine: Cluster) -> None:
+    def test_a_private_image_needs_a_login_that_the_cluster_was_given(self, mine: Cluster) -> None:
         kubectl, image, always = mine.kubectl, "ghcr.io/me/app:dev", {"imagePullPolicy": "Always"}
-        kubectl("run", "stranger", f"--image={image}")
-        assert "authorization failed: no basic auth credentials" in event(mine, "stranger", "Failed")
+        config = json.dumps({"auths": {"ghcr.io": {"auth": registries.AUTH}}})
+        (mine.directory / ".docker").mkdir()
+        (mine.directory / ".docker/config.json").write_text(config)
+        run(mine, "stranger", image, imagePullSecrets=[{"name": "misspelt"}])
+        assert re.search("no basic auth credentials .*kubette up --host-login", event(mine, "stranger", "Failed"))
         kubectl("delete", "pod", "stranger")
+        for pull in ("crictl pull", "ctr --namespace=k8s.io images pull"):
+            assert "no basic auth credentials" in mine.refused("controlplane", f"{pull} {image}")
         login = (
             "--docker-server=ghcr.io",
             f"--docker-username={registries.USER}",
@@ -453,14 +459,10 @@ class Once:
         run(mine, "by-secret", image, always, imagePullSecrets=[{"name": "key"}])
         run(mine, "by-account", image, always, serviceAccountName="keyed")
         assert output(mine, "by-secret") == output(mine, "by-account") == "private\n"
-        (mine.directory / ".docker").mkdir()
-        (mine.directory / ".docker/config.json").write_text(
-            json.dumps({"auths": {"ghcr.io": {"auth": registries.AUTH}}})
-        )
-        run(mine, "by-login", image, always)
-        assert output(mine, "by-login") == "private\n"
-        assert "The pod needs a pull secret" in event(mine, "by-login", "HostLoginUsed")
-        assert warned(mine, "HostLoginUsed") == ["by-login"]
+        mine.typed("controlplane", f"echo '{config}' >/var/lib/kubelet/config.json")
+        run(mine, "by-node", image, always)
+        assert output(mine, "by-node") == "private\n"
+        mine.on("controlplane", "rm", "/var/lib/kubelet/config.json")
 
         mine.on("controlplane", "systemctl", "restart", "containerd", "kubelet")
         kubectl("create", "secret", "docker-registry", "old", *login[:2], "--docker-password=old")
@@ -471,23 +473,13 @@ class Once:
         assert warned(mine, "PrivateImageReused") == ["present-kee", "present-old"]
         assert warned(mine, "FilePermissionsNotEnforced") == []
 
-    def test_a_public_image_fails_with_an_expired_secret_and_has_no_caveat_with_the_hosts_login(
-        self, mine: Cluster, world: World
-    ) -> None:
+    def test_a_public_image_fails_with_an_expired_secret(self, mine: Cluster, world: World) -> None:
         registries.push(debian_images.app(world.layout, "public"), f"{LOCAL}/library/public:1")
         login = (f"--docker-username={registries.USER}", "--docker-password=old")
         mine.kubectl("create", "secret", "docker-registry", "expired", *login)
         run(mine, "expired", "public:1", imagePullSecrets=[{"name": "expired"}])
         assert "failed to fetch oauth token" in event(mine, "expired", "Failed")
         mine.kubectl("delete", "pod", "expired")
-        config = mine.directory / ".docker/config.json"
-        config.parent.mkdir(exist_ok=True)
-        config.write_text(json.dumps({"auths": {"docker.io": {"auth": registries.AUTH}}}))
-        for name in ("public-pulled", "public-present"):
-            run(mine, name, "public:1")
-            assert output(mine, name) == "public\n"
-        config.unlink()
-        assert "pod/public-" not in mine.kubectl("get", "events", "--selector=kubette.dev/caveat")
 
     def test_a_registry_on_the_host_is_reached_by_its_name_there_and_a_new_push_counts(
         self, mine: Cluster, world: World
@@ -592,6 +584,52 @@ class Offline:
         assert set(caveats.split()) - {"played"} == {"local"}
         run(mine, "limited", "nginx:1.27", {"resources": {"limits": {"memory": "1Gi"}}})
         assert "Limits for memory" in event(mine, "limited", "LimitNotEnforced")
+
+
+@pytest.mark.batch
+def test_the_hosts_login_and_its_images_serve_one_cluster_and_its_forks_until_it_is_taken_back(
+    world: World, new_cluster: Callable[..., Cluster]
+) -> None:
+    image = "ghcr.io/me/app:dev"
+    always = {"imagePullPolicy": "Always"}
+    home = world.folder / "logged-in"
+    (home / ".docker").mkdir(parents=True)
+    os.chown(home, UID, UID)
+    (home / ".docker/config.json").write_text(json.dumps({"auths": {"ghcr.io": {"auth": registries.AUTH}}}))
+    given, fork, other = (
+        new_cluster(name, place=home, as_user=world.entrance(MANY_IDS, home)) for name in ("given", "fork", "other")
+    )
+    with contextlib.ExitStack() as stack:
+        for cluster in (given, fork, other):
+            stack.callback(cluster.remove)
+        given.up("--offline=false", "--workers=0", "--host-login")
+        assert "this computer's registry logins" in given("status")
+        given.kubectl.wait("create", "serviceaccount/default")
+        run(given, "given", image)
+        assert output(given, "given") == "private\n"
+        assert re.search(rf"{image} .* private +given\n", images(given))
+        given("down")
+
+        other.up("--offline", "--workers=0")
+        other.kubectl.wait("create", "serviceaccount/default")
+        run(other, "other", image)
+        assert "the cluster is offline" in event(other, "other", "Failed")
+        assert other.typed("controlplane", f"find {store_protocol.STORE} {store_protocol.PRIVATE_STORE} -name fs") == ""
+        other("down", "--purge")
+
+        given("fork", "fork")
+        for name, policy in {"present": {"imagePullPolicy": "Never"}, "pulled": always}.items():
+            run(fork, name, image, policy)
+            assert output(fork, name) == "private\n"
+        assert "pod/p" not in fork.kubectl("get", "events", "--selector=kubette.dev/caveat")
+        fork("down", "--purge")
+
+        given.up("--offline=false", "--host-login=false")
+        run(given, "revoked", image, always)
+        assert "no basic auth credentials" in event(given, "revoked", "Failed")
+        given("down", "--purge")
+        assert images(given) == "No images.\n"
+        assert list(given.home.glob("**/layers/*")) == []
 
 
 # pytest runs the tests of the last base first.

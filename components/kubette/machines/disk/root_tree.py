@@ -23,7 +23,7 @@ from kubette.machines.guard import loop_devices
 from kubette.machines.isolation import namespaces
 from kubette.machines.kernel_log import server as kernel_log
 from kubette.machines.packages import host_packages
-from kubette.oci import layers
+from kubette.oci import layers, store_protocol
 from kubette.stdx import boot_id, clock, files, host_paths, host_settings, kmsg, system_errors
 
 _ALWAYS_WANTED = {
@@ -83,6 +83,7 @@ def assemble(
     (root / clock.FOLDER.lstrip("/")).mkdir()
     namespaces.bind(own_clock, root / clock.FOLDER.lstrip("/"), read_only=True)
     namespaces.bind(cluster_dir.image_store, root / IMAGE_STORE, read_only=True)
+    _bind_private_images(root, cluster_dir.private_images)
     _bind_replacements(root, cluster_dir.replacements(root.name))
     # An outer mount comes first, or it would hide the inner one.
     for mount in sorted((_shared_volumes(root, cluster_dir, mounts), *mounts), key=lambda mount: mount.machine_path):
@@ -108,6 +109,13 @@ def add_kernel_log(fuse_fd: int | None) -> None:
     namespaces.bind("/dev/null", path)
     with open(Path("/", system_directories.NOTICE), "a") as notice:
         notice.write(f"{kmsg.MISSING}\n")
+
+
+def _bind_private_images(root: Path, source: Path) -> None:
+    source.mkdir(mode=0o700, exist_ok=True)
+    target = root / store_protocol.PRIVATE_STORE.lstrip("/")
+    target.mkdir()
+    namespaces.bind(source, target, read_only=True)
 
 
 def _bind_replacements(root: Path, source: Path) -> None:

@@ -18,6 +18,7 @@ DIRECTORIES = (
     "kubectl-cache",
     "logs",
     "machines",
+    "private-images",
     "programs",
     "python",
     "replacements",

@@ -19,7 +19,8 @@ from kubette.machines import layout, spec
 from kubette.machines.isolation import namespaces
 from kubette.machines.statuses import GatewayStatus
 from kubette.machines.supervision import image_users
-from kubette.oci import archive, errors, hosts, network, pull, reference, registry, store, transport
+from kubette.oci import archive, errors, hosts, network, pull, reference, registry, transport
+from kubette.oci.cluster_store import ClusterStore
 from kubette.oci.credentials import Credentials
 from kubette.stdx import ip_family, json_lines, peers, system_errors
 from kubette.stdx.ip_family import IPV4, Family
@@ -59,12 +60,17 @@ def answer(
         json_lines.send(connection, result)
 
 
-def _store_of(cluster_dir: layout.Layout) -> store.Store:
-    return store.Store(cluster_dir.image_store, [user.id for user in image_users.of(cluster_dir)])
+def _store_of(cluster_dir: layout.Layout) -> ClusterStore:
+    machines = [user.id for user in image_users.of(cluster_dir)]
+    return ClusterStore(cluster_dir.image_store, cluster_dir.private_images, machines)
 
 
 def _serve(
-    kept: store.Store, request: dict[str, Any], connection: socket.socket, cluster: spec.Cluster, gateway: GatewayStatus
+    kept: ClusterStore,
+    request: dict[str, Any],
+    connection: socket.socket,
+    cluster: spec.Cluster,
+    gateway: GatewayStatus,
 ) -> object:
     pid = peers.credentials(connection).pid
     match request["method"]:
@@ -82,7 +88,7 @@ def _serve(
     return _remove(kept, request)
 
 
-def _load(kept: store.Store, path: str, machine: str, digest_repository: str) -> list[str]:
+def _load(kept: ClusterStore, path: str, machine: str, digest_repository: str) -> list[str]:
     loaded = []
     with open(path, "rb") as file, kept.adding(), archive.opened(file, kept.root) as images:
         for packed in images:
@@ -98,7 +104,7 @@ def _load(kept: store.Store, path: str, machine: str, digest_repository: str) ->
     return loaded
 
 
-def _rename(kept: store.Store, request: dict[str, Any]) -> dict[str, Any]:
+def _rename(kept: ClusterStore, request: dict[str, Any]) -> dict[str, Any]:
     with kept.editing() as contents:
         if request["image_id"] not in contents.images:
             raise errors.ImageError("cannot name the image: it is made of this machine's programs, and has no layers")
@@ -128,7 +134,7 @@ def _end_with_client(connection: socket.socket, answered: threading.Event) -> No
         os._exit(0)  # The store tolerates an exit at any moment.
 
 
-def _pull(kept: store.Store, request: dict[str, Any], way: transport.Transport, cluster: spec.Cluster) -> pull.Outcome:
+def _pull(kept: ClusterStore, request: dict[str, Any], way: transport.Transport, cluster: spec.Cluster) -> pull.Outcome:
     image = reference.parse(request["image"])
     if request["silence"]:
         with contextlib.suppress(errors.Unreachable):  # Without a copy the registry is asked again.
@@ -190,13 +196,16 @@ def _socket_of(pid: int, family: Family = IPV4) -> socket.socket:
         return once.submit(make).result()
 
 
-def _remove(kept: store.Store, request: dict[str, Any]) -> dict[str, Any]:
+def _remove(kept: ClusterStore, request: dict[str, Any]) -> dict[str, Any]:
     """Remove an image from a machine. Delete it if nobody else has it, unless it was loaded and cannot be pulled."""
     image_id = request["image_id"]
     users = image_users.everywhere(kept.root.parent)
     with kept.editing() as contents:
         contents.machines.get(request["machine"], {}).pop(image_id, None)
-        wanted = any(image_id in user.in_use or image_id in contents.machines.get(user.id, {}) for user in users)
-        if not wanted and image_id in contents.images and not contents.images[image_id].loaded:
+        wanting = {user.cluster for user in users if image_id in (*user.in_use, *contents.machines.get(user.id, {}))}
+        if not wanting and image_id in contents.images and not contents.images[image_id].loaded:
+            contents.remove(image_id)
+    if kept.private.root.parent.name not in wanting:
+        with kept.private.editing() as contents:
             contents.remove(image_id)
     return {}

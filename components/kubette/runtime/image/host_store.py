@@ -1,4 +1,4 @@
-"""Reads the host's image store through a read-only mount, and changes it by requests to the supervisor."""
+"""Reads the host's image stores through read-only mounts, and changes them by requests to the supervisor."""
 
 from collections.abc import Sequence
 from dataclasses import asdict
@@ -30,9 +30,12 @@ class HostStore:
         root: Path = Path(store_protocol.STORE),
         socket: str = store_protocol.SOCKET,
         registries: Registries | None = None,
+        private_root: Path = Path(store_protocol.PRIVATE_STORE),
     ) -> None:
         self._clock = now
         self._root = root
+        self._private_root = private_root
+        self._private: dict[str, index.Image] = {}
         self._registries = registries or Registries()
         self._socket = socket
         self._machine = _text(store_protocol.MACHINE_ID).strip()
@@ -62,10 +65,12 @@ class HostStore:
                 contents = index.read(self._root)
                 self._had_login = contents.had_login
                 owners = id_maps.fingerprint()
-                held = [
-                    (contents.images[key], names) for key, names in contents.machines.get(self._machine, {}).items()
-                ]
-                self._images = [(image, names) for image, names in held if index.is_usable(self._root, image, owners)]
+                private = index.read(self._private_root).images.values()
+                self._private = {one.id: one for one in private if index.is_usable(self._private_root, one, owners)}
+                for image_id, names in contents.machines.get(self._machine, {}).items():
+                    image = self._private.get(image_id, contents.images[image_id])
+                    if image_id in self._private or index.is_usable(self._root, image, owners):
+                        self._images.append((image, names))
             except errors.ImageError as error:  # the cluster's own images do not depend on it
                 log.error("Image store was not read", err=error)
         return self._images
@@ -78,7 +83,8 @@ class HostStore:
         return found
 
     def layers(self, image: index.Image) -> list[str]:
-        return [str(index.layer_path(self._root, name)) for name in image.layers]
+        root = self._private_root if image.id in self._private else self._root
+        return [str(index.layer_path(root, name)) for name in image.layers]
 
     def usage(self) -> tuple[int, int]:
         """Return the bytes and inodes of this machine's images. A shared layer counts once."""
