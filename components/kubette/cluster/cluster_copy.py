@@ -141,7 +141,8 @@ def _copy(
     fork_mounts.check_room(mounts, target)
     for copied in mounts.values():
         copied.parent.mkdir(parents=True)
-    paths = {source.root / name: target.root / name for name in COPIED} | dict(mounts)
+    names = COPIED if keeps_identity else (*COPIED, source.private_images.name)
+    paths = {source.root / name: target.root / name for name in names} | dict(mounts)
     trees = [tree_copy.TreeCopy(path, copied) for path, copied in paths.items() if path.is_dir()]
     for tree in trees if control else ():
         tree.draft()
