@@ -1,6 +1,7 @@
 """Describes a cluster in the report of a failed test.
 
-Logs are read from the machines' disks, so they are available even when the API is down.
+Logs are read from the machines' disks, so they are available even when the API is down. The report ends up
+in the logs of CI systems, so the values of Secrets are hidden in it.
 """
 
 import datetime
@@ -18,6 +19,7 @@ from kubette.stdx.printable import Printable, multiline, printable
 from kubette.testing import operator_report
 from kubette.testing.cluster import Cluster as FixtureCluster
 from kubette.tools.log_check import reader
+from kubette.tools.log_export import stored_secrets
 
 LINES_OF_OWN = 40
 LINES_OF_SYSTEM = 5
@@ -44,7 +46,9 @@ def sections_since(cluster: Cluster, faults_since: float, requests_since: float)
     found += operator_report.last_requests(cluster, requests_since)
     found += _own_logs(cluster)
     found.append(("a fault in kubette, and not in your test", _own_faults(cluster)))
-    return [(printable(f"kubette {cluster.name}: {title}"), printable(*lines)) for title, lines in found if lines]
+    texts = [(printable(f"kubette {cluster.name}: {title}"), printable(*lines)) for title, lines in found if lines]
+    mask = stored_secrets.read(cluster.cluster_dir).mask()
+    return [(printable(mask.hide(title)), multiline(mask.hide(text))) for title, text in texts]
 
 
 def _looks(cluster: Cluster) -> Iterator[tuple[str, list[str]]]:

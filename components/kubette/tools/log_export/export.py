@@ -24,7 +24,8 @@ from kubette.oci import layers
 from kubette.stdx import package
 from kubette.tools.doctor import examination
 from kubette.tools.lab import exam_record
-from kubette.tools.log_export import redaction
+from kubette.tools.log_export import redaction, stored_secrets
+from kubette.tools.log_export.secret_values import Mask
 from kubette.tools.log_export.target import Target
 
 COMMAND_TIMEOUT_S = 60.0
@@ -41,7 +42,7 @@ def export(cluster_dir: layout.Layout, target: Path) -> list[str]:
     cluster = cluster_dir.load()
     if target.resolve().is_relative_to(cluster_dir.root.resolve()):
         raise CommandError(f"cannot export to {target}: it is inside the cluster's own directory")
-    writer = _Writer(target)
+    writer = _Writer(target, stored_secrets.read(cluster_dir).mask())
     writer.text("version.txt", f"kubette {package.VERSION}, Kubernetes {cluster.kubernetes_version}")
     for log in sorted(cluster_dir.supervisor_log.parent.glob("*.log")):
         writer.copy(f"host/{log.name}", log)
@@ -88,8 +89,9 @@ def _export_state(writer: "_Writer", cluster_dir: layout.Layout, cluster: spec.C
 class _Writer:
     """Writes redacted files. A source that cannot be read is noted in `missing`, and a failed write is an error."""
 
-    def __init__(self, target: Path) -> None:
+    def __init__(self, target: Path, mask: Mask) -> None:
         self._directory = target
+        self._mask = mask
         with _writing(target):
             self._target = Target(target)
         self.missing: list[str] = []
@@ -130,7 +132,9 @@ class _Writer:
 
     def _write(self, name: str, lines: Iterable[bytes]) -> None:
         with _writing(self._directory / name), self._target.reserve(name).open("wb") as file:
-            file.writelines(redaction.redacted(lines))
+            for line in redaction.redacted(lines):
+                text = self._mask.hide_values(line.decode(errors="surrogateescape"))
+                file.write(text.encode(errors="surrogateescape"))
 
 
 @contextlib.contextmanager

@@ -15,6 +15,7 @@ _CREDENTIALS = (
     re.compile(rb"^[0-9a-f]{64}$"),  # kubeadm's certificate key, on a line of its own
     re.compile(rb"(?<=--certificate-key[ =])[0-9a-f]{64}"),
 )
+_AUTHORIZATION = re.compile(rb"(?i)(authorization\W{1,6}(?:bearer|basic) )[\w.~+/=-]+")
 # The name of an event can have the same form, so this is looked for only in lines that mention a token.
 _BOOTSTRAP_TOKEN = re.compile(rb"\b[a-z0-9]{6}\.[a-z0-9]{16}\b")
 
@@ -35,6 +36,7 @@ def redacted(lines: Iterable[bytes]) -> Iterator[bytes]:
 def _without_tokens(line: bytes) -> bytes:
     for pattern in _CREDENTIALS:
         line = pattern.sub(MARK, line)
+    line = _AUTHORIZATION.sub(rb"\1" + MARK, line)
     if b"token" in line.lower():
         line = _BOOTSTRAP_TOKEN.sub(MARK, line)
     return line
