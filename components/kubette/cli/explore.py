@@ -58,10 +58,11 @@ def run(options: Options) -> int:
     directory = Path(options.report_dir)
     output.prepare(directory)
     lifecycle.interrupt_on_signals()
+    title = os.path.normpath(options.sample) if options.sample else shell_quoting.join(options.args)
     report = Report(
-        os.path.normpath(options.sample) if options.sample else shell_quoting.join(options.args),
+        title,
         functools.partial(_replay_command, options, given),
-        earlier=output.read_findings(directory),
+        earlier=output.read_findings(directory, title),
         is_replay="replay" in given,
         is_resumed="resume" in given,
     )
@@ -123,7 +124,9 @@ def _of_sample(options: Options, given: dict[str, object]) -> _Explore:
     webhooks = _webhooks(options)
 
     def explore(source: copies.Source, report: Report, bar: output.ProgressBar) -> None:
-        task = Task(source, sample, options.spawn, Path(options.report_dir), replay, "faults" in given, webhooks)
+        task = Task(
+            source, sample, options.spawn, Path(options.report_dir), replay, "faults" in given, webhooks, options.sample
+        )
         Exploration(task, wanted, report, bar).explore()
 
     return explore

@@ -17,7 +17,7 @@ from pathlib import Path
 
 import pytest
 
-from kubette.explorer.running import logs, memory
+from kubette.explorer.running import known_secrets, logs, memory
 from kubette.explorer.running.orders import Job, Outcome
 from kubette.explorer.running.script import last_lines
 from kubette.explorer.running.workers import Worker
@@ -42,6 +42,7 @@ class _Process:
         try:
             self._connection.send(job)
             outcome: Outcome = self._connection.recv()
+            known_secrets.values().update(self._connection.recv())
         except (EOFError, OSError):
             return Outcome(error=f"another pytest process has ended: {last_lines(logs.tail(self._output))}")
         return outcome
@@ -114,3 +115,4 @@ def serve(lane: str, local: Worker) -> None:
     with Connection(int(lane.partition(":")[0])) as connection, contextlib.suppress(EOFError, ConnectionError):
         while True:
             connection.send(local.run(connection.recv()))
+            connection.send(known_secrets.values())

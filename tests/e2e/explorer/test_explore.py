@@ -45,7 +45,8 @@ def run_pytest(project, home, *args, **variables):
     """Return what pytest has printed, and each test's report."""
     (project / "pytest.ini").touch()
     environment = {name: value for name, value in os.environ.items() if not name.startswith("PYTEST_")}
-    environment |= {"KUBETTE_HOME": str(home), "XDG_CACHE_HOME": str(home / ".cache"), **variables}
+    environment |= {"KUBETTE_HOME": str(home), "XDG_CACHE_HOME": str(home / ".cache")}
+    environment |= {"XDG_STATE_HOME": str(home / ".state"), **variables}
     command = [sys.executable, "-m", "pytest", "-q", *args]
     done = subprocess.run(command, cwd=project, env=environment, capture_output=True, text=True, check=False)
     assert not list(home.glob("pytest-*"))

@@ -41,6 +41,7 @@ def start(tmp_path, home):
         "KUBETTE_HOME": str(home),
         "KUBECONFIG": str(tmp_path / "kubeconfig"),
         "XDG_CACHE_HOME": str(tmp_path / "cache"),
+        "XDG_STATE_HOME": str(tmp_path / "state"),
         "PATH": f"{tmp_path}:{os.environ['PATH']}",
     }
 

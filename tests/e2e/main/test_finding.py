@@ -21,6 +21,7 @@ def test_a_crash_between_two_writes_is_found_and_reported(scratch_cluster, tmp_p
     quick = ("--faults=kill", "--max-findings=1", "--runs=2", "--jobs=1", "--settle=2s", "--patience=5s")
     command = cluster.command("explore", *quick, f"--spawn={sys.executable} plain.py", "--", "sh", "-c", SCENARIO)
     environment = {**cluster.environment, "BUGS": "crash", "XDG_CACHE_HOME": str(tmp_path / "cache")}
+    environment["XDG_STATE_HOME"] = str(tmp_path / "state")
     environment["PATH"] = f"{Path(sys.executable).parent}:{environment['PATH']}"
     done = subprocess.run(command, cwd=tmp_path, env=environment, capture_output=True, text=True, check=False)
     printed = done.stdout + done.stderr

@@ -14,7 +14,7 @@ from kubette.explorer.decisions.reference import Difference
 from kubette.explorer.decisions.trial import SkippedState
 from kubette.explorer.generated import faults
 from kubette.explorer.generated.exploration import Exploration, Task
-from kubette.explorer.running import output
+from kubette.explorer.running import known_secrets, output
 from kubette.explorer.running.memory import Memory
 from kubette.explorer.running.output import ProgressBar
 from kubette.explorer.running.pool import Pool
@@ -29,6 +29,7 @@ OTHER = MISSING._replace(subject="Secret default/admin")
 @pytest.fixture(autouse=True)
 def own_cache(tmp_path, monkeypatch):
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
 
 
 class Scenario:
@@ -143,7 +144,7 @@ def test_undisturbed_runs_are_kept_until_the_operator_behaves_differently():
 
 def test_a_damaged_memory_only_costs_time(tmp_path):
     Scenario().explore()
-    for path in tmp_path.glob("cache/kubette/explorer/*.runs"):
+    for path in tmp_path.glob("cache/kubette/explorer/*.recordings"):
         path.write_bytes(path.read_bytes()[:100])
     assert Scenario().explore().undisturbed == 3
 
@@ -179,6 +180,20 @@ def test_each_resumed_search_keeps_the_findings_and_reaches_a_new_trial(tmp_path
         tried += set(scenario.tried)
         assert [str(each.trial) for each in scenario.report.findings] == tried[:1]
     assert len(set(tried)) == len(tried) == 4
+
+
+def test_a_secret_in_the_command_line_is_hidden_and_its_findings_are_still_recognised(tmp_path):
+    def break_all(run):
+        run.differences = [MISSING] if run.order else []
+
+    command = "./scenario.sh --password=hunter-two"
+    known_secrets.values().add({"stringData": {"password": "hunter-two"}})
+    scenario = Scenario(during=break_all)
+    scenario.report = results.Report(command, lambda trial: f"{command} {trial}")
+    output.write(scenario.explore(max_findings=1).report, tmp_path / "report")
+    assert not [path for path in tmp_path.rglob("*") if path.is_file() and b"hunter-two" in path.read_bytes()]
+    assert output.read_findings(tmp_path / "report", command).of_scenario(command)
+    assert not output.read_findings(tmp_path / "report", "./other.sh").of_scenario("./other.sh")
 
 
 def test_a_scenario_that_cannot_be_held_and_cleans_up_is_no_success():

@@ -7,7 +7,8 @@ import pytest
 
 from kubette.machines.host import ownership, user_cache
 
-KEY = f"{'0' * 32}-{'f' * 32}.key"
+NAME = "0f" * 16
+KEY = f"{NAME}-{NAME}.key"
 
 
 @pytest.fixture
@@ -16,7 +17,17 @@ def cache(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return tmp_path / "kubette"
 
 
-@pytest.mark.parametrize(("name", "retired", "others"), [("spare-keys", [KEY, f"1{KEY[1:]}"], ["mine.key"])])
+@pytest.mark.parametrize(
+    ("name", "retired", "others"),
+    [
+        ("spare-keys", [KEY, f"1{KEY[1:]}"], ["mine.key"]),
+        (
+            "explorer",
+            ["salt", f"{NAME}.runs", f"{NAME}.progress", f".{NAME}.runs.7.tmp"],
+            [f"{NAME}.results", "my.runs"],
+        ),
+    ],
+)
 def test_the_secrets_of_earlier_releases_are_deleted_and_nothing_else(
     cache: Path, name: str, retired: list[str], others: list[str]
 ) -> None:

@@ -85,7 +85,7 @@ def _preparations(prerequisites: Sequence[Object], steps: Sequence[Request]) -> 
     missing -= {"", "default", "kube-system", "kube-public", *map(meta.name, namespaces)}
     missing -= {step.name for step in steps if step.resource == "namespaces" and step.is_creation}
     namespaces += [{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}} for name in sorted(missing)]
-    return [_with_manifest(["apply"], _shareable(obj, obj["kind"] == "Secret")) for obj in (*namespaces, *others)]
+    return [_with_manifest(["apply"], shareable(obj, obj["kind"] == "Secret")) for obj in (*namespaces, *others)]
 
 
 def _script(report: Report, finding: Result) -> list[str]:
@@ -114,12 +114,12 @@ def _command(step: Request) -> str:
         return shell_quoting.command("kubectl delete", resource, info.name, flags=[*flags, "--wait=false"])
     if method == "DELETE":
         return shell_quoting.command("kubectl delete", flags=["--raw", target])
-    body = _decoded(base64.b64decode(encoded))
+    body = decoded(base64.b64decode(encoded))
     is_secret = info.resource == "secrets"
     if body is None or (is_secret and not isinstance(body, dict)):
         return "# The body of this request is not shown."
     if isinstance(body, dict):
-        body = _shareable(body, is_secret)
+        body = shareable(body, is_secret)
     text = json.dumps(body, ensure_ascii=False)
     if "apply-patch" in content_type:
         return _with_manifest(["apply", "--server-side", "--force-conflicts", *flags], body)
@@ -135,14 +135,15 @@ def _command(step: Request) -> str:
     return _with_input([verb, "--raw", target], f"{text}\n")
 
 
-def _decoded(body: bytes) -> object:
+def decoded(body: bytes) -> object:
+    """Return the content of a request's body, or None if it has none that can be read."""
     try:
         return calls.decoded(body) or next(iter(go_yaml.load_all(body)), None)
     except ValueError:
         return None
 
 
-def _shareable(obj: Object, is_secret: bool) -> Object:
+def shareable(obj: Object, is_secret: bool) -> Object:
     """Return an object without what belongs to one cluster, and without the values of a Secret."""
     shared = dict(obj)
     if obj.get("metadata"):
@@ -155,7 +156,7 @@ def _shareable(obj: Object, is_secret: bool) -> Object:
         shared["metadata"] = metadata
     for part in ("data", "stringData"):
         if is_secret and obj.get(part):
-            shared[part] = _redacted(obj[part])
+            shared[part] = _redacted(obj[part]) if isinstance(obj[part], dict) else {}
     return shared
 
 

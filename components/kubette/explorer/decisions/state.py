@@ -92,6 +92,10 @@ def salt_of_key(salt: str, key: str) -> str:
     return hashlib.sha256(f"{salt} {key}".encode()).hexdigest()[:32]
 
 
+def digest(salt: str, value: object) -> str:
+    return "sha256:" + hashlib.sha256(f"{salt}{value}".encode()).hexdigest()[:12]
+
+
 def pending_s(obj: Object) -> float:
     """Return how long a pod may stay silent before it turns ready or is gone. The cluster is not at rest meanwhile."""
     if obj.get("kind") != "Pod" or not get_in(obj, "spec", "nodeName"):
@@ -166,10 +170,7 @@ def _without_allocation(service: Object, port: Object) -> Object:
 
 
 def _digests(values: Object, salt: str) -> dict[str, str]:
-    digests = {}
-    for key, value in values.items():
-        digests[key] = "sha256:" + hashlib.sha256(f"{salt_of_key(salt, key)}{value}".encode()).hexdigest()[:12]
-    return digests
+    return {key: digest(salt_of_key(salt, key), value) for key, value in values.items()}
 
 
 def _leaves(path: str, value: object) -> Iterator[tuple[str, str]]:

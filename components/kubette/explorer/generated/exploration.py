@@ -15,7 +15,7 @@ from kubette.apimachinery.objects import Object
 from kubette.apimachinery.status import ApiError
 from kubette.cluster.errors import CommandError
 from kubette.cluster.provision import hollow_nodes
-from kubette.explorer.decisions import results
+from kubette.explorer.decisions import concealment, results
 from kubette.explorer.decisions.results import Report, Result
 from kubette.explorer.decisions.settings import Settings
 from kubette.explorer.generated import (
@@ -37,11 +37,12 @@ from kubette.explorer.generated.judgements import Judgement, Outcome
 from kubette.explorer.generated.ledger import Ledger, Suspicion
 from kubette.explorer.generated.proposals import Proposal
 from kubette.explorer.generated.readiness import Trouble
-from kubette.explorer.generated.sample import Sample, Setup
+from kubette.explorer.generated.sample import Sample, Setup, is_secret
 from kubette.explorer.generated.scenario import SAMPLE, Scenario, ScenarioTrial, Version, parse
 from kubette.explorer.generated.stops import Stop
 from kubette.explorer.generated.turns import Work
 from kubette.explorer.generated.walk import SampleWorker
+from kubette.explorer.running import known_secrets
 from kubette.explorer.running.copies import Source, temporary_copy
 from kubette.explorer.running.memory import Memory, salt
 from kubette.explorer.running.output import ProgressBar
@@ -76,6 +77,7 @@ class Task(NamedTuple):
     replay: Sequence[ScenarioTrial] = ()
     has_named_faults: bool = False
     webhooks: Webhooks = NO_WEBHOOKS
+    sample_file: str = ""
 
 
 class Exploration:
@@ -198,7 +200,7 @@ class Exploration:
         if worker is self._pool.first:
             self._report.files = files
         who = " or ".join(self._settings.client) or "the operator"
-        raise CommandError(f"{who} does not react to the sample: {cause}")
+        raise CommandError(f"{who} does not react to the sample: {known_secrets.mask().hide(cause)}")
 
     def _warn(self, trouble: Trouble | None) -> None:
         """Say at once that the sample is not healthy, and take that back if it was only slow."""
@@ -402,16 +404,21 @@ class Exploration:
     def _keep_test(self, result: Result, case: regression.Case) -> None:
         task = self._task
         worker = self._pool.first
+        mask = known_secrets.mask()
+        has_secrets = any(map(is_secret, self._setup.objects))
+        objects = concealment.concealed([each for each in self._setup.objects if not is_secret(each)], mask)
         setting = regression.Setting(
             cluster_name=task.source.name,
             hollow_nodes=task.source.config.hollow_nodes,
             definitions_file=self._keep_objects("crds.yaml", self._setup.definitions),
-            objects_file=self._keep_objects("setup.yaml", self._setup.objects) if self._setup.objects else None,
+            objects_file=self._keep_objects("setup.yaml", objects) if objects else None,
             spawn=task.spawn,
             webhooks=task.webhooks.paths,
             webhook_port=task.webhooks.port,
             cluster_network=self._settings.cluster_network,
             salt=salt(),
+            secrets_file=task.sample_file if has_secrets else None,
+            mask=mask,
             operators=worker.operators,
             settle_s=math.ceil(self._ledger.quiet_s()),
             patience_s=self._settings.patience,

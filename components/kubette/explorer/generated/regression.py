@@ -8,7 +8,7 @@ import zlib
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from kubette.explorer.decisions import results, state
+from kubette.explorer.decisions import concealment, results, state
 from kubette.explorer.decisions.trial import Trial
 from kubette.explorer.generated import checks, refusals, scenario, stops, values
 from kubette.explorer.generated.checks import Symptom
@@ -16,6 +16,7 @@ from kubette.explorer.generated.sample import Subject
 from kubette.explorer.generated.scenario import SECOND, SECOND_SUFFIX, Scenario, Version
 from kubette.stdx import go_yaml
 from kubette.tools.chaos.names import SERVICE_ACCOUNT
+from kubette.tools.log_export.secret_values import Mask
 
 TOPIC_CHARACTERS_MAX = 50
 _WIDTH = 116
@@ -98,7 +99,17 @@ def tells_of_failure(found):
     words = "(?i)(?<!no)(?<!no )(error|fail|invalid|forbidden|immutable|cannot|degraded|stalled)"
     return any(re.search(words, each) for each in texts)
 '''
+_SECRETS_IN = '''
+def secrets_in(path):
+    """Yield the Secrets of a file. They were not copied, so that you can share this test."""
+    for document in filter(None, yaml.safe_load_all(Path(path).read_bytes())):
+        for each in document if isinstance(document, list) else document.get("items") or [document]:
+            if each["kind"] == "Secret":
+                kept = ("name", "namespace", "labels", "annotations")
+                yield {**each, "metadata": {key: value for key, value in each["metadata"].items() if key in kept}}
+'''
 _HELPERS = {
+    "secrets_in(": _SECRETS_IN,
     "refusals(": _REFUSALS,
     "tells_of_failure(": _TELLS_OF_FAILURE,
     "is_accepted(": _IS_ACCEPTED,
@@ -110,7 +121,10 @@ _HELPERS = {
 
 
 class Setting(NamedTuple):
-    """Where the operator runs. `spawn` has its command lines, or else it is in a pod of the named cluster."""
+    """Where the operator runs. `spawn` has its command lines, or else it is in a pod of the named cluster.
+
+    The test holds no secret. It reads its Secrets from `secrets_file`, and `mask` knows their values.
+    """
 
     cluster_name: str
     hollow_nodes: int
@@ -125,6 +139,8 @@ class Setting(NamedTuple):
     webhook_port: int = 0
     cluster_network: bool = False
     salt: str = ""
+    secrets_file: str | None = None
+    mask: Mask = Mask([])
 
 
 class Case(NamedTuple):
@@ -191,7 +207,8 @@ def as_test(case: Case, subject: Subject, setting: Setting) -> str:
     body = textwrap.indent("\n".join(_body(case, subject, setting, names)), "    ")
     marker = f"@pytest.mark.kubette_explore(replay={_literal(str(case.disturbance))})\n" if case.disturbance else ""
     test = f"\n{marker}def test_{_claim(case)}(cluster):\n{body}\n"
-    code = [_fixture(subject, setting), test, *(text for call, text in _HELPERS.items() if call in test)]
+    fixture = _fixture(subject, setting)
+    code = [fixture, test, *(text for call, text in _HELPERS.items() if call in fixture + test)]
     constants = [
         "HERE = Path(__file__).parent",
         f"SETTLE_S = {setting.settle_s:g}  # for the operator to finish with one version",
@@ -202,7 +219,11 @@ def as_test(case: Case, subject: Subject, setting: Setting) -> str:
         manifest = go_yaml.dump(scenario.edited(subject.manifest, version))
         comment = textwrap.shorten(scenario.step_text(version), _WIDTH, placeholder=" …")
         constants.append(f"\n# {comment}\n{name} = {_long_string(manifest)}")
-    parts = [_docstring(case, subject), _imports("".join(code)), "\n".join(constants) + "\n"]
+    parts = [
+        _docstring(concealment.concealed(case, setting.mask), subject),
+        _imports("".join(code)),
+        "\n".join(constants) + "\n",
+    ]
     return "\n".join([*parts, *code])
 
 
@@ -274,7 +295,9 @@ def _imports(code: str) -> str:
     standard = ["import hashlib"] if "hashlib." in code else []
     standard += ["import re"] if "re.search(" in code else []
     standard += ["import time", "from pathlib import Path"]
-    return "\n".join([*standard, "", *(["import kubette"] if "kubette." in code else []), "import pytest", ""])
+    others = ["import kubette"] if "kubette." in code else []
+    others += ["import pytest", *(["import yaml"] if "yaml." in code else [])]
+    return "\n".join([*standard, "", *others, ""])
 
 
 def _fixture(subject: Subject, setting: Setting) -> str:
@@ -284,9 +307,12 @@ def _fixture(subject: Subject, setting: Setting) -> str:
     ]
     if setting.objects_file:
         lines.append(f'cluster.apply(HERE / "{setting.objects_file}")')
+    if setting.secrets_file or setting.spawn:
+        lines.append("# A relative path starts where pytest is called.")
+    if setting.secrets_file:
+        lines.append(f"cluster.apply(*secrets_in({_literal(setting.secrets_file)}))")
     if setting.spawn:
-        lines.append("# A relative path in a command starts where pytest is called.")
-        calls = [f'"/bin/sh", "-c", {_literal(line)}' for line in setting.spawn]
+        calls = [f'"/bin/sh", "-c", {_literal(setting.mask.hide(line))}' for line in setting.spawn]
         if setting.cluster_network:
             calls = [f"{call}, cluster_network=True" for call in calls]
         if setting.webhooks:
@@ -360,6 +386,9 @@ def _condition(symptom: Symptom, setting: Setting) -> str:
     if symptom.difference.subject.startswith("Secret ") and str(expected).startswith("sha256:"):
         key = path.removeprefix(".data.").removeprefix(".metadata.annotations.")
         actual = f"digest({_literal(state.salt_of_key(setting.salt, key))}, {actual})"
+    elif isinstance(expected, str) and setting.mask.hide(expected) != expected:  # It holds a copy of a secret.
+        salt = state.salt_of_key(setting.salt, path)
+        return f"digest({_literal(salt)}, {actual}) == {_literal(state.digest(salt, expected))}"
     return f"{actual} == {_literal(expected)}"
 
 

@@ -93,6 +93,10 @@ def _group(obj: Object) -> str:
     return str(obj["apiVersion"].rpartition("/")[0])
 
 
+def is_secret(obj: Object) -> bool:
+    return (obj["apiVersion"], obj["kind"]) == ("v1", "Secret")
+
+
 def is_definition_of(definition: Object, obj: Object) -> bool:
     defined = (get_in(definition, "spec", "group"), get_in(definition, "spec", "names", "kind"))
     return defined == (_group(obj), obj["kind"])

@@ -17,6 +17,7 @@ from kubette.explorer.generated import checks, scenario, signs, stops
 from kubette.explorer.generated.sample import Subject
 from kubette.explorer.generated.scenario import SAMPLE, SECOND, Step, Version
 from kubette.explorer.generated.stops import Stop
+from kubette.explorer.running import known_secrets
 from kubette.explorer.running.baseline import Baseline
 from kubette.explorer.running.logs import Logs, Output
 from kubette.explorer.running.observer import Observer
@@ -305,6 +306,8 @@ def _send_once(
     api: Api, subject: Subject, previous: Step, step: Step, is_dry_run: bool, silence_s: float = WRITE_SILENCE_S
 ) -> Object:
     method, target, body = request(subject, previous, step)
+    # The operator may copy a value that we have made up into a Secret, but a replay needs it.
+    known_secrets.values().allow(scenario.step_text(step))
     if step is not None:  # A misspelt field must not just vanish.
         target += f"?fieldValidation=Strict{'&dryRun=All' if is_dry_run else ''}"
     content_type = MERGE_PATCH if method == "PATCH" else "application/json"

@@ -1,23 +1,27 @@
 """Keeps a run's recording up to date, and knows which restarted clients are not back at work."""
 
+import base64
 import contextlib
 import json
 import math
 import threading
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any
 
 from kubette.apimachinery.status import ApiError
 from kubette.client import resources
+from kubette.explorer.decisions import bug_report
 from kubette.explorer.decisions.activity import Activity
 from kubette.explorer.decisions.recording import Recording, Request
 from kubette.explorer.decisions.reference import Reference
 from kubette.explorer.decisions.settings import Settings
-from kubette.explorer.running import memory
+from kubette.explorer.running import known_secrets, memory
 from kubette.library.api import LOST, Api
 from kubette.machines import layout
 from kubette.stdx import polling
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.tools.chaos import daemon_client
+from kubette.tools.log_export import stored_secrets
 
 LOOK_S = 0.1
 
@@ -48,14 +52,32 @@ class Observer:
     def _fetch(self) -> None:
         run = self.recording
         requests = len(run.requests)
+        steps = len(run.steps)
         fetched = daemon_client.call(self._cluster_dir, "Fetch")
         run.ended_at = SYSTEM_CLOCK.host_wall()
         self.watches = {(run.client_among(names), resource) for names, resource in fetched["watches"]}
         for kind, entry in fetched["entries"]:
             run.add(kind, entry)
+        self._learn_secrets([entry for kind, entry in fetched["entries"] if kind == "object"], run.steps[steps:])
         self._activity.catch_up()
         for request in run.requests[requests:]:
             self._notice(request)
+
+    def _learn_secrets(self, changes: Sequence[Mapping[str, Any]], steps: Sequence[Request]) -> None:
+        known = known_secrets.values()
+        secrets = [change["content"] for change in changes if change["key"].startswith("secrets/")]
+        if {} in secrets:  # They are encrypted at rest.
+            known.update(stored_secrets.read(self._cluster_dir))
+        # The Secret of a step never reaches etcd if the API refuses it.
+        secrets += [
+            bug_report.decoded(base64.b64decode(step.raw[2])) for step in steps if step.base == "secrets" and step.raw
+        ]
+        for secret in secrets:
+            if isinstance(secret, dict):
+                known.add(secret)
+        for change in changes:
+            if change["revision"]:  # Trials and findings name these objects, and must stay usable.
+                known.allow(change["key"])
 
     def _notice(self, request: Request) -> None:
         if request.client in self._candidates and request.is_election and request.verb == "get":

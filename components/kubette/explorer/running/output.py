@@ -9,12 +9,14 @@ from pathlib import Path
 
 from kubette.cluster.errors import CommandError
 from kubette.component_base.cli.flags import format_duration
-from kubette.explorer.decisions import bug_report, documents, findings, page, results
+from kubette.explorer.decisions import bug_report, concealment, documents, findings, page, results
 from kubette.explorer.decisions.findings import FindingIndex, KeptFinding
 from kubette.explorer.decisions.results import Report
+from kubette.explorer.running import known_secrets
 from kubette.machines.host import ownership
 from kubette.stdx import files, input_files
 from kubette.stdx.printable import printable
+from kubette.tools.log_export import secret_values
 
 BAR_WIDTH = 16
 PAGE = "report.html"
@@ -37,12 +39,14 @@ class ProgressBar:
     def show(self, report: Report, elapsed_s: float, activity: str) -> None:
         done = len(report.results)
         bar = ("#" * (BAR_WIDTH * done // (report.planned or 1))).ljust(BAR_WIDTH, "-")
+        activity = known_secrets.mask().hide(activity)
         elapsed = format_duration(round(elapsed_s))
         line = f"[{bar}] {done}/{report.planned or '?'}, {len(report.findings)} found, {elapsed}: {printable(activity)}"
         self._write(_CLEAR_LINE + line[: shutil.get_terminal_size().columns - 1] if self._is_terminal else f"{line}\n")
 
     def say(self, text: str) -> None:
         self.close()
+        text = known_secrets.mask().hide(text)
         self._write(f"{printable(text)}\n")
 
     def say_once(self, text: str) -> None:
@@ -70,8 +74,11 @@ def prepare(directory: Path) -> None:
         raise CommandError(f"cannot write the report to {directory}: {error.strerror or error}") from None
 
 
-def read_findings(directory: Path) -> FindingIndex:
-    """Return the findings of earlier calls. A user drops one by deleting its bug report. Raises CommandError."""
+def read_findings(directory: Path, scenario: str = "") -> FindingIndex:
+    """Return the findings of earlier calls. A user drops one by deleting its bug report. Raises CommandError.
+
+    `scenario` is that of this call. Its findings are recognised although a secret in its command line was hidden.
+    """
     path = directory / _INDEX
     if not path.exists():
         path = directory / "report.json"
@@ -83,18 +90,28 @@ def read_findings(directory: Path) -> FindingIndex:
     except ValueError as error:
         raise CommandError(f"cannot read the earlier findings in {path}: {error}; move the file away") from None
     numbers = [int(each.stem.removeprefix("finding-")) for each in _bug_reports(directory)]
-    present = [each for each in index.findings if each.number in numbers]
+    present = [_recognised(each, scenario) for each in index.findings if each.number in numbers]
     return FindingIndex(present, max([index.last_number, *numbers]))
 
 
+def _recognised(finding: KeptFinding, scenario: str) -> KeptFinding:
+    pattern = ".+".join(map(re.escape, finding.scenario.split(secret_values.MARK)))
+    return finding._replace(scenario=scenario) if re.fullmatch(pattern, scenario, re.DOTALL) else finding
+
+
 def write(report: Report, directory: Path) -> None:
-    """Write a report. A search that has ended before its trials writes only the logs of its failed run."""
+    """Write a report. A search that has ended before its trials writes only the logs of its failed run.
+
+    This takes the secrets out of `report` itself, because the caller goes on to print it.
+    """
+    _conceal(report)
     prepare(directory)
     try:
         _write_logs(directory, FAILED_RUN, report.files)
         if not report.planned:
             return
-        report.earlier = read_findings(directory)  # The user may have replayed something during the search.
+        # The user may have replayed something during the search, and an earlier release has hidden less.
+        report.earlier = concealment.concealed(read_findings(directory), known_secrets.mask())
         _write_findings(report, directory)
         for outdated in directory.glob(f"{report.logs_prefix}[0-9]*"):
             ownership.remove(outdated)
@@ -105,6 +122,13 @@ def write(report: Report, directory: Path) -> None:
             _write_text(directory / f"{prefix}{name}", render(report))
     except OSError as error:
         raise CommandError(f"cannot write the report to {directory}: {error.strerror}") from None
+
+
+def _conceal(report: Report) -> None:
+    mask = known_secrets.mask()
+    replay_command = report.replay_command
+    vars(report).update(vars(concealment.concealed(report, mask)))
+    report.replay_command = lambda trial: mask.hide(replay_command(trial))
 
 
 def _write_findings(report: Report, directory: Path) -> None:

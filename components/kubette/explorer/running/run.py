@@ -14,6 +14,7 @@ from kubette.explorer.decisions import results
 from kubette.explorer.decisions.recording import Recording
 from kubette.explorer.decisions.reference import Difference
 from kubette.explorer.decisions.settings import Settings
+from kubette.explorer.running import known_secrets
 from kubette.explorer.running.director import Director, Progress
 from kubette.explorer.running.logs import Logs
 from kubette.explorer.running.observer import Observer, wait_for_rest
@@ -206,8 +207,9 @@ class Run:
             self.error = self.error or error
 
     def outcome(self) -> Outcome:
-        error = (str(self.error) or "it was interrupted") if self.error else ""
-        failure = self.scenario.failure
+        mask = known_secrets.mask()
+        error = mask.hide(str(self.error) or "it was interrupted") if self.error else ""
+        failure = mask.hide(self.scenario.failure)
         files = self.files if self.differences or failure or error or DIFFERENCES in self.files else {}
         has_begun = self.cluster is not None
         return Outcome(self.recording, self.differences, self.hit_at, self.verdict, failure, error, has_begun, files)

@@ -12,24 +12,35 @@ _OF_OTHERS = 0o077
 # The files in which earlier releases kept secrets, by their directory.
 _RETIRED = {
     "spare-keys": r"[0-9a-f]{32}-[0-9a-f]{32}\.key",
+    "explorer": r"salt|\.?[0-9a-f]{32}\.(runs|progress|passed)(\.\d+\.tmp)?",
 }
 
 
 def directory(name: str) -> Path | None:
     """Return the path of one of these directories, or None if this user has no cache directory of their own."""
-    configured = os.environ.get("XDG_CACHE_HOME", "")
-    cache = Path(configured if os.path.isabs(configured) else os.path.expanduser("~/.cache"))
+    return _directory("XDG_CACHE_HOME", "~/.cache", name)
+
+
+def state_directory(name: str) -> Path | None:
+    """Like `directory`, for what must not be saved together with the cache."""
+    return _directory("XDG_STATE_HOME", "~/.local/state", name)
+
+
+def _directory(variable: str, default: str, name: str) -> Path | None:
+    configured = os.environ.get(variable, "")
+    base = Path(configured if os.path.isabs(configured) else os.path.expanduser(default))
+    up_to_home = (base / "kubette", base, *base.parents[: default.count("/")])
     # Under sudo, HOME may be another user's, who could not remove what root made there.
-    existing = next((path for path in (cache / "kubette", cache, cache.parent) if os.path.exists(path)), None)
-    if existing is None or not cache.is_absolute() or existing.stat().st_uid != os.geteuid():
+    existing = next((path for path in up_to_home if os.path.exists(path)), None)
+    if existing is None or not base.is_absolute() or existing.stat().st_uid != os.geteuid():
         return None
-    return cache / "kubette" / name
+    return base / "kubette" / name
 
 
 def make(path: Path) -> None:
     """Create and mark the directory. Raise OSError, or OwnershipError if something of the user's is there."""
     for parent in (path.parent.parent, path.parent):
-        parent.mkdir(mode=0o700, exist_ok=True)
+        parent.mkdir(mode=0o700, parents=True, exist_ok=True)
     if not os.path.lexists(path) or (not path.is_symlink() and path.stat().st_uid == os.geteuid()):
         ownership.claim(path)
 
