@@ -21,7 +21,10 @@ from kubette.tools.checkpoints import in_place, machine_images, packing, storage
 from kubette.tools.checkpoints.desk import Desk
 
 # They connect the cluster with its host, and each `kubette up` may change them. A rollback leaves them as they are.
-_OF_HOST = ("api_port", "api_address", "listen_address", "offline", "way_out", "host_ports", "ports", "mounts")
+_OF_HOST = (
+    *("api_port", "api_address", "listen_address", "ports", "mounts"),
+    *("offline", "way_out", "host_ports", "host_login"),
+)
 
 
 @dataclasses.dataclass
