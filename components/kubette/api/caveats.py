@@ -23,6 +23,7 @@ class Reason(StrEnum):
     ETCD_DIRECTORY = "EtcdDirectoryKept"
     FILE_PERMISSIONS = "FilePermissionsNotEnforced"
     FS_GROUP = "FSGroupMissing"
+    HOST_LOGIN = "HostLoginUsed"
     IMAGE_NOT_PULLED = "ImageNotPulled"
     INPUT_INCOMPLETE = "InputIncomplete"
     LIMIT = "LimitNotEnforced"

@@ -39,9 +39,8 @@ class Index:
     names: dict[str, str] = field(default_factory=dict)  # the image that each name meant last
     # a machine's images, with the names they have there
     machines: dict[str, dict[str, list[str]]] = field(default_factory=dict)
-    had_login: list[str] = field(
-        default_factory=list
-    )  # the names by digest that their registry serves only with a login
+    # the names by digest that their registry serves only with a login
+    had_login: list[str] = field(default_factory=list)
 
     def add(self, image: Image, names: list[str], machines: list[str]) -> None:
         """Add an image. A name of another image moves to this one, and the other image stays, maybe without a name."""

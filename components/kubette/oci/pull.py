@@ -25,6 +25,7 @@ class Outcome:
     image_id: str
     source: str  # in words, for the pull's event
     silent: bool = False  # The registry has timed out.
+    needed_host_login: bool = False
     failure: str = ""  # A real node would have failed with this error.
 
 
@@ -98,6 +99,7 @@ def pull(kept: ClusterStore, image: Reference, places: Sequence[registry.Reposit
     return Outcome(
         found.id,
         answering.host.name + (f", after waiting {waited_s:.0f}s for its 429 Too Many Requests" if waited_s else ""),
+        needed_host_login=answering.has_used_login and kept.private.find(found.id) is not None,
     )
 
 

@@ -47,6 +47,7 @@ class Repository:
     ) -> None:
         self.host = host
         self.waited_s = 0.0  # because of 429
+        self.has_used_login = False
         self._has_sent_credentials = False
         self._transport = way
         self._image = image
@@ -195,6 +196,7 @@ class Repository:
             known = Credentials()
             self._credentials_trouble = f" ({error})"
         self._has_sent_credentials |= bool(known)
+        self.has_used_login |= bool(known and not given)
         # A pod's refused credentials fail the pull, as on a real node. That node would not have the user's login.
         fetch_token = self._token if given else self._token_or_anonymous
         if known.registry_token:

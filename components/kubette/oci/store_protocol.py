@@ -4,7 +4,7 @@ At `SOCKET`, a request and its response are each one line of JSON. Closing the c
 
     {"method": "pull", "machine", "image", "credentials", "logins", "hosts", "names", "patience_s", "silence",
      "authorities"}
-        -> {"image_id", "source", "silent", "failure"}
+        -> {"image_id", "source", "silent", "needed_host_login", "failure"}
     {"method": "check", and the fields of a pull}
         -> {"denied"}
     {"method": "remove", "machine", "image_id"}

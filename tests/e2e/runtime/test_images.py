@@ -607,6 +607,7 @@ def test_the_hosts_login_and_its_images_serve_one_cluster_and_its_forks_until_it
         given.kubectl.wait("create", "serviceaccount/default")
         run(given, "given", image)
         assert output(given, "given") == "private\n"
+        assert "a real node lacks" in event(given, "given", "HostLoginUsed")
         assert re.search(rf"{image} .* private +given\n", images(given))
         given("down")
 
@@ -621,7 +622,7 @@ def test_the_hosts_login_and_its_images_serve_one_cluster_and_its_forks_until_it
         for name, policy in {"present": {"imagePullPolicy": "Never"}, "pulled": always}.items():
             run(fork, name, image, policy)
             assert output(fork, name) == "private\n"
-        assert "pod/p" not in fork.kubectl("get", "events", "--selector=kubette.dev/caveat")
+        assert warned(fork, "PrivateImageReused") == []
         fork("down", "--purge")
 
         given.up("--offline=false", "--host-login=false")

@@ -145,6 +145,11 @@ class ImageManager:
     def _report_caveats(self, pod: k8s.Pod, container: k8s.Container, image: api_pb2.Image) -> None:
         """Say so if a pull has succeeded only with the host's help."""
         wanted = container["image"]
+        if services.HOST_LOGIN in image.spec.annotations:
+            message = (
+                f'Image "{wanted}" was pulled with your computer\'s login, which a real node lacks. {_advice(pod)}'
+            )
+            self._recorder.caveat(pod, Reason.HOST_LOGIN, message, container["name"])
         if failure := image.spec.annotations.get(services.PULL_FAILURE):
             message = (
                 f'Image "{wanted}" came from kubette\'s image store, because its pull failed. With imagePullPolicy '

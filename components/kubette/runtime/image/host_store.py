@@ -112,7 +112,10 @@ class HostStore:
             raise
         if answer["silent"]:
             self._silent_until[image.registry] = self._clock.monotonic() + SILENCE_S
-        self._last_pulls[answer["image_id"]] = {services.PULL_FAILURE: answer["failure"]} if answer["failure"] else {}
+        told = {services.PULL_FAILURE: answer["failure"]} if answer["failure"] else {}
+        if answer["needed_host_login"]:
+            told[services.HOST_LOGIN] = "true"
+        self._last_pulls[answer["image_id"]] = told
         return answer["image_id"], answer["source"]
 
     async def is_denied(self, image: Reference, credentials: Credentials) -> bool:
