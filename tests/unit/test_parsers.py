@@ -39,7 +39,7 @@ from kubette.apimachinery import (
     timestamps,
 )
 from kubette.apimachinery.status import ApiError
-from kubette.cluster_dns import corefile
+from kubette.cluster_dns import corefile, corefile_tokens
 from kubette.cluster_dns.corefile_tokens import File
 from kubette.component_base import feature_gates
 from kubette.component_base.cli import flags
@@ -312,7 +312,7 @@ PARSERS: dict[str, Parser] = {
     ),
     "Corefile": Parser(
         lambda text: corefile.parse_blocks(File("Corefile", text), {}),
-        corefile.CorefileError,
+        corefile_tokens.CorefileError,
         [".:53 {\n errors\n kubernetes cluster.local {\n  ttl 30\n }\n cache 30\n}\n"],
     ),
     "nginx.conf": Parser(

@@ -15,7 +15,8 @@ import sys
 from collections.abc import Sequence
 
 from kubette.cluster_dns import configuration, corefile, output, server_metrics
-from kubette.cluster_dns.corefile import Block, CorefileError
+from kubette.cluster_dns.corefile import Block
+from kubette.cluster_dns.corefile_tokens import CorefileError
 from kubette.cluster_dns.listeners import Listeners
 from kubette.cluster_dns.query_metrics import QueryMetrics
 from kubette.component_base.cli import addresses, flags, option

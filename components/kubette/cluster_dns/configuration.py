@@ -10,8 +10,8 @@ from pathlib import Path
 
 from kubette.cluster_dns import blocks, chain, corefile, corefile_tokens, interfaces, plugin_options, query_log
 from kubette.cluster_dns.cache import Cache
-from kubette.cluster_dns.corefile import Block, CorefileError, Directive
-from kubette.cluster_dns.corefile_tokens import File
+from kubette.cluster_dns.corefile import Block, Directive
+from kubette.cluster_dns.corefile_tokens import CorefileError, File
 from kubette.cluster_dns.dispatcher import Dispatcher, Service
 from kubette.cluster_dns.plugins import kubernetes
 from kubette.cluster_dns.query_metrics import QueryMetrics

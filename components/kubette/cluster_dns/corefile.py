@@ -5,8 +5,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from kubette.cluster_dns import corefile_tokens, names
-from kubette.cluster_dns.corefile_tokens import CorefileError as CorefileError
-from kubette.cluster_dns.corefile_tokens import File, Importer, Line
+from kubette.cluster_dns.corefile_tokens import CorefileError, File, Importer, Line
 
 DEFAULT_PORT = 53
 _KNOWN = frozenset(

@@ -78,7 +78,7 @@ class _Selection:
 class Zone:
     """Answers for the cluster's domain, and for the other zones of the plugin."""
 
-    def __init__(self, domain: str, pods_insecure: bool = True, options: Options = Options()) -> None:
+    def __init__(self, domain: str, pods_insecure: bool, options: Options) -> None:
         self.domain = domain
         self.pods_insecure = pods_insecure
         self.options = options

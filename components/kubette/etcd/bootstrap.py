@@ -89,7 +89,7 @@ class IllegalV2Content(StartupError):
 async def open_member(
     config: Config,
     peer_context: ssl.SSLContext | None,
-    server_version: str = "",
+    server_version: str,
     disk: Disk = SYSTEM_DISK,
     database: DatabaseFile | None = None,
 ) -> Booted:

@@ -15,7 +15,7 @@ from kubette.init.units.sockets import Socket
 from kubette.init.units.unit import Unit
 from kubette.init.units.unit_graph import RELOAD, RESTART, START, STOP
 from kubette.init.units.unit_table import UnitTable
-from kubette.stdx.clock import SYSTEM_CLOCK, Clock
+from kubette.stdx.clock import Clock
 
 
 class JobQueue:
@@ -27,7 +27,7 @@ class JobQueue:
         jobs: Jobs,
         journal: Journal,
         on_change: Callable[[str], None],
-        clock: Clock = SYSTEM_CLOCK,
+        clock: Clock,
     ) -> None:
         self._clock = clock
         self._table = table

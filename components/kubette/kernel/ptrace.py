@@ -249,7 +249,7 @@ def is_continued(status: int) -> bool:
     return _signal_of(status) == signal.SIGCONT
 
 
-def pass_on(task: int, status: int, stops_at_calls: bool = True) -> bool:
+def pass_on(task: int, status: int, stops_at_calls: bool) -> bool:
     """Let a task that has stopped behave as it would without a tracer. Return whether it is still traced."""
     which = os.WSTOPSIG(status)
     if status >> 16 == _EVENT_STOP and which != signal.SIGTRAP:

@@ -44,7 +44,7 @@ def claim(owner: k8s.KubeObject, selector: Selector, candidates: Iterable[Kind])
 
 
 def adoption_patch(
-    owner: k8s.KubeObject, api_version: str, kind: str, child: Mapping[str, object], finalizers: tuple[str, ...] = ()
+    owner: k8s.KubeObject, api_version: str, kind: str, child: Mapping[str, object], finalizers: tuple[str, ...]
 ) -> dict[str, object]:
     """Return a strategic merge patch that makes `owner` the controller, valid only for this very child."""
     metadata: dict[str, object] = {
@@ -56,9 +56,7 @@ def adoption_patch(
     return {"metadata": metadata}
 
 
-def release_patch(
-    owner: k8s.KubeObject, child: Mapping[str, object], finalizers: tuple[str, ...] = ()
-) -> dict[str, object]:
+def release_patch(owner: k8s.KubeObject, child: Mapping[str, object], finalizers: tuple[str, ...]) -> dict[str, object]:
     """Return a strategic merge patch that takes the owner's reference and its finalizers away."""
     metadata: dict[str, object] = {
         "ownerReferences": [{"$patch": "delete", "uid": meta.uid(owner)}],

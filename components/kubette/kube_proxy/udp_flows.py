@@ -10,7 +10,7 @@ from kubette.component_base import logs
 from kubette.kube_proxy.change_tracker import ServicePort
 from kubette.stdx import conntrack
 from kubette.stdx.conntrack import Address
-from kubette.stdx.ip_family import IPV4, Family
+from kubette.stdx.ip_family import Family
 
 log = logs.logger(__name__)
 
@@ -20,7 +20,7 @@ Where = tuple[str | None, int]  # the address and port that clients send to; a n
 class UdpFlows:
     """Remembers the endpoints that UDP flows could reach."""
 
-    def __init__(self, family: Family = IPV4) -> None:
+    def __init__(self, family: Family) -> None:
         self._family = family
         self._ports: list[ServicePort] = []
 

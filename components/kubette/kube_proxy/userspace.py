@@ -20,7 +20,7 @@ from kubette.kube_proxy.change_tracker import Endpoint, ServicePort
 from kubette.kube_proxy.node_port_addresses import EVERY
 from kubette.stdx import derived, ip_family, own_addresses, transports
 from kubette.stdx.clock import SYSTEM_CLOCK
-from kubette.stdx.ip_family import IPV4, Family
+from kubette.stdx.ip_family import Family
 from kubette.stdx.netlink import LOOPBACK, Netlink
 from kubette.stdx.tasks import Scope
 
@@ -246,7 +246,7 @@ class _UdpListener(asyncio.DatagramProtocol):
 class Userspace:
     """The userspace backend. It opens and closes a listener for each address and port as Services change."""
 
-    def __init__(self, scope: Scope, family: Family = IPV4) -> None:
+    def __init__(self, scope: Scope, family: Family) -> None:
         self._family = family
         self._scope = scope
         self._listeners: dict[Where, _TcpListener | _UdpListener] = {}

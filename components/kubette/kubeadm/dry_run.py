@@ -22,7 +22,7 @@ log = logs.logger(__name__)
 class DryRunClient(Client):
     """A client that only prints its writes. With `offline` there is no cluster yet, so `get` invents its object."""
 
-    def __init__(self, config: ClientConfig, say: Say, offline: bool = False) -> None:
+    def __init__(self, config: ClientConfig, say: Say, offline: bool) -> None:
         super().__init__(config, user_agent="kubeadm", field_manager="kubeadm")
         self._say = say
         self._offline = offline

@@ -23,7 +23,7 @@ from kubette.kubelet.containers.container_inputs import ContainerInputs
 from kubette.kubelet.containers.images import ImageManager, ProvidedCredentials
 from kubette.kubelet.containers.object_cache import ObjectCache
 from kubette.kubelet.containers.pod_groups import PodGroups
-from kubette.kubelet.containers.pod_runner import PodRunner
+from kubette.kubelet.containers.pod_runner import PodInputs, PodRunner
 from kubette.kubelet.containers.runtime_classes import RuntimeClasses
 from kubette.kubelet.credential_providers import node_logins
 from kubette.kubelet.cri.cri_client import CriClient
@@ -262,22 +262,25 @@ class _Kubelet:
         settings = self.settings
         release = version.major_minor()
         inputs = ContainerInputs(settings, self.objects, self.services, self.recorder, self.node)
+        of_pods = PodInputs(
+            handler_of=RuntimeClasses(self.client).handler_of,
+            dns_of=inputs.dns_of,
+            environment_of=inputs.environment_of,
+            mounts_of=inputs.mounts_of,
+            open_volumes=self.volumes.open_to_all,
+            add_devices=self.devices.configure,
+        )
         runner = PodRunner(
             self.cri,
             images,
-            self.recorder,
-            SYSTEM_CLOCK,
-            release,
+            of_pods,
             facts,
-            _crash_loop_backoff(settings),
-            inputs.dns_of,
-            inputs.environment_of,
-            inputs.mounts_of,
-            RuntimeClasses(self.client).handler_of,
-            lambda uid: self.agent.workers.uninterrupted(uid),
-            lambda pod: self.agent.sandbox_ready(pod),
-            self.devices.configure,
-            self.volumes.open_to_all,
+            release=release,
+            clock=SYSTEM_CLOCK,
+            backoff=_crash_loop_backoff(settings),
+            recorder=self.recorder,
+            uninterrupted=lambda uid: self.agent.workers.uninterrupted(uid),
+            sandbox_ready=lambda pod: self.agent.sandbox_ready(pod),
         )
         return Agent(
             self.pods,

@@ -73,9 +73,7 @@ def wait(
         )
 
 
-def wait_leaders(
-    api: Api, since: float, leaders: Collection[str] = leader_leases.NAMES, changed: layout.Layout | None = None
-) -> None:
+def wait_leaders(api: Api, since: float, leaders: Collection[str], changed: layout.Layout | None) -> None:
     what = "the leaders of controllers and scheduler"
     _wait(api, resources.LEASES, "", what, lambda leases: have_leaders(leases, since, leaders), changed=changed)
 
@@ -117,7 +115,7 @@ def _wait_whole(api: Api, resource: Resource[Kind], what: str, wanted: str, done
     _wait(api, resource, "", what, lambda found: all(map(is_whole, found)))
 
 
-def have_leaders(leases: Collection[k8s.Lease], since: float, leaders: Collection[str] = leader_leases.NAMES) -> bool:
+def have_leaders(leases: Collection[k8s.Lease], since: float, leaders: Collection[str]) -> bool:
     held = [
         lease
         for lease in leases

@@ -52,7 +52,7 @@ class Flow(NamedTuple):
     reached: Address
 
 
-def delete_udp_flows(is_stale: Callable[[Address, Address], bool], family: Family = IPV4) -> None:
+def delete_udp_flows(is_stale: Callable[[Address, Address], bool], family: Family) -> None:
     """Delete the UDP flows that `is_stale` selects by their `called` and `reached`. Raises OSError."""
     # A busy node has thousands of TCP flows, and kube-proxy writes no rule while they are parsed.
     sign = attribute(_PROTOCOL_NUMBER, bytes([socket.IPPROTO_UDP]))

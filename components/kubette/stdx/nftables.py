@@ -150,7 +150,7 @@ def destination_is(address: str) -> Expression:
     return destination(ip_family.of(address)) + equals(ip_family.packed(address))
 
 
-def source_and_destination(family: Family = IPV4) -> Expression:
+def source_and_destination(family: Family) -> Expression:
     """Load the source and destination addresses side by side, as the key for a set of pairs."""
     return source(family) + destination(family, _after(family.size))
 

@@ -65,7 +65,7 @@ def has_table(table: str, family: Family = IPV4) -> bool:
     return any(_name(each[_TABLE]) == table for each in _dump(_GETTABLE, family.number))
 
 
-def read_chains(table: str, family: Family = IPV4) -> dict[str, Leads]:
+def read_chains(table: str, family: Family) -> dict[str, Leads]:
     """Return the targets of each chain that has rules, or nothing if the table does not exist. Raises OSError."""
     chains: dict[str, Leads] = {}
     for rule in _rules(table, family.number):
@@ -103,7 +103,7 @@ def read_packets(table: str, family: int) -> int:
     return packets
 
 
-def read_jumps(table: str, name: str, family: Family = IPV4) -> dict[bytes, str]:
+def read_jumps(table: str, name: str, family: Family) -> dict[bytes, str]:
     """Read a verdict map, and return the chain that each key jumps to. Raises OSError."""
     jumps = {}
     for element in _elements(table, name, family.number):

@@ -24,7 +24,7 @@ from harness.tls import pki
 from kubette.apimachinery.objects import Object
 from kubette.client import kubeconfig, rest
 from kubette.machines import layout, spec
-from kubette.machines.gateway.local_path import plan
+from kubette.machines.gateway.local_path import plan, settings
 from kubette.machines.gateway.local_path.provisioner import Provisioner
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("kubectl")]
@@ -382,7 +382,7 @@ def test_a_folder_goes_with_its_claim_also_when_the_provisioner_was_away(cluster
                 )
             )
         )
-    folders = cluster_dir.machine_root("node01") / plan.BASE.strip("/")
+    folders = cluster_dir.machine_root("node01") / settings.BASE.strip("/")
     assert [path.name.split("_")[1:] for path in folders.iterdir()] == [["default", "data"]]
     # Somebody deletes the volume first: it waits for its claim, and for its directory.
     cluster("delete", "pv", "--all", "--wait=false")

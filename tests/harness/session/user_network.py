@@ -29,7 +29,7 @@ def _enter() -> None:
     gid = os.getegid()
     ranges = namespaces.subordinate_ranges(uid)
     if ranges is None:
-        namespaces.unshare(namespaces.CLONE_NEWUSER | namespaces.CLONE_NEWNET)
+        namespaces.unshare(syscalls.CLONE_NEWUSER | syscalls.CLONE_NEWNET)
         Path("/proc/self/setgroups").write_text("deny")
         Path("/proc/self/uid_map").write_text(f"{uid} {uid} 1")
         Path("/proc/self/gid_map").write_text(f"{gid} {gid} 1")
@@ -38,7 +38,7 @@ def _enter() -> None:
         users = _mapping("newuidmap", uid, *ranges[0])
         groups = _mapping("newgidmap", gid, *ranges[1])
         with subprocess.Popen(["sh", "-c", f"read go; {users} && {groups}"], stdin=subprocess.PIPE) as mapper:
-            namespaces.unshare(namespaces.CLONE_NEWUSER | namespaces.CLONE_NEWNET)
+            namespaces.unshare(syscalls.CLONE_NEWUSER | syscalls.CLONE_NEWNET)
         assert mapper.returncode == 0, "the subordinate IDs could not be mapped"
         _keep_over_exec(_CAP_SETUID, _CAP_SETGID)
     with IPRoute() as network:

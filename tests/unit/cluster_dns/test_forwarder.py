@@ -6,7 +6,7 @@ from types import SimpleNamespace
 import dnslib
 import pytest
 
-from kubette.cluster_dns import configuration, corefile, forwarder
+from kubette.cluster_dns import configuration, corefile, corefile_tokens, forwarder
 from kubette.cluster_dns.corefile_tokens import File
 from kubette.cluster_dns.query_metrics import QueryMetrics
 from kubette.component_base.monitoring.metrics import Registry
@@ -99,11 +99,11 @@ async def test_a_query_goes_on_after_a_failover_code_or_a_timeout(monkeypatch, o
     [("NOERROR", "cannot be used"), ("NOPE", "not a valid rcode"), ("", "Wrong argument count.*'failover'")],
 )
 def test_failover_takes_only_codes_of_failures(code, message):
-    with pytest.raises(corefile.CorefileError, match=message):
+    with pytest.raises(corefile_tokens.CorefileError, match=message):
         resolver_with(f"failover {code}")
 
 
 @pytest.mark.parametrize(("limit", "message"), [("-1", "can't be negative"), ("many", "invalid syntax"), ("", "count")])
 def test_max_concurrent_takes_a_number(limit, message):
-    with pytest.raises(corefile.CorefileError, match=message):
+    with pytest.raises(corefile_tokens.CorefileError, match=message):
         resolver_with(f"max_concurrent {limit}")

@@ -12,7 +12,7 @@ import dnslib
 import pytest
 
 from kubette.client import kubeconfig
-from kubette.cluster_dns import configuration, corefile
+from kubette.cluster_dns import configuration, corefile, corefile_tokens
 from kubette.cluster_dns.corefile_tokens import File
 from kubette.cluster_dns.forwarder import Forwarder
 from kubette.cluster_dns.query_metrics import QueryMetrics
@@ -110,7 +110,7 @@ async def test_an_option_changes_the_answer(kubernetes: str, more: str, name: st
 
 @pytest.mark.parametrize("option", ["pods some", "ttl 4000", "ttl soon", "ignore all", "fallthough"])
 def test_a_wrong_option_is_refused(option: str) -> None:
-    with pytest.raises(corefile.CorefileError, match="plugin/kubernetes: "):
+    with pytest.raises(corefile_tokens.CorefileError, match="plugin/kubernetes: "):
         Server(option)
 
 

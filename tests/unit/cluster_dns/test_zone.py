@@ -7,7 +7,7 @@ import dnslib
 import pytest
 
 from kubette.client import kubeconfig
-from kubette.cluster_dns import configuration, corefile, forwarder
+from kubette.cluster_dns import configuration, corefile, corefile_tokens, forwarder
 from kubette.cluster_dns.corefile_tokens import File
 from kubette.cluster_dns.dispatcher import Dispatcher
 from kubette.cluster_dns.query_metrics import QueryMetrics
@@ -166,7 +166,7 @@ async def test_noise_is_not_answered(noise: bytes) -> None:
 
 
 def test_an_unknown_directive_is_refused() -> None:
-    with pytest.raises(corefile.CorefileError, match="Unknown directive 'autopaht'"):
+    with pytest.raises(corefile_tokens.CorefileError, match="Unknown directive 'autopaht'"):
         serve(".:53 {\n autopaht @kubernetes\n}\n")
 
 

@@ -48,7 +48,7 @@ from kubette.machines.supervision import warm
 
 def as_pid_1(work):
     if os.fork() == 0:
-        namespaces.unshare(namespaces.CLONE_NEWPID)
+        namespaces.unshare(syscalls.CLONE_NEWPID)
         os.wait() if os.fork() else work()
         os._exit(0)
     os.wait()

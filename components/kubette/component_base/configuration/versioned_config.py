@@ -11,8 +11,7 @@ from typing import Any
 
 from kubette.component_base.cli import flags
 from kubette.component_base.configuration import config_shape
-from kubette.component_base.configuration.config_shape import Between, Dialect, Flaw, Problem, ShapeError
-from kubette.component_base.configuration.config_shape import Struct as Struct
+from kubette.component_base.configuration.config_shape import Between, Dialect, Flaw, Problem, ShapeError, Struct
 from kubette.stdx import go_yaml, unusable_text
 
 DURATION = flags.parse_duration  # This is the shape of a text such as `1m30s`, which is decoded to seconds.

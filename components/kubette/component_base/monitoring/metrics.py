@@ -76,7 +76,7 @@ class Gauge(Counter):
 class Function:
     """A gauge or counter whose value is asked for when it is scraped."""
 
-    def __init__(self, name: str, help: str, read: Callable[[], float], kind: str = "gauge") -> None:
+    def __init__(self, name: str, help: str, read: Callable[[], float], kind: str) -> None:
         self.name = name
         self.help = help
         self.kind = kind

@@ -64,7 +64,7 @@ class Snapshots:
         clock: Clock,
         measures: Measures,
         departure: Departure,
-        database: DatabaseFile | None = None,
+        database: DatabaseFile | None,
     ) -> None:
         self._state = state
         self._directory = directory

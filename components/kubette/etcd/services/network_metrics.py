@@ -104,7 +104,7 @@ def _kind(path: bytes) -> str:
     return _KINDS.get(path.rpartition(b"/")[2], "unary")
 
 
-def register_grpc(registry: Registry, handler: GrpcHandler, slow_call_s: float = 0.0, extensive: bool = False) -> None:
+def register_grpc(registry: Registry, handler: GrpcHandler, slow_call_s: float, extensive: bool) -> None:
     """Register the client port's metrics, with durations if `extensive`. Log unary calls beyond `slow_call_s`."""
     seconds = Histogram(
         "grpc_server_handling_seconds",

@@ -63,7 +63,7 @@ def capture(state: State, conf_state: ConfState, after: int = 0) -> Image:
     return replace(capture_database(state, conf_state, after), snapshot=snapshot)
 
 
-def capture_database(state: State, conf_state: ConfState, after: int = 0) -> Image:
+def capture_database(state: State, conf_state: ConfState, after: int) -> Image:
     """Capture an image without the v2 store, and with only the revisions above `after`."""
     order, records, tombstones = state.store.capture(after)
     meta = [
@@ -180,7 +180,7 @@ def save_snap(directory: Path, snapshot: Snapshot, disk: Disk = SYSTEM_DISK) -> 
     disk.write_atomic(directory / f"{snapshot.term:016x}-{snapshot.index:016x}.snap", content)
 
 
-def load_snap(path: Path, disk: Disk = SYSTEM_DISK) -> Snapshot:
+def load_snap(path: Path, disk: Disk) -> Snapshot:
     """Read a `.snap` file, and verify its checksum. Raises SnapshotError."""
     try:
         file = SnapFile.FromString(disk.read(path))

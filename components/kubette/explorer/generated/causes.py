@@ -28,7 +28,7 @@ def never_updated(label: str) -> str:
     return f"does not update {general(label)}"
 
 
-def of_field(difference: Difference, expected: str | None, is_updated: bool, actual: str | None = None) -> str:
+def of_field(difference: Difference, expected: str | None, is_updated: bool, actual: str | None) -> str:
     """Return the likeliest cause of a wrong field. A value is None if the field is unset."""
     if expected is None and (found := excuses.METADATA_KEY.search(difference.path)):
         return f"keeps {found[1]}"  # One function usually merges them for all objects.

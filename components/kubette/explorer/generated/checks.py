@@ -229,7 +229,7 @@ class Expectation:
                 unexcused.append(difference)
         return Comparison(self._as_symptoms(unexcused, stop, present, updated), excused)
 
-    def without_excuses(self, stop: Stop, updated: Collection[str] = ()) -> list[Symptom]:
+    def without_excuses(self, stop: Stop, updated: Collection[str]) -> list[Symptom]:
         """Return a symptom for each difference, even for one that `compare` would excuse."""
         return self._as_symptoms(self._differences(stop), stop, self.reference.end_state(stop.recording), updated)
 

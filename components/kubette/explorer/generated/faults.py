@@ -35,7 +35,7 @@ class Performer:
     """
 
     def __init__(
-        self, scenario: Scenario, expectations: Mapping[Version, Expectation], patience_s: float, settle_s: float = 0.0
+        self, scenario: Scenario, expectations: Mapping[Version, Expectation], patience_s: float, settle_s: float
     ) -> None:
         self._scenario = scenario
         self._expectations = expectations

@@ -38,7 +38,7 @@ class Director:
         chaos: Chaos,
         observer: Observer,
         scenario: Progress,
-        before_deletion: Callable[[], None] = lambda: None,
+        before_deletion: Callable[[], None],
     ) -> None:
         self.inconclusive: list[Difference] = []  # They may only come from the scenario's timeouts.
         self._order = order

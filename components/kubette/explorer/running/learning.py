@@ -34,7 +34,7 @@ class ReferenceRuns:
         report: Report,
         memory: Memory | None,
         show: Callable[[str], None],
-        may_vary: MayVary | None = None,
+        may_vary: MayVary | None,
     ) -> None:
         self.settings = settings
         self._may_vary = may_vary

@@ -35,8 +35,8 @@ class Script:
         cluster: Cluster,
         command: Sequence[str],
         spawn: Sequence[str],
-        webhooks: Webhooks = NO_WEBHOOKS,
-        cluster_network: bool = False,
+        webhooks: Webhooks,
+        cluster_network: bool,
     ) -> None:
         self._cluster = cluster
         self._command = command

@@ -41,7 +41,7 @@ class FaultSearch:
         settings: Settings,
         report: Report,
         bar: ProgressBar,
-        memory: Memory | None = None,
+        memory: Memory | None,
         show: Callable[[str], None] | None = None,
         may_vary: MayVary | None = None,
     ) -> None:

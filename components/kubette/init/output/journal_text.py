@@ -262,7 +262,7 @@ def _span(text: str, spans: Mapping[str, float]) -> float | None:
     return total
 
 
-def list_boots(boots: Iterable[tuple[str, int, int]], zone: datetime.tzinfo | None = None) -> list[str]:
+def list_boots(boots: Iterable[tuple[str, int, int]], zone: datetime.tzinfo | None) -> list[str]:
     """Format `--list-boots`, oldest first. The last boot has the number 0."""
     rows = list(boots)
     lines = [f"{'IDX':>3} {'BOOT ID':<32} {'FIRST ENTRY':<27} LAST ENTRY"] if rows else []

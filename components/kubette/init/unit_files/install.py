@@ -13,7 +13,7 @@ from kubette.init.unit_files.service_spec import UnitSpec
 Change = tuple[str, str, str]  # ("symlink", link, target) or ("unlink", link, "")
 
 
-def wanted_links(name: str, unit: UnitSpec, fragment: str, directory: str = CONFIG_DIRECTORY) -> list[tuple[str, str]]:
+def wanted_links(name: str, unit: UnitSpec, fragment: str, directory: str) -> list[tuple[str, str]]:
     """Return the link and its target for every WantedBy=, RequiredBy= and Alias= of a unit."""
     links: list[tuple[str, str]] = []
     for suffix, targets in (("wants", unit.wanted_by), ("requires", unit.required_by)):
@@ -133,7 +133,7 @@ def mask(names: Sequence[str], directory: str = CONFIG_DIRECTORY) -> list[Change
     return changes
 
 
-def unmask(names: Sequence[str], directory: str = CONFIG_DIRECTORY) -> list[Change]:
+def unmask(names: Sequence[str], directory: str) -> list[Change]:
     """Remove links to /dev/null."""
     changes: list[Change] = []
     for name in names:

@@ -31,7 +31,7 @@ class Shutdown:
     def time_until_kill_s(self) -> float:
         return max(0.0, self._deadline - SHUTDOWN_KILL_S - self._clock.monotonic())
 
-    def stop_time_left_s(self, program: str = "") -> float:
+    def stop_time_left_s(self, program: str) -> float:
         """Return how long a stop may still take. Only a shutdown sets a limit. `program` has been sent SIGTERM."""
         if not self.going_down:
             return math.inf

@@ -17,9 +17,7 @@ def is_exempt(attrs: AdmissionAttributes) -> bool:
     return attrs.group == GROUP
 
 
-def by_rules(
-    attrs: AdmissionAttributes, given: Sequence[Mapping[str, Any]], match_policy: str = "Equivalent"
-) -> Version | None:
+def by_rules(attrs: AdmissionAttributes, given: Sequence[Mapping[str, Any]], match_policy: str) -> Version | None:
     """Return the version in which the rules want to see the request, or None if no rule matches."""
     request = attrs.request
     is_namespaced = bool(attrs.namespace) and not is_about_namespace(attrs)

@@ -96,7 +96,7 @@ async def _audiences_of(pod: k8s.Pod, volume: k8s.Volume, lister: Lister) -> lis
 
 
 async def check_pod_certificate_request(
-    attrs: AdmissionAttributes, node: str, lister: Lister, authorizer: Authorizer | None = None
+    attrs: AdmissionAttributes, node: str, lister: Lister, authorizer: Authorizer | None
 ) -> None:
     """Require that the request describes a pod of the node truthfully, because signers rely on that.
 

@@ -17,7 +17,7 @@ DEFAULT_NAME = "kubernetes"
 
 
 class ServiceRanges:
-    def __init__(self, first: Network | str, lister: Lister | None = None, second: Network | None = None) -> None:
+    def __init__(self, first: Network | str, lister: Lister | None, second: Network | None = None) -> None:
         self.first: Network = ipaddress.ip_network(first)  # The flag's range.
         self._of_flag = [self.first, second] if second else [self.first]
         self.families = [family_of(network) for network in self._of_flag]

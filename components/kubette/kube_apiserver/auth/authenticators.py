@@ -74,7 +74,7 @@ def _peer(request: Credentials) -> Peer | None:
 class ClientCertificate:
     """x509: the common name is the user, each organization a group."""
 
-    def __init__(self, authority: CertificateAuthority, names_credential: bool = True) -> None:
+    def __init__(self, authority: CertificateAuthority, names_credential: bool) -> None:
         self._authority = authority
         self._names_credential = names_credential
 
@@ -231,7 +231,7 @@ def _expired(expiration: str) -> bool:
 class Anonymous:
     """Accepts requests without credentials, as the last authenticator. If `paths` are given, it accepts only those."""
 
-    def __init__(self, paths: Collection[str] = ()) -> None:
+    def __init__(self, paths: Collection[str]) -> None:
         self._paths = paths
 
     async def authenticate(self, request: Credentials) -> UserInfo | None:

@@ -11,7 +11,8 @@ from kubette.apimachinery.field_errors import FieldError, duplicate, invalid, no
 from kubette.apimachinery.objects import Object
 from kubette.component_base.cli import flags
 from kubette.component_base.configuration import versioned_config
-from kubette.component_base.configuration.versioned_config import DURATION, ConfigError, Source, Struct, aggregate
+from kubette.component_base.configuration.config_shape import Struct
+from kubette.component_base.configuration.versioned_config import DURATION, ConfigError, Source, aggregate
 from kubette.kube_apiserver.auth import match_conditions
 from kubette.kube_apiserver.auth.match_conditions import Condition
 from kubette.kube_apiserver.auth.mode_settings import Mode, WebhookSettings

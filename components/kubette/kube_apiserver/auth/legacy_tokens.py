@@ -31,7 +31,7 @@ class LegacyTokens:
     `write` stores a changed Secret, and is set once the server can write. Without `looks_up` the signature is enough.
     """
 
-    def __init__(self, lister: Lister, looks_up: bool = True) -> None:
+    def __init__(self, lister: Lister, looks_up: bool) -> None:
         self._lister = lister
         self._looks_up = looks_up
         self.write: Callable[[k8s.Secret], Awaitable[None]] | None = None

@@ -17,7 +17,7 @@ log = logs.logger(__name__)
 
 
 class DefaultServiceCIDR:
-    def __init__(self, core: Core, of_flag: Network, second: ip_family.Network | None = None) -> None:
+    def __init__(self, core: Core, of_flag: Network, second: ip_family.Network | None) -> None:
         self._core = core
         self._loopback = Loopback(core)
         self._cidrs = [str(network) for network in (of_flag, second) if network]

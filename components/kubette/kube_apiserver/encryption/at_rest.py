@@ -139,7 +139,7 @@ def _link(provider: Provider, plugins: list[Plugin], metrics: Metrics) -> tuple[
 class AtRest:
     """Holds the current transformer of each resource. Raises StartupError when the file cannot be used."""
 
-    def __init__(self, path: str, is_reloaded: bool, metrics: Metrics, allows_kms_v1: bool = False) -> None:
+    def __init__(self, path: str, is_reloaded: bool, metrics: Metrics, allows_kms_v1: bool) -> None:
         self._allows_kms_v1 = allows_kms_v1
         self._path = path
         self.is_reloaded = is_reloaded

@@ -9,7 +9,7 @@ from kubette.api.cel.types import DYN
 from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import field_errors, k8s, names
 from kubette.apimachinery.field_errors import FieldError, duplicate, invalid, required, too_many
-from kubette.kube_apiserver.auth.match_conditions import ConditionError as ConditionError
+from kubette.kube_apiserver.auth.match_conditions import ConditionError
 from kubette.kube_apiserver.expressions.admission import Inputs, OutOfBudget, evaluate
 
 _COUNT_MAX = 64

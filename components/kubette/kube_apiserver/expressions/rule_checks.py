@@ -10,7 +10,6 @@ from kubette.api.cel.checker import usable_minor
 from kubette.api.cel.library.overload import UNKNOWN
 from kubette.api.cel.program import Unusable
 from kubette.api.cel.schemas import Schema
-from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery.field_errors import FieldError, Struct, forbidden, invalid, not_supported, required
 from kubette.kube_apiserver.expressions.rule import KEYWORD, Rule, Subject, field_path, subject_of
 
@@ -29,7 +28,7 @@ class _Place(NamedTuple):
 
 
 def check_rules(
-    schema: Schema, path: str, old_schemas: Iterable[Schema] = (), compile: bool = True, minor: int = NEWEST_MINOR
+    schema: Schema, path: str, old_schemas: Iterable[Schema], compile: bool, minor: int
 ) -> list[FieldError]:
     """Validate the CEL rules of a schema. `old_schemas` are those of the stored definition.
 

@@ -10,7 +10,6 @@ from dataclasses import dataclass, field
 from typing import Any, Generic, TypedDict, cast
 
 from kubette.api.kinds import Kind
-from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import go_structs, meta, names, object_meta
 from kubette.apimachinery.field_errors import FieldError
 from kubette.apimachinery.objects import Object
@@ -78,7 +77,7 @@ class Strategy(Generic[Stored]):
     # What `kubectl get` prints; `cells` fills them.
     printer_columns: tuple[Column, ...] = (Column("Name"), Column("Created At", "date"))
 
-    def __init__(self, kind: Kind, minor: int = NEWEST_MINOR, features: FeatureGates | None = None) -> None:
+    def __init__(self, kind: Kind, minor: int, features: FeatureGates | None = None) -> None:
         self.features = features  # None stands for the defaults of the release.
         self.minor = minor
         self.kind = kind

@@ -238,7 +238,7 @@ class Store:
         found = answer.responses[0].response_range.kvs
         return (self._record(found[0]),) if found else None
 
-    async def erase_unreadable(self, namespace: str, name: str, dry_run: bool = False) -> bool:
+    async def erase_unreadable(self, namespace: str, name: str, dry_run: bool) -> bool:
         """Delete an unreadable object directly from etcd.
 
         Return False and do nothing if the object is readable. Raises NotFound.

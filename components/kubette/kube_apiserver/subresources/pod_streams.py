@@ -150,7 +150,7 @@ async def _forward(call: Call, location: Location, kubelet: bool) -> Streamed:
     return await node_proxy.stream(call.core.dialer, call.request, location, kubelet=kubelet, page_prefix=prefix)
 
 
-def split_name(text: str, noun: str = "proxy") -> tuple[str, str, str]:
+def split_name(text: str, noun: str) -> tuple[str, str, str]:
     """Split `https:web:443` into scheme, name and port (upstream's SplitSchemeNamePort). Raises BadRequest."""
     match text.split(":"):
         case [name]:

@@ -310,7 +310,7 @@ def precondition_failed(call: Call, name: str, what: str, wanted: str, found: st
 
 
 def prepare_update(
-    call: Call, obj: Object, old: Object, options: WriteOptions, subresource: str = "", tracked: bool = False
+    call: Call, obj: Object, old: Object, options: WriteOptions, subresource: str, tracked: bool = False
 ) -> Awaitable[Object | Remove]:
     """Prepare an updated object for storage. Return its removal if a deleted object loses its last finalizer."""
     return _measured(call, _prepare_update(call, obj, old, options, subresource, tracked))

@@ -113,7 +113,7 @@ class NodeResourcesFit(Plugin):
 
 
 class NodeResourcesBalancedAllocation(Plugin):
-    def __init__(self, args: Object | None = None, scores_the_change: bool = False) -> None:
+    def __init__(self, args: Object | None, scores_the_change: bool) -> None:
         """Set the plugin up.
 
         Since 1.36 the score is how much the pod improves a node's balance. Before, it was the resulting balance.

@@ -36,7 +36,7 @@ class NodeVolumeLimits(Plugin):
     `requires_drivers` is the feature gate VolumeLimitScaling.
     """
 
-    def __init__(self, args: Object | None = None, *, requires_drivers: bool = False) -> None:
+    def __init__(self, args: Object | None = None, *, requires_drivers: bool) -> None:
         super().__init__(args)
         self._requires_drivers = requires_drivers
 

@@ -70,7 +70,7 @@ def _pods_by_domain(constraint: Constraint, needed_keys: set[str], pod: k8s.Pod,
 
 
 class PodTopologySpread(Plugin):
-    def __init__(self, args: Object | None = None, has_match_label_keys: bool = True) -> None:
+    def __init__(self, args: Object | None, has_match_label_keys: bool) -> None:
         super().__init__(args)
         self._has_match_label_keys = has_match_label_keys
         self._defaults = (

@@ -249,7 +249,7 @@ def reset_defaults() -> list[dict[str, object]]:
     return [head | {"certificatesDir": config.PKI_DIR, "criSocket": config.CRI_SOCKET, "timeouts": timeouts.DEFAULTS}]
 
 
-def upgrade_defaults(minor: int = releases.NEWEST_MINOR) -> list[dict[str, object]]:
+def upgrade_defaults(minor: int) -> list[dict[str, object]]:
     """Return the document of `kubeadm config print upgrade-defaults`."""
     work = {"certificateRenewal": True, "etcdUpgrade": True, "imagePullPolicy": "IfNotPresent", "imagePullSerial": True}
     head = {"apiVersion": f"{schemas.GROUP}/{schemas.LATEST}", "kind": "UpgradeConfiguration"}

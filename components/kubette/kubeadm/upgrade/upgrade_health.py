@@ -44,7 +44,7 @@ def _job(image: str) -> k8s.Job:
 
 
 async def create_job(
-    client: Client, kubernetes_version: str, repository: str, timeout_s: float = TIMEOUT_S
+    client: Client, kubernetes_version: str, repository: str, timeout_s: float
 ) -> list[tuple[str, str]]:
     """Run a Job, and return the check's findings. If deleting the Job fails, its TTL removes it."""
     schedulable, _ = await client.list_all(resources.NODES, "", field_selector="spec.unschedulable=false")

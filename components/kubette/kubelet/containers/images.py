@@ -59,8 +59,8 @@ class ImageManager:
         pulls_max: int,
         limit: TokenBucket,
         secret: Callable[[k8s.Pod, str], Awaitable[k8s.ConfigMap | k8s.Secret | None]],
-        provided: ProvidedCredentials | None = None,
-        login_directories: Sequence[Path] = (),
+        provided: ProvidedCredentials | None,
+        login_directories: Sequence[Path],
     ) -> None:
         self._login_directories = login_directories
         self._provided = provided

@@ -64,44 +64,47 @@ def _log_failure(pod: k8s.Pod, action: str, target: str, error: StartError) -> N
     log.error("Error syncing pod, skipping", err=cause, pod=pod_spec.key(pod), podUID=pod_spec.uid(pod))
 
 
+@dataclass(frozen=True, kw_only=True)
+class PodInputs:
+    """What the rest of the kubelet contributes to a pod. `environment_of` and `mounts_of` may raise StartError."""
+
+    handler_of: Callable[[k8s.Pod], Awaitable[str]]
+    dns_of: Callable[[k8s.Pod], network_files.Dns]
+    environment_of: Callable[[k8s.Pod, k8s.Container, tuple[str, ...]], Awaitable[dict[str, str]]]
+    mounts_of: Callable[[k8s.Pod, k8s.Container, tuple[str, ...], dict[str, str], int], Awaitable[list[BindMount]]]
+    open_volumes: Callable[[str], Collection[str]]  # by the pod's UID: the volumes to which everybody may write
+    add_devices: Callable[[k8s.Pod, k8s.Container, api_pb2.ContainerConfig], Awaitable[None]]
+
+
 class PodRunner:
-    """Starts and stops containers. `environment_of` and `mounts_of` may raise StartError.
+    """Starts and stops containers.
 
     `uninterrupted(uid)` keeps a deletion from cancelling a block. `sandbox_ready(pod)` is called when a new sandbox is
-    up. `open_volumes(uid)` names the pod's volumes to which everybody may write.
+    up.
     """
 
     def __init__(
         self,
         cri: CriClient,
         images: ImageManager,
-        recorder: EventRecorder,
-        clock: Clock,
-        release: tuple[int, int],
+        inputs: PodInputs,
         node: NodeFacts,
+        *,
+        release: tuple[int, int],
+        clock: Clock,
         backoff: KeyedBackoff,
-        dns_of: Callable[[k8s.Pod], network_files.Dns],
-        environment_of: Callable[[k8s.Pod, k8s.Container, tuple[str, ...]], Awaitable[dict[str, str]]],
-        mounts_of: Callable[[k8s.Pod, k8s.Container, tuple[str, ...], dict[str, str], int], Awaitable[list[BindMount]]],
-        handler_of: Callable[[k8s.Pod], Awaitable[str]],
-        uninterrupted: Callable[[str], contextlib.AbstractContextManager[object]] = contextlib.nullcontext,
-        sandbox_ready: Callable[[k8s.Pod], None] = lambda pod: None,
-        add_devices: Callable[[k8s.Pod, k8s.Container, api_pb2.ContainerConfig], Awaitable[None]] | None = None,
-        open_volumes: Callable[[str], Collection[str]] = lambda uid: (),
+        recorder: EventRecorder,
+        uninterrupted: Callable[[str], contextlib.AbstractContextManager[object]],
+        sandbox_ready: Callable[[k8s.Pod], None],
     ) -> None:
-        self._open_volumes = open_volumes
-        self._add_devices = add_devices
         self._cri = cri
         self._images = images
-        self._recorder = recorder
-        self._clock = clock
-        self._release = release
+        self._inputs = inputs
         self.node = node
+        self._release = release
+        self._clock = clock
         self._backoff = backoff
-        self._dns_of = dns_of
-        self._environment_of = environment_of
-        self._mounts_of = mounts_of
-        self._handler_of = handler_of
+        self._recorder = recorder
         self._uninterrupted = uninterrupted
         self._sandbox_ready = sandbox_ready
         self._measures = cri.measures or Measures(Registry(), clock.monotonic)
@@ -149,7 +152,7 @@ class PodRunner:
     async def _bring_up(self, pod: k8s.Pod, runtime: PodRuntime, actions: PodActions) -> float | None:
         """Create the sandbox if that is planned, and start the containers. The result is that of `sync`."""
         try:
-            config = container_config.sandbox_config(pod, actions.attempt, self._dns_of(pod), self.node)
+            config = container_config.sandbox_config(pod, actions.attempt, self._inputs.dns_of(pod), self.node)
             if pod_spec.has_own_users(pod):
                 users = await self._user_namespace(pod)
                 config.linux.security_context.namespace_options.userns_options.CopyFrom(users)
@@ -179,7 +182,7 @@ class PodRunner:
             raise ValueError('the feature gate "UserNamespacesSupport" is disabled: can\'t set spec.HostUsers')
         if not self._cri.abilities.handlers:
             await self._cri.status()  # A static pod may come before the first look at the runtime.
-        user_namespaces.check_runtime(self._cri.abilities, await self._handler_of(pod))
+        user_namespaces.check_runtime(self._cri.abilities, await self._inputs.handler_of(pod))
         node = self.node
         ranges = user_namespaces.IdRanges(Path(node.root_dir, "pods"), node.ids_per_pod, node.max_pods)
         return ranges.of_pod(pod_spec.uid(pod))
@@ -249,7 +252,7 @@ class PodRunner:
         Path(config.log_directory).mkdir(parents=True, exist_ok=True)
         self._measures.started_pods.inc()
         try:
-            handler = await self._handler_of(pod)
+            handler = await self._inputs.handler_of(pod)
             began = self._clock.monotonic()
             with self._uninterrupted(pod_spec.uid(pod)):
                 sandbox_id = await self._cri.run_sandbox(config, handler)
@@ -313,7 +316,7 @@ class PodRunner:
         if image.needs_more_memory and "memory" not in abilities.unenforced_limits:
             yield from shortfalls.of_raised_limit(container)
         user = image.user or str(image.uid or 0)
-        yield from shortfalls.of_user(pod, container, user, abilities, self._open_volumes(pod_spec.uid(pod)))
+        yield from shortfalls.of_user(pod, container, user, abilities, self._inputs.open_volumes(pod_spec.uid(pod)))
 
     async def _volume_images(
         self, pod: k8s.Pod, container: k8s.Container, sandbox: _Sandbox
@@ -362,9 +365,9 @@ class PodRunner:
                 raise StartError("CreateContainerConfigError", f"unable to find target container {target_name}")
             target_id = target.id
         try:
-            variables = await self._environment_of(pod, container, sandbox.ips)
+            variables = await self._inputs.environment_of(pod, container, sandbox.ips)
             container_config.verify_run_as_non_root(pod, container, image.uid, image.user)
-            mounts = await self._mounts_of(pod, container, sandbox.ips, variables, attempt)
+            mounts = await self._inputs.mounts_of(pod, container, sandbox.ips, variables, attempt)
             (Path(sandbox.config.log_directory) / name).mkdir(parents=True, exist_ok=True)
         except (environment.InvalidEnvironment, OSError) as error:
             raise StartError("CreateContainerConfigError", str(error)) from error
@@ -372,8 +375,7 @@ class PodRunner:
             image.ref, attempt, variables, mounts, image.uid, image.user, target_id, volume_images, image.stand_in
         )
         config = container_config.container_config(pod, container, inputs, self.node)
-        if self._add_devices is not None:
-            await self._add_devices(pod, container, config)
+        await self._inputs.add_devices(pod, container, config)
         container_config.put_in_user_namespace(config, sandbox.config)
         return config
 

@@ -13,7 +13,8 @@ from kubette.apimachinery.objects import Object
 from kubette.component_base.cli import flags
 from kubette.component_base.configuration import config_file, versioned_config
 from kubette.component_base.configuration.config_file import ConfigFileError
-from kubette.component_base.configuration.versioned_config import DURATION, ConfigError, Source, Struct
+from kubette.component_base.configuration.config_shape import Struct
+from kubette.component_base.configuration.versioned_config import DURATION, ConfigError, Source
 from kubette.stdx import go_urls, system_errors
 
 _VERSIONS = ("v1", "v1alpha1", "v1beta1")

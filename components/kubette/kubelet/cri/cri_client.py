@@ -69,7 +69,7 @@ def _detail(document: str, *path: str) -> Any:
 class CriClient:
     """Calls both CRI services over one channel. Use it as an async context manager."""
 
-    def __init__(self, endpoint: str, timeout_s: float = CALL_TIMEOUT_S) -> None:
+    def __init__(self, endpoint: str, timeout_s: float) -> None:
         self.endpoint = endpoint
         self._timeout_s = timeout_s
         self._channel: Any = None
@@ -161,7 +161,7 @@ class CriClient:
         except grpc.RpcError as error:
             raise _error(error) from error
 
-    async def run_sandbox(self, config: api_pb2.PodSandboxConfig, runtime_handler: str = "") -> str:
+    async def run_sandbox(self, config: api_pb2.PodSandboxConfig, runtime_handler: str) -> str:
         request = api_pb2.RunPodSandboxRequest(config=config, runtime_handler=runtime_handler)
         return str((await self._call(self._runtime.RunPodSandbox, request, 2 * self._timeout_s)).pod_sandbox_id)
 

@@ -55,8 +55,8 @@ class NodeClient:
     The capabilities are those of the last call to `read_capabilities`. `durations` comes from `durations_in`.
     """
 
-    def __init__(self, name: str, endpoint: str, durations: Histogram | None = None) -> None:
-        self._durations = durations or durations_in(Registry())
+    def __init__(self, name: str, endpoint: str, durations: Histogram) -> None:
+        self._durations = durations
         self.name = name
         self.endpoint = endpoint
         self._capabilities: frozenset[int] = frozenset()

@@ -252,7 +252,7 @@ def below_usage(before: k8s.Pod, after: k8s.Pod, usage: Mapping[str, int]) -> st
     return "cannot decrease memory limits: " + (problems[0] if len(problems) == 1 else f"[{', '.join(problems)}]")
 
 
-def event_text(what: str, pod: k8s.Pod, generation: int, error: str = "") -> str:
+def event_text(what: str, pod: k8s.Pod, generation: int, error: str) -> str:
     """Return the message of an event about a resize; `what` is `started`, `completed`, `error`, `Deferred` or
     `Infeasible`.
 

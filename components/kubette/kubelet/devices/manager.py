@@ -34,7 +34,7 @@ ORPHAN_CHECK_S = 10.0
 
 
 class DeviceManager:
-    def __init__(self, services: NodeServices, placer: "Placer | None" = None) -> None:
+    def __init__(self, services: NodeServices, placer: "Placer | None") -> None:
         """Load what earlier kubelets have given to pods. Raises StartupError if a checkpoint cannot be read."""
         self._services = services
         self._placer = placer

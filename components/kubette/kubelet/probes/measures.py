@@ -31,7 +31,7 @@ def _empty() -> _OfPod:
 class ProbeMeasures:
     """Counts probe results. The caller's `counter` gets them too, by type, result, container, pod, namespace, UID."""
 
-    def __init__(self, counter: Counter | None = None) -> None:
+    def __init__(self, counter: Counter | None) -> None:
         self._counter = counter
         self._pods: dict[str, _OfPod] = {}
 

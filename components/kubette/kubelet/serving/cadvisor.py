@@ -72,7 +72,7 @@ def pod_labels(container: api_pb2.Container) -> dict[str, str]:
 
 
 async def scrape(
-    cri: CriClient, facts: Machine, root_dir: str, sandbox_image: str, now: float, used: machine.Usage | None = None
+    cri: CriClient, facts: Machine, root_dir: str, sandbox_image: str, now: float, used: machine.Usage | None
 ) -> str:
     """Render the cAdvisor metrics. `used` is the node's usage, by default the whole computer's. Raises CriError."""
     exposition = Exposition(_FAMILIES)

@@ -87,7 +87,7 @@ class Statistics:
         node_name: str,
         root_dir: str,
         clock: Clock,
-        pod_logs_dir: str = "/var/log/pods",
+        pod_logs_dir: str,
     ) -> None:
         self._cri = cri
         self._machine = machine

@@ -8,7 +8,8 @@ from collections.abc import Iterator
 
 from kubette.apimachinery import field_errors, k8s, names, quantity
 from kubette.component_base.configuration import versioned_config
-from kubette.component_base.configuration.versioned_config import INT32, Struct
+from kubette.component_base.configuration.config_shape import Struct
+from kubette.component_base.configuration.versioned_config import INT32
 from kubette.kubelet.pods import pod_spec
 from kubette.stdx.mappings import get_in
 

@@ -52,9 +52,9 @@ class EvictionManager:
         node: NodeState,
         clock: Clock,
         volumes_of: Callable[[k8s.Pod], Awaitable[Mapping[str, Usage]]],
-        recorder: EventRecorder | None = None,
-        free_images: Callable[[], Awaitable[None]] | None = None,
-        pods_memory: Callable[[], eviction.Signal | None] = lambda: None,
+        recorder: EventRecorder,
+        free_images: Callable[[], Awaitable[None]],
+        pods_memory: Callable[[], eviction.Signal | None],
     ) -> None:
         self._pods_memory = pods_memory
         of_memory = [one for one in config.evictions if one.signal == MEMORY and one.grace_s is None]
@@ -65,7 +65,7 @@ class EvictionManager:
         self._node = node
         self._clock = clock
         self._volumes_of = volumes_of
-        self._recorder = recorder or EventRecorder(None, config.node_name)
+        self._recorder = recorder
         self._free_images = free_images
         self._usage = PodUsage(cri, config.pod_logs_dir, volumes_of)
         self._met_since: dict[eviction.Threshold, float] = {}
@@ -130,7 +130,7 @@ class EvictionManager:
         threshold = due[0]
         resource = threshold.resource
         self._recorder.node(WARNING, "EvictionThresholdMet", f"Attempting to reclaim {resource}")
-        if eviction.CONDITION_OF[threshold.signal] == "DiskPressure" and self._free_images is not None:
+        if eviction.CONDITION_OF[threshold.signal] == "DiskPressure":
             await self._free_images()
             # That spares the pods only if it has relieved every threshold, even one whose grace period still runs.
             evicting = [one for one in self._thresholds if one.evicts]

@@ -47,9 +47,9 @@ class NodeShutdown:
         agent: Agent,
         pods: PodManager,
         node: NodeState,
-        recorder: EventRecorder | None = None,
+        recorder: EventRecorder,
     ) -> None:
-        self._recorder = recorder or EventRecorder(None, node.name)
+        self._recorder = recorder
         self._periods = periods
         self._agent = agent
         self._pods = pods

@@ -68,8 +68,8 @@ class VolumeManager:
         claims: ClaimReader,
         node: NodeState,
         registry: Registry,
-        recorder: EventRecorder | None = None,
-        csi: CsiVolumes | None = None,
+        recorder: EventRecorder,
+        csi: CsiVolumes | None,
         certificates: CertificateManager | None = None,
     ) -> None:
         self._csi = csi
@@ -79,7 +79,7 @@ class VolumeManager:
         self._object_of = object_of
         self._claims = claims
         self._node = node
-        self._recorder = recorder or EventRecorder(None, "")
+        self._recorder = recorder
         self._local = LocalVolumes(root_dir)
         self._expander = Expander(claims, self._recorder, self._local.grow)
         # The claims that each pod has begun to use, with the volume's directory: by pod, then by the volume's name in

@@ -23,6 +23,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from kubette.component_base import logs, run
+from kubette.kernel import syscalls
 from kubette.machines import addresses, layout, observed, spec
 from kubette.machines.disk import clocks, outside_view
 from kubette.machines.gateway import forwarding, host_bindings, node_ports, pod_routes
@@ -63,7 +64,7 @@ def main(
     # The pool's thread is made now, in the host's network; setns moves the calling thread alone.
     host_side = concurrent.futures.ThreadPoolExecutor(1, thread_name_prefix="host")
     host_side.submit(int).result()
-    namespaces.setns(switch_fd, namespaces.CLONE_NEWNET)
+    namespaces.setns(switch_fd, syscalls.CLONE_NEWNET)
     os.close(switch_fd)
     clocks.adopt(cluster_dir)
     run.run_loop(Gateway(cluster_dir, cluster, api_socket, channel, host_side).serve())

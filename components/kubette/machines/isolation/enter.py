@@ -34,14 +34,14 @@ NOT_ENTERED = 126  # exit code of a program whose machine can no longer be enter
 
 # The user namespace first: it gives the rights to enter the others.
 _ORDER = (
-    ("user", namespaces.CLONE_NEWUSER),
-    ("cgroup", namespaces.CLONE_NEWCGROUP),
-    ("ipc", namespaces.CLONE_NEWIPC),
-    ("uts", namespaces.CLONE_NEWUTS),
-    ("net", namespaces.CLONE_NEWNET),
-    ("pid", namespaces.CLONE_NEWPID),
+    ("user", syscalls.CLONE_NEWUSER),
+    ("cgroup", syscalls.CLONE_NEWCGROUP),
+    ("ipc", syscalls.CLONE_NEWIPC),
+    ("uts", syscalls.CLONE_NEWUTS),
+    ("net", syscalls.CLONE_NEWNET),
+    ("pid", syscalls.CLONE_NEWPID),
     ("time", syscalls.CLONE_NEWTIME),
-    ("mnt", namespaces.CLONE_NEWNS),
+    ("mnt", syscalls.CLONE_NEWNS),
 )
 _PASSED_ON = (signal.SIGTERM, signal.SIGINT, signal.SIGHUP)
 

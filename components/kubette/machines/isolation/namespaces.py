@@ -16,13 +16,14 @@ from pathlib import Path
 
 from kubette.component_base.installation import interpreter
 from kubette.kernel import syscalls
-from kubette.kernel.syscalls import CLONE_NEWCGROUP as CLONE_NEWCGROUP
-from kubette.kernel.syscalls import CLONE_NEWIPC as CLONE_NEWIPC
-from kubette.kernel.syscalls import CLONE_NEWNET as CLONE_NEWNET
-from kubette.kernel.syscalls import CLONE_NEWNS as CLONE_NEWNS
-from kubette.kernel.syscalls import CLONE_NEWPID as CLONE_NEWPID
-from kubette.kernel.syscalls import CLONE_NEWUSER as CLONE_NEWUSER
-from kubette.kernel.syscalls import CLONE_NEWUTS as CLONE_NEWUTS
+from kubette.kernel.syscalls import (
+    CLONE_NEWIPC,
+    CLONE_NEWNET,
+    CLONE_NEWNS,
+    CLONE_NEWPID,
+    CLONE_NEWUSER,
+    CLONE_NEWUTS,
+)
 from kubette.machines.isolation import apparmor
 from kubette.stdx import forking
 

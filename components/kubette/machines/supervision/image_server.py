@@ -15,6 +15,7 @@ from concurrent import futures
 from dataclasses import asdict
 from typing import Any
 
+from kubette.kernel import syscalls
 from kubette.machines import layout, spec
 from kubette.machines.isolation import namespaces
 from kubette.machines.statuses import GatewayStatus
@@ -189,7 +190,7 @@ def _socket_of(pid: int, family: Family = IPV4) -> socket.socket:
 
     def make() -> socket.socket:
         with open(f"/proc/{pid}/ns/net") as namespace:
-            namespaces.setns(namespace.fileno(), namespaces.CLONE_NEWNET)
+            namespaces.setns(namespace.fileno(), syscalls.CLONE_NEWNET)
         return socket.socket(family.number)
 
     with futures.ThreadPoolExecutor(1) as once:  # an ordinary user's thread cannot come back to the host's network

@@ -21,6 +21,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from kubette.component_base.node import hostname
+from kubette.kernel import syscalls
 from kubette.machines import addresses, layout, spec
 from kubette.machines.commands import lab, ssh
 from kubette.machines.disk import clocks, etc_files, outside_view, real_node, root_tree, seeding
@@ -71,28 +72,26 @@ def _report_error(channel: socket.socket, error: BaseException) -> None:
 
 def _build(boot: Boot, channel: socket.socket) -> None:
     """Make the machine's namespaces, connect it to the switch and fork its PID 1."""
-    namespaces.setns(boot.switch_fd, namespaces.CLONE_NEWNET)
+    namespaces.setns(boot.switch_fd, syscalls.CLONE_NEWNET)
     switch = netlink.Netlink()  # A socket keeps its namespace, so this one still reaches the switch after unshare.
     kinds = (
-        namespaces.CLONE_NEWNS
-        | namespaces.CLONE_NEWUTS
-        | namespaces.CLONE_NEWIPC
-        | namespaces.CLONE_NEWNET
-        | namespaces.CLONE_NEWPID
+        syscalls.CLONE_NEWNS
+        | syscalls.CLONE_NEWUTS
+        | syscalls.CLONE_NEWIPC
+        | syscalls.CLONE_NEWNET
+        | syscalls.CLONE_NEWPID
     )
     hierarchies = []
     # The cgroups are entered first, because a new cgroup namespace takes the current ones as its roots.
     if boot.cgroup is not None and cgroups.join(boot.cgroup):
-        kinds |= namespaces.CLONE_NEWCGROUP
+        kinds |= syscalls.CLONE_NEWCGROUP
         hierarchies = cgroup_controllers.join_wanted(boot.cgroup.parts[-2:], for_runc=boot.cluster.has_containerd)
     elif boot.cluster.has_containerd:  # runc would create its cgroups among the host's.
         raise OSError(f"cannot enter the cgroup {boot.cgroup}")
     namespaces.unshare(kinds)
     network.connect(switch, boot.machine, os.getpid())
     switch.close()
-    mount_groups = functools.partial(
-        cgroup_controllers.mount_own, hierarchies, bool(kinds & namespaces.CLONE_NEWCGROUP)
-    )
+    mount_groups = functools.partial(cgroup_controllers.mount_own, hierarchies, bool(kinds & syscalls.CLONE_NEWCGROUP))
     with contextlib.suppress(OSError):  # The machine then has the host's uptime, which `kubette doctor --host` reports.
         namespaces.reset_uptime()
     pid = forking.start(lambda: _run_pid_1(boot, channel, mount_groups))

@@ -10,6 +10,7 @@ import os
 import socket
 from collections.abc import Iterator, Sequence
 
+from kubette.kernel import syscalls
 from kubette.machines import spec
 from kubette.machines.isolation import namespaces, network
 from kubette.stdx import forking, netlink_messages
@@ -70,7 +71,7 @@ def _unless_unplugged() -> Iterator[None]:
 
 def _build(cluster: spec.Cluster, supervisor: socket.socket) -> None:
     try:
-        namespaces.unshare(namespaces.CLONE_NEWNET)
+        namespaces.unshare(syscalls.CLONE_NEWNET)
         network.build_switch(cluster)
         namespace_fd = os.open("/proc/self/ns/net", os.O_RDONLY)
         with netlink_messages.open_socket(socket.NETLINK_ROUTE, None) as netlink:

@@ -53,7 +53,7 @@ async def _messages(socket: Socket) -> AsyncIterator[bytes]:
             yield message.data
 
 
-def converse(url: str, *, has_stdin: bool, has_tty: bool, timeout_s: float = 0.0) -> str:
+def converse(url: str, *, has_stdin: bool, has_tty: bool, timeout_s: float) -> str:
     """Connect the standard streams with a process in a container. Return what went wrong, or an empty string."""
 
     async def talk() -> str:

@@ -92,8 +92,8 @@ class PodNetwork:
 
     def __init__(
         self,
-        configuration: Path = Path("/etc/cni/net.d"),
-        state: Path = Path("/var/lib/cni/networks"),
+        configuration: Path,
+        state: Path,
         namespaces: Path = Path("/run/netns"),
         is_enabled: bool = True,
     ) -> None:

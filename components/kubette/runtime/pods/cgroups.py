@@ -6,8 +6,6 @@ Accounting does not depend on them (`stats`).
 from kubette.cri import api_pb2
 from kubette.stdx import control_groups
 
-STAND_IN_BYTES_MIN = control_groups.STAND_IN_BYTES_MIN
-
 
 def group(parent: str, container_id: str) -> str:
     """Return a container's cgroup, which is inside its pod's and has the name that containerd gives it."""
@@ -23,7 +21,7 @@ def limits(resources: api_pb2.LinuxContainerResources, has_stand_ins: bool) -> c
         cpu_quota_us=max(resources.cpu_quota, 0),
         cpu_period_us=resources.cpu_period or control_groups.CPU_PERIOD_US,
         cpu_shares=max(resources.cpu_shares, 0),
-        memory_bytes=max(memory, STAND_IN_BYTES_MIN) if memory and has_stand_ins else memory,
+        memory_bytes=max(memory, control_groups.STAND_IN_BYTES_MIN) if memory and has_stand_ins else memory,
         swap_bytes=swap,
         cpus=resources.cpuset_cpus,
         memory_nodes=resources.cpuset_mems,

@@ -36,7 +36,7 @@ _CREATE_FAILED = (
 )
 
 
-def pause_program(directory: Path = Path("/run")) -> str:
+def pause_program(directory: Path) -> str:
     """Return the path of the pause program in `directory`, and write it there if it is missing."""
     path = directory / "pause"
     if not path.exists():

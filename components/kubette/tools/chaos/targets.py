@@ -16,7 +16,7 @@ import psutil
 
 from kubette.cluster.access import cluster_network
 from kubette.cluster.errors import CommandError
-from kubette.kernel import mount_table, proc_stat
+from kubette.kernel import mount_table, proc_stat, syscalls
 from kubette.machines import client, layout, spec
 from kubette.machines.isolation import kept_stopped, namespaces, processes
 from kubette.machines.statuses import MachineStatus
@@ -198,7 +198,7 @@ def in_network(path: str, work: Callable[[], T]) -> T:
 
     def entered() -> T:
         with open(path, "rb") as network:
-            namespaces.setns(network.fileno(), namespaces.CLONE_NEWNET)
+            namespaces.setns(network.fileno(), syscalls.CLONE_NEWNET)
         return work()
 
     with concurrent.futures.ThreadPoolExecutor(1) as thread:

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import NamedTuple
 
 from kubette.machines import spec
-from kubette.machines.gateway.local_path import plan as local_path
+from kubette.machines.gateway.local_path import settings
 
 Facts = Mapping[str, str]
 
@@ -17,7 +17,7 @@ PROCESS = "process "
 SYSCTL = "sysctl "
 POD_BRIDGE = "cni0"
 PODS = "/var/lib/kubelet/pods"
-VOLUMES = local_path.BASE
+VOLUMES = settings.BASE
 SHARED_VOLUMES = spec.SHARED_VOLUMES
 HOME = r"(/root|/home/[^/]+)"
 IN_EMPTY_DIR = re.compile(rf"{PODS}/[^/]+/volumes/kubernetes\.io~empty-dir/[^/]+/")

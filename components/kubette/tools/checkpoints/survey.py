@@ -12,7 +12,7 @@ from collections.abc import Collection, Iterable, Iterator
 from pathlib import Path
 
 from kubette.component_base.node import init_client
-from kubette.kernel import mount_entries, mount_table
+from kubette.kernel import mount_entries, mount_table, syscalls
 from kubette.machines.isolation import namespaces
 from kubette.oci import store_protocol
 from kubette.tools.chaos import targets
@@ -170,8 +170,8 @@ def _namespaces(init_pid: int, networks: Iterable[str]) -> Iterator[Fact]:
 
     This runs in a thread of its own, which is in the machine's network namespace.
     """
-    _enter(f"/proc/{init_pid}/ns/uts", namespaces.CLONE_NEWUTS)
-    _enter(f"/proc/{init_pid}/ns/ipc", namespaces.CLONE_NEWIPC)
+    _enter(f"/proc/{init_pid}/ns/uts", syscalls.CLONE_NEWUTS)
+    _enter(f"/proc/{init_pid}/ns/ipc", syscalls.CLONE_NEWIPC)
     yield "the host name", os.uname().nodename
     yield from _ipc_objects()
     for name in (*_IPC_SYSCTLS, "domainname"):
@@ -181,7 +181,7 @@ def _namespaces(init_pid: int, networks: Iterable[str]) -> Iterator[Fact]:
     yield from network_facts.gather()
     for path in networks:
         with contextlib.suppress(OSError):  # Its pod may be going away, or it is a namespace of another kind.
-            _enter(f"/proc/{init_pid}/root{path}", namespaces.CLONE_NEWNET)
+            _enter(f"/proc/{init_pid}/root{path}", syscalls.CLONE_NEWNET)
             yield from ((f"{thing} in {path}", state) for thing, state in network_facts.gather())
 
 

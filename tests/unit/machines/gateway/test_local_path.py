@@ -101,14 +101,14 @@ def test_the_config_map_says_where_folders_are_made() -> None:
         assert volume["spec"]["local"]["path"] == "/srv/shared/pvc-1234_shop_data"
         assert volume["spec"]["nodeAffinity"] == EVERY_NODE
     assert plan.base_of(volume, shared) == "/srv/shared"
-    with pytest.raises(plan.Refused, match="is not below"):  # Nothing names that directory any more.
+    with pytest.raises(settings.Refused, match="is not below"):  # Nothing names that directory any more.
         plan.folder_of(volume, plan.base_of(volume, settings.DEFAULT))
 
     paths = [{"node": "node01", "paths": ["/fast", "/slow"]}]
     by_node = configured(storageClassConfigs={"standard": {"nodePathMap": paths}})
     assert plan.path_of(claim(), CLASS, by_node) == "/fast/pvc-1234_shop_data"
     assert plan.path_of(claim(), with_parameters(nodePath="/slow"), by_node) == "/slow/pvc-1234_shop_data"
-    with pytest.raises(plan.Refused, match="config doesn't contain node node02"):
+    with pytest.raises(settings.Refused, match="config doesn't contain node node02"):
         by_node.base("node02", "")
 
 
@@ -126,7 +126,7 @@ def test_the_config_map_says_where_folders_are_made() -> None:
     ],
 )
 def test_a_wrong_config_map_is_named(text: str, why: str) -> None:
-    with pytest.raises(plan.Refused, match=why):
+    with pytest.raises(settings.Refused, match=why):
         settings.of_class({"data": {"config.json": text}}, "standard")
 
 
@@ -138,7 +138,7 @@ def test_a_folder_is_made_in_the_mount_that_the_machine_sees(tmp_path: Path) -> 
     def on_host(base: str) -> tuple[Path, str]:
         return folders.on_host(cluster_dir, cluster, cluster.machines[-1], base)
 
-    assert on_host(plan.BASE) == (cluster_dir.machine_root("node01"), plan.BASE)
+    assert on_host(settings.BASE) == (cluster_dir.machine_root("node01"), settings.BASE)
     assert on_host(spec.SHARED_VOLUMES) == (cluster_dir.shared_volumes, "")
     assert on_host("/srv/big") == (Path("/home/a"), "/big")
     assert on_host("/srv/b/volumes") == (Path("/home/b"), "/volumes")
@@ -148,7 +148,7 @@ def test_a_folder_is_made_in_the_mount_that_the_machine_sees(tmp_path: Path) -> 
 
 def test_a_class_can_name_the_folder() -> None:
     pattern = "{{ .PVC.Namespace }}/{{ .PVC.Name }}/{{.PVName}}"
-    assert plan.path_of(claim(), with_parameters(pathPattern=pattern)) == f"{plan.BASE}/shop/data/pvc-1234"
+    assert plan.path_of(claim(), with_parameters(pathPattern=pattern)) == f"{settings.BASE}/shop/data/pvc-1234"
 
 
 @pytest.mark.parametrize(
@@ -176,7 +176,7 @@ def test_a_class_can_name_the_folder() -> None:
     ],
 )
 def test_what_cannot_be_provided_is_said(wanted: Object, storage_class: Object, node: Object | None, why: str) -> None:
-    with pytest.raises(plan.Refused, match=why.replace("(", r"\(")):
+    with pytest.raises(settings.Refused, match=why.replace("(", r"\(")):
         plan.volume_for(wanted, storage_class, node)
 
 
@@ -218,7 +218,7 @@ def test_a_volume_is_held_as_long_as_its_policy_is_delete() -> None:
 def test_a_volume_that_somebody_pointed_elsewhere_is_not_emptied(path: str) -> None:
     volume = plan.volume_for(claim(), CLASS, NODE)
     volume["spec"]["local"]["path"] = path
-    with pytest.raises(plan.Refused, match="is not below"):
+    with pytest.raises(settings.Refused, match="is not below"):
         plan.folder_of(volume)
 
 
@@ -245,16 +245,16 @@ def test_a_claim_that_asks_for_more_gets_it() -> None:
 
 
 def test_folders_are_made_open_and_removed_whole(tmp_path: Path) -> None:
-    folders.make(tmp_path, plan.BASE, ("shop", "data"))
+    folders.make(tmp_path, settings.BASE, ("shop", "data"))
     made = tmp_path / "var/local-path-provisioner/shop/data"
     assert made.stat().st_mode & 0o777 == 0o777
     (made / "rows").write_text("1")
-    folders.make(tmp_path, plan.BASE, ("shop", "data"))
+    folders.make(tmp_path, settings.BASE, ("shop", "data"))
     assert (made / "rows").exists()
     subprocess.run(["mkdir", "-p", "deep/" + "a/" * 1100], cwd=made, check=True)
-    folders.remove(tmp_path, plan.BASE, ("shop", "data"))
+    folders.remove(tmp_path, settings.BASE, ("shop", "data"))
     assert not made.exists()
-    folders.remove(tmp_path, plan.BASE, ("shop", "data"))
+    folders.remove(tmp_path, settings.BASE, ("shop", "data"))
 
 
 @pytest.mark.parametrize("link", ["var", "var/local-path-provisioner", "var/local-path-provisioner/data"])
@@ -271,7 +271,7 @@ def test_a_link_in_a_machine_leads_nowhere(tmp_path: Path, link: str) -> None:
         target.rmdir()
     target.symlink_to(host / link)
     with pytest.raises(OSError, match="Not a directory|symbolic link"):
-        folders.make(root, plan.BASE, ("data", "more") if link.endswith("data") else ("data",))
+        folders.make(root, settings.BASE, ("data", "more") if link.endswith("data") else ("data",))
     with pytest.raises(OSError, match="Not a directory|symbolic link"):
-        folders.remove(root, plan.BASE, ("data",))
+        folders.remove(root, settings.BASE, ("data",))
     assert precious.exists()

@@ -11,7 +11,8 @@ from kubette.apimachinery.field_errors import FieldError, duplicate, forbidden, 
 from kubette.apimachinery.objects import Object
 from kubette.apimachinery.prefixed_paths import domain_prefixed_path
 from kubette.component_base.configuration import versioned_config
-from kubette.component_base.configuration.versioned_config import Source, Struct
+from kubette.component_base.configuration.config_shape import Struct
+from kubette.component_base.configuration.versioned_config import Source
 from kubette.component_base.crypto.go_x509 import certificates
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.kube_apiserver.auth.oidc import expressions

@@ -41,7 +41,7 @@ class Route(NamedTuple):
 
 
 class Backends:
-    def __init__(self, resolver: Resolver, cert_file: str, key_file: str, routes_to_endpoints: bool = False) -> None:
+    def __init__(self, resolver: Resolver, cert_file: str, key_file: str, routes_to_endpoints: bool) -> None:
         self._resolver = resolver
         self._routes_to_endpoints = routes_to_endpoints
         # As upstream, half a pair is ignored.

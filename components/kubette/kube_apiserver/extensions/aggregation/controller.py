@@ -49,7 +49,7 @@ class Remote:
 class Aggregator:
     """Follows the APIServices. Without `follows_remotes`, one that names a Service is never dialled."""
 
-    def __init__(self, core: Core, backends: Backends, follows_remotes: bool = True) -> None:
+    def __init__(self, core: Core, backends: Backends, follows_remotes: bool) -> None:
         self._core = core
         self._follows_remotes = follows_remotes
         self._backends = backends

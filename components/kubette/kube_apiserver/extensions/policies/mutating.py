@@ -9,9 +9,10 @@ from kubette.apimachinery.status import ApiError
 from kubette.component_base.monitoring.metrics import Registry
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Version, forbidden
 from kubette.kube_apiserver.auth.interfaces import Authorizer
+from kubette.kube_apiserver.auth.match_conditions import ConditionError
 from kubette.kube_apiserver.catalogue.live import Catalogue
 from kubette.kube_apiserver.expressions.admission import OutOfBudget, evaluate
-from kubette.kube_apiserver.expressions.match_conditions import ConditionError, matches
+from kubette.kube_apiserver.expressions.match_conditions import matches
 from kubette.kube_apiserver.extensions.policies import patches
 from kubette.kube_apiserver.extensions.policies.check_metrics import CheckMetrics
 from kubette.kube_apiserver.extensions.policies.invocations import Denial, Invocation, Invocations

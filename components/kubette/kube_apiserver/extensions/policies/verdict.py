@@ -4,8 +4,9 @@ from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
 from kubette.api.cel.program import BUDGET, as_message
+from kubette.kube_apiserver.auth.match_conditions import ConditionError
 from kubette.kube_apiserver.expressions.admission import Inputs, OutOfBudget, evaluate
-from kubette.kube_apiserver.expressions.match_conditions import ConditionError, matches
+from kubette.kube_apiserver.expressions.match_conditions import matches
 from kubette.kube_apiserver.extensions.policies.policy import Policy
 
 _ANNOTATION_LENGTH_MAX = 10 * 1024

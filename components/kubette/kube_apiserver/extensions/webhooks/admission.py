@@ -105,13 +105,14 @@ class _Webhooks(Plugin):
     async def _meets_conditions(self, attrs: AdmissionAttributes, hook: k8s.MutatingWebhook, request: Object) -> bool:
         if not hook.get("matchConditions"):
             return True
+        from kubette.kube_apiserver.auth.match_conditions import ConditionError
         from kubette.kube_apiserver.expressions import match_conditions
         from kubette.kube_apiserver.expressions.admission import Inputs
 
         inputs = Inputs(request["object"], request["oldObject"], request, attrs.user, self._means.authorizer)
         try:
             return await match_conditions.matches(hook["matchConditions"], inputs)
-        except match_conditions.ConditionError as error:
+        except ConditionError as error:
             if hook["failurePolicy"] == "Ignore":
                 return False
             raise forbidden(attrs, str(error)) from error

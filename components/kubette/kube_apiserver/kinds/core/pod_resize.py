@@ -21,9 +21,7 @@ _POD_LEVEL_SINCE_MINOR = 36
 _ONLY_CPU_AND_MEMORY = "only cpu and memory resources are mutable"
 
 
-def resized_spec(
-    wanted: k8s.PodSpec, old: k8s.PodSpec, minor: int, features: FeatureGates | None = None
-) -> k8s.PodSpec:
+def resized_spec(wanted: k8s.PodSpec, old: k8s.PodSpec, minor: int, features: FeatureGates | None) -> k8s.PodSpec:
     """Return the old spec with the resources of the wanted one.
 
     A request that names other containers is left as it is, for validation to refuse.

@@ -2,7 +2,6 @@
 
 from typing import NamedTuple
 
-from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import k8s, meta, timestamps
 from kubette.stdx.mappings import get_in
 
@@ -18,7 +17,7 @@ class PodText(NamedTuple):
     restarts: str
 
 
-def pod_text(pod: k8s.Pod, now: float, minor: int = NEWEST_MINOR) -> PodText:
+def pod_text(pod: k8s.Pod, now: float, minor: int) -> PodText:
     spec = pod.get("spec") or {}
     status = pod.get("status") or {}
     init_specs = {one.get("name"): one for one in spec.get("initContainers") or []}

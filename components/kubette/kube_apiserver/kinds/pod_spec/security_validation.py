@@ -50,7 +50,7 @@ def pod_context(spec: k8s.PodSpec, path: str) -> Errors:
     return errors + _word(context, "seLinuxChangePolicy", ("MountOption", "Recursive"), where)
 
 
-def container_context(context: k8s.SecurityContext, path: str, *, host_users: bool = True) -> Errors:
+def container_context(context: k8s.SecurityContext, path: str, *, host_users: bool) -> Errors:
     if not context:
         return []
     errors: Errors = []

@@ -5,9 +5,7 @@ from collections.abc import Iterable
 from kubette.api import volumes
 from kubette.apimachinery import go_template, k8s, meta, quantity
 from kubette.machines import spec
-from kubette.machines.gateway.local_path.settings import BASE as BASE
-from kubette.machines.gateway.local_path.settings import DEFAULT, Settings
-from kubette.machines.gateway.local_path.settings import Refused as Refused
+from kubette.machines.gateway.local_path.settings import BASE, DEFAULT, Refused, Settings
 from kubette.stdx.mappings import get_in
 
 PROVISIONER = volumes.LOCAL_PATH_PROVISIONER

@@ -98,7 +98,7 @@ class Provisioner:
             wanted = settings.of_class(await self._config_map(), meta.name(storage_class))
             volume = plan.volume_for(claim, storage_class, node, wanted)
             await self._on_disks(folders.make, volume, wanted)
-        except (plan.Refused, OSError) as error:
+        except (settings.Refused, OSError) as error:
             message = f'failed to provision volume with StorageClass "{meta.name(storage_class)}": {error}'
             self._recorder.event(claim, events.WARNING, "ProvisioningFailed", message)
             raise NotYetError(str(error)) from error
@@ -160,7 +160,7 @@ class Provisioner:
         try:
             wanted = settings.of_class(await self._config_map(), now["spec"].get("storageClassName") or "")
             await self._on_disks(folders.remove, now, wanted)
-        except (plan.Refused, OSError) as error:
+        except (settings.Refused, OSError) as error:
             self._recorder.event(
                 {"apiVersion": "v1", "kind": "PersistentVolume", **now},
                 events.WARNING,
