@@ -272,7 +272,7 @@ class Fork(Create):
 
     def _choose_node_ports(self) -> None:
         cluster = self.cluster_dir.load()
-        if cluster.is_copy or not cluster.is_fork:  # A copy opens no node ports.
+        if not cluster.is_fork or not cluster.abilities.has_network:
             return
         # A fork that has not become ready has had its time, but its API may work.
         timeout_s = fork_ports.API_TIMEOUT_S if self.failure is None else 0.0

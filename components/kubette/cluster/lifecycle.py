@@ -399,7 +399,7 @@ def abandon(cluster_dir: layout.Layout, progress: Progress, confirm: Callable[[s
 def resolve(cluster: spec.Cluster, changes: Mapping[str, object]) -> spec.Cluster:
     """Return the state with which a cluster starts on this host, given changed settings and the environment."""
     text = os.environ.get(OFFLINE_VARIABLE)
-    if text and changes.get("offline") is None and not cluster.is_copy:
+    if text and changes.get("offline") is None and cluster.abilities.may_go_online:
         try:
             changes = {**changes, "offline": parse_bool(text)}
         except ValueError:

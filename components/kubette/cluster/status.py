@@ -34,7 +34,7 @@ def read(cluster_dir: layout.Layout) -> dict[str, Any]:
 def _node(cluster: spec.Cluster, machine: spec.Machine) -> str:
     """Return the name under which a machine's kubelet registers, or nothing if the machine is not a node."""
     is_node = machine in cluster.nodes and machine not in cluster.unjoined and not machine.found.is_reset
-    return machine.node_name if is_node and not cluster.is_copy else ""
+    return machine.node_name if is_node and cluster.abilities.machines_are_nodes else ""
 
 
 def _stopped(cluster: spec.Cluster) -> dict[str, Any]:

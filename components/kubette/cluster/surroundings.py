@@ -11,7 +11,7 @@ from kubette.stdx.mappings import get_in
 
 def network(cluster: spec.Cluster, status: Mapping[str, Any]) -> str:
     """Return a line that says which networks the cluster can reach."""
-    if cluster.is_copy:
+    if not cluster.abilities.may_go_online:
         return "Network: offline (a copy reaches nothing)"
     backend = status.get("gateway", {}).get("wayOut", {}).get("carrier")
     outside = (

@@ -25,7 +25,7 @@ def create(config: ClusterConfig, retain: bool, is_temporary: bool, progress: Pr
     try:
         if is_temporary:
             images.mark_temporary(cluster_dir, cluster.name)
-        if not cluster.by_hand and not cluster.is_copy:  # The original's workloads need not be healthy.
+        if cluster.abilities.is_installed_by_kubette:
             with progress.phase(SERVING_PHASE):
                 api = Api(cluster_dir.kubeconfig)
                 serving.wait_rolled_out(api)

@@ -33,7 +33,7 @@ _LOOK_PERIOD_S = 3.0
 
 def has_services(cluster: spec.Cluster) -> bool:
     """Return whether Services and DNS work before the user has installed a pod network or a proxy."""
-    return cluster.has_default_cni and cluster.components.proxy_mode != "none" and not cluster.is_copy
+    return cluster.has_default_cni and cluster.components.proxy_mode != "none" and cluster.abilities.has_network
 
 
 def electing(cluster_dir: layout.Layout) -> list[str]:

@@ -135,7 +135,7 @@ def _among_others(machine: spec.Machine, members: set[str], node_names: Mapping[
 
 def _cluster_facts(record: spec.Cluster, servers: Sequence[_Reading]) -> dict[str, object]:
     """Return fields of the cluster as its control planes have them. A false value leaves the record's."""
-    if not servers or record.is_copy:  # The networks of a copy's Services are the original's, and lead nowhere.
+    if not servers or not record.abilities.has_network:
         return {}
     first = next((server for server in servers if server.api_server), servers[0])
     disk = first.disk

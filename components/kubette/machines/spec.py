@@ -15,6 +15,7 @@ from typing import Any
 
 from kubette.api import hollow_nodes, releases
 from kubette.component_base.installation.foreign_program import ForeignProgram
+from kubette.machines.abilities import BY_HAND, COPY, ORDINARY, Abilities
 from kubette.machines.attachments import LOOPBACK, parse_mount, parse_port
 from kubette.machines.attachments import Mount as Mount
 from kubette.machines.attachments import PortMapping as PortMapping
@@ -326,6 +327,12 @@ class Cluster:
     def is_copy(self) -> bool:
         """Return whether the cluster was made from the files of another one, so that it must run and dial nothing."""
         return bool(self.copied_from)
+
+    @property
+    def abilities(self) -> Abilities:
+        if self.is_copy:
+            return COPY
+        return BY_HAND if self.by_hand else ORDINARY
 
     @property
     def is_fork(self) -> bool:

@@ -202,5 +202,5 @@ def test_statuses_from_before_a_boot_do_not_count(started, renewed, is_back):
 def test_in_a_copy_a_deleted_pod_comes_back_and_a_status_is_restored():
     wanted = {b"/registry/pods/default/a": pod(1), b"/registry/pods/default/b": pod(2, status={"phase": "Running"})}
     present = {b"/registry/pods/default/b": pod(2, status={"phase": "Failed"})}
-    made = KeySpace("/registry", is_copy=True).plan(wanted, present, now=0.0)
+    made = KeySpace("/registry", runs_pods=False).plan(wanted, present, now=0.0)
     assert shown(made.second) == ["put pods/default/a", "put pods/default/b"]

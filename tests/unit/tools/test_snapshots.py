@@ -18,6 +18,7 @@ from kubette.cluster import causes
 from kubette.cluster.errors import CommandError
 from kubette.cluster.progress import Progress
 from kubette.machines import layout
+from kubette.machines.abilities import ORDINARY
 from kubette.tools.doctor.facts import MANIFESTS, File
 from kubette.tools.snapshots import loss, plan, reading, restore
 from kubette.tools.snapshots.lines import Beside, Call, Line, Until
@@ -282,7 +283,9 @@ class FakeMachines:
     """Three members with one more key than the snapshot. A script fails if it asks a member that does not respond."""
 
     def __init__(self, responding: set[str]) -> None:
-        self.cluster = SimpleNamespace(style="kubeadm", servers=[], nodes=[], ancestor_machine_ids=(), is_copy=False)
+        self.cluster = SimpleNamespace(
+            style="kubeadm", servers=[], nodes=[], ancestor_machine_ids=(), abilities=ORDINARY
+        )
         self.responding = responding
         self.restored: list[str] = []
 

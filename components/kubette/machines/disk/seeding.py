@@ -177,7 +177,7 @@ def seed(root: Path, machine: spec.Machine, cluster: spec.Cluster) -> None:
 def _etcd_release(machine: spec.Machine, cluster: spec.Cluster) -> dict[str, tuple[str, int]]:
     """Return the file that chooses etcd's release, on a machine where kubette runs etcd as a unit."""
     has_unit = machine.role == "etcd" or (machine.role == "control-plane" and cluster.style == "systemd")
-    if not has_unit or cluster.by_hand or cluster.is_copy:
+    if not has_unit or not cluster.abilities.is_installed_by_kubette:
         return {}
     release = releases.parse(machine.release or cluster.kubernetes_version)
     return {version.ETCD_RELEASE_FILE[1:]: (releases.companions(release.minor, release.patch).etcd + "\n", 0o644)}
@@ -225,7 +225,7 @@ def _links(machine: spec.Machine, cluster: spec.Cluster) -> dict[str, str]:
     if cluster.is_bare:
         return links | server_files.BARE_LINKS
     # Debian's packages enable their service when they are installed.
-    for unit in ENABLED_UNITS if machine.role != "etcd" and not cluster.is_copy else ():
+    for unit in ENABLED_UNITS if machine.role != "etcd" and cluster.abilities.machines_are_nodes else ():
         links[f"etc/systemd/system/multi-user.target.wants/{unit}"] = f"/usr/lib/systemd/system/{unit}"
     return links
 

@@ -220,7 +220,7 @@ class Gateway:
                 await self._reload.wait()
                 continue
             async with rest.Client(config, user_agent="kubette-gateway") as client, tasks.Scope() as watches:
-                if self._cluster.is_copy:  # The original's objects must get no routes, host ports or directories.
+                if not self._cluster.abilities.has_network:  # Its objects get no routes, host ports or directories.
                     watches.start(caveat_follower(client, self._layout).run(), "caveats")
                 else:
                     session = ApiSession(watches, client, self._layout, self._cluster, self._wake.set)

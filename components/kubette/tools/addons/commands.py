@@ -161,7 +161,7 @@ def disable(cluster_dir: layout.Layout, name: str, timeout_s: float) -> None:
 def adapt_to_fork(fork_dir: layout.Layout) -> None:
     """Change what the add-ons of a new fork still say about the original."""
     fork = fork_dir.load()
-    if not fork.is_copy and not fork.by_hand:
+    if fork.abilities.is_installed_by_kubette:
         _run(fork_dir, "announce the fork's registry", registry.announce_in_fork)
 
 

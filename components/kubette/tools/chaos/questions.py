@@ -104,7 +104,7 @@ def leader(site: Site, component: str) -> str:
         raise names.ChaosError(f"{component} has no leader")
     if not site.components(component):
         raise names.ChaosError(f"{component} runs on no machine")
-    if component in names.ELECTED and site.cluster.is_copy:  # Its only instance holds no lease.
+    if component in names.ELECTED and not site.cluster.abilities.elects_leaders:  # Its only instance holds no lease.
         return site.cluster.first_server.name
     seen: set[str] = set()
     found = polling.wait_for(

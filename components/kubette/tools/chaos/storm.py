@@ -54,7 +54,7 @@ class Dice:
         self._machines = [each.name for each in cluster.machines]
         self._members = [each.name for each in cluster.etcd_members]
         servers = [each.name for each in cluster.servers]
-        nodes = [] if cluster.is_copy else [each.name for each in cluster.nodes]
+        nodes = [each.name for each in cluster.nodes] if cluster.abilities.machines_are_nodes else []
         self._places = {names.ETCD: self._members, **dict.fromkeys((names.API_SERVER, *names.ELECTED), servers)}
         self._places |= dict.fromkeys(("kubelet", "containerd", "kube-proxy"), nodes)
         self.kinds: dict[str, Callable[[], Blow | None]] = {

@@ -151,10 +151,10 @@ def forget_discovery(cluster_dir: layout.Layout) -> None:
 async def _roll_back(
     live: live_cluster.LiveCluster, wanted: baseline.Baseline, checks_first: bool, desk: Desk | None
 ) -> str:
-    space = KeySpace(wanted.etcd_prefix, live.is_copy)
+    space = KeySpace(wanted.etcd_prefix, live.runs_pods)
     try:
         async with asyncio.timeout(TIMEOUT_S), mirror.following(wanted.etcd, space) as etcd:
-            if live.is_copy:
+            if not live.runs_pods:
                 return await of_copy.roll_back(live, wanted, etcd, space)
             rollback = _DeskRollback(live, wanted, etcd, desk) if desk else _Rollback(live, wanted, etcd)
             await rollback.run(checks_first)

@@ -52,15 +52,15 @@ class KeySpace:
     In a copy, a pod is only its object. So its status is restored too, and it can come back after its deletion.
     """
 
-    def __init__(self, prefix: str, is_copy: bool = False) -> None:
-        self._is_copy = is_copy
+    def __init__(self, prefix: str, runs_pods: bool = True) -> None:
+        self._runs_pods = runs_pods
         self._prefix = prefix.rstrip("/").encode() + b"/"
 
     def is_under(self, key: bytes, *directories: bytes) -> bool:
         return key.startswith(tuple(self._prefix + directory for directory in directories))
 
     def _has_kubelet(self, key: bytes) -> bool:
-        return not self._is_copy and self.is_under(key, b"pods/")
+        return self._runs_pods and self.is_under(key, b"pods/")
 
     def shown(self, key: bytes) -> str:
         return key.removeprefix(self._prefix).decode(errors="backslashreplace")

@@ -34,7 +34,7 @@ class LiveCluster:
     def __init__(self, cluster_dir: layout.Layout, programs: Collection[int]) -> None:
         self.cluster_dir = cluster_dir
         self._cluster = cluster_dir.load()
-        self.is_copy = self._cluster.is_copy
+        self.runs_pods = self._cluster.abilities.runs_pods
         status = host_view.status(cluster_dir)
         self.init_pids: dict[str, int] = {machine["name"]: machine["pid"] for machine in status["machines"]}
         self.processes = {name: processes.Processes(pid) for name, pid in self.init_pids.items()}

@@ -99,7 +99,7 @@ async def _observe(
     async with mirror.following(reached.etcd, space) as etcd:
         timer = live_cluster.IdleTimer(live, etcd)
         # A copy may never settle. It need not, because its rollback restarts the controllers.
-        deadline = SYSTEM_CLOCK.monotonic() + (0.0 if live.is_copy else SETTLING_S_MAX)
+        deadline = SYSTEM_CLOCK.monotonic() + (SETTLING_S_MAX if live.runs_pods else 0.0)
         while SYSTEM_CLOCK.monotonic() < deadline:
             await timer.tick()
             if timer.is_quiet() and timer.silent_s() >= SILENCE_S:

@@ -92,7 +92,7 @@ async def _what_serves(cluster_dir: layout.Layout) -> tuple[list[str], bool]:
     from kubette.cluster.provision import leader_leases
 
     cluster = cluster_dir.load()
-    if cluster.by_hand or cluster.is_copy:  # The pods and the leases of a copy are the original's.
+    if not cluster.abilities.is_installed_by_kubette:
         return [], False
     try:
         async with rest.Client(kubeconfig.from_file(str(cluster_dir.kubeconfig))) as api:

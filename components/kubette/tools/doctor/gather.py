@@ -52,7 +52,7 @@ def gather(cluster_dir: layout.Layout, cluster: spec.Cluster, silent: Collection
     installation = status["installation"] if status else []
     wanted = {
         m.name: machine_report.Wanted(
-            cluster.style, m.role == "control-plane", m in cluster.etcd_members, cluster.is_copy
+            cluster.style, m.role == "control-plane", m in cluster.etcd_members, cluster.abilities.machines_are_nodes
         )
         for m in cluster.nodes
     }
@@ -192,7 +192,7 @@ def _listing(
 ) -> lists.Listing:
     try:
         config = kubeconfig.from_file(str(admin_kubeconfig.of_cluster(cluster_dir, cluster)))
-        return asyncio.run(lists.run(config, not cluster.is_copy, timeout_s, is_asked))
+        return asyncio.run(lists.run(config, cluster.abilities.runs_pods, timeout_s, is_asked))
     except (*rest.FAILURES, CommandError) as error:
         return lists.Listing(error=str(error))
     except (OSError, ValueError, LookupError, kubeconfig.KubeconfigError) as error:

@@ -39,7 +39,7 @@ class Wanted:
     style: str
     is_control_plane: bool
     has_etcd: bool = False
-    is_copy: bool = False
+    is_node: bool = True
 
 
 @dataclass(frozen=True, slots=True)
@@ -66,7 +66,7 @@ def tell(wanted: Wanted, programs: Programs) -> int:
     _section("inotify")
     print(inotify.refusal() or "")
     _section("units")
-    units = _UNITS_OF_COPY if wanted.is_copy else UNITS
+    units = UNITS if wanted.is_node else _UNITS_OF_COPY
     programs.call(["systemctl", "show", *(f"{unit}.service" for unit in units), "-p", PROPERTIES])
     for unit in filter(_is_installed, units):
         _section(f"journal {unit}")

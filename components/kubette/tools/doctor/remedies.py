@@ -229,8 +229,8 @@ def copy_admin_kubeconfig(facts: Facts, machine: Machine) -> Remedy | None:
     old = machine.certificate(f"{ROOT_KUBECONFIG} (client certificate)")
     new = machine.certificate(f"{ADMIN_KUBECONFIG} (client certificate)")
     users = settings.in_file(machine, ROOT_KUBECONFIG).get("users")
-    is_copy = old and new and old.subject == new.subject and isinstance(users, list) and len(users) == 1
-    if not is_copy or ADMIN_KUBECONFIG not in settings.working_kubeconfigs(facts, machine):
+    is_same_login = old and new and old.subject == new.subject and isinstance(users, list) and len(users) == 1
+    if not is_same_login or ADMIN_KUBECONFIG not in settings.working_kubeconfigs(facts, machine):
         return None
     lines = (_MAKE_ASIDE, f"mv {ROOT_KUBECONFIG} $aside", f"cp {ADMIN_KUBECONFIG} {ROOT_KUBECONFIG}")
     return _on(machine.name, "copy-admin-kubeconfig", *lines)

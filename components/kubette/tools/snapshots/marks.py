@@ -59,7 +59,7 @@ def of_machines(cluster_dir: layout.Layout, cluster: spec.Cluster, uid: str) -> 
             # A kubeconfig may be for any cluster.
             if not pki.is_kubeconfig(path):
                 authorities.update(pki.certificate_keys(file.text))
-    if cluster.is_copy:  # Its machine is no node, and the names and IDs of its Nodes are the original's.
+    if not cluster.abilities.machines_are_nodes:
         return Marks(uid, frozenset(authorities))
     nodes = frozenset(machine.node_name for machine in cluster.nodes)
     return Marks(uid, frozenset(authorities), nodes, frozenset(machine_ids - {""}))

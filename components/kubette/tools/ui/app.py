@@ -78,7 +78,7 @@ async def _serve(
     server = Server(cluster_dir, cluster, world, api, recorder, token, dict(os.environ))
     status = StatusWatch(cluster_dir, cluster, world, api, machines)
     parts = [api.run, machines.run, etcd.run, recorder.run, status.run]
-    if not cluster.is_copy:  # A copy has no pods that run, and no network to try.
+    if cluster.abilities.runs_pods:
         parts += [status.scan, Trials(cluster_dir, world, server.has_pages).run]
     runner = web.AppRunner(
         server.application(), access_log=None, logger=http_server.LOGGER, shutdown_timeout=SHUTDOWN_TIMEOUT_S

@@ -54,13 +54,13 @@ class StatusWatch:
         lead_s = round(clocks.read_for_follower(self._cluster_dir).wall_at(now) - now)
         world.put("clock/", {"kind": "clock", "lead": lead_s}, now, is_counting=True)
         world.replace("stale/", confirmations.stale(world.things, self._api.renewals, now), now)
-        if not self._cluster.is_copy:  # A copy has the leases of the original's leaders.
+        if self._cluster.abilities.elects_leaders:
             world.replace("expired/", confirmations.expired(self._api.renewals, now), now)
         world.put("verdict/", self._judge.judge(world.things, now, self._unknown()), now)
 
     def _unknown(self) -> str:
         if not all(self._world.knows(f"{resource.kind.lower()}/") for resource in SHOWN):
             return _CHECKING
-        if self._cluster.is_copy:  # It has no network to try.
+        if not self._cluster.abilities.has_network:
             return ""
         return str(self._world.things.get("trial/", {"skipped": _CHECKING}).get("skipped", ""))
