@@ -91,6 +91,13 @@ BANS = {
         "a named change from api.changes",
         r"kubeadm/cli/.*",
     ),
+    # The exceptions make a copy, or tell the user about one.
+    r"\.is_copy\b": (
+        "an ability from machines.abilities",
+        r"machines/(spec|client|disk/replacements)\.py|cli/(status|list|announcement)\.py|"
+        r"cluster/(config|lifecycle|access/kubeconfig_file|provision/(styles|hollow_nodes))\.py|"
+        r"tools/(doctor/copy_facts|ui/server)\.py",
+    ),
     r"\bFIXME\b|\bXXX\b": ("an issue, and its number", r"^$"),
     r"^\s*except Exception:\s*(pass|\.\.\.)": ("handle it, or say why not", r"^$"),
 }

@@ -37,12 +37,12 @@ _GROUPS = {
         "network": "Reach the nodes at their own addresses: network run -- COMMAND... | connect | disconnect",
         "swap": "Run another program as one component: swap COMPONENT PROGRAM|--back",
     },
-    "Backup and Copy Commands": {
+    "Backup and Fork Commands": {
         "backup": "Save and verify a snapshot of etcd: backup [FILE]",
         "restore": "Restore etcd from a snapshot, after listing what would be lost: restore [FILE]",
         "checkpoint": "Save the state of a running cluster for rollbacks: checkpoint [NAME], --list, --delete NAME",
         "rollback": "Discard everything since a checkpoint, without a restart if possible: rollback [NAME]",
-        "fork": "Copy a running cluster: fork NAME",
+        "fork": "Start a second cluster from this one: fork NAME",
         "export": "Write what a kubeadm cluster on real servers needs to take over: export DIR",
         "abandon": "Give up an operation that was interrupted or cannot succeed",
     },

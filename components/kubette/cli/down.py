@@ -30,7 +30,7 @@ def discards(options: Options) -> bool:
 
 
 def run(options: Options) -> int:
-    if confinement.copy():
+    if confinement.fork():
         print_out("This is a trial of kubette explore, which removes its cluster itself.")
         return 0
     cluster_dir = lifecycle.locate(options.name)

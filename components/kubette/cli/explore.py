@@ -1,4 +1,4 @@
-"""`kubette explore -- COMMAND...` repeats a script with faults, in a temporary copy of the cluster."""
+"""`kubette explore -- COMMAND...` repeats a script with faults, in a temporary fork of the cluster."""
 
 import dataclasses
 import functools
@@ -18,7 +18,7 @@ from kubette.explorer.decisions.results import Report
 from kubette.explorer.decisions.trial import Trial
 from kubette.explorer.generated import preparation, scenario
 from kubette.explorer.generated.exploration import Exploration, Task
-from kubette.explorer.running import copies, output, script
+from kubette.explorer.running import forks, output, script
 from kubette.explorer.running.spawning import Webhooks
 from kubette.library.cluster import Cluster
 from kubette.machines.spec import DEFAULT_NAME
@@ -27,7 +27,7 @@ from kubette.stdx.terminal import print_err, print_out
 
 USAGE = "kubette explore [FLAGS] -- COMMAND..."
 
-_Explore = Callable[[copies.Source, Report, output.ProgressBar], None]
+_Explore = Callable[[forks.Source, Report, output.ProgressBar], None]
 
 
 class Options(WebhookOptions):
@@ -39,7 +39,7 @@ class Options(WebhookOptions):
 
 
 def flags() -> FlagSet:
-    description = f"Find an operator's bugs by repeating a script with faults, in a copy of the cluster: {USAGE}"
+    description = f"Find an operator's bugs by repeating a script with faults, in a fork of the cluster: {USAGE}"
     made = common_flags.flag_set("explore", description, positional=True, options=Options)
     for name, text in shared.HELP.items():
         if name in shared.REPEATABLE:
@@ -67,10 +67,10 @@ def run(options: Options) -> int:
         is_resumed="resume" in given,
     )
     bar = output.ProgressBar(functools.partial(print, end="", file=sys.stderr, flush=True), sys.stderr.isatty())
-    bar.show(report, 0, "copying the cluster")
+    bar.show(report, 0, "forking the cluster")
     try:
         explore(source, report, bar)
-    except copies.EnvtestError as error:
+    except forks.EnvtestError as error:
         bar.say(f"note: {error}")
         report.files = {}
         if error.source.suite and (ignored := error.source.suite.ignored_flags):
@@ -92,12 +92,12 @@ def _publish(report: Report, directory: Path) -> None:
         print_out(line)
 
 
-def _source(options: Options) -> copies.Source:
-    """Return the cluster to copy, or a new one. A user whose script creates its own cluster may have none."""
+def _source(options: Options) -> forks.Source:
+    """Return the cluster to fork, or a new one. A user whose script creates its own cluster may have none."""
     if "name" in options.changed or os.path.lexists(lifecycle.locate(options.name).root):
         return Cluster.open(options.name)
     print_err(f'note: there is no cluster "{options.name}", so a new one with one node is used')
-    return copies.NewCluster()
+    return forks.NewCluster()
 
 
 def _of_command(options: Options, given: dict[str, object]) -> _Explore:
@@ -123,7 +123,7 @@ def _of_sample(options: Options, given: dict[str, object]) -> _Explore:
     sample = preparation.read(options.sample)
     webhooks = _webhooks(options)
 
-    def explore(source: copies.Source, report: Report, bar: output.ProgressBar) -> None:
+    def explore(source: forks.Source, report: Report, bar: output.ProgressBar) -> None:
         task = Task(
             source, sample, options.spawn, Path(options.report_dir), replay, "faults" in given, webhooks, options.sample
         )

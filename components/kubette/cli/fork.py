@@ -1,4 +1,4 @@
-"""`kubette fork NAME`: start a copy of a cluster beside it, with its own port and context."""
+"""`kubette fork NAME`: start a fork of a cluster beside it, with its own port and context."""
 
 import os
 from collections.abc import Iterator
@@ -17,13 +17,13 @@ USAGE = "kubette fork NAME"
 class Options(common_flags.ClusterOptions):
     api_port: int = option.integer(
         0,
-        "The port of the copy's API on the host's loopback, or 0 for any free port. The default is the next free port "
+        "The port of the fork's API on the host's loopback, or 0 for any free port. The default is the next free port "
         "after the original's.",
     )
 
 
 def flags() -> FlagSet:
-    description = f"Copy a cluster, running or not, and start the copy beside it: {USAGE}"
+    description = f"Start a second cluster from the disks of this one, whether it runs or not: {USAGE}"
     return common_flags.flag_set("fork", description, positional=True, options=Options)
 
 

@@ -94,7 +94,7 @@ def run(options: Options) -> int:
     interrupt_on_signals()
     common_flags.check_api_port(options.api_port)
     settings = options.settings()
-    if confinement.copy():
+    if confinement.fork():
         print_out("This is a trial of kubette explore. Its cluster is running, and is used as it is.")
         return 0
     before = kubeconfig_file.current_context(dict(os.environ))

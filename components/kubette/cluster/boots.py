@@ -234,7 +234,7 @@ class Import(Create):
 
 @dataclasses.dataclass
 class Fork(Create):
-    """The creation of a cluster as a copy of another.
+    """The creation of a cluster as a fork of another.
 
     `source` is the original's directory. A source with a `source_lock` is a prepared state, which never runs. It only
     spares the creation of a cluster, so the new one keeps its mounts and its ports.

@@ -1,4 +1,4 @@
-"""Copies a cluster's directory. To the copy, it is as if all its machines had lost power at the same instant."""
+"""Copies a cluster's disks for a fork or a checkpoint. They look as if all machines had lost power at one instant."""
 
 import contextlib
 import dataclasses
@@ -27,7 +27,7 @@ COPIED = ("machines", "clock", "shared-volumes")
 
 @dataclasses.dataclass
 class Copy(Operation):
-    """The original's part in a fork. `target` is the copy's directory, and `running` lists the machines to pause."""
+    """The original's part in a fork. `target` is the fork's directory, and `running` lists the machines to pause."""
 
     target: str
     running: list[str]
@@ -50,7 +50,7 @@ class Copy(Operation):
                     raise CommandError(f"{cause_of(error)}; {fork_mounts.ADVICE}") from None
                 raise
 
-        as_owner(self.cluster_dir, "copy", work)
+        as_owner(self.cluster_dir, "fork", work)
 
     def undo(self) -> None:
         resume(self.cluster_dir, self.running)
@@ -67,7 +67,7 @@ def copy_for_fork(source: layout.Layout, target: layout.Layout, progress: Progre
     """Like `copy`, but as an operation on the original, and with the files of its writable mounts."""
     with session.recovered(source, progress) as current:
         if current.interrupted:
-            raise CommandError(f'cannot copy cluster "{source.root.name}": {report.lines(source)[0]}')
+            raise CommandError(f'cannot fork cluster "{source.root.name}": {report.lines(source)[0]}')
         original = source.load()
         mounts = fork_mounts.choose(original, target)
         with progress.phase("Copying the machines' disks and mounts" if mounts else "Copying the machines' disks"):
@@ -84,7 +84,7 @@ def copy_for_fork(source: layout.Layout, target: layout.Layout, progress: Progre
 def copy(source: layout.Layout, target: layout.Layout, keeps_identity: bool = False) -> spec.Cluster:
     """Fill the directory `target`, and return what its `cluster.json` has to hold.
 
-    With `keeps_identity` the machines keep their IDs, so the copy may only ever take the original's place.
+    With `keeps_identity` the machines keep their IDs, so the target may only ever take the original's place.
     The process must have one thread. Raises CommandError.
     """
     as_owner(source, "copy", lambda control: _copy(source, target, control, keeps_identity, {}))
@@ -172,7 +172,7 @@ def become_owner(control: client.Control | None) -> None:
 
 
 def _tell_apart(cluster_dir: layout.Layout, image_store: Path) -> None:
-    """Give the copied machines new IDs. Otherwise, removing an image from the copy would affect the original."""
+    """Give the copied machines new IDs. Otherwise, removing an image from the fork would affect the original."""
     heirs = {}
     for root, user in zip(sorted(cluster_dir.root.glob("machines/*")), image_users.of(cluster_dir), strict=True):
         if user.id:

@@ -304,10 +304,10 @@ def fork(
     *,
     kubeconfig: str = "",
 ) -> spec.Cluster:
-    """Copy a running or stopped cluster to `cluster_dir`, and boot the copy with `changes` to its settings.
+    """Fork a running or stopped cluster to `cluster_dir`, and boot the fork with `changes` to its settings.
 
     `source_lock` is held while the disks are copied. By default that is the source's own lock.
-    A copy that does not become ready stays on, and this raises NotReadyError.
+    A fork that does not become ready stays on, and this raises NotReadyError.
     """
     confinement.refuse("fork the cluster")
     warm.load_early(_BOOTS)

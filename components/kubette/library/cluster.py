@@ -157,25 +157,25 @@ class Cluster(ClusterObjects):
         self._is_owned = False
 
     def fork(self, name: str | None = None, *, api_port: int | None = None) -> Cluster:
-        """Copy the cluster as it is now, boot the copy beside it, and return the copy when its nodes are Ready.
+        """Fork the cluster as it is now, boot the fork beside it, and return the fork when its nodes are Ready.
 
-        Only disks are copied, so to the copy it is as if all machines had lost power. It gets its own copy of each
+        Only disks are copied, so to the fork it is as if all machines had lost power. It gets its own copy of each
         writable mount, and new numbers for its host ports and node ports.
-        Without a `name` the copy is temporary, as in `create`.
-        A copy that does not become ready stays on. The `NotReadyError` has its name, so that you can open it.
+        Without a `name` the fork is temporary, as in `create`.
+        A fork that does not become ready stays on. The `NotReadyError` has its name, so that you can open it.
         """
         __tracebackhide__ = True
         from kubette.library import jobs, worker
 
         changes = _with_identity({"name": name, "api_port": api_port})
-        copy = Cluster(_locate(changes["name"], self._home), self._output)
+        fork = Cluster(_locate(changes["name"], self._home), self._output)
         worker.call(
-            functools.partial(jobs.fork, self.cluster_dir, copy.cluster_dir, changes, name is None),
+            functools.partial(jobs.fork, self.cluster_dir, fork.cluster_dir, changes, name is None),
             self._home,
             self._output,
         )
-        copy._is_owned = True
-        return copy
+        fork._is_owned = True
+        return fork
 
     def checkpoint(self, name: str | None = None) -> Checkpoint:
         """Save the state of the running cluster, so that `rollback` can return to it any number of times.

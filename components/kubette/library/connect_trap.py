@@ -2,7 +2,7 @@
 
 When the program connects to such an address, it gets a socket from a node's network instead of its own. Its DNS
 queries go to a thread that asks the cluster first. All its other connections are the host's as usual. Routes on the
-host could not do this, because they need root, and because the copies of a cluster have the same addresses.
+host could not do this, because they need root, and because the forks of a cluster have the same addresses.
 """
 
 import collections

@@ -81,7 +81,7 @@ def fork(
     try:
         lifecycle.fork(source, cluster_dir, changes, progress)
         addons.adapt_to_fork(cluster_dir)
-    finally:  # A copy that is not ready stays too.
+    finally:  # A fork that is not ready stays too.
         if is_temporary and cluster_dir.exists():
             images.mark_temporary(cluster_dir, cluster_dir.root.name)
 

@@ -203,14 +203,14 @@ class Layout:
 
 
 def of(name: str, directory: Path | None = None) -> Layout:
-    """Return the paths of a cluster in a home. In a trial of the explorer, every name means the trial's copy."""
-    return Layout(confinement.copy() or (directory or home()) / name)
+    """Return the paths of a cluster in a home. In a trial of the explorer, every name means the trial's fork."""
+    return Layout(confinement.fork() or (directory or home()) / name)
 
 
 def usable(directory: Path | None = None) -> list[Layout]:
-    """Return those clusters in a home that this process may act on. In a trial, that is only the copy."""
-    copy = confinement.copy()
-    return [Layout(copy)] if copy else clusters(directory)
+    """Return those clusters in a home that this process may act on. In a trial, that is only the fork."""
+    fork = confinement.fork()
+    return [Layout(fork)] if fork else clusters(directory)
 
 
 def clusters(directory: Path | None = None) -> list[Layout]:

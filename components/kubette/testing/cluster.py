@@ -49,7 +49,7 @@ class Cluster(library.Cluster):
         return program(verb, f"--name={self.name}", *args)
 
     def fork(self, name: str | None = None, *, api_port: int | None = None) -> "Cluster":
-        """Return a running copy of the cluster, which lives as long as the calling test or fixture."""
+        """Return a running fork of the cluster, which lives as long as the calling test or fixture."""
         if name is not None or api_port is not None:
             raise ClusterError("fork() takes no name or port in a test: each cluster gets its own")
         return self._fork(self)

@@ -247,7 +247,7 @@ class Clusters:
         try:
             order.wait()
         except NotReadyError:
-            self._own(self._made(order.cluster_dir))  # The copy is on, so it must end with its test.
+            self._own(self._made(order.cluster_dir))  # The fork is on, so it must end with its test.
             raise
         return self._own(self._made(order.cluster_dir))
 

@@ -108,11 +108,11 @@ def test_machines_of_a_copy_have_the_same_images_under_ids_of_their_own(original
     }
 
 
-def test_a_copy_that_fails_says_why_and_leaves_no_half(original: layout.Layout) -> None:
+def test_a_fork_that_fails_says_why_and_leaves_no_half(original: layout.Layout) -> None:
     original.image_store.mkdir()
     (original.image_store / index.FILE).write_text("{")
     copy = layout.of("copy")
-    with pytest.raises(CommandError, match=r'cannot copy cluster "kubette": cannot read .*index'):
+    with pytest.raises(CommandError, match=r'cannot fork cluster "kubette": cannot read .*index'):
         lifecycle.fork(original, copy, {}, Progress())
     assert not copy.root.exists()
 

@@ -35,7 +35,7 @@ def own_name(name: str) -> str:
 
 def trial_copy() -> layout.Layout | None:
     """Return the cluster that every name means, if this command runs in a trial of the explorer."""
-    root = confinement.copy()
+    root = confinement.fork()
     return layout.Layout(root) if root else None
 
 

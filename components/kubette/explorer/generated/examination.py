@@ -24,7 +24,7 @@ SLOW_POLL_S = 35.0  # Some operators look at their pods only twice a minute.
 
 
 class Examiner:
-    """Runs scenarios in one copy of the cluster, and judges them.
+    """Runs scenarios in one fork of the cluster, and judges them.
 
     `is_over` says whether to begin no more scenarios, and `give_up` is told of each version that is unusable.
     """

@@ -43,7 +43,7 @@ from kubette.explorer.generated.stops import Stop
 from kubette.explorer.generated.turns import Work
 from kubette.explorer.generated.walk import SampleWorker
 from kubette.explorer.running import known_secrets
-from kubette.explorer.running.copies import Source, temporary_copy
+from kubette.explorer.running.forks import Source, temporary_fork
 from kubette.explorer.running.memory import Memory, salt
 from kubette.explorer.running.output import ProgressBar
 from kubette.explorer.running.pool import Pool, default_count
@@ -115,7 +115,7 @@ class Exploration:
                     self._replay()
                 else:
                     self._search()
-            report.notes += [f"A further copy of the cluster has failed: {each}." for each in self._pool.failures[:1]]
+            report.notes += [f"A further fork of the cluster has failed: {each}." for each in self._pool.failures[:1]]
         finally:
             report.seconds = self._elapsed_s()
             self._bar.close()
@@ -138,13 +138,13 @@ class Exploration:
 
     @contextlib.contextmanager
     def _open_worker(self) -> Iterator[SampleWorker]:
-        with temporary_copy(self._task.source) as copy:
-            yield self._prepare(copy)
+        with temporary_fork(self._task.source) as fork:
+            yield self._prepare(fork)
 
-    def _prepare(self, copy: Cluster) -> SampleWorker:
-        worker = preparation.prepare(copy, self._task.sample, self._task.spawn, self._settings, self._task.webhooks)
+    def _prepare(self, fork: Cluster) -> SampleWorker:
+        worker = preparation.prepare(fork, self._task.sample, self._task.spawn, self._settings, self._task.webhooks)
         sample = self._ledger.expectation(SAMPLE)
-        if sample is not None:  # This is a further copy. Its first run shows which fields differ between clusters.
+        if sample is not None:  # This is a further fork. Its first run shows which fields differ between clusters.
             stop = self._create_first(worker)
             if stop.crash and not sample.stops[0].crash:
                 raise CommandError(f"the operator {stop.crash}")

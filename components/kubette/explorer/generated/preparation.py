@@ -1,4 +1,4 @@
-"""Makes a copy of the cluster ready for the walks: the operator runs, and all but the sample's resource exists."""
+"""Makes a fork of the cluster ready for the walks: the operator runs, and all but the sample's resource exists."""
 
 import contextlib
 import json
@@ -183,4 +183,4 @@ def _remove(cluster: Cluster, subject: Subject, patience_s: float) -> None:
         cluster.delete(resource, subject.name, namespace, missing_ok=True, cascade="foreground")
         cluster.wait(resource, subject.name, namespace=namespace, deleted=True, timeout=patience_s)
     except (ApiError, TimeoutError) as error:
-        raise CommandError(f"{subject.label} exists already, and cannot be deleted in the copy: {error}") from None
+        raise CommandError(f"{subject.label} exists already, and cannot be deleted in the fork: {error}") from None

@@ -230,7 +230,7 @@ def as_test(case: Case, subject: Subject, setting: Setting) -> str:
 def _body(case: Case, subject: Subject, setting: Setting, names: dict[Version, str]) -> list[str]:
     lines = []
     refused = [each for each in case.symptoms if each.refusals]
-    if case.is_crash and not setting.spawn:  # The containers of a copy have all just restarted.
+    if case.is_crash and not setting.spawn:  # The containers of a fork have all just restarted.
         lines.append('began_at = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())')
     for number, step in enumerate(case.scenario.steps):
         is_last = number == len(case.scenario.steps) - 1

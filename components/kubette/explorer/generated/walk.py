@@ -314,7 +314,7 @@ def _send_once(
     try:
         return api.write(method, target, json.dumps(body).encode(), content_type, silence_s)
     except LOST as error:
-        raise CommandError(f"cannot reach the API of the cluster's copy: {error}") from None
+        raise CommandError(f"cannot reach the API of the cluster's fork: {error}") from None
 
 
 def request(subject: Subject, previous: Step, step: Step) -> tuple[str, str, Object]:

@@ -1,4 +1,4 @@
-"""A scenario that is a command, in a copy of the user's cluster."""
+"""A scenario that is a command, in a fork of the user's cluster."""
 
 import contextlib
 import re
@@ -9,7 +9,7 @@ from kubette.explorer.decisions.results import Report
 from kubette.explorer.decisions.settings import Settings
 from kubette.explorer.running import logs, spawning
 from kubette.explorer.running.baseline import Baseline
-from kubette.explorer.running.copies import Source, temporary_copy
+from kubette.explorer.running.forks import Source, temporary_fork
 from kubette.explorer.running.memory import Memory
 from kubette.explorer.running.output import ProgressBar
 from kubette.explorer.running.pool import Pool
@@ -68,11 +68,11 @@ def explore(
     bar: ProgressBar,
     webhooks: Webhooks = NO_WEBHOOKS,
 ) -> None:
-    """Explore a command in copies of a cluster. Raises ClusterError."""
+    """Explore a command in forks of a cluster. Raises ClusterError."""
 
     @contextlib.contextmanager
     def open_worker() -> Iterator[LocalWorker]:
-        with temporary_copy(source) as cluster:
+        with temporary_fork(source) as cluster:
             yield LocalWorker(Script(cluster, command, spawn, webhooks, settings.cluster_network).perform)
 
     memory = Memory(source.name, command, spawn, webhooks)

@@ -1,4 +1,4 @@
-"""What children of the daemon do: prepare a state, boot a copy of it, roll it back, and remove a cluster."""
+"""What children of the daemon do: prepare a state, boot a fork of it, roll it back, and remove a cluster."""
 
 import contextlib
 import dataclasses
@@ -31,7 +31,7 @@ _FRESH = ".fresh.json"  # No checkpoint can have this name.
 
 
 def start(cluster_dir: layout.Layout, config: ClusterConfig, states: prepared.States) -> None:
-    """Boot a fresh cluster in `cluster_dir`, as a copy of the prepared state for its configuration."""
+    """Boot a fresh cluster in `cluster_dir`, as a fork of the prepared state for its configuration."""
     if config.from_:
         # A prepared state would outlive the run with the original's Secrets in it. An import is as quick as a boot.
         _create(cluster_dir, config)
@@ -64,8 +64,8 @@ def start(cluster_dir: layout.Layout, config: ClusterConfig, states: prepared.St
                 raise
 
 
-def start_copy(source: layout.Layout, cluster_dir: layout.Layout) -> None:
-    """Boot a copy of a test's cluster."""
+def start_fork(source: layout.Layout, cluster_dir: layout.Layout) -> None:
+    """Boot a fork of a test's cluster."""
     lifecycle.fork(source, cluster_dir, {"api_port": ANY_PORT}, _silent())
     addons.adapt_to_fork(cluster_dir)
     _wait_serving(cluster_dir, may_stall=True)

@@ -85,7 +85,7 @@ class Daemon:
                 if order["is_reused"]:
                     booting.remember(cluster_dir)
             elif order["do"] == "fork":
-                booting.start_copy(layout.of(order["source"]), cluster_dir)
+                booting.start_fork(layout.of(order["source"]), cluster_dir)
             else:
                 booting.stop(cluster_dir)
                 return None

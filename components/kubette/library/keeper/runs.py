@@ -1,4 +1,4 @@
-"""A run is one pytest process that uses clusters, one `kubette temporary`, or one copy that the explorer uses.
+"""A run is one pytest process that uses clusters, one `kubette temporary`, or one fork that the explorer uses.
 
 It has a directory in `$KUBETTE_HOME/.pytest/runs/`, locked while it or its daemon lives, and its clusters bear its
 name.

@@ -1,4 +1,4 @@
-"""The temporary clusters in which `kubette explore` runs its command: copies of the user's cluster, or new ones."""
+"""The temporary clusters in which `kubette explore` runs its command: forks of the user's cluster, or new ones."""
 
 import contextlib
 import functools
@@ -34,14 +34,14 @@ Source = Cluster | NewCluster
 
 
 class EnvtestError(CommandError):
-    """The command has failed because it is an envtest suite. It needs copies of `source` instead."""
+    """The command has failed because it is an envtest suite. It needs forks of `source` instead."""
 
     def __init__(self, source: NewCluster) -> None:
         super().__init__("the command is an envtest suite, which needs a cluster without nodes and controllers")
         self.source = source
 
 
-class _Copy(Cluster):
+class _Fork(Cluster):
     """A cluster that a keeper has booted. The programs that get its `env` can reach no other cluster."""
 
     def __init__(self, cluster_dir: layout.Layout, orders: Orders, source: Source) -> None:
@@ -85,27 +85,27 @@ class _Copy(Cluster):
 
 
 @contextlib.contextmanager
-def temporary_copy(source: Source) -> Iterator[Cluster]:
-    """Boot a copy of a cluster. It is removed at the end of the block, or when this process ends in any way.
+def temporary_fork(source: Source) -> Iterator[Cluster]:
+    """Boot a fork of a cluster. It is removed at the end of the block, or when this process ends in any way.
 
-    Each copy has a keeper of its own, so several threads may each use one. Raises ClusterError. If the block fails
+    Each fork has a keeper of its own, so several threads may each use one. Raises ClusterError. If the block fails
     after envtest has tried to start its own servers, the error is an `EnvtestError`.
     """
     confinement.refuse("explore in a trial")
     home = source.cluster_dir.root.parent if isinstance(source, Cluster) else layout.home()
     with (
         contextlib.closing(Orders(home, runs.EXPLORER)) as orders,
-        _Copy(_boot(orders, source), orders, source) as copy,
+        _Fork(_boot(orders, source), orders, source) as fork,
     ):
         try:
-            yield copy
+            yield fork
         except ClusterError:
-            suite = envtest.noticed(copy.cluster_dir)
-            if suite is None or (copy.suite and not copy.suite.has_own_server):
+            suite = envtest.noticed(fork.cluster_dir)
+            if suite is None or (fork.suite and not fork.suite.has_own_server):
                 raise
-            if copy.suite:
+            if fork.suite:
                 raise CommandError(envtest.IGNORES_CLUSTER) from None
-            raise EnvtestError(NewCluster("envtest", envtest.config(copy.config), suite)) from None
+            raise EnvtestError(NewCluster("envtest", envtest.config(fork.config), suite)) from None
 
 
 def _boot(orders: Orders, source: Source) -> layout.Layout:
@@ -114,5 +114,5 @@ def _boot(orders: Orders, source: Source) -> layout.Layout:
     try:
         return orders.fork(source.cluster_dir).wait()
     except NotReadyError as error:
-        message = f'a copy of cluster "{source.name}" has not become ready: {error.cause}'
+        message = f'a fork of cluster "{source.name}" has not become ready: {error.cause}'
         raise CommandError(printable(message, error.diagnosis) if error.diagnosis else message) from None
