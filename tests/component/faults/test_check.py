@@ -78,6 +78,7 @@ from kubette.component_base.http import http_server
 from kubette.component_base.monitoring.metrics import Registry
 from kubette.component_base.run import run_loop
 from kubette.kube_proxy import app, iptables, nftables, userspace
+from kubette.stdx.ip_family import IPV4
 from kubette.kube_proxy.change_tracker import service_ports
 from kubette.stdx.tasks import Scope
 
@@ -101,7 +102,7 @@ service("empty", "10.96.0.6", 30081),
     async with Scope() as scope:
         made = {"iptables": lambda: iptables.Iptables("10.244.0.0/16", False, Registry()), "nftables": lambda: \
 nftables.Nftables("10.244.0.0/16", False)}
-        backend = made.get(mode, lambda: userspace.Userspace(scope))()
+        backend = made.get(mode, lambda: userspace.Userspace(scope, IPV4))()
         await backend.prepare()
         await backend.apply(service_ports(services, slices, "n1"))
         async with http_server.serving(app._metrics(Registry(), mode, backend), "127.0.0.1", node_rules.METRICS_PORT):

@@ -18,6 +18,7 @@ from kubette.kube_proxy.change_tracker import service_ports
 from kubette.kube_proxy.iptables import Iptables
 from kubette.kube_proxy.nftables import Nftables
 from kubette.kube_proxy.userspace import Userspace
+from kubette.stdx.ip_family import IPV4
 from kubette.stdx.tasks import Scope
 
 spec = {"type": "NodePort", "clusterIP": "10.96.0.5", "ports": [
@@ -96,7 +97,7 @@ d0 up", "ip route add default dev d0"):
     async with Scope() as scope:
         made = {"iptables": lambda: Iptables("10.244.0.0/16", False, Registry()), "nftables": lambda: \
 Nftables("10.244.0.0/16", False)}
-        backend = made.get(sys.argv[1], lambda: Userspace(scope))()
+        backend = made.get(sys.argv[1], lambda: Userspace(scope, IPV4))()
         await backend.prepare()
         await backend.apply(service_ports([service], [slice_], "n1"))
         for url in ("http://10.96.0.5/", "http://192.0.2.1:30080/"):

@@ -20,6 +20,7 @@ from kubette.kube_proxy.network_policy import compile_rules
 from kubette.kube_proxy.nftables import Nftables
 from kubette.kube_proxy.policy_filter import PolicyFilter
 from kubette.kube_proxy.userspace import Userspace
+from kubette.stdx.ip_family import IPV4
 from kubette.stdx.tasks import Scope
 
 network = pods.machine(Path(sys.argv[1]))
@@ -51,7 +52,7 @@ async def main():
     async with Scope() as scope:
         made = {"iptables": lambda: Iptables("10.244.0.0/16", False, Registry()), "nftables": lambda: \
 Nftables("10.244.0.0/16", False)}
-        backend = made.get(sys.argv[2], lambda: Userspace(scope))()
+        backend = made.get(sys.argv[2], lambda: Userspace(scope, IPV4))()
         await backend.prepare()
         await backend.apply(service_ports([service, api], [slice_, api_slice], "n1"), pods.CIDR)
         def see(who, kind=socket.SOCK_STREAM, address="10.96.0.5", timeout_s=10):

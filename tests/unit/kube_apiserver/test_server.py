@@ -21,6 +21,7 @@ class Writing(Server):
         core = object.__new__(Core)
         core.rng, core.clock, core.auditor = random.Random(1), SYSTEM_CLOCK, None
         self._core = core
+        self._copy_name = ""
 
     async def _serve(self, *_: Any) -> web.StreamResponse:
         raise ClientConnectionResetError("Cannot write to closing transport")

@@ -23,7 +23,7 @@ class OnePod(CriClient):
 
 
 async def cancel_after(turns):
-    reading = asyncio.create_task(OnePod("").pod("uid"))
+    reading = asyncio.create_task(OnePod("", timeout_s=60.0).pod("uid"))
     for _ in range(turns):
         await asyncio.sleep(0)
     reading.cancel()
