@@ -32,14 +32,8 @@ class Expectations:
         fulfilled = expected.creations <= 0 and not expected.deletions
         return fulfilled or now - expected.since > TIMEOUT_S
 
-    def expect_creations(self, key: str, count: int, now: float) -> None:
-        self._expected[key] = _Expected(creations=count, since=now)
-
-    def expect_deletions(self, key: str, children: list[str], now: float) -> None:
-        self._expected[key] = _Expected(deletions=set(children), since=now)
-
     def add(self, key: str, creations: int, deletions: list[str], now: float) -> None:
-        """Expect creations and deletions together, as one sync of a DaemonSet causes both."""
+        """Expect what one sync has caused. That of a DaemonSet can cause both creations and deletions."""
         self._expected[key] = _Expected(creations, set(deletions), now)
 
     def creation_observed(self, key: str) -> None:

@@ -23,7 +23,6 @@ def anyone(family: Family) -> tuple[Range, ...]:
     return ((0, (1 << family.bits) - 1),)
 
 
-ANYONE = anyone(IPV4)
 PORT_MAX = 65535
 _KEPT_METADATA = frozenset({"name", "namespace", "uid", "resourceVersion", "labels"})
 PROTOCOLS = ("TCP", "UDP", "SCTP")

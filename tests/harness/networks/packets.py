@@ -14,8 +14,9 @@ import sys
 from pathlib import Path
 
 from kubette.kernel import syscalls
-from kubette.kube_proxy.network_policy import ANYONE, Allowance, Allowances, Rules
+from kubette.kube_proxy.network_policy import Allowance, Allowances, Rules, anyone
 from kubette.kube_proxy.policy_filter import PolicyFilter
+from kubette.stdx.ip_family import IPV4
 from kubette.stdx.netlink import Netlink
 
 LEFT, RIGHT = [f"10.244.1.{n}" for n in range(2, 8)], [f"10.244.2.{n}" for n in range(2, 8)]
@@ -96,7 +97,11 @@ def random_rules(rng: random.Random) -> Rules:
                 Allowance(
                     *ports,
                     rng.choice(
-                        [ANYONE, ((start, start),), ((start - 2, start - 2), (start, start + 3), (1 << 31, 0xFFFFFFFF))]
+                        [
+                            anyone(IPV4),
+                            ((start, start),),
+                            ((start - 2, start - 2), (start, start + 3), (1 << 31, 0xFFFFFFFF)),
+                        ]
                     ),
                 )
             )

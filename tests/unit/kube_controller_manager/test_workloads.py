@@ -22,12 +22,12 @@ NOW = 1_800_000_000.0
 
 def test_a_cache_is_trusted_again_when_all_that_was_asked_for_has_shown_up() -> None:
     expected = Expectations()
-    expected.expect_creations("k", 2, now=0.0)
+    expected.add("k", 2, [], now=0.0)
     expected.creation_observed("k")
     assert not expected.satisfied("k", 1.0)
     expected.creation_observed("k")
     assert expected.satisfied("k", 1.0)
-    expected.expect_deletions("k", ["a", "b"], now=0.0)
+    expected.add("k", 0, ["a", "b"], now=0.0)
     expected.deletion_observed("k", "a")
     expected.deletion_observed("k", "a")
     assert not expected.satisfied("k", 1.0)
