@@ -1,4 +1,4 @@
-"""What each kind of cluster can do. Other code asks about an ability here, and not whether a cluster is a copy."""
+"""Pure: what each kind of cluster can do. Other code asks about an ability, and not whether a cluster is a copy."""
 
 from dataclasses import dataclass, replace
 
