@@ -9,7 +9,7 @@ The calling process must have a single thread, and stays in the store's user nam
 import contextlib
 import json
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
-from dataclasses import asdict, dataclass, field
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import IO
 
@@ -37,14 +37,6 @@ class Loaded:
     id: str = ""
     source: str = ""  # the archive's path, or the image's name in Docker or Podman
     new_on: list[str] = field(default_factory=list)  # the machines that were not known to have it
-
-
-@dataclass(slots=True)
-class _Temporary:
-    """Who still wants an image. Only earlier releases fill `replaced`, with the ids that its names meant before."""
-
-    owners: list[str] = field(default_factory=list)
-    replaced: dict[str, str] = field(default_factory=dict)
 
 
 @dataclass
@@ -171,10 +163,11 @@ def release(owner: str) -> None:
         with kept.editing() as contents:
             temporary = _read_temporary(kept)
             held = _held(contents)
-            for image_id, entry in list(temporary.items()):
-                entry.owners = [other for other in entry.owners if other != owner]
-                if not entry.owners and image_id not in held:
-                    _remove(contents, temporary, image_id)
+            for image_id, owners in list(temporary.items()):
+                owners.discard(owner)
+                if not owners and image_id not in held:
+                    del temporary[image_id]
+                    contents.remove(image_id)
             _write_temporary(kept, temporary)
         kept.sweep()
 
@@ -208,8 +201,7 @@ def _record_owner(kept: store.Store, contents: index.Index, cluster_dir: layout.
     if not owner_file.exists():
         temporary.pop(image_id, None)  # The user has loaded it too, so it stays.
     elif image_id in temporary or image_id not in contents.images:
-        entry = temporary.setdefault(image_id, _Temporary())
-        entry.owners = sorted({*entry.owners, owner_file.read_text()})
+        temporary.setdefault(image_id, set()).add(owner_file.read_text())
     _write_temporary(kept, temporary)
 
 
@@ -221,29 +213,19 @@ def _held(contents: index.Index) -> set[str]:
     return held
 
 
-def _remove(contents: index.Index, temporary: dict[str, _Temporary], image_id: str) -> None:
-    """Remove an image, and give its names back to the images that had them before."""
-    replaced = temporary.pop(image_id).replaced
-    for name, earlier_id in replaced.items():
-        if contents.names.get(name) == image_id and earlier_id in contents.images:
-            contents.names[name] = earlier_id
-        for later in temporary.values():
-            if later.replaced.get(name) == image_id:
-                later.replaced[name] = earlier_id
-    contents.remove(image_id)
-
-
-def _read_temporary(kept: store.Store) -> dict[str, _Temporary]:
+def _read_temporary(kept: store.Store) -> dict[str, set[str]]:
+    """Return the owners that still want each temporary image."""
     try:
         document = json.loads((kept.root / _TEMPORARY_FILE).read_text())
     except (FileNotFoundError, ValueError):  # Without the list the images merely stay until they are pruned.
         return {}
-    return {image_id: _Temporary(**entry) for image_id, entry in document.items()}
+    return {image_id: set(entry["owners"]) for image_id, entry in document.items()}
 
 
-def _write_temporary(kept: store.Store, temporary: dict[str, _Temporary]) -> None:
+def _write_temporary(kept: store.Store, temporary: dict[str, set[str]]) -> None:
     path = kept.root / _TEMPORARY_FILE
     if temporary:
-        files.write_atomic(path, json.dumps({image_id: asdict(entry) for image_id, entry in temporary.items()}))
+        document = {image_id: {"owners": sorted(owners)} for image_id, owners in temporary.items()}
+        files.write_atomic(path, json.dumps(document))
     else:
         path.unlink(missing_ok=True)
