@@ -1,7 +1,6 @@
 """Says whose program each component of a cluster is, and what follows from that."""
 
 import dataclasses
-import os
 
 from kubette.component_base.installation import foreign_program
 from kubette.component_base.installation.foreign_program import ForeignProgram
@@ -41,14 +40,6 @@ def notes(cluster: spec.Cluster) -> list[str]:
             f"etcd is kubette's: {cluster.upstream} had no etcd. "
             "For the real one, put it into that directory and create the cluster again."
         )
-    etcd = running.get("etcd")
-    if etcd and etcd.owner == foreign_program.UPSTREAM and _is_from_the_path(cluster, etcd):
-        found.append(f"etcd {etcd.version} is {etcd.source} from the PATH, because {cluster.upstream} had no etcd.")
     if "kube-proxy" in running:
         found.append("NetworkPolicies are not enforced: that is done by kubette's kube-proxy, and not by upstream's.")
     return found
-
-
-def _is_from_the_path(cluster: spec.Cluster, etcd: ForeignProgram) -> bool:
-    """Return whether an earlier kubette took this etcd from the PATH. A new cluster never does that."""
-    return os.path.isabs(cluster.upstream) and os.path.dirname(etcd.source) != cluster.upstream
