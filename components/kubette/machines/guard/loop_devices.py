@@ -18,7 +18,6 @@ from pathlib import Path
 from kubette.kernel import mount_table
 from kubette.machines import layout
 from kubette.machines.isolation import processes
-from kubette.oci import layers
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 COUNT = 64
@@ -41,7 +40,6 @@ class LoopDevices:
     def __init__(self, cluster_dir: layout.Layout, machine: str, init_pid: int = 0) -> None:
         self._directory = directory(cluster_dir)
         self._machine = machine
-        self._disk = cluster_dir.machine_root(machine)
         self._init_pid = init_pid
 
     def make_nodes(self, dev: Path) -> None:
@@ -77,8 +75,7 @@ class LoopDevices:
                 self._claim(name).write_text(f"{status.st_dev} {status.st_ino}")
 
     def is_foreign(self, name: str) -> bool:
-        backing_path = _attached().get(name)
-        return backing_path is not None and not self._is_own(name, backing_path, self._dev)
+        return name in _attached() and not self._is_own(name, self._dev)
 
     @property
     def _dev(self) -> Path:
@@ -108,23 +105,18 @@ class LoopDevices:
 
     def _node_numbers(self, dev: Path) -> dict[str, int]:
         numbers = {f"loop{index}": number for index, number in enumerate(_device_numbers())}
-        for name, backing_path in _attached().items():
-            if name in numbers and not self._is_own(name, backing_path, dev):
+        for name in _attached():
+            if name in numbers and not self._is_own(name, dev):
                 numbers[name] = _NO_DEVICE
         return numbers
 
-    def _is_own(self, name: str, backing_path: str, dev: Path) -> bool:
-        own_files = set()
-        with contextlib.suppress(OSError):
-            own_files.add(self._claim(name).read_text())
-        # Earlier releases wrote no claims, but the path of their backing file leads to it on the machine's disk.
-        with contextlib.suppress(OSError):
-            status = os.stat(layers.inside(str(self._disk), backing_path))
-            own_files.add(f"{status.st_dev} {status.st_ino}")
-        if not own_files:
+    def _is_own(self, name: str, dev: Path) -> bool:
+        try:
+            claimed = self._claim(name).read_text()
+        except OSError:
             return False
         try:
-            return _backing_file(name, dev) in own_files
+            return _backing_file(name, dev) == claimed
         except OSError:
             return not Path("/sys/block", name, "loop").exists()  # It has been detached meanwhile.
 
@@ -151,13 +143,9 @@ def _device_numbers() -> list[int]:
     return [os.makedev(_MAJOR, index * minors_each) for index in range(COUNT)]
 
 
-def _attached() -> dict[str, str]:
-    """Return the path of each attached device's backing file, as the one who attached it sees that path."""
-    found = {}
-    for name in os.listdir("/sys/block"):
-        with contextlib.suppress(OSError), open(f"/sys/block/{name}/loop/backing_file", "rb") as file:
-            found[name] = os.fsdecode(file.read()).removesuffix("\n")
-    return found
+def _attached() -> set[str]:
+    """Return the names of the attached devices."""
+    return {name for name in os.listdir("/sys/block") if os.path.exists(f"/sys/block/{name}/loop/backing_file")}
 
 
 def _backing_file(name: str, dev: Path) -> str:
