@@ -10,6 +10,8 @@ from harness.clusters import learner
 from harness.clusters.cluster import Cluster
 from harness.clusters.learner import lab
 from harness.processes.eventually import eventually
+from kubette.machines import layout
+from kubette.tools.lab import attempt, library
 
 pytestmark = pytest.mark.long
 
@@ -60,6 +62,16 @@ def test_a_reset_works_on_a_wreck_and_keeps_a_way_back(mine: Cluster) -> None:
     assert learner.picture(mine) == before
 
 
+def test_a_reset_that_boots_brings_the_shared_volumes_back(mine: Cluster) -> None:
+    mine.typed("node01", "echo before > /var/shared-volumes/note")
+    lab(mine, "start", "taint")
+    mine.typed("node01", "echo after > /var/shared-volumes/note")
+    mine("down")  # After a restart, only a boot can return to the checkpoint.
+    mine.up()
+    lab(mine, "reset")
+    assert mine.typed("controlplane", "cat /var/shared-volumes/note; rm /var/shared-volumes/note") == "before\n"
+
+
 def test_a_failed_setup_names_its_line_and_is_undone(mine: Cluster, tmp_path: Path) -> None:
     file = write_exercise(tmp_path / "bad.yaml", setup="kubectl delete secret notes\nkubectl cordon node09\ntrue")
     failed = mine.run("lab", "start", file, timeout_s=learner.TIMEOUT_S)
@@ -70,7 +82,7 @@ def test_a_failed_setup_names_its_line_and_is_undone(mine: Cluster, tmp_path: Pa
 
 def test_the_fault_of_an_earlier_releases_exercise_is_repaired(mine: Cluster) -> None:
     mine.kubectl("cordon", "node01")
-    (mine.home / mine.name / "lab.json").write_text('{"active": "uncordon", "hints": 0}\n')
+    attempt.Attempt(library.own("uncordon"), is_set_up=True).save(layout.Layout(mine.home / mine.name))
     assert "an earlier release of kubette started it" in lab(mine, "reset")
     assert "SchedulingDisabled" not in mine.kubectl("get", "nodes")
     assert "nothing to reset" in lab(mine, "reset")

@@ -91,6 +91,7 @@ class Rollback(Operation):
                 packing.unpack(self._stored, self._draft)
             else:
                 cluster_copy.copy(self._stored.disks, self._draft, keeps_identity=True)
+            self._draft.shared_volumes.mkdir(exist_ok=True)  # Only what the draft has is replaced.
             files.sync_file_system(self._draft.root)
 
     def _power_off(self) -> None:
@@ -127,9 +128,6 @@ class Rollback(Operation):
             if (self._draft.root / name).exists():
                 ownership.remove(self.cluster_dir.root / name)
                 ownership.publish(self._draft.root / name, self.cluster_dir.root / name)
-        # The checkpoint comes from a release without shared volumes.
-        if not self._stored.disks.shared_volumes.exists():
-            ownership.remove(self.cluster_dir.shared_volumes)
         for name in damage.read_all(self.cluster_dir):  # These notes describe the disks that have been replaced.
             damage.discard(self.cluster_dir, name)
         self._restore_host_files()
