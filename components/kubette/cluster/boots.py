@@ -1,20 +1,24 @@
 """The operations that boot a cluster: `Start` for one that exists, and `Create`, `Import` and `Fork` for a new one."""
 
+import asyncio
 import contextlib
 import dataclasses
 import functools
+import json
 import socket
 from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any
 
+from kubette.apimachinery.status import ApiError
+from kubette.client import rest
+from kubette.client.kubeconfig import KubeconfigError
 from kubette.cluster import (
     causes,
     cluster_copy,
     diagnosis,
     fork_ports,
     kept_tmp,
-    kubelet_client_binding,
     removed_settings,
     shutdown,
 )
@@ -27,9 +31,12 @@ from kubette.cluster.operations import journal, session
 from kubette.cluster.operations.operation import TRANSIENT, Needs, Operation, Steps
 from kubette.cluster.provision import copy_bring_up, hollow_nodes, importing, styles
 from kubette.cluster.provision.bring_up import BringUp
+from kubette.kubeadm import cluster_api
 from kubette.machines import layout, spec
-from kubette.machines.disk import replacements
+from kubette.machines.disk import pending_objects, replacements
 from kubette.machines.host import user_cache
+
+_PENDING_TIMEOUT_S = 10.0
 
 
 @dataclasses.dataclass(frozen=True, slots=True)
@@ -118,7 +125,7 @@ class Start(Operation):
         has_api = self.failure is None and self.waits
         removed_settings.review(self.cluster_dir, self.progress, has_api)
         if has_api and not self.is_first:
-            kubelet_client_binding.add_if_needed(self.cluster_dir)
+            _create_pending_objects(self.cluster_dir)
         user_cache.remove_retired()
         if self.failure is not None and self.is_resumed:
             self.progress.warn(f"the cluster has not become ready: {self.failure}")
@@ -289,6 +296,26 @@ class Fork(Create):
                 fork_ports.renumber_node_ports(self.cluster_dir, self.node_ports)
         except PhaseError as error:
             self.failure = self.failure or error
+
+
+def _create_pending_objects(cluster_dir: layout.Layout) -> None:
+    """Create the objects that a migration has left for this boot. After a failure, the next boot tries again."""
+
+    async def create(path: Path) -> None:
+        async with asyncio.timeout(_PENDING_TIMEOUT_S), cluster_api.connect(cluster_dir.kubeconfig) as api:
+            for body in json.loads(path.read_bytes()):
+                try:
+                    await api.create(cluster_api.resource_of(body), "", body)
+                except ApiError as error:
+                    if error.reason != "AlreadyExists":
+                        raise
+        path.unlink()
+
+    for machine in cluster_dir.load().control_planes:
+        path = pending_objects.path(cluster_dir.machine_root(machine.name))
+        if path.exists():
+            with contextlib.suppress(*rest.FAILURES, OSError, ValueError, KubeconfigError):
+                asyncio.run(create(path))
 
 
 def add_context(cluster_dir: layout.Layout, kubeconfig: str, *, selects: bool = True) -> None:

@@ -4,7 +4,7 @@ import resource
 from pathlib import Path
 
 from kubette.cluster.errors import ClusterError, CommandError, ConfigError, PhaseError, ProgramError
-from kubette.machines import os_errors
+from kubette.machines import layout, os_errors
 from kubette.machines.errors import OwnershipError
 from kubette.machines.spec import SpecError
 from kubette.stdx import system_errors
@@ -73,10 +73,11 @@ def check_readable(directory: Path) -> None:
 
 
 def unreadable_clusters(home: Path) -> list[str]:
-    """Return a line for each directory that may hide a cluster. Raises CommandError if `home` itself is unreadable."""
+    """Return a line for each directory that may hide a cluster, or has a newer one. Raises CommandError for `home`."""
     check_readable(home)
     errors = [os_errors.read_error(path) for path in sorted(home.glob("[!.]*")) if path.name != "lost+found"]
-    return [os_errors.describe(error, home) for error in errors if error]
+    lines = [os_errors.describe(error, home) for error in errors if error]
+    return lines + [refusal for each in layout.clusters(home) if (refusal := each.format_refusal())]
 
 
 def _shortage_behind(error: BaseException) -> OSError | None:

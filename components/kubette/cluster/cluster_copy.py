@@ -15,6 +15,7 @@ from kubette.cluster.operations.operation import TRANSIENT, Operation, Steps
 from kubette.cluster.progress import Progress
 from kubette.machines import client, layout, spec
 from kubette.machines.disk import clock_errors, clocks, damage, replacements
+from kubette.machines.formats import migration
 from kubette.machines.host import tree_copy
 from kubette.machines.isolation import namespaces, standstill
 from kubette.machines.supervision import image_users
@@ -28,6 +29,8 @@ COPIED = ("machines", "clock", "shared-volumes")
 @dataclasses.dataclass
 class Copy(Operation):
     """The original's part in a fork. `target` is the fork's directory, and `running` lists the machines to pause."""
+
+    works_in_any_format = True
 
     target: str
     running: list[str]
@@ -158,6 +161,7 @@ def _copy(
     clock_errors.remove_all(target)
     replacements.share(source, target, source.load())
     if not keeps_identity:
+        migration.update_machines(source, target)
         _tell_apart(target, target.image_store)
 
 

@@ -348,7 +348,7 @@ def _with_changeable(cluster: spec.Cluster, settings: Mapping[str, Any]) -> spec
     cluster = dataclasses.replace(
         cluster,
         offline=bool(settings["offline"]),
-        way_out=settings["egress"],
+        egress=settings["egress"],
         host_ports=tuple(settings["host_ports"]),
         host_login=settings["host_login"],
         mounts=tuple(map(attachments.parse_mount, settings["mounts"])),

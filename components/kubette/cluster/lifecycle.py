@@ -37,9 +37,11 @@ _BOOTS = "kubette.cluster.boots"
 
 
 def locate(name: str) -> layout.Layout:
-    """Return the paths of the cluster with this name, whether it exists or not."""
+    """Return the paths of the cluster with this name, whether it exists or not. A newer format is refused."""
     spec.check_name(name)
-    return layout.of(name)
+    cluster_dir = layout.of(name)
+    cluster_dir.check_format()
+    return cluster_dir
 
 
 def up(settings: Mapping[str, Any], progress: Progress, *, retain: bool = False, kubeconfig: str = "") -> spec.Cluster:

@@ -49,7 +49,6 @@ class AddMachines(Operation):
 
     names: list[str]
     grown: spec.Cluster | None = dataclasses.field(default=None, metadata=TRANSIENT)
-    must_finish: bool = False  # Earlier releases promised to finish their interrupted additions.
 
     def command(self) -> str:
         return f"machine add {' '.join(self.names)}"
@@ -59,9 +58,6 @@ class AddMachines(Operation):
 
     def needs(self) -> Needs:
         return Needs.API
-
-    def is_committed(self) -> bool:
-        return self.must_finish
 
     def loss(self) -> str:
         """Return what a rollback would lose. A machine can get pods and volumes as soon as it has a Node."""

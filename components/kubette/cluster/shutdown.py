@@ -24,6 +24,7 @@ END_TIMEOUT_S = 10.0
 @dataclasses.dataclass
 class Stop(Operation):
     works_without_journal = True
+    works_in_any_format = True
 
     timeout_s: float = power.DOWN_TIMEOUT_S
 
@@ -45,6 +46,7 @@ class Purge(Operation):
     """Deletes a stopped cluster, and its entries in the user's `kubeconfigs`."""
 
     works_without_journal = True
+    works_in_any_format = True
 
     kubeconfigs: Sequence[str] = ()
 

@@ -9,6 +9,7 @@ from pathlib import Path
 
 from kubette.machines import builds, confinement, observed, spec
 from kubette.machines.errors import OtherBuildError
+from kubette.machines.formats import record
 from kubette.machines.host import ownership
 from kubette.stdx import files
 
@@ -36,6 +37,10 @@ class Layout:
     @property
     def cluster_file(self) -> Path:
         return self.root / "cluster.json"
+
+    @property
+    def journal_file(self) -> Path:
+        return self.root / "operation.json"
 
     @property
     def control_socket(self) -> Path:
@@ -149,10 +154,11 @@ class Layout:
         return self.cluster_file.exists()
 
     def load(self) -> spec.Cluster:
-        """Return the cluster as it is today. Raises SpecError if `cluster.json` is missing or damaged."""
-        record = self._read_record()
+        """Return the cluster as it is today. Raises SpecError if `cluster.json` is missing, damaged or too new."""
+        self.check_format()
+        recorded = self._read_record()
         try:
-            return observed.cluster(record, self.machine_root)
+            return observed.cluster(recorded, self.machine_root)
         except (ValueError, TypeError, AttributeError) as error:  # Only now are the record's values put to use.
             raise spec.SpecError(f"cannot read {self.cluster_file}: it has a wrong value: {error}") from error
 
@@ -165,7 +171,7 @@ class Layout:
 
     def _read_record(self) -> spec.Cluster:
         try:
-            return spec.from_json(json.loads(self.cluster_file.read_text()))
+            return spec.from_json(record.updated(json.loads(self.cluster_file.read_text())))
         except (FileNotFoundError, NotADirectoryError):
             raise spec.SpecError(f'no cluster "{self.root.name}" found; start one with: kubette up') from None
         except ValueError as error:
@@ -174,8 +180,31 @@ class Layout:
     def save(self, cluster: spec.Cluster) -> None:
         files.write_atomic(self.cluster_file, json.dumps(cluster.to_json(), indent=2) + "\n", durable=True)
 
+    def stored_format(self) -> int:
+        """Return the directory's format. Without a readable `cluster.json` there is nothing to migrate or to refuse."""
+        try:
+            return record.format_of(json.loads(self.cluster_file.read_bytes()))
+        except (OSError, ValueError):
+            return spec.FORMAT
+
+    def format_refusal(self) -> str:
+        """Return why this kubette must leave the directory alone, or nothing."""
+        stored = self.stored_format()
+        if stored <= spec.FORMAT:
+            return ""
+        return (
+            f"cannot use {self.root}: a newer kubette has stored it in format {stored}, "
+            f"and this one reads formats up to {spec.FORMAT}; upgrade kubette"
+        )
+
+    def check_format(self) -> None:
+        """Raise SpecError if a newer kubette has stored the directory."""
+        if refusal := self.format_refusal():
+            raise spec.SpecError(refusal)
+
     def check_build(self) -> None:
-        """Raise OtherBuildError if the cluster is running, and another build of kubette has started it."""
+        """Raise OtherBuildError if another build of kubette runs the cluster, or SpecError if its format is newer."""
+        self.check_format()
         if not self.is_running():
             return
         build = self.lock_file.read_text()
@@ -210,7 +239,7 @@ def of(name: str, directory: Path | None = None) -> Layout:
 def usable(directory: Path | None = None) -> list[Layout]:
     """Return those clusters in a home that this process may act on. In a trial, that is only the fork."""
     fork = confinement.fork()
-    return [Layout(fork)] if fork else clusters(directory)
+    return [Layout(fork)] if fork else [each for each in clusters(directory) if not each.format_refusal()]
 
 
 def clusters(directory: Path | None = None) -> list[Layout]:

@@ -23,6 +23,7 @@ from kubette.machines.errors import ClusterError
 from kubette.stdx import ip_family
 from kubette.stdx.ip_family import IPV4, Family
 
+FORMAT = 5  # of a cluster's directory; `formats/` knows the earlier ones
 DEFAULT_NAME = "kubette"  # of a cluster
 SWITCH_ADDRESS = "192.168.56.1"  # gateway and default route of every machine
 HOST_NAME = "host.kubette.internal"  # This name resolves to the switch's address, which serves `host_ports`.
@@ -186,7 +187,7 @@ class Cluster:
     by_hand: bool = False
     has_storage: bool = False
     offline: bool = True
-    way_out: str = "auto"
+    egress: str = "auto"
     host_ports: tuple[int, ...] = ()
     host_login: bool = False  # Pulls may use the user's registry logins.
     runtime: str = "embedded"
@@ -279,11 +280,6 @@ class Cluster:
         """
         roles = [machine.found.recorded_role or machine.role for machine in self.machines]
         return self.keeps_load_balancer or roles.count("control-plane") > 1
-
-    @property
-    def egress(self) -> str:
-        """Return the egress backend. The field keeps the name under which it is stored."""
-        return self.way_out
 
     @property
     def has_containerd(self) -> bool:
@@ -463,6 +459,7 @@ class Cluster:
 
     def _fields_as_json(self) -> dict[str, object]:
         return {
+            "format": FORMAT,
             "name": self.name,
             "kubernetesVersion": self.kubernetes_version,
             "style": self.style,
@@ -472,7 +469,7 @@ class Cluster:
             "byHand": self.by_hand,
             "hasStorage": self.has_storage,
             "offline": self.offline,
-            "wayOut": self.way_out,
+            "egress": self.egress,
             "hostPorts": list(self.host_ports),
             "hostLogin": self.host_login,
             "runtime": self.runtime,
@@ -504,7 +501,7 @@ class Cluster:
 
 
 def from_json(data: dict[str, Any]) -> Cluster:
-    """Read the content of `cluster.json`. Raises SpecError if it is malformed."""
+    """Read the content of `cluster.json` in today's format. Raises SpecError if it is malformed."""
     try:
         return Cluster(
             name=data["name"],
@@ -514,36 +511,36 @@ def from_json(data: dict[str, Any]) -> Cluster:
             style=data["style"],
             initialized=data["initialized"],
             joined=tuple(data["joined"]),
-            by_hand=data.get("byHand", False),
-            has_storage=data.get("hasStorage", False),
-            offline=data.get("offline", True),  # A cluster that was created without egress stays offline by default.
-            way_out=data.get("wayOut", "auto"),
-            host_ports=tuple(data.get("hostPorts", ())),
-            host_login=data.get("hostLogin", False),
-            hollow_nodes=data.get("hollowNodes", 0),
-            pod_network=data.get("podNetwork", POD_NETWORK),
-            runtime=data.get("runtime", "embedded"),
-            service_network=data.get("serviceNetwork", SERVICE_NETWORK),
-            machine_network=data.get("machineNetwork", MACHINE_NETWORK),
-            containerd_patches=tuple(data.get("containerdPatches", ())),
-            dns_domain=data.get("dnsDomain", DNS_DOMAIN),
-            dns_search=tuple(data.get("dnsSearch", ())),
-            mounts=tuple(map(parse_mount, data.get("mounts", ()))),
-            ports=tuple(map(parse_port, data.get("ports", ()))),
-            listen_address=data.get("listenAddress", LOOPBACK),
-            api_address=data.get("apiAddress", LOOPBACK),
-            context_name=data.get("context", ""),
-            components=Components(**data.get("components", {})),
-            keeps_load_balancer=data.get("keepsLoadBalancer", False),
-            leaving=tuple(data.get("leaving", ())),
-            has_default_cni=data.get("hasDefaultCNI", True),
-            upstream=data.get("upstream", ""),
-            upstream_programs=_programs_from_json(data.get("upstreamPrograms", {})),
-            swapped=_programs_from_json(data.get("swapped", {})),
-            copied_from=tuple(data.get("copiedFrom", ())),
-            inputs_fingerprint=data.get("inputsFingerprint", ""),
-            forked_at=data.get("forkedAt", ""),
-            ancestor_machine_ids=tuple(data.get("ancestorMachineIDs", ())),
+            by_hand=data["byHand"],
+            has_storage=data["hasStorage"],
+            offline=data["offline"],
+            egress=data["egress"],
+            host_ports=tuple(data["hostPorts"]),
+            host_login=data["hostLogin"],
+            hollow_nodes=data["hollowNodes"],
+            pod_network=data["podNetwork"],
+            runtime=data["runtime"],
+            service_network=data["serviceNetwork"],
+            machine_network=data["machineNetwork"],
+            containerd_patches=tuple(data["containerdPatches"]),
+            dns_domain=data["dnsDomain"],
+            dns_search=tuple(data["dnsSearch"]),
+            mounts=tuple(map(parse_mount, data["mounts"])),
+            ports=tuple(map(parse_port, data["ports"])),
+            listen_address=data["listenAddress"],
+            api_address=data["apiAddress"],
+            context_name=data["context"],
+            components=Components(**data["components"]),
+            keeps_load_balancer=data["keepsLoadBalancer"],
+            leaving=tuple(data["leaving"]),
+            has_default_cni=data["hasDefaultCNI"],
+            upstream=data["upstream"],
+            upstream_programs=_programs_from_json(data["upstreamPrograms"]),
+            swapped=_programs_from_json(data["swapped"]),
+            copied_from=tuple(data["copiedFrom"]),
+            inputs_fingerprint=data["inputsFingerprint"],
+            forked_at=data["forkedAt"],
+            ancestor_machine_ids=tuple(data["ancestorMachineIDs"]),
         )
     except (KeyError, TypeError, ValueError) as error:
         raise SpecError(f"cluster.json is not readable: missing or wrong {error}") from error

@@ -187,7 +187,6 @@ async def serve(settings: settings_module.Settings) -> None:
     _bind_socket(settings.address)
     if settings.oom_score:
         _set_oom_score(settings.oom_score)
-    containers.repair_directory_modes(settings)
     network = pod_network.PodNetwork(
         settings.cni_configuration, settings.cni_state, settings.network_namespaces, settings.has_default_cni
     )

@@ -12,6 +12,7 @@ import pytest
 
 import kubette
 from harness.checks import log_check
+from harness.clusters import stored_formats
 from harness.faults import mischief
 from harness.processes.eventually import eventually
 from harness.session import rotation
@@ -208,9 +209,9 @@ def test_a_checkpoint_of_an_earlier_release_boots_once_and_then_works_in_place(o
     for path in (stored.baseline, stored.directory / "checkpoint.json"):
         document = json.loads(path.read_text())
         del document["image_names"]
-        document.pop("survey_version", None)
         path.write_text(json.dumps(document))
-    for reason in ("another release of kubette has recorded the checkpoint", ""):
+    stored_formats.forget_format(stored.disks)
+    for reason in ("the checkpoint holds only the disks", ""):
         own.kubectl("delete", "configmap", "settings")
         assert own.rollback("installed") == reason
         assert own.get("configmap", "settings")["data"] == {"mode": "safe"}

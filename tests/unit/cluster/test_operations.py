@@ -1,8 +1,7 @@
-"""What a session does with an operation that fails or was interrupted, and what it makes of format 1's records."""
+"""What a session does with an operation that fails or was interrupted."""
 
 import dataclasses
 import io
-import json
 
 import pytest
 
@@ -103,7 +102,7 @@ def test_each_error_of_a_stuck_operation_names_the_next_remedy_and_the_last_one_
 
 @pytest.mark.parametrize("text", ["{", "7", "[7]", '[{"kind": "levitate", "command": "levitate"}]'])
 def test_a_journal_that_cannot_be_understood_stops_operations_but_not_a_purge(cluster_dir, text):
-    journal.path(cluster_dir).write_text(text)
+    cluster_dir.journal_file.write_text(text)
     with pytest.raises(CommandError, match="its record is damaged, or a later release"):
         recovered(cluster_dir)
     lifecycle.delete(cluster_dir)
@@ -120,22 +119,3 @@ def test_a_second_operation_names_the_first_and_does_not_wait_for_ever(cluster_d
         with pytest.raises(CommandError, match=r'"kubette touch" \(pid \d+\) is still working'):
             lock.Lock(cluster_dir, Progress(output))
     assert output.getvalue().startswith('Waiting for "kubette touch"')
-
-
-def test_a_restore_that_version_0_2_has_left_unfinished_can_be_resumed(cluster_dir):
-    arguments = {"snapshot": "/s.db", "identity": "7", "keys": 1, "was_serving": True, "whose": "own", "uid": "u"}
-    journal.write(cluster_dir, [journal.Entry("restore", "restore /s.db", arguments, done=("prepare",))])
-    (entry,) = journal.read(cluster_dir)
-    assert operation.resumed(entry, cluster_dir, Progress()).command() == "restore /s.db"
-
-
-def test_the_records_of_format_1_move_into_the_journal_once(cluster_dir):
-    cluster_dir.save(dataclasses.replace(cluster_dir.load(), joined=("controlplane", "node01"), leaving=("node01",)))
-    former = {"identity": "7", "snapshot": "/s.db", "keys": 1, "done": ["restore", "stop-apiserver"]}
-    (cluster_dir.root / "restore.json").write_text(json.dumps(former))
-    expected = [("machine-add", ("prepare",)), ("machine-remove", ("drain",)), ("restore", ("prepare",))]
-    for _ in range(2):
-        assert [(entry.kind, entry.done) for entry in journal.read(cluster_dir)] == expected
-        lifecycle.stop(cluster_dir)
-    lifecycle.abandon(cluster_dir, Progress(), bool, force=True)
-    assert journal.read(cluster_dir) == []

@@ -47,9 +47,7 @@ def test_fields_keywords_and_flags_are_the_same_settings():
 
 
 def test_the_hosts_login_is_given_only_on_request_and_until_it_is_taken_back():
-    record = config.plan(ClusterConfig()).to_json()
-    del record["hostLogin"]  # as an earlier release has stored it
-    cluster = spec.from_json(record)
+    cluster = config.plan(ClusterConfig())
     assert not lifecycle.resolve(cluster, {}).host_login
     given = spec.from_json(lifecycle.resolve(cluster, {"host_login": True}).to_json())
     assert lifecycle.resolve(given, {}).host_login

@@ -10,6 +10,7 @@ from typing import Any
 
 import pytest
 
+from harness.clusters import stored_formats
 from harness.documents.documentation import ROOT
 from kubette.cluster.errors import CommandError
 from kubette.machines import layout, spec
@@ -28,6 +29,7 @@ def cluster_dir(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> layout.Layou
     made = layout.of("mine")
     ownership.claim(made.root)
     made.save(spec.plan("mine", 1, 2, "v1.37.1"))
+    stored_formats.forget_format(made)
     made.lab_file.write_text('{"active": "etcd-lost", "hints": 1}\n')
     return made
 

@@ -56,6 +56,8 @@ class Operation(abc.ABC):
 
     # Such an operation goes ahead when the journal cannot be written, because it is how a user frees a full disk.
     works_without_journal: ClassVar[bool] = False
+    # Any other operation first migrates a cluster of an earlier format.
+    works_in_any_format: ClassVar[bool] = False
     undo_title: ClassVar[str] = ""  # An `undo` that reports its own progress, or is instant, has none.
 
     cluster_dir: layout.Layout = dataclasses.field(metadata=TRANSIENT)

@@ -19,6 +19,7 @@ from kubette.cluster.operations.lock import Lock
 from kubette.cluster.operations.operation import Needs, Operation, resumed
 from kubette.cluster.progress import Progress
 from kubette.machines import layout, spec
+from kubette.machines.formats import migration
 from kubette.machines.host import ownership
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.printable import prefixed
@@ -117,6 +118,7 @@ class Session:
     def forget(self) -> None:
         """Take the interrupted operations out of the journal, and change nothing else."""
         for slot in self._each_interrupted():
+            migration.run(self.cluster_dir)
             self._drop(slot)
             self._progress.say(f"Forgot {slot.entry}. {self._typed('doctor')} shows what it has left behind.")
 
@@ -152,7 +154,12 @@ class Session:
                 raise CommandError(f"the API does not respond: {failure}")
         return True
 
+    def _migrate_for(self, operation: Operation) -> None:
+        if not operation.works_in_any_format:
+            migration.run(self.cluster_dir)
+
     def _finish(self, slot: _Slot, operation: Operation) -> None:
+        self._migrate_for(operation)
         done = operation.done
         for name, step in operation.steps().items():
             if name not in done:
@@ -163,6 +170,7 @@ class Session:
             self._drop(slot)
 
     def _undo(self, slot: _Slot, operation: Operation) -> None:
+        self._migrate_for(operation)
         with contextlib.suppress(OSError):  # A rollback goes ahead on a full disk, where it often frees space.
             self._record(slot, operation, operation.done, is_undoing=True)
         with self._progress.phase(operation.undo_title) if operation.undo_title else contextlib.nullcontext():
@@ -225,6 +233,7 @@ def locked(cluster_dir: layout.Layout, progress: Progress, *, claim: bool = Fals
     with contextlib.ExitStack() as stack:
         lock = _acquire(cluster_dir, progress, claim)
         stack.callback(lock.release)
+        cluster_dir.check_format()
         session = Session(cluster_dir, progress, lock)
         stack.callback(_OPEN.reset, _OPEN.set((*_OPEN.get(), session)))
         yield session

@@ -100,7 +100,6 @@ COPIED_FROM_ETC = (
 
 # A machine cannot work without these, so they come back.
 _INDISPENSABLE = ("etc/machine-id", "etc/hosts", "var/lib/kubette/releases/default")
-_ADDED_SINCE = {"etc/containerd/certs.d/gcr.io/hosts.toml"}  # Machines of format 2 never had it.
 
 
 class _Disk:
@@ -138,21 +137,17 @@ class _Disk:
 
 def seed(root: Path, machine: spec.Machine, cluster: spec.Cluster) -> None:
     """Give a machine its files. The record is written last, so the next boot completes an interrupted call."""
-    links = _links(machine, cluster)
-    first_files = _files_of_format_2(root, machine, cluster)
     recorded = _read_record(root)
     was_booted = Path(layers.inside(str(root), machine_size.FILE)).exists()
-    # Earlier releases kept no record, but what they gave is known.
-    given = recorded or ({*links, *first_files} - _ADDED_SINCE if was_booted else set())
-    disk = _Disk(root, given.difference(_INDISPENSABLE))
-    for name, target in links.items():
+    disk = _Disk(root, recorded.difference(_INDISPENSABLE))
+    for name, target in links(machine, cluster).items():
         if path := disk.claim(name):
             path.symlink_to(target)
     for name in COPIED_FROM_ETC:
         if os.path.lexists(f"/etc/{name}") and (path := disk.claim(f"etc/{name}")):
             _copy_entry(f"/etc/{name}", str(path))
     _add_directories(disk, cluster, is_new=not was_booted)  # An existing directory would not have been copied.
-    disk.add_files(first_files | server_files.files())
+    disk.add_files(basic_files(root, machine, cluster) | server_files.files())
     # The file overrides KUBELET_EXTRA_ARGS of a drop-in, so on an existing machine it could take the user's flags away.
     if not was_booted and cluster.style == "kubeadm" and machine.role != "etcd":
         disk.add_files(server_files.KUBELET_PACKAGE_FILES)
@@ -162,7 +157,7 @@ def seed(root: Path, machine: spec.Machine, cluster: spec.Cluster) -> None:
         disk.add_files(server_files.BARE_FILES)
     _add_cni_plugins(disk, cluster)
     if not recorded:
-        _open_up_usr(root)
+        open_up_usr(root)
     if not cluster.has_containerd:
         disk.add_files(containerd_files.embedded_files(cluster))
     host_packages.merge_into(root)
@@ -191,7 +186,7 @@ def _add_cni_plugins(disk: _Disk, cluster: spec.Cluster) -> None:
         real_node.link_plugins(target)
 
 
-def _open_up_usr(root: Path) -> None:
+def open_up_usr(root: Path) -> None:
     """Make /usr readable for all.
 
     The host may have created it with a strict umask, and the overlay shows those modes.
@@ -220,18 +215,18 @@ def _add_directories(disk: _Disk, cluster: spec.Cluster, is_new: bool) -> None:
             path.mkdir()
 
 
-def _links(machine: spec.Machine, cluster: spec.Cluster) -> dict[str, str]:
-    links = {"var/run": "/run", "var/lock": "/run/lock", "etc/mtab": "../proc/self/mounts"}
+def links(machine: spec.Machine, cluster: spec.Cluster) -> dict[str, str]:
+    found = {"var/run": "/run", "var/lock": "/run/lock", "etc/mtab": "../proc/self/mounts"}
     if cluster.is_bare:
-        return links | server_files.BARE_LINKS
+        return found | server_files.BARE_LINKS
     # Debian's packages enable their service when they are installed.
     for unit in ENABLED_UNITS if machine.role != "etcd" and cluster.abilities.machines_are_nodes else ():
-        links[f"etc/systemd/system/multi-user.target.wants/{unit}"] = f"/usr/lib/systemd/system/{unit}"
-    return links
+        found[f"etc/systemd/system/multi-user.target.wants/{unit}"] = f"/usr/lib/systemd/system/{unit}"
+    return found
 
 
-def _files_of_format_2(root: Path, machine: spec.Machine, cluster: spec.Cluster) -> dict[str, tuple[str, int]]:
-    """Return the files that machines got before there was a record. A new file belongs in `server_files`."""
+def basic_files(root: Path, machine: spec.Machine, cluster: spec.Cluster) -> dict[str, tuple[str, int]]:
+    """Return the files that machines of every format have got. A new file belongs in `server_files`."""
     found = etc_files.files(machine, cluster, uuid.uuid4().hex)
     found |= new_machine.files(machine.release or cluster.kubernetes_version, _architecture(), cluster.by_hand)
     if cluster.has_containerd:

@@ -14,7 +14,6 @@ import re
 import resource
 import secrets
 import signal
-import stat
 import sys
 from collections.abc import Iterator
 from pathlib import Path
@@ -578,16 +577,6 @@ def _signal_name(number: int) -> str:
         return f"SIGNAL_{signal.Signals(number).name}"
     names = api_pb2.Signal.keys()
     return next((name for name in names if signal_number(name.removeprefix("SIGNAL_")) == number), names[0])
-
-
-def repair_directory_modes(settings: settings_module.Settings) -> None:
-    """Undo the mode 0700 that earlier releases could leave on the directories that all containers share.
-
-    The root user of a pod with a user namespace is an ordinary user here, and has to pass through them.
-    """
-    for directory in (settings.tasks, settings.layers):
-        if directory.is_dir() and stat.S_IMODE(directory.stat().st_mode) == stat.S_IRWXU:
-            directory.chmod(0o711)
 
 
 def _catches(pid: int, number: int) -> bool:

@@ -21,6 +21,4 @@ because the prepared state is its copy of the disks.
 
 The rollback of an exercise is less strict. It spares the learner's logins and files (`desk.py`), and replaces lost pods
 (`new_pods.py`). A copy of another cluster has no containers, so its rollback is simpler (`of_copy.py`).
-
-Raise `survey.VERSION` when you change a fact. A stored baseline of another version makes its checkpoint boot once.
 """

@@ -11,6 +11,7 @@ from pathlib import Path
 from kubette.cluster import fault_journal
 from kubette.machines import layout
 from kubette.machines.disk import clocks
+from kubette.machines.formats import documents
 from kubette.stdx import files
 from kubette.tools import host_view
 from kubette.tools.check.etcd_server import Access
@@ -24,7 +25,6 @@ class Baseline:
 
     `outline` has facts that no rollback in place can change, and `facts` has those of each machine. Those under the
     empty name are about etcd and the gateway. `last_fault` is the number of the newest fault so far.
-    The fields with a default are missing from the files of earlier releases.
     """
 
     outline: dict[str, str]
@@ -36,11 +36,10 @@ class Baseline:
     catalogue_images: dict[str, str]
     kubeconfig: str
     last_fault: int
-    image_names: dict[str, str] | None = None
-    survey_version: int = 1
-    exercise: str = ""  # The content of lab.json.
-    logins: dict[str, list[str]] = dataclasses.field(default_factory=dict)  # These of the facts are about logins.
-    pods: dict[str, dict[str, str]] = dataclasses.field(default_factory=dict)  # Each container's process has a pod UID.
+    image_names: dict[str, str]
+    exercise: str  # The content of lab.json.
+    logins: dict[str, list[str]]  # These of the facts are about logins.
+    pods: dict[str, dict[str, str]]  # Each container's process has a pod UID.
 
 
 def outline(cluster_dir: layout.Layout) -> dict[str, str]:
@@ -67,12 +66,12 @@ def write(path: Path, baseline: Baseline) -> None:
 def read(path: Path) -> Baseline | None:
     """Return the baseline, or None if this release cannot use it or it is missing. The rollback then boots instead."""
     try:
-        document = json.loads(path.read_bytes())
+        document = documents.baseline(path)
         document["entries"] = _entries(document["entries"])
         urls, *certificates = document["etcd"]
         document["etcd"] = Access(tuple(urls), *certificates)
         return Baseline(**document)
-    except (FileNotFoundError, ValueError, KeyError, TypeError):
+    except (FileNotFoundError, *documents.DAMAGE):
         return None
 
 

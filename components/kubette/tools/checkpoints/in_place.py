@@ -34,7 +34,6 @@ from kubette.tools.checkpoints import (
     of_copy,
     packing,
     recording,
-    survey,
 )
 from kubette.tools.checkpoints.desk import Desk
 from kubette.tools.checkpoints.keys import Entry, KeySpace, Plan, differs_only_in_status
@@ -72,8 +71,6 @@ def attempt(
     wanted = baseline.read(desk.start.baseline if desk and desk.start else path)
     if wanted is None:
         return recording.refusal(cluster_dir.load()) or "the checkpoint holds only the disks"
-    if wanted.survey_version != survey.VERSION:
-        return "another release of kubette has recorded the checkpoint"
     if desk and desk.start:
         wanted = dataclasses.replace(
             wanted,
@@ -102,7 +99,7 @@ def attempt(
 def is_unchanged(cluster_dir: layout.Layout, desk: Desk) -> bool:
     """Return whether a running cluster equals the desk's checkpoint, apart from the desk, events and statuses."""
     wanted = baseline.read(desk.stored.baseline)
-    if wanted is None or wanted.survey_version != survey.VERSION or _faults_since(cluster_dir, wanted):
+    if wanted is None or _faults_since(cluster_dir, wanted):
         return False
     if _outline_obstacle(cluster_dir, wanted) or machine_images.stored(cluster_dir) != wanted.stored_images:
         return False

@@ -25,7 +25,7 @@ def names(cluster_dir: layout.Layout) -> dict[str, str]:
     return index.read(cluster_dir.image_store).names
 
 
-def restore_stored(cluster_dir: layout.Layout, wanted: Held, earlier_names: Mapping[str, str] | None = None) -> None:
+def restore_stored(cluster_dir: layout.Layout, wanted: Held, earlier_names: Mapping[str, str]) -> None:
     """Restore which images each machine has. The store keeps all images, because other clusters may use them.
 
     A name that was loaded into this cluster alone gets back the meaning that it has in `earlier_names`.
@@ -36,8 +36,6 @@ def restore_stored(cluster_dir: layout.Layout, wanted: Held, earlier_names: Mapp
     with store.Store(cluster_dir.image_store).editing() as contents:
         for machine, held in wanted.items():
             contents.machines[machine] = {image: names for image, names in held.items() if image in contents.images}
-        if earlier_names is None:
-            return
         users = {user.id for user in image_users.everywhere(cluster_dir.root.parent)}
         others = [contents.machines.get(user, {}) for user in users - present.keys()]
         for name, image in _named(present.values()) - _named([*wanted.values(), *others]):

@@ -13,7 +13,7 @@ from kubette.stdx import polling
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.tools import host_view
 from kubette.tools.check import site
-from kubette.tools.checkpoints import baseline, live_cluster, machine_images, mirror, storage, survey
+from kubette.tools.checkpoints import baseline, live_cluster, machine_images, mirror, storage
 from kubette.tools.checkpoints.keys import KeySpace
 
 # A pod may never become ready. Its state is then part of the checkpoint.
@@ -121,7 +121,6 @@ async def _observe(
             kubeconfig=cluster_dir.kubeconfig.read_text(),
             last_fault=max((record["id"] for record in fault_journal.read(cluster_dir)), default=0),
             image_names=machine_images.names(cluster_dir),
-            survey_version=survey.VERSION,
             exercise=cluster_dir.lab_file.read_text() if cluster_dir.lab_file.exists() else "",
             logins={name: sorted(each.of_logins) for name, each in live.processes.items()},
             pods={name: each.pod_uids() for name, each in live.processes.items()},

@@ -13,6 +13,7 @@ from kubette.cluster.operations import report, session
 from kubette.cluster.operations.operation import TRANSIENT, Operation, Steps
 from kubette.machines import layout
 from kubette.machines.disk import damage, replacements
+from kubette.machines.formats import migration
 from kubette.machines.host import ownership
 from kubette.stdx import files
 from kubette.stdx.printable import printable
@@ -23,7 +24,7 @@ from kubette.tools.checkpoints.desk import Desk
 # They connect the cluster with its host, and each `kubette up` may change them. A rollback leaves them as they are.
 _OF_HOST = (
     *("api_port", "api_address", "listen_address", "ports", "mounts"),
-    *("offline", "way_out", "host_ports", "host_login"),
+    *("offline", "egress", "host_ports", "host_login"),
 )
 
 
@@ -128,6 +129,7 @@ class Rollback(Operation):
             if (self._draft.root / name).exists():
                 ownership.remove(self.cluster_dir.root / name)
                 ownership.publish(self._draft.root / name, self.cluster_dir.root / name)
+        migration.update_machines(self._stored.disks, self.cluster_dir)
         for name in damage.read_all(self.cluster_dir):  # These notes describe the disks that have been replaced.
             damage.discard(self.cluster_dir, name)
         self._restore_host_files()
@@ -142,7 +144,7 @@ class Rollback(Operation):
         replacements.prune(self.cluster_dir, cluster)
         description = self._stored.description()
         machine_images.restore_stored(self.cluster_dir, description.stored_images, description.image_names)
-        storage.copy_exercise(disks, self.cluster_dir)
+        migration.copy_attempt(disks, self.cluster_dir)
         in_place.forget_discovery(self.cluster_dir)
         if cluster.by_hand:  # It is made again from the control plane's, if the checkpoint has one.
             ownership.remove(self.cluster_dir.kubeconfig)
@@ -155,7 +157,9 @@ def run_and_boot(rollback: Rollback, kubeconfig: str, *, waits: bool = True) -> 
         if current.interrupted:
             raise CommandError(f'cannot roll back cluster "{cluster_dir.root.name}": {report.lines(cluster_dir)[0]}')
         stored = storage.find(cluster_dir, rollback.name)
-        stored.description()  # A damaged checkpoint is refused before anything changes.
+        # A newer or damaged checkpoint is refused before anything changes.
+        stored.disks.check_format()
+        stored.description()
         current.run(rollback)
         if not rollback.reason:
             return

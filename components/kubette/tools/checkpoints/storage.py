@@ -10,11 +10,11 @@ in `listings.json.zst` and `pieces/`. Later releases read those too.
 import dataclasses
 import json
 import re
-import shutil
 from pathlib import Path
 
 from kubette.cluster.errors import CommandError
 from kubette.machines import layout
+from kubette.machines.formats import documents
 from kubette.machines.host import ownership
 from kubette.machines.supervision import image_users
 from kubette.stdx import files
@@ -33,7 +33,7 @@ class Description:
     ready_pods: list[str]
     has_leaders: bool
     stored_images: dict[str, dict[str, list[str]]]
-    image_names: dict[str, str] | None = None  # Earlier releases did not record them.
+    image_names: dict[str, str]
 
 
 @dataclasses.dataclass(frozen=True, slots=True)
@@ -89,8 +89,8 @@ class Stored:
     def description(self) -> Description:
         path = self.directory / "checkpoint.json"
         try:
-            return Description(**json.loads(path.read_bytes()))
-        except (FileNotFoundError, ValueError, TypeError):
+            return Description(**documents.description(path, self.disks, self.cluster_dir.image_store))
+        except (FileNotFoundError, *documents.DAMAGE):
             raise CommandError(f'checkpoint "{self.name}" is damaged: cannot read {path}') from None
 
 
@@ -147,11 +147,3 @@ def delete(cluster_dir: layout.Layout, stored: Stored) -> None:
     stored.directory.rename(scratch(cluster_dir))
     ownership.remove(scratch(cluster_dir))
     files.fsync_directory(cluster_dir.checkpoints)
-
-
-def copy_exercise(source: layout.Layout, target: layout.Layout) -> None:
-    """Copy the host's record of what `kubette lab` has done to the cluster, which must stay in step with the disks."""
-    if source.lab_file.exists():
-        shutil.copyfile(source.lab_file, target.lab_file)
-    else:
-        ownership.remove(target.lab_file)

@@ -20,8 +20,6 @@ from kubette.tools.checkpoints import facts, network_facts
 from kubette.tools.checkpoints.network_facts import Fact
 from kubette.tools.checkpoints.processes import Processes, read_proc
 
-# Raise this when a fact is added or changes its form. The facts of another version cannot be compared with ours.
-VERSION = 3
 INIT_TIMEOUT_S = 10.0
 
 # The cluster writes these all the time. What matters of them is compared in other ways.

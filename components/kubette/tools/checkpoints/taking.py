@@ -12,6 +12,7 @@ from kubette.cluster.operations.operation import TRANSIENT, Operation, Steps
 from kubette.cluster.progress import Progress
 from kubette.machines import layout
 from kubette.machines.disk import clocks
+from kubette.machines.formats import migration
 from kubette.machines.host import ownership
 from kubette.stdx import files
 from kubette.stdx.clock import SYSTEM_CLOCK
@@ -59,7 +60,7 @@ class Take(Operation):
             else:
                 cluster_copy.copy(self.cluster_dir, draft.disks, keeps_identity=True)
             draft.disks.save(self.cluster_dir.load())
-            storage.copy_exercise(self.cluster_dir, draft.disks)
+            migration.copy_attempt(self.cluster_dir, draft.disks)
             images = machine_images.stored(self.cluster_dir)
             names = machine_images.names(self.cluster_dir)
             draft.describe(storage.Description(SYSTEM_CLOCK.host_wall(), ready_pods, has_leaders, images, names))

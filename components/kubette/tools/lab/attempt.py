@@ -9,6 +9,7 @@ import json
 
 from kubette.cluster.errors import CommandError
 from kubette.machines import layout
+from kubette.machines.formats import documents
 from kubette.stdx import files
 from kubette.tools.checkpoints import storage
 from kubette.tools.lab import library
@@ -19,7 +20,7 @@ from kubette.tools.lab.session import Session
 @dataclasses.dataclass
 class Attempt:
     source: library.Source
-    checkpoint: str = ""  # It holds the cluster from before the setup. Earlier releases made none.
+    checkpoint: str = ""  # It holds the cluster from before the setup. A migrated attempt may have none.
     following: str = ""  # This is the argument of `kubette lab start` for the next exercise.
     exam_task: int = 0
     step: int = 0
@@ -50,27 +51,16 @@ class Attempt:
 
 def read(cluster_dir: layout.Layout) -> Attempt | None:
     try:
-        record = json.loads(cluster_dir.lab_file.read_bytes())
-        name = record.pop("active")
-        if "source" in record:
-            return Attempt(library.Source(**record.pop("source")), **record)
-        if name not in library.names():
+        record = documents.attempt(cluster_dir)
+        if record is None:
             return None
-        return Attempt(_of_earlier_release(name), hints=record["hints"], is_set_up=True)
-    except FileNotFoundError:
-        return None
-    except (ValueError, TypeError, KeyError, AttributeError):
+        del record["active"]
+        return Attempt(library.Source(**record.pop("source")), **record)
+    except documents.DAMAGE:
         raise CommandError(
             f"cannot read {cluster_dir.lab_file}: it is damaged; delete it, and look for the state before the exercise "
             "in kubette checkpoint --list"
         ) from None
-
-
-def _of_earlier_release(name: str) -> library.Source:
-    """Return the exercise of a record that has only its name. The snapshot of etcd-lost had another name then."""
-    source = library.own(name)
-    text = json.dumps(source.documents).replace("snapshot-last-night.db", "snapshot-pre-boot.db")
-    return dataclasses.replace(source, documents=json.loads(text))
 
 
 def session_after_reset(cluster_dir: layout.Layout) -> Session:

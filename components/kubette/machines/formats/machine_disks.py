@@ -1,0 +1,79 @@
+"""The steps that bring the disks of machines that are off up to today's format."""
+
+import json
+import stat
+from collections.abc import Callable
+from pathlib import Path
+
+from kubette.api import changes, releases
+from kubette.component_base import version
+from kubette.component_base.crypto.go_x509 import certificates
+from kubette.component_base.node import machine_size
+from kubette.machines import layout, spec
+from kubette.machines.disk import pending_objects, seeding
+from kubette.oci import layers
+from kubette.stdx import files
+
+_RBAC = "rbac.authorization.k8s.io"
+_KUBELET_CLIENT_BINDING = {
+    "apiVersion": f"{_RBAC}/v1",
+    "kind": "ClusterRoleBinding",
+    "metadata": {"name": "kubeadm:apiserver-kubelet-client"},
+    "roleRef": {"apiGroup": _RBAC, "kind": "ClusterRole", "name": "system:kubelet-api-admin"},
+    "subjects": [{"apiGroup": _RBAC, "kind": "User", "name": "kube-apiserver-kubelet-client"}],
+}
+
+
+def _record_given_files(root: Path, machine: spec.Machine, cluster: spec.Cluster) -> None:
+    """Record what a machine was given, so that the files that its user has deleted do not come back."""
+    if _path(root, seeding.RECORD).exists() or not _path(root, machine_size.FILE).exists():
+        return
+    seeding.open_up_usr(root)  # It becomes the upper layer of an overlay.
+    given = {*seeding.links(machine, cluster), *seeding.basic_files(root, machine, cluster)}
+    given.discard("etc/containerd/certs.d/gcr.io/hosts.toml")  # This one was added later.
+    files.write_atomic(_path(root, seeding.RECORD), json.dumps(sorted(given)), durable=True)
+
+
+def _open_up_snapshots(root: Path, _machine: spec.Machine, cluster: spec.Cluster) -> None:
+    """Let the root user of a pod with a user namespace pass through the directory that all containers share."""
+    directory = _path(root, "var/lib/containerd/io.containerd.snapshotter.v1.overlayfs/snapshots")
+    if not cluster.has_containerd and directory.is_dir() and stat.S_IMODE(directory.stat().st_mode) == stat.S_IRWXU:
+        directory.chmod(0o711)
+
+
+def _bind_kubelet_client(root: Path, _machine: spec.Machine, cluster: spec.Cluster) -> None:
+    """Add the binding with which the API server reaches the kubelets.
+
+    kubeadm used to make the API server's certificate an administrator in every release. Today's leaves the group out
+    where upstream's does. So without the binding, logs and exec would fail once the user makes that certificate anew.
+    """
+    installed = [_path(root, f"{version.RELEASES_DIRECTORY}/{name}") for name in ("kubeadm", "default")]
+    release = next((path.read_text(errors="replace").strip() for path in installed if path.is_file()), "")
+    try:
+        kubeadm = releases.parse(release or cluster.kubernetes_version)
+        pem = _path(root, "etc/kubernetes/pki/apiserver-kubelet-client.crt").read_bytes()
+        groups = certificates.parse_pem(pem)[0].subject.organizations
+    except (OSError, ValueError):  # Only a control plane of kubeadm has that certificate.
+        return
+    if changes.KUBELET_CLIENT_ROLE.is_in(kubeadm) and "kubeadm:cluster-admins" in groups:
+        pending_objects.write(root, [_KUBELET_CLIENT_BINDING])
+
+
+# Each step comes with the format that it leads to, in the order in which they run.
+_STEPS: tuple[tuple[int, Callable[[Path, spec.Machine, spec.Cluster], None]], ...] = (
+    (3, _record_given_files),
+    (5, _open_up_snapshots),
+    (5, _bind_kubelet_client),
+)
+
+
+def update(target: layout.Layout, cluster: spec.Cluster, stored: int) -> None:
+    """Run the steps that come after the format `stored` on each machine."""
+    for step in (step for number, step in _STEPS if stored < number):
+        for machine in cluster.machines:
+            step(target.machine_root(machine.name), machine, cluster)
+
+
+def _path(root: Path, name: str) -> Path:
+    """Return a file's path on the host. The machine's links must not lead to the host's files."""
+    return Path(layers.inside(str(root), name))

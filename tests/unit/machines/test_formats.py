@@ -1,0 +1,186 @@
+"""A cluster of an earlier format is read as it is and migrated before it changes. One of a newer format is refused."""
+
+import fcntl
+import itertools
+import json
+import os
+import re
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from harness.clusters import stored_formats
+from harness.clusters.cluster import KUBETTE
+from harness.samples.checkout import ROOT
+from kubette.cluster import lifecycle, status
+from kubette.cluster.operations import journal, operation
+from kubette.cluster.progress import Progress
+from kubette.machines import layout, spec
+from kubette.machines.disk import pending_objects, seeding
+from kubette.machines.errors import OtherBuildError
+from kubette.machines.formats import migration
+from kubette.machines.host import ownership
+from kubette.stdx import forking
+from kubette.tools.lab import attempt
+
+SNAPSHOTS = "var/lib/containerd/io.containerd.snapshotter.v1.overlayfs/snapshots"
+
+
+@pytest.fixture(autouse=True)
+def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    monkeypatch.setenv("KUBETTE_HOME", str(tmp_path / "home"))
+    monkeypatch.setenv("KUBECONFIG", str(tmp_path / "kubeconfig"))
+    return tmp_path / "home"
+
+
+def planned(name: str, **keys: object) -> layout.Layout:
+    """Return a cluster without machines, whose record has these keys in place of today's `format` and `egress`."""
+    cluster_dir = layout.of(name)
+    ownership.claim(cluster_dir.root)
+    record = spec.plan(name, 1, 1, "v1.37.1").to_json()
+    del record["format"], record["egress"]
+    cluster_dir.cluster_file.write_text(json.dumps(record | keys))
+    return cluster_dir
+
+
+def without_etcd(archive: str, home: Path) -> layout.Layout:
+    cluster_dir = stored_formats.unpack(archive, home)
+    for log in list(cluster_dir.root.rglob("*.wal")):  # They are large, and no step touches them.
+        log.unlink()
+    return cluster_dir
+
+
+def test_every_earlier_format_has_an_archive_and_a_row_in_the_guide() -> None:
+    rows = re.findall(r"^\| (\d+) \|", (ROOT / "HACKING.md").read_text(), re.MULTILINE)
+    assert rows == [str(number) for number in range(1, spec.FORMAT + 1)]
+    assert {archive.partition("-")[0] for archive in stored_formats.ARCHIVES} >= set(rows[:-1])
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("archive", ["1", "4-copy"])
+def test_reading_and_stopping_change_nothing(archive: str, home: Path) -> None:
+    cluster_dir = without_etcd(archive, home)
+    cluster_dir.journal_file.touch()
+    before = stored_formats.contents(cluster_dir.root)
+    assert status.read(cluster_dir)["machines"][0]["name"] == "controlplane"
+    lifecycle.stop(cluster_dir)
+    assert stored_formats.contents(cluster_dir.root) == before
+
+
+@pytest.mark.slow
+def test_a_migration_that_is_killed_at_any_write_is_finished_by_the_next(home: Path, tmp_path: Path) -> None:
+    original = without_etcd("2", tmp_path / "original")
+    stored_formats.interrupt_a_restore(original.root)
+    original.lab_file.write_text('{"active": "etcd-lost", "hints": 1}')
+    (original.machine_root("controlplane") / SNAPSHOTS).mkdir(mode=0o700, parents=True)
+    expected = (original.load(), journal.read(original), attempt.read(original))
+    results = []
+    for writes in itertools.count():
+        cluster_dir = layout.Layout(home / str(writes) / "first")
+        shutil.copytree(original.root, cluster_dir.root, symlinks=True)
+        was_killed = is_killed_after(writes, cluster_dir)
+        assert (cluster_dir.load(), journal.read(cluster_dir), attempt.read(cluster_dir)) == expected
+        migration.run(cluster_dir)
+        assert (cluster_dir.load(), journal.read(cluster_dir), attempt.read(cluster_dir)) == expected
+        found = stored_formats.contents(cluster_dir.root)
+        results.append({path: facts for path, facts in found.items() if not path.endswith(".tmp")})
+        if not was_killed:
+            break
+    assert len(results) > 7
+    assert all(result == results[-1] for result in results)
+    machine = cluster_dir.machine_root("controlplane")
+    assert cluster_dir.stored_format() == spec.FORMAT
+    assert "root/.bashrc" in json.loads((machine / seeding.RECORD).read_text())
+    assert (machine / SNAPSHOTS).stat().st_mode & 0o777 == 0o711
+    assert "kubeadm:apiserver-kubelet-client" in pending_objects.path(machine).read_text()
+    assert [(entry.kind, entry.done) for entry in journal.read(cluster_dir)] == [("restore", ("prepare", "stop"))]
+
+
+def is_killed_after(writes: int, cluster_dir: layout.Layout) -> bool:
+    """Migrate in a child, which ends without any cleanup when it comes to one write more than this."""
+    pid = forking.fork()
+    if pid:
+        code = os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1])
+        assert code in (0, 9)
+        return code == 9
+    counter = itertools.count()
+
+    def audit(event: str, _: object) -> None:
+        if event in ("os.rename", "os.remove", "os.chmod", "os.mkdir") and next(counter) == writes:
+            os._exit(9)
+
+    try:
+        sys.dont_write_bytecode = True
+        sys.addaudithook(audit)
+        migration.run(cluster_dir)
+        os._exit(0)
+    finally:
+        os._exit(1)
+
+
+def test_the_egress_keeps_its_value_under_its_new_name() -> None:
+    cluster_dir = planned("old", wayOut="relay")
+    migration.run(cluster_dir)
+    record = json.loads(cluster_dir.cluster_file.read_text())
+    assert (record["format"], record["egress"], "wayOut" in record) == (spec.FORMAT, "relay", False)
+
+
+def test_operations_that_earlier_releases_have_left_unfinished_can_be_resumed() -> None:
+    cluster_dir = planned("old")
+    restore = {"snapshot": "/s.db", "identity": "7", "keys": 1, "was_serving": True, "whose": "own", "uid": "u"}
+    addition = {"names": ["node01"], "must_finish": False}
+    journal.write(cluster_dir, [journal.Entry("restore", "", restore), journal.Entry("machine-add", "", addition)])
+    migration.run(cluster_dir)
+    commands = [operation.resumed(entry, cluster_dir, Progress()).command() for entry in journal.read(cluster_dir)]
+    assert commands == ["restore /s.db", "machine add node01"]
+
+
+def test_the_records_of_format_1_move_into_the_journal_once() -> None:
+    cluster_dir = planned("old", joined=["controlplane", "node01"], leaving=["node01"])
+    restore = {"identity": "7", "snapshot": "/s.db", "keys": 1, "done": ["restore", "stop-apiserver"]}
+    (cluster_dir.root / "restore.json").write_text(json.dumps(restore))
+    for _ in range(2):
+        found = [(entry.kind, entry.done) for entry in journal.read(cluster_dir)]
+        assert found == [("machine-remove", ("drain",)), ("restore", ("prepare",))]
+        lifecycle.stop(cluster_dir)
+    lifecycle.abandon(cluster_dir, Progress(), bool, force=True)
+    assert journal.read(cluster_dir) == []
+
+
+def test_nothing_is_migrated_under_a_cluster_that_runs() -> None:
+    cluster_dir = planned("old")
+    with cluster_dir.lock_file.open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        before = stored_formats.contents(cluster_dir.root)
+        with pytest.raises(OtherBuildError):
+            migration.run(cluster_dir)
+    assert stored_formats.contents(cluster_dir.root) == before
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "line", ["up", "down", "down --purge", "status", "doctor", "fork other", "rollback", "abandon --force", "backup"]
+)
+def test_a_newer_format_is_refused_before_anything_changes(line: str, home: Path) -> None:
+    planned("new", format=spec.FORMAT + 1)
+    before = stored_formats.contents(home)
+    done = typed(f"{line} --name new")
+    assert done.returncode == 1
+    assert f"a newer kubette has stored it in format {spec.FORMAT + 1}" in done.stderr
+    assert stored_formats.contents(home) == before
+
+
+@pytest.mark.slow
+def test_the_list_has_the_other_clusters_beside_a_newer_one() -> None:
+    planned("new", format=spec.FORMAT + 1)
+    planned("old")
+    done = typed("list")
+    assert [line.split()[0] for line in done.stdout.splitlines()] == ["NAME", "old"]
+    assert "a newer kubette has stored it" in done.stderr
+
+
+def typed(line: str) -> subprocess.CompletedProcess[str]:
+    return subprocess.run([KUBETTE, *line.split()], capture_output=True, text=True, timeout=60, check=False)
