@@ -27,6 +27,8 @@ def flags() -> FlagSet:
 def run(options: Options) -> int:
     if options.prune:
         confinement.refuse("prune the images of all clusters")
+        for cluster_dir in layout.clusters():
+            cluster_dir.check_format()  # We cannot tell which images the cluster of a newer kubette uses.
     with store_access.entered("prune the image store" if options.prune else "read the image store") as kept:
         if not (kept.root / "layers").exists():
             print_out("No images.")

@@ -174,6 +174,14 @@ def test_a_newer_format_is_refused_before_anything_changes(line: str, home: Path
 
 
 @pytest.mark.slow
+def test_no_image_is_pruned_beside_a_newer_cluster() -> None:
+    planned("new", format=spec.FORMAT + 1)
+    done = typed("images --prune")
+    assert done.returncode == 1
+    assert "a newer kubette has stored it" in done.stderr
+
+
+@pytest.mark.slow
 def test_the_list_has_the_other_clusters_beside_a_newer_one() -> None:
     planned("new", format=spec.FORMAT + 1)
     planned("old")

@@ -43,6 +43,7 @@ os.wait()
 SAME_PID = """
 import os, ssl
 from cryptography.hazmat.primitives.asymmetric import ec
+from kubette.kernel import syscalls
 from kubette.machines.isolation import namespaces
 from kubette.machines.supervision import warm
 
