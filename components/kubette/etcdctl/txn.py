@@ -87,7 +87,7 @@ def _part() -> Iterator[str]:
         raw = sys.stdin.buffer.readline()
         if not raw.endswith(b"\n"):
             raise _invalid("EOF")
-        line = raw.decode("utf-8", "surrogateescape").removeprefix("\ufeff").strip()
+        line = raw.decode("utf-8-sig", "surrogateescape").strip()
         if not line:
             return
         yield line

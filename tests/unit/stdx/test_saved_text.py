@@ -43,6 +43,8 @@ def test_what_is_in_no_unicode_encoding_is_named_by_its_line() -> None:
 def test_what_must_be_read_is_read_with_a_mark_in_place_of_a_strange_letter() -> None:
     assert saved_text.decode_leniently("a: caf\u00e9\n".encode("latin-1")) == "a: caf\ufffd\n"
     assert saved_text.decode_leniently(b"\xff\xfea\x00") == "a"
+    assert saved_text.decode_leniently(b"\xff\xfea\x00b", "surrogateescape") == "a\ufffd"
+    assert saved_text.decode_leniently(b"\xef\xbb\xbfa\xe9", "surrogateescape") == "a\udce9"
 
 
 def test_printable_text_cannot_control_a_terminal() -> None:

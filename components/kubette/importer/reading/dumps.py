@@ -1,6 +1,8 @@
 """Finds the objects, encryption configurations and kubeconfigs in one text file."""
 
+import codecs
 import functools
+import json
 import re
 from dataclasses import dataclass, field
 
@@ -45,13 +47,16 @@ def read(file: File, budget: limits.Budget) -> Dump:
     must_parse = not file.is_member or has_data_suffix(file.name)
     if must_parse and not file.content:
         raise unreadable(file.name, "it is empty")
-    text = _utf8(file.content)
+    try:
+        text = _utf8(file.content)
+    except saved_text.TextError as error:
+        if must_parse or _looks_like_objects(saved_text.decode_leniently(file.content).encode()):
+            raise unreadable(file.name, str(error)) from None
+        return Dump()
     must_parse = must_parse or _looks_like_objects(text)
     if not must_parse and not _JSON_START.match(text):
         return Dump()
     try:
-        if _is_utf16(file.content) and len(file.content) % 2:
-            raise TextError("the UTF-16 text is cut off")
         text, last_logged_pod = cluster_info.without_logs(text)
         found = _documents(text, functools.partial(budget.add_object, file.name))
         return _sorted_out(found, last_logged_pod)
@@ -61,21 +66,11 @@ def read(file: File, budget: limits.Budget) -> Dump:
         return Dump()
 
 
-def _is_utf16(content: bytes) -> bool:
-    return content.startswith((b"\xff\xfe", b"\xfe\xff")) or b"\0" in content[:2]
-
-
 def _utf8(content: bytes) -> bytes:
     """Convert to UTF-8 with line feeds. Invalid UTF-8 stays as it is, because it may belong to a log."""
-    if _is_utf16(content):
-        whole_units = content[: len(content) - len(content) % 2]
-        try:
-            return saved_text.decode(whole_units).encode()
-        except saved_text.TextError:
-            return content  # Neither parser takes it.
-    if b"\r" in content or b"\xef\xbb\xbf" in content:
-        return saved_text.decode_leniently(content, "surrogateescape").encode(errors="surrogateescape")
-    return content
+    if json.detect_encoding(content) == "utf-8" and b"\r" not in content and codecs.BOM_UTF8 not in content:
+        return content  # A dump can be too large to copy twice.
+    return saved_text.decode(content, "surrogateescape").encode(errors="surrogateescape")
 
 
 def _looks_like_objects(text: bytes) -> bool:

@@ -6,6 +6,7 @@ Everything is unpacked in memory. Links, devices and pipes within a directory or
 import contextlib
 import io
 import itertools
+import json
 import os
 import re
 import stat
@@ -26,7 +27,8 @@ _TAR_BLOCK_BYTES = 512
 _BBOLT_MAGIC = b"\xed\xda\x0c\xed"
 _FIRST_META_OFFSET = 16
 _SECOND_META_OFFSET = 4096 + 16  # It shows a database whose first page is damaged.
-_CONTROL = re.compile(rb"[\x00-\x06\x0e-\x1a\x1c-\x1f]")
+_CONTROL = re.compile(r"[\x00-\x06\x0e-\x1a\x1c-\x1f]")
+_MARKED_ENCODINGS = ("utf-8-sig", "utf-16", "utf-32")  # These begin with a byte order mark.
 _SNIFFED_BYTES = 64  # Logs further on in a dump may contain anything.
 
 
@@ -92,12 +94,10 @@ def form_of(head: bytes) -> Form:
         if re.match(signature, head):
             return form
     start = head[:_SNIFFED_BYTES]
-    if start.startswith((b"\xff\xfe", b"\xfe\xff")):
-        start = start.decode("utf-16", "replace").encode()
-        return Form.RECODED if _CONTROL.search(start) else Form.TEXT
-    if not _CONTROL.search(start) or re.fullmatch(rb"\x00?([\t\n\r -~]\x00)+[\t\n\r -~]?", start):
-        return Form.TEXT  # The second form is UTF-16 without a byte order mark.
-    if start.startswith(b"\xef\xbb\xbf") or "\ufffd".encode() in start:
+    encoding = json.detect_encoding(start)
+    if not _CONTROL.search(start.decode(encoding, "replace")):
+        return Form.TEXT
+    if encoding in _MARKED_ENCODINGS or "\ufffd".encode() in start:
         return Form.RECODED
     return Form.DATABASE if head.startswith(_BBOLT_MAGIC, _SECOND_META_OFFSET) else Form.BINARY
 
