@@ -13,10 +13,9 @@ import weakref
 from collections.abc import Callable, Sequence
 
 from kubette.component_base import error_text, logs
-from kubette.component_base.crypto import tls, tls_words
 from kubette.etcd_api.endpoints import parse_endpoint
 from kubette.etcd_api.errors import Code
-from kubette.etcd_client.connection import Call, Connection
+from kubette.etcd_client.connection import KEEPALIVE, Call, Connection, Keepalive
 from kubette.etcd_client.errors import EtcdError
 from kubette.stdx import system_errors
 from kubette.stdx.clock import SYSTEM_CLOCK
@@ -28,6 +27,11 @@ LOG_PERIOD_S = 3.0
 DIAL_TIMEOUT_S = 3.0
 _HEAD_START_S = 0.5  # An endpoint that has not responded by then is dialled beside the next one.
 REDIAL_S = 0.1  # For this long after a failed dial, every caller gets the same error.
+_HANDSHAKE_FAILED = "authentication handshake failed"
+
+
+class _NoPreface(OSError):
+    """The server has accepted the connection, but has not begun to speak HTTP/2."""
 
 
 class Channels:
@@ -42,12 +46,12 @@ class Channels:
         logs_outages: bool = False,
     ) -> None:
         assert endpoints, "no endpoints"
-        self._channels: list[_Channel] = []
+        self._channels: list[Channel] = []
         for at, endpoint in enumerate(endpoints):
             context = _context(ca_file, cert_file, key_file) if endpoint.startswith("https://") else None
             # A member that is stopping may accept another connection and not serve it, so the next member goes first.
             on_goaway = functools.partial(self.leave, at)
-            self._channels.append(_Channel(endpoint, context, logs_outages, on_goaway))
+            self._channels.append(Channel(endpoint, context, logs_outages=logs_outages, on_goaway=on_goaway))
         self.current = 0
 
     def __len__(self) -> int:
@@ -92,16 +96,8 @@ class Channels:
     async def unary(self, at: int, method: str, request: bytes, timeout_s: float) -> bytes:
         """Make one call at one endpoint. Raises EtcdError."""
         connection = await self._channels[at].connected(min(timeout_s, DIAL_TIMEOUT_S))
-        metadata = ("grpc-timeout", f"{math.ceil(timeout_s * 1000)}m")
-        call = await connection.begin(method, request, metadata, is_unary=True, timeout_s=timeout_s)
-        try:
-            answer = await call.read()
-            more = await call.read()
-        finally:
-            call.close()
-        if answer is None or more is not None:
-            raise EtcdError(Code.INTERNAL, "cardinality violation: expected one response", definite=False)
-        return answer
+        call = await connection.begin(method, request, is_unary=True, timeout_s=timeout_s)
+        return await call.read_only_response()
 
     async def stream(self, at: int, method: str, request: bytes) -> Call:
         """Start a streaming call, which the member ends if it has no leader. Raises EtcdError."""
@@ -113,22 +109,29 @@ class Channels:
             channel.close()
 
 
-class _Channel:
+class Channel:
+    """The connection to one endpoint, which is dialled on demand. It uses TLS if it has a context."""
+
     def __init__(
         self,
         endpoint: str,
         context: ssl.SSLContext | None,
+        *,
+        server_name: str = "",
+        keepalive: Keepalive | None = None,
         logs_outages: bool = False,
         on_goaway: Callable[[], None] | None = None,
     ) -> None:
+        self._server_name = server_name
+        self._keepalive = keepalive
         self._on_goaway = on_goaway
         self._endpoint = parse_endpoint(endpoint)
         self._context = context
         self._connection: Connection | None = None
         self._connections: weakref.WeakSet[Connection] = weakref.WeakSet()  # also those that still finish their calls
         self._dialling = asyncio.Lock()
-        self._failure = ""
-        self._timeout_cause = ""  # what a timeout means at the present step of dialling
+        self._failure = ""  # why the last dial has failed, if it has
+        self._is_shaking_hands = False
         self._failed_at = -math.inf
         self._next_log_at = SYSTEM_CLOCK.monotonic() + LOG_PERIOD_S if logs_outages else math.inf
 
@@ -151,9 +154,10 @@ class _Channel:
                     async with asyncio.timeout(timeout_s):
                         self._connection = await self._dial()
                     self._connections.add(self._connection)
+                    self._failure = ""
                     return self._connection
                 except (OSError, ValueError) as error:
-                    self._failure = _words(error, self._timeout_cause)
+                    self._failure = self._words(error)
                     self._failed_at = SYSTEM_CLOCK.monotonic()
                     self._log_failure()
             raise EtcdError(
@@ -162,43 +166,62 @@ class _Channel:
                 definite=True,
             )
 
+    def _words(self, error: Exception) -> str:
+        if isinstance(error, _NoPreface):
+            return str(error)
+        if self._is_shaking_hands or isinstance(error, ssl.SSLError):
+            cause = "EOF" if isinstance(error, ConnectionError) else error_text.describe(error)
+            return f"{_HANDSHAKE_FAILED}: {cause}"
+        if isinstance(error, socket.gaierror):
+            return f"dial tcp: {error_text.of_lookup(error, self._endpoint.host_and_port()[0])}"
+        if isinstance(error, OSError) and error.errno:
+            return f"connect: {system_errors.by_number(error)}"
+        return "i/o timeout" if isinstance(error, TimeoutError) else error_text.describe(error)
+
+    def failure(self) -> str:
+        """Return what grpc-go would say of the last dial, or an empty string if that has not failed."""
+        cause = self._failure
+        if cause.startswith(("connect: ", "i/o timeout")):
+            cause = f"dial {'unix' if self._endpoint.is_unix else 'tcp'} {self._endpoint.address}: {cause}"
+        if cause.startswith("dial "):
+            cause = f"transport: Error while dialing: {cause}"
+        if cause.startswith(_HANDSHAKE_FAILED):
+            cause = f"transport: {cause}"
+        return cause and f'connection error: desc = "{cause}"'
+
     def _log_failure(self) -> None:
         """Write grpc-go's warning, which is the only line that says why an API server lacks its etcd."""
         if self._failed_at < self._next_log_at:
             return
         self._next_log_at = self._failed_at + LOG_PERIOD_S
         address = self._endpoint.address
-        cause = self._failure
-        if cause.startswith(("connect: ", "i/o timeout")):
-            cause = f"dial tcp {address}: {cause}"
-        if cause.startswith("dial tcp"):
-            cause = f"Error while dialing: {cause}"
         log.unstructured(
             "W",
             "[core] [Channel #1 SubChannel #2]grpc: addrConn.createTransport failed to connect to "
-            f'{{Addr: "{address}", ServerName: "{address}", }}. Err: connection error: desc = "transport: {cause}"',
+            f'{{Addr: "{address}", ServerName: "{address}", }}. Err: {self.failure()}',
         )
 
     async def _dial(self) -> Connection:
         loop = asyncio.get_running_loop()
         endpoint = self._endpoint
-        self._timeout_cause = "i/o timeout"
+        self._is_shaking_hands = False
         scheme = "https" if self._context else "http"
-        new = functools.partial(
-            Connection, scheme, "localhost" if endpoint.is_unix else endpoint.address, self._on_goaway
-        )
+        authority = "localhost" if endpoint.is_unix else endpoint.address
+        new = functools.partial(Connection, scheme, authority, self._keepalive or KEEPALIVE, self._on_goaway)
         if endpoint.is_unix:
-            context = self._context if endpoint.scheme == "unixs" else None
-            name = "localhost" if context else None
-            _, connection = await loop.create_unix_connection(new, endpoint.address, ssl=context, server_hostname=name)
+            name = (self._server_name or authority) if self._context else None
+            _, connection = await loop.create_unix_connection(
+                new, endpoint.address, ssl=self._context, server_hostname=name
+            )
         elif self._context is None:
             _, connection = await loop.create_connection(new, *endpoint.host_and_port())
         else:
             host, port = endpoint.host_and_port()
             sock = await _connected_socket(host, port)
             # A member that has started without a quorum accepts the connection, and lets the handshake hang.
-            self._timeout_cause = "authentication handshake failed: context deadline exceeded"
-            _, connection = await loop.create_connection(new, sock=sock, ssl=self._context, server_hostname=host)
+            self._is_shaking_hands = True
+            name = self._server_name or host
+            _, connection = await loop.create_connection(new, sock=sock, ssl=self._context, server_hostname=name)
         try:
             # Send no request before the server's first frame, so that any failure until then is definite.
             await connection.settled.wait()
@@ -206,7 +229,7 @@ class _Channel:
             connection.close("context canceled")
             raise
         if connection.refusal:
-            raise OSError(connection.refusal)
+            raise _NoPreface(connection.refusal)
         return connection
 
     def close(self) -> None:
@@ -224,18 +247,10 @@ async def _connected_socket(host: str, port: int) -> socket.socket:
     return sock
 
 
-def _words(error: Exception, timeout_cause: str) -> str:
-    if isinstance(error, ssl.SSLError):
-        return f"authentication handshake failed: {tls_words.handshake_failure(error)}"
-    if isinstance(error, OSError) and error.errno and error.errno > 0:
-        return f"connect: {system_errors.by_number(error)}"
-    if isinstance(error, TimeoutError):
-        return timeout_cause
-    return error_text.describe(error) if str(error) else "EOF"
-
-
 def _context(ca_file: str, cert_file: str, key_file: str) -> ssl.SSLContext:
     """Return a client's TLS context for HTTP/2. Raises StartupError."""
+    from kubette.component_base.crypto import tls
+
     context = tls.client_context(ca_file, cert_file, key_file)
     context.set_alpn_protocols(["h2"])
     return context

@@ -9,10 +9,11 @@ the last one. Any other call fails with a definite error, so the client repeats 
 """
 
 import asyncio
+import math
 import socket
 import struct
 from collections.abc import Callable, Mapping
-from typing import cast
+from typing import NamedTuple, cast
 from urllib.parse import unquote
 
 import hpack
@@ -44,17 +45,25 @@ from kubette.etcd_client import header_blocks
 from kubette.etcd_client.errors import EtcdError, from_status
 from kubette.stdx import tcp_keepalive
 
-# The keepalive settings of upstream's API server.
-KEEPALIVE_S = 30.0
-KEEPALIVE_TIMEOUT_S = 10.0
 WINDOW = 8 << 20  # how far a server may be ahead of a call's reader
 _DEFAULT_WINDOW = 65535
 _FRAME_BYTES_MAX = 16384
 _STREAM_ID_MAX = 2**31 - 1
+_TIMEOUT_MS_MAX = 10**8 - 1  # The header grpc-timeout has at most eight digits.
 _PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 _FRAME = struct.Struct(">IBI")
 _SETTING = struct.Struct(">HI")
 _MESSAGE = struct.Struct(">BI")
+
+
+class Keepalive(NamedTuple):
+    """How long a connection may be silent before it is pinged, and how long the response may take."""
+
+    silence_s: float
+    timeout_s: float
+
+
+KEEPALIVE = Keepalive(30.0, 10.0)  # These are the settings of upstream's API server.
 
 
 def _deadline_exceeded() -> EtcdError:
@@ -94,6 +103,17 @@ class Call:
             self.news.clear()
             await self.news.wait()
 
+    async def read_only_response(self) -> bytes:
+        """Return the response of a unary call, and close the call. Raises EtcdError."""
+        try:
+            response = await self.read()
+            more = await self.read()
+        finally:
+            self.close()
+        if response is None or more is not None:
+            raise EtcdError(Code.INTERNAL, "cardinality violation: expected one response", definite=False)
+        return response
+
     def write(self, message: bytes) -> None:
         """Send another request on the stream. If the stream has ended, `read` reports that."""
         if not self.has_ended:
@@ -113,7 +133,8 @@ class Connection(asyncio.Protocol):
 
     _transport: asyncio.Transport
 
-    def __init__(self, scheme: str, authority: str, on_goaway: Callable[[], None] | None = None) -> None:
+    def __init__(self, scheme: str, authority: str, keepalive: Keepalive, on_goaway: Callable[[], None] | None) -> None:
+        self._keepalive = keepalive
         self._on_goaway = on_goaway
         self.refusal = ""
         self.settled = asyncio.Event()
@@ -138,7 +159,7 @@ class Connection(asyncio.Protocol):
         self._transport = cast(asyncio.Transport, transport)
         if (sock := self._tcp_socket()) is not None:
             # grpc-go does this too, so a request finds a dead member sooner than a ping would.
-            tcp_keepalive.limit_unacknowledged(sock, KEEPALIVE_TIMEOUT_S)
+            tcp_keepalive.limit_unacknowledged(sock, self._keepalive.timeout_s)
         self._send(
             SETTINGS,
             0,
@@ -149,7 +170,7 @@ class Connection(asyncio.Protocol):
         )
         self.acknowledge(0, WINDOW)
         self._flush()
-        self._keepalive = self._loop.call_later(KEEPALIVE_S, self._check_silence, False)
+        self._silence_timer = self._loop.call_later(self._keepalive.silence_s, self._check_silence, False)
 
     def _tcp_socket(self) -> socket.socket | None:
         sock: socket.socket | None = self._transport.get_extra_info("socket")
@@ -161,11 +182,15 @@ class Connection(asyncio.Protocol):
         return sock is not None and tcp_keepalive.is_retransmitting(sock)
 
     def connection_lost(self, exc: Exception | None) -> None:
-        self.close(f"error reading from server: {error_text.describe(exc) if exc else 'EOF'}")
+        self._fail_reading(error_text.describe(exc) if exc else "EOF")
+
+    def _fail_reading(self, cause: str) -> None:
+        what = "from server" if self.settled.is_set() else "server preface"
+        self.close(f"error reading {what}: {cause}")
 
     def close(self, why: str) -> None:
         self._refuse(why)
-        self._keepalive.cancel()
+        self._silence_timer.cancel()
         for call in list(self._calls.values()):
             is_unwritten = call.stream >= self._first_unwritten_stream
             self.end(call, EtcdError(Code.UNAVAILABLE, why, definite=is_unwritten))
@@ -188,18 +213,20 @@ class Connection(asyncio.Protocol):
         if is_silent:
             self._send(PING, 0, 0, bytes(8))
         # Check twice per period, because a silence is noticed only at the second check after it began.
-        self._keepalive = self._loop.call_later(
-            KEEPALIVE_TIMEOUT_S if is_silent else KEEPALIVE_S / 2, self._check_silence, is_silent
-        )
+        delay_s = self._keepalive.timeout_s if is_silent else self._keepalive.silence_s / 2
+        self._silence_timer = self._loop.call_later(delay_s, self._check_silence, is_silent)
 
     async def begin(
-        self, method: str, request: bytes, metadata: tuple[str, str], *, is_unary: bool, timeout_s: float | None = None
+        self, method: str, request: bytes, *metadata: tuple[str, str], is_unary: bool, timeout_s: float | None = None
     ) -> Call:
         """Open a stream and send a request, once there is room for it. Raises EtcdError.
 
         `timeout_s` limits the wait for room and the call together.
         """
-        deadline = None if timeout_s is None else self._loop.time() + timeout_s
+        deadline = None
+        if timeout_s is not None:
+            deadline = self._loop.time() + timeout_s
+            metadata += (("grpc-timeout", f"{min(math.ceil(timeout_s * 1000), _TIMEOUT_MS_MAX)}m"),)
         if len(self._calls) >= self._calls_max:
             await self._wait_for_room(deadline)
         if self._next_stream > _STREAM_ID_MAX:
@@ -210,7 +237,7 @@ class Connection(asyncio.Protocol):
         self._next_stream += 2
         self._calls[call.stream] = call
         block = header_blocks.encode(
-            *self._target, (":path", method), ("content-type", "application/grpc"), ("te", "trailers"), metadata
+            *self._target, (":path", method), ("content-type", "application/grpc"), ("te", "trailers"), *metadata
         )
         self._send(HEADERS, END_HEADERS, call.stream, header_blocks.NO_TABLE + block if call.stream == 1 else block)
         self.send_rest(call)
@@ -296,7 +323,7 @@ class Connection(asyncio.Protocol):
                 at = end
             self._in = data[at:]
         except (ValueError, IndexError, struct.error, hpack.HPACKError) as error:
-            self.close(f"error reading from server: http2: {error}")
+            self._fail_reading(f"http2: {error}")
 
     def _frame(self, kind: int, flags: int, stream: int, payload: bytes) -> None:
         call = self._calls.get(stream)

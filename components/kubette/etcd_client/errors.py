@@ -22,11 +22,12 @@ _DEFINITE = frozenset(
 
 
 class EtcdError(Exception):
-    """An error from etcd, or from the connection to it."""
+    """An error from etcd, or from the connection to it. Callers act on `code`, and `sent_code` is the server's own."""
 
-    def __init__(self, code: Code, message: str, definite: bool) -> None:
+    def __init__(self, code: Code, message: str, definite: bool, sent_code: Code | None = None) -> None:
         super().__init__(message)
         self.code = code
+        self.sent_code = sent_code or code
         self.message = message
         self.definite = definite
 
@@ -50,5 +51,5 @@ def from_status(code: Code, message: str) -> EtcdError:
         return CompactedError()
     if message == NOT_SUPPORTED_FOR_LEARNER[1]:
         # A member that is joining refuses nearly everything; the others do not. (Up to 3.4 this is its code.)
-        return EtcdError(Code.UNAVAILABLE, message, definite=True)
+        return EtcdError(Code.UNAVAILABLE, message, definite=True, sent_code=code)
     return EtcdError(code, message, definite=code in _DEFINITE)

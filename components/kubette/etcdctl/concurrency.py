@@ -36,11 +36,9 @@ class _Session:
         threading.Thread(target=self._keep, daemon=True).start()
 
     def _keep(self) -> None:
-        try:
+        with contextlib.suppress(CommandError):
             for _ in leases.keep_alive(self.connection, self.lease, self._ttl_s):
                 pass
-        except (CommandError, ValueError):
-            pass
         self.lost.set()
 
 

@@ -1,50 +1,47 @@
 """Connects to a cluster with one channel for each endpoint. A call moves on if an endpoint cannot be reached.
 
-Synchronous, because a command does one thing after the other. grpc is imported by `Connection` alone: half of the
-commands need no server.
+Synchronous, because a command does one thing after the other. The channels are those of `etcd_client`, and live in
+a `LoopThread`. Both are imported only when they are needed, because half of the commands need no server.
 """
 
 import contextlib
-import os
-import re
+import functools
 import ssl
+import threading
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Coroutine, Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, TypeVar
 
-from google.protobuf.message import Message
+from google.protobuf.message import DecodeError, Message
 
 from kubette.etcd_api import rpc_pb2 as pb
-from kubette.etcd_api.endpoints import Endpoint, parse_endpoint
+from kubette.etcd_api.endpoints import parse_endpoint
+from kubette.etcd_api.errors import Code
 from kubette.etcdctl.errors import CommandError, Exit, bad_args
 from kubette.etcdctl.log_lines import log_line
+from kubette.stdx.backoff import Backoff
 
 if TYPE_CHECKING:
-    from grpc import Channel, RpcError
-
-    from kubette.etcdctl.tls_relay import Relay
+    from kubette.etcd_client.channels import Channel
+    from kubette.etcd_client.connection import Call
+    from kubette.etcdctl.loop_thread import LoopThread
 
 Response = TypeVar("Response", bound=Message)
+_T = TypeVar("_T")
 
-PAUSE_S = 0.1  # after every endpoint has refused
-_NEVER_SENT = (
-    "failed to connect to all addresses",
-    "Failed to pick subchannel",
-    "DNS resolution failed",
-    "empty address list",
-)
+PAUSE_S = 0.1
+_REDIAL = Backoff(base_s=PAUSE_S, cap_s=1.0, factor=1.6)  # after every endpoint has refused
+_DIAL_TIMEOUT_S_MAX = 20.0  # grpc-go's
+_KEEPALIVE_S_MIN = 10.0  # grpc-go's
+_KEEPALIVE_TIMEOUT_S = 20.0  # grpc-go's default
+_KEEPALIVE_TIMEOUT_S_MAX = 2e6  # The kernel takes 31 bits of milliseconds.
 _SERVER_TEXTS = ("etcdserver: ", "auth: ")
 _INVALID_TOKEN = "etcdserver: invalid auth token"
 _OLD_AUTH_REVISION = "etcdserver: revision of auth store is old"
 _AUTHENTICATE = "Auth/Authenticate"
 _NO_LEADER = "etcdserver: no leader"
-_DEADLINE = "rpc error: code = DeadlineExceeded desc ="
-_LATE = f"{_DEADLINE} context deadline exceeded"
-_NOT_CONNECTED = f"{_DEADLINE} latest balancer error: last connection error: connection error: desc ="
-_NAMES = {"CANCELLED": "Canceled"}
-# Python's gRPC client produces this error itself.
-_TOO_LARGE = re.compile(r".*(Received|Sent)( message larger than max \(\d+ vs\. \d+\)).*")
+_LATE = "context deadline exceeded"
 
 
 @dataclass(frozen=True, slots=True)
@@ -105,7 +102,7 @@ class Settings:
 class RpcFailure(CommandError):
     """The server responded with an error, or did not respond."""
 
-    def __init__(self, status: str, details: str) -> None:
+    def __init__(self, status: str, details: str, never_sent: bool = False) -> None:
         known = details.startswith(_SERVER_TEXTS)
         self.with_code = f"rpc error: code = {status} desc = {details}"
         super().__init__(details if known else self.with_code)
@@ -113,7 +110,7 @@ class RpcFailure(CommandError):
         # clientv3 treats these errors as permanent.
         self.ends_streams = status not in ("Unavailable", "Internal") or details == _NO_LEADER
         self.unavailable = status == "Unavailable" and not known
-        self.never_sent = self.unavailable and any(text in details for text in _NEVER_SENT)
+        self.never_sent = never_sent
 
 
 class _DeadlineExceeded(CommandError):
@@ -121,36 +118,30 @@ class _DeadlineExceeded(CommandError):
 
 
 def deadline_exceeded() -> CommandError:
-    return _DeadlineExceeded("context deadline exceeded")
+    return _DeadlineExceeded(_LATE)
+
+
+@functools.cache
+def _loop() -> "LoopThread":
+    from kubette.etcdctl.loop_thread import LoopThread
+
+    return LoopThread()
 
 
 class Connection:
-    """Open connections to the endpoints. Use as a context manager, or let the process end."""
+    """Open connections to the endpoints. Close them, because kubette also calls etcdctl inside its own processes."""
 
     def __init__(self, settings: Settings) -> None:
-        os.environ.setdefault("GRPC_VERBOSITY", "NONE")  # Our own errors report what matters.
-        import grpc
-
-        self._grpc = grpc
+        _loop()  # Threads that asked for it first at the same moment would each get a loop of their own.
         self.settings = settings
-        self._channels: Channel = {}
-        self._relays: list[Relay] = []
+        self._channels: dict[str, Channel] = {}
         self._current = 0
         self._token: str | None = None  # empty if the server wants none
         self.is_reached = False  # whether any endpoint has ever been reached
 
-    def __enter__(self) -> "Connection":
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        for channel in self._channels.values():
-            channel.close()
-        for relay in self._relays:
-            relay.close()
-
-    def only(self, endpoint: str) -> "Connection":
-        """Return a connection that uses only this endpoint."""
-        return Connection(replace(self.settings, endpoints=(endpoint,)))
+    def close(self) -> None:
+        for channel in list(self._channels.values()):
+            _loop().call_soon(channel.close)
 
     def call(
         self,
@@ -176,7 +167,7 @@ class Connection:
                 self._authenticate(left)
                 at = endpoints[self._current % len(endpoints)]  # The login may have found a better one.
             try:
-                return self._unary(at, method, request, response, left)
+                return self._unary(at, method, request, response, deadline)
             except _DeadlineExceeded:
                 self._warn(method, at, self._why_late(at))
                 raise
@@ -192,7 +183,7 @@ class Connection:
                 self._current += 1
                 failures += 1
                 if failures % len(endpoints) == 0:
-                    time.sleep(min(PAUSE_S, max(0.0, deadline - time.monotonic())))
+                    _pause(failures // len(endpoints) - 1, deadline)
 
     def _warn(self, method: str, endpoint: str, error: str) -> None:
         """Log a failed call as clientv3 does. After a timeout, only this line has the cause."""
@@ -201,12 +192,9 @@ class Connection:
         log_line("retrying of unary invoker failed", "warn", logger="etcd-client", **where, attempt=0, error=error)
 
     def _why_late(self, endpoint: str) -> str:
-        from kubette.etcdctl import dial_failure
-
-        parts = parse_endpoint(endpoint)
-        context = self.settings.tls_context() if self._uses_tls(parts) else None
-        cause = dial_failure.of(parts, context, self.settings.server_name)
-        return f'{_NOT_CONNECTED} "{cause}"' if cause else _LATE
+        failure = self._channel(endpoint).failure()
+        cause = f"latest balancer error: last connection error: {failure}" if failure else _LATE
+        return f"rpc error: code = DeadlineExceeded desc = {cause}"
 
     def wait_connected(self, timeout_s: float) -> None:
         """Wait for the first endpoint. As upstream, wrong certificates make this wait too. Raises CommandError."""
@@ -217,36 +205,33 @@ class Connection:
             raise deadline_exceeded()
 
     def _connects(self, endpoint: str, timeout_s: float) -> bool:
-        ready = self._grpc.channel_ready_future(self._channel(endpoint))
-        try:
-            ready.result(timeout=timeout_s)
-        except self._grpc.FutureTimeoutError:
-            ready.cancel()
-            return False
-        self.is_reached = True
-        return True
+        deadline = time.monotonic() + timeout_s
+        channel = self._channel(endpoint)
+        failures = 0
+        while (left := deadline - time.monotonic()) > 0:
+            with contextlib.suppress(CommandError):
+                _wait(channel.connected(_DIAL_TIMEOUT_S_MAX), left)
+                self.is_reached = True
+                return True
+            _pause(failures, deadline)
+            failures += 1
+        return False
 
     def _unary(
-        self, endpoint: str, method: str, request: Message, response: type[Response], timeout_s: float
+        self, endpoint: str, method: str, request: Message, response: type[Response], deadline: float
     ) -> Response:
-        stub = self._channel(endpoint).unary_unary(_path(method), _serialized, response.FromString)
-        try:
-            answer: Response = stub(request, timeout=timeout_s, metadata=self._metadata())
-        except self._grpc.RpcError as error:
-            raise self._failure(error) from error
+        call = self._begin(endpoint, method, request, deadline, is_unary=True)
+        answer = self._parsed(_wait(call.read_only_response()), response)
         self.is_reached = True
         return answer
 
     def server_stream(
-        self, method: str, request: Message, response: type[Response], timeout_s: float | None = None
+        self, method: str, request: Message, response: type[Response], timeout_s: float
     ) -> Iterator[Response]:
         """Make a server-streaming call to the first endpoint, and yield its responses."""
         self._authenticate(self.settings.command_timeout_s)
-        stub = self._channel(self.settings.endpoints[0]).unary_stream(_path(method), _serialized, response.FromString)
-        try:
-            yield from stub(request, timeout=timeout_s, metadata=self._metadata())
-        except self._grpc.RpcError as error:
-            raise self._failure(error) from error
+        call = self._begin(self.settings.endpoints[0], method, request, time.monotonic() + timeout_s, is_unary=True)
+        yield from self._responses(call, response)
 
     def stream(
         self,
@@ -263,20 +248,17 @@ class Connection:
         """
         endpoint = self._reachable()
         self._authenticate(self.settings.command_timeout_s)
-        stub = self._channel(endpoint).stream_stream(_path(method), _serialized, response.FromString)
-        call = stub(
-            requests,
-            timeout=timeout_s,
-            metadata=(*self._metadata(), *((("hasleader", "true"),) if require_leader else ())),
-        )
+        first = next(requests)
+        deadline = None if timeout_s is None else time.monotonic() + timeout_s
+        metadata = [("hasleader", "true")] if require_leader else []
         try:
-            yield from call
-        except self._grpc.RpcError as error:
+            call = self._begin(endpoint, method, first, deadline, *metadata, is_unary=False)
+            threading.Thread(target=_send_all, args=(requests, call), daemon=True).start()
+            yield from self._responses(call, response)
+        except CommandError:
             self._current += 1
             self._token = None  # A restarted member has forgotten its tokens.
-            raise self._failure(error) from error
-        finally:
-            call.cancel()
+            raise
 
     def _reachable(self) -> str:
         endpoints = self.settings.endpoints
@@ -287,14 +269,40 @@ class Connection:
             self._current += 1
         raise deadline_exceeded()
 
-    def _failure(self, error: "RpcError") -> CommandError:
-        status = error.code().name
-        details = error.details() or ""
-        if status == "DEADLINE_EXCEEDED" and not details.startswith(_SERVER_TEXTS):
-            return deadline_exceeded()
-        if (limit := _TOO_LARGE.fullmatch(details)) is not None:
-            details = ("grpc: received" if limit[1] == "Received" else "trying to send") + limit[2]
-        return RpcFailure(_NAMES.get(status) or status.title().replace("_", ""), details)
+    def _begin(
+        self,
+        endpoint: str,
+        method: str,
+        request: Message,
+        deadline: float | None,
+        *metadata: tuple[str, str],
+        is_unary: bool,
+    ) -> "Call":
+        """Connect, and send the first request of a call. Raises CommandError."""
+        settings = self.settings
+        body = request.SerializeToString()
+        _check_size("trying to send", body, settings.max_request_bytes)
+        if token := self._token or settings.token:
+            metadata += (("token", token),)
+        # A silent endpoint must leave time for the others.
+        dial_timeout_s = max(PAUSE_S, settings.dial_timeout_s) if len(settings.endpoints) > 1 else _DIAL_TIMEOUT_S_MAX
+        connection = _wait(self._channel(endpoint).connected(dial_timeout_s), _left(deadline))
+        return _wait(connection.begin(_path(method), body, *metadata, is_unary=is_unary, timeout_s=_left(deadline)))
+
+    def _responses(self, call: "Call", response: type[Response]) -> Iterator[Response]:
+        try:
+            while (body := _wait(call.read())) is not None:
+                yield self._parsed(body, response)
+        finally:
+            _loop().call_soon(call.close)
+
+    def _parsed(self, body: bytes, response: type[Response]) -> Response:
+        _check_size("grpc: received", body, self.settings.max_response_bytes)
+        try:
+            parsed: Response = response.FromString(body)
+        except DecodeError as error:
+            raise RpcFailure("Internal", f"grpc: failed to unmarshal the received message: {error}") from None
+        return parsed
 
     def _authenticate(self, timeout_s: float) -> None:
         settings = self.settings
@@ -309,59 +317,65 @@ class Connection:
                 raise
             self._token = ""
 
-    def _metadata(self) -> tuple[tuple[str, str], ...]:
-        token = self._token or self.settings.token
-        return (("token", token),) if token else ()
-
     def _channel(self, endpoint: str) -> "Channel":
-        found = self._channels.get(endpoint)
-        if found is None:
-            found = self._channels[endpoint] = self._open(endpoint)
-        return found
+        if endpoint not in self._channels:
+            self._channels[endpoint] = self._new_channel(endpoint)
+        return self._channels[endpoint]
 
-    def _open(self, endpoint: str) -> "Channel":
+    def _new_channel(self, endpoint: str) -> "Channel":
+        from kubette.etcd_client.channels import Channel
+        from kubette.etcd_client.connection import Keepalive
+
         settings = self.settings
-        parts = parse_endpoint(endpoint)
-        target = f"unix:{parts.address}" if parts.is_unix else parts.address
-        numbers = [
-            ("grpc.max_receive_message_length", settings.max_response_bytes or -1),
-            ("grpc.max_send_message_length", settings.max_request_bytes or -1),
-            ("grpc.use_local_subchannel_pool", 1),
-            ("grpc.enable_http_proxy", 0),
-            ("grpc.keepalive_time_ms", max(10_000, int(settings.keepalive_time_s * 1000))),
-            ("grpc.keepalive_timeout_ms", int(settings.keepalive_timeout_s * 1000)),
-            ("grpc.initial_reconnect_backoff_ms", 100),
-            ("grpc.min_reconnect_backoff_ms", max(100, int(settings.dial_timeout_s * 1000))),
-            ("grpc.max_reconnect_backoff_ms", 1000),
-        ]
-        # gRPC's options have 32 bits.
-        options: list[tuple[str, object]] = [(name, max(-1, min(value, 2**31 - 1))) for name, value in numbers]
-        if self._uses_tls(parts):
-            target = self._relay(parts).target
-            options.append(("grpc.default_authority", "localhost" if parts.is_unix else parts.address))
-        return self._grpc.insecure_channel(target, options=options)
+        context = None
+        scheme = parse_endpoint(endpoint).scheme
+        # As upstream, an endpoint without a scheme uses TLS if a certificate is given.
+        if scheme in ("https", "unixs") or (not scheme and settings.secure):
+            context = settings.tls_context()
+            context.set_alpn_protocols(["h2"])
+        timeout_s = settings.keepalive_timeout_s if settings.keepalive_timeout_s > 0 else _KEEPALIVE_TIMEOUT_S
+        keepalive = Keepalive(
+            max(_KEEPALIVE_S_MIN, settings.keepalive_time_s), min(timeout_s, _KEEPALIVE_TIMEOUT_S_MAX)
+        )
+        return Channel(endpoint, context, server_name=settings.server_name, keepalive=keepalive)
 
-    def _relay(self, endpoint: Endpoint) -> "Relay":
-        from kubette.etcdctl.tls_relay import Relay
 
-        timeout_s = max(self.settings.dial_timeout_s, self.settings.command_timeout_s)
-        relay = Relay(endpoint, self.settings.tls_context(), self.settings.server_name, timeout_s)
-        self._relays.append(relay)
-        return relay
+def _wait(work: Coroutine[object, None, _T], timeout_s: float | None = None) -> _T:
+    """Return the result of a step of the client. Raises CommandError."""
+    from kubette.etcd_client import EtcdError
 
-    def _uses_tls(self, endpoint: Endpoint) -> bool:
-        """Return what the scheme says. As upstream, an endpoint without one uses TLS if a certificate is given."""
-        if endpoint.scheme in ("http", "unix"):
-            return False
-        return endpoint.scheme in ("https", "unixs") or self.settings.secure
+    try:
+        return _loop().run(work, timeout_s)
+    except TimeoutError:
+        raise deadline_exceeded() from None
+    except EtcdError as error:
+        code = error.sent_code
+        if code is Code.DEADLINE_EXCEEDED and not error.message.startswith(_SERVER_TEXTS):
+            raise deadline_exceeded() from None
+        status = "Canceled" if code is Code.CANCELLED else code.name.title().replace("_", "")
+        raise RpcFailure(status, error.message, error.never_sent) from None
+
+
+def _send_all(requests: Iterator[Message], call: "Call") -> None:
+    for request in requests:
+        _loop().call_soon(call.write, request.SerializeToString())
+
+
+def _check_size(verb: str, body: bytes, bytes_max: int) -> None:
+    if 0 < bytes_max < len(body):
+        raise RpcFailure("ResourceExhausted", f"{verb} message larger than max ({len(body)} vs. {bytes_max})")
+
+
+def _left(deadline: float | None) -> float | None:
+    return None if deadline is None else max(0.0, deadline - time.monotonic())
+
+
+def _pause(failures: int, deadline: float) -> None:
+    time.sleep(min(_REDIAL.delay(failures), max(0.0, deadline - time.monotonic())))
 
 
 def _path(method: str) -> str:
     return f"/etcdserverpb.{method}"
-
-
-def _serialized(request: Message) -> bytes:
-    return request.SerializeToString()
 
 
 def _reads(method: str) -> bool:
@@ -378,11 +392,10 @@ def all_endpoints(settings: Settings, cluster: bool) -> Sequence[str]:
     """Return the endpoints that were given, or, with `--cluster`, the client URLs of all members."""
     if not cluster:
         return settings.endpoints
-    with Connection(settings) as connection:
-        try:
-            found = connection.call(
-                "Cluster/MemberList", pb.MemberListRequest(linearizable=True), pb.MemberListResponse
-            )
-        except CommandError as error:
-            raise CommandError(f"failed to fetch endpoints from etcd cluster member list: {error}") from error
+    request = pb.MemberListRequest(linearizable=True)
+    try:
+        with contextlib.closing(Connection(settings)) as connection:
+            found = connection.call("Cluster/MemberList", request, pb.MemberListResponse)
+    except CommandError as error:
+        raise CommandError(f"failed to fetch endpoints from etcd cluster member list: {error}") from error
     return [url for member in found.members for url in member.clientURLs]

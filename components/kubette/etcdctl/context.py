@@ -4,7 +4,7 @@ import getpass
 import os
 import sys
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from typing import Any, NoReturn
 
 from google.protobuf.message import Message
@@ -147,7 +147,7 @@ class Context:
     """One run of one command."""
 
     invocation: Invocation
-    _connections: list[Connection] = field(default_factory=list)
+    _connection: Connection | None = None
     _settings: Settings | None = None
 
     @property
@@ -188,9 +188,9 @@ class Context:
     def connect(self) -> Connection:
         """Return this command's connection. The output format is checked first, before anything is changed."""
         _ = self.style
-        if not self._connections:
-            self._connections.append(Connection(self.settings))
-        return self._connections[0]
+        if self._connection is None:
+            self._connection = Connection(self.settings)
+        return self._connection
 
     def call(
         self,
@@ -204,8 +204,8 @@ class Context:
         return self.connect().call(method, request, response, timeout_s=timeout_s, endpoint=endpoint)
 
     def close(self) -> None:
-        for connection in self._connections:
-            connection.__exit__()
+        if self._connection is not None:
+            self._connection.close()
 
     def _read_settings(self) -> Settings:
         options = self.options

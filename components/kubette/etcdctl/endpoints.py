@@ -6,6 +6,7 @@ import sys
 import time
 from collections.abc import Callable
 from pathlib import Path
+from dataclasses import replace
 from typing import Any
 
 from kubette.component_base.cli.flags import FlagSet, format_duration
@@ -24,10 +25,9 @@ _AT_ONCE = 16  # endpoints asked in parallel
 def _health(context: Context) -> None:
     style = context.style
     endpoints = all_endpoints(context.settings, context.options.cluster)
+    connections = [Connection(replace(context.settings, endpoints=(endpoint,))) for endpoint in endpoints]
     with concurrent.futures.ThreadPoolExecutor(_AT_ONCE) as pool:
-        found = list(
-            pool.map(lambda endpoint: _health_of(Connection(context.settings).only(endpoint), endpoint), endpoints)
-        )
+        found = list(pool.map(_health_of, connections, endpoints))
     found.sort(key=lambda each: float(each.pop("seconds")))  # as the responses came in
     if style.format == "simple":
         healthy = sys.stdout if versions.since("3.5") else sys.stderr
@@ -58,6 +58,7 @@ def _health_of(connection: Connection, endpoint: str) -> dict[str, Any]:
     if not problem and versions.since("3.5"):
         problem = _active_alarms(connection)
     took = time.monotonic() - start
+    connection.close()
     answer: dict[str, Any] = {
         "endpoint": endpoint,
         "health": not problem,

@@ -88,9 +88,8 @@ async def test_many_calls_large_messages_refusals_and_a_death(member: Member) ->
 async def test_a_server_that_does_not_answer_a_ping_is_left(member: Member, monkeypatch: pytest.MonkeyPatch) -> None:
     client, process = member
     await client.close()
-    monkeypatch.setattr(connection, "KEEPALIVE_S", 0.2)
+    monkeypatch.setattr(channels, "KEEPALIVE", connection.Keepalive(0.2, 0.5))
     await client.range(b"again")
-    monkeypatch.setattr(connection, "KEEPALIVE_TIMEOUT_S", 0.01)
     process.send_signal(signal.SIGSTOP)
     os.waitpid(process.pid, os.WUNTRACED)  # noqa: ASYNC222
     with pytest.raises(EtcdError, match="keepalive ping failed"):
@@ -122,8 +121,7 @@ async def test_calls_time_out_whether_they_are_sent_or_wait_for_a_stream(member:
 async def test_a_silent_member_holds_up_only_the_calls_that_were_sent_to_it(member: Member, monkeypatch) -> None:
     url = (await member[0].member_list()).members[0].clientURLs[0]
     monkeypatch.setattr(channels, "DIAL_TIMEOUT_S", 3600)
-    monkeypatch.setattr(connection, "KEEPALIVE_S", 3600)
-    monkeypatch.setattr(connection, "KEEPALIVE_TIMEOUT_S", 2)
+    monkeypatch.setattr(channels, "KEEPALIVE", connection.Keepalive(3600, 2))
     with socket.create_server(("127.0.0.1", 0)) as mute:
         endpoints = [f"http://127.0.0.1:{mute.getsockname()[1]}", url, url]
         async with asyncio.timeout(30), Client(endpoints, timeout_s=3600) as client:

@@ -88,6 +88,7 @@ LINES = (
     (128, "--endpoints SECURE --cert CERT --key /etc/hostname get k"),
     (128, "--endpoints SECURE --cert CERT --key OTHERKEY get k"),
     (128, "--endpoints SECURE --cacert /nonexistent get k"),
+    (128, "--endpoints SECURE --cacert /nonexistent watch k"),
     (128, "--endpoints SECURE --cert /nonexistent --key KEY get k"),
     (1, "--endpoints PLAIN --keepalive-time soon get k"),
     (1, "--endpoints PLAIN --insecure-transport=maybe get k"),
@@ -107,6 +108,8 @@ def test_a_server_is_reached_alike(place: Place, code: int, line: str) -> None:
     [
         ("--endpoints SECURE --cacert OTHER get k", "x509: certificate signed by unknown authority"),
         ("--endpoints 127.0.0.1:1 endpoint health", "dial tcp 127.0.0.1:1: connect: connection refused"),
+        ("--endpoints unix:///nonexistent get k", "dial unix /nonexistent: connect: no such file or directory"),
+        ("--endpoints 127.0.0.1:1,127.0.0.2:1 put k v", ":1: connect: connection refused"),
         ("--endpoints PLAIN get k --rev 9999", "code = OutOfRange desc = etcdserver: mvcc: required revision"),
     ],
 )

@@ -44,12 +44,14 @@ _PACKAGES = (
 _MODULES = (
     KUBETTE,
     "kubette.etcdctl.__main__",
+    "kubette.etcdctl.loop_thread",
+    "kubette.etcd_client",
     "kubette.etcd.storage.snapshot_files",
     "kubette.init.commands.journalctl",
     "kubette.init.commands.systemctl",
     "kubette.runtime.crictl.program",
     "grpc",
-    "grpc._channel",  # grpc imports it with the first channel, which would be a third of an etcdctl.
+    "grpc._channel",  # grpc imports it with the first channel, which would be a third of a crictl.
 )
 _COMMANDS = "commands"
 _BOOTS = "boots"

@@ -1,8 +1,10 @@
 """Why a TLS handshake failed, in the words of Go's crypto/tls and crypto/x509."""
 
 import ssl
+from typing import TYPE_CHECKING
 
-from kubette.component_base.crypto.go_x509 import chains
+if TYPE_CHECKING:
+    from kubette.component_base.crypto.go_x509 import chains
 
 # These are OpenSSL's reasons. An alert is an error that the peer has sent to us.
 _HANDSHAKE_FAILURES = {
@@ -25,7 +27,6 @@ _HANDSHAKE_FAILURES = {
 _EXPIRED = 10
 _UNKNOWN_CA = 20
 BAD_CERTIFICATE = 28
-_CODES = {chains.Cause.OUT_OF_DATE: _EXPIRED, chains.Cause.UNKNOWN_AUTHORITY: _UNKNOWN_CA}
 _ALERTS = {
     _EXPIRED: "SSLV3_ALERT_CERTIFICATE_EXPIRED",
     _UNKNOWN_CA: "TLSV1_ALERT_UNKNOWN_CA",
@@ -44,9 +45,12 @@ class Refused(ssl.SSLCertVerificationError):
         self.reason = "CERTIFICATE_VERIFY_FAILED"
 
 
-def untrusted(error: chains.Untrusted, is_client: bool) -> Refused:
+def untrusted(error: "chains.Untrusted", is_client: bool) -> Refused:
     """Return the failure of a handshake with such a peer. Go's servers tell a client the cause, but not vice versa."""
-    return Refused(f"{_UNVERIFIED}{error}", _CODES.get(error.cause, BAD_CERTIFICATE) if is_client else BAD_CERTIFICATE)
+    from kubette.component_base.crypto.go_x509.chains import Cause  # A program without TLS need not import this.
+
+    codes = {Cause.OUT_OF_DATE: _EXPIRED, Cause.UNKNOWN_AUTHORITY: _UNKNOWN_CA} if is_client else {}
+    return Refused(f"{_UNVERIFIED}{error}", codes.get(error.cause, BAD_CERTIFICATE))
 
 
 def alert_for(refused: Refused) -> str:
