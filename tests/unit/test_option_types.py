@@ -10,12 +10,12 @@ import pytest
 from kubette.cluster_dns import __main__ as coredns
 from kubette.component_base import version
 from kubette.component_base.cli import flags, option
+from kubette.component_base.cli.command_tree import Command, Place
 from kubette.etcdctl import __main__ as etcdctl
-from kubette.etcdctl import cobra, etcdutl, run
+from kubette.etcdctl import etcdutl, run
 from kubette.etcdctl.options import Options as EtcdctlOptions
 from kubette.kube_proxy import config as proxy
 from kubette.kubeadm import cli as kubeadm
-from kubette.kubeadm.cli import command_tree
 from kubette.kubeadm.cli.options import Options as KubeadmOptions
 from kubette.program_options.etcd import flag_table
 from kubette.program_options.kube_apiserver import options
@@ -87,17 +87,18 @@ def test_every_attribute_of_a_server_is_a_flag_of_that_type(build: Any, not_flag
             assert parsed.get(name) == kinds, name
 
 
-def cobra_flag_sets(program: cobra.Program, path: list[cobra.Command]) -> Iterator[flags.FlagSet]:
-    yield program.flags(path)
-    for command in path[-1].commands:
-        yield from cobra_flag_sets(program, [*path, command])
+def flag_sets_of(root: Command) -> Iterator[flags.FlagSet]:
+    for place in Place(root).walk():
+        flag_set = place.flags()
+        flag_set.complete()
+        yield flag_set
 
 
 def test_the_options_of_etcdctl_are_the_flags_of_its_commands(monkeypatch: pytest.MonkeyPatch) -> None:
     flag_sets: list[flags.FlagSet] = []
 
-    def collect(program: cobra.Program, words: list[str]) -> int:
-        flag_sets.extend(cobra_flag_sets(program, [program.root]))
+    def collect(root: Command, words: list[str]) -> int:
+        flag_sets.extend(flag_sets_of(root))
         return 0
 
     monkeypatch.setattr(run, "run", collect)
@@ -109,17 +110,9 @@ def test_the_options_of_etcdctl_are_the_flags_of_its_commands(monkeypatch: pytes
     assert annotated_types(EtcdctlOptions) == parsed_types(flag_sets)
 
 
-def kubeadm_flag_sets(node: command_tree.Node) -> Iterator[flags.FlagSet]:
-    for flag_set in kubeadm._flags(node):
-        flag_set.complete()
-        yield flag_set
-    for child in node.children.values():
-        yield from kubeadm_flag_sets(child)
-
-
 @pytest.mark.slow
 def test_the_options_of_kubeadm_are_the_flags_of_its_commands() -> None:
     annotated = annotated_types(KubeadmOptions)
-    for name in ("image_pull_policy", "image_pull_serial", "timeouts"):  # these come from the configuration file
+    for name in ("image_pull_policy", "image_pull_serial", "timeouts", "offered"):  # These are no flags.
         del annotated[name]
-    assert annotated == parsed_types(kubeadm_flag_sets(kubeadm._tree()))
+    assert annotated == parsed_types(flag_sets_of(kubeadm.ROOT))

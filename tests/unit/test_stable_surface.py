@@ -18,6 +18,7 @@ from harness.documents import github_action
 from kubette.cli.__main__ import COMMANDS
 from kubette.cli.kind import __main__ as kind
 from kubette.cluster import config_file
+from kubette.component_base.cli.command_tree import HELP, Place
 from kubette.component_base.cli.flags import FlagSet
 from kubette.component_base.installation import programs, shipped_files
 from kubette.kube_scheduler import framework, node_info, own_plugins
@@ -54,8 +55,9 @@ def commands() -> Iterator[str]:
         flags = importlib.import_module(f"kubette.cli.{name.replace('-', '_')}").flags()
         yield from command(f"kubette {name}", flags)
         yield from verbs(name, flags.description)
-    for name in kind.COMMANDS:
-        yield from command(name, kind._flags(name))
+    for place in Place(kind.ROOT).walk():
+        if place.command is not HELP:
+            yield from command(place.name, place.flags())
 
 
 def parameters(name: str, function: Callable[..., object]) -> Iterator[str]:

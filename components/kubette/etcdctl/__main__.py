@@ -15,7 +15,7 @@ def main(argv: Sequence[str] | None = None) -> int:
 
 
 def _main(words: Sequence[str]) -> int:
-    from kubette.etcdctl import cobra, own_release
+    from kubette.etcdctl import own_release
 
     api = os.environ.get("ETCDCTL_API", "")
     has_one_api = own_release.since("3.6")
@@ -24,7 +24,7 @@ def _main(words: Sequence[str]) -> int:
 
         if has_one_api:
             name = f"etcdctl {own_release.number().rpartition('.')[0]}"
-            print(cobra.lacking_note(name, "v2 API", "It ignores ETCDCTL_API."), file=sys.stderr)
+            print(own_release.lacking_note(name, "v2 API", "It ignores ETCDCTL_API."), file=sys.stderr)
         return program.main(words)
     if api not in ("", "3") and not has_one_api:
         print("unsupported API version:", api, file=sys.stderr)
@@ -52,7 +52,6 @@ def _main_v3(words: Sequence[str]) -> int:
         versions,
         watch,
     )
-    from kubette.etcdctl.cobra import Program
 
     commands = (
         *(
@@ -87,7 +86,7 @@ def _main_v3(words: Sequence[str]) -> int:
             context.OPTIONS,
         ),
     )
-    return run.run(Program("etcdctl", DESCRIPTION, versions.release(), commands, context.global_flags), words)
+    return run.run(run.tree("etcdctl", DESCRIPTION, commands, context.global_flags), words)
 
 
 if __name__ == "__main__":

@@ -3,11 +3,11 @@
 import sys
 from typing import Any
 
+from kubette.component_base.cli.command_tree import Command
 from kubette.component_base.cli.flags import FlagSet
 from kubette.etcd_api import auth_pb2
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcdctl import printers
-from kubette.etcdctl.cobra import Command
 from kubette.etcdctl.connection import RpcFailure
 from kubette.etcdctl.context import Context, ask_password
 from kubette.etcdctl.errors import bad_args

@@ -14,11 +14,11 @@ from collections import Counter
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 
+from kubette.component_base.cli.command_tree import Command
 from kubette.component_base.cli.flags import FlagSet
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcd_api.endpoints import without_brackets
 from kubette.etcdctl import golang, printers, versions
-from kubette.etcdctl.cobra import Command
 from kubette.etcdctl.connection import Connection
 from kubette.etcdctl.context import Context
 from kubette.etcdctl.errors import CommandError, Exit

@@ -11,11 +11,11 @@ from typing import NoReturn
 
 from google.protobuf.message import Message
 
+from kubette.component_base.cli.command_tree import Command
 from kubette.component_base.cli.flags import FlagSet
 from kubette.etcd_api import kv_pb2
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcdctl import exec_command, leases, printers, versions, watches
-from kubette.etcdctl.cobra import Command
 from kubette.etcdctl.connection import Connection, Response
 from kubette.etcdctl.context import Context
 from kubette.etcdctl.errors import CommandError, Exit, bad_args

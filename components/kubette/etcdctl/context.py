@@ -5,13 +5,13 @@ import os
 import sys
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Any, NoReturn
+from typing import Any, NoReturn, cast
 
 from google.protobuf.message import Message
 
+from kubette.component_base.cli.command_tree import Command, Invocation
 from kubette.component_base.cli.flags import FlagSet, format_duration
 from kubette.etcdctl import log_lines, own_release, printers
-from kubette.etcdctl.cobra import Command, Invocation
 from kubette.etcdctl.connection import Connection, Response, Settings
 from kubette.etcdctl.errors import CommandError, Exit, bad_args
 from kubette.etcdctl.options import Options
@@ -152,11 +152,11 @@ class Context:
 
     @property
     def args(self) -> list[str]:
-        return self.invocation.args
+        return self.options.args
 
     @property
     def options(self) -> Options:
-        return self.invocation.options
+        return cast(Options, self.invocation.options)
 
     @property
     def style(self) -> Style:
@@ -269,7 +269,3 @@ def ask_password(prompt: str) -> str:
         return getpass.getpass(prompt)
     except (EOFError, OSError) as error:
         raise bad_args(f"failed to ask password: {str(error) or 'EOF'}") from error
-
-
-def environment() -> dict[str, str]:
-    return dict(os.environ)

@@ -2,8 +2,8 @@
 
 from collections.abc import Callable
 
+from kubette.component_base.cli.command_tree import Command
 from kubette.etcd_api import rpc_pb2 as pb
-from kubette.etcdctl.cobra import Command
 from kubette.etcdctl.context import Context
 from kubette.etcdctl.errors import bad_args
 

@@ -5,18 +5,19 @@ import math
 import sys
 import time
 from collections.abc import Callable
-from pathlib import Path
 from dataclasses import replace
+from pathlib import Path
 from typing import Any
 
+from kubette.component_base.cli.command_tree import Command
 from kubette.component_base.cli.flags import FlagSet, format_duration
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcdctl import golang, versions
-from kubette.etcdctl.cobra import Command, lacking_note
 from kubette.etcdctl.connection import Connection, Response, RpcFailure, all_endpoints
 from kubette.etcdctl.context import Context
 from kubette.etcdctl.errors import CommandError, bad_args
 from kubette.etcdctl.log_lines import log_offline
+from kubette.etcdctl.own_release import lacking_note
 from kubette.stdx import polling, system_errors
 
 _AT_ONCE = 16  # endpoints asked in parallel

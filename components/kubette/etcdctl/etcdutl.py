@@ -6,9 +6,9 @@ import sys
 from collections.abc import Sequence
 from pathlib import Path
 
+from kubette.component_base.cli.command_tree import Command
 from kubette.component_base.cli.flags import FlagSet
 from kubette.etcdctl import endings, own_release
-from kubette.etcdctl.cobra import Command
 from kubette.etcdctl.context import Context
 from kubette.etcdctl.errors import CommandError
 from kubette.stdx import system_errors
@@ -86,7 +86,6 @@ def _global_flags(flags: FlagSet) -> None:
 
 def main(argv: Sequence[str] | None = None) -> int:
     from kubette.etcdctl import completion, run, snapshots, storage, versions
-    from kubette.etcdctl.cobra import Program
 
     snapshot = Command(
         "snapshot <subcommand>",
@@ -121,9 +120,7 @@ def main(argv: Sequence[str] | None = None) -> int:
         versions.ETCDUTL,
     )
     words = sys.argv[1:] if argv is None else list(argv)
-    return endings.run(
-        lambda: run.run(Program("etcdutl", DESCRIPTION, versions.release(), commands, _global_flags), words), words
-    )
+    return endings.run(lambda: run.run(run.tree("etcdutl", DESCRIPTION, commands, _global_flags), words), words)
 
 
 if __name__ == "__main__":

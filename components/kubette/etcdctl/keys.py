@@ -7,10 +7,10 @@ import sys
 import time
 from dataclasses import replace
 
+from kubette.component_base.cli.command_tree import Command
 from kubette.component_base.cli.flags import FlagSet
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcdctl import golang, printers, versions
-from kubette.etcdctl.cobra import Command
 from kubette.etcdctl.context import Context
 from kubette.etcdctl.errors import CommandError, Exit, bad_args
 from kubette.etcdctl.options import Options

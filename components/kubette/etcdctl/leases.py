@@ -5,10 +5,10 @@ from collections.abc import Iterator
 
 from google.protobuf.message import Message
 
+from kubette.component_base.cli.command_tree import Command
 from kubette.component_base.cli.flags import FlagSet
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcdctl import golang, printers
-from kubette.etcdctl.cobra import Command
 from kubette.etcdctl.connection import Connection
 from kubette.etcdctl.context import Context
 from kubette.etcdctl.errors import CommandError, Exit, bad_args

@@ -12,9 +12,9 @@ from pathlib import Path
 
 from google.protobuf.message import DecodeError
 
+from kubette.component_base.cli.command_tree import Command
 from kubette.component_base.cli.flags import FlagSet
 from kubette.etcd_api.kv_pb2 import KeyValue
-from kubette.etcdctl.cobra import Command
 from kubette.etcdctl.context import Context
 from kubette.etcdctl.errors import CommandError
 from kubette.stdx import system_errors

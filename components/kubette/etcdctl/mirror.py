@@ -6,11 +6,11 @@ import threading
 import time
 from dataclasses import dataclass, replace
 
+from kubette.component_base.cli.command_tree import Command
 from kubette.component_base.cli.flags import FlagSet
 from kubette.etcd_api import kv_pb2
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcdctl import printers, versions, watches
-from kubette.etcdctl.cobra import Command
 from kubette.etcdctl.connection import Connection, Settings
 from kubette.etcdctl.context import Context, ask_password
 from kubette.etcdctl.errors import CommandError, bad_args

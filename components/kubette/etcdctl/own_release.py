@@ -30,3 +30,8 @@ def number() -> str:
 def since(minor: str) -> bool:
     """Return whether the release is at least `minor`, such as `3.5`."""
     return not version.is_before(number(), minor)
+
+
+def lacking_note(program: str, what: str, advice: str = "") -> str:
+    """Return the line which says that something works here, and not with the real program of this release."""
+    return f"kubette: the real {program} has no {what}. {advice}".strip()

@@ -1,41 +1,57 @@
 """Parses and runs a command line, and reports errors as upstream does."""
 
+import os
 import sys
 from collections.abc import Sequence
+from dataclasses import replace
 
-from kubette.etcdctl import completion
-from kubette.etcdctl.cobra import CommandLineError, Program, ShowHelp
-from kubette.etcdctl.context import Context, apply_environment, environment
+from kubette.component_base.cli import command_tree, completion
+from kubette.component_base.cli.command_tree import Command, Flags, Place, ShowHelp, UsageError
+from kubette.etcdctl import own_release, usage, versions
+from kubette.etcdctl.context import Context, apply_environment
 from kubette.etcdctl.errors import CommandError, Exit
+from kubette.etcdctl.options import Options
 
 
-def run(program: Program, argv: Sequence[str]) -> int:
+def tree(name: str, description: str, commands: Sequence[Command], global_flags: Flags) -> Command:
+    """Return the root of a program, with the commands that its release has."""
+    commands = (*commands, command_tree.HELP)
+    root = Command(
+        name, description, inherited=global_flags, commands=commands, options_type=Options, takes_prefixes=True
+    )
+    return _of_own_release(root)
+
+
+def _of_own_release(command: Command) -> Command:
+    known = [_of_own_release(each) for each in command.subcommands() if not each.since or versions.since(each.since)]
+    return replace(command, commands=known) if command.commands else command
+
+
+def run(root: Command, argv: Sequence[str]) -> int:
     """Run the command that `argv` names, and return the exit code."""
     try:
-        if argv and argv[0] in completion.QUESTIONS:
-            completion.answer(program, argv)
+        if completion.maybe_answer(root, argv):
             return 0
-        invocation = program.parse(argv)
+        invocation = command_tree.resolve(root, argv)
+        if (run_command := invocation.place.command.run) is None:
+            raise ShowHelp(invocation.place)
     except ShowHelp as shown:
         if shown.complaint:
             print(shown.complaint, file=sys.stderr)
-        print(shown)
+        print(usage.of(shown.place, versions.release(), with_help=not shown.complaint))
         return 0
-    except CommandLineError as error:
-        if error.usage:
-            print(f"Error: {error}", file=sys.stderr)
-            print(error.usage)
-            print(f"\nError: {error}", file=sys.stderr)
-        else:
-            print(f"Error: {error}\n{error.hint}\nError: {error}", file=sys.stderr)
+    except UsageError as error:
+        print(f"Error: {error}", file=sys.stderr)
+        if error.place:
+            print(usage.of(error.place, versions.release()))
+        hint = "" if error.place else f"Run '{root.name} --help' for usage."
+        print(f"{hint}\nError: {error}", file=sys.stderr)
         return int(Exit.ERROR)
-    if invocation.note:
-        print(invocation.note, file=sys.stderr)
+    _note_if_lacking(invocation.place)
     context = Context(invocation)
     try:
-        apply_environment(program.global_flags(), invocation.options, environment())
-        assert invocation.command.run is not None
-        invocation.command.run(context)
+        apply_environment(Place(root).flags(), context.options, os.environ)
+        run_command(context)
     except CommandError as error:
         sys.stdout.flush()
         if str(error):
@@ -44,3 +60,14 @@ def run(program: Program, argv: Sequence[str]) -> int:
     finally:
         context.close()
     return 0
+
+
+def _note_if_lacking(place: Place) -> None:
+    root, *commands = place.path
+    release = versions.release()[1]
+    for count, command in enumerate(commands, 1):
+        if release in command.lacking_in:
+            words = " ".join(each.name for each in commands[:count])
+            note = own_release.lacking_note(f"{root.name} {release}", f"command `{words}`", command.advice)
+            print(note, file=sys.stderr)
+            return

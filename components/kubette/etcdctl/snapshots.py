@@ -7,10 +7,10 @@ from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
 
+from kubette.component_base.cli.command_tree import Command
 from kubette.component_base.cli.flags import FlagSet
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcdctl import golang, versions
-from kubette.etcdctl.cobra import Command
 from kubette.etcdctl.connection import Connection
 from kubette.etcdctl.context import Context
 from kubette.etcdctl.errors import CommandError, Exit, bad_args

@@ -4,9 +4,9 @@ import re
 import sys
 from pathlib import Path
 
+from kubette.component_base.cli.command_tree import Command
 from kubette.component_base.cli.flags import FlagSet
 from kubette.etcdctl import versions
-from kubette.etcdctl.cobra import Command
 from kubette.etcdctl.context import Context
 from kubette.etcdctl.errors import CommandError, bad_args
 from kubette.etcdctl.log_lines import log_offline

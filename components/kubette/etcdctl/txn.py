@@ -5,10 +5,10 @@ import sys
 from collections.abc import Iterator
 from typing import Any
 
+from kubette.component_base.cli.command_tree import Command
 from kubette.component_base.cli.flags import FlagError, FlagSet
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcdctl import golang, keys, versions
-from kubette.etcdctl.cobra import Command
 from kubette.etcdctl.context import Context
 from kubette.etcdctl.errors import CommandError, Exit
 from kubette.etcdctl.options import Options

@@ -1,7 +1,7 @@
 """Which release these programs say they are: the one that our etcd reports."""
 
+from kubette.component_base.cli.command_tree import Command
 from kubette.etcdctl import own_release
-from kubette.etcdctl.cobra import Command
 from kubette.etcdctl.context import Context
 
 

@@ -9,11 +9,11 @@ import threading
 from collections.abc import Sequence
 from dataclasses import dataclass
 
+from kubette.component_base.cli.command_tree import Command
 from kubette.component_base.cli.flags import FlagError, FlagSet
 from kubette.etcd_api import kv_pb2
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcdctl import exec_command, golang, printers, versions
-from kubette.etcdctl.cobra import Command
 from kubette.etcdctl.connection import RpcFailure
 from kubette.etcdctl.context import Context
 from kubette.etcdctl.errors import CommandError, Exit, bad_args

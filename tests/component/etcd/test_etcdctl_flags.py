@@ -90,6 +90,7 @@ LINES = (
     (128, "--endpoints SECURE --cacert /nonexistent get k"),
     (128, "--endpoints SECURE --cacert /nonexistent watch k"),
     (128, "--endpoints SECURE --cert /nonexistent --key KEY get k"),
+    (1, "--endpoints PLAIN gte k"),
     (1, "--endpoints PLAIN --keepalive-time soon get k"),
     (1, "--endpoints PLAIN --insecure-transport=maybe get k"),
 )

@@ -9,15 +9,14 @@ from unittest import mock
 
 from kubette.cli import __main__ as kubette
 from kubette.component_base import run, version
+from kubette.component_base.cli.command_tree import Place
 from kubette.component_base.cli.flags import FlagSet
 from kubette.component_base.installation import programs
 from kubette.component_base.node import init_client
-from kubette.etcdctl import cobra
 from kubette.etcdctl import run as etcdctl_run
 from kubette.etcdctl.v2 import command_line as v2_command_line
 from kubette.etcdctl.v2 import program as etcdctl_v2
 from kubette.kubeadm import cli as kubeadm
-from kubette.kubeadm.cli import command_tree
 from kubette.program_options.etcd import flag_table
 from kubette.program_options.kubelet import options as kubelet_options
 from kubette.runtime.crictl import program as crictl
@@ -150,21 +149,16 @@ def _server(program: str) -> Iterator[Command]:
 def _cobra(program: str) -> Iterator[Command]:
     with mock.patch.object(etcdctl_run, "run", return_value=0) as fake:
         main_of(program)([])
-    tree: cobra.Program = fake.call_args.args[0]
-    everywhere = tree.flags([tree.root]).flags
-
-    def below(path: list[cobra.Command]) -> Iterator[Command]:
-        command = path[-1]
-        names = [each.name for each in path[1:]]
+    root = Place(fake.call_args.args[0])
+    everywhere = root.flags().flags
+    for place in root.walk():
+        command = place.command
+        names = place.name.split()[1:]
         if command.run is not None:
             arguments = " ".join("1" for _ in re.findall("<[^>]*>", re.sub(r"\[.*]", "", command.use)))
             rest = _ETCDCTL.get(" ".join(names), arguments).split() + [f"--{name}=data" for name in command.required]
             tries_all = " ".join(names) in ("get", "endpoint health", "snapshot save", "hashkv")
-            yield Command(program, names, rest, _flags(tree.flags(path), () if tries_all else everywhere))
-        for child in command.commands:
-            yield from below([*path, child])
-
-    yield from below([tree.root])
+            yield Command(program, names, rest, _flags(place.flags(), () if tries_all else everywhere))
 
 
 def _v2_flags(flags: Iterable[v2_command_line.Flag]) -> list[Flag]:
@@ -188,20 +182,18 @@ def _etcdctl(program: str) -> Iterator[Command]:
 
 def _kubeadm(program: str) -> Iterator[Command]:
     tried: set[tuple[str, str]] = set()
-
-    def below(node: command_tree.Node) -> Iterator[Command]:
-        names = node.path[1:]
-        own, everywhere = kubeadm._flags(node)
+    root = Place(kubeadm.ROOT)
+    everywhere = [flag.name for flag in _flags(root.flags())]
+    for place in root.walk():
+        if place.command.run is None:
+            continue
+        names = place.name.split()[1:]
         # A command's phases share its flags.
-        flags = [flag for flag in _flags(own) if names and (names[0], flag.name) not in tried]
-        if node.runs and (flags or len(names) < 3):
+        flags = _flags(place.flags(), () if names == ["version"] else everywhere)
+        flags = [flag for flag in flags if (names[0], flag.name) not in tried]
+        if flags or len(names) < 3:
             tried.update((names[0], flag.name) for flag in flags)
-            flags += _flags(everywhere) if names == ("version",) else []
             yield Command(program, names, _KUBEADM.get(" ".join(names), "").split(), flags)
-        for child in node.children.values():
-            yield from below(child)
-
-    yield from below(kubeadm._tree())
 
 
 def _crictl(program: str) -> Iterator[Command]:

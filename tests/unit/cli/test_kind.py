@@ -42,6 +42,8 @@ def store(name: str, context: str = "") -> layout.Layout:
         ("create cluster extra", 1, 'ERROR: unknown command "extra" for "kind create cluster"'),
         ("create cluster --nope", 1, "ERROR: unknown flag: --nope"),
         ("nope", 1, 'ERROR: unknown command "nope" for "kind"'),
+        ("get nope", 1, 'ERROR: unknown command "nope" for "kind get"'),
+        ("-v 0 completion bash", 1, 'ERROR: "kind completion" is not supported: this command has no shell completion'),
         ("-q export logs", 1, ""),
     ],
 )

@@ -93,7 +93,7 @@ def test_failures_are_named(cp):
         "certs renew scheduler.conf": "embeds no client certificate",
         "certs renew apiserver": "couldn't load the certificate file",
         "certs renew etcd-peer": "failure loading etcd/ca certificate authority: failed to load key: couldn't load",
-        "certs renew --cert-dir /a": "missing subcommand",
+        "certs renew --cert-dir /a": "unknown flag: --cert-dir",
         "init phase certs apiserver": "failure loading apiserver certificate",
         "kubeconfig user": 'required flag(s) "client-name" not set',
         "kubeconfig user --client-name a --validity-period 0": "must be positive",

@@ -86,7 +86,7 @@ UPSTREAM = {
         "certificate-renewal config dry-run etcd-upgrade ignore-preflight-errors kubeconfig patches skip-phases"
     ),
     "upgrade node phase preflight": "config ignore-preflight-errors",
-    "config migrate": "allow-experimental-api kubeconfig new-config old-config",
+    "config migrate": "allow-experimental-api new-config old-config",
     "certs renew all": "cert-dir config kubeconfig",
 }
 
@@ -97,7 +97,8 @@ def test_a_command_has_upstreams_flags(command: str, capsys: pytest.CaptureFixtu
     own, _, everywhere = capsys.readouterr().out.partition("\nGlobal Flags:\n")
     flags = r"^ +(?:-\w, )?--([\w-]+)"
     assert sorted(re.findall(flags, own, re.M)) == sorted(["help", *UPSTREAM[command].split()])
-    assert re.findall(flags, everywhere, re.M) == ["rootfs", "v"]
+    inherited = ["kubeconfig"] if command.startswith("config ") else []
+    assert re.findall(flags, everywhere, re.M) == [*inherited, "rootfs", "v"]
 
 
 def test_a_flag_of_another_phase_is_unknown(capsys: pytest.CaptureFixture[str]) -> None:

@@ -84,10 +84,17 @@ async def test_one_phase_runs_alone(words: list[str], expected: str) -> None:
     assert ran == [expected]
 
 
-@pytest.mark.parametrize("words", [["four"], ["two"], ["two", "c"], ["one", "all"]])
-def test_words_that_name_no_phase_are_refused(words: list[str]) -> None:
-    with pytest.raises(ConfigError):
-        workflow.find(story()[1], words)
+@pytest.mark.parametrize(
+    ("words", "error"),
+    [
+        ("four", 'unknown command "four" for "kubeadm init phase"'),
+        ("certs c", 'unknown command "c" for "kubeadm init phase certs"'),
+        ("preflight all", 'unknown command "all" for "kubeadm init phase preflight"'),
+    ],
+)
+def test_words_that_name_no_phase_are_refused(words: str, error: str, capsys: pytest.CaptureFixture[str]) -> None:
+    assert main(["init", "phase", *words.split()]) == 1
+    assert error in capsys.readouterr().err
 
 
 def test_inits_phases_have_upstreams_names() -> None:

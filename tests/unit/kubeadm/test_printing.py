@@ -24,9 +24,9 @@ def test_commands_flags_and_shells_are_completed(printed):
     for typed, offered in {
         "he": "help :4",
         "token ": "create delete generate list :4",
-        "token odd ": ":4",
+        "token odd ": ":0",
         "token create --tt": "--ttl :4",
-        "completion z": "zsh :0",
+        "completion z": "zsh :4",
         "init phase etcd ": "all local :4",
     }.items():
         assert printed(f"__completeNoDesc {typed}").split() == offered.split()

@@ -4,15 +4,12 @@ import tempfile
 from pathlib import Path
 
 from kubette.cli.kind import names, options
-from kubette.component_base.cli.flags import FlagError
 from kubette.stdx.terminal import print_path
 
 
 def export(given: options.Named) -> None:
     from kubette.tools.log_export import export as log_export
 
-    if len(given.args) > 1:
-        raise FlagError(f"accepts at most 1 arg(s), received {len(given.args)}")
     name = given.cluster_name()
     cluster_dir = names.find(name, f'unknown cluster "{name}"')
     directory = given.args[0] if given.args else tempfile.mkdtemp()

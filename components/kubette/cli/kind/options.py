@@ -22,6 +22,10 @@ class Global(Options):
     verbosity: int = option.integer(0, "above 0, print a stack trace with an error", "v")
 
 
+class Root(Global):
+    version: bool = option.boolean(False, "print the release of kind that this command imitates")
+
+
 class Named(Global):
     name: str = option.string("", f"the cluster's name (default ${NAME_VARIABLE}, or {DEFAULT_NAME})", "n")
 

@@ -1,12 +1,14 @@
 """`kubeadm certs …` and `kubeadm kubeconfig user`."""
 
 import datetime
+import functools
 from pathlib import Path
 
-from kubette.component_base.cli.flags import FlagError, FlagSet, format_duration
+from kubette.component_base.cli.command_tree import Command
+from kubette.component_base.cli.flags import FlagSet, format_duration
 from kubette.kubeadm.cli import command_line
 from kubette.kubeadm.cli import config as config_commands
-from kubette.kubeadm.cli.command_line import Command, say
+from kubette.kubeadm.cli.command_line import command, say
 from kubette.kubeadm.cli.options import Options
 from kubette.kubeadm.configuration import config
 from kubette.kubeadm.configuration.config import Cluster, ConfigError
@@ -44,9 +46,7 @@ def _check_expiration_flags(flag_set: FlagSet) -> None:
     command_line.output_flag(flag_set)
 
 
-def check_expiration(flag_set: FlagSet, words: list[str]) -> int:
-    _check_expiration_flags(flag_set)
-    options = command_line.parse(flag_set, words)
+def check_expiration(options: Options) -> None:
     command_line.check_output(options)
     text = options.output == "text"
     cluster = _cluster(options, "check-expiration", quiet=not text)
@@ -59,27 +59,26 @@ def check_expiration(flag_set: FlagSet, words: list[str]) -> int:
         say(expiration.report(leaves, authorities, command_line.now()))
     else:
         command_line.show(expiration.document(leaves, authorities, command_line.now()), options.output)
-    return 0
 
 
-def renew(flag_set: FlagSet, words: list[str]) -> int:
-    _flags(flag_set)
-    options = command_line.parse(flag_set, words, arguments=1)
+def renew(wanted: str, options: Options) -> None:
     from kubette.kubeadm.certificates import expiration, pki, renewal
 
     known = {managed.name: managed for managed in expiration.MANAGED}
-    if not options.args:
-        raise FlagError('missing subcommand; "kubeadm certs renew" is not meant to be run on its own')
-    wanted = options.args[0]
-    if wanted != "all" and wanted not in known:
-        raise FlagError(f'unknown command "{wanted}" for "kubeadm certs renew"')
     cluster = _cluster(options, "renew")
     chosen = expiration.managed(not cluster.etcd_external) if wanted == "all" else [known[wanted]]
     place = renewal.Place(_directory(options, cluster), Path(config.KUBERNETES_DIR))
     renewal.renew(place, chosen, command_line.now(), say, pki.validities(cluster)[1], cluster.key_algorithm)
     if wanted == "all":
         say(_RESTART)
-    return 0
+
+
+def _renew_commands() -> list[Command]:
+    from kubette.kubeadm.certificates import expiration
+
+    helps = {one.name: f"Sign the certificate in {one.file_name} again" for one in expiration.MANAGED}
+    helps["all"] = "Sign every certificate on this node again, except those of the CAs and the kubelet"
+    return [command(name, short, functools.partial(renew, name), _flags) for name, short in helps.items()]
 
 
 def _kubeconfig_user_flags(flag_set: FlagSet) -> None:
@@ -95,10 +94,7 @@ def _kubeconfig_user_flags(flag_set: FlagSet) -> None:
     )
 
 
-def kubeconfig_user(flag_set: FlagSet, words: list[str]) -> int:
-    _kubeconfig_user_flags(flag_set)
-    options = command_line.parse(flag_set, words)
-    command_line.required(options, "client-name")
+def kubeconfig_user(options: Options) -> None:
     if options.validity_period <= 0:
         period = format_duration(options.validity_period)
         raise ConfigError(f"the validity period of a client certificate must be positive, not {period}")
@@ -126,7 +122,6 @@ def kubeconfig_user(flag_set: FlagSet, words: list[str]) -> int:
             server, cluster.cluster_name, name, pki.pem(authority.certificate), pki.pem(certificate), pki.key_pem(key)
         )
     say(go_yaml.dump(document).rstrip())
-    return 0
 
 
 def _generate_csr_flags(flag_set: FlagSet) -> None:
@@ -139,9 +134,7 @@ def _generate_csr_flags(flag_set: FlagSet) -> None:
     )
 
 
-def generate_csr(flag_set: FlagSet, words: list[str]) -> int:
-    _generate_csr_flags(flag_set)
-    options = command_line.parse(flag_set, words)
+def generate_csr(options: Options) -> None:
     import dataclasses
     import socket
 
@@ -158,29 +151,43 @@ def generate_csr(flag_set: FlagSet, words: list[str]) -> int:
     name = get_in(init, "nodeRegistration", "name") or socket.gethostname().lower()
     address = get_in(init, "localAPIEndpoint", "advertiseAddress") or local_address.default()
     signing_requests.generate(Context(cluster, config.Local(name, address), say), Path(options.kubeconfig_dir))
-    return 0
 
 
-def certificate_key(flag_set: FlagSet, words: list[str]) -> int:
-    command_line.parse(flag_set, words)
+def certificate_key(options: Options) -> None:
     from kubette.kubeadm.certificates import shared_certs
 
     say(shared_certs.new_key())
-    return 0
 
 
-COMMANDS = {
-    "certs certificate-key": Command(certificate_key, None, "Print a random key for --certificate-key"),
-    "certs check-expiration": Command(
-        check_expiration, _check_expiration_flags, "Show how long each certificate on this node remains valid"
+CERTS = Command(
+    "certs",
+    "See when the control plane's certificates expire, and renew them",
+    commands=(
+        command("certificate-key", "Print a random key for --certificate-key", certificate_key),
+        command(
+            "check-expiration",
+            "Show how long each certificate on this node remains valid",
+            check_expiration,
+            _check_expiration_flags,
+        ),
+        command(
+            "generate-csr",
+            "Write keys and signing requests, for a CA whose key you keep elsewhere",
+            generate_csr,
+            _generate_csr_flags,
+        ),
+        command(
+            "renew",
+            "Sign this node's certificates again; restart the control plane's pods afterwards",
+            commands=_renew_commands,
+        ),
     ),
-    "certs generate-csr": Command(
-        generate_csr, _generate_csr_flags, "Write keys and signing requests, for a CA whose key you keep elsewhere"
-    ),
-    "certs renew": Command(
-        renew, _flags, "Sign this node's certificates again; restart the control plane's pods afterwards"
-    ),
-    "kubeconfig user": Command(
-        kubeconfig_user, _kubeconfig_user_flags, "Print a kubeconfig for a new user, who still needs a role binding"
-    ),
-}
+)
+_USER = command(
+    "user",
+    "Print a kubeconfig for a new user, who still needs a role binding",
+    kubeconfig_user,
+    _kubeconfig_user_flags,
+    required=("client-name",),
+)
+KUBECONFIG = Command("kubeconfig", "Make kubeconfigs for more users", commands=(_USER,))

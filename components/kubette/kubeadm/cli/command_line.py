@@ -2,20 +2,22 @@
 
 import asyncio
 import datetime
+import functools
 import json
 import os
 import sys
 from collections.abc import Callable, Coroutine, Sequence
 from dataclasses import replace
-from typing import NamedTuple, TypeVar
+from typing import TypeVar
 
 from kubette.api import releases
 from kubette.api.releases import Release
 from kubette.component_base import logs, version
-from kubette.component_base.cli.flags import Flag, FlagError, FlagSet, VersionRequested, parse_bool
+from kubette.component_base.cli.command_tree import Command
+from kubette.component_base.cli.flags import Flag, FlagSet, parse_bool
 from kubette.component_base.configuration import config_file
 from kubette.component_base.configuration.config_file import ConfigFileError
-from kubette.kubeadm.cli import kyaml, phase_flags
+from kubette.kubeadm.cli import kyaml
 from kubette.kubeadm.cli.options import Options
 from kubette.kubeadm.configuration import config, documents, feature_gates
 from kubette.kubeadm.configuration.config import ConfigError
@@ -33,12 +35,8 @@ CRI_SOCKET = (
 IGNORED = "Go on although these checks fail. Take their names from the [ERROR NAME] lines, or say 'all'."
 
 
-class Command(NamedTuple):
-    """A command's function, and its line in the help. Help and completion call only `declare`, as `run` does first."""
-
-    run: Callable[[FlagSet, list[str]], int]
-    declare: Callable[[FlagSet], None] | None
-    help: str
+# Most of kubeadm's commands take no arguments.
+command = functools.partial(Command, args_max=0)
 
 
 def say(line: str) -> None:
@@ -63,6 +61,7 @@ def now() -> datetime.datetime:
 def global_flags(flag_set: FlagSet) -> None:
     """Declare the flags that every command has."""
     flag_set.int("v", 0, "How much to log. 0 logs the essentials, and 4 or more helps with debugging.", shorthand="v")
+    flag_set.flags["v"].kind = "Level"
     flag_set.string(
         "rootfs",
         "",
@@ -78,38 +77,22 @@ def _klog_flags() -> list[Flag]:
     return [replace(vmodule, default="", is_hidden=True)]
 
 
-def parse(flag_set: FlagSet, words: list[str], arguments: int = 0) -> Options:
-    """Parse a command line. Raises FlagError for an unknown flag, or for more than `arguments` arguments."""
-    global_flags(flag_set)
-    try:
-        options = flag_set.parse_as(Options, words)
-    except VersionRequested:
-        raise FlagError("unknown flag: --version") from None
+def apply_global_flags(options: Options) -> None:
+    """Set up the log and the root directory, and report deprecated flags."""
     logs.set_verbosity(options.v)
     for warning in options.warnings:
         print(warning, file=sys.stderr)
     for notice in options.notices:
         log.warning(notice.message, setting=notice.setting, reason=notice.reason)
-    if len(options.args) > arguments > 0:
-        raise FlagError(f"accepts at most {arguments} arg(s), received {len(options.args)}")
-    if len(options.args) > arguments:
-        raise FlagError(f'unknown command "{options.args[arguments]}" for "{flag_set.program}"')
     if options.rootfs:
         from kubette.kubeadm.host import rootfs
 
         rootfs.enter(options.rootfs)
-    return options
 
 
-def only_of_phase(flag_set: FlagSet, workflow: str, phase: Sequence[str]) -> None:
-    """Remove the flags that a phase does not take when it runs alone."""
-    if phase:
-        flag_set.keep(phase_flags.of(workflow, phase))
-
-
-def default_socket(flag_set: FlagSet) -> str:
+def default_socket(options: Options) -> str:
     """Return the socket of this machine's runtime. A phase that needs none does not look. Raises ConfigError."""
-    return container_runtime.detect_socket() if "cri-socket" in flag_set.flags else config.CRI_SOCKET
+    return container_runtime.detect_socket() if "cri-socket" in options.offered else config.CRI_SOCKET
 
 
 def ignored_checks(flags: Sequence[str], configured: Sequence[str] | None) -> frozenset[str]:
@@ -121,13 +104,6 @@ def ignored_checks(flags: Sequence[str], configured: Sequence[str] | None) -> fr
             f"ignore-preflight-errors: Invalid value: \"{shown}\": don't specify individual checks if 'all' is used"
         )
     return found
-
-
-def required(options: Options, *names: str) -> None:
-    missing = [name for name in names if name not in options.changed]
-    if missing:
-        quoted = ", ".join(f'"{name}"' for name in missing)
-        raise FlagError(f"required flag(s) {quoted} not set")
 
 
 def admin_flags(flag_set: FlagSet) -> None:
@@ -146,6 +122,10 @@ def dry_run_flag(flag_set: FlagSet) -> None:
     flag_set.bool(
         "dry-run", False, "Rehearse the command: report each step, and leave the node and the cluster as they are."
     )
+
+
+def skip_phases_flag(flag_set: FlagSet) -> None:
+    flag_set.strings("skip-phases", (), "Leave out these steps, by their names in the list above.")
 
 
 def feature_gates_flag(flag_set: FlagSet) -> None:

@@ -9,9 +9,10 @@ from typing import Any
 
 from kubette.api import changes
 from kubette.component_base import logs, version
+from kubette.component_base.cli.command_tree import Command
 from kubette.component_base.cli.flags import FlagSet
 from kubette.kubeadm.cli import command_line
-from kubette.kubeadm.cli.command_line import Command, say
+from kubette.kubeadm.cli.command_line import command, say
 from kubette.kubeadm.cli.options import Options
 from kubette.kubeadm.configuration import config, documents, recommendations, schemas, validation
 from kubette.kubeadm.configuration.config import Cluster, ConfigError
@@ -35,12 +36,10 @@ def _images_flags(flag_set: FlagSet) -> None:
         "The registry in the names of the control plane's images. Change it to use a mirror.",
     )
     command_line.feature_gates_flag(flag_set)
-    command_line.admin_flags(flag_set)
 
 
-def _images(flag_set: FlagSet, words: list[str]) -> tuple[list[str], str, Options]:
-    """Parse the command line, and return the required images, the CRI socket if one is given, and the options."""
-    options = command_line.parse(flag_set, words)
+def _images(options: Options) -> tuple[list[str], str]:
+    """Return the required images, and the CRI socket if one is given."""
     if options.config:
         try:
             loaded = load(options.config)
@@ -57,7 +56,7 @@ def _images(flag_set: FlagSet, words: list[str]) -> tuple[list[str], str, Option
         )
         cluster = _read_by_own_release(cluster).settled()
         socket = getattr(options, "cri_socket", "")
-    return cluster.required_images(), socket, options
+    return cluster.required_images(), socket
 
 
 def _read_by_own_release(cluster: Cluster) -> Cluster:
@@ -135,11 +134,9 @@ def _images_list_flags(flag_set: FlagSet) -> None:
     command_line.output_flag(flag_set)
 
 
-def images_list(flag_set: FlagSet, words: list[str]) -> int:
-    _images_list_flags(flag_set)
-    wanted, _, options = _images(flag_set, words)
+def images_list(options: Options) -> None:
+    wanted, _ = _images(options)
     command_line.print_as(options, "\n".join(wanted), lambda: command_line.output("Images", images=wanted))
-    return 0
 
 
 def _images_pull_flags(flag_set: FlagSet) -> None:
@@ -147,9 +144,8 @@ def _images_pull_flags(flag_set: FlagSet) -> None:
     flag_set.string("cri-socket", "", command_line.CRI_SOCKET)
 
 
-def images_pull(flag_set: FlagSet, words: list[str]) -> int:
-    _images_pull_flags(flag_set)
-    wanted, socket, _ = _images(flag_set, words)
+def images_pull(options: Options) -> None:
+    wanted, socket = _images(options)
 
     async def pull() -> None:
         endpoint = socket or container_runtime.detect_socket()
@@ -164,24 +160,19 @@ def images_pull(flag_set: FlagSet, words: list[str]) -> int:
             say(f"[config/images] Pulled {image}")
 
     command_line.run(pull())
-    return 0
 
 
 def _print_init_defaults_flags(flag_set: FlagSet) -> None:
-    command_line.admin_flags(flag_set)
     flag_set.strings(
         "component-configs", (), "Also print these kinds: KubeletConfiguration, KubeProxyConfiguration or both."
     )
 
 
-def print_init_defaults(flag_set: FlagSet, words: list[str]) -> int:
-    _print_init_defaults_flags(flag_set)
-    options = command_line.parse(flag_set, words)
+def print_init_defaults(options: Options) -> None:
     found = documents.init_defaults(version.git_version())
     for kind in options.component_configs:
         found.append(_component_default(kind))
     say(documents.dump(found, _version()).rstrip())
-    return 0
 
 
 def _component_default(kind: str) -> dict[str, object]:
@@ -200,25 +191,16 @@ def _component_default(kind: str) -> dict[str, object]:
     )
 
 
-def print_join_defaults(flag_set: FlagSet, words: list[str]) -> int:
-    command_line.admin_flags(flag_set)
-    command_line.parse(flag_set, words)
+def print_join_defaults(options: Options) -> None:
     say(documents.dump(documents.join_defaults(socket.gethostname().lower()), _version()).rstrip())
-    return 0
 
 
-def print_reset_defaults(flag_set: FlagSet, words: list[str]) -> int:
-    command_line.admin_flags(flag_set)
-    command_line.parse(flag_set, words)
+def print_reset_defaults(options: Options) -> None:
     say(documents.dump(documents.reset_defaults()).rstrip())
-    return 0
 
 
-def print_upgrade_defaults(flag_set: FlagSet, words: list[str]) -> int:
-    command_line.admin_flags(flag_set)
-    command_line.parse(flag_set, words)
+def print_upgrade_defaults(options: Options) -> None:
     say(documents.dump(documents.upgrade_defaults(command_line.own_release().minor)).rstrip())
-    return 0
 
 
 def _complete(path: str, flag: str, allow_experimental: bool, allow_deprecated: bool = False) -> list[dict[str, Any]]:
@@ -243,73 +225,71 @@ def _complete(path: str, flag: str, allow_experimental: bool, allow_deprecated: 
 
 
 def _validate_flags(flag_set: FlagSet) -> None:
-    command_line.admin_flags(flag_set)
     flag_set.bool("allow-experimental-api", False, "Accept an apiVersion that this release still calls experimental.")
     if command_line.own_release().minor >= _VALIDATE_WARNS_SINCE_MINOR:
         flag_set.bool("allow-deprecated-api", False, "Do not warn of an apiVersion that a later release will refuse.")
     flag_set.string("config", "", "The YAML file to check.")
 
 
-def validate(flag_set: FlagSet, words: list[str]) -> int:
-    _validate_flags(flag_set)
-    options = command_line.parse(flag_set, words)
+def validate(options: Options) -> None:
     is_quiet = command_line.own_release().minor < _VALIDATE_WARNS_SINCE_MINOR or options.allow_deprecated_api
     for part in _complete(options.config, "config", options.allow_experimental_api, is_quiet):
         joining_key = get_in(part, "controlPlane", "certificateKey", default="")
         config.refuse(validation.certificate_key("controlPlane.certificateKey", joining_key))
         config.refuse(validation.certificate_key("certificateKey", part.get("certificateKey") or ""))
     say("ok")
-    return 0
 
 
 def _migrate_flags(flag_set: FlagSet) -> None:
-    command_line.admin_flags(flag_set)
     flag_set.bool("allow-experimental-api", False, "Accept an apiVersion that this release still calls experimental.")
     flag_set.string("old-config", "", "The file to convert.")
     flag_set.string("new-config", "", "Write the result to this file, and do not print it.")
 
 
-def migrate(flag_set: FlagSet, words: list[str]) -> int:
-    _migrate_flags(flag_set)
-    options = command_line.parse(flag_set, words)
+def migrate(options: Options) -> None:
     allowed = options.allow_experimental_api
     text = documents.dump(_complete(options.old_config, "old-config", allowed), _version(allowed))
     if options.new_config:
         files.write_atomic(Path(options.new_config), text)
     else:
         say(text.rstrip())
-    return 0
 
 
-COMMANDS = {
-    "config images list": Command(
-        images_list, _images_list_flags, "Name the images that a control plane of this release runs"
-    ),
-    "config images pull": Command(
+_IMAGES = (
+    command("list", "Name the images that a control plane of this release runs", images_list, _images_list_flags),
+    command(
+        "pull",
+        "Download the control plane's images now, so that init or an upgrade need not wait",
         images_pull,
         _images_pull_flags,
-        "Download the control plane's images now, so that init or an upgrade need not wait",
     ),
-    "config migrate": Command(
-        migrate, _migrate_flags, "Convert a configuration file to the newest apiVersion that this kubeadm knows"
-    ),
-    "config print init-defaults": Command(
+)
+_PRINT = (
+    command(
+        "init-defaults",
+        "Print an InitConfiguration and a ClusterConfiguration to edit for 'init --config'",
         print_init_defaults,
         _print_init_defaults_flags,
-        "Print an InitConfiguration and a ClusterConfiguration to edit for 'init --config'",
     ),
-    "config print join-defaults": Command(
-        print_join_defaults, command_line.admin_flags, "Print a JoinConfiguration to edit for 'join --config'"
+    command("join-defaults", "Print a JoinConfiguration to edit for 'join --config'", print_join_defaults),
+    command("reset-defaults", "Print a ResetConfiguration to edit for 'reset --config'", print_reset_defaults),
+    command(
+        "upgrade-defaults", "Print an UpgradeConfiguration to edit for 'upgrade apply --config'", print_upgrade_defaults
     ),
-    "config print reset-defaults": Command(
-        print_reset_defaults, command_line.admin_flags, "Print a ResetConfiguration to edit for 'reset --config'"
+)
+CONFIG = Command(
+    "config",
+    "Print, check and convert kubeadm's configuration files",
+    inherited=command_line.admin_flags,
+    commands=(
+        Command("images", "List or download the images that a control plane needs", commands=_IMAGES),
+        command(
+            "migrate",
+            "Convert a configuration file to the newest apiVersion that this kubeadm knows",
+            migrate,
+            _migrate_flags,
+        ),
+        Command("print", "Print a configuration with its defaults, as a start for your own file", commands=_PRINT),
+        command("validate", "Find the mistakes in a configuration file before you use it", validate, _validate_flags),
     ),
-    "config print upgrade-defaults": Command(
-        print_upgrade_defaults,
-        command_line.admin_flags,
-        "Print an UpgradeConfiguration to edit for 'upgrade apply --config'",
-    ),
-    "config validate": Command(
-        validate, _validate_flags, "Find the mistakes in a configuration file before you use it"
-    ),
-}
+)

@@ -8,10 +8,11 @@ from typing import TYPE_CHECKING, Any
 
 from kubette.component_base import logs, version
 from kubette.component_base.cli.flags import FlagSet
-from kubette.kubeadm.cli import command_line, phase_flags
+from kubette.kubeadm.cli import command_line
 from kubette.kubeadm.cli import config as config_commands
-from kubette.kubeadm.cli.command_line import Command, say
+from kubette.kubeadm.cli.command_line import command, say
 from kubette.kubeadm.cli.options import Options
+from kubette.kubeadm.cli.phase_commands import Workflow, with_phases
 from kubette.kubeadm.configuration import config, joining, patches, timeouts, validation
 from kubette.kubeadm.configuration.config import Cluster, Local
 from kubette.kubeadm.configuration.parts import APIEndpoint
@@ -46,7 +47,7 @@ _EXTRA_ARGS_FLAGS = {
 
 
 def _local_flags(flag_set: FlagSet) -> None:
-    joins = " join" in flag_set.program
+    joins = flag_set.program.startswith("kubeadm join")
     only_control_plane = " It counts only with --control-plane." if joins else ""
     command_line.config_flag(flag_set)
     flag_set.string("node-name", "", "What this machine's Node is called, if not by its hostname.")
@@ -74,11 +75,10 @@ def _local_flags(flag_set: FlagSet) -> None:
         else "Your own key for --upload-certs, in place of a random one."
     )
     flag_set.string("certificate-key", "", f"{purpose} It has 64 hexadecimal digits.")
-    if not flag_set.program.endswith("phase"):
-        flag_set.strings("skip-phases", (), "Leave out these steps, by their names in the list above.")
+    command_line.skip_phases_flag(flag_set)
 
 
-def _local(flag_set: FlagSet, options: Options, document: dict[str, Any], endpoint: APIEndpoint, address: str) -> Local:
+def _local(options: Options, document: dict[str, Any], endpoint: APIEndpoint, address: str) -> Local:
     """Return this machine's settings, from the flags or from nodeRegistration and localAPIEndpoint."""
     registration = document.get("nodeRegistration") or {}
     name = options.node_name or registration.get("name") or socket.gethostname().lower()
@@ -87,7 +87,7 @@ def _local(flag_set: FlagSet, options: Options, document: dict[str, Any], endpoi
         name,
         address,
         endpoint.get("bindPort") or options.apiserver_bind_port or config.API_PORT,
-        _socket(options.cri_socket or registration.get("criSocket") or command_line.default_socket(flag_set)),
+        _socket(options.cri_socket or registration.get("criSocket") or command_line.default_socket(options)),
         command_line.ignored_checks(options.ignore_preflight_errors, registration.get("ignorePreflightErrors")),
         None if taints is None else tuple(taints),
         config.arguments(registration.get("kubeletExtraArgs")),
@@ -115,36 +115,31 @@ def _socket(text: str) -> str:
     return f"unix://{text}"
 
 
-def init(flag_set: FlagSet, words: list[str]) -> int:
-    _init_flags(flag_set)
-    context, options = _init_context(flag_set, words)
+def init(options: Options) -> None:
+    context = _init_context(options)
     from kubette.kubeadm.phases import init as phases
     from kubette.kubeadm.phases import workflow
 
     say(f"[init] Using Kubernetes version: {context.cluster.kubernetes_version}")
-    command_line.run(workflow.run(phases.PHASES, context, _with_current_names(options.skip_phases)))
-    return 0
+    command_line.run(workflow.run(phases.PHASES, context, with_current_names(options.skip_phases)))
 
 
-def _with_current_names(words: Sequence[str]) -> list[str]:
+def with_current_names(words: Sequence[str]) -> list[str]:
     """Replace the name that a part of the phase kubelet-finalize had until v1.31."""
     if version.major_minor()[1] > 31:
         return list(words)
     return [re.sub(r"(^|/)experimental-cert-rotation$", r"\1enable-client-cert-rotation", word) for word in words]
 
 
-def init_phase(flag_set: FlagSet, words: list[str]) -> int:
+def init_phase(phase: Sequence[str], options: Options) -> None:
     from kubette.kubeadm.phases import init as phases
     from kubette.kubeadm.phases import upload, workflow
 
-    phase, rest = workflow.split(phases.PHASES, _with_current_names(words))
-    _init_phase_flags(flag_set)
-    context, options = _init_context(flag_set, rest, phase)
+    context = _init_context(options)
     if options.print_manifest:
         say(upload.manifest(context, phase[-1]))
     else:
         command_line.run(workflow.run_one(phases.PHASES, phase, context))
-    return 0
 
 
 def _init_flags(flag_set: FlagSet) -> None:
@@ -234,9 +229,7 @@ def _init_phase_flags(flag_set: FlagSet) -> None:
     flag_set.bool("print-manifest", False, "Only show the addon's YAML, so that you can edit and apply it yourself.")
 
 
-def _init_context(flag_set: FlagSet, words: list[str], phase: Sequence[str] = ()) -> "tuple[Context, Options]":
-    command_line.only_of_phase(flag_set, "init", phase)
-    options = command_line.parse(flag_set, words)
+def _init_context(options: Options) -> "Context":
     from kubette.kubeadm.configuration import cluster_config
     from kubette.kubeadm.phases import external_ca
     from kubette.kubeadm.phases.context import Context
@@ -264,13 +257,13 @@ def _init_context(flag_set: FlagSet, words: list[str], phase: Sequence[str] = ()
     for token in (options.token, *(wish.get("token", "") for wish in tokens)):
         if token:
             config.parse_token(token)
-    options.skip_phases = getattr(options, "skip_phases", []) or document.get("skipPhases") or []
+    options.skip_phases = options.skip_phases or document.get("skipPhases") or []
     endpoint = document.get("localAPIEndpoint") or APIEndpoint()
     address = local_address.chosen(options.apiserver_advertise_address or endpoint.get("advertiseAddress") or "")
     local_address.check(address)
     context = Context(
         cluster,
-        _local(flag_set, options, document, endpoint, address),
+        _local(options, document, endpoint, address),
         say,
         token=options.token,
         token_ttl_s=options.token_ttl,
@@ -288,7 +281,7 @@ def _init_context(flag_set: FlagSet, words: list[str], phase: Sequence[str] = ()
         context.kubeconfig_dir = Path(options.kubeconfig_dir)
     external_ca.check(context, SYSTEM_CLOCK.wall())
     _equip(context, options, document, "init")
-    return context, options
+    return context
 
 
 def _equip(context: "Context", options: Options, document: dict[str, Any], command: str) -> None:
@@ -303,25 +296,21 @@ def _equip(context: "Context", options: Options, document: dict[str, Any], comma
         context.dry_run_directory = dry_run.new_directory(command)
 
 
-def join(flag_set: FlagSet, words: list[str]) -> int:
+def join(options: Options) -> None:
     from kubette.kubeadm.phases import join as phases
     from kubette.kubeadm.phases import workflow
 
-    context, options = _join_context(flag_set, words)
+    context = _join_context(options)
     command_line.run(workflow.run(phases.PHASES, context, options.skip_phases))
     say("[join] Finished dry-running successfully!" if context.dry_run else phases.epilogue(context))
-    return 0
 
 
-def join_phase(flag_set: FlagSet, words: list[str]) -> int:
+def join_phase(phase: Sequence[str], options: Options) -> None:
     from kubette.kubeadm.phases import join as phases
     from kubette.kubeadm.phases import workflow
 
-    # The phase's name comes before the endpoint and the flags.
-    phase, rest = workflow.split(phases.PHASES, words)
-    context, _ = _join_context(flag_set, rest, phase)
+    context = _join_context(options)
     command_line.run(workflow.run_one(phases.PHASES, phase, context))
-    return 0
 
 
 def _join_flags(flag_set: FlagSet) -> None:
@@ -362,15 +351,12 @@ def _join_flags(flag_set: FlagSet) -> None:
     )
 
 
-def _join_context(flag_set: FlagSet, words: list[str], phase: Sequence[str] = ()) -> "tuple[Context, Options]":
-    _join_flags(flag_set)
-    command_line.only_of_phase(flag_set, "join", phase)
-    options = command_line.parse(flag_set, words, arguments=1)
+def _join_context(options: Options) -> "Context":
     from kubette.kubeadm.phases import join as phases
     from kubette.kubeadm.phases.context import Context
 
     loaded = config_commands.load_beside(options, _BESIDE_CONFIG, "JoinConfiguration")
-    if phase and "discovery-file" not in phase_flags.of("join", phase):
+    if "discovery-file" not in options.offered:
         # As upstream, a phase that takes no flags for discovery uses the credentials of an earlier phase.
         options.discovery_file = f"{config.KUBERNETES_DIR}/admin.conf"
         options.args = []
@@ -384,10 +370,10 @@ def _join_context(flag_set: FlagSet, words: list[str], phase: Sequence[str] = ()
     address = local_address.chosen(address or "")
     if control_plane is not None:
         local_address.check(address)
-    options.skip_phases = getattr(options, "skip_phases", []) or document.get("skipPhases") or []
+    options.skip_phases = options.skip_phases or document.get("skipPhases") or []
     context = Context(
         Cluster(kubernetes_version=version.git_version()),
-        _local(flag_set, options, document, endpoint, address),
+        _local(options, document, endpoint, address),
         say,
         token=bootstrap_token,
         certificate_key=(control_plane or {}).get("certificateKey") or "",
@@ -397,7 +383,7 @@ def _join_context(flag_set: FlagSet, words: list[str], phase: Sequence[str] = ()
     if document.get("caCertPath"):
         context.ca_certificate = Path(document["caCertPath"])
     _equip(context, options, document, "join")
-    return context, options
+    return context
 
 
 def _join_document(options: Options) -> dict[str, Any]:
@@ -428,11 +414,17 @@ def _join_document(options: Options) -> dict[str, Any]:
     return document
 
 
-COMMANDS = {
-    "init": Command(init, _init_flags, "Start a new cluster, with this machine as its first control plane node"),
-    "init phase": Command(
-        init_phase, _init_phase_flags, "Run one step of init alone, for example to replace a lost file"
+INIT = with_phases(
+    command("init", "Start a new cluster, with this machine as its first control plane node", init, _init_flags),
+    Workflow("init", "Run one step of init alone, for example to replace a lost file", init_phase, _init_phase_flags),
+)
+JOIN = with_phases(
+    command(
+        "join [api-server-endpoint]",
+        "Add this machine to a cluster, as a worker or as another control plane node",
+        join,
+        _join_flags,
+        args_max=1,
     ),
-    "join": Command(join, _join_flags, "Add this machine to a cluster, as a worker or as another control plane node"),
-    "join phase": Command(join_phase, _join_flags, "Run one step of join alone"),
-}
+    Workflow("join", "Run one step of join alone", join_phase, _join_flags),
+)

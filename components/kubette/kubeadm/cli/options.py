@@ -76,6 +76,8 @@ class Options(flags.Options):
     validity_period: float
     yes: bool
 
+    offered: set[str]  # the names of the flags that the command takes
+
     # These are not flags: `kubeadm upgrade` takes them from its configuration file.
     image_pull_policy: str
     image_pull_serial: bool

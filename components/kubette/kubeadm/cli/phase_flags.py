@@ -97,6 +97,6 @@ _OF = {
 
 
 def of(workflow: str, phase: Sequence[str]) -> list[str]:
-    """Return the flags of a phase such as `["certs", "apiserver"]`. An unknown phase has none."""
+    """Return the flags of a phase such as `["certs", "apiserver"]`."""
     rows = _OF[workflow]
-    return rows.get(" ".join(phase), rows.get(phase[0] if phase else "", "")).split()
+    return rows.get(" ".join(phase), rows.get(phase[0], "")).split()

@@ -1,13 +1,5 @@
 """Pure: the help of the parts of each phase, as `kubeadm init phase … --help` shows it."""
 
-USES = {
-    "init": "init",
-    "join": "join [api-server-endpoint]",
-    "reset": "reset",
-    "upgrade apply": "apply [version]",
-    "upgrade node": "node",
-}
-
 _ALL = {
     "certs": "Create every CA, certificate and key that is missing",
     "kubeconfig": "Write the kubeconfigs of the administrators and of all components",

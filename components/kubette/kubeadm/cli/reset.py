@@ -9,8 +9,9 @@ from kubette.component_base.cli.flags import FlagSet
 from kubette.kubeadm import release_words
 from kubette.kubeadm.cli import command_line
 from kubette.kubeadm.cli import config as config_commands
-from kubette.kubeadm.cli.command_line import Command, say
+from kubette.kubeadm.cli.command_line import command, say
 from kubette.kubeadm.cli.options import Options
+from kubette.kubeadm.cli.phase_commands import Workflow, with_phases
 from kubette.kubeadm.configuration import config
 from kubette.kubeadm.configuration.config import Cluster
 
@@ -22,24 +23,20 @@ _BESIDE_CONFIG = {"config", "dry-run", "force", "ignore-preflight-errors", "kube
 log = logs.logger(__name__)
 
 
-def reset(flag_set: FlagSet, words: list[str]) -> int:
+def reset(options: Options) -> None:
     from kubette.kubeadm.phases import reset as phases
     from kubette.kubeadm.phases import workflow
 
-    run, options = _options(flag_set, words)
+    run = _run(options)
     command_line.run(workflow.run(phases.PHASES, run, options.skip_phases))
     say(release_words.by_hand(version.major_minor()[1]))
-    return 0
 
 
-def reset_phase(flag_set: FlagSet, words: list[str]) -> int:
+def reset_phase(phase: Sequence[str], options: Options) -> None:
     from kubette.kubeadm.phases import reset as phases
     from kubette.kubeadm.phases import workflow
 
-    phase, rest = workflow.split(phases.PHASES, words)
-    run, _ = _options(flag_set, rest, phase)
-    command_line.run(workflow.run_one(phases.PHASES, phase, run))
-    return 0
+    command_line.run(workflow.run_one(phases.PHASES, phase, _run(options)))
 
 
 def _flags(flag_set: FlagSet) -> None:
@@ -53,37 +50,32 @@ def _flags(flag_set: FlagSet) -> None:
     command_line.dry_run_flag(flag_set)
     flag_set.bool("force", False, "Do not ask whether you are sure. Scripts need this.", shorthand="f")
     flag_set.strings("ignore-preflight-errors", (), command_line.IGNORED)
-    if not flag_set.program.endswith("phase"):
-        flag_set.strings("skip-phases", (), "Leave out these steps, by their names in the list above.")
+    command_line.skip_phases_flag(flag_set)
 
 
-def _options(flag_set: FlagSet, words: list[str], phase: Sequence[str] = ()) -> "tuple[Reset, Options]":
-    _flags(flag_set)
-    command_line.only_of_phase(flag_set, "reset", phase)
-    options = command_line.parse(flag_set, words)
+def _run(options: Options) -> "Reset":
     from kubette.kubeadm.phases.reset import Reset
 
     loaded = config_commands.load_beside(options, _BESIDE_CONFIG, "ResetConfiguration")
     document: dict[str, Any] = loaded.by_kind["ResetConfiguration"] if loaded else {}
     ignored = command_line.ignored_checks(options.ignore_preflight_errors, document.get("ignorePreflightErrors"))
-    options.skip_phases = getattr(options, "skip_phases", []) or document.get("skipPhases") or []
+    options.skip_phases = options.skip_phases or document.get("skipPhases") or []
     dry_run = options.dry_run or bool(document.get("dryRun"))
     cluster = _cluster(Path(options.kubeconfig))
     # Upstream fills in the default before it looks at the cluster's certificatesDir, so it never empties that one.
     directory = document.get("certificatesDir") or options.cert_dir
-    run = Reset(
+    return Reset(
         say,
         (lambda: None) if options.force or document.get("force") or dry_run else _confirm,
         dry_run,
         directory,
-        options.cri_socket or document.get("criSocket") or command_line.default_socket(flag_set),
+        options.cri_socket or document.get("criSocket") or command_line.default_socket(options),
         options.cleanup_tmp_dir or bool(document.get("cleanupTmpDir")),
         ignored,
         Path(options.kubeconfig),
         tuple(document.get("unmountFlags") or ()),
         cluster,
     )
-    return run, options
 
 
 def _cluster(kubeconfig: Path) -> Cluster | None:
@@ -109,7 +101,7 @@ def _confirm() -> None:
     command_line.confirm("reset")
 
 
-COMMANDS = {
-    "reset": Command(reset, _flags, "Undo init or join on this machine, and delete its certificates and etcd data"),
-    "reset phase": Command(reset_phase, _flags, "Run one step of reset alone"),
-}
+RESET = with_phases(
+    command("reset", "Undo init or join on this machine, and delete its certificates and etcd data", reset, _flags),
+    Workflow("reset", "Run one step of reset alone", reset_phase, _flags),
+)

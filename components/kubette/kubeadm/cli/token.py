@@ -7,12 +7,13 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from kubette.apimachinery.status import ApiError
+from kubette.component_base.cli.command_tree import Command
 from kubette.component_base.cli.flags import FlagSet
 from kubette.kubeadm import tables
 from kubette.kubeadm.bootstrap import rbac, tokens
 from kubette.kubeadm.cli import command_line
 from kubette.kubeadm.cli import config as config_commands
-from kubette.kubeadm.cli.command_line import Command, say
+from kubette.kubeadm.cli.command_line import command, say
 from kubette.kubeadm.cli.options import Options
 from kubette.kubeadm.configuration import config
 from kubette.kubeadm.configuration.config import ConfigError
@@ -41,7 +42,6 @@ def _kubeconfig(options: Options) -> Path:
 
 
 def _create_flags(flag_set: FlagSet) -> None:
-    _flags(flag_set)
     flag_set.duration("ttl", config.DEFAULT_TOKEN_TTL_S, "How long nodes can join with the token. 0 sets no limit.")
     flag_set.strings(
         "groups",
@@ -69,9 +69,7 @@ def _create_flags(flag_set: FlagSet) -> None:
     )
 
 
-def create(flag_set: FlagSet, words: list[str]) -> int:
-    _create_flags(flag_set)
-    options = command_line.parse(flag_set, words, arguments=1)
+def create(options: Options) -> None:
     if options.certificate_key and not options.print_join_command:
         raise ConfigError("cannot use --certificate-key without --print-join-command")
     from kubette.kubeadm import cluster_api
@@ -92,7 +90,6 @@ def create(flag_set: FlagSet, words: list[str]) -> int:
             )
 
     command_line.run(run())
-    return 0
 
 
 def _wishes(options: Options) -> list[BootstrapToken]:
@@ -118,14 +115,7 @@ def _wishes(options: Options) -> list[BootstrapToken]:
     return [{"token": token, "description": options.description, "groups": options.groups, "usages": options.usages}]
 
 
-def _list_flags(flag_set: FlagSet) -> None:
-    _flags(flag_set)
-    command_line.output_flag(flag_set)
-
-
-def list_all(flag_set: FlagSet, words: list[str]) -> int:
-    _list_flags(flag_set)
-    options = command_line.parse(flag_set, words)
+def list_all(options: Options) -> None:
     command_line.check_output(options)
     from kubette.kubeadm import cluster_api
 
@@ -140,7 +130,6 @@ def list_all(flag_set: FlagSet, words: list[str]) -> int:
             print(("---\n" if options.output == "yaml" else "").join(shown), end="", flush=True)
 
     command_line.run(run())
-    return 0
 
 
 def table(found: Sequence[tokens.Token], now: datetime.datetime) -> str:
@@ -157,9 +146,7 @@ def table(found: Sequence[tokens.Token], now: datetime.datetime) -> str:
     return "".join(f"{tables.render(lines)}\n" for lines in (first, *later) if lines)
 
 
-def delete(flag_set: FlagSet, words: list[str]) -> int:
-    _flags(flag_set)
-    options = command_line.parse(flag_set, words, arguments=len(words))
+def delete(options: Options) -> None:
     if not options.args:
         raise ConfigError(f"missing argument; 'token delete' is missing token of form {_FORMS}")
     if not all(re.fullmatch(r"[a-z0-9]{6}(\.[a-z0-9]{16})?", each) for each in options.args):
@@ -179,23 +166,28 @@ def delete(flag_set: FlagSet, words: list[str]) -> int:
                 say(f'bootstrap token "{token_id}" deleted')
 
     command_line.run(run())
-    return 0
 
 
-def generate(flag_set: FlagSet, words: list[str]) -> int:
-    _flags(flag_set)
-    command_line.parse(flag_set, words)
+def generate(options: Options) -> None:
     say(tokens.new())
-    return 0
 
 
-COMMANDS = {
-    "token create": Command(
-        create, _create_flags, "Make a token with which a node can join, for example when the first has expired"
+TOKEN = Command(
+    "token",
+    "Manage the tokens with which new nodes join",
+    inherited=_flags,
+    commands=(
+        command(
+            "create [token]",
+            "Make a token with which a node can join, for example when the first has expired",
+            create,
+            _create_flags,
+            args_max=1,
+        ),
+        command(
+            "delete [token-value] ...", "Withdraw tokens; the nodes that joined with them stay", delete, args_max=None
+        ),
+        command("generate", "Print a random token for a later --token, without contacting a cluster", generate),
+        command("list", "Show the cluster's tokens and when they expire", list_all, command_line.output_flag),
     ),
-    "token delete": Command(delete, _flags, "Withdraw tokens; the nodes that joined with them stay"),
-    "token generate": Command(
-        generate, _flags, "Print a random token for a later --token, without contacting a cluster"
-    ),
-    "token list": Command(list_all, _list_flags, "Show the cluster's tokens and when they expire"),
-}
+)

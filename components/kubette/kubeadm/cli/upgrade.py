@@ -11,11 +11,13 @@ from typing import TYPE_CHECKING
 from kubette.api import releases
 from kubette.api.releases import Release
 from kubette.component_base import logs, version
+from kubette.component_base.cli.command_tree import Command
 from kubette.component_base.cli.flags import FlagError, FlagSet
 from kubette.kubeadm import release_words
 from kubette.kubeadm.cli import command_line
-from kubette.kubeadm.cli.command_line import Command, say
+from kubette.kubeadm.cli.command_line import command, say
 from kubette.kubeadm.cli.options import Options
+from kubette.kubeadm.cli.phase_commands import Workflow, with_phases
 from kubette.kubeadm.configuration.config import Cluster, ConfigError
 from kubette.kubeadm.upgrade import upgrade_policy, upgrade_report
 from kubette.kubeadm.upgrade.upgrade_policy import Allowed
@@ -64,8 +66,7 @@ def _work_flags(flag_set: FlagSet) -> None:
     flag_set.bool(
         "etcd-upgrade", True, "Include the etcd that kubeadm runs on this node. Turn it off to keep etcd's release."
     )
-    if not flag_set.program.endswith("phase"):
-        flag_set.strings("skip-phases", (), "Leave out these steps, by their names in the list above.")
+    command_line.skip_phases_flag(flag_set)
 
 
 # The flags that may be combined with --config, and the configuration fields that correspond to flags.
@@ -140,13 +141,10 @@ def _plan_flags(flag_set: FlagSet) -> None:
     command_line.output_flag(flag_set)
 
 
-def plan(flag_set: FlagSet, words: list[str]) -> int:
-    _plan_flags(flag_set)
-    options = command_line.parse(flag_set, words, arguments=1)
+def plan(options: Options) -> None:
     command_line.check_output(options)
     _configure(options, "plan")
     command_line.run(_plan(_version(options.args[0]) if options.args else None, options))
-    return 0
 
 
 async def _plan(wanted: Release | None, options: Options) -> None:
@@ -193,25 +191,22 @@ async def _plan(wanted: Release | None, options: Options) -> None:
         )
 
 
-def apply(flag_set: FlagSet, words: list[str]) -> int:
+def apply(options: Options) -> None:
     from kubette.kubeadm.phases import upgrade, workflow
 
-    options = _apply_options(flag_set, words)
+    _configure(options, "apply")
     _apply(options, lambda run: workflow.run(upgrade.APPLY, run, options.skip_phases))
     if options.dry_run:
         say("[upgrade/successful] Finished dryrunning successfully!")
     else:
         say(release_words.success(version.major_minor()[1], str(_version(options.args[0]))))
-    return 0
 
 
-def apply_phase(flag_set: FlagSet, words: list[str]) -> int:
+def apply_phase(phase: Sequence[str], options: Options) -> None:
     from kubette.kubeadm.phases import upgrade, workflow
 
-    phase, rest = workflow.split(upgrade.APPLY, words)
-    options = _apply_options(flag_set, rest, phase)
+    _configure(options, "apply")
     _apply(options, lambda run: workflow.run_one(upgrade.APPLY, phase, run))
-    return 0
 
 
 def _apply_flags(flag_set: FlagSet) -> None:
@@ -226,14 +221,6 @@ def _apply_flags(flag_set: FlagSet) -> None:
         "Go on despite the version errors that can be bypassed, and do not ask first.",
         shorthand="f",
     )
-
-
-def _apply_options(flag_set: FlagSet, words: list[str], phase: Sequence[str] = ()) -> Options:
-    _apply_flags(flag_set)
-    command_line.only_of_phase(flag_set, "upgrade apply", phase)
-    options = command_line.parse(flag_set, words, arguments=1)
-    _configure(options, "apply")
-    return options
 
 
 def _apply(options: Options, work: "Callable[[Upgrade], Awaitable[None]]") -> None:
@@ -317,28 +304,23 @@ def _fatal(part: str) -> str:
     return f"[{part if release_words.of(version.major_minor()[1]).phased else 'upgrade/config'}] FATAL"
 
 
-def node(flag_set: FlagSet, words: list[str]) -> int:
+def node(options: Options) -> None:
     from kubette.kubeadm.phases import upgrade, workflow
 
-    _node_flags(flag_set)
-    options = _node_options(flag_set, words)
+    _configure(options, "node")
     _node(options, lambda run: workflow.run(upgrade.NODE, run, options.skip_phases))
     if options.dry_run:
         say("[upgrade/successful] Finished dryrunning successfully!")
     elif not release_words.of(version.major_minor()[1]).phased:
         say("[upgrade] The configuration for this node was successfully updated!")
         say("[upgrade] Now you should go ahead and upgrade the kubelet package using your package manager.")
-    return 0
 
 
-def node_phase(flag_set: FlagSet, words: list[str]) -> int:
+def node_phase(phase: Sequence[str], options: Options) -> None:
     from kubette.kubeadm.phases import upgrade, workflow
 
-    phase, rest = workflow.split(upgrade.NODE, words)
-    _node_flags(flag_set)
-    options = _node_options(flag_set, rest, phase)
+    _configure(options, "node")
     _node(options, lambda run: workflow.run_one(upgrade.NODE, phase, run))
-    return 0
 
 
 def _node_flags(flag_set: FlagSet) -> None:
@@ -348,25 +330,16 @@ def _node_flags(flag_set: FlagSet) -> None:
     _work_flags(flag_set)
 
 
-def _node_options(flag_set: FlagSet, words: list[str], phase: Sequence[str] = ()) -> Options:
-    command_line.only_of_phase(flag_set, "upgrade node", phase)
-    options = command_line.parse(flag_set, words)
-    _configure(options, "node")
-    return options
-
-
 def _node_config_flags(flag_set: FlagSet) -> None:
     flag_set.string("kubelet-version", "", "The release that this node's kubelet is going to run.")
     _node_flags(flag_set)
 
 
-def node_config(flag_set: FlagSet, words: list[str]) -> int:
+def node_config(options: Options) -> None:
     """Upgrade only the kubelet's configuration, as this command did before v1.15."""
     from kubette.kubeadm.phases import upgrade, workflow
 
-    _node_config_flags(flag_set)
-    options = _node_options(flag_set, words)
-    command_line.required(options, "kubelet-version")
+    _configure(options, "node")
     _node(
         options,
         lambda run: workflow.run_one(upgrade.NODE, ["kubelet-config"], run),
@@ -374,7 +347,6 @@ def node_config(flag_set: FlagSet, words: list[str]) -> int:
     )
     say("[upgrade] The configuration for this node was successfully updated!")
     say("[upgrade] Now you should go ahead and upgrade the kubelet package using your package manager.")
-    return 0
 
 
 def _node(options: Options, work: "Callable[[Upgrade], Awaitable[None]]", kubelet_version: str = "") -> None:
@@ -409,14 +381,11 @@ def _diff_flags(flag_set: FlagSet) -> None:
     flag_set.int("context-lines", 3, text, shorthand="c")
 
 
-def diff(flag_set: FlagSet, words: list[str]) -> int:
-    _diff_flags(flag_set)
-    options = command_line.parse(flag_set, words, arguments=1)
+def diff(options: Options) -> None:
     if "context-lines" not in options.changed:
         options.context_lines = 0  # Upstream's help names the flag's default, but that of the configuration wins.
     _configure(options, "diff")
     command_line.run(_diff(options))
-    return 0
 
 
 async def _diff(options: Options) -> None:
@@ -437,22 +406,47 @@ async def _diff(options: Options) -> None:
             say(line)
 
 
-COMMANDS = {
-    "upgrade apply": Command(
-        apply, _apply_flags, "Upgrade the first control plane node, and the settings that all nodes share"
+_APPLY = with_phases(
+    command(
+        "apply [version]",
+        "Upgrade the first control plane node, and the settings that all nodes share",
+        apply,
+        _apply_flags,
+        args_max=1,
     ),
-    "upgrade apply phase": Command(apply_phase, _apply_flags, "Run one step of 'upgrade apply' alone"),
-    "upgrade diff": Command(
-        diff, _diff_flags, "Preview how an upgrade would change the files in /etc/kubernetes/manifests"
+    Workflow("upgrade apply", "Run one step of 'upgrade apply' alone", apply_phase, _apply_flags),
+)
+_NODE_CONFIG = command(
+    "config",
+    "Rewrite this kubelet's config.yaml from the settings stored in the cluster",
+    node_config,
+    _node_config_flags,
+    required=("kubelet-version",),
+)
+_NODE = with_phases(
+    command(
+        "node",
+        "Upgrade a worker or a further control plane node, after 'upgrade apply' on the first",
+        node,
+        _node_flags,
+        commands=(_NODE_CONFIG,),
     ),
-    "upgrade node": Command(
-        node, _node_flags, "Upgrade a worker or a further control plane node, after 'upgrade apply' on the first"
-    ),
-    "upgrade node phase": Command(node_phase, _node_flags, "Run one step of 'upgrade node' alone"),
-    "upgrade node config": Command(
-        node_config, _node_config_flags, "Rewrite this kubelet's config.yaml from the settings stored in the cluster"
-    ),
-    "upgrade plan": Command(
-        plan, _plan_flags, "Show the releases that you can upgrade to and what would change; run this first"
-    ),
-}
+    Workflow("upgrade node", "Run one step of 'upgrade node' alone", node_phase, _node_flags),
+)
+_DIFF = command(
+    "diff [version]",
+    "Preview how an upgrade would change the files in /etc/kubernetes/manifests",
+    diff,
+    _diff_flags,
+    args_max=1,
+)
+_PLAN = command(
+    "plan [version]",
+    "Show the releases that you can upgrade to and what would change; run this first",
+    plan,
+    _plan_flags,
+    args_max=1,
+)
+UPGRADE = Command(
+    "upgrade", "Move a cluster to a later release, one node at a time", commands=(_APPLY, _DIFF, _NODE, _PLAN)
+)

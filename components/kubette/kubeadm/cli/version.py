@@ -5,7 +5,8 @@ import json
 from kubette.component_base import version
 from kubette.component_base.cli.flags import FlagSet
 from kubette.kubeadm.cli import command_line
-from kubette.kubeadm.cli.command_line import Command, say
+from kubette.kubeadm.cli.command_line import command, say
+from kubette.kubeadm.cli.options import Options
 from kubette.kubeadm.configuration.config import ConfigError
 
 
@@ -15,9 +16,7 @@ def _flags(flag_set: FlagSet) -> None:
     )
 
 
-def show(flag_set: FlagSet, words: list[str]) -> int:
-    _flags(flag_set)
-    options = command_line.parse(flag_set, words)
+def show(options: Options) -> None:
     info = version.version_info()
     match options.output:
         case "short":
@@ -31,9 +30,6 @@ def show(flag_set: FlagSet, words: list[str]) -> int:
             say(command_line.formatted({"clientVersion": info}, "yaml"))
         case other:
             raise ConfigError(f"invalid output format: {other}")
-    return 0
 
 
-COMMANDS = {
-    "version": Command(show, _flags, "Show which release this kubeadm is"),
-}
+VERSION = command("version", "Show which release this kubeadm is", show, _flags)

@@ -60,38 +60,10 @@ async def run(phases: Sequence[Phase[C]], context: C, skipped: Sequence[str] = (
 
 
 async def run_one(phases: Sequence[Phase[C]], words: Sequence[str], context: C) -> None:
-    """Run the phase that words such as `certs apiserver` name. Raises ConfigError or PhaseError."""
-    phase, children = find(phases, words)
-    await _guarded(phase, children, context)
-
-
-def find(phases: Sequence[Phase[C]], words: Sequence[str]) -> tuple[Phase[C], tuple[str, ...]]:
-    """Return the phase and the children that the words name. Raises ConfigError."""
-    phase = next((phase for phase in phases if phase.name == words[0]), None)
-    if phase is None:
-        raise ConfigError(f'unknown phase "{words[0]}"; the phases are: {", ".join(phase.name for phase in phases)}')
-    rest = words[1:]
-    if not phase.children and not rest:
-        return phase, ()
-    if phase.children and list(rest) == [ALL]:
-        return phase, phase.children
-    if len(rest) == 1 and rest[0] in phase.children:
-        return phase, (rest[0],)
-    below = f"its phases are: {', '.join((ALL, *phase.children))}" if phase.children else "it has no phases of its own"
-    raise ConfigError(f'phase "{phase.name}" cannot be run as "{" ".join(words)}"; {below}')
-
-
-def split(phases: Sequence[Phase[C]], words: Sequence[str]) -> tuple[list[str], list[str]]:
-    """Return the words that name a phase, and the arguments after them. Raises ConfigError."""
-    children = {
-        child
-        for phase in phases
-        for child in (*phase.children, ALL)
-        if words and phase.name == words[0] and phase.children
-    }
-    count = 2 if len(words) > 1 and words[1] in children else 1
-    find(phases, words[:count])
-    return list(words[:count]), list(words[count:])
+    """Run the phase that words such as `certs apiserver` name. Raises PhaseError."""
+    name, *children = words
+    (phase,) = [each for each in phases if each.name == name]
+    await _guarded(phase, phase.children if children == [ALL] else children, context)
 
 
 async def _guarded(phase: Phase[C], children: Sequence[str], context: C) -> None:
