@@ -11,7 +11,8 @@ verify a certificate run on pyOpenSSL, behind the same `ssl` classes (`tls_fallb
 exchanges is lost. A trick that turns itself off may cost speed, but must never change behaviour, so the TLS tests run
 both ways. The fallback needs a few names that are not public: two callbacks in `cryptography`'s bindings, and the `ssl`
 module's inner connection object and certificate decoder. It is not the only way because it is slower: Python code has
-to move every record, so a small request takes about half as much CPU time again.
+to move every record, and OpenSSL shows a client's certificates only to a callback that runs for every record too. Even
+with the bindings called directly, a whole API request takes 6 to 10 % more CPU time.
 
 Our API client opens a connection for each watch, where Go's client uses one HTTP/2 connection. It resumes its TLS
 session for five seconds (`tls_resumption.py`), which halves the cost of such a burst.
