@@ -16,7 +16,6 @@ from pathlib import Path
 
 ROUNDS = 7
 HANDSHAKES = 100
-ENGINES = ("Python's OpenSSL", "pyOpenSSL")
 
 
 def measure(quick: bool, other: Path | None = None) -> None:
@@ -27,10 +26,9 @@ def measure(quick: bool, other: Path | None = None) -> None:
     measured: list[dict[Row, list[float]]] = [{} for _ in pythons]
     for _ in range(1 if quick else ROUNDS):
         for python, figures in zip(pythons, measured, strict=True):
-            for engine in ENGINES:
-                command = [str(python), "-P", __file__, engine, str(3 if quick else HANDSHAKES)]
-                for case, seconds in json.loads(subprocess.check_output(command)).items():
-                    figures.setdefault(Row(f"{engine}: {case}", "µs"), []).append(seconds * 1e6)
+            command = [str(python), "-P", __file__, str(3 if quick else HANDSHAKES)]
+            for case, seconds in json.loads(subprocess.check_output(command)).items():
+                figures.setdefault(Row(case, "µs"), []).append(seconds * 1e6)
     checkouts.show(measured)
 
 
@@ -41,7 +39,7 @@ def _shake(client: ssl.SSLContext, server: ssl.SSLContext) -> None:
     for end in ends * 2:
         with contextlib.suppress(ssl.SSLWantReadError):
             end.do_handshake()
-    assert all(end.getpeercert() for end in ends), "each end has accepted the other"
+    assert all(end.getpeercert(True) for end in ends), "each end has accepted the other"
 
 
 def _cpu_s(directory: Path, count: int) -> dict[str, float]:
@@ -74,11 +72,7 @@ def _cpu_s(directory: Path, count: int) -> dict[str, float]:
     return found
 
 
-def main(engine: str, count: str) -> None:
-    if engine == "pyOpenSSL":
-        from kubette.kernel import openssl_library
-
-        vars(openssl_library)["_library"] = lambda: None  # This is what uv's Pythons find.
+def main(count: str) -> None:
     with tempfile.TemporaryDirectory() as directory:
         print(json.dumps(_cpu_s(Path(directory), int(count))))
 

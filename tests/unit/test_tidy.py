@@ -98,6 +98,7 @@ BANS = {
         r"cluster/(config|lifecycle|access/kubeconfig_file|provision/(styles|hollow_nodes))\.py|"
         r"tools/(doctor/copy_facts|ui/server)\.py",
     ),
+    r"\"peercert\"|getpeercert\(\)": ("tls.subject_of, because our connections decode no certificate", r"^$"),
     r"\bFIXME\b|\bXXX\b": ("an issue, and its number", r"^$"),
     r"^\s*except Exception:\s*(pass|\.\.\.)": ("handle it, or say why not", r"^$"),
 }

@@ -16,10 +16,15 @@ from cryptography.hazmat.bindings.openssl.binding import Binding
 _ffi: Any = Binding.ffi
 
 
-def permanent(c_type: str, function: Callable[..., int | None], on_error: Callable[[BaseException], None]) -> object:
-    """Return `function` as a C function. If it raises an exception, `on_error` gets that, and C gets the result 0."""
+def permanent(
+    c_type: str,
+    function: Callable[..., int | None],
+    on_error: Callable[[BaseException], None],
+    failure: int | None = None,
+) -> object:
+    """Return `function` as a C function. If it raises an exception, `on_error` gets that, and C gets `failure` or 0."""
     try:
-        callback = _ffi.callback(c_type, function, onerror=lambda _type, error, _traceback: on_error(error))
+        callback = _ffi.callback(c_type, function, failure, lambda _type, error, _traceback: on_error(error))
     except MemoryError as error:
         problem = "cannot make a callback for TLS: the host forbids memory that is both writable and executable"
         raise OSError(errno.EPERM, problem) from error
@@ -27,8 +32,3 @@ def permanent(c_type: str, function: Callable[..., int | None], on_error: Callab
     # the threads that miss it together, only one has its result kept. A variable is cleared when Python exits.
     ctypes.pythonapi.Py_IncRef(ctypes.py_object(callback))
     return callback
-
-
-def address_of(callback: object) -> int:
-    """Return the form of a callback that `ctypes` can pass on."""
-    return int(_ffi.cast("uintptr_t", callback))

@@ -103,7 +103,7 @@ async def test_further_connections_resume_a_recent_session_as_the_same_user(
         connection = request.get_extra_info("ssl_object")
         if "together" in request.query:
             await all_connected.wait()
-        name = connection.getpeercert()["subject"][0][0][1]
+        name = tls.subject_of(connection).common_name
         response = web.json_response({"name": name, "resumed": connection.session_reused})
         if "together" in request.query:
             response.force_close()

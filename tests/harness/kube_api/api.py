@@ -12,8 +12,6 @@ from typing import Any
 
 import yaml
 
-from kubette.component_base.crypto import tls_groups
-
 
 def authority(kubeconfig: Path) -> str:
     """The certificate that its cluster's server is known by, PEM."""
@@ -27,7 +25,7 @@ def endpoint(kubeconfig: Path) -> tuple[str, ssl.SSLContext]:
     config = yaml.safe_load(kubeconfig.read_text())
     cluster, user = config["clusters"][0]["cluster"], config["users"][0]["user"]
     context = ssl.create_default_context(cadata=authority(kubeconfig))
-    tls_groups.prefer_as_go_does(context)
+    context.set_ecdh_curve("prime256v1")  # Some hosts prefer the slow P-384.
     pair = base64.b64decode(user["client-certificate-data"]) + b"\n" + base64.b64decode(user["client-key-data"])
     with tempfile.NamedTemporaryFile() as file:
         os.write(file.fileno(), pair)

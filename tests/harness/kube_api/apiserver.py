@@ -28,7 +28,6 @@ from harness.processes import warm_programs
 from harness.processes.ports import free_port
 from harness.session import judges
 from harness.tls.handshakes import unverified_client
-from kubette.component_base.crypto import tls_groups
 
 TOKEN = "admintoken"
 START_TIMEOUT_S = 120.0
@@ -68,9 +67,9 @@ def ours_of_its_release(name: str = "kube-apiserver") -> list[str]:
 
 
 def unverified_tls() -> ssl.SSLContext:
-    """Return a client's context that accepts any server. Its key exchange is the cheap one that kubectl prefers."""
+    """Return a client's context that accepts any server. Its key exchange is a cheap one, whatever the host prefers."""
     context = unverified_client()
-    tls_groups.prefer_as_go_does(context)
+    context.set_ecdh_curve("prime256v1")
     return context
 
 

@@ -14,7 +14,6 @@ from harness.kube_api.api_in_process import Answer
 from harness.kube_api.apiserver import TOKEN, Server
 from harness.kube_api.extension_server import Behaviour, ExtensionServer
 from harness.tls.handshakes import unverified_client
-from kubette.component_base.crypto import tls_groups
 
 AUDIENCE = "cli"
 PrivateKey = rsa.RSAPrivateKey | ec.EllipticCurvePrivateKey
@@ -86,7 +85,7 @@ def replace_file(path: Path, document: Any) -> None:
 def call(server: Server, method: str, path: str, body: Any = None, token: str = TOKEN, **headers: str) -> Answer:
     """An empty token makes an anonymous request."""
     context = unverified_client()
-    tls_groups.prefer_as_go_does(context)
+    context.set_ecdh_curve("prime256v1")  # Some hosts prefer the slow P-384.
     connection = http.client.HTTPSConnection(server.url.removeprefix("https://"), context=context, timeout=60)
     sent = {"Content-Type": "application/json", **headers}
     if token:

@@ -9,7 +9,6 @@ from pathlib import Path
 import pytest
 
 from harness.session import go_tools, rotation
-from harness.tls.engines import ENGINES, use_engine
 from harness.tls.go_judge import answers, cases, encoding
 from kubette.component_base.crypto.go_x509 import certificates, chains, keys
 from kubette.stdx.clock import SYSTEM_CLOCK
@@ -74,9 +73,8 @@ def go(tmp_path_factory):
     return answers.Go(tmp_path_factory.mktemp("go"))
 
 
-@pytest.fixture(params=ENGINES)
-def shaking(request, monkeypatch):
-    use_engine(request.param, monkeypatch)
+@pytest.fixture
+def shaking(monkeypatch):
     monkeypatch.setitem(vars(SYSTEM_CLOCK), "wall", lambda: cases.NOW)
 
 

@@ -11,7 +11,6 @@ from harness.kube_api import apiserver
 from harness.kube_api.h2_client import Client
 from harness.processes.eventually import eventually_async
 from harness.tls import pki
-from harness.tls.engines import openssl_library  # noqa: F401
 from kubette.component_base.crypto import tls, tls_clients
 from kubette.component_base.http import graceful_server, http2_frames
 

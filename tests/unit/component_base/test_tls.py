@@ -12,16 +12,14 @@ from typing import Any
 import pytest
 
 from harness.tls import first_contexts
-from harness.tls.engines import openssl_library  # noqa: F401
 from harness.tls.handshakes import shake_hands, take_turns, unverified_client
 from harness.tls.pki import Authority
 from kubette.component_base.crypto import self_signed, tls
 from kubette.component_base.run import StartupError
-from kubette.kernel.openssl_library import is_in_reach
 
 
 def serving(cert: Path, key: Path, **options: Any) -> ssl.SSLContext:
-    """A server that asks for client certificates, since only such a one ever runs on pyOpenSSL."""
+    """A server that asks for client certificates."""
     return tls.server_context(str(cert), str(key), str(cert), **options)
 
 
@@ -97,18 +95,11 @@ def test_a_client_offers_x25519_first_and_a_server_still_takes_other_groups() ->
     with pytest.raises(ssl.SSLWantReadError):
         tls.client_context(verify=False).wrap_bio(ssl.MemoryBIO(), sent).do_handshake()
     x25519_key_share = b"\x00\x1d\x00\x20"  # RFC 8446 §4.2.8: the group, and the length of its key
-    assert x25519_key_share in sent.read() or not is_in_reach()  # The order of the groups affects only speed.
+    assert x25519_key_share in sent.read()
     for curve in ("prime256v1", "secp384r1"):
         client = unverified_client()
         client.set_ecdh_curve(curve)
         assert shake_hands(client, self_signed.server_context("localhost"))[0].version() == "TLSv1.3"
-
-
-@pytest.mark.parametrize("offset", [0, 8], ids=["not an address", "the address of something else"])
-def test_tls_works_if_python_keeps_its_pointer_to_openssl_elsewhere(offset, monkeypatch):
-    monkeypatch.setattr("kubette.kernel.openssl_library._POINTER_OFFSET", offset)
-    client = tls.client_context(verify=False)
-    assert shake_hands(client, self_signed.server_context("localhost"))[0].version() == "TLSv1.3"
 
 
 @pytest.mark.slow
@@ -118,7 +109,7 @@ def test_threads_that_make_the_first_contexts_together_all_get_a_working_one(tmp
     known = trusted.issue("known", names=["localhost"])
     stranger = Authority(tmp_path, "other").issue("stranger", names=["localhost"])
     files = trusted.cert, known.cert, known.key, stranger.cert, stranger.key
-    command = [sys.executable, first_contexts.__file__, "reachable" if is_in_reach() else "unreachable", *files]
+    command = [sys.executable, first_contexts.__file__, *files]
     environment = {**os.environ, "PYTHONMALLOC": "debug", "PYTHONPATH": os.pathsep.join(sys.path)}
     done = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=100, check=False)
     assert (done.returncode, done.stderr) == (0, "")

@@ -14,7 +14,6 @@ from aiohttp import web
 from cryptography.x509.oid import ExtendedKeyUsageOID
 
 from harness.tls import pki, shapes
-from harness.tls.engines import openssl_library  # noqa: F401
 from harness.tls.go_judge import cases, encoding
 from kubette.client.kubeconfig import ClientConfig
 from kubette.component_base import error_text
@@ -65,7 +64,7 @@ def test_only_a_good_certificate_is_shown_also_in_a_resumed_session(
     assert reason in str(tls_clients.refusal_of(first))
     for connection in (first, resumed):
         assert bool(tls_clients.refusal_of(connection)) == bool(reason)
-        assert bool(connection.getpeercert()) == bool(connection.getpeercert(True)) == (not reason)
+        assert bool(connection.getpeercert(True)) == (not reason)
 
 
 @pytest.mark.parametrize(
@@ -132,7 +131,7 @@ def test_both_ends_ignore_the_netscape_type_as_go_does(tmp_path: Path, assigned:
         setattr(client, name, value)
     assert client.verify_mode == ssl.CERT_REQUIRED
     _, served = shake(client, tls.server_context(cert, key, cert, require_client=True))
-    assert served.getpeercert()["subject"] == ((("commonName", "x"),),)
+    assert tls.peer_of(served).certificate.subject.common_name == "x"
 
 
 @pytest.mark.parametrize(
@@ -165,7 +164,7 @@ def test_dates_are_judged_by_the_clusters_clock(tmp_path: Path, monkeypatch: pyt
     in_2071 = ssl.cert_time_to_seconds("Jan 1 00:00:00 2071 GMT")
     monkeypatch.setitem(vars(SYSTEM_CLOCK), "setting", Setting(lead_s=in_2071 - SYSTEM_CLOCK.host_wall()))
     server = tls.server_context(later.cert, later.key, authority.cert, kind=tls_clients.Context)
-    assert shake(tls.client_context(authority.cert, later.cert, later.key), server)[1].getpeercert()
+    assert shake(tls.client_context(authority.cert, later.cert, later.key), server)[1].getpeercert(True)
     _, served = shake(tls.client_context(authority.cert, earlier.cert, earlier.key), server)
     assert "is after 2060-01-01T00:00:00Z" in str(tls_clients.refusal_of(served))
     with pytest.raises(ssl.SSLCertVerificationError, match="is after 2060-01-01T00:00:00Z"):
@@ -303,7 +302,7 @@ def test_a_resumed_session_keeps_its_intermediates_but_not_an_outdated_verdict(t
     client.maximum_version = version
     asking, _ = shake(client, server, name="127.0.0.1")
     for end in shake(client, server, asking.session, name="127.0.0.1"):
-        assert (end.session_reused, bool(end.getpeercert())) == (True, True)
+        assert (end.session_reused, bool(end.getpeercert(True))) == (True, True)
     monkeypatch.setitem(vars(SYSTEM_CLOCK), "wall", lambda: 4e9)
     with pytest.raises(ssl.SSLCertVerificationError, match="has expired"):
         shake(client, server, asking.session, name="127.0.0.1")
@@ -326,7 +325,7 @@ def test_a_server_outside_the_cluster_may_have_a_certificate_of_the_hosts_time(t
     authority = pki.Authority(tmp_path, "ca")
     issued = authority.issue("registry", names=["server"], years=(2020, 2060))
     monkeypatch.setitem(vars(SYSTEM_CLOCK), "setting", Setting(lead_s=2e9))
-    assert shake(tls.trusting(authority.cert), tls.server_context(issued.cert, issued.key))[0].getpeercert()
+    assert shake(tls.trusting(authority.cert), tls.server_context(issued.cert, issued.key))[0].getpeercert(True)
 
 
 def test_both_ends_take_an_rsa_key_of_1024_bits_and_a_file_as_people_save_it(tmp_path):

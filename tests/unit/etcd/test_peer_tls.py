@@ -15,7 +15,6 @@ import pytest
 from cryptography import x509
 
 from harness.processes.ports import free_port
-from harness.tls.engines import openssl_library  # noqa: F401
 from harness.tls.handshakes import shake_hands, unverified_client
 from harness.tls.pki import Authority, Issued
 from kubette.etcd.options import config
@@ -85,7 +84,7 @@ def connected(authority: Authority, issued: Issued) -> asyncio.BaseTransport:
     client.load_cert_chain(chain, issued.key)
     assert listener is not None
     _, end = shake_hands(client, listener)
-    known = {"ssl_object": end, "peercert": end.getpeercert(), "peername": (ADDRESS, 1)}
+    known = {"ssl_object": end, "peername": (ADDRESS, 1)}
     return SimpleNamespace(get_extra_info=known.get)  # type: ignore[return-value]
 
 

@@ -5,23 +5,17 @@ import math
 import os
 import ssl
 from collections.abc import Callable, Iterable, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from kubette.component_base import logs
-from kubette.component_base.crypto import key_pairs, tls_groups, tls_names, tls_peers, tls_words
-from kubette.component_base.crypto.go_x509 import certificates, chains
+from kubette.component_base.crypto import key_pairs, tls_names, tls_peers, tls_words
+from kubette.component_base.crypto.go_x509 import certificates, chains, names
 from kubette.component_base.crypto.tls_peers import Peer
 from kubette.component_base.run import StartupError
-from kubette.kernel import descriptors
 from kubette.stdx import input_files, system_errors, system_trust
 from kubette.stdx.clock import SYSTEM_CLOCK
 
-if TYPE_CHECKING:
-    from kubette.component_base.crypto import tls_fallback
-
 log = logs.logger(__name__)
-
-_KEY_TOO_SMALL = ("EE_KEY_TOO_SMALL", "CA_KEY_TOO_SMALL")
 
 
 class _Judged:
@@ -67,11 +61,17 @@ def peer_of(connection: ssl.SSLObject | None) -> Peer | None:
     return Peer([shown], connection.server_side) if shown else None
 
 
-class Context(ssl.SSLContext):
-    """A context that judges certificates as Go does, by the cluster's clock, and prefers Go's key exchanges.
+def subject_of(connection: ssl.SSLObject | None) -> names.Name | None:
+    """Return the subject of the other end's certificate, unless it has none or the connection hides it as refused."""
+    peer = peer_of(connection) if connection and connection.getpeercert(binary_form=True) else None
+    return peer.certificate.subject if peer else None
 
-    OpenSSL is never told what the context trusts, so it would refuse every peer if it were asked by mistake. Where
-    Python's OpenSSL is out of reach, the connections that verify a certificate run on `tls_fallback`.
+
+class Context(ssl.SSLContext):
+    """A context that judges certificates as Go does, by the cluster's clock.
+
+    Its connections run on `tls_engine`, and the base class only holds their simple settings. OpenSSL is never told
+    what the context trusts, so it would refuse every peer if it were asked by mistake.
     """
 
     sslobject_class = Connection
@@ -83,23 +83,16 @@ class Context(ssl.SSLContext):
     peers_valid_until = math.inf
 
     def __init__(self, protocol: int) -> None:  # the base class takes the protocol in `__new__`
-        from kubette.kernel import openssl_library
+        from kubette.component_base.crypto.tls_engine import Engine
 
-        tls_groups.prefer_as_go_does(self)
         self.trust = tls_peers.Trust()
         self.intermediates = tls_peers.Intermediates()
-        self._fallback: tls_fallback.Counterpart | None = None
-        if not openssl_library.maybe_replace_verification(self, tls_peers.on_certificates, tls_peers.on_error):
-            from kubette.component_base.crypto.tls_fallback import Counterpart
-
-            self._fallback = Counterpart()
+        self._engine = Engine()
 
     def judge(self, encoded: Sequence[bytes], is_client: bool, host: str) -> Peer:
         """Return the peer that has sent these certificates, if the handshake may go on. Raises Refused."""
-        is_verifying = self.verify_mode != ssl.CERT_NONE
-        # Without verification, only the first certificate is at hand on every Python.
-        peer = Peer(encoded if is_verifying else encoded[:1], is_client)
-        if is_verifying:
+        peer = Peer(encoded, is_client)
+        if self.verify_mode != ssl.CERT_NONE:
             self.check_trust(peer, host if self.check_hostname else "")
         peer.check_key()
         return peer
@@ -127,15 +120,8 @@ class Context(ssl.SSLContext):
 
     def name_client_authorities(self, ca_files: Iterable[str]) -> None:
         """Make a server tell its clients which CAs it accepts, as Go does, so that they can choose a certificate."""
-        from kubette.kernel import openssl_library
-
         authorities = certificates.readable_in(b"\n".join(map(input_files.read, ca_files)))
-        pem = b"".join(each.pem() for each in authorities)
-        if self._fallback:
-            self._fallback.client_authorities = pem
-            return
-        with descriptors.as_file(pem) as path:
-            openssl_library.name_client_authorities(self, [path])
+        self._engine.name_client_authorities(b"".join(each.pem() for each in authorities))
 
     def load_cert_chain(self, certfile: Any, keyfile: Any = None, password: Any = None) -> None:
         assert password is None, "Go reads no encrypted keys"
@@ -147,17 +133,7 @@ class Context(ssl.SSLContext):
             pem = key_pairs.plain_pem(certificate, key)
         except ValueError as error:
             raise ssl.SSLError(ssl.SSL_ERROR_SSL, str(error)) from None
-        with descriptors.as_file(pem) as path:
-            try:
-                super().load_cert_chain(path)
-            except ssl.SSLError as error:
-                if error.reason not in _KEY_TOO_SMALL:
-                    raise
-                # Go takes an RSA key of 1024 bits, and so does OpenSSL at this level.
-                self.set_ciphers(":".join([*(each["name"] for each in self.get_ciphers()), "@SECLEVEL=1"]))
-                super().load_cert_chain(path)
-        if self._fallback:
-            self._fallback.pair = pem
+        self._engine.load_pair(pem)
 
     def load_verify_locations(self, cafile: Any = None, capath: Any = None, cadata: Any = None) -> None:
         """Trust more certificates. A damaged one is passed over, as in Go. Raises SSLError if none is left."""
@@ -179,15 +155,10 @@ class Context(ssl.SSLContext):
         self.trust.add_on_demand(system_trust.files())
 
     def set_ciphers(self, ciphers: str, /) -> None:
-        super().set_ciphers(ciphers)
-        if self._fallback:
-            self._fallback.forget_ciphers()
+        self._engine.set_ciphers(ciphers)
 
     def set_alpn_protocols(self, alpn_protocols: Iterable[str]) -> None:
-        protocols = list(alpn_protocols)
-        super().set_alpn_protocols(protocols)
-        if self._fallback:
-            self._fallback.protocols = tuple(each.encode() for each in protocols)
+        self._engine.protocols = tuple(each.encode() for each in alpn_protocols)
 
     def wrap_bio(self, *args: Any, **kwargs: Any) -> ssl.SSLObject:
         connection = super().wrap_bio(*args, **kwargs)
@@ -196,15 +167,11 @@ class Context(ssl.SSLContext):
 
     def _wrap_bio(self, *args: Any, **kwargs: Any) -> object:
         """The `ssl` module calls this for the inner object of an `SSLObject`."""
-        if self._fallback and self.verify_mode != ssl.CERT_NONE:
-            return self._fallback.wrap_bio(self, *args, **kwargs)
-        return super()._wrap_bio(*args, **kwargs)  # type: ignore[misc]
+        return self._engine.wrap_bio(self, *args, **kwargs)
 
     def _wrap_socket(self, *args: Any, **kwargs: Any) -> object:
         """The `ssl` module calls this for the inner object of an `SSLSocket`."""
-        if self._fallback and self.verify_mode != ssl.CERT_NONE:
-            return self._fallback.wrap_socket(self, *args, **kwargs)
-        return super()._wrap_socket(*args, **kwargs)  # type: ignore[misc]
+        return self._engine.wrap_socket(self, *args, **kwargs)
 
 
 def load_files(context: ssl.SSLContext, cert_file: str, key_file: str) -> None:
@@ -381,8 +348,6 @@ class ReloadingPair:
         if stamp == self._stamp or stamp == (0, 0):
             return False
         try:
-            # Check the pair first, because OpenSSL keeps a new certificate even if it then rejects the key.
-            check_pair(self._cert_file, self._key_file)
             load_files(self._context, self._cert_file, self._key_file)
         except StartupError:
             return False

@@ -582,6 +582,10 @@ class Connection(asyncio.Protocol):
 
 def common_name(transport: asyncio.BaseTransport) -> str:
     """Return the common name in the peer's certificate, or an empty string if there is none."""
-    certificate = transport.get_extra_info("peercert") or {}
-    names = [value for name in certificate.get("subject", ()) for key, value in name if key == "commonName"]
-    return names[-1] if names else ""  # Of several, Go takes the last one.
+    connection = transport.get_extra_info("ssl_object")
+    if connection is None:
+        return ""
+    from kubette.component_base.crypto import tls  # A server without TLS need not import this.
+
+    subject = tls.subject_of(connection)
+    return subject.common_name if subject else ""

@@ -10,9 +10,9 @@ and turns itself off if they fail. The imports use only one core, so a boot avoi
 It builds its network with our own netlink client (`stdx/netlink.py`).
 
 Each trick was measured by turning it off, in medians of seven interleaved starts of the default cluster, with the PSS
-read five seconds later. Single starts vary by a fifth. With all tricks, a start took 5.33 s and 448 MB. It took 6.64 s
-without `tls_groups`, on a host whose `openssl.cnf` prefers the slow P-384, and 6.00 s without `dataclass_cache`.
-Without `shared_heap`, but with a frozen heap, it took 509 MB. `fresh_randomness` saves nothing.
+read five seconds later. Single starts vary by a fifth. With all tricks, a start took 5.33 s and 448 MB. It took 6.00 s
+without `dataclass_cache`. Without `shared_heap`, but with a frozen heap, it took 509 MB. `fresh_randomness` saves
+nothing.
 
 A new cluster's RSA keys are generated in memory while `kubette up` imports the components
 (`cluster/provision/spare_keys.py`).

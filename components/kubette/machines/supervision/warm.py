@@ -55,6 +55,7 @@ LIBRARIES = (
 # Our programs import these lazily, to keep their --help quick. Each machine would otherwise import them again, into its
 # own pages.
 AT_WORK = (
+    "kubette.component_base.crypto.tls_engine",
     "kubette.etcd.app",
     "kubette.kube_apiserver.app",
     "kubette.kubeadm.cli.init_join",
@@ -121,8 +122,6 @@ def load_alone(name: str, modules: Sequence[str], *, has_http: bool) -> None:
 @functools.cache
 def load() -> None:
     """Import everything, once. A program that cannot be imported is named in the log and starts cold."""
-    from kubette.kernel import openssl_library
-
     compile_sources()
     # Collecting would leave holes between the objects, which every child fills with its own, and so copies the page.
     gc.disable()
@@ -131,8 +130,6 @@ def load() -> None:
     with _cached_dataclasses("all"):
         for module in (*LIBRARIES, *AT_WORK, *entry_modules):
             _import(module)
-        if not openssl_library.is_in_reach():
-            _import("kubette.component_base.crypto.tls_fallback")
     fresh_randomness.after_every_fork()
     shared_heap.seal()
     gc.enable()

@@ -12,6 +12,7 @@ from aiohttp import web
 
 from kubette.apimachinery.objects import Object
 from kubette.apimachinery.status import ApiError
+from kubette.component_base.crypto import tls
 from kubette.component_base.http import http1, tunnel
 from kubette.etcd_client import EtcdError
 from kubette.stdx.clock import SYSTEM_CLOCK
@@ -97,8 +98,7 @@ class Proxy:
         return reply
 
     async def _read(self, owner: str, request: web.BaseRequest) -> Call:
-        certificate = request.get_extra_info("peercert") or {}
-        subject = [attribute for part in certificate.get("subject", ()) for attribute in part]
+        subject = tls.subject_of(request.get_extra_info("ssl_object"))
         user_agent = "" if owner else request.headers.get("User-Agent", "")
         protocols = ",".join(request.headers.getall("Sec-WebSocket-Protocol", ()))
         senders = calls.senders(request.headers.get("Authorization") or calls.token_among(protocols), user_agent)
@@ -108,8 +108,8 @@ class Proxy:
             list(request.headers.items()),
             await request.clone(client_max_size=BODY_BYTES_MAX).read(),
             clients=(owner, *senders) if owner else senders,
-            user=dict(subject).get("commonName", ""),
-            groups=tuple(value for name, value in subject if name == "organizationName"),
+            user=subject.common_name if subject else "",
+            groups=subject.organizations if subject else (),
             since=self.revision,
         )
 
