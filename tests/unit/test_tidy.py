@@ -87,10 +87,7 @@ BANS = {
     ),
     r"\.fromisoformat\(": ("stdx.go_time", r"runtime/crictl/container_logs\.py|tools/log_check/reader\.py"),
     r"illegal base64 data": ("stdx.go_base64", r"stdx/go_base64\.py"),
-    r"minor(\(\))?(\[1\])? ([<>]=?|==|(not )?in) \(?(1, )?3\d\b": (
-        "a named change from api.changes",
-        r"kubeadm/cli/.*",
-    ),
+    r"minor(\(\))?(\[1\])? ([<>]=?|==|(not )?in) \(?(1, )?3\d\b": ("a named change from api.changes", r"^$"),
     # The exceptions make a copy, or tell the user about one.
     r"\.is_copy\b": (
         "an ability from machines.abilities",

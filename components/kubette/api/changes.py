@@ -72,6 +72,14 @@ COUNTS_TERMINATED_CONTAINERS = Change(36)
 LOGS_EFFECTIVE_CONFIGURATION = Change(37)
 
 # These are changes of kubeadm.
+OUTPUT_V1ALPHA3 = Change(31)  # All results have this version. Before, images and tokens had v1alpha2.
+EXTRA_ARGS_FLAGS_ARE_DEPRECATED = Change(31)
+EXPERIMENTAL_OUTPUT_IS_DEPRECATED = Change(31)  # This is the older name of the flag --output.
+EXPERIMENTAL_OUTPUT_IS_GONE = Change(32)
+EXPERIMENTAL_CERT_ROTATION_IS_GONE = Change(32)  # This is the older name of a part of the phase kubelet-finalize.
+KYAML_ON_REQUEST = Change(34)  # KUBECTL_KYAML turns this output format on.
+KYAML_BY_DEFAULT = Change(35)
+KYAML_ALWAYS = Change(37)
 WRITES_V1BETA4 = Change(31)  # Before, that version was an experiment.
 OWN_CRI_CLIENT = Change(31)  # kubeadm connects to the runtime itself. Before, it ran crictl.
 ETCD_HAS_READINESS_PROBE = Change(31)  # Before, etcd's probes were those for a release without /livez.

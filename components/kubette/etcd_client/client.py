@@ -45,10 +45,6 @@ class Client:
         self._timeout_s = timeout_s
         self._patience_s = patience_s
 
-    def limit_patience(self, patience_s: float) -> None:
-        """Give up on an unreachable etcd after this time at the latest, also in the calls that are waiting now."""
-        self._patience_s = min(self._patience_s, patience_s)
-
     async def close(self) -> None:
         await self._channels.close()
 

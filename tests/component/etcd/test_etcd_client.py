@@ -79,9 +79,6 @@ async def test_many_calls_large_messages_refusals_and_a_death(member: Member) ->
     with pytest.raises(EtcdError) as absent:
         await client.range(b"k", patience_s=0)
     assert absent.value.never_sent
-    asyncio.get_running_loop().call_later(0.05, client.limit_patience, 0)
-    with pytest.raises(EtcdError, match="connection error"):
-        await asyncio.wait_for(client.range(b"k"), 30)  # Without the limit, it would go on trying for a minute.
 
 
 @pytest.mark.parametrize("member", ["real http"], indirect=True)

@@ -29,8 +29,6 @@ class MemoryEtcd:
 
     async def close(self) -> None: ...
 
-    def limit_patience(self, patience_s: float) -> None: ...
-
     def restore(self, revision: int) -> None:
         """Go back to a backup. The watches stay silent until `reconnect`."""
         self._pairs = self._pairs_at(revision)

@@ -35,9 +35,9 @@ def create(given: options.Create) -> None:
 def _create(given: options.Create, document: dict[str, Any]) -> str:
     """Create the cluster, and return the name of its context."""
     name = given.chosen_name() or str(document.get("name") or options.DEFAULT_NAME)
-    if copy := names.trial_copy():
+    if fork := names.trial_fork():
         context = names.context(name)
-        in_trial.export(copy, context, given.kubeconfig_path(), in_trial.kubeconfig(copy, context))
+        in_trial.export(fork, context, given.kubeconfig_path(), in_trial.kubeconfig(fork, context))
         say("This is a trial of kubette explore. Its cluster is used as it is, whatever the config and the image are.")
         return context
     _settle(name)
@@ -95,8 +95,8 @@ def delete_many(given: options.DeleteMany) -> None:
 
 def _delete(name: str, kubeconfigs: list[Path]) -> None:
     try:
-        if copy := names.trial_copy():
-            in_trial.forget(copy, names.context(name), kubeconfigs)
+        if fork := names.trial_fork():
+            in_trial.forget(fork, names.context(name), kubeconfigs)
         elif cluster_dir := names.clusters().get(name):
             nodes = [machine.name for machine in cluster_dir.load().machines]
             lifecycle.delete(cluster_dir, kubeconfigs=kubeconfigs)

@@ -15,8 +15,8 @@ def get(given: options.GetKubeconfig) -> None:
 
 def export(given: options.ExportKubeconfig) -> None:
     config = _kubeconfig(given)
-    if copy := names.trial_copy():
-        in_trial.export(copy, config["current-context"], given.kubeconfig_path(), config)
+    if fork := names.trial_fork():
+        in_trial.export(fork, config["current-context"], given.kubeconfig_path(), config)
     else:
         kubeconfig_file.add(given.kubeconfig_path(), config)
     options.say(f'Set kubectl context to "{config["current-context"]}"')
@@ -30,7 +30,7 @@ def _kubeconfig(given: options.GetKubeconfig) -> dict[str, Any]:
     )
     cluster_dir = names.find(name, complaint)
     cluster = cluster_dir.load()
-    if names.trial_copy():
+    if names.trial_fork():
         config = in_trial.kubeconfig(cluster_dir, names.context(name))
     else:
         config = kubeconfig_file.read(admin_kubeconfig.of_cluster(cluster_dir, cluster))

@@ -33,7 +33,7 @@ def own_name(name: str) -> str:
     return label[: _LENGTH_MAX - len(suffix)] + suffix
 
 
-def trial_copy() -> layout.Layout | None:
+def trial_fork() -> layout.Layout | None:
     """Return the cluster that every name means, if this command runs in a trial of the explorer."""
     root = confinement.fork()
     return layout.Layout(root) if root else None
@@ -41,8 +41,8 @@ def trial_copy() -> layout.Layout | None:
 
 def clusters() -> dict[str, layout.Layout]:
     """Return the clusters by kind's name for them."""
-    if copy := trial_copy():
-        return {each.removeprefix(_PREFIX): copy for each in in_trial.contexts(copy) if each.startswith(_PREFIX)}
+    if fork := trial_fork():
+        return {each.removeprefix(_PREFIX): fork for each in in_trial.contexts(fork) if each.startswith(_PREFIX)}
     for line in causes.unreadable_clusters(layout.home()):
         say(f"WARNING: {line}")
     found = {}
@@ -58,7 +58,7 @@ def clusters() -> dict[str, layout.Layout]:
 
 def find(name: str, complaint: str) -> layout.Layout:
     """Return a cluster, or raise CommandError with the complaint. Each of kind's commands words it differently."""
-    cluster_dir = trial_copy() or clusters().get(name)
+    cluster_dir = trial_fork() or clusters().get(name)
     if cluster_dir is None:
         causes.check_readable(layout.home() / name)
         raise CommandError(complaint)

@@ -10,7 +10,7 @@ from collections.abc import Callable, Coroutine, Sequence
 from dataclasses import replace
 from typing import TypeVar
 
-from kubette.api import releases
+from kubette.api import changes, releases
 from kubette.api.releases import Release
 from kubette.component_base import logs, version
 from kubette.component_base.cli.command_tree import Command
@@ -176,7 +176,8 @@ def forms() -> tuple[str, ...]:
     """Return the formats of -o. KYAML is opt-in in v1.34, opt-out from v1.35 and always there from v1.37."""
     minor = version.major_minor()[1]
     wish = os.environ.get("KUBECTL_KYAML", "").lower()
-    has_kyaml = minor >= 37 or (minor >= 35 and wish != "false") or (minor == 34 and wish == "true")
+    is_wanted = wish != "false" if changes.KYAML_BY_DEFAULT.is_in(minor) else wish == "true"
+    has_kyaml = changes.KYAML_ALWAYS.is_in(minor) or (changes.KYAML_ON_REQUEST.is_in(minor) and is_wanted)
     return ("text", "json", "yaml", *(["kyaml"] if has_kyaml else []), *_TEMPLATES)
 
 
@@ -194,8 +195,9 @@ def output_flag(flag_set: FlagSet) -> None:
     flag_set.flags["allow-missing-template-keys"].parse = _only_true
     flag_set.bool("show-managed-fields", False, "This changes nothing, because the result has no managedFields.")
     minor = version.major_minor()[1]
-    if minor < 32:
-        flag_set.rename("experimental-output", "output", "please use --output instead." if minor == 31 else "")
+    if not changes.EXPERIMENTAL_OUTPUT_IS_GONE.is_in(minor):
+        advice = "please use --output instead." if changes.EXPERIMENTAL_OUTPUT_IS_DEPRECATED.is_in(minor) else ""
+        flag_set.rename("experimental-output", "output", advice)
 
 
 def check_output(options: Options) -> None:
@@ -205,7 +207,7 @@ def check_output(options: Options) -> None:
 
 def output(kind: str, **fields: object) -> dict[str, object]:
     """Return a document of kubeadm's output API."""
-    is_old = version.major_minor()[1] <= 30 and kind in ("Images", "BootstrapToken")
+    is_old = not changes.OUTPUT_V1ALPHA3.is_in(version.major_minor()[1]) and kind in ("Images", "BootstrapToken")
     return {"kind": kind, "apiVersion": f"output.kubeadm.k8s.io/{'v1alpha2' if is_old else 'v1alpha3'}", **fields}
 
 

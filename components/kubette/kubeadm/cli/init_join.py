@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from kubette.api import changes
 from kubette.component_base import logs, version
 from kubette.component_base.cli.flags import FlagSet
 from kubette.kubeadm.cli import command_line
@@ -126,7 +127,7 @@ def init(options: Options) -> None:
 
 def with_current_names(words: Sequence[str]) -> list[str]:
     """Replace the name that a part of the phase kubelet-finalize had until v1.31."""
-    if version.major_minor()[1] > 31:
+    if changes.EXPERIMENTAL_CERT_ROTATION_IS_GONE.is_in(version.major_minor()[1]):
         return list(words)
     return [re.sub(r"(^|/)experimental-cert-rotation$", r"\1enable-client-cert-rotation", word) for word in words]
 
@@ -203,7 +204,7 @@ def _init_flags(flag_set: FlagSet) -> None:
     for name, section in _EXTRA_ARGS_FLAGS.items():
         flag_set.mapping(name, help="More flags for this component, as in name=value,other=value.")
         flag_set.flags[name].is_hidden = True
-        if version.major_minor()[1] > 30:
+        if changes.EXTRA_ARGS_FLAGS_ARE_DEPRECATED.is_in(version.major_minor()[1]):
             advice = f"use 'ClusterConfiguration.{section}.extraArgs' instead"
             flag_set.deprecate(name, f"{advice}. This flag will be removed in a future version")
 
