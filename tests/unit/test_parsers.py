@@ -45,6 +45,7 @@ from kubette.component_base import feature_gates
 from kubette.component_base.cli import flags
 from kubette.component_base.configuration import versioned_config
 from kubette.component_base.http import http1
+from kubette.component_base.node import unit_file
 from kubette.etcd.state import membership
 from kubette.etcd.storage import bbolt, wal
 from kubette.etcdctl import golang, txn
@@ -54,7 +55,7 @@ from kubette.importer.reading import dumps, unpacking
 from kubette.importer.reading.errors import InputError
 from kubette.importer.reading.limits import Budget
 from kubette.init.output import journal_text
-from kubette.init.unit_files import calendar_events, unit_file
+from kubette.init.unit_files import calendar_events
 from kubette.kube_apiserver.auth import authorization_config
 from kubette.kube_apiserver.auth.oidc import configuration as oidc_configuration
 from kubette.kube_apiserver.auth.oidc import id_token

@@ -6,7 +6,7 @@ import pytest
 import yaml
 
 from kubette.cluster.provision import bring_up, external_etcd, kubeadm_config
-from kubette.init.unit_files import unit_file
+from kubette.component_base.node import unit_file
 from kubette.kubeadm.configuration import documents
 from kubette.machines import spec
 from kubette.program_options.etcd import flag_table

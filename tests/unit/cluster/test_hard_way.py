@@ -12,7 +12,7 @@ from cryptography import x509
 from kubette.cluster import diagnosis
 from kubette.cluster.provision import hard_way, hard_way_certificates, hard_way_files, kubeadm_config, tree_writer
 from kubette.component_base.cli.flags import FlagSet
-from kubette.init.unit_files import unit_file
+from kubette.component_base.node import unit_file
 from kubette.kube_proxy import config as proxy_config
 from kubette.kube_scheduler import config as scheduler_config
 from kubette.kubelet.configuration import config as kubelet_config

@@ -5,8 +5,9 @@ from pathlib import Path
 
 import pytest
 
+from kubette.component_base.node import unit_file
 from kubette.init.execution import service_directories
-from kubette.init.unit_files import service_spec, unit_file
+from kubette.init.unit_files import service_spec
 from kubette.init.unit_files.service_spec import ServiceSpec
 
 

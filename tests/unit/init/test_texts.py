@@ -6,9 +6,9 @@ from typing import Any
 
 import pytest
 
+from kubette.component_base.node.unit_file import TIME_UNITS_S
 from kubette.init.commands import catalog, journalctl, status_text
 from kubette.init.output import cri_log, journal_text
-from kubette.init.unit_files.unit_file import TIME_UNITS_S
 from kubette.stdx import control_groups
 
 RECORD = journal_text.Record(1_700_000_000_123_456, "b" * 32, "node01", "kubelet.service", "kubelet", 42, 6, "one\ntwo")

@@ -8,7 +8,8 @@ from types import SimpleNamespace
 import pytest
 
 from harness.session import judges
-from kubette.init.unit_files import calendar_events, timer_spec, unit_file
+from kubette.component_base.node import unit_file
+from kubette.init.unit_files import calendar_events, timer_spec
 from kubette.init.unit_files.timer_spec import Past, TimerSpec
 from kubette.init.units import timers
 

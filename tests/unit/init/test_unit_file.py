@@ -8,7 +8,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from harness.session import judges
-from kubette.init.unit_files import loader, service_spec, transient_properties, unit_file
+from kubette.component_base.node import unit_file
+from kubette.init.unit_files import loader, service_spec, transient_properties
 
 
 def parse(text: str) -> unit_file.UnitFile:

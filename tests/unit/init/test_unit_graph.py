@@ -2,7 +2,8 @@
 
 import pytest
 
-from kubette.init.unit_files import service_spec, unit_file
+from kubette.component_base.node import unit_file
+from kubette.init.unit_files import service_spec
 from kubette.init.units import unit_graph
 
 

@@ -4,7 +4,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from kubette.init.unit_files import service_spec, unit_file
+from kubette.component_base.node import unit_file
+from kubette.init.unit_files import service_spec
 from kubette.init.units import unit_events, unit_state
 from kubette.init.units.unit import Timestamps, Unit
 from kubette.init.units.unit_events import (

@@ -13,9 +13,8 @@ import sys
 from collections.abc import Sequence
 from pathlib import Path
 
-from kubette.component_base.node import hostname
+from kubette.component_base.node import hostname, unit_file
 from kubette.init.commands.systemctl_options import UsageError
-from kubette.init.unit_files import unit_file
 from kubette.stdx import boot_id, files, input_files, saved_text
 
 _STATIC = Path("/etc/hostname")

@@ -12,11 +12,11 @@ import time
 from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 
+from kubette.component_base.node import unit_file
 from kubette.init.commands import bus, catalog, help_texts
 from kubette.init.commands.systemctl_options import UsageError, mangle
 from kubette.init.output import journal, journal_text
 from kubette.init.output.journal_text import Filter, Record
-from kubette.init.unit_files import unit_file
 from kubette.kernel import syscalls
 from kubette.stdx.clock import SYSTEM_CLOCK, utc_now
 

@@ -5,10 +5,10 @@ import socket
 import sys
 from collections.abc import Sequence
 
+from kubette.component_base.node import unit_file
 from kubette.init.commands import getopt_options, handover
 from kubette.init.commands.systemctl_options import UsageError
 from kubette.init.output import journal_text
-from kubette.init.unit_files import unit_file
 
 _SOCKET = "/run/systemd/journal/stdout"
 _OPTIONS = {

@@ -6,10 +6,10 @@ A value that begins with `-` is never fatal, and is merely ignored.
 
 from collections.abc import Mapping
 
+from kubette.component_base.node import unit_file
+from kubette.component_base.node.unit_file import Assignment, Remark, UnitFile, UnitFileError
 from kubette.init.priorities import ERR, WARNING
-from kubette.init.unit_files import unit_file
 from kubette.init.unit_files.service_spec import EXEC_KEYS
-from kubette.init.unit_files.unit_file import Assignment, Remark, UnitFile, UnitFileError
 
 
 def usable_part(parsed: UnitFile, specifiers: Mapping[str, str]) -> tuple[UnitFile, bool]:

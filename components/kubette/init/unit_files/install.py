@@ -5,8 +5,8 @@ import os
 from collections.abc import Sequence
 from pathlib import Path
 
+from kubette.component_base.node import unit_file
 from kubette.init.method_error import MethodError
-from kubette.init.unit_files import unit_file
 from kubette.init.unit_files.loader import CONFIG_DIRECTORY, Loader, link_error
 from kubette.init.unit_files.service_spec import UnitSpec
 

@@ -9,11 +9,12 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
+from kubette.component_base.node import unit_file
+from kubette.component_base.node.unit_file import Remark
 from kubette.init.priorities import ERR, NOTICE
-from kubette.init.unit_files import builtin_units, fatal_settings, service_spec, socket_spec, timer_spec, unit_file
+from kubette.init.unit_files import builtin_units, fatal_settings, service_spec, socket_spec, timer_spec
 from kubette.init.unit_files.service_spec import ServiceSpec, UnitSpec
 from kubette.init.unit_files.timer_spec import TimerSpec
-from kubette.init.unit_files.unit_file import Remark
 from kubette.stdx import boot_id, input_files, saved_text
 
 # `systemctl set-property` writes to the first of these, or with --runtime to the second.

@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 
-from kubette.init.unit_files import unit_file
+from kubette.component_base.node import unit_file
 from kubette.init.unit_files.settings_reader import Reader
 
 _HOMES = ("/home", "/root", "/run/user")

@@ -10,12 +10,13 @@ import signal
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
+from kubette.component_base.node import unit_file
+from kubette.component_base.node.unit_file import ExecCommand, UnitFileError
 from kubette.init.priorities import NOTICE
-from kubette.init.unit_files import sandbox_settings, unit_file, without_effect
+from kubette.init.unit_files import sandbox_settings, without_effect
 from kubette.init.unit_files.resource_settings import SETTINGS, Amount
 from kubette.init.unit_files.sandbox_settings import Sandbox
 from kubette.init.unit_files.settings_reader import NO_STATUS, ExitStatusSet, Reader
-from kubette.init.unit_files.unit_file import ExecCommand, UnitFileError
 
 DEFAULT_TIMEOUT_START_S = 90.0
 DEFAULT_TIMEOUT_STOP_S = 90.0

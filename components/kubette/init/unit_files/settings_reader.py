@@ -6,10 +6,10 @@ from collections.abc import Callable, Collection
 from dataclasses import dataclass, field
 from typing import TypeVar
 
+from kubette.component_base.node import unit_file
+from kubette.component_base.node.unit_file import Assignment, UnitFileError
 from kubette.init.exit_status import EXIT_STATUSES
 from kubette.init.priorities import WARNING
-from kubette.init.unit_files import unit_file
-from kubette.init.unit_files.unit_file import Assignment, UnitFileError
 
 T = TypeVar("T")
 

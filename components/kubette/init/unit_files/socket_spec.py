@@ -4,9 +4,10 @@ import ipaddress
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from kubette.init.unit_files import unit_file, without_effect
+from kubette.component_base.node import unit_file
+from kubette.component_base.node.unit_file import UnitFileError
+from kubette.init.unit_files import without_effect
 from kubette.init.unit_files.settings_reader import Reader
-from kubette.init.unit_files.unit_file import UnitFileError
 from kubette.stdx import ip_family
 
 SWITCHES = ("KeepAlive", "NoDelay", "ReusePort", "FreeBind", "Broadcast", "PassCredentials")

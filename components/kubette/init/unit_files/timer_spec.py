@@ -4,10 +4,11 @@ import datetime
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 
-from kubette.init.unit_files import calendar_events, unit_file
+from kubette.component_base.node import unit_file
+from kubette.component_base.node.unit_file import UnitFileError
+from kubette.init.unit_files import calendar_events
 from kubette.init.unit_files.calendar_events import Calendar
 from kubette.init.unit_files.settings_reader import Reader
-from kubette.init.unit_files.unit_file import UnitFileError
 
 # A span counts from the timer's start, from the boot, or from the last start or end of the triggered unit.
 SPANS = ("OnActiveSec", "OnBootSec", "OnStartupSec", "OnUnitActiveSec", "OnUnitInactiveSec")

@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from typing import Any
 
-from kubette.init.unit_files.unit_file import Assignment, UnitFile
+from kubette.component_base.node.unit_file import Assignment, UnitFile
 
 _UNIT_PROPERTIES = frozenset({"Description"})
 

@@ -5,10 +5,10 @@ import os
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 
+from kubette.component_base.node import unit_file
 from kubette.init import exit_status
 from kubette.init.execution import service_directories, spawn
 from kubette.init.priorities import ERR
-from kubette.init.unit_files import unit_file
 from kubette.init.unit_files.service_spec import ServiceSpec
 from kubette.init.units.unit_events import CONTROL
 from kubette.stdx import input_files, saved_text

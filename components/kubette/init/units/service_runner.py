@@ -14,12 +14,13 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from kubette.component_base.node import unit_file
 from kubette.init import priorities
 from kubette.init.children import Children
 from kubette.init.execution import cgroup, processes, programs, sandbox, service_directories, spawn
 from kubette.init.execution.mount_namespace import MountNamespace
 from kubette.init.output.journal import Journal
-from kubette.init.unit_files import sandbox_settings, unit_file
+from kubette.init.unit_files import sandbox_settings
 from kubette.init.unit_files.loader import LoadedUnit
 from kubette.init.unit_files.service_spec import EXEC_KEYS, ServiceSpec
 from kubette.init.units import service_environment, unit_events, unit_state

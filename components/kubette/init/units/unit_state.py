@@ -18,10 +18,10 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Any
 
+from kubette.component_base.node.unit_file import INFINITY
 from kubette.init import exit_status
 from kubette.init.priorities import ERR, INFO, NOTICE, WARNING
 from kubette.init.unit_files.service_spec import ServiceSpec, UnitSpec
-from kubette.init.unit_files.unit_file import INFINITY
 from kubette.init.units.unit_events import (
     ALL,
     CONTROL,

@@ -2,13 +2,13 @@
 
 from collections.abc import Callable, Mapping
 
+from kubette.component_base.node.unit_file import UnitFileError
 from kubette.init import priorities
 from kubette.init.method_error import MethodError
 from kubette.init.unit_files import install, transient_properties
 from kubette.init.unit_files.loader import LoadedUnit, Loader, specifiers
 from kubette.init.unit_files.service_spec import DEPENDENCY_KEYS, UnitSpec, service_spec
 from kubette.init.unit_files.timer_spec import TimerSpec
-from kubette.init.unit_files.unit_file import UnitFileError
 from kubette.init.units import unit_graph
 from kubette.init.units.service_runner import ServiceContext, ServiceRunner
 from kubette.init.units.sockets import Socket, SocketContext

@@ -2,16 +2,15 @@
 
 A unit is read from one fragment and any number of drop-ins; assignments simply follow one another. `UnitFile` keeps
 them in order and answers two questions: the `value` of a setting that is given once (the last assignment wins) and the
-`values` of a list (assignments append, an empty one resets). `service_spec` interprets the keys, and `loader` chooses
-the files.
+`values` of a list (assignments append, an empty one resets). init interprets the keys, and chooses the files
+(`init/unit_files/`).
 """
 
 import re
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
+from syslog import LOG_ERR, LOG_WARNING
 from typing import NamedTuple
-
-from kubette.init.priorities import ERR, WARNING
 
 WHITESPACE = " \t\n\r"
 INVALID_BYTE = re.compile(r"[\udc80-\udcff]")  # `surrogateescape` decodes invalid bytes to these characters.
@@ -47,10 +46,10 @@ class Remark(str):
 
     path = ""
     line = 0
-    priority = WARNING
+    priority = LOG_WARNING
 
     @classmethod
-    def at(cls, path: str, line: int, text: str, priority: int = WARNING) -> "Remark":
+    def at(cls, path: str, line: int, text: str, priority: int = LOG_WARNING) -> "Remark":
         remark = cls(f"{path}:{line}: {text}" if path else text)
         remark.path = path
         remark.line = line
@@ -138,7 +137,7 @@ def parse(text: str, path: str = "") -> UnitFile:
             unit.syntax_error = "Invalid argument"
             break
         if line.startswith("[") and not line.endswith("]"):
-            unit.warnings.append(Remark.at(path, number, f"Invalid section header '{line}'", ERR))
+            unit.warnings.append(Remark.at(path, number, f"Invalid section header '{line}'", LOG_ERR))
             unit.syntax_error = "Bad message"
             break
         key, separator, value = line.partition("=")
