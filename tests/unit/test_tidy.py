@@ -76,6 +76,11 @@ BANS = {
     r"^\s*(from|import) pyroute2": ("stdx.netlink", r"^$"),
     r"\bAF_NETLINK\b": ("stdx.netlink_messages", r"stdx/netlink_messages\.py"),
     r"/mountinfo\"|\(\"/proc/(self/)?mounts": ("kernel.mount_table", r"kernel/mount_table\.py"),
+    # No tool reads a manifest, a unit or a command line itself. The doctor's conditions look for mistakes in pods.
+    r"\bmanifests/(\{|etcd|kube-)|MANIFESTS\}/\{\w+\}\.yaml|\"(volumeMounts|ExecStart)\"|lstrip\(\"-\"\)": (
+        "Disk.definition (program_options.definitions)",
+        r"^(?!tools/)|tools/doctor/conditions/",
+    ),
     r"\bSEEK_(DATA|HOLE)\b": ("stdx.holes", r"stdx/holes\.py"),
     r"\bTarInfo\(": ("stdx.tar", r"stdx/tar\.py"),
     r"strconv\.(Atoi|ParseInt|ParseUint):": ("stdx.go_integers", r"^$"),

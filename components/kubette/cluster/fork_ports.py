@@ -100,7 +100,7 @@ def _ports(service: k8s.Service) -> Sequence[k8s.ServicePort]:
 def _node_port_range(fork_dir: layout.Layout, fork: spec.Cluster) -> range:
     definition = outside_view.Disk(fork_dir.machine_root(fork.first_server.name)).definition("kube-apiserver")
     with contextlib.suppress(ValueError):  # The flag is missing, or that API server is not the one that runs.
-        return addresses.parse_port_range(outside_view.flag(definition, "service-node-port-range"))
+        return addresses.parse_port_range(definition.flag("service-node-port-range"))
     return addresses.parse_port_range(apiserver_options.NODE_PORTS)
 
 

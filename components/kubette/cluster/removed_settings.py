@@ -17,14 +17,13 @@ from kubette.component_base.installation.accepted_settings import Setting
 from kubette.component_base.upstream import known_flags
 from kubette.kubeadm import cluster_api
 from kubette.machines import layout
-from kubette.machines.disk.outside_view import Disk, flag
+from kubette.machines.disk.outside_view import Disk
 from kubette.program_options.etcd import release_choice
 from kubette.stdx import files
 
 _EVENTS_TIMEOUT_S = 10.0
 _KUBELET_CONFIG = "/var/lib/kubelet/config.yaml"
 _IMAGE_TAG = re.compile(r"image:\s*[^\s@]*:(v?\d+\.\d+\.\d+)")
-_ENVIRONMENT_FILE = re.compile(r"^EnvironmentFile=-?(/\S+)", re.MULTILINE)
 
 _Caveat = tuple[dict[str, str], str]  # An object's reference, and a message about it.
 
@@ -78,11 +77,11 @@ def _found(disk: Disk) -> Iterator[Setting]:
 
 def _definition(disk: Disk, program: str) -> str:
     """Return the text that starts a program, together with that of the files from which it takes settings."""
-    text = disk.kubelet_flags() if program == "kubelet" else disk.definition(program)
-    paths = [*_ENVIRONMENT_FILE.findall(text), flag(text, "config-file")]
+    definition = disk.definition(program)
+    paths = [definition.flag("config-file")]
     if program == "kubelet":
-        paths += [flag(text, "config") or _KUBELET_CONFIG, *disk.files_in(flag(text, "config-dir"), ".conf")]
-    return f"{text}\n{disk.settings(*paths)}".strip()
+        paths += [definition.flag("config") or _KUBELET_CONFIG, *disk.files_in(definition.flag("config-dir"), ".conf")]
+    return f"{definition.text}\n{disk.settings(*paths)}".strip()
 
 
 def _release(disk: Disk, program: str, definition: str) -> str:

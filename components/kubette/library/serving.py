@@ -20,7 +20,7 @@ from kubette.library.api import Api
 from kubette.library.events import Events
 from kubette.machines import layout, spec
 from kubette.machines.disk import clocks
-from kubette.machines.disk.outside_view import Disk, flag
+from kubette.machines.disk.outside_view import Disk
 from kubette.stdx import go_booleans, go_time, patience
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.mappings import get_in
@@ -39,7 +39,7 @@ def has_services(cluster: spec.Cluster) -> bool:
 def electing(cluster_dir: layout.Layout) -> list[str]:
     """Return the components that elect a leader. A manifest or a unit may turn that off."""
     disk = Disk(cluster_dir.machine_root(cluster_dir.load().first_server.name))
-    return [name for name in leader_leases.NAMES if go_booleans.of_flag(flag(disk.definition(name), "leader-elect"))]
+    return [name for name in leader_leases.NAMES if go_booleans.of_flag(disk.definition(name).flag("leader-elect"))]
 
 
 def wait(

@@ -40,7 +40,10 @@ def settle_for_boot(disk: Disk, machine: spec.Machine, networks: Sequence[ip_fam
     before = noted(disk, machine, networks)
     if before == machine.assigned_addresses:
         return before
-    texts = [disk.settings("/etc/hosts"), disk.kubelet_flags(), *map(disk.definition, ("etcd", "kube-apiserver"))]
+    texts = [
+        disk.settings("/etc/hosts"),
+        *(disk.definition(name).text for name in ("kubelet", "etcd", "kube-apiserver")),
+    ]
     named = []
     for address in before:
         if any(names(text, address) for text in texts):

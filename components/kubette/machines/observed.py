@@ -22,33 +22,35 @@ from kubette.api import releases
 from kubette.component_base import version
 from kubette.component_base.node import hostname
 from kubette.machines import addresses, spec
-from kubette.machines.disk.outside_view import Disk, flag
+from kubette.machines.disk.outside_view import Disk
+from kubette.program_options.definitions.definition import Definition
 from kubette.stdx import go_addresses, ip_family
 
 _OF_CONTROL_PLANE = ("/etc/kubernetes/pki/apiserver.key", "/etc/kubernetes/controller-manager.conf")
 _OF_NODE = ("/etc/kubernetes/kubelet.conf", "/var/lib/kubelet/config.yaml", "/etc/kubernetes/pki/ca.crt")
 _KUBELET_CONFIGS = ("/var/lib/kubelet/config.yaml", "/var/lib/kubelet/kubelet-config.yaml")
 _VERSION = re.compile(r"(v\d\.\d{1,3}\.\d{1,3})\b")
-_IMAGE_TAG = re.compile(rf"image:\s*\S*kube-\S+:{_VERSION.pattern}")
+_IMAGE_TAG = re.compile(rf"kube-\S+:{_VERSION.pattern}")
 _DOMAIN = re.compile(r"""^clusterDomain:\s*["']?([a-z0-9][-a-z0-9.]*)""", re.MULTILINE)
 _LOOPBACKS = ("127.0.0.1", "::1", "localhost")
 
 
 @dataclasses.dataclass(frozen=True, slots=True)
 class _Reading:
-    """A machine as it is today, and the texts that start its API server and its etcd."""
+    """A machine as it is today, and what starts its API server and its etcd."""
 
     machine: spec.Machine
     disk: Disk
-    api_server: str
-    etcd: str
+    api_server: Definition
+    etcd: Definition
 
 
 def cluster(stored: spec.Cluster, machine_root: Callable[[str], Path]) -> spec.Cluster:
     """Return the cluster as its machines describe it. `as_recorded` gives the record back."""
     record = stored.as_recorded()
     networks = record.networks
-    readings = [_read(record, networks, machine, Disk(machine_root(machine.name))) for machine in record.machines]
+    disks = [Disk(machine_root(each.name), (*record.mounts, *each.mounts)) for each in record.machines]
+    readings = [_read(record, networks, machine, disk) for machine, disk in zip(record.machines, disks, strict=True)]
     members = _etcd_members(record, readings)
     node_names = collections.Counter(reading.machine.node_name for reading in readings)
     machines = [_among_others(reading.machine, members, node_names) for reading in readings]
@@ -77,7 +79,7 @@ def _read(record: spec.Cluster, networks: Sequence[ip_family.Network], machine: 
         role = "control-plane"
     elif is_made_by_kubeadm and disk.has("/etc/kubernetes/kubelet.conf"):
         role = "worker"
-    port = flag(api_server, "secure-port")
+    port = api_server.flag("secure-port")
     found = spec.Found(
         recorded_role=machine.role,
         addresses=addresses.noted(disk, machine, networks),
@@ -89,14 +91,14 @@ def _read(record: spec.Cluster, networks: Sequence[ip_family.Network], machine: 
 
 
 def _node_name(disk: Disk) -> str:
-    override = flag(disk.kubelet_flags(), "hostname-override")
+    override = disk.kubelet_flag("hostname-override")
     name = override if hostname.is_valid(override) else hostname.of_file(disk.text("/etc/hostname"))
     return name.lower()
 
 
 def _etcd_members(record: spec.Cluster, readings: Sequence[_Reading]) -> set[str]:
     """Return the machines of etcd's members, or none if the disks do not tell."""
-    used = " ".join(flag(reading.api_server, "etcd-servers") for reading in readings)
+    used = " ".join(reading.api_server.flag("etcd-servers") for reading in readings)
     recorded = {member.name for member in record.etcd_members}
     members = [reading for reading in readings if _is_in_use(reading, used, reading.machine.name in recorded)]
     known = [member.machine.address for member in members]
@@ -110,7 +112,7 @@ def _has_joined(reading: _Reading, known: Sequence[str]) -> bool:
     A member that was added by hand names the `known` ones.
     """
     others = [address for address in known if address != reading.machine.address]
-    return any(addresses.names(reading.etcd, address) for address in others)
+    return any(addresses.names(reading.etcd.text, address) for address in others)
 
 
 def _is_in_use(reading: _Reading, used: str, is_recorded: bool) -> bool:
@@ -118,7 +120,7 @@ def _is_in_use(reading: _Reading, used: str, is_recorded: bool) -> bool:
     if not reading.etcd and not is_recorded:
         return False
     machine = reading.machine
-    own_servers = flag(reading.api_server, "etcd-servers")
+    own_servers = reading.api_server.flag("etcd-servers")
     is_used = addresses.names(used, machine.address) or any(addresses.names(own_servers, one) for one in _LOOPBACKS)
     if reading.etcd:
         return is_used or is_recorded
@@ -140,8 +142,8 @@ def _cluster_facts(record: spec.Cluster, servers: Sequence[_Reading]) -> dict[st
     first = next((server for server in servers if server.api_server), servers[0])
     disk = first.disk
     domain = _DOMAIN.search(disk.settings(*_KUBELET_CONFIGS))
-    pods = flag(disk.definition("kube-controller-manager"), "cluster-cidr")
-    services = flag(first.api_server, "service-cluster-ip-range")
+    pods = disk.definition("kube-controller-manager").flag("cluster-cidr")
+    services = first.api_server.flag("service-cluster-ip-range")
     return {
         "kubernetes_version": _newest_release(record, servers),
         "keeps_load_balancer": addresses.names(disk.text(f"/{record.admin_kubeconfig}"), record.load_balancer_address),
@@ -164,8 +166,8 @@ def _release(server: _Reading) -> releases.Release | None:
     """Return the API server's release. If its manifest is broken or missing, use that of the programs beside it."""
 
     def versions() -> Iterator[str]:
-        yield from _IMAGE_TAG.findall(server.api_server)
-        yield from _IMAGE_TAG.findall(server.disk.definition("kube-controller-manager"))
+        yield from _IMAGE_TAG.findall(server.api_server.image)
+        yield from _IMAGE_TAG.findall(server.disk.definition("kube-controller-manager").image)
         yield from _VERSION.findall(server.disk.text(f"{version.RELEASES_DIRECTORY}/kubelet"))
 
     return next(filter(releases.is_known, map(releases.parse, versions())), None)

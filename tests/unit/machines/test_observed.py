@@ -9,7 +9,7 @@ import pytest
 from kubette.cluster import config, machine_config
 from kubette.cluster.errors import ConfigError
 from kubette.machines import addresses, layout, spec
-from kubette.machines.disk.outside_view import Disk, flag
+from kubette.machines.disk.outside_view import Disk
 
 MANIFESTS = "etc/kubernetes/manifests"
 NODE_FILES = ("etc/kubernetes/kubelet.conf", "var/lib/kubelet/config.yaml", "etc/kubernetes/pki/ca.crt")
@@ -161,12 +161,10 @@ def test_a_pipe_or_a_loop_of_links_in_place_of_a_manifest_does_no_harm(cluster_d
     assert names(cluster_dir.load().servers) == ["controlplane", "controlplane02"]
 
 
-@pytest.mark.parametrize(
-    "text",
-    ["- --port=80\n", '["--port=80", "--a"]', "[--port=80, --a]", "--port 80 \\", "--port=1 --port=80", "--port='80'"],
-)
-def test_a_flag_is_found_however_it_is_written(text):
-    assert flag(text, "port") == "80"
+def test_a_broken_manifest_changes_nothing(cluster_dir):
+    control_plane(cluster_dir, "controlplane", "--secure-port=8443", "[oh: no", release="v1.36.1")
+    cluster = cluster_dir.load()
+    assert (cluster.kubernetes_version, cluster.first_server.found.api_port) == ("v1.36.1", 8443)
 
 
 @pytest.mark.parametrize(

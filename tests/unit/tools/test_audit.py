@@ -15,6 +15,7 @@ from kubette.cluster.provision import kubeadm_config
 from kubette.kubeadm.configuration import kubelet_config
 from kubette.kubeadm.configuration.config import Cluster, Local
 from kubette.kubeadm.control_plane import manifests
+from kubette.program_options.definitions import command_lines
 from kubette.tools.audit import benchmark, check, report, settings
 from kubette.tools.audit.check import Result, Status
 from kubette.tools.audit.facts import (
@@ -245,7 +246,7 @@ def test_nothing_passes_for_not_having_been_seen() -> None:
 
 
 def test_settings_come_from_where_each_program_takes_them() -> None:
-    flags = settings.flags_of(["etcd", "--name", "a", "--client-cert-auth", "-data-dir=/a", "--data-dir=/b"])
+    flags = command_lines.flags(["etcd", "--name", "a", "--client-cert-auth", "-data-dir=/a", "--data-dir=/b"])
     assert flags == {"name": "a", "client-cert-auth": "true", "data-dir": "/b"}
     assert settings.effective(ETCD, flags, {"ETCD_AUTO_TLS": "true"}, None)["auto-tls"] == "true"
     assert settings.effective(ETCD, flags, {}, {"peer-transport-security": {"auto-tls": True}}) == {
@@ -254,7 +255,7 @@ def test_settings_come_from_where_each_program_takes_them() -> None:
     }
     assert settings.effective(KUBELET, {"read-only-port": "1"}, {}, {"readOnlyPort": 0}) == {"read-only-port": "1"}
     assert settings.effective(KUBELET, {}, {}, None)["authorization-mode"] == "AlwaysAllow"
-    assert settings.flags_of(["x", "--authorization-mode=AlwaysAllow", "--authorization-mode=RBAC"]) == {
+    assert command_lines.flags(["x", "--authorization-mode=AlwaysAllow", "--authorization-mode=RBAC"]) == {
         "authorization-mode": "AlwaysAllow,RBAC"
     }
 

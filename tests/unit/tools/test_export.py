@@ -15,17 +15,21 @@ from kubette.cluster.errors import CommandError
 from kubette.component_base.node import load_balancer_network
 from kubette.machines import spec
 from kubette.machines.gateway.service_balancers.plan import FINALIZER
+from kubette.program_options.definitions import static_pods
+from kubette.program_options.definitions.definition import Definition, Volume
 from kubette.tools.export import certificates, configuration, instructions
-from kubette.tools.export.facts import API_SERVER, CONTROLLER_MANAGER, SCHEDULER, Facts, Program, Volume
-from kubette.tools.snapshots.reading import all_flags_of
+from kubette.tools.export.facts import API_SERVER, CONTROLLER_MANAGER, SCHEDULER, Facts
 
 KEYS = ("--client-ca-file=/ca.crt", "--service-account-signing-key-file=/sa.key", "--service-account-key-file=/sa.pub")
 
 
 def facts_of(*flags, volumes=(), release="v1.34.3"):
     cluster = spec.Cluster("a", release, (spec.Machine("controlplane", "control-plane", 0),))
-    programs = {name: Program(name, {}) for name in (CONTROLLER_MANAGER, SCHEDULER)}
-    programs[API_SERVER] = Program(API_SERVER, all_flags_of([API_SERVER, *flags]), volumes)
+    programs = {name: Definition([name]) for name in (CONTROLLER_MANAGER, SCHEDULER)}
+    mounts = [{"name": each.name, "mountPath": each.mount_path, "readOnly": each.is_read_only} for each in volumes]
+    sources = [{"name": each.name, "hostPath": {"path": each.host_path, "type": each.path_type}} for each in volumes]
+    container = {"command": [API_SERVER, *flags], "volumeMounts": mounts}
+    programs[API_SERVER] = static_pods.of_pod({"spec": {"containers": [container], "volumes": sources}})
     return Facts(cluster, releases.parse(release), programs)
 
 

@@ -19,10 +19,11 @@ from kubette.cluster.errors import CommandError
 from kubette.cluster.progress import Progress
 from kubette.machines import layout
 from kubette.machines.abilities import ORDINARY
-from kubette.tools.doctor.facts import MANIFESTS, File
+from kubette.machines.disk.outside_view import Disk
+from kubette.program_options.definitions.static_pods import MANIFESTS
 from kubette.tools.snapshots import loss, plan, reading, restore
 from kubette.tools.snapshots.lines import Beside, Call, Line, Until
-from kubette.tools.snapshots.member import Member
+from kubette.tools.snapshots.member import Directory, Member, Starter
 
 UNIT = """[Service]
 ExecStart=/usr/local/bin/etcd \\
@@ -61,13 +62,19 @@ def manifest(host_path: str, *more: str) -> str:
     return yaml.safe_dump(pod)
 
 
-def test_a_member_is_read_from_its_unit() -> None:
-    files = {
-        "/etc/systemd/system/etcd.service": File(UNIT),
-        "/etc/systemd/system/etcd.service.d/10-machine.conf": File(DROP_IN),
-    }
-    found = reading.read("cp02", files)
-    assert (found.name, found.is_unit, found.data_dir) == ("cp02", True, "/var/lib/etcd-from-backup")
+def disk_with(root: Path, files: dict[str, str]) -> Disk:
+    for path, text in files.items():
+        file = root / path.lstrip("/")
+        file.parent.mkdir(parents=True, exist_ok=True)
+        file.write_text(text)
+    return Disk(root)
+
+
+def test_a_member_is_read_from_its_unit(tmp_path: Path) -> None:
+    files = {"/etc/systemd/system/etcd.service": UNIT, "/etc/systemd/system/etcd.service.d/10-machine.conf": DROP_IN}
+    found = reading.read("cp02", disk_with(tmp_path, files))
+    assert (found.name, found.starter.is_unit) == ("cp02", True)
+    assert found.directories == (Directory("/var/lib/etcd-from-backup"),)
     assert (found.peer_url, found.client_url) == ("https://192.168.56.12:2380", "https://127.0.0.1:2379")
     assert found.certificates == [
         "--cacert=/etc/etcd/ca.crt",
@@ -76,16 +83,41 @@ def test_a_member_is_read_from_its_unit() -> None:
     ]
 
 
-def test_the_data_of_a_static_pod_are_where_its_volume_is() -> None:
-    found = reading.read("cp", {f"{MANIFESTS}/etcd.yaml": File(manifest("/var/lib/etcd-from-backup"))})
-    assert (found.is_unit, found.data_dir) == (False, "/var/lib/etcd-from-backup")
+@pytest.mark.parametrize(
+    ("flags", "mount_points", "directories"),
+    [
+        ([], [], [Directory("/mnt/etcd")]),
+        (["--data-dir", "/var/lib/etcd/data/"], ["/mnt/etcd"], [Directory("/mnt/etcd/data")]),
+        ([], ["/mnt/etcd"], [Directory("/mnt/etcd", is_mount_point=True)]),
+        (
+            ["--wal-dir=/var/lib/etcd/log"],
+            [],
+            [Directory("/mnt/etcd/log", "/member/wal"), Directory("/mnt/etcd/member/snap", "/member/snap")],
+        ),
+        (
+            [],
+            ["/mnt/etcd/member/wal"],
+            [
+                Directory("/mnt/etcd/member/wal", "/member/wal", True),
+                Directory("/mnt/etcd/member/snap", "/member/snap"),
+            ],
+        ),
+    ],
+)
+def test_the_data_of_a_static_pod_are_where_its_volume_is(tmp_path, flags, mount_points, directories) -> None:
+    disk = disk_with(tmp_path, {f"{MANIFESTS}/store.yml": manifest("/mnt/etcd", *flags)})
+    found = reading.read("cp", disk, mount_points)
+    assert found.starter == Starter("etcd", False, ("store.yml",))
+    assert list(found.directories) == directories
 
 
-def test_what_cannot_be_restored_is_refused() -> None:
+def test_what_cannot_be_restored_is_refused(tmp_path: Path) -> None:
     with pytest.raises(CommandError, match="has no etcd"):
-        reading.read("node01", {})
-    with pytest.raises(CommandError, match="--wal-dir"):
-        reading.read("cp", {f"{MANIFESTS}/etcd.yaml": File(manifest("/var/lib/etcd", "--wal-dir=/fast"))})
+        reading.read("node01", Disk(tmp_path))
+    with pytest.raises(CommandError, match=r"cannot read .*/etcd\.yaml"):
+        reading.read("cp", disk_with(tmp_path, {f"{MANIFESTS}/etcd.yaml": manifest("/mnt/etcd") + "- x"}))
+    disk = disk_with(tmp_path, {f"{MANIFESTS}/etcd.yaml": manifest("/mnt/etcd", "--wal-dir=/only-in-the-pod")})
+    assert "hostPath volume" in plan.refusal([reading.read("cp", disk)], {"cp": "running"})
 
 
 def test_keys_are_objects() -> None:
@@ -165,8 +197,8 @@ THREE = [
     Member(
         f"cp{n}",
         f"cp{n}",
-        False,
-        "/var/lib/etcd",
+        Starter("etcd", False, ("etcd.yaml",)),
+        (Directory("/var/lib/etcd"),),
         f"https://192.168.56.1{n}:2380",
         "https://127.0.0.1:2379",
         "/ca",
@@ -178,7 +210,7 @@ THREE = [
 
 
 def test_no_member_starts_before_all_are_stopped_and_no_server_meanwhile() -> None:
-    steps = plan.restore(THREE, ["cp1", "cp2", "cp3"], False, "7", 30)
+    steps = plan.restore(THREE, dict.fromkeys(("cp1", "cp2", "cp3"), Starter("kube-apiserver", True)), "7", 30)
     assert [step.name for step in steps] == [
         "restore",
         "stop-apiserver",
@@ -214,10 +246,17 @@ def test_the_snapshot_is_taken_of_a_member_that_answers() -> None:
 def test_the_folders_are_switched_once_wherever_it_was_interrupted(tmp_path: Path) -> None:
     """The script itself, on real directories: killed before, between and after its two moves."""
     data = tmp_path / "etcd"
-    one = Member("cp", "cp", True, str(data), "https://192.168.56.11:2380", "https://127.0.0.1:2379")
-    ((switch,),) = plan.restore([one], [], True, "7", 30)[3].scripts.values()
+    one = Member(
+        "cp",
+        "cp",
+        Starter("etcd", True),
+        (Directory(str(data)),),
+        "https://192.168.56.11:2380",
+        "https://127.0.0.1:2379",
+    )
+    ((switch,),) = plan.restore([one], {}, "7", 30)[3].scripts.values()
     assert isinstance(switch, str)
-    new, before = tmp_path / "etcd-new-7", Path(plan.old(one, "7"))
+    new, before = tmp_path / "etcd-new-7", Path(*plan.old(one, "7"))
     data.mkdir(), new.mkdir()
     (data / "old").touch(), (new / "new").touch()
     data.rename(before)  # the first move was done
@@ -231,6 +270,20 @@ def test_the_folders_are_switched_once_wherever_it_was_interrupted(tmp_path: Pat
         subprocess.run(["bash", "-c", switch_back], check=True)
         assert [path.name for path in data.iterdir()] == ["old"]
         assert [path.name for path in tmp_path.glob("etcd-abandoned-7.*/*")] == ["new"]
+
+
+def test_the_data_at_a_mount_point_are_switched_once_wherever_it_was_interrupted(tmp_path: Path) -> None:
+    data = tmp_path / "second disk"
+    one = Member("cp", "cp", Starter("etcd", True), (Directory(str(data), is_mount_point=True),), "", "")
+    ((switch,),) = plan.restore([one], {}, "7", 30)[3].scripts.values()
+    (switch_back,) = plan.switch_back_script(one, "7")
+    for path in ("lost+found", "old", ".etcd-before-7.part/moved", ".etcd-new-7/new"):
+        (data / path).mkdir(parents=True)
+    for script, names in ((switch, ["new"]), (switch_back, ["moved", "old"])):
+        for _ in range(2):
+            subprocess.run(["bash", "-euc", script], check=True)
+            assert sorted(path.name for path in data.glob("[!.]*")) == ["lost+found", *names]
+    assert [path.name for path in data.glob(".*/*")] == ["new"]
 
 
 def carried_out(lines: Sequence[Line]) -> tuple[int, str]:

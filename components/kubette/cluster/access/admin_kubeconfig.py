@@ -15,7 +15,7 @@ from kubette.cluster.access import kubeconfig_file
 from kubette.cluster.errors import CommandError
 from kubette.machines import layout, spec
 from kubette.machines.disk import clocks
-from kubette.machines.disk.outside_view import Disk, flag
+from kubette.machines.disk.outside_view import Disk
 from kubette.stdx import files, go_yaml
 from kubette.stdx.clock_setting import UNSET
 
@@ -80,7 +80,8 @@ def _may_be_outdated(cluster_dir: layout.Layout, cluster: spec.Cluster) -> bool:
         return True
     disk = _disk(cluster_dir, cluster.first_server)
     written_at = cluster_dir.kubeconfig.stat().st_ctime
-    for path in (f"/{cluster.admin_kubeconfig}", *_server_files(disk)):
+    # The paths are taken as they stand, because mapping them to the machine's would take an import too.
+    for path in (f"/{cluster.admin_kubeconfig}", *map(disk.definition("kube-apiserver").flag, _OF_SERVER)):
         with contextlib.suppress(OSError):
             if disk.path(path).stat().st_ctime > written_at:
                 return True
@@ -109,13 +110,8 @@ def _for_host(cluster_dir: layout.Layout, cluster: spec.Cluster, admin: Config) 
 def _server_certificates(cluster_dir: layout.Layout, cluster: spec.Cluster) -> tuple[str, str]:
     """Return the certificate with which the API is served, and the CAs of its clients."""
     disk = _disk(cluster_dir, cluster.first_server)
-    serving, client_authorities = map(disk.text, _server_files(disk))
+    serving, client_authorities = map(disk.text, map(disk.definition("kube-apiserver").file, _OF_SERVER))
     return serving, client_authorities
-
-
-def _server_files(disk: Disk) -> list[str]:
-    definition = disk.definition("kube-apiserver")
-    return [flag(definition, name) for name in _OF_SERVER]
 
 
 def _of_servers(cluster_dir: layout.Layout, cluster: spec.Cluster) -> list[Config]:

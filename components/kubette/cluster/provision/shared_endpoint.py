@@ -18,7 +18,7 @@ from kubette.kubeadm import cluster_api
 from kubette.kubeadm.certificates import pki
 from kubette.kubeadm.configuration.config import ConfigError
 from kubette.machines import client, layout, spec
-from kubette.machines.disk.outside_view import Disk, flag
+from kubette.machines.disk.outside_view import Disk
 from kubette.stdx import files, go_yaml
 
 RELOAD_TIMEOUT_S = 90.0
@@ -80,13 +80,13 @@ def _certify(cluster_dir: layout.Layout, cluster: spec.Cluster) -> None:
 
 def _add_address(disk: Disk, address: str) -> None:
     definition = disk.definition("kube-apiserver")
-    path = flag(definition, "tls-cert-file")
+    path = definition.file("tls-cert-file")
     if not credentials.lacks_address(disk.text(path), address):
         return
     certificate = pki.load_certificate(disk.path(path))
-    ca_file = disk.path(flag(definition, "client-ca-file"))
+    ca_file = disk.path(definition.file("client-ca-file"))
     authority = pki.load_authority(ca_file.parent, ca_file.stem)
-    key = private_keys.load(disk.path(flag(definition, "tls-private-key-file")).read_bytes())
+    key = private_keys.load(disk.path(definition.file("tls-private-key-file")).read_bytes())
     if not credentials.is_issued_by(certificate, authority.certificate) or not isinstance(key, pki.Key):
         raise ValueError("it is not one that the cluster's CA has issued")
     files.write_atomic(disk.path(path), pki.pem(pki.with_name(certificate, key, authority, address)), durable=True)

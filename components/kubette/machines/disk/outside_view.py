@@ -3,27 +3,40 @@
 import functools
 import os
 import re
+from collections.abc import Iterable
 from pathlib import Path
 
+from kubette.component_base.installation import shipped_files
 from kubette.machines import spec
 from kubette.oci import layers
+from kubette.program_options.definitions import command_lines, static_pods
+from kubette.program_options.definitions.definition import Definition
+from kubette.program_options.definitions.static_pods import MANIFESTS, StaticPod
 from kubette.stdx import saved_text
 
 FILE_BYTES_MAX = 1 << 20
-MANIFESTS = "/etc/kubernetes/manifests"
-_UNITS = "/etc/systemd/system"
-_COMMENT = re.compile(r"^[ \t]*#.*$", re.MULTILINE)
+_UNITS = ("/usr/lib/systemd/system", "/etc/systemd/system")  # The later one overrides.
+_ENVIRONMENT_FILE = re.compile(r"EnvironmentFile *= *-?(/.*\S)")
 
 
 class Disk:
     """A machine's disk. All paths are absolute paths on the machine, and symbolic links are resolved within it.
 
-    It remembers which paths are links, because every command reads many files. So make a new one for each look.
+    It remembers links and manifests, because every command reads many files. So make a new one for each look.
     """
 
-    def __init__(self, root: Path) -> None:
+    def __init__(self, root: Path, mounts: Iterable[spec.Mount] = ()) -> None:
         self._root = str(root).rstrip("/")
-        self._link_at = functools.cache(functools.partial(_link_at, self._root))
+        self._points = {mount.machine_path.rstrip("/"): mount.host_path for mount in mounts}
+        self._mounts = sorted(self._points.items(), reverse=True)  # An inner mount hides the outer one.
+        self._link_at = functools.cache(self._read_link)
+        self._pods_in = functools.cache(self._read_pods)
+        self._units_in = functools.cache(functools.partial(self.files_in, suffix=""))
+
+    @classmethod
+    def of_saved(cls, directory: Path) -> "Disk":
+        """Return a disk that has only a saved `/etc/kubernetes`."""
+        return cls(Path(os.devnull), [spec.Mount(str(directory), "/etc/kubernetes")])
 
     def path(self, path: str) -> Path:
         """Return a path as the host sees it. Raises OSError for a loop of links."""
@@ -49,49 +62,97 @@ class Disk:
         finally:
             os.close(fd)
 
+    def real_path(self, path: str) -> str:
+        """Return a path of the machine without links. Raises OSError for a loop of them."""
+        return layers.resolve(path, self._link_at) or "/"
+
     def _resolved(self, path: str) -> str:
-        return self._root + layers.resolve(path, self._link_at)
+        return self._on_host(self.real_path(path))
+
+    def _on_host(self, path: str) -> str:
+        for point, source in self._mounts:
+            if f"{path}/".startswith(f"{point}/"):
+                return source + path.removeprefix(point)
+        return self._root + path
+
+    def _read_link(self, path: str) -> str | None:
+        if path in self._points:  # The machine sees what a link of the host leads to.
+            return None
+        try:
+            return os.readlink(self._on_host(path))
+        except (OSError, ValueError):
+            return None
 
     def settings(self, *paths: str) -> str:
         """Return the text of these files without their comments."""
-        text = "\n".join(map(self.text, paths))
-        return (_COMMENT.sub("", text) if "#" in text else text).strip()
+        return static_pods.without_comments("\n".join(map(self.text, paths))).strip()
 
-    def definition(self, component: str) -> str:
-        """Return the text that starts a component: its static pod's manifest, or its unit with the drop-ins."""
+    def definition(self, component: str) -> Definition:
+        """Return what starts a component: its static pod, even if a restore has put that aside, or else its unit."""
         for directory in (MANIFESTS, spec.MANIFESTS_ASIDE):
-            if manifest := self.settings(f"{directory}/{component}.yaml"):
-                return manifest
-        unit = f"{_UNITS}/{component}.service"
-        return self.settings(unit, *self.drop_ins(component)) if self.has(unit) else ""
+            if pods := static_pods.starting(component, self._pods_in(directory)):
+                files = [pod.files[0] for pod in pods]
+                return StaticPod(files, self.text(files[-1])) if len(pods) > 1 else pods[0]
+        if not (texts := self._unit_texts(component)):
+            return Definition()
+        from kubette.program_options.definitions import units
 
-    def drop_ins(self, component: str) -> list[str]:
-        return self.files_in(f"{_UNITS}/{component}.service.d", ".conf")
+        return units.read(texts, self.text)
+
+    def kubelet_flag(self, name: str) -> str:
+        """Return a flag that few kubelets have. Every command asks, so the unit is parsed only if a file names it."""
+        text = "\n".join(self._unit_texts("kubelet").values())
+        text += self.settings(*_ENVIRONMENT_FILE.findall(text))
+        return self.definition("kubelet").flag(name) if name in text.replace("_", "-") else ""
+
+    def etcd_settings(self) -> dict[str, str]:
+        """Return etcd's settings by the names of its flags, wherever they are given."""
+        etcd = self.definition("etcd")
+        settings = command_lines.of_etcd_variables(etcd.environment) | etcd.flags
+        if not settings.get("config-file"):
+            return settings
+        from kubette.stdx import go_yaml
+
+        try:
+            return command_lines.of_etcd_file(go_yaml.load(self.text(etcd.host_path(settings["config-file"]))))
+        except go_yaml.YamlError:
+            return {}
+
+    def etcd_directories(self) -> tuple[str, str]:
+        """Return where the machine has etcd's database and its log. Either is empty if the machine does not have it."""
+        settings = self.etcd_settings()
+        member = f"{settings['data-dir']}/member" if settings.get("data-dir") else "."
+        inside = (f"{member}/snap", settings.get("wal-dir") or f"{member}/wal")
+        etcd = self.definition("etcd")
+        database, log = ((etcd.on_machine(path) or "") if path.startswith("/") else "" for path in inside)
+        return database, log
+
+    def _read_pods(self, directory: str) -> list[StaticPod]:
+        texts = {path: self.text(path) for path in self.files_in(directory, "") if "/." not in path}
+        return [StaticPod([path], text) for path, text in texts.items() if text.strip()]
+
+    def _unit_texts(self, component: str) -> dict[str, str]:
+        """Return the texts of a component's unit and its drop-ins by their paths, in the order in which they apply."""
+        name = f"{component}.service"
+        texts = {}
+        drop_ins: dict[str, str] = {}
+        if component == "kubelet":  # Only the running machine has the files of its package.
+            texts = {"": _packaged_kubelet()}
+        for directory in _UNITS:
+            if f"{directory}/{name}" in self._units_in(directory):
+                texts = {f"{directory}/{name}": self.text(f"{directory}/{name}")}
+            if f"{directory}/{name}.d" in self._units_in(directory):
+                drop_ins |= {os.path.basename(path): path for path in self.files_in(f"{directory}/{name}.d", ".conf")}
+        return texts | {path: self.text(path) for _, path in sorted(drop_ins.items())}
 
     def files_in(self, directory: str, suffix: str) -> list[str]:
         try:
             names = os.listdir(self._resolved(directory))
-        except OSError:
+        except (OSError, ValueError):
             return []
         return [f"{directory}/{name}" for name in sorted(names) if name.endswith(suffix)]
 
-    def kubelet_flags(self) -> str:
-        """Return the text of the files from which the kubelet gets its flags. Later ones override earlier ones."""
-        units = (f"{_UNITS}/kubelet.service", *self.drop_ins("kubelet"))
-        return self.settings(*units, "/var/lib/kubelet/kubeadm-flags.env", "/etc/default/kubelet")
 
-
-def _link_at(root: str, path: str) -> str | None:
-    try:
-        return os.readlink(root + path)
-    except (OSError, ValueError):
-        return None
-
-
-def flag(text: str, name: str) -> str:
-    """Return a flag's last value in a manifest, a unit or an environment file, or nothing.
-
-    The text is searched and not parsed. That is quick enough for every command, and it works for a broken file too.
-    """
-    values = re.findall(rf"""--{re.escape(name)}(?:=| +)["']?([^\s"'\]]+(?:\][^\s"'\]]+)*)""", text)
-    return values[-1].rstrip(",") if values else ""
+@functools.cache
+def _packaged_kubelet() -> str:
+    return (shipped_files.UNITS / "kubelet.service.d/10-kubeadm.conf").read_text()

@@ -4,6 +4,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 
 from kubette.apimachinery.objects import Object
+from kubette.program_options.definitions.static_pods import MANIFESTS
 
 ETCD = "etcd"
 API_SERVER = "kube-apiserver"
@@ -12,7 +13,6 @@ SCHEDULER = "kube-scheduler"
 KUBELET = "kubelet"
 PROXY = "kube-proxy"
 COMPONENTS = (ETCD, API_SERVER, CONTROLLER_MANAGER, SCHEDULER, KUBELET, PROXY)
-MANIFESTS = "/etc/kubernetes/manifests"
 
 
 @dataclass(frozen=True, slots=True)

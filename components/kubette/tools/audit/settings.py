@@ -1,8 +1,9 @@
 """Pure: merges a component's flags, environment and configuration file into one table, keyed by flag."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 
 from kubette.apimachinery.objects import Object
+from kubette.program_options.definitions import command_lines
 from kubette.stdx.mappings import get_dotted
 from kubette.tools.audit.facts import ETCD, KUBELET, PROXY, SCHEDULER
 
@@ -12,6 +13,7 @@ _ETCD_TLS = ("cert-file", "key-file", "client-cert-auth", "trusted-ca-file", "au
 FIELDS: dict[str, dict[str, str]] = {
     ETCD: {
         "data-dir": "data-dir",
+        "wal-dir": "wal-dir",
         **{flag: f"client-transport-security.{flag}" for flag in _ETCD_TLS},
         **{f"peer-{flag}": f"peer-transport-security.{flag}" for flag in _ETCD_TLS},
     },
@@ -37,27 +39,6 @@ FIELDS: dict[str, dict[str, str]] = {
 }
 # A kubelet without a configuration file has the defaults of its oldest releases.
 _KUBELET_WITHOUT_FILE = {"anonymous-auth": "true", "authorization-mode": "AlwaysAllow", "read-only-port": "10255"}
-# These flags accumulate when they are repeated. For all others, the last value wins.
-_LISTS = (
-    "authorization-mode",
-    "disable-admission-plugins",
-    "enable-admission-plugins",
-    "feature-gates",
-    "tls-cipher-suites",
-)
-
-
-def flags_of(command: Sequence[str]) -> dict[str, str]:
-    """Parse `--flag=value` and `--flag value`. A flag without a value is true."""
-    found: dict[str, str] = {}
-    words = command[1:]
-    for word, following in zip(words, (*words[1:], "-"), strict=False):
-        if word.startswith("-"):
-            name, is_whole, value = word.lstrip("-").partition("=")
-            name = name.replace("_", "-")
-            value = value if is_whole else "true" if following.startswith("-") else following
-            found[name] = f"{found[name]},{value}" if name in found and name in _LISTS else value
-    return found
 
 
 def effective(
@@ -72,12 +53,7 @@ def effective(
         return {**(_KUBELET_WITHOUT_FILE if document is None else said), **flags}
     if document is not None:
         return {flag: value for flag, value in flags.items() if flag not in fields} | said
-    variables = {
-        name.removeprefix("ETCD_").lower().replace("_", "-"): value
-        for name, value in environment.items()
-        if name.startswith("ETCD_")
-    }
-    return {**(variables if component == ETCD else {}), **flags}
+    return {**(command_lines.of_etcd_variables(environment) if component == ETCD else {}), **flags}
 
 
 def of_auth_files(authentication: Object, authorization: Object) -> dict[str, str]:

@@ -22,9 +22,11 @@ from kubette.apimachinery.objects import Object
 from kubette.cluster.access.calls import Programs
 from kubette.component_base.configuration import config_file
 from kubette.component_base.crypto.go_x509 import certificates
+from kubette.machines.disk.outside_view import Disk
+from kubette.program_options.definitions import command_lines
 from kubette.stdx import mappings
 from kubette.tools.audit import settings
-from kubette.tools.audit.facts import API_SERVER, COMPONENTS, ETCD, KUBELET, MANIFESTS, File, Machine, Process
+from kubette.tools.audit.facts import API_SERVER, COMPONENTS, ETCD, KUBELET, File, Machine, Process
 
 PKI_FOLDERS = ("/etc/kubernetes/pki", "/var/lib/kubernetes", "/etc/etcd")
 ADMIN_KUBECONFIGS = ("/etc/kubernetes/admin.conf", "/etc/kubernetes/super-admin.conf", "/root/.kube/config")
@@ -75,7 +77,7 @@ def _machine(name: str) -> Machine:
             paths[f"{component} config"] = [_outside(process, process.config_file)]
             paths[f"{component} kubeconfig"] = [_path(process, "kubeconfig")]
     if ETCD in processes:
-        paths["etcd data"] = [_path(processes[ETCD], "data-dir")]
+        paths["etcd data"] = [_path(processes[ETCD], flag) for flag in ("data-dir", "wal-dir")]
     if KUBELET in processes:
         paths["kubelet authority"] = [_path(processes[KUBELET], "client-ca-file")]
     files = {purpose: tuple(_files(each)) for purpose, each in paths.items()}
@@ -113,7 +115,7 @@ def _words(path: Path) -> list[str]:
 
 def _process(folder: Path, command: list[str]) -> Process:
     component = os.path.basename(command[0])
-    flags = settings.flags_of(command)
+    flags = command_lines.flags(command)
     environment = dict(word.partition("=")[::2] for word in _words(folder / "environ"))
     config = flags.get(
         settings.CONFIG_FLAGS.get(component, ""), environment.get("ETCD_CONFIG_FILE", "") if component == ETCD else ""
@@ -131,8 +133,8 @@ def _process(folder: Path, command: list[str]) -> Process:
 
 
 def _started_by(component: str) -> tuple[str, ...]:
-    if os.path.exists(manifest := f"{MANIFESTS}/{component}.yaml"):
-        return (manifest,)
+    if (definition := Disk(Path("/")).definition(component)).is_pod:
+        return definition.files
     with contextlib.redirect_stdout(io.StringIO()) as shown:
         Programs().call(["systemctl", "show", f"{component}.service", "-p", "FragmentPath,DropInPaths"], silent=True)
     properties = dict(line.partition("=")[::2] for line in shown.getvalue().splitlines())
@@ -146,13 +148,7 @@ def _path(process: Process, flag: str) -> str:
 
 def _outside(process: Process, path: str) -> str:
     """Translate a path of a static pod into a path of its machine."""
-    pod = (_document(process.started_by[0]).get("spec") or {}) if process.is_static_pod else {}
-    with contextlib.suppress(LookupError, TypeError):  # The manifest may be broken while its pod still runs.
-        on_host = {volume["name"]: volume["hostPath"]["path"] for volume in pod["volumes"] if "hostPath" in volume}
-        for mount in sorted(pod["containers"][0]["volumeMounts"], key=lambda one: -len(one["mountPath"])):
-            if mount["name"] in on_host and Path(path).is_relative_to(mount["mountPath"]):
-                return str(on_host[mount["name"]] / Path(path).relative_to(mount["mountPath"]))
-    return path
+    return Disk(Path("/")).definition(process.component).host_path(path) if process.is_static_pod else path
 
 
 def _files(paths: Iterable[str]) -> Iterator[File]:

@@ -14,16 +14,14 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from kubette.cluster.errors import CommandError
 from kubette.component_base.cli.flags import format_duration
 from kubette.machines.disk import damage
+from kubette.machines.disk.outside_view import Disk
 from kubette.machines.tracing import disk_calls
 from kubette.stdx import system_errors
 from kubette.tools.chaos import disk_probe, names
 from kubette.tools.chaos.fault import Fault
 from kubette.tools.chaos.tracer_link import TracerLink
-from kubette.tools.doctor import machine_files
-from kubette.tools.snapshots import reading
 
 SLOW_S = 0.5
 PROBE_TIMEOUT_S = 60.0
@@ -123,12 +121,15 @@ class Damage(DiskFault):
             raise names.ChaosError(f"{self.machines[0]} has no file {self.memo['path']} on its disk")
 
     def _log_of_etcd(self) -> str:
-        try:
-            folder = reading.read(self.machines[0], machine_files.read(self.root)).data_dir + "/member/wal"
-        except CommandError as error:
-            raise names.ChaosError(f"{error}; name a file with --path") from error
+        disk = Disk(self.root)
+        _, folder = disk.etcd_directories()
+        if not folder:
+            raise names.ChaosError(f"{self.machines[0]} has no log of etcd on its disk; name a file with --path")
+        folder = disk.real_path(folder)
         if not (segments := sorted(self.on_host(folder).glob("*.wal"))):
-            raise names.ChaosError(f"etcd has no log in {folder}; name a file with --path")
+            raise names.ChaosError(
+                f"etcd's log is in {folder}, but the machine's own disk has none there; name a file with --path"
+            )
         return f"{folder}/{segments[-1].name}"
 
     @contextlib.contextmanager

@@ -16,10 +16,10 @@ from kubette.component_base.crypto import tls
 from kubette.component_base.http import http_client
 from kubette.component_base.run import StartupError
 from kubette.machines import spec
+from kubette.program_options.definitions import command_lines
 from kubette.stdx import polling
 from kubette.tools.chaos import names, targets
 from kubette.tools.chaos.targets import Process, Site
-from kubette.tools.snapshots import reading
 
 ANSWER_TIMEOUT_S = 3.0
 ELECTION_TIMEOUT_S = 45.0  # enough for a lease of upstream's 15 s to expire, be acquired and be renewed
@@ -45,7 +45,7 @@ def _ask(process: Process, url: str, context: ssl.SSLContext, body: bytes | None
 
 def _ask_etcd(member: Process, path: str, request: dict[str, Any]) -> dict[str, Any]:
     """Ask a member, using its own flags and certificate. Return an empty dict if it does not respond."""
-    flags = reading.flags_of(member.command_line())
+    flags = command_lines.flags(member.command_line())
     url = flags.get("listen-client-urls", "http://127.0.0.1:2379").split(",")[0]
     pair = [f"/proc/{member.pid}/root/{flags[name]}" if flags.get(name) else "" for name in ("cert-file", "key-file")]
     try:
@@ -151,6 +151,6 @@ def serves(process: Process) -> bool:
     if process.name not in _HEALTH:
         return True
     flag, default, path = _HEALTH[process.name]
-    port = reading.flags_of(process.command_line()).get(flag) or default
+    port = command_lines.flags(process.command_line()).get(flag) or default
     # 401 and 403 mean that the server responds, but refuses anonymous clients.
     return 0 < http_status(process, f"https://127.0.0.1:{port}{path}") < 500

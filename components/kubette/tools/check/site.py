@@ -6,7 +6,6 @@ The checker runs on the switch, like the load balancer, so it survives the crash
 import asyncio
 import contextlib
 import os
-import re
 import signal
 import socket
 import traceback
@@ -23,7 +22,6 @@ from kubette.stdx import forking, ip_family
 from kubette.stdx.mappings import get_in
 from kubette.tools import host_view
 from kubette.tools.check.etcd_server import Access
-from kubette.tools.doctor import machine_files, manifests
 
 ETCD_PORT = 2379
 
@@ -63,26 +61,19 @@ def of(cluster_dir: layout.Layout) -> Site:
         admin = kubeconfig.from_file(str(admin_kubeconfig.of_cluster(cluster_dir, cluster)))
     except kubeconfig.KubeconfigError as error:
         raise CommandError(str(error)) from None
-    commands = {
-        each: manifests.commands(machine_files.read(cluster_dir.machine_root(each.name)), {})
-        for each in cluster.servers
-    }
-    flags = {
-        machine: dict(re.findall(r"--([\w-]+)[= ](\S+)", " ".join(found["kube-apiserver"])))
-        for machine, found in commands.items()
-        # In a cluster that is set up by hand, a control plane may not have joined yet.
-        if "kube-apiserver" in found
-    }
-    if not flags:
+    disks = {each: host_view.stored_disk(cluster_dir, cluster, each.name) for each in cluster.servers}
+    # In a cluster that is set up by hand, a control plane may not have joined yet.
+    started = {machine: found for machine, disk in disks.items() if (found := disk.definition("kube-apiserver"))}
+    if not started:
         raise CommandError(
             f'cluster "{cluster.name}" has no API server: no control plane has a manifest or a unit of it'
         )
-    first, told = next(iter(flags.items()))
-    disk = cluster_dir.machine_root(first.name)
-    server_files = {name: f"{disk}{value}" for name, value in told.items() if name.endswith("file")}
+    first, server = next(iter(started.items()))
+    told = server.flags
+    server_files = {name: str(disks[first].path(server.file(name))) for name in told if name.endswith("file")}
     files = [server_files.get(name, "") for name in ("etcd-cafile", "etcd-certfile", "etcd-keyfile")]
     scheme = "http" if told.get("etcd-servers", "").startswith("http://") else "https"
-    servers = list(flags) if cluster.by_hand else cluster.servers
+    servers = list(started) if cluster.by_hand else cluster.servers
     is_known = cluster.external_etcd or any(machine.found.has_etcd for machine in cluster.machines)
     members = cluster.etcd_members if is_known else servers
     return Site(

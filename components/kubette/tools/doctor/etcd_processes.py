@@ -8,13 +8,12 @@ import os
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 
+from kubette.program_options.definitions import command_lines
 from kubette.stdx import patience
 from kubette.tools.doctor.settings import mapping
 from kubette.tools.host_view import read_text
-from kubette.tools.snapshots import reading
 
 _DEFAULT_URL = "http://localhost:2379"
-_SECTIONS = {"client-transport-security": "", "peer-transport-security": "peer-"}
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,17 +45,17 @@ class Process:
 
 def running() -> Iterator[Process]:
     """Yield each etcd in the machine's own network. One in a pod's network is an application."""
-    for pid, words in command_lines("etcd").items():
+    for pid, words in of_program("etcd").items():
         if not _is_in_our_network(pid):
             continue
-        process = Process(pid, _of_variables(pid) | reading.flags_of(words))
+        process = Process(pid, command_lines.of_etcd_variables(_environment(pid)) | command_lines.flags(words))
         # With a configuration file, etcd ignores its flags and variables.
         if configuration := process.file("config-file"):
-            process = Process(pid, _of_file(configuration))
+            process = Process(pid, command_lines.of_etcd_file(mapping(read_text(configuration))))
         yield process
 
 
-def command_lines(program: str) -> dict[int, list[str]]:
+def of_program(program: str) -> dict[int, list[str]]:
     lines = {pid: read_text(f"/proc/{pid}/cmdline").replace("\0", " ").split() for pid in patience.visible_processes()}
     return {pid: words for pid, words in lines.items() if words and os.path.basename(words[0]) == program}
 
@@ -68,20 +67,5 @@ def _is_in_our_network(pid: int) -> bool:
         return False  # It has just exited.
 
 
-def _of_variables(pid: int) -> dict[str, str]:
-    settings: dict[str, str] = {}
-    for variable in read_text(f"/proc/{pid}/environ").split("\0"):
-        name, _, value = variable.partition("=")
-        if name.startswith("ETCD_"):
-            settings[name.removeprefix("ETCD_").lower().replace("_", "-")] = value
-    return settings
-
-
-def _of_file(path: str) -> dict[str, str]:
-    settings: dict[str, str] = {}
-    for key, value in mapping(read_text(path)).items():
-        if key in _SECTIONS and isinstance(value, dict):
-            settings |= {f"{_SECTIONS[key]}{name}": str(inner or "") for name, inner in value.items()}
-        else:
-            settings[key] = str(value or "")
-    return settings
+def _environment(pid: int) -> dict[str, str]:
+    return dict(variable.partition("=")[::2] for variable in read_text(f"/proc/{pid}/environ").split("\0"))

@@ -15,6 +15,8 @@ from kubette.apimachinery import k8s, meta
 from kubette.apimachinery.objects import Kind, Object
 from kubette.client.resources import Resource
 from kubette.machines.statuses import GatewayStatus
+from kubette.program_options.definitions import command_lines, static_pods
+from kubette.program_options.definitions.static_pods import StaticPod
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import failures
 from kubette.tools.log_check.incidents import Incident
@@ -24,7 +26,6 @@ HOLLOW_NODES = "hollow-nodes"  # the unit that plays the nodes of a copy
 BALANCERS = ("haproxy", "keepalived", "nginx")  # the units of a user's own load balancer
 
 UNLISTED = "/"  # The entries of a directory that the host may not read. No entry can have this name.
-MANIFESTS = "/etc/kubernetes/manifests"
 NO_RESPONSE = failures.NO_RESPONSE
 
 
@@ -73,18 +74,21 @@ class Manifest:
     unknown: tuple[str, ...] = ()  # paths of fields that Pod does not have
 
     @property
+    def pod(self) -> StaticPod:
+        return static_pods.of_pod(self.document or {}, self.path)
+
+    @property
     def name(self) -> str:
-        return str(get_in(self.document or {}, "metadata", "name") or "")
+        return self.pod.name
 
     @property
     def component(self) -> str:
-        """Return the component that the file's name stands for. Unlike `name`, this needs no valid content."""
-        return self.path.rpartition("/")[2].removesuffix(".yaml")
+        """Return the component that the pod's name stands for, or else the file's name, even if it is broken."""
+        return self.name if self.name in CONTROL_PLANE else self.path.rpartition("/")[2].removesuffix(".yaml")
 
     @property
     def container(self) -> k8s.Container:
-        containers = get_in(self.document or {}, "spec", "containers") or [{}]
-        return containers[0] if isinstance(containers, list) and isinstance(containers[0], dict) else {}
+        return cast(k8s.Container, self.pod.container)
 
 
 @dataclass(frozen=True, slots=True)
@@ -206,27 +210,22 @@ class Machine:
         return self.role == "control-plane"
 
     def flags(self, component: str) -> dict[str, str]:
-        """Return the flags a component is started with, as `--flag=value` or `--flag value`; the last one counts."""
-        return dict(self._flag_pairs(component))
+        """Return the flags that a component is started with."""
+        return command_lines.flags(self.commands.get(component, ()))
 
     def flag_values(self, component: str, flag: str) -> list[str]:
         """Return every value of a flag that may be repeated."""
-        return [value for name, value in self._flag_pairs(component) if name == flag]
-
-    def _flag_pairs(self, component: str) -> Iterator[tuple[str, str]]:
-        words = self.commands.get(component, ())[1:]
-        for word, following in zip(words, (*words[1:], "-"), strict=False):
-            name, is_whole, value = word.lstrip("-").partition("=")
-            if word.startswith("-"):
-                yield name, value if is_whole or following.startswith("-") else following
+        return command_lines.all_values(self.commands.get(component, ())).get(flag, [])
 
     def manifest(self, component: str) -> Manifest | None:
-        return next((m for m in self.manifests if m.path == f"{MANIFESTS}/{component}.yaml"), None)
+        """Return the manifest from which the kubelet runs a component."""
+        pods = static_pods.starting(component, [manifest.pod for manifest in self.manifests])
+        return next((each for each in self.manifests if pods and each.path in pods[-1].files), None)
 
     def file_to_edit(self, component: str, text: str) -> str:
         """Return the file with a component's flags: its manifest, or the file of its unit that contains `text`."""
-        if self.manifest(component):
-            return f"{MANIFESTS}/{component}.yaml"
+        if manifest := self.manifest(component):
+            return manifest.path
         unit = f"/etc/systemd/system/{component}.service"
         paths = (path for path, file in sorted(self.files.items()) if path.startswith(unit) and text in file.text)
         return next(paths, unit)

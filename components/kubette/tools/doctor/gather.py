@@ -21,13 +21,15 @@ from kubette.cluster.operations import report as operations
 from kubette.cluster.upstream import etcd_support
 from kubette.machines import layout, os_errors, spec
 from kubette.machines.disk import clocks
+from kubette.machines.disk.outside_view import Disk
 from kubette.machines.statuses import MachineStatus
+from kubette.program_options.definitions.static_pods import MANIFESTS
 from kubette.stdx import system_errors
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.tools import host_view
 from kubette.tools.doctor import copy_facts, machine_files, machine_report, manifests, pki, pod_logs, settings
 from kubette.tools.doctor.conditions.host import BUSY_THREADS_PER_CPU
-from kubette.tools.doctor.facts import MANIFESTS, Facts, Machine, Need, Outcome, Probe
+from kubette.tools.doctor.facts import Facts, Machine, Need, Outcome, Probe
 from kubette.tools.doctor.failures import Failure, classify
 from kubette.tools.doctor.probes import from_host, from_machines, lists, targets
 from kubette.tools.log_check import reader
@@ -173,7 +175,7 @@ def _machine(
         report.units,
         report.journals,
         machine_report.of_this_boot(report.containers, booted),
-        manifests.commands(files, report.command_lines),
+        manifests.commands(Disk(root), report.command_lines),
         report.programs,
         report.etcd,
         node=machine.node_name,

@@ -11,6 +11,7 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from kubette.machines.disk.outside_view import Disk
+from kubette.program_options.definitions.static_pods import MANIFESTS
 from kubette.stdx import saved_text
 from kubette.tools.doctor import manifests
 from kubette.tools.doctor.facts import UNLISTED, File
@@ -38,7 +39,7 @@ def read_own(root: Path = Path("/")) -> dict[str, File]:
     """Read the files of this machine, and also those that its components' flags name in any other directory."""
     # A package's unit says nothing about how the user has set the machine up.
     found = _read_matching(root, (pattern for pattern in PATTERNS if not pattern.startswith("usr/")))
-    for command in manifests.commands(found, {}).values():
+    for command in manifests.commands(Disk(root), {}).values():
         for path in _NAMED_BY_FLAG.findall(" ".join(command)):
             if not path.endswith(".log") and (file := _read_file(root, root / path.lstrip("/"))):
                 found[path] = file
@@ -72,7 +73,9 @@ def _read_file(root: Path, path: Path) -> File | None:
 def read_folders(root: Path) -> dict[str, File]:
     """Read the directories whose owner, mode or absence matters. `text` lists their entries."""
     found = {}
-    for path in (root / "etc/kubernetes/manifests", *root.glob("var/lib/etcd*"), *root.glob("opt/etcd*")):
+    database, _ = Disk(root).etcd_directories()
+    named = [MANIFESTS, database.removesuffix("/member/snap")] if database.endswith("/member/snap") else [MANIFESTS]
+    for path in (*(root / each.lstrip("/") for each in named), *root.glob("var/lib/etcd*"), *root.glob("opt/etcd*")):
         try:
             status = path.stat()
             entries = "\n".join(sorted(os.listdir(path))) if os.access(path, os.R_OK) else UNLISTED

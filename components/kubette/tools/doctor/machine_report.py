@@ -74,7 +74,7 @@ def tell(wanted: Wanted, programs: Programs) -> int:
         programs.call(["journalctl", "-b", "-u", unit, f"-n{JOURNAL_LINES}", "--no-pager", "-o", "cat"], silent=True)
     _section("kubelet")
     # Its unit takes flags from several files, which the host may not see.
-    print(*next(iter(etcd_processes.command_lines("kubelet").values()), ()), sep="\n")
+    print(*next(iter(etcd_processes.of_program("kubelet").values()), ()), sep="\n")
     _section("containers")
     # The user's /etc/crictl.yaml may be wrong, so it counts only if the usual socket is not there.
     config = ["--config=/dev/null"] if os.path.exists("/run/containerd/containerd.sock") else []

@@ -1,4 +1,4 @@
-"""Parses manifests and unit files as the kubelet and init do, and reports their errors."""
+"""Checks the static pods' manifests as the kubelet does, and collects the components' command lines."""
 
 import dataclasses
 from collections.abc import Mapping
@@ -6,8 +6,9 @@ from functools import cache
 from typing import TYPE_CHECKING, cast
 
 from kubette.apimachinery import k8s
-from kubette.stdx import go_yaml
-from kubette.tools.doctor.facts import CONTROL_PLANE, MANIFESTS, File, Manifest
+from kubette.machines.disk.outside_view import Disk
+from kubette.program_options.definitions.static_pods import MANIFESTS, StaticPod
+from kubette.tools.doctor.facts import CONTROL_PLANE, Manifest
 
 if TYPE_CHECKING:
     from kubette.apimachinery import schema
@@ -25,64 +26,26 @@ def _pod_schema() -> "schema.Schema":
     return found
 
 
-def parse(path: str, text: str) -> Manifest:
-    """Parse a static pod's manifest without checking its fields."""
-    try:
-        document = go_yaml.load(text)
-    except go_yaml.YamlError as error:
-        return Manifest(path, error=str(error))
-    if not isinstance(document, dict):
-        return Manifest(path, error="it is not a mapping: a Pod is expected")
-    problem = ""
-    if document.get("kind") != "Pod" or document.get("apiVersion") != "v1":
-        problem = f'expected a Pod of v1, got kind "{document.get("kind", "")}" of "{document.get("apiVersion", "")}"'
-    return Manifest(path, cast(k8s.Pod, document), problem)
-
-
 def read(path: str, text: str) -> Manifest:
-    """Parse a static pod's manifest, and note its unknown fields."""
+    """Read a static pod's manifest, and note its unknown fields."""
     from kubette.apimachinery import validation
 
-    found = parse(path, text)
-    if found.error or found.document is None:
+    pod = StaticPod([path], text)
+    found = Manifest(path, cast(k8s.Pod, pod.document) or None, pod.error)
+    if found.error:
         return found
     try:
-        return dataclasses.replace(found, unknown=tuple(validation.unknown_fields(dict(found.document), _pod_schema())))
+        return dataclasses.replace(found, unknown=tuple(validation.unknown_fields(pod.document, _pod_schema())))
     except validation.DecodeError as error:
         return dataclasses.replace(found, error=str(error))
 
 
-def commands(files: Mapping[str, File], running: Mapping[str, tuple[str, ...]]) -> dict[str, tuple[str, ...]]:
-    """Return each component's command line, from its manifest or its unit file with the drop-ins' environment."""
+def commands(disk: Disk, running: Mapping[str, tuple[str, ...]]) -> dict[str, tuple[str, ...]]:
+    """Return each component's command line. That of a `running` unit wins, because the host may not see its files."""
     found = dict(running)
     for component in COMPONENTS:
-        manifest = files.get(f"{MANIFESTS}/{component}.yaml")
-        if manifest is not None:
-            container = parse("", manifest.text).container
-            words = [*(container.get("command") or []), *(container.get("args") or [])]
-            found[component] = tuple(str(word) for word in words)
-            continue
-        paths = [f"{folder}/{component}.service" for folder in UNIT_FOLDERS]
-        units = [files[path].text for path in paths if path in files]
-        drop_ins = [file.text for path, file in sorted(files.items()) if f"/{component}.service.d/" in path]
-        # The host does not see a package's unit, but a drop-in may replace its whole command line.
-        line = _exec_start([*units[:1], *drop_ins])
-        if units or line:
-            found.setdefault(component, line)
+        definition = disk.definition(component)
+        # A package's unit says nothing about how the user has set the machine up.
+        if any(path.startswith((MANIFESTS, UNIT_FOLDERS[0])) for path in definition.files):
+            found.setdefault(component, definition.command)
     return found
-
-
-def _exec_start(texts: list[str]) -> tuple[str, ...]:
-    """Return the last ExecStart of a unit and its drop-ins; `$NAME` and `${NAME}` come from their Environment lines."""
-    environment: dict[str, str] = {}
-    line_of_start = ""
-    for line in "\n".join(texts).replace("\\\n", " ").splitlines():
-        key, _, value = line.strip().partition("=")
-        if key == "Environment":
-            name, _, content = value.strip().strip('"').partition("=")
-            environment[name] = content
-        elif key == "ExecStart" and value:
-            line_of_start = value
-    for name, content in environment.items():
-        line_of_start = line_of_start.replace("${" + name + "}", content).replace("$" + name, content)
-    return tuple(word.strip('"') for word in line_of_start.split())

@@ -1,6 +1,5 @@
 """Pure: reads how a cluster is set up from its own configuration. It may be nothing like what `kubette up` makes."""
 
-import posixpath
 from collections import Counter
 from typing import Any
 
@@ -9,7 +8,7 @@ from kubette.client import resources
 from kubette.stdx import go_yaml, ip_family
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import reading
-from kubette.tools.doctor.facts import Facts, Machine, Manifest, Need, Outcome
+from kubette.tools.doctor.facts import Facts, Machine, Need, Outcome
 
 ADMIN_KUBECONFIG = "/etc/kubernetes/admin.conf"
 KUBELET_KUBECONFIG = "/etc/kubernetes/kubelet.conf"
@@ -66,8 +65,7 @@ def correction(machine: Machine, flag: str, key: str) -> str:
 
 
 def _knows_kubelet_flags(machine: Machine) -> bool:
-    words = machine.commands.get("kubelet", ())
-    return bool(words) and not any("$" in word for word in words)
+    return bool(machine.commands.get("kubelet"))
 
 
 def is_standalone(machine: Machine) -> bool:
@@ -148,29 +146,3 @@ def has_other_users(machine: Machine) -> bool:
         users.append(field(manifest.document, "spec", "securityContext", "runAsUser"))
         users.append(field(manifest.container, "securityContext", "runAsUser"))
     return any(user and user not in ("root", "0") for user in users)
-
-
-def mount_sources(manifest: Manifest) -> dict[str, str | None]:
-    """Return the machine's path for each mount point, or None if its volume is no hostPath."""
-    volumes = get_in(manifest.document or {}, "spec", "volumes") or []
-    paths = {volume.get("name"): get_in(volume, "hostPath", "path") for volume in volumes}
-    found = {}
-    for mount in manifest.container.get("volumeMounts") or []:
-        path = paths.get(mount.get("name"))
-        point = posixpath.normpath(mount.get("mountPath") or "/")
-        found[point] = posixpath.normpath(f"{path}/{mount.get('subPath', '')}") if path else None
-    return found
-
-
-def mount_point_of(manifest: Manifest, path: str) -> str | None:
-    """Return the mount point under which a path of the container lies. A mount hides those above it."""
-    above = [point for point in mount_sources(manifest) if f"{path}/".startswith(f"{point.rstrip('/')}/")]
-    return max(above, key=len, default=None)
-
-
-def on_machine(manifest: Manifest, path: str) -> str | None:
-    """Return the machine's path for a path of the container, or None if it is only in the pod."""
-    point = mount_point_of(manifest, path)
-    if point is None or (source := mount_sources(manifest)[point]) is None:
-        return None
-    return posixpath.normpath(f"{source}/{path.removeprefix(point)}")

@@ -5,7 +5,8 @@ Certificates of servers and clients stay behind. They name kubette's addresses, 
 
 from kubette.cluster.errors import CommandError
 from kubette.kubeadm.configuration.config import PKI_DIR
-from kubette.tools.export.facts import API_SERVER, CONTROLLER_MANAGER, Facts, Program, Reader
+from kubette.program_options.definitions.definition import Definition
+from kubette.tools.export.facts import API_SERVER, CONTROLLER_MANAGER, Facts, Reader
 
 CA_KEY = f"{PKI_DIR}/ca.key"
 # Nothing in etcd depends on these CAs. If the key of one is missing, kubeadm makes a new CA.
@@ -22,7 +23,7 @@ def collect(facts: Facts, read: Reader) -> dict[str, bytes]:
         f"{PKI_DIR}/sa.pub": _required(server, "service-account-key-file", read),
     }
     manager = facts.programs[CONTROLLER_MANAGER]
-    signing_key = read(manager.host_path(manager.value("cluster-signing-key-file")))
+    signing_key = read(manager.file("cluster-signing-key-file"))
     if key := signing_key or _key_beside(server, "client-ca-file", read):
         files[CA_KEY] = key
     for stem, flag in _REPLACEABLE_CAS.items():
@@ -40,19 +41,19 @@ def shared_paths() -> list[str]:
     return paths
 
 
-def _required(program: Program, flag: str, read: Reader) -> bytes:
+def _required(program: Definition, flag: str, read: Reader) -> bytes:
     """Return the contents of all files that the flag names."""
-    if not program.value(flag):
-        raise CommandError(f"cannot export the cluster: {program.name} runs without --{flag}")
+    if not program.flag(flag):
+        raise CommandError(f"cannot export the cluster: {API_SERVER} runs without --{flag}")
     contents = b""
-    for path in program.flags[flag]:
+    for path in program.values(flag):
         content = read(program.host_path(path))
         if content is None:
-            raise CommandError(f"cannot export the cluster: {path} is missing (--{flag} of {program.name})")
+            raise CommandError(f"cannot export the cluster: {path} is missing (--{flag} of {API_SERVER})")
         contents += content.rstrip(b"\n") + b"\n"
     return contents
 
 
-def _key_beside(program: Program, flag: str, read: Reader) -> bytes | None:
-    stem = program.value(flag).removesuffix(".crt")
+def _key_beside(program: Definition, flag: str, read: Reader) -> bytes | None:
+    stem = program.flag(flag).removesuffix(".crt")
     return read(program.host_path(f"{stem}.key"))

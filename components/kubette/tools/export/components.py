@@ -2,13 +2,15 @@
 
 import posixpath
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from typing import Any
 
 from kubette.component_base.upstream import known_flags
 from kubette.kubeadm.configuration.config import KUBERNETES_DIR, PKI_DIR
+from kubette.program_options.definitions import command_lines
+from kubette.program_options.definitions.definition import Definition, Volume
 from kubette.stdx import go_yaml
-from kubette.tools.export.facts import SCHEDULER, Facts, Program, Reader, Volume
+from kubette.tools.export.facts import SCHEDULER, Facts, Reader
 
 # These flags describe the old servers, and kubeadm derives them for the new ones.
 _OF_THE_SERVER = ("advertise-address", "apiserver-count", "etcd-servers", "secure-port")
@@ -23,32 +25,34 @@ _SCHEDULER_KUBECONFIG = f"{KUBERNETES_DIR}/scheduler.conf"
 class Carried:
     """Holds one component's exported settings. `files` are keyed by path on the machine. `notes` are for the user."""
 
+    component: str
     flags: dict[str, list[str]] = field(default_factory=dict)
     volumes: list[Volume] = field(default_factory=list)
     files: dict[str, bytes] = field(default_factory=dict)
     notes: list[str] = field(default_factory=list)
 
 
-def carry(facts: Facts, program: Program, defaults: Mapping[str, str], read: Reader) -> Carried:
+def carry(facts: Facts, component: str, defaults: Mapping[str, str], read: Reader) -> Carried:
     """Collect a component's flags, volumes and files to export. `defaults` are the flags that kubeadm sets itself."""
-    carried = Carried()
+    program = facts.programs[component]
+    carried = Carried(component)
     _carry_flags(facts, program, defaults, carried)
     for volume in program.volumes:
-        if volume.name not in _KUBEADM_VOLUMES:
+        if volume.host_path and volume.name not in _KUBEADM_VOLUMES:
             _carry_volume(volume, read, carried)
     for name, values in carried.flags.items():
         if name != _AUDIT_LOG:
             for value in values:
                 _carry_file(program, value, read, carried)
-    log = program.value(_AUDIT_LOG)
+    log = program.flag(_AUDIT_LOG)
     if log.startswith("/"):
         _mount(carried, posixpath.dirname(log), "DirectoryOrCreate")
     return carried
 
 
-def _carry_flags(facts: Facts, program: Program, defaults: Mapping[str, str], carried: Carried) -> None:
-    known = {row.name for row in known_flags.of_release(program.name, facts.release.minor)}
-    for name, values in program.flags.items():
+def _carry_flags(facts: Facts, program: Definition, defaults: Mapping[str, str], carried: Carried) -> None:
+    known = {row.name for row in known_flags.of_release(carried.component, facts.release.minor)}
+    for name, values in command_lines.all_values(program.command).items():
         default = defaults.get(name, "")
         if name in _OF_THE_SERVER or default.startswith(KUBERNETES_DIR) or list(values) == [default]:
             continue
@@ -57,7 +61,7 @@ def _carry_flags(facts: Facts, program: Program, defaults: Mapping[str, str], ca
         if name == "kubelet-certificate-authority" and facts.cluster.style == "systemd":
             continue  # kubeadm's kubelets sign their own serving certificates.
         if name not in known:
-            carried.notes.append(f"--{name} of {program.name} was left out, because Kubernetes has removed it.")
+            carried.notes.append(f"--{name} of {carried.component} was left out, because Kubernetes has removed it.")
         elif name == "runtime-config":
             _carry_runtime_config(values[-1], carried)
         else:
@@ -75,14 +79,14 @@ def _carry_runtime_config(value: str, carried: Carried) -> None:
 
 def _carry_volume(volume: Volume, read: Reader, carried: Carried) -> None:
     if volume.path_type == "Directory":
-        volume = replace(volume, path_type="DirectoryOrCreate")  # None of its files may be needed.
+        volume = volume._replace(path_type="DirectoryOrCreate")  # None of its files may be needed.
     carried.volumes.append(volume)
     if not volume.host_path.startswith(_SYSTEM_DIRECTORIES) and (content := read(volume.host_path)) is not None:
         carried.files[volume.host_path] = content
 
 
 def _carry_file(
-    program: Program, path: str, read: Reader, carried: Carried, seen: frozenset[str] = frozenset()
+    program: Definition, path: str, read: Reader, carried: Carried, seen: frozenset[str] = frozenset()
 ) -> None:
     """Carry the file that `path` names, if it names one, with the files that this one names in turn."""
     path = posixpath.normpath(path)
@@ -93,13 +97,13 @@ def _carry_file(
     if content is None:
         return
     documents = _documents(content)
-    if program.name == SCHEDULER and path == program.value("config") and documents:
+    if carried.component == SCHEDULER and path == program.flag("config") and documents:
         # The old kubeconfig leads to kubette's address.
         connection = documents[0].get("clientConnection") or {}
         documents[0]["clientConnection"] = connection | {"kubeconfig": _SCHEDULER_KUBECONFIG}
         content = go_yaml.dump(documents[0]).encode()
     carried.files[host_path] = content
-    if program.name == SCHEDULER or not path.startswith(f"{PKI_DIR}/"):
+    if carried.component == SCHEDULER or not path.startswith(f"{PKI_DIR}/"):
         _mount(carried, path, "File")
     for text in _texts(documents):
         if text.startswith("unix://"):

@@ -7,9 +7,11 @@ from kubette.apimachinery.objects import Object
 from kubette.kubeadm.configuration import config
 from kubette.kubeadm.control_plane import manifests
 from kubette.machines import spec
+from kubette.program_options.definitions.definition import Volume
+from kubette.program_options.definitions.static_pods import StaticPod
 from kubette.stdx.mappings import get_in
 from kubette.tools.export import components
-from kubette.tools.export.facts import API_SERVER, CONTROLLER_MANAGER, SCHEDULER, Facts, Reader, Volume
+from kubette.tools.export.facts import API_SERVER, CONTROLLER_MANAGER, SCHEDULER, Facts, Reader
 
 _SECTIONS = {API_SERVER: "apiServer", CONTROLLER_MANAGER: "controllerManager", SCHEDULER: "scheduler"}
 _OLD_API = "kubeadm.k8s.io/v1beta3"
@@ -38,14 +40,14 @@ def compute(facts: Facts, read: Reader) -> Configuration:
     notes: list[str] = []
     for name, section in _SECTIONS.items():
         program = facts.programs[name]
-        carried = components.carry(facts, program, defaults[name], read)
+        carried = components.carry(facts, name, defaults[name], read)
         files |= carried.files
         notes += carried.notes
         fields = {
             "certSANs": _server_names(facts) if name == API_SERVER else [],
             "extraArgs": _extra_args(carried.flags, is_old),
             "extraVolumes": [_extra_volume(volume) for volume in carried.volumes],
-            "extraEnvs": [] if is_old else list(program.environment),
+            "extraEnvs": program.variables if isinstance(program, StaticPod) and not is_old else [],
         }
         document[section] = {key: value for key, value in fields.items() if value}
     return Configuration([document, *_node_documents(facts)], files, notes)
@@ -61,8 +63,8 @@ def _cluster(facts: Facts) -> config.Cluster:
     return config.Cluster(
         kubernetes_version=str(facts.release),
         cluster_name=get_in(facts.stored, "ClusterConfiguration", "clusterName") or "kubernetes",
-        pod_subnet=facts.programs[CONTROLLER_MANAGER].value("cluster-cidr"),
-        service_subnet=facts.programs[API_SERVER].value("service-cluster-ip-range") or facts.cluster.service_network,
+        pod_subnet=facts.programs[CONTROLLER_MANAGER].flag("cluster-cidr"),
+        service_subnet=facts.programs[API_SERVER].flag("service-cluster-ip-range") or facts.cluster.service_network,
         dns_domain=get_in(facts.stored, "ClusterConfiguration", "networking", "dnsDomain") or facts.cluster.dns_domain,
     )
 

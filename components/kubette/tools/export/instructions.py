@@ -219,7 +219,7 @@ def _runs_pods_on_control_planes(facts: Facts) -> bool:
 
 
 def _successors(facts: Facts) -> Iterator[str]:
-    network = facts.programs[CONTROLLER_MANAGER].value("cluster-cidr") or facts.cluster.pod_network
+    network = facts.programs[CONTROLLER_MANAGER].flag("cluster-cidr") or facts.cluster.pod_network
     yield f"- A CNI plugin, such as Calico or Cilium, for the pod network {network}. No node is Ready without it."
     if facts.objects.get("networkpolicies"):
         yield "- That plugin must enforce NetworkPolicies, because this cluster has some."

@@ -3,11 +3,9 @@
 import asyncio
 import functools
 import os
-import posixpath
 from pathlib import Path
 
 from kubette.api import releases
-from kubette.apimachinery import k8s
 from kubette.apimachinery.objects import Object
 from kubette.client import kubeconfig, resources, rest
 from kubette.client.resources import Resource
@@ -15,16 +13,16 @@ from kubette.cluster.access import admin_kubeconfig
 from kubette.cluster.errors import CommandError
 from kubette.machines import layout, spec
 from kubette.machines.disk import clocks
+from kubette.machines.disk.outside_view import Disk
 from kubette.oci import layers
+from kubette.program_options.definitions.definition import Definition
+from kubette.program_options.definitions.static_pods import StaticPod
 from kubette.stdx import go_yaml
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.mappings import get_in
 from kubette.tools import host_view
-from kubette.tools.doctor import machine_files, manifests
-from kubette.tools.doctor.facts import MANIFESTS
 from kubette.tools.export import image_archives
-from kubette.tools.export.facts import API_SERVER, CONTROLLER_MANAGER, SCHEDULER, Facts, Program, Reader, Volume
-from kubette.tools.snapshots import reading
+from kubette.tools.export.facts import API_SERVER, CONTROLLER_MANAGER, SCHEDULER, Facts, Reader
 
 _ADMISSION = "admissionregistration.k8s.io"
 _LISTED: tuple[Resource, ...] = (
@@ -47,7 +45,7 @@ def read(cluster_dir: layout.Layout) -> tuple[Facts, Reader]:
     """Return the facts, and a reader for the files of the control plane that they describe."""
     cluster = cluster_dir.load()
     machine, pid = _running_control_plane(cluster_dir, cluster)
-    programs = _programs(cluster_dir, machine)
+    programs = _programs(host_view.disk(cluster_dir, machine), machine)
     try:
         release, objects = asyncio.run(_ask(admin_kubeconfig.of_cluster(cluster_dir, cluster)))
     except (*rest.FAILURES, kubeconfig.KubeconfigError) as error:
@@ -83,35 +81,13 @@ def _read_file(machine: str, root: str, path: str) -> bytes | None:
         raise CommandError(f"cannot read {path} on {machine}: {error.strerror or error}") from error
 
 
-def _programs(cluster_dir: layout.Layout, machine: str) -> dict[str, Program]:
+def _programs(disk: Disk, machine: str) -> dict[str, Definition]:
     """Read the manifests and units themselves. People edit them, and kubeadm's stored configuration does not follow."""
-    files = machine_files.read(cluster_dir.machine_root(machine))
-    commands = manifests.commands(files, {})
-    programs = {}
-    for name in (API_SERVER, CONTROLLER_MANAGER, SCHEDULER):
-        if not commands.get(name):
+    programs = {name: disk.definition(name) for name in (API_SERVER, CONTROLLER_MANAGER, SCHEDULER)}
+    for name, program in programs.items():
+        if not program.command or (isinstance(program, StaticPod) and program.error):
             raise CommandError(f"cannot export the cluster: {machine} has no valid manifest or unit for {name}")
-        flags = reading.all_flags_of(commands[name])
-        file = files.get(f"{MANIFESTS}/{name}.yaml")
-        if file is None:
-            programs[name] = Program(name, flags)
-            continue
-        manifest = manifests.parse(name, file.text)
-        volumes = _volumes(manifest.document or {}, manifest.container)
-        programs[name] = Program(name, flags, volumes, manifest.container.get("env") or ())
     return programs
-
-
-def _volumes(pod: k8s.Pod, container: k8s.Container) -> list[Volume]:
-    sources = {volume.get("name"): volume.get("hostPath") for volume in get_in(pod, "spec", "volumes") or ()}
-    volumes = []
-    for mount in container.get("volumeMounts") or ():
-        if source := sources.get(mount.get("name")):
-            path_type = source.get("type") or ""
-            is_read_only = bool(mount.get("readOnly"))
-            inside = posixpath.normpath(mount["mountPath"])
-            volumes.append(Volume(mount["name"], source["path"], inside, path_type, is_read_only))
-    return volumes
 
 
 async def _ask(path: Path) -> tuple[releases.Release, dict[str, list[Object]]]:

@@ -12,10 +12,10 @@ from collections.abc import Iterator
 
 from kubette.apimachinery import protobuf
 from kubette.importer.reading.raw import Stored
-from kubette.machines import layout
-from kubette.machines.disk import outside_view
+from kubette.machines import layout, spec
 from kubette.machines.disk.outside_view import Disk
 from kubette.stdx import go_yaml, varints
+from kubette.tools import host_view
 from kubette.tools.log_export.secret_values import SecretValues
 
 _NUMBER = rb"[\x80-\xff]{0,9}[\x00-\x7f]"
@@ -27,6 +27,10 @@ _ENCRYPTED = b"k8s:enc:"
 def read(cluster_dir: layout.Layout) -> SecretValues:
     """Return what can be read. Only a running KMS plugin could decrypt the Secrets that it has encrypted."""
     disks = [Disk(root) for root in sorted(cluster_dir.root.glob("machines/*"))]
+    with contextlib.suppress(spec.SpecError, OSError):  # The logs of a damaged cluster are exported too.
+        cluster = cluster_dir.load()
+        mounting = [each.name for each in cluster.machines if cluster.mounts or each.mounts]
+        disks += [host_view.stored_disk(cluster_dir, cluster, name) for name in mounting]
     records: set[Stored] = set()
     values = SecretValues()
     for disk in disks:
@@ -45,11 +49,12 @@ def read(cluster_dir: layout.Layout) -> SecretValues:
 
 def _etcd_files(disk: Disk) -> Iterator[str]:
     """Yield the logs and the databases, also those from before a restore."""
-    directories = {path for path in disk.files_in("/var/lib", "") if "etcd" in path}
-    directories.add(outside_view.flag(disk.definition("etcd"), "data-dir"))
+    directories = set(filter(None, disk.etcd_directories()))
+    for data in disk.files_in("/var/lib", ""):
+        directories.update((f"{data}/member/wal", f"{data}/member/snap") if "etcd" in data else ())
     for directory in directories:
-        yield from disk.files_in(f"{directory}/member/wal", ".wal")
-        yield from disk.files_in(f"{directory}/member/snap", "db")
+        yield from disk.files_in(directory, ".wal")
+        yield from disk.files_in(directory, "db")
 
 
 def _content(disk: Disk, path: str) -> bytes:
@@ -74,7 +79,7 @@ def _decrypted(records: list[Stored], disks: list[Disk]) -> list[Stored]:
 
     keys = []
     for disk in disks:
-        path = outside_view.flag(disk.definition("kube-apiserver"), "encryption-provider-config")
+        path = disk.definition("kube-apiserver").file("encryption-provider-config")
         with contextlib.suppress(ValueError, InputError):  # The API server cannot have used such a file either.
             for document in go_yaml.load_all(disk.text(path)):
                 keys += decryption.keys_of(path, document)

@@ -3,7 +3,6 @@
 import dataclasses
 import hashlib
 import mmap
-import os
 from pathlib import Path
 
 from kubette.cluster.errors import CommandError
@@ -99,8 +98,9 @@ def take(cluster_dir: layout.Layout, identity: str, file: Path, progress: Progre
     machines = shell.Machines(cluster_dir)
     members = machines.members()
     chosen = plan.chosen(members, machines.healthy(members))
-    database = machines.path(chosen.machine, chosen.data_dir) / "member/snap/db"
-    size = database.stat().st_size if os.path.exists(database) else 0  # The host does not see a machine's mounts.
+    disk = machines.disk(chosen.machine)
+    database = f"{disk.etcd_directories()[0]}/db"
+    size = disk.path(database).stat().st_size if disk.has(database) else 0  # Only etcd's pod may have it.
     shell.check_room(cluster_dir.root, plan.scratch_bytes(size, copies=1), "save a snapshot")
     work = plan.folder(identity)
     with progress.phase(f"Saving a snapshot of etcd on {chosen.machine}"):

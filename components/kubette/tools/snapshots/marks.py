@@ -9,8 +9,7 @@ from collections.abc import Iterable, Sequence
 from kubette.apimachinery import protobuf
 from kubette.machines import layout, spec
 from kubette.machines.disk.outside_view import Disk
-from kubette.tools.doctor import machine_files, manifests, pki, settings
-from kubette.tools.snapshots import reading
+from kubette.tools.doctor import machine_files, pki, settings
 from kubette.tools.snapshots.origin import Marks
 
 _NAMESPACE = "namespaces/kube-system"
@@ -25,8 +24,7 @@ def keys(cluster_dir: layout.Layout, cluster: spec.Cluster) -> list[str]:
     """Return the keys whose values have marks, with the namespace first. Of the Nodes, only ours can have our IDs."""
     prefix = "/registry"
     for server in cluster.servers:
-        commands = manifests.commands(machine_files.read(cluster_dir.machine_root(server.name)), {})
-        prefix = reading.flags_of(commands.get("kube-apiserver", ())).get("etcd-prefix") or prefix
+        prefix = Disk(cluster_dir.machine_root(server.name)).definition("kube-apiserver").flag("etcd-prefix") or prefix
     paths = [_NAMESPACE, *_CA_FIELDS, *(f"minions/{machine.node_name}" for machine in cluster.nodes)]
     return [f"/{prefix.strip('/')}/{path}" for path in paths]
 

@@ -12,13 +12,38 @@ ANSWERS = ("get", "health")  # This is a quorum read. `endpoint health` would al
 
 
 @dataclass(frozen=True, slots=True)
+class Starter:
+    """What starts a component. `name` is that of its unit or its container, and `manifests` are names of files."""
+
+    name: str
+    is_unit: bool
+    manifests: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class Directory:
+    """A directory of the machine that holds `part` of etcd's data directory, such as `/member/wal`, or all of it."""
+
+    path: str
+    part: str = ""
+    is_mount_point: bool = False
+
+    def beside(self, purpose: str) -> str:
+        """Return the path for other data on the same file system. At a mount point, it is a hidden one inside."""
+        return f"{self.path}/.etcd-{purpose}" if self.is_mount_point else f"{self.path}-{purpose}"
+
+
+@dataclass(frozen=True, slots=True)
 class Member:
-    """One member of etcd. `data_dir` is where it is on the machine, whatever a container calls it."""
+    """One member of etcd. All paths are the machine's, whatever a container calls them.
+
+    The last of the `directories` has the database. There are none if a restore could not replace the data.
+    """
 
     machine: str
     name: str
-    is_unit: bool
-    data_dir: str
+    starter: Starter
+    directories: tuple[Directory, ...]
     peer_url: str
     client_url: str
     ca_file: str = ""

@@ -6,14 +6,16 @@ servers are stopped all that time, because they cache what they have seen.
 """
 
 import json
+import posixpath
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from shlex import quote
 
 from kubette.cluster.errors import CommandError
 from kubette.machines import spec
-from kubette.tools.doctor.facts import MANIFESTS
+from kubette.program_options.definitions.static_pods import MANIFESTS
 from kubette.tools.snapshots.lines import Beside, Call, Line, Until
-from kubette.tools.snapshots.member import ANSWERS, ETCD, ETCDUTL, Member
+from kubette.tools.snapshots.member import ANSWERS, ETCD, ETCDUTL, Directory, Member, Starter
 
 BUMP_REVISION = 1_000_000_000  # what etcd's documentation proposes: more than was ever written between two snapshots
 ASIDE = spec.MANIFESTS_ASIDE
@@ -180,11 +182,17 @@ def refusal(members: Sequence[Member], states: Mapping[str, str]) -> str:
             f'machine "{away[0]}" is {states.get(away[0], "off")}: its member of etcd would come back with the old '
             f"data; kubette machine start {away[0]}"
         )
+    for member in members:
+        if not member.directories:
+            return (
+                f'cannot replace the data of etcd on machine "{member.machine}": its database and its log each need '
+                "a directory of the machine, with an absolute path and, in a static pod, a hostPath volume"
+            )
     return ""
 
 
-def restore(members: Sequence[Member], servers: Sequence[str], are_units: bool, identity: str, keys: int) -> list[Step]:
-    """Plan a restore. `servers` run API servers, as units or static pods. `keys` is the snapshot's number of keys."""
+def restore(members: Sequence[Member], servers: Mapping[str, Starter], identity: str, keys: int) -> list[Step]:
+    """Plan a restore. `servers` has the API servers by machine. `keys` is the snapshot's number of keys."""
     work = folder(identity)
     initial = ",".join(f"{member.name}={member.peer_url}" for member in members)
     return [
@@ -193,10 +201,8 @@ def restore(members: Sequence[Member], servers: Sequence[str], are_units: bool, 
             "Restoring the snapshot into new data directories",
             {m.machine: _restore_script(m, initial, identity, work) for m in members},
         ),
-        Step(
-            "stop-apiserver", "Stopping the API servers", {name: _stop("kube-apiserver", are_units) for name in servers}
-        ),
-        Step("stop-etcd", "Stopping etcd", {m.machine: _stop("etcd", m.is_unit) for m in members}),
+        Step("stop-apiserver", "Stopping the API servers", {name: _stop(starter) for name, starter in servers.items()}),
+        Step("stop-etcd", "Stopping etcd", {m.machine: _stop(m.starter) for m in members}),
         Step(
             "switch",
             "Replacing the old data directories with the new ones",
@@ -205,13 +211,13 @@ def restore(members: Sequence[Member], servers: Sequence[str], are_units: bool, 
         Step(
             "start-etcd",
             "Starting etcd",
-            {m.machine: [*release_script("etcd", m.is_unit), Until(m.etcdctl(*ANSWERS))] for m in members},
+            {m.machine: [*release_script(m.starter), Until(m.etcdctl(*ANSWERS))] for m in members},
         ),
         Step("check", "Comparing with the snapshot", {m.machine: _check_script(m, keys, work) for m in members}),
         Step(
             "start-apiserver",
             "Starting the API servers",
-            {name: release_script("kube-apiserver", are_units) for name in servers},
+            {name: release_script(starter) for name, starter in servers.items()},
         ),
     ]
 
@@ -222,78 +228,110 @@ def until_ready(port: int) -> str:
     return f"until {ask} | grep -qE '^(200|401|403)'; do sleep 0.3; done"
 
 
-def _new(member: Member, identity: str) -> str:
-    return f"{member.data_dir}-new-{identity}"
-
-
-def old(member: Member, identity: str) -> str:
+def old(member: Member, identity: str) -> list[str]:
     """Return where the data from before a restore stay."""
-    return f"{member.data_dir}-before-{identity}"
+    return [directory.beside(f"before-{identity}") for directory in member.directories]
+
+
+def _paths(directory: Directory, identity: str) -> tuple[str, str, str]:
+    """Return the directory, the place of its restored data and that of its old data, as words of a script."""
+    return (
+        quote(directory.path),
+        quote(directory.beside(f"new-{identity}")),
+        quote(directory.beside(f"before-{identity}")),
+    )
 
 
 def _restore_script(member: Member, initial: str, identity: str, work: str) -> list[Line]:
     """Restore with a new token, which gives the members new ids, so that no member of the old cluster can join."""
-    new = _new(member, identity)
-    data = member.data_dir
+    restored = f"{work}/restored"
     whose = [
         f"--name={member.name}",
         f"--initial-cluster={initial}",
         f"--initial-advertise-peer-urls={member.peer_url}",
     ]
     how = [f"--initial-cluster-token=restored-{identity}", f"--bump-revision={BUMP_REVISION}", "--mark-compacted"]
-    return [
+    lines: list[Line] = [
         *discard_script(member, identity),
-        Call([ETCDUTL, "snapshot", "restore", f"{work}/snapshot.db", f"--data-dir={new}.part", *whose, *how]),
-        f"[ ! -e {data} ] || chown -R --reference={data} {new}.part; mv {new}.part {new}",
+        f"rm -rf {restored}",
+        Call([ETCDUTL, "snapshot", "restore", f"{work}/snapshot.db", f"--data-dir={restored}", *whose, *how]),
     ]
+    for directory in member.directories:
+        data, new, _ = _paths(directory, identity)
+        lines.append(f"""mkdir -p {quote(posixpath.dirname(directory.path))}
+mv {restored}{directory.part} {new}.part
+[ ! -e {data} ] || chown -R --reference={data} {new}.part
+find {new}.part -exec sync {{}} +
+mv {new}.part {new}""")
+    return lines
 
 
 def _switch_script(member: Member, identity: str) -> list[Line]:
-    new = _new(member, identity)
-    before = old(member, identity)
-    return [
-        f"""[ -d {new} ] || exit 0
-[ -e {before} ] || {{ mkdir -p {member.data_dir} && mv {member.data_dir} {before}; }}
-{_set_aside(member, identity)}
-mv {new} {member.data_dir}
-sync"""
-    ]
+    """Take all old data away before any new data arrives, so that a reboot cannot make etcd mix the two."""
+    taking = []
+    putting = []
+    for directory in member.directories:
+        _, new, before = _paths(directory, identity)
+        taking.append(f"if [ -d {new} ] && [ ! -e {before} ]; then {_take_away(directory, before)}; fi")
+        putting.append(f"if [ -d {new} ]; then {_put_in_place(directory, new, identity)}; fi")
+    return ["\n".join([*taking, *putting, "sync"])]
 
 
 def is_switched_script(member: Member, identity: str) -> list[Line]:
-    return [f"[ -e {old(member, identity)} ] && [ ! -e {_new(member, identity)} ]"]
+    paths = (_paths(directory, identity) for directory in member.directories)
+    return [f"[ -e {before} ] && [ ! -e {new} ]" for _, new, before in paths]
 
 
 def switch_back_script(member: Member, identity: str) -> list[Line]:
-    before = old(member, identity)
-    return [f"[ -e {before} ] || exit 0\n{_set_aside(member, identity)}\nmv {before} {member.data_dir}\nsync"]
+    lines = []
+    for directory in member.directories:
+        _, _, before = _paths(directory, identity)
+        lines.append(f"if [ -d {before}.part ]; then {_take_away(directory, before)}; fi")
+        lines.append(f"if [ -e {before} ]; then {_put_in_place(directory, before, identity)}; fi")
+    return ["\n".join([*lines, "sync"])]
 
 
-def _set_aside(member: Member, identity: str) -> str:
-    """Return a command that moves the data directory aside. A directory that etcd may have written to is never deleted,
-    and a reboot can even create one between two moves.
+def _take_away(directory: Directory, target: str) -> str:
+    """Return a command that moves a directory's data to `target`. A mount point itself cannot be moved."""
+    data = quote(directory.path)
+    if not directory.is_mount_point:
+        return f"mkdir -p {data}; mv {data} {target}"
+    entries = f"find {data} -mindepth 1 -maxdepth 1 ! -name '.etcd-*' ! -name lost+found"
+    return f"mkdir -p {target}.part; {entries} -exec mv -bt {target}.part {{}} +; mv {target}.part {target}"
+
+
+def _put_in_place(directory: Directory, source: str, identity: str) -> str:
+    """Return a command that gives a directory the data of `source`, which disappears only when that is complete.
+
+    Data that etcd may have written to is never deleted, and a reboot can even create some between two moves.
     """
-    data = member.data_dir
-    return f'[ ! -e {data} ] || mv {data} "$(mktemp -u {data}-abandoned-{identity}.XXXXXX)"'
+    data = quote(directory.path)
+    name = f"abandoned=$(mktemp -u {quote(directory.beside(f'abandoned-{identity}'))}.XXXXXX)"
+    abandon = _take_away(directory, '"$abandoned"')
+    if not directory.is_mount_point:
+        return f"{name}; if [ -e {data} ]; then {abandon}; fi; mv {source} {data}"
+    copy = f"find {source} -mindepth 1 -maxdepth 1 -exec cp -at {data} {{}} +; sync"
+    remove = f"mv {source} {source}.used; rm -rf {source}.used"
+    return f'{name}; {abandon}; rmdir --ignore-fail-on-non-empty "$abandoned"; {copy}; {remove}'
 
 
 def discard_script(member: Member, identity: str) -> list[Line]:
     """Delete the restored data that has never been used."""
-    new = _new(member, identity)
-    return [f"rm -rf {new} {new}.part"]
+    paths = (_paths(directory, identity) for directory in member.directories)
+    return [f"rm -rf {new} {new}.part" for _, new, _ in paths]
 
 
-def release_script(component: str, is_unit: bool) -> list[Line]:
+def release_script(starter: Starter) -> list[Line]:
     """Let a component start again, without waiting for it. It may have been broken before the restore."""
-    if is_unit:
-        return [f"systemctl start --no-block {component}"]
+    if starter.is_unit:
+        return [f"systemctl start --no-block {starter.name}"]
     # A manifest that the user has written since an interruption stays.
-    manifest = f"{component}.yaml"
-    # The move aside has been synced, so a power cut would otherwise leave the machine without the manifest.
-    return [
-        f"[ ! -e {ASIDE}/{manifest} ] || [ -e {MANIFESTS}/{manifest} ] || mv {ASIDE}/{manifest} {MANIFESTS}/",
-        f"[ ! -e {ASIDE} ] || sync {MANIFESTS} {ASIDE}",
+    moves = [
+        f"[ ! -e {ASIDE}/{name} ] || [ -e {MANIFESTS}/{name} ] || mv {ASIDE}/{name} {MANIFESTS}/"
+        for name in map(quote, reversed(starter.manifests))
     ]
+    # The move aside has been synced, so a power cut would otherwise leave the machine without the manifest.
+    return [*moves, f"[ ! -e {ASIDE} ] || sync {MANIFESTS} {ASIDE}"]
 
 
 def _check_script(member: Member, keys: int, work: str) -> list[Line]:
@@ -307,12 +345,13 @@ def _check_script(member: Member, keys: int, work: str) -> list[Line]:
     ]
 
 
-def _stop(component: str, is_unit: bool) -> list[Line]:
+def _stop(starter: Starter) -> list[Line]:
     """Return a script that stops a component, and kills it after half a second.
 
     It would wait for its requests, but the restore discards whatever they write.
     """
-    if is_unit:
+    component = starter.name
+    if starter.is_unit:
         return [
             f"""(sleep 0.5; exec systemctl kill --signal=KILL {component}) >/dev/null 2>&1 &
 trap 'kill $! 2>/dev/null || true; wait' EXIT
@@ -320,10 +359,13 @@ systemctl stop {component}"""
         ]
     containers = f"crictl ps -q --namespace '^kube-system$' --name '^{component}$'"
     pods = f"crictl pods -q --state ready --namespace '^kube-system$' --label component={component}"
+    moves = "\n".join(
+        f"[ ! -e {MANIFESTS}/{name} ] || mv {MANIFESTS}/{name} {ASIDE}/" for name in map(quote, starter.manifests)
+    )
     # Only a kubelet can start the component again. Until it has stopped the pod, it may restart a killed container.
     return [
         f"""mkdir -p {ASIDE}
-[ ! -e {MANIFESTS}/{component}.yaml ] || mv {MANIFESTS}/{component}.yaml {ASIDE}/
+{moves}
 for pause in 0.2 0.3; do
     sleep $pause
     running=$({containers}) || true

@@ -1,80 +1,62 @@
 """A member of etcd as its machine describes it, in a manifest or in a unit."""
 
-from collections.abc import Mapping, Sequence
+import posixpath
+from collections.abc import Collection
 
-from kubette.apimachinery import k8s
 from kubette.cluster.errors import CommandError
+from kubette.machines.disk.outside_view import Disk
+from kubette.program_options.definitions.static_pods import StaticPod
 from kubette.stdx import go_urls
-from kubette.stdx.mappings import get_in
-from kubette.tools.doctor import manifests
-from kubette.tools.doctor.facts import MANIFESTS, File
-from kubette.tools.snapshots.member import Member
+from kubette.tools.snapshots.member import Directory, Member, Starter
+
+_IDENTIFYING = ("name", "data-dir", "initial-advertise-peer-urls")
+_LOOPBACKS = ("127.0.0.1", "::1", "localhost")
 
 
-def read(machine: str, files: Mapping[str, File]) -> Member:
+def read(machine: str, disk: Disk, mount_points: Collection[str] = ()) -> Member:
     """Read a machine's member from its files. Raises CommandError if it has none that we can handle."""
-    command = manifests.commands(files, {}).get("etcd")
-    if command is None:
-        raise CommandError(f'machine "{machine}" has no etcd: neither {MANIFESTS}/etcd.yaml nor an etcd.service')
-    flags = flags_of(command)
-    if lacking := next(
-        (name for name in ("name", "data-dir", "initial-advertise-peer-urls") if not flags.get(name)), ""
-    ):
+    etcd = disk.definition("etcd")
+    if not etcd:
+        raise CommandError(f'machine "{machine}" has no etcd: neither a static pod nor an etcd.service')
+    if isinstance(etcd, StaticPod) and etcd.error:
+        raise CommandError(f'cannot read {etcd.files[-1]} of machine "{machine}": {etcd.error}')
+    settings = disk.etcd_settings()
+    if lacking := next((name for name in _IDENTIFYING if not settings.get(name)), ""):
         raise CommandError(
             f'etcd of machine "{machine}" is started without --{lacking}, which kubette needs to identify it'
         )
-    if flags.get("wal-dir"):
-        raise CommandError(f'etcd of machine "{machine}" keeps its log elsewhere (--wal-dir): not supported')
-    manifest = files.get(f"{MANIFESTS}/etcd.yaml")
-    data_dir = (
-        flags["data-dir"]
-        if manifest is None
-        else _on_machine(manifests.parse("", manifest.text).document, flags["data-dir"])
-    )
-    urls = flags.get("listen-client-urls", "").split(",")
-    local = (
-        next(
-            (url for url in urls if go_urls.parse_or_empty(url).hostname in ("127.0.0.1", "::1", "localhost")), urls[0]
-        )
-        or "http://127.0.0.1:2379"
-    )
-    certificates = (flags.get("trusted-ca-file", ""), flags.get("cert-file", ""), flags.get("key-file", ""))
+    urls = settings.get("listen-client-urls", "").split(",")
+    local = next((url for url in urls if go_urls.parse_or_empty(url).hostname in _LOOPBACKS), urls[0])
     return Member(
         machine,
-        flags["name"],
-        manifest is None,
-        data_dir.rstrip("/"),
-        flags["initial-advertise-peer-urls"].split(",")[0],
-        local,
-        *certificates,
+        settings["name"],
+        starter("etcd", disk),
+        _directories(disk, etcd.on_machine(settings["data-dir"]), mount_points),
+        settings["initial-advertise-peer-urls"].split(",")[0],
+        local or "http://127.0.0.1:2379",
+        *(etcd.host_path(settings.get(name, "")) for name in ("trusted-ca-file", "cert-file", "key-file")),
     )
 
 
-def flags_of(command: Sequence[str]) -> dict[str, str]:
-    """Return the last value of each flag."""
-    return {name: values[-1] for name, values in all_flags_of(command, bare="").items()}
+def starter(component: str, disk: Disk) -> Starter:
+    found = disk.definition(component)
+    if not isinstance(found, StaticPod):
+        return Starter(component, is_unit=bool(found))
+    manifests = tuple(map(posixpath.basename, found.files))
+    return Starter(str(found.container.get("name") or component), is_unit=False, manifests=manifests)
 
 
-def all_flags_of(command: Sequence[str], bare: str = "true") -> dict[str, list[str]]:
-    """Read `--name value` and `--name=value`. A flag that has no value gets `bare`."""
-    found: dict[str, list[str]] = {}
-    waiting = ""
-    for word in command[1:]:
-        if word.startswith("-"):
-            name, separator, value = word.lstrip("-").partition("=")
-            found.setdefault(name, []).append(value if separator else bare)
-            waiting = "" if separator else name
-        elif waiting:
-            found[waiting][-1] = word
-            waiting = ""
-    return found
-
-
-def _on_machine(pod: k8s.Pod | None, inside: str) -> str:
-    """Translate a directory of a pod's first container into a path on its machine."""
-    spec = (pod or {}).get("spec") or {}
-    paths = {volume.get("name"): get_in(volume, "hostPath", "path", default="") for volume in spec.get("volumes") or []}
-    for mount in (spec.get("containers") or [{}])[0].get("volumeMounts") or []:
-        if mount.get("mountPath", "").rstrip("/") == inside.rstrip("/"):
-            return str(paths.get(mount.get("name")) or inside)
-    return inside
+def _directories(disk: Disk, data_dir: str | None, mount_points: Collection[str]) -> tuple[Directory, ...]:
+    """Return the data directory if it holds everything, or else the log's and the database's own directories."""
+    database, log = disk.etcd_directories()
+    if not database or not log:
+        return ()
+    parts = {"/member/wal": disk.real_path(log), "/member/snap": disk.real_path(database)}
+    if parts["/member/snap"].startswith(parts["/member/wal"] + "/"):
+        return ()  # Replacing the log's directory would take the database along.
+    if data_dir:
+        whole = disk.real_path(data_dir)
+        has_mount = any(point.startswith(f"{whole}/") for point in mount_points)
+        if not has_mount and all(path == whole + part for part, path in parts.items()):
+            parts = {"": whole}
+    return tuple(Directory(path, part, path in mount_points) for part, path in parts.items())

@@ -18,9 +18,9 @@ from kubette.cluster.progress import Progress
 from kubette.machines import layout, spec
 from kubette.stdx import shell_quoting
 from kubette.stdx.terminal import print_out
-from kubette.tools.snapshots import backup, loss, marks, origin, plan, shell
+from kubette.tools.snapshots import backup, loss, marks, origin, plan, reading, shell
 from kubette.tools.snapshots.loss import Revisions
-from kubette.tools.snapshots.member import Member
+from kubette.tools.snapshots.member import Member, Starter
 from kubette.tools.snapshots.origin import Marks, Origin
 
 RETURN_TIMEOUT_S = 60.0  # for the API after a rollback
@@ -117,9 +117,12 @@ class Restore(Operation):
         return [member for member in self._members if healthy.get(member.machine)]
 
     def _plan(self) -> list[plan.Step]:
-        cluster = self._machines.cluster
-        servers = [machine.name for machine in self._servers]
-        return plan.restore(self._members, servers, cluster.style == "systemd", self.identity, self.keys)
+        return plan.restore(self._members, self._starters, self.identity, self.keys)
+
+    @functools.cached_property
+    def _starters(self) -> dict[str, Starter]:
+        """Return what starts the API server on each machine."""
+        return {each.name: reading.starter("kube-apiserver", self._machines.disk(each.name)) for each in self._servers}
 
     @property
     def _servers(self) -> list[spec.Machine]:
@@ -219,7 +222,7 @@ class Restore(Operation):
         self._carry_out("switch")
 
     def _start(self) -> None:
-        kept = ", ".join(f"{member.machine}:{plan.old(member, self.identity)}" for member in self._members)
+        kept = ", ".join(f"{m.machine}:{path}" for m in self._members for path in plan.old(m, self.identity))
         etcd = self._step("start-etcd")
         with self._tolerated(), self.progress.phase(etcd.title):
             self._machines.wait_for("etcd", etcd.scripts)
@@ -249,10 +252,8 @@ class Restore(Operation):
 
     def _release(self) -> None:
         machines = self._machines
-        servers = [machine.name for machine in self._servers]
-        are_units = machines.cluster.style == "systemd"
-        machines.carry_out({m.machine: plan.release_script("etcd", m.is_unit) for m in self._members})
-        machines.carry_out({name: plan.release_script("kube-apiserver", are_units) for name in servers})
+        machines.carry_out({m.machine: plan.release_script(m.starter) for m in self._members})
+        machines.carry_out({name: plan.release_script(starter) for name, starter in self._starters.items()})
         if self.was_serving and not machines.succeed(self._until_ready(), RETURN_TIMEOUT_S):
             self.progress.say('warning: the API does not respond yet; try "kubette doctor"')
 

@@ -11,14 +11,14 @@ from kubette.cluster import causes, stall
 from kubette.cluster.access import on_machines
 from kubette.cluster.access.calls import Programs
 from kubette.cluster.errors import CommandError, PhaseError
+from kubette.kernel import mount_table
 from kubette.machines import layout, os_errors, spec
+from kubette.machines.disk.outside_view import Disk
 from kubette.machines.host import ownership
 from kubette.stdx import files
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.printable import multiline, printable
 from kubette.tools import host_view
-from kubette.tools.doctor import machine_files
-from kubette.tools.doctor.facts import MANIFESTS
 from kubette.tools.snapshots import plan, reading, script
 from kubette.tools.snapshots.lines import Line
 from kubette.tools.snapshots.member import ANSWERS, Member
@@ -41,16 +41,17 @@ class Machines:
 
     def members(self) -> list[Member]:
         """Return etcd's members, as their machines' files describe them. Raises CommandError."""
-        found = []
-        for machine in self.cluster.etcd_members:
-            read = machine_files.read(self._cluster_dir.machine_root(machine.name))
-            try:
-                found.append(reading.read(machine.name, read))
-            except CommandError:
-                # A restore that was interrupted has put the manifest aside.
-                aside = {path.replace(plan.ASIDE, MANIFESTS): file for path, file in read.items()}
-                found.append(reading.read(machine.name, aside))
-        return found
+        return [self._member(machine.name) for machine in self.cluster.etcd_members]
+
+    def _member(self, machine: str) -> Member:
+        try:
+            mounts = mount_table.read(f"/proc/{self._pids[machine]}") if self.states.get(machine) == "running" else []
+            return reading.read(machine, self.disk(machine), [mount.point for mount in mounts])
+        except OSError as error:
+            raise CommandError(f"cannot find the data of etcd on {machine}: {error.strerror}") from error
+
+    def disk(self, machine: str) -> Disk:
+        return host_view.disk(self._cluster_dir, machine)
 
     def healthy(self, members: Sequence[Member]) -> dict[str, bool]:
         """Return which members respond, by machine."""

@@ -21,6 +21,7 @@ from kubette.cluster.upstream import etcd_support, inspection, report
 from kubette.component_base.installation.foreign_program import ForeignProgram, describe
 from kubette.machines import layout, spec
 from kubette.machines.disk import clocks, replacements
+from kubette.machines.disk.outside_view import Disk
 from kubette.machines.isolation import namespaces
 from kubette.machines.supervision import power
 from kubette.stdx import polling
@@ -224,8 +225,9 @@ class _Rollout:
         if self._program is None:
             return
         for member in self._site.components(names.ETCD):
-            manifest = self._site.cluster_dir.machine_root(member.machine) / "etc/kubernetes/manifests/etcd.yaml"
-            is_probed_at_livez = manifest.exists() and b"/livez" in manifest.read_bytes()
+            is_probed_at_livez = (
+                "/livez" in Disk(self._site.cluster_dir.machine_root(member.machine)).definition("etcd").text
+            )
             _refuse(names.ETCD, refusals.of_etcd(questions.etcd_version(member), self._program, is_probed_at_livez))
 
     def _start(self, instance: _Instance, program: ForeignProgram | None, timeout_s: float) -> None:

@@ -14,6 +14,7 @@ from kubette.component_base.installation import programs
 from kubette.component_base.node import init_client
 from kubette.machines import layout, spec
 from kubette.stdx import polling
+from kubette.tools import host_view
 
 # Upstream's API server stops listening at once, but then waits a minute for its watches. It keeps no data of its own.
 GRACE_S = {"kube-apiserver": 2, "etcd": 30}
@@ -42,10 +43,10 @@ class Runner(Protocol):
 
 def of(cluster_dir: layout.Layout, cluster: spec.Cluster, machine: str, init_pid: int, component: str) -> Runner:
     """Return what restarts a component on a machine. Raises CommandError if the machine has no such component."""
-    root = cluster_dir.machine_root(machine)
-    if component == "kubelet" or (root / f"etc/systemd/system/{component}.service").exists():
+    definition = host_view.stored_disk(cluster_dir, cluster, machine).definition(component)
+    if definition and not definition.is_pod:
         return Unit(cluster_dir, machine, init_pid, component)
-    if component == "kube-proxy" or (root / f"etc/kubernetes/manifests/{component}.yaml").exists():
+    if component == "kube-proxy" or definition:
         return Container(machine, init_pid, component)
     raise CommandError(f'{machine} of cluster "{cluster.name}" has neither a static pod nor a unit for {component}')
 

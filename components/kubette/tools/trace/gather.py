@@ -1,7 +1,6 @@
 """Collects a pod's records: the object, its owners and events from the API, and the audit and etcd logs from disk."""
 
 import asyncio
-import re
 from collections.abc import Iterator
 from pathlib import Path
 from typing import cast
@@ -15,7 +14,8 @@ from kubette.client.resources import Resource
 from kubette.cluster.access import admin_kubeconfig
 from kubette.cluster.errors import CommandError
 from kubette.machines import layout, spec
-from kubette.stdx import go_yaml, input_files, system_errors
+from kubette.machines.disk.outside_view import Disk
+from kubette.stdx import system_errors
 from kubette.tools import host_view
 from kubette.tools.trace import audit_records, etcd_log, story
 
@@ -39,7 +39,6 @@ _SHORT = {
 }
 _NAMES = {name: kind for kind, resource in KINDS.items() for name in (kind.lower(), resource.resource)} | _SHORT
 _OWNERS_MAX = 4
-_FILES = {"kubeadm": "etc/kubernetes/manifests/{}.yaml", "systemd": "etc/systemd/system/{}.service"}
 
 
 def parse_target(text: str) -> tuple[str, str]:
@@ -70,9 +69,8 @@ def records(cluster_dir: layout.Layout, cluster: spec.Cluster, kind: str, namesp
     objects = [pod, *owners]
     audit, begins, trouble = _audit(cluster_dir, cluster, [meta.name(one) for one in objects])
     keys = {story.etcd_key(one) for one in objects}
-    writes = next(
-        (found for m in cluster.etcd_members if (found := etcd_log.writes(_wal(cluster_dir, cluster, m), keys))), []
-    )
+    logs = (_writes(host_view.disk(cluster_dir, member.name), keys) for member in cluster.etcd_members)
+    writes = next(filter(None, logs), [])
     return story.Records(pod, tuple(owners), tuple(events), tuple(audit), tuple(writes), begins, trouble)
 
 
@@ -124,32 +122,18 @@ async def _owned(api: rest.Client, resource: Resource[Kind], namespace: str, own
     return [one for one in listed if (reference := meta.controller_of(one)) is not None and reference["uid"] in owners]
 
 
-def _file(cluster_dir: layout.Layout, machine: spec.Machine, style: str, component: str) -> Path:
-    """Return the file that holds a component's flags."""
-    return cluster_dir.machine_root(machine.name) / _FILES[style].format(component)
-
-
-def _flag(file: Path, flag: str) -> str:
-    text = host_view.read_text(str(file))
-    found = re.search(rf"--{flag}=(\S+)", text)
-    return found[1] if found else ""
-
-
-def audit_log(cluster_dir: layout.Layout, cluster: spec.Cluster, machine: spec.Machine) -> tuple[str, str]:
-    """Return the path of an API server's audit log, or else the reason why it writes none, as a pair."""
-    path, policy = (
-        _flag(_file(cluster_dir, machine, cluster.style, "kube-apiserver"), flag)
-        for flag in ("audit-log-path", "audit-policy-file")
-    )
-    if path and policy and path != "-":
-        return path, ""
-    return (
-        "",
-        (
-            f"the API server on {machine.name} runs without "
-            f"{'a file as --audit-log-path' if policy else '--audit-policy-file'}"
-        ),
-    )
+def audit_log(cluster_dir: layout.Layout, machine: str) -> tuple[Path | None, str]:
+    """Return where the host sees an API server's audit log, or else the reason why there is none, as a pair."""
+    disk = host_view.disk(cluster_dir, machine)
+    server = disk.definition("kube-apiserver")
+    path = server.flag("audit-log-path")
+    if not server.flag("audit-policy-file"):
+        return None, f"the API server on {machine} runs without --audit-policy-file"
+    if path in ("", "-"):
+        return None, f"the API server on {machine} runs without a file as --audit-log-path"
+    if on_machine := server.on_machine(path):
+        return disk.path(on_machine), ""
+    return None, f"the API server on {machine} writes {path} into its container, where no volume is mounted"
 
 
 def _audit(
@@ -161,12 +145,12 @@ def _audit(
     begins: list[float] = []
     troubles = []
     for machine in cluster.control_planes:
-        path, trouble = audit_log(cluster_dir, cluster, machine)
-        if trouble:
+        path, trouble = audit_log(cluster_dir, machine.name)
+        if path is None:
             troubles.append(trouble)
             continue
         try:
-            files = _log_files(cluster_dir.machine_root(machine.name) / path.lstrip("/"))
+            files = _log_files(path)
             for number, file in enumerate(files):
                 for place_in_file, line in enumerate(_lines(file)):
                     if number == place_in_file == 0:
@@ -176,7 +160,7 @@ def _audit(
                     if any(name in line for name in wanted) or _may_concern_any(line):
                         found += _parsed(line)
         except OSError as error:
-            troubles.append(f"{path} on {machine.name} cannot be read: {system_errors.cause(error)}")
+            troubles.append(f"the audit log on {machine.name} cannot be read: {system_errors.cause(error)}")
     return found, min(begins, default=None), "" if begins else "; ".join(troubles)
 
 
@@ -204,21 +188,6 @@ def _parsed(line: bytes) -> list[audit_records.Record]:
         return []
 
 
-def _wal(cluster_dir: layout.Layout, cluster: spec.Cluster, machine: spec.Machine) -> Path:
-    """Return the location of the member's WAL, from the volume in its manifest or from its unit."""
-    file = _file(cluster_dir, machine, "systemd" if cluster.external_etcd else cluster.style, "etcd")
-    directory = _flag(file, "data-dir") or "/var/lib/etcd"
-    if file.suffix == ".yaml":
-        directory = _mounted_from(file, directory)
-    return cluster_dir.machine_root(machine.name) / directory.lstrip("/") / "member" / "wal"
-
-
-def _mounted_from(manifest: Path, directory: str) -> str:
-    """Return the machine's directory that a static pod sees as `directory`."""
-    try:
-        spec_of_pod = go_yaml.load(input_files.read(manifest))["spec"]
-        volumes = {volume["name"]: volume["hostPath"]["path"] for volume in spec_of_pod["volumes"]}
-        mounts = {mount["mountPath"]: mount["name"] for mount in spec_of_pod["containers"][0]["volumeMounts"]}
-        return str(volumes[mounts[directory]])
-    except (OSError, go_yaml.YamlError, LookupError, TypeError):
-        return directory
+def _writes(disk: Disk, keys: set[str]) -> list[story.Write]:
+    _, log = disk.etcd_directories()
+    return etcd_log.writes(disk.path(log), keys) if log else []

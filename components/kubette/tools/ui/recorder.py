@@ -97,15 +97,8 @@ class Recorder:
             self._show(recording=False)
 
     async def _collect(self, records: journey.Records) -> None:
-        paths = {
-            machine.name: gather.audit_log(self._cluster_dir, self._cluster, machine)
-            for machine in self._cluster.control_planes
-        }
-        logs = {
-            name: _Tail(self._cluster_dir.machine_root(name) / path.lstrip("/"))
-            for name, (path, _) in paths.items()
-            if path
-        }
+        paths = {each.name: gather.audit_log(self._cluster_dir, each.name) for each in self._cluster.control_planes}
+        logs = {name: _Tail(path) for name, (path, _) in paths.items() if path}
         members = [machine.name for machine in self._cluster.etcd_members]
         # The first request makes a member start recording. Its older entries do not belong to this recording.
         before = await asyncio.gather(*(self._etcd.entries(name, 0) for name in members))

@@ -110,7 +110,7 @@ def test_healing_leaves_alone_what_was_written_since(file, line):
         ("flip --path /../../cluster.json", "has no file"),
         ("flip --path /log --offset 9999999", "has 3145740 bytes"),
         ("cut --path /log --bytes 13", "has 12 bytes"),
-        ("cut", "has no etcd"),
+        ("cut", "has no log of etcd"),
     ],
 )
 def test_nothing_is_damaged_but_a_file_of_the_machine(file, line, said):

@@ -77,7 +77,7 @@ def _is_lost_with_container(machine: Machine, path: str) -> bool:
     manifest = machine.manifest(_SERVER)
     if manifest is None or manifest.error or not path.startswith("/") or path.startswith("/dev/"):
         return False
-    return settings.mount_point_of(manifest, path) is None
+    return manifest.pod.volume_at(path) is None
 
 
 @rule("objects-undecryptable", ERROR, "the API server lacks the key of objects in etcd")

@@ -241,7 +241,7 @@ def _unsigned(facts: Facts) -> Iterator[k8s.CertificateSigningRequest]:
 @rule("csr-signer-off", ERROR, "kube-controller-manager has no CA to sign requests with", CONTROL_PLANES)
 def signer_off(facts: Facts, machine: Machine) -> Iterator[Seen]:
     flags = machine.flags(_MANAGER)
-    if not flags or flags.get("cluster-signing-cert-file") or "$" in "".join(machine.commands[_MANAGER]):
+    if not flags or flags.get("cluster-signing-cert-file"):
         return
     signers = [signer for signer, flag in progress.SIGNER_FLAGS.items() if not flags.get(flag)]
     waiting = [each for each in _unsigned(facts) if each["spec"].get("signerName") in signers]

@@ -8,7 +8,7 @@ from dataclasses import replace
 from kubette.apimachinery.objects import Object
 from kubette.cluster.upstream import etcd_support
 from kubette.stdx.mappings import get_in
-from kubette.tools.doctor import commands, etcd_view, evidence, links, remedies, settings
+from kubette.tools.doctor import commands, etcd_view, evidence, links, remedies
 from kubette.tools.doctor.conditions import etcd_members
 from kubette.tools.doctor.facts import NO_RESPONSE, UNLISTED, Etcd, Facts, Machine, Need
 from kubette.tools.doctor.failures import Failure, classify
@@ -101,7 +101,8 @@ def _too_few(facts: Facts, what: str, voters: list[Object], missing: list[Object
 @rule("etcd-data-dir-wrong", ERROR, "etcd's data directory is missing or empty, or has the wrong owner", POWERED)
 def data_dir(_: Facts, machine: Machine) -> Iterator[Seen]:
     path = _host_path(machine) or ""
-    if not re.fullmatch(r"/(var/lib|opt)/etcd[^/]*", path):  # The facts have no other directories.
+    # Any other directory that the facts lack may be on a disk that the host does not see.
+    if path not in machine.folders and not re.fullmatch(r"/(var/lib|opt)/etcd[^/]*", path):
         return
     folder = machine.folders.get(path)
     user = get_in(machine.units, "etcd", "User") or "root"
@@ -123,7 +124,7 @@ def data_dir(_: Facts, machine: Machine) -> Iterator[Seen]:
 def data_dir_not_mounted(_: Facts, machine: Machine) -> Iterator[Seen]:
     inside = _data_dir(machine)
     on_machine = _host_path(machine)
-    is_unused = inside in _with_data(machine) and on_machine != inside
+    is_unused = inside in _with_data(machine) and on_machine not in (inside, "")
     remedy = (
         f"in {machine.file_to_edit('etcd', '')}, give the data volume the mountPath {inside}, and as its "
         f"hostPath the machine's directory with the data ({' or '.join(_with_data(machine)) or inside})"
@@ -329,9 +330,10 @@ def _data_dir(machine: Machine) -> str:
 
 
 def _host_path(machine: Machine) -> str | None:
-    """Return where the machine keeps etcd's data, or None if the data is only in its pod."""
+    """Return where the machine keeps etcd's data, or None if the data is only in its pod, or nothing if unknown."""
     inside = _data_dir(machine)
     manifest = machine.manifest("etcd")
     if not inside or manifest is None or manifest.error or not manifest.document:
         return inside
-    return settings.on_machine(manifest, inside)
+    # The volume may be mounted below the data directory.
+    return manifest.pod.on_machine(inside) or ("" if manifest.pod.on_machine(f"{inside}/member/snap") else None)

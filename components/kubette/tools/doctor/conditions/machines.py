@@ -6,10 +6,11 @@ from dataclasses import replace
 
 from kubette.apimachinery import meta
 from kubette.client import resources
+from kubette.program_options.definitions.static_pods import MANIFESTS
 from kubette.stdx import ip_family, shell_quoting
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import commands, links, reading, remedies, settings
-from kubette.tools.doctor.facts import CONTROL_PLANE, HOLLOW_NODES, MANIFESTS, Facts, Machine, Need, Outcome
+from kubette.tools.doctor.facts import CONTROL_PLANE, HOLLOW_NODES, Facts, Machine, Need, Outcome
 from kubette.tools.doctor.failures import Failure, classify
 from kubette.tools.doctor.finding import ERROR, MACHINES, POWERED, WARNING, Remedy, Seen, rule
 from kubette.tools.doctor.links import Component, link

@@ -7,10 +7,11 @@ from collections.abc import Iterator
 
 from kubette.apimachinery import k8s, meta
 from kubette.client import resources
+from kubette.program_options.definitions.static_pods import MANIFESTS
 from kubette.stdx import go_booleans, ip_family
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import commands, etcd_view, links, reading, remedies, settings
-from kubette.tools.doctor.facts import CONTROL_PLANE, MANIFESTS, Container, Facts, Machine, Need
+from kubette.tools.doctor.facts import CONTROL_PLANE, Container, Facts, Machine, Need
 from kubette.tools.doctor.failures import Failure
 from kubette.tools.doctor.finding import CONTROL_PLANES, ERROR, MACHINES, POWERED, WARNING, Seen, rule
 from kubette.tools.doctor.links import Component, link
@@ -133,7 +134,7 @@ def file_missing(facts: Facts) -> Iterator[Seen]:
         for flag, path in machine.flags(component).items():
             if not _FILE_FLAG.search(flag) or not path.startswith("/") or path in machine.files:
                 continue
-            if manifest and not manifest.error and settings.on_machine(manifest, path) not in (None, path):
+            if manifest and not manifest.error and manifest.pod.on_machine(path) not in (None, path):
                 continue  # In the container, it leads to another path of the machine.
             if neighbours := [other for other in machine.files if posixpath.dirname(other) == posixpath.dirname(path)]:
                 why = f"{component} is started with --{flag}={path}{reading.near(path, neighbours)}"
@@ -155,7 +156,7 @@ def host_path_missing(_: Facts, machine: Machine) -> Iterator[Seen]:
                 why = f"{manifest.path} mounts a volume that it does not define"
                 yield Seen(machine.name, what, why, f"correct {manifest.path}", about=about)
         for flag, value in machine.flags(component).items():
-            if value in machine.files and settings.mount_point_of(manifest, value) is None:
+            if value in machine.files and manifest.pod.volume_at(value) is None:
                 why = "that is a file of the machine, but no hostPath volume mounts it into the container"
                 remedy = f"add a hostPath volume and a volumeMount for it to {manifest.path}"
                 yield Seen(machine.name, f"{component}: --{flag}={value}", why, remedy, about=about)
@@ -168,10 +169,12 @@ def host_path_wrong(_: Facts, machine: Machine) -> Iterator[Seen]:
         if manifest is None or manifest.error:
             continue
         told = reading.last_error(container.log)
-        for inside, source in settings.mount_sources(manifest).items():
+        for volume in manifest.pod.volumes:
+            inside = volume.mount_path
+            source = volume.host_path
             # A hostPath of the type FileOrCreate gives an empty kubeconfig, and that error names no file.
             is_empty = "no configuration" in told and inside == machine.flags(container.name).get("kubeconfig")
-            if source not in (None, inside) and (is_empty or (inside in told and "no such file" in told)):
+            if source not in ("", inside) and (is_empty or (inside in told and "no such file" in told)):
                 why = f"{container.name} sees the machine's {source} at {inside}"
                 remedy = f"correct that hostPath in {manifest.path}"
                 yield Seen(machine.name, told, why, remedy, about=(Component(container.name),))

@@ -13,7 +13,7 @@ from kubette.component_base.run import StartupError
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcd_api.errors import Code
 from kubette.etcd_client import Client, EtcdError
-from kubette.machines.disk.outside_view import Disk, flag
+from kubette.machines.disk.outside_view import Disk
 from kubette.tools.doctor import etcd_processes, etcd_view
 from kubette.tools.doctor.facts import NO_RESPONSE, Etcd
 from kubette.tools.doctor.probes import etcd_peers
@@ -51,9 +51,9 @@ class _Way:
 def ask(style: str, has_member: bool) -> Etcd | None:
     """Ask the machine's own member, or else the etcd that its API server uses. Return None if it has neither."""
     api_server = Disk(Path("/")).definition("kube-apiserver")
-    files = [flag(api_server, name) for name in ("etcd-cafile", "etcd-certfile", "etcd-keyfile")]
-    ways = [_Way(url, *files) for url in flag(api_server, "etcd-servers").split(",") if url]
-    prefix = flag(api_server, "etcd-prefix").rstrip("/") or "/registry"
+    files = [api_server.file(name) for name in ("etcd-cafile", "etcd-certfile", "etcd-keyfile")]
+    ways = [_Way(url, *files) for url in api_server.flag("etcd-servers").split(",") if url]
+    prefix = api_server.flag("etcd-prefix").rstrip("/") or "/registry"
     origin = f"{prefix}/{_ORIGINS[style]}"
     if not has_member:
         return replace(asyncio.run(_ask(ways, origin)), is_local=False) if ways else None
