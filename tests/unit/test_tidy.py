@@ -81,6 +81,7 @@ BANS = {
         "Disk.definition (program_options.definitions)",
         r"^(?!tools/)|tools/doctor/conditions/",
     ),
+    r"\benter\.spawn\(": ("cluster.access.on_machines", r"cluster/access/on_machines\.py"),
     r"\bSEEK_(DATA|HOLE)\b": ("stdx.holes", r"stdx/holes\.py"),
     r"\bTarInfo\(": ("stdx.tar", r"stdx/tar\.py"),
     r"strconv\.(Atoi|ParseInt|ParseUint):": ("stdx.go_integers", r"^$"),

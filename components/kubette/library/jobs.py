@@ -1,5 +1,6 @@
 """The functions that run in a `worker` process. Each imports what it needs, so that a small job starts quickly."""
 
+import math
 import os
 import subprocess
 from collections.abc import Mapping, Sequence
@@ -178,6 +179,16 @@ def run(
     timeout_s: float | None,
     _: Progress,
 ) -> subprocess.CompletedProcess[str]:
-    from kubette.cluster.access import capture
+    from kubette.cluster.access import on_machines
+    from kubette.kernel import descriptors
 
-    return capture.run(cluster, machine, command, stdin, timeout_s)
+    init_pid = on_machines.init_pid(cluster, machine)
+    with open(descriptors.memory_file("in"), "w+b") as given, open(descriptors.memory_file("out"), "rb") as out:
+        given.write(stdin.encode())
+        given.seek(0)
+        started = on_machines.start(init_pid, command, given.fileno(), out.fileno())
+        done = on_machines.finish(started, math.inf if timeout_s is None else timeout_s)
+        if done.is_late:
+            raise subprocess.TimeoutExpired(list(command), timeout_s or 0.0)
+        out.seek(0)
+        return subprocess.CompletedProcess(list(command), done.code, out.read().decode(errors="replace"), done.output)

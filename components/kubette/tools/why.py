@@ -52,9 +52,7 @@ def _explanation(cluster_dir: layout.Layout, cluster: spec.Cluster, pod: k8s.Pod
         )
         last = done.output.rstrip().rpartition("\n")[2]
         answer: Object = (
-            {"error": f"no answer in {TIMEOUT_S:g}s" if done.code == on_machines.TIMED_OUT else last}
-            if done.code
-            else json.loads(last)
+            {"error": f"no answer in {TIMEOUT_S:g}s" if done.is_late else last} if done.code else json.loads(last)
         )
         if "nodes" in answer:
             return answer

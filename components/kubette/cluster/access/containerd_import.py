@@ -63,8 +63,9 @@ def load(
             f"--snapshotter={real_node.snapshotter(cluster_dir.root)}",
             seen,
         ]
-        started = {machine["name"]: on_machines.start(machine["pid"], command) for machine in machines}
-        ended = {name: on_machines.finish(one, IMPORT_TIMEOUT_S) for name, one in started.items()}
+        ended = on_machines.run_all(
+            {each["name"]: each["pid"] for each in machines}, lambda _: command, IMPORT_TIMEOUT_S
+        )
     for name, done in ended.items():
         if done.code:
             raise errors.ImageError(f"on {name}: {done.output.strip()}")

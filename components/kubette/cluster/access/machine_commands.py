@@ -1,6 +1,5 @@
 """Programs run on machines for `kubette up`: several at once, their output in a log on the host, ended on Ctrl-C."""
 
-import os
 import selectors
 import signal
 from collections.abc import Sequence
@@ -8,9 +7,9 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from kubette.cluster import causes
+from kubette.cluster.access import on_machines
 from kubette.cluster.access.calls import Programs
 from kubette.cluster.errors import PhaseError
-from kubette.kernel import descriptors
 from kubette.machines.isolation import enter
 from kubette.machines.supervision import machine
 
@@ -24,31 +23,7 @@ class Running:
     machine: str
     title: str
     log: Path
-    pid: int
-    pidfd: int
-
-
-def start(machine_name: str, init_pid: int, title: str, command: enter.Command, log: Path) -> Running:
-    """Start `command` on a machine; standard output and error go to `log`."""
-    out = machine.open_log(log)
-    null = os.open("/dev/null", os.O_RDONLY | os.O_CLOEXEC)
-    try:
-        pid = enter.spawn(init_pid, command, null, out, out)
-    finally:
-        os.close(out)
-        os.close(null)
-    return Running(machine_name, title, log, pid, descriptors.pidfd_open(pid))
-
-
-def stop(running: Sequence[Running]) -> None:
-    """End what still runs."""
-    for one in running:
-        try:
-            os.kill(one.pid, signal.SIGKILL)
-            os.waitpid(one.pid, 0)
-        except (ProcessLookupError, ChildProcessError):
-            pass
-        os.close(one.pidfd)
+    started: on_machines.Started
 
 
 class Batch:
@@ -63,13 +38,16 @@ class Batch:
         return self
 
     def __exit__(self, *_: object) -> None:
-        stop(self._running)
+        for one in self._running:
+            on_machines.finish(one.started, 0.0)
         self._selector.close()
 
     def start(self, machine_name: str, init_pid: int, title: str, command: Sequence[str], log: Path) -> None:
-        one = start(machine_name, init_pid, title, self._programs.command(command), log)
+        with open(machine.open_log(log), "ab") as out:
+            started = on_machines.start(init_pid, self._programs.command(command), None, out.fileno(), out.fileno())
+        one = Running(machine_name, title, log, started)
         self._running.append(one)
-        self._selector.register(one.pidfd, selectors.EVENT_READ, one)
+        self._selector.register(started.pidfd, selectors.EVENT_READ, one)
 
     def wait_any(self) -> Running | None:
         """Return the next program that succeeds, or None if none is left. A failure raises PhaseError."""
@@ -79,10 +57,9 @@ class Batch:
             # kubeadm would wait for minutes for a control plane that cannot write.
             causes.check_disk(self._running[0].log.parent)
         one: Running = ended[0][0].data
-        code = os.waitstatus_to_exitcode(os.waitpid(one.pid, 0)[1])
-        self._selector.unregister(one.pidfd)
-        os.close(one.pidfd)
+        self._selector.unregister(one.started.pidfd)
         self._running.remove(one)
+        code = on_machines.finish(one.started, 0.0).code
         if code != 0:
             killed = code in (-signal.SIGKILL, 128 + signal.SIGKILL, enter.NOT_ENTERED)
             raise PhaseError(

@@ -1,10 +1,10 @@
-"""Runs commands on machines concurrently, each with a time limit, and collects their output."""
+"""Runs commands on machines, each with a time limit, and collects their output. Only a login enters one otherwise."""
 
 import contextlib
 import os
 import select
 import signal
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 
 from kubette.cluster import causes
@@ -16,6 +16,7 @@ from kubette.stdx.clock import SYSTEM_CLOCK
 
 OUTPUT_BYTES_MAX = 16 << 20  # The limit for one command. Further output is cut off.
 TIMED_OUT = 124  # the exit code of timeout(1)
+_GRACE_S = 1.0  # between SIGTERM and SIGKILL
 
 
 @dataclass(frozen=True, slots=True)
@@ -24,6 +25,7 @@ class Done:
 
     code: int
     output: str
+    is_late: bool = False
 
 
 @dataclass(slots=True)
@@ -33,22 +35,31 @@ class Started:
     out: int
 
 
-def start(init_pid: int, command: enter.Command, stdin: int | None = None, stdout: int | None = None) -> Started:
-    """Start `command` on the machine whose PID 1 is `init_pid`; `finish` must follow.
+def start(
+    init_pid: int,
+    command: enter.Command,
+    stdin: int | None = None,
+    stdout: int | None = None,
+    stderr: int | None = None,
+) -> Started:
+    """Start `command` on the machine whose PID 1 is `init_pid`; `finish` must follow. The caller has a single thread.
 
-    With a descriptor for `stdout`, only the errors are collected.
+    An output stream without a descriptor is collected.
     """
     out = descriptors.memory_file("output")
-    null = os.open("/dev/null", os.O_RDONLY | os.O_CLOEXEC)
-    try:
-        pid = enter.spawn(init_pid, command, null if stdin is None else stdin, out if stdout is None else stdout, out)
-    finally:
-        os.close(null)
+    with open(os.devnull, "rb") as null:
+        pid = enter.spawn(
+            init_pid,
+            command,
+            null.fileno() if stdin is None else stdin,
+            out if stdout is None else stdout,
+            out if stderr is None else stderr,
+        )
     return Started(pid, descriptors.pidfd_open(pid), out)
 
 
 def finish(one: Started, timeout_s: float, check: Callable[[], None] = lambda: None) -> Done:
-    """Wait for a command. One that is late is ended, and returns 124 with what it has printed so far.
+    """Wait for a command. One that is late is ended with its children, and returns 124 with what it has printed.
 
     `check` is called every second. If it raises, or at Ctrl-C, the command is ended too.
     """
@@ -58,11 +69,10 @@ def finish(one: Started, timeout_s: float, check: Callable[[], None] = lambda: N
             is_over = _wait_exit(one, timeout_s, check)
         finally:
             if not is_over:
-                with contextlib.suppress(ProcessLookupError):
-                    os.kill(one.pid, signal.SIGTERM)
+                _end(one)
             status = os.waitpid(one.pid, 0)[1]
         output = os.pread(one.out, OUTPUT_BYTES_MAX, 0).decode(errors="replace")
-        return Done(os.waitstatus_to_exitcode(status) if is_over else TIMED_OUT, output)
+        return Done(os.waitstatus_to_exitcode(status) if is_over else TIMED_OUT, output, is_late=not is_over)
     finally:
         os.close(one.pidfd)
         os.close(one.out)
@@ -79,8 +89,35 @@ def _wait_exit(one: Started, timeout_s: float, check: Callable[[], None]) -> boo
         check()
 
 
+def _end(one: Started) -> None:
+    os.kill(one.pid, signal.SIGTERM)
+    try:
+        select.select([one.pidfd], [], [], _GRACE_S)
+    finally:
+        os.kill(one.pid, signal.SIGKILL)
+        with contextlib.suppress(ProcessLookupError, PermissionError):  # It may not have made its process group yet.
+            os.killpg(one.pid, signal.SIGKILL)
+
+
 def run(init_pid: int, command: enter.Command, timeout_s: float) -> Done:
     return finish(start(init_pid, command), timeout_s)
+
+
+def run_all(
+    init_pids: Mapping[str, int],
+    command_of: Callable[[str], enter.Command],
+    timeout_s: float,
+    check: Callable[[], None] = lambda: None,
+) -> dict[str, Done]:
+    """Run each machine's command at once. They share the processors, so each gets the timeout after the one before."""
+    started = {}
+    try:
+        for name, pid in init_pids.items():
+            started[name] = start(pid, command_of(name))
+        return {name: finish(started.pop(name), timeout_s, check) for name in init_pids}
+    finally:
+        for one in started.values():  # After Ctrl-C, they must not work against a rollback.
+            finish(one, 0.0)
 
 
 def init_pid(cluster: str, machine: str) -> int:

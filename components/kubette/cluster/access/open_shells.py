@@ -39,9 +39,8 @@ def _on_machines(cluster_dir: layout.Layout, names: Collection[str], work: Calla
         work()
         return 0
 
-    started = [on_machines.start(pid, command) for name, pid in init_pids.items() if not names or name in names]
-    for one in started:
-        on_machines.finish(one, _TIMEOUT_S)
+    chosen = {name: pid for name, pid in init_pids.items() if not names or name in names}
+    on_machines.run_all(chosen, lambda _: command, _TIMEOUT_S)
 
 
 def _write(text: str) -> None:

@@ -33,8 +33,7 @@ def gather(cluster_dir: layout.Layout, cluster: spec.Cluster) -> Facts:
     """Collect the facts of a running cluster."""
     states = {each["name"]: each for each in host_view.status(cluster_dir)["machines"]}
     powered = {name: each["pid"] for name, each in states.items() if each["state"] == "running"}
-    started = {name: on_machines.start(pid, functools.partial(survey.tell, name)) for name, pid in powered.items()}
-    surveys = {name: on_machines.finish(one, SURVEY_TIMEOUT_S) for name, one in started.items()}
+    surveys = on_machines.run_all(powered, lambda name: functools.partial(survey.tell, name), SURVEY_TIMEOUT_S)
     machines: list[Machine] = []
     unexamined: list[str] = []
     for machine in cluster.machines:

@@ -68,7 +68,7 @@ def gather(cluster_dir: layout.Layout, cluster: spec.Cluster, silent: Collection
         # Ages are counted from here, so that slow probes do not make a lease look old.
         now = clocks.now(cluster_dir)
     finally:
-        reports = machine_report.finish_all(started, pids, SCRIPT_TIMEOUT_S)
+        reports = machine_report.finish_all(started, SCRIPT_TIMEOUT_S)
     machines = tuple(_machine(cluster_dir, m, states.get(m.name), reports.get(m.name)) for m in cluster.nodes)
     unusable = os_errors.disk_error(cluster_dir.root)
     facts = Facts(

@@ -124,9 +124,7 @@ def obstacles(pids: Mapping[str, int], address: str) -> dict[str, str]:
     return {name: text for name, text in told.items() if text}
 
 
-def finish_all(
-    started: Mapping[str, on_machines.Started], pids: Mapping[str, int], timeout_s: float
-) -> dict[str, Report]:
+def finish_all(started: Mapping[str, on_machines.Started], timeout_s: float) -> dict[str, Report]:
     return {name: read(output) for name, output in outputs(started, timeout_s).items()}
 
 

@@ -67,11 +67,7 @@ class Machines:
         timeout_s = FOREIGN_TIMEOUT_S if self.cluster.foreign_programs else SCRIPT_TIMEOUT_S
         for name, done in self._all(scripts, timeout_s).items():
             if done.code != 0:
-                why = (
-                    f"did not end within {timeout_s:.0f} s"
-                    if done.code == on_machines.TIMED_OUT
-                    else f"exit code {done.code}"
-                )
+                why = f"did not end within {timeout_s:.0f} s" if done.is_late else f"exit code {done.code}"
                 raise CommandError(
                     printable(f"on {name}: {why}", *map(multiline, done.output.splitlines()[-TAIL_LINES:]))
                 )
@@ -97,16 +93,10 @@ class Machines:
             also_check()
 
         programs = Programs()
-        started = {}
-        try:
-            for name, lines in scripts.items():
-                started[name] = on_machines.start(
-                    self._pids[name], functools.partial(script.carry_out, lines, programs)
-                )
-            return {name: on_machines.finish(started.pop(name), timeout_s, check) for name in scripts}
-        finally:
-            for one in started.values():  # After Ctrl-C, they must not work against the rollback.
-                on_machines.finish(one, 0.0)
+        pids = {name: self._pids[name] for name in scripts}
+        return on_machines.run_all(
+            pids, lambda name: functools.partial(script.carry_out, scripts[name], programs), timeout_s, check
+        )
 
     def path(self, machine: str, inside: str) -> Path:
         """Return a file of a machine as the host sees it."""
