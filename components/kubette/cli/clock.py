@@ -74,7 +74,7 @@ def _programs_behind(cluster: Cluster) -> dict[str, dict[str, str]]:
     skewed = [machine for machine in clock.machines if clock.offset(machine)]
     if not clock.offset() and not skewed:
         return {}
-    from kubette.tools import host_time
+    from kubette.tools.chaos import host_time
 
     return host_time.search(cluster.cluster_dir, None if clock.offset() else skewed)
 
@@ -82,7 +82,7 @@ def _programs_behind(cluster: Cluster) -> dict[str, dict[str, str]]:
 def _lines_of(behind: dict[str, dict[str, str]]) -> list[str]:
     if not behind:
         return []
-    from kubette.tools import host_time
+    from kubette.tools.chaos import host_time
 
     lines = [f"  {host_time.line(owner, reasons)}" for owner, reasons in behind.items()]
     if len(lines) > PROGRAMS_SHOWN:

@@ -5,7 +5,7 @@ import json
 import pytest
 
 from kubette.tools.checkpoints import facts, faults, new_pods
-from kubette.tools.checkpoints.keys import Entry, KeySpace, Plan, Write, differs_only_in_status
+from kubette.tools.key_space.keys import Entry, KeySpace, Plan, Write, differs_only_in_status
 
 SPACE = KeySpace("/registry")
 CONTAINER = "file /var/lib/containerd/snapshots/" + "a" * 64

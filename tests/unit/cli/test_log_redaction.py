@@ -6,7 +6,7 @@ import urllib.parse
 
 import pytest
 
-from kubette.tools.log_export import redaction
+from kubette.tools import redaction
 from kubette.tools.log_export.secret_values import SecretValues
 
 KEY = "0123456789abcdef" * 4

@@ -12,8 +12,7 @@ from kubette.component_base.cli.flags import format_duration
 from kubette.machines.disk import clock_errors, clocks
 from kubette.stdx import clock, clock_setting
 from kubette.stdx.clock import SYSTEM_CLOCK
-from kubette.tools import host_time
-from kubette.tools.chaos import names
+from kubette.tools.chaos import host_time, names
 from kubette.tools.chaos.fault import Fault
 
 OWNERS_SHOWN = 5

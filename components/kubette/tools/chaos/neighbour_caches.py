@@ -9,12 +9,13 @@ from collections.abc import Sequence
 from kubette.machines import spec
 from kubette.machines.isolation import network
 from kubette.stdx.netlink import Netlink
-from kubette.tools.chaos import probes, targets
+from kubette.tools import netns
+from kubette.tools.chaos import probes
 
 
 def confirm(end: probes.End, machines: Sequence[spec.Machine]) -> None:
     """Tell one end where these machines are. A one-way fault takes their ARP replies, which would cut both ways."""
-    with contextlib.suppress(OSError), targets.in_network(end.network, Netlink) as netlink:
+    with contextlib.suppress(OSError), netns.inside(end.network, Netlink) as netlink:
         device = netlink.existing_index(end.device)
         for machine in machines:
             for address in machine.addresses:
@@ -26,5 +27,5 @@ def flush(path: str) -> None:
 
     A lookup that began during the fault could still fail after it, and a virtual address may have moved unnoticed.
     """
-    with contextlib.suppress(OSError), targets.in_network(path, Netlink) as netlink:
+    with contextlib.suppress(OSError), netns.inside(path, Netlink) as netlink:
         netlink.flush_neighbours()

@@ -20,7 +20,8 @@ from kubette.apimachinery import meta
 from kubette.cluster.errors import ClusterError
 from kubette.machines import client
 from kubette.stdx import netlink_messages
-from kubette.tools.chaos import aiming, names, packet_filter, placement, pod_groups, pod_ports, probes, sides, targets
+from kubette.tools import netns
+from kubette.tools.chaos import aiming, names, packet_filter, placement, pod_groups, pod_ports, probes, sides
 from kubette.tools.chaos.fault import Fault
 from kubette.tools.chaos.placement import SWITCH, Plan
 from kubette.tools.chaos.pod_groups import Choice, Snapshot
@@ -52,7 +53,7 @@ class Place(NamedTuple):
     network: str
 
     def run(self, work: Callable[[], T]) -> T:
-        return targets.in_network(self.network, work)
+        return netns.inside(self.network, work)
 
 
 class NetworkFault(Fault):
@@ -134,7 +135,7 @@ class NetworkFault(Fault):
         self._paused = {each["name"] for each in status["machines"] if each["state"] == "paused"}
         if not pids.keys() <= {machine.name for machine in self.cluster.machines}:
             self.cluster = self.site.cluster
-        networks = {name: targets.network_of(pid) for name, pid in pids.items()}
+        networks = {name: netns.of(pid) for name, pid in pids.items()}
         self._networks = {SWITCH: self._networks[SWITCH], **networks}
         self.nodes = {name: self._node(name) for name in pids}
 
@@ -151,8 +152,8 @@ class NetworkFault(Fault):
         tunnels: sides.Ranges = ()
         if self.is_on_pods:  # The switch goes by ports, and needs no addresses.
             with contextlib.suppress(OSError):
-                present = targets.in_network(self._networks[name], packet_filter.own_addresses)
-                tunnels = targets.in_network(self._networks[name], packet_filter.tunnel_addresses)
+                present = netns.inside(self._networks[name], packet_filter.own_addresses)
+                tunnels = netns.inside(self._networks[name], packet_filter.tunnel_addresses)
         reachable = sides.shared(present, sides.ranges(map(str, self.cluster.networks)))
         virtual = sides.without(sides.union(reachable, tunnels), sides.ranges(own))
         return placement.Node(sides.union(sides.ranges(own), virtual), sides.without(pods, tunnels), virtual)
@@ -203,7 +204,7 @@ class NetworkFault(Fault):
             process = processes.get(meta.uid(pod))
             if process and (addresses := pod_groups.addresses(pod)):
                 name = f"pod/{meta.name(pod)}"
-                network = targets.network_of(process.pid)
+                network = netns.of(process.pid)
                 machine_network = self._networks.get(process.machine, "")
                 ends.append(probes.End(name, network, addresses[0], process.machine, process.pid, machine_network))
         others = set(self.snapshot.other_endpoints(side.choices))
@@ -313,7 +314,7 @@ class NetworkFault(Fault):
                 self._wake.close()
             # A later daemon does not know where the fault was written.
             networks = {SWITCH: self.site.switch()}
-            networks |= {name: targets.network_of(pid) for name, pid in self.site.powered().items()}
+            networks |= {name: netns.of(pid) for name, pid in self.site.powered().items()}
             for place in self.written or itertools.starmap(Place, networks.items()):
                 self._leave(place)
         return "the machines forward all packets again" if self.is_on_pods else "the switch forwards all packets again"

@@ -11,6 +11,7 @@ from kubette.machines import spec
 from kubette.machines.isolation import network
 from kubette.stdx import polling
 from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.tools import netns
 from kubette.tools.chaos import (
     bridge_ports,
     frames,
@@ -23,7 +24,6 @@ from kubette.tools.chaos import (
     proofs,
     request,
     sides,
-    targets,
     wire,
 )
 from kubette.tools.chaos.network_fault import NetworkFault, Place
@@ -120,7 +120,7 @@ class _Probed(NetworkFault):
     def undo(self) -> str:
         said = super().undo()
         if not self.is_on_pods:
-            for path in (self.site.switch(), *map(targets.network_of, self.site.powered().values())):
+            for path in (self.site.switch(), *map(netns.of, self.site.powered().values())):
                 neighbour_caches.flush(path)
         return said
 

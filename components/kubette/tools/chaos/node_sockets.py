@@ -4,6 +4,7 @@ import socket
 from pathlib import Path
 
 from kubette.stdx import unix_sockets
+from kubette.tools import netns
 from kubette.tools.chaos import names, targets
 
 
@@ -15,7 +16,7 @@ def hand_over(site: targets.Site, node: str, family: int, kind: int, handover: s
         raise names.ChaosError("no node is running")
     pid = pids.get(node) or next(iter(pids.values()))
     with (
-        targets.in_network(f"/proc/{pid}/ns/net", lambda: socket.socket(family, kind)) as opened,
+        netns.inside(f"/proc/{pid}/ns/net", lambda: socket.socket(family, kind)) as opened,
         socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as caller,
         unix_sockets.in_directory_of(Path(handover)) as name,
     ):

@@ -6,6 +6,7 @@ from collections.abc import Collection, Sequence
 from kubette.apimachinery import k8s, meta
 from kubette.stdx.mappings import get_in
 from kubette.stdx.netlink import Netlink
+from kubette.tools import netns
 from kubette.tools.chaos import packet_filter, pod_groups, sides, targets
 
 
@@ -43,7 +44,7 @@ class PodPorts:
     def _find(self, machine: str, uids: Collection[str]) -> dict[str, int]:
         found = {}
         for uid, network in _networks(self._site, [machine], uids).items():
-            with contextlib.suppress(OSError), targets.in_network(network, Netlink) as netlink:
+            with contextlib.suppress(OSError), netns.inside(network, Netlink) as netlink:
                 found[uid] = netlink.peer_index("eth0")
         return found
 
@@ -54,13 +55,13 @@ def present_addresses(site: targets.Site, pods: Sequence[k8s.Pod]) -> dict[str, 
     found = {}
     for uid, network in _networks(site, sorted(set(machines.values())), machines).items() if machines else ():
         with contextlib.suppress(OSError):
-            found[uid] = targets.in_network(network, packet_filter.own_addresses)
+            found[uid] = netns.inside(network, packet_filter.own_addresses)
     return found
 
 
 def _networks(site: targets.Site, machines: Sequence[str], uids: Collection[str]) -> dict[str, str]:
     processes = sorted(site.processes(machines), key=lambda each: -each.pid)  # The oldest one is likely to stay.
-    return {each.pod.uid: targets.network_of(each.pid) for each in processes if each.pod and each.pod.uid in uids}
+    return {each.pod.uid: netns.of(each.pid) for each in processes if each.pod and each.pod.uid in uids}
 
 
 def _has_own_network(pod: k8s.Pod) -> bool:

@@ -14,7 +14,8 @@ from dataclasses import dataclass
 from kubette.machines.isolation.network import BRIDGE
 from kubette.stdx import conntrack, ip_family
 from kubette.stdx.clock import SYSTEM_CLOCK
-from kubette.tools.chaos import names, targets, wire
+from kubette.tools import netns
+from kubette.tools.chaos import names, wire
 
 BURST = 20
 SILENCE_S = 0.1  # The switch's links deliver a packet before the send call returns.
@@ -46,7 +47,7 @@ class End:
         return BRIDGE if self.name == names.GATEWAY else "eth0"
 
     def open(self, kind: socket.SocketKind) -> socket.socket:
-        made = targets.in_network(self.network, lambda: socket.socket(ip_family.of(self.address).number, kind))
+        made = netns.inside(self.network, lambda: socket.socket(ip_family.of(self.address).number, kind))
         # A wire spares a machine's high ports, so the kernel's choice of a port will not do.
         for port in random.sample(_PORTS, _BINDS_MAX):
             try:
@@ -69,7 +70,7 @@ def _admit(sender: End, receiver: End, client: socket.socket, server: socket.soc
     addresses = (client.getsockname()[:2], server.getsockname()[:2])
     for network in {sender.machine_network, receiver.machine_network} - {""}:
         with contextlib.suppress(OSError):
-            targets.in_network(network, lambda: conntrack.add_established(protocol, *addresses, _ADMITTED_S))
+            netns.inside(network, lambda: conntrack.add_established(protocol, *addresses, _ADMITTED_S))
 
 
 class Datagrams:
@@ -145,7 +146,7 @@ def ways_open_to_frames(ways: Sequence[tuple[End, End]]) -> list[str]:
     sent = {end: _FRAME_HEADER + random.randbytes(_FRAME_BYTES) for end in ends}
     heard: set[tuple[bytes, End]] = set()
     with contextlib.ExitStack() as stack:
-        sockets = {end: stack.enter_context(targets.in_network(end.network, _frame_socket)) for end in ends}
+        sockets = {end: stack.enter_context(netns.inside(end.network, _frame_socket)) for end in ends}
         for end, each in sockets.items():
             with contextlib.suppress(OSError):  # Its link may be down.
                 each.sendto(sent[end], (end.device, _EXPERIMENTAL))

@@ -18,7 +18,8 @@ from kubette.component_base.run import StartupError
 from kubette.machines import spec
 from kubette.program_options.definitions import command_lines
 from kubette.stdx import polling
-from kubette.tools.chaos import names, targets
+from kubette.tools import netns
+from kubette.tools.chaos import names
 from kubette.tools.chaos.targets import Process, Site
 
 ANSWER_TIMEOUT_S = 3.0
@@ -38,7 +39,7 @@ def _ask(process: Process, url: str, context: ssl.SSLContext, body: bytes | None
         return http_client.fetch(url, ANSWER_TIMEOUT_S, method="POST" if body else "GET", body=body, tls=context)
 
     try:
-        return targets.in_network(targets.network_of(process.pid), ask)
+        return netns.inside(netns.of(process.pid), ask)
     except http_client.FAILURES:
         return 0, b""
 
@@ -87,7 +88,7 @@ def read_object(site: Site, path: str) -> dict[str, Any]:
         try:
             if not site.is_paused(server):
                 port = site.cluster.machine(server.machine).found.api_port
-                return targets.in_network(targets.network_of(server.pid), functools.partial(ask, port))
+                return netns.inside(netns.of(server.pid), functools.partial(ask, port))
         except (OSError, ApiError, transport.TransportError, kubeconfig.KubeconfigError):
             continue
     return {}

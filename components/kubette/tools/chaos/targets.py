@@ -1,31 +1,28 @@
 """Finds the targets of faults, which are a running cluster's machines and their processes, in the host's /proc."""
 
-import concurrent.futures
 import contextlib
 import dataclasses
 import os
 import re
 import signal
 import threading
-from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import psutil
 
 from kubette.cluster.access import cluster_network
 from kubette.cluster.errors import CommandError
-from kubette.kernel import mount_table, proc_stat, syscalls
+from kubette.kernel import mount_table, proc_stat
 from kubette.machines import client, layout, spec
-from kubette.machines.isolation import kept_stopped, namespaces, processes
+from kubette.machines.isolation import kept_stopped, processes
 from kubette.machines.statuses import MachineStatus
 from kubette.stdx import reaper
 from kubette.tools import host_view, pod_mounts
 from kubette.tools.chaos import names, programs, sides
 from kubette.tools.host_view import read_text
-
-T = TypeVar("T")
 
 
 @dataclass(frozen=True, slots=True)
@@ -184,25 +181,6 @@ def _descendants(pid: int) -> list[int]:
         return [child.pid for child in psutil.Process(pid).children(recursive=True)]
     except psutil.NoSuchProcess:
         return []
-
-
-def network_of(pid: int) -> str:
-    return f"/proc/{pid}/ns/net"
-
-
-def in_network(path: str, work: Callable[[], T]) -> T:
-    """Run `work` in a thread in that network namespace. Sockets that it opens stay there.
-
-    The caller must be in the cluster's user namespace.
-    """
-
-    def entered() -> T:
-        with open(path, "rb") as network:
-            namespaces.setns(network.fileno(), syscalls.CLONE_NEWNET)
-        return work()
-
-    with concurrent.futures.ThreadPoolExecutor(1) as thread:
-        return thread.submit(entered).result()
 
 
 class Site:

@@ -20,7 +20,7 @@ from kubette.kernel import mount_entries, mount_table
 from kubette.machines import spec
 from kubette.oci import store_protocol
 from kubette.stdx import nftables_reading, own_addresses
-from kubette.tools.chaos import targets
+from kubette.tools import netns
 from kubette.tools.check import leftovers, node_rules
 from kubette.tools.check.leftovers import Holdings
 from kubette.tools.host_view import read_text
@@ -122,7 +122,7 @@ def _cgroups(init_pid: int) -> Iterator[str]:
 def _chains(init_pid: int) -> set[tuple[str, str]]:
     """Return the table and the name of each chain of nf_tables."""
     try:
-        return set(targets.in_network(targets.network_of(init_pid), nftables_reading.read_digests))
+        return set(netns.inside(netns.of(init_pid), nftables_reading.read_digests))
     except OSError:
         return set()
 
@@ -136,7 +136,7 @@ def _iptables_rules(init_pid: int) -> str:
         return saved
 
     try:
-        return targets.in_network(targets.network_of(init_pid), save).decode(errors="replace")
+        return netns.inside(netns.of(init_pid), save).decode(errors="replace")
     except (OSError, subprocess.TimeoutExpired):
         return ""
 

@@ -16,7 +16,7 @@ from kubette.stdx import files
 from kubette.tools import host_view
 from kubette.tools.check.etcd_server import Access
 from kubette.tools.checkpoints import machine_images
-from kubette.tools.checkpoints.keys import Entry
+from kubette.tools.key_space.keys import Entry
 
 
 @dataclasses.dataclass(frozen=True, slots=True)

@@ -12,8 +12,9 @@ from kubette.cluster.errors import ClusterError
 from kubette.machines import layout
 from kubette.machines.host import packed_tree
 from kubette.machines.host.packed_tree import Listing
-from kubette.tools.checkpoints import baseline, facts, keys, live_cluster, mirror, packing, storage, survey
-from kubette.tools.checkpoints.keys import KeySpace
+from kubette.tools.checkpoints import baseline, facts, live_cluster, packing, storage, survey
+from kubette.tools.key_space import keys, mirror
+from kubette.tools.key_space.keys import KeySpace
 
 ETCD_TIMEOUT_S = 5.0
 # The kubelet and the runtime write these by themselves. Only an emptyDir there can hold somebody's data.

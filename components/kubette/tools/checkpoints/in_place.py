@@ -29,14 +29,14 @@ from kubette.tools.checkpoints import (
     faults,
     live_cluster,
     machine_images,
-    mirror,
     new_pods,
     of_copy,
     packing,
     recording,
 )
 from kubette.tools.checkpoints.desk import Desk
-from kubette.tools.checkpoints.keys import Entry, KeySpace, Plan, differs_only_in_status
+from kubette.tools.key_space import mirror
+from kubette.tools.key_space.keys import Entry, KeySpace, Plan, differs_only_in_status
 
 TIMEOUT_S = 60.0
 # A difference will not go away if it has lasted this long and nobody is working. Components retry after a second.

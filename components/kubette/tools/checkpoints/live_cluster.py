@@ -13,7 +13,7 @@ from kubette.tools import host_view
 from kubette.tools.chaos.targets import with_descendants
 from kubette.tools.check import site
 from kubette.tools.checkpoints import processes, survey
-from kubette.tools.checkpoints.mirror import Mirror
+from kubette.tools.key_space.mirror import Mirror
 
 # The kernel does not report that a process has run out of work, so we look this often.
 TICK_S = 0.01

@@ -12,8 +12,9 @@ from collections.abc import Callable, Collection, Mapping
 from kubette.apimachinery import meta
 from kubette.apimachinery.objects import Object
 from kubette.stdx.mappings import get_in
-from kubette.tools.checkpoints import facts, keys
-from kubette.tools.checkpoints.keys import Entry, KeySpace
+from kubette.tools.checkpoints import facts
+from kubette.tools.key_space import keys
+from kubette.tools.key_space.keys import Entry, KeySpace
 
 _OF_POD = re.compile(rf"\w+ {facts.PODS}/([^/]+)")
 _OF_CONTAINER = re.compile(r"\w+ (/.*?/[0-9a-f]{64})")

@@ -10,8 +10,9 @@ import re
 
 from kubette.component_base.node import init_client
 from kubette.stdx.clock import SYSTEM_CLOCK
-from kubette.tools.checkpoints import baseline, facts, live_cluster, mirror
-from kubette.tools.checkpoints.keys import KeySpace
+from kubette.tools.checkpoints import baseline, facts, live_cluster
+from kubette.tools.key_space import mirror
+from kubette.tools.key_space.keys import KeySpace
 
 _UNITS = ("hollow-nodes.service", "kube-controller-manager.service", "kube-scheduler.service")
 _OWN_PROCESS = re.compile(rf"{facts.PROCESS}(hollow-nodes|kube-controller|kube-scheduler) ")  # Linux cuts names short.

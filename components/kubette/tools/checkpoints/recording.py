@@ -13,8 +13,9 @@ from kubette.stdx import polling
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.tools import host_view
 from kubette.tools.check import site
-from kubette.tools.checkpoints import baseline, live_cluster, machine_images, mirror, storage
-from kubette.tools.checkpoints.keys import KeySpace
+from kubette.tools.checkpoints import baseline, live_cluster, machine_images, storage
+from kubette.tools.key_space import mirror
+from kubette.tools.key_space.keys import KeySpace
 
 # A pod may never become ready. Its state is then part of the checkpoint.
 SETTLING_S_MAX = 10.0

@@ -15,7 +15,7 @@ from kubette.component_base.node import init_client
 from kubette.kernel import mount_entries, mount_table, syscalls
 from kubette.machines.isolation import namespaces
 from kubette.oci import store_protocol
-from kubette.tools.chaos import targets
+from kubette.tools import netns
 from kubette.tools.checkpoints import facts, network_facts
 from kubette.tools.checkpoints.network_facts import Fact
 from kubette.tools.checkpoints.processes import Processes, read_proc
@@ -58,7 +58,7 @@ def take(disk: Path, init_pid: int, host_mounts: Collection[str], processes: Pro
         if _has_own_files(mount, host_mounts):
             found.update(_files(root, mount.point))
     networks = [mount.point for mount in mounts if mount.kind == "nsfs"]
-    found.update(targets.in_network(targets.network_of(init_pid), lambda: _merged(_namespaces(init_pid, networks))))
+    found.update(netns.inside(netns.of(init_pid), lambda: _merged(_namespaces(init_pid, networks))))
     return found
 
 

@@ -13,8 +13,8 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from kubette.apimachinery.objects import Object
+from kubette.tools import redaction
 from kubette.tools.doctor.commands import ref
-from kubette.tools.log_export import redaction
 
 PACKAGES = "packages"  # in place of a path
 API = ""  # in place of a machine

@@ -14,11 +14,11 @@ from typing import NamedTuple
 from kubette.api import caveats
 from kubette.apimachinery import meta
 from kubette.client import resources
+from kubette.tools import redaction
 from kubette.tools.doctor import log_causes, pod_states, reading
 from kubette.tools.doctor.commands import subject
 from kubette.tools.doctor.facts import Facts, Need
 from kubette.tools.doctor.finding import Finding, faults
-from kubette.tools.log_export import redaction
 
 LAST_WORDS = ", with the last words: "
 _PAUSE_S_MAX = 150.0  # After a longer pause, the same text begins a new series.

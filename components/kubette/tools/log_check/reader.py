@@ -9,15 +9,15 @@ from collections.abc import Callable, Collection, Iterable, Iterator
 from pathlib import Path
 from typing import NamedTuple
 
+from kubette.component_base.installation import foreign_program
 from kubette.machines import layout, spec
 from kubette.machines.disk import clocks
-from kubette.tools.chaos import names
 from kubette.tools.log_check import incidents
 from kubette.tools.log_check.incidents import Incident, Line
 
 RECENT_S = 3600.0
 HOST = "the host"
-COMPONENTS = frozenset({*names.COMPONENTS, "hollow-nodes"})
+COMPONENTS = frozenset({*foreign_program.COMPONENTS, "containerd", "coredns", "hollow-nodes"})
 _CRI_LINE = re.compile(r"(\S+) (?:stdout|stderr) [FP] (.*)")
 _KLOG_STAMP = re.compile(r"[IWEF](\d{4} [\d:.]+) ")
 _HEAD_BYTES = 256

@@ -22,9 +22,10 @@ from kubette.machines.errors import OwnershipError
 from kubette.machines.host import official_kubectl
 from kubette.oci import layers
 from kubette.stdx import package
+from kubette.tools import redaction
 from kubette.tools.doctor import examination
 from kubette.tools.lab import exam_record
-from kubette.tools.log_export import redaction, stored_secrets
+from kubette.tools.log_export import stored_secrets
 from kubette.tools.log_export.secret_values import Mask
 from kubette.tools.log_export.target import Target
 

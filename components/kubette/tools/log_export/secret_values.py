@@ -13,7 +13,7 @@ from collections.abc import Iterator
 
 from kubette.apimachinery.objects import Object
 from kubette.stdx import go_base64
-from kubette.tools.log_export import redaction
+from kubette.tools import redaction
 
 MARK = redaction.MARK.decode()
 CHARACTERS_MIN = 6  # A shorter value, such as `true` or a port, would match all over a log.

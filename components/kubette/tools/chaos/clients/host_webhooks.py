@@ -15,6 +15,7 @@ from kubette.machines.gateway.egress import sockets
 from kubette.stdx import go_urls
 from kubette.stdx.mappings import get_in
 from kubette.stdx.tasks import Scope
+from kubette.tools import netns
 from kubette.tools.chaos import targets
 from kubette.tools.chaos.clients import calls, embedded
 from kubette.tools.chaos.clients.backend import Reply
@@ -66,7 +67,7 @@ class HostWebhooks(Interceptor):
         running = self._site.running()
         listen = functools.partial(socket.create_server, (LOOPBACK, port))
         pids = [running[machine.name] for machine in self._site.cluster.servers if machine.name in running]
-        return [targets.in_network(f"/proc/{pid}/ns/net", listen) for pid in pids]
+        return [netns.inside(f"/proc/{pid}/ns/net", listen) for pid in pids]
 
     async def _relay(self, listener: socket.socket, port: int) -> None:
         listener.setblocking(False)

@@ -14,8 +14,8 @@ from kubette.tools.chaos.clients import calls
 from kubette.tools.chaos.clients.backend import Reply
 from kubette.tools.chaos.clients.calls import Call
 from kubette.tools.chaos.clients.proxy import Event, Interceptor, Proxy, Send
-from kubette.tools.checkpoints.keys import KeySpace
-from kubette.tools.checkpoints.mirror import Mirror
+from kubette.tools.key_space.keys import KeySpace
+from kubette.tools.key_space.mirror import Mirror
 
 ENTRIES_MAX = 200_000  # limits the entries that have not been fetched yet
 MESSAGE_CHARACTERS_MAX = 1000

@@ -14,7 +14,8 @@ from kubette.kernel import descriptors
 from kubette.machines import spec
 from kubette.stdx import ip_family
 from kubette.stdx import nftables as nft
-from kubette.tools.chaos import names, targets
+from kubette.tools import netns
+from kubette.tools.chaos import names
 from kubette.tools.chaos.targets import Process, Site
 
 TABLE = "kubette-chaos-clients"
@@ -46,7 +47,7 @@ def install(
         for chain in ("pods", "machine") if port == _SERVICE_PORT else ("machine",):
             table.rule(chain, is_for_api, nft.lead_to(proxy_address, proxy_port))
     try:
-        targets.in_network(targets.network_of(init_pid), table.commit)
+        netns.inside(netns.of(init_pid), table.commit)
     except OSError as error:
         raise names.ChaosError(f"cannot redirect the requests of pods with nf_tables: {error.strerror}") from error
 
@@ -56,7 +57,7 @@ def remove(site: Site) -> None:
     table.delete_table()
     for init_pid in site.powered().values():
         with contextlib.suppress(OSError):  # The machine has just lost power, or the kernel has no nf_tables.
-            targets.in_network(targets.network_of(init_pid), table.commit)
+            netns.inside(netns.of(init_pid), table.commit)
 
 
 def disconnect(process: Process, addresses: frozenset[Address]) -> int:

@@ -25,6 +25,7 @@ from kubette.kernel import descriptors
 from kubette.machines.client import ControlError
 from kubette.stdx import ip_family, polling
 from kubette.stdx.tasks import Scope
+from kubette.tools import netns
 from kubette.tools.chaos import aiming, names, targets
 from kubette.tools.chaos.clients import calls, redirect
 from kubette.tools.chaos.clients.backend import Backend
@@ -64,7 +65,7 @@ class Service:
         self._recording: _Recording | None = None
         started = concurrent.futures.Future[tuple[asyncio.AbstractEventLoop, Scope]]()
         serve = (site.switch(), lambda: asyncio.run(_serve(started)))
-        threading.Thread(target=targets.in_network, args=serve, daemon=True).start()
+        threading.Thread(target=netns.inside, args=serve, daemon=True).start()
         self._loop, self._scope = started.result(START_TIMEOUT_S)
         self._switch_address = site.cluster.switch_addresses[0]
         family = ip_family.of(self._switch_address).number

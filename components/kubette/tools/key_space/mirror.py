@@ -10,7 +10,7 @@ from kubette.etcd_api.errors import LEASE_NOT_FOUND
 from kubette.etcd_client import Client, EtcdError
 from kubette.stdx import tasks
 from kubette.tools.check.etcd_server import Access
-from kubette.tools.checkpoints.keys import Entry, KeySpace, Plan, Write
+from kubette.tools.key_space.keys import Entry, KeySpace, Plan, Write
 
 PAGE_KEYS = 1000
 WRITES_AT_ONCE = 100
