@@ -55,20 +55,3 @@ def succeeded(event: Record) -> bool:
         and 200 <= int(get_in(event, "responseStatus", "code", default=0)) < 300
         and "dryRun=" not in event["requestURI"]
     )
-
-
-def unsaid_reason(who: k8s.UserInfo) -> str:
-    """Infer why a request was allowed from the user's groups, because only RBAC gives reasons."""
-    groups = who.get("groups") or ()
-    if "system:masters" in groups:
-        return "system:masters may do everything"
-    return "by the Node authorizer" if "system:nodes" in groups else ""
-
-
-def credential(who: k8s.UserInfo) -> str:
-    credential = next(iter(get_in(who, "extra", CREDENTIAL) or ()), "")
-    if credential.startswith("X509SHA256="):
-        return f"client certificate of {who.get('username')}"
-    if credential.startswith("JTI="):
-        return f"service account token of {who.get('username')}"
-    return f"as {who.get('username')}"

@@ -19,6 +19,7 @@ from kubette.stdx import tables
 from kubette.stdx.mappings import get_in
 from kubette.stdx.printable import printable
 from kubette.tools.trace import audit_records as audit
+from kubette.tools.trace import request
 from kubette.tools.trace.audit_records import Record
 
 NODE_PREFIX = "system:node:"
@@ -81,8 +82,7 @@ class Step:
 
 def etcd_key(obj: k8s.KubeObject) -> str:
     """Return the key under which the API server stores the object."""
-    kind = obj["kind"].lower()
-    return f"/registry/{kind}s/{meta.namespace(obj)}/{meta.name(obj)}"
+    return "/registry" + request.Ref(f"{obj['kind'].lower()}s", meta.namespace(obj), meta.name(obj)).key_ending
 
 
 def took_place(writes: Iterable[Write], obj: k8s.KubeObject) -> list[Written]:
@@ -233,46 +233,22 @@ def _owners(records: Records, seen: float) -> list[Step]:
 
 
 def _request(made: Record, pod: k8s.Pod, written: Written | None, seen: float) -> Iterator[Step]:
-    user = made["user"]
-    annotations = made.get("annotations") or {}
-    received = audit.received(made)
-    completed = max(received, min(audit.completed(made), seen))
-    authenticated = received + audit.took(made, "authentication")
-    authorized = authenticated + audit.took(made, "authorization")
-    admitted = min(completed, max(authorized, audit.completed(made) - audit.took(made, "etcd")))
-    name = user.get("username", "")
+    way = request.read(made, seen)
+    name = made["user"].get("username", "")
     address = ", ".join(made.get("sourceIPs") or ())
-    agent = made.get("userAgent", "").partition(" ")[0]
-    audit_id = {"auditID": made["auditID"]}
     method = "PATCH" if made["verb"] == "patch" else "POST"
-    yield Step(
-        received,
-        "asked for",
-        name,
-        f"{method} {made['requestURI'].partition('?')[0]} by {agent} from {address}",
-        audit_id,
-    )
-    groups = ", ".join(user.get("groups") or ())
-    yield Step(authenticated, "authenticated", "kube-apiserver", f"{audit.credential(user)}; groups {groups}")
+    asked = f"{method} {way.path} by {way.client} from {address}"
+    yield Step(way.received, "asked for", name, asked, {"auditID": made["auditID"]})
+    groups = ", ".join(made["user"].get("groups") or ())
+    yield Step(way.authenticated, "authenticated", "kube-apiserver", f"{way.credential}; groups {groups}")
     if "impersonatedUser" in made:
-        yield Step(authenticated, "impersonating", name, f"acts as {audit.user(made)}")
-    reason = annotations.get(audit.REASON) or audit.unsaid_reason(user)
-    yield Step(
-        authorized,
-        "authorized",
-        "kube-apiserver",
-        f"{annotations.get(audit.DECISION, 'allow')}{': ' if reason else ''}{reason}",
-        {"reason": reason},
-    )
-    yield Step(
-        admitted,
-        "admitted",
-        "kube-apiserver",
-        "; ".join(admission_marks(written.value if written is not None else pod)) or "unchanged",
-    )
-    yield Step(
-        completed, "written", "etcd", f"{etcd_key(pod)}: {_place(written)}", _details(written, key=etcd_key(pod))
-    )
+        yield Step(way.authenticated, "impersonating", name, f"acts as {audit.user(made)}")
+    verdict = ": ".join(filter(None, (way.decision, way.reason)))
+    yield Step(way.authorized, "authorized", "kube-apiserver", verdict, {"reason": way.reason})
+    marks = admission_marks(written.value if written is not None else pod)
+    yield Step(way.admitted, "admitted", "kube-apiserver", "; ".join(marks) or "unchanged")
+    key = etcd_key(pod)
+    yield Step(way.completed, "written", "etcd", f"{key}: {_place(written)}", _details(written, key=key))
 
 
 def admission_marks(pod: k8s.Pod) -> list[str]:

@@ -8,7 +8,7 @@ the request if owner references or endpoints tie it to the request's object.
 
 from collections.abc import Iterator, Mapping
 from dataclasses import asdict, dataclass, field
-from typing import NamedTuple, TypedDict
+from typing import TypedDict
 
 import orjson
 
@@ -17,12 +17,13 @@ from kubette.apimachinery.objects import Object
 from kubette.stdx.clock_setting import UNSET, Setting
 from kubette.stdx.mappings import get_in
 from kubette.tools.trace import audit_records as audit
+from kubette.tools.trace import request as trace_request
 from kubette.tools.trace import story
+from kubette.tools.trace.request import Ref
 
 STEPS_MAX = 300
 CHANGING = ("create", "update", "patch", "delete")
 PROXY_METRIC = "kubeproxy_sync_proxy_rules_last_timestamp_seconds"
-_IN_ETCD = {"services": "services/specs", "endpoints": "services/endpoints", "nodes": "minions", "ingresses": "ingress"}
 _DOES = {"create": "creates", "update": "updates", "patch": "patches", "delete": "deletes"}
 _KNOWN_CONTROLLERS = ("deployment", "replicaset", "statefulset", "daemonset", "job", "cronjob", "endpointslice")
 
@@ -38,12 +39,6 @@ class Entry(TypedDict, total=False):
     appended: float
     synced: float
     committed: float
-
-
-class Ref(NamedTuple):
-    resource: str
-    namespace: str
-    name: str
 
 
 @dataclass(slots=True)
@@ -107,10 +102,10 @@ def tell(records: Records) -> list[dict[str, object]]:
     asked = [(machine, request) for machine, request in requests if is_of_a_person(request)]
     if not asked:
         return []
-    family = _family(records, {_ref(request) for _, request in asked})
+    family = _family(records, {trace_request.about(request) for _, request in asked})
     steps: list[Step] = []
     for machine, request in requests:
-        if not is_of_a_person(request) and _ref(request) in family and audit.succeeded(request):
+        if not is_of_a_person(request) and trace_request.about(request) in family and audit.succeeded(request):
             steps += _consequence(records, machine, request)
     steps += [*_of_events(records, family), *_of_runtimes(records, family), *_of_proxies(records, steps)]
     effects = [step.time for step in steps]
@@ -121,15 +116,6 @@ def tell(records: Records) -> list[dict[str, object]]:
         for step in sorted(steps, key=lambda step: step.time)
         if step.time >= begins
     ][:STEPS_MAX]
-
-
-def _ref(request: audit.Record) -> Ref:
-    about = request["objectRef"]
-    return Ref(
-        about["resource"],
-        "" if about["resource"] == "namespaces" else about.get("namespace", ""),
-        about.get("name", ""),
-    )
 
 
 def _named(ref: Ref) -> str:
@@ -158,8 +144,7 @@ def _family(records: Records, roots: set[Ref]) -> set[Ref]:
 
 def _written(records: Records, machine: str, request: audit.Record) -> dict[str, Entry]:
     """Return the entry that a request put into etcd's log, as each member has it."""
-    ref = _ref(request)
-    ending = "/" + "/".join(filter(None, (_IN_ETCD.get(ref.resource, ref.resource), ref.namespace, ref.name)))
+    ending = trace_request.about(request).key_ending
     begins, ends = (records.host_time(machine, time) for time in (audit.received(request), audit.completed(request)))
     for _, members in sorted(records.entries.items()):
         if any(entry.get("key", "").endswith(ending) for entry in members.values()):
@@ -177,39 +162,27 @@ def _revision(members: dict[str, Entry]) -> int:
 
 
 def _request(records: Records, machine: str, request: audit.Record, effects: list[float]) -> Iterator[Step]:
-    ref = _ref(request)
-    user = request["user"]
-    annotations = request.get("annotations") or {}
+    ref = trace_request.about(request)
+    way = trace_request.read(request)
     answer = request.get("responseStatus") or {}
-    received = records.host_time(machine, audit.received(request))
+    received = records.host_time(machine, way.received)
 
     def step(time: float, lane: str, title: str, detail: str, source: str) -> Step:
-        return Step(time, lane, title, detail, "kube-apiserver", machine, ref, _line(request), source)
+        on_host = records.host_time(machine, time)
+        return Step(on_host, lane, title, detail, "kube-apiserver", machine, ref, _line(request), source)
 
-    client = str(request.get("userAgent", "")).partition("/")[0] or "a client"
-    yield step(
-        received,
-        "kubectl",
-        f"Asks to {request['verb']} {_named(ref)}",
-        f"{request['requestURI'].partition('?')[0]}, by {client}",
-        "request",
-    )
-    time = received + audit.took(request, "authentication")
-    yield step(time, "API server", "Authenticated", audit.credential(user), "authentication")
-    time += audit.took(request, "authorization")
-    is_allowed = annotations.get(audit.DECISION, "allow") == "allow"
-    reason = annotations.get(audit.REASON) or audit.unsaid_reason(user)
-    yield step(time, "API server", "Authorized" if is_allowed else "Forbidden", reason, "authorization")
+    asked = f"{way.path}, by {way.client.partition('/')[0] or 'a client'}"
+    yield step(way.received, "kubectl", f"Asks to {request['verb']} {_named(ref)}", asked, "request")
+    yield step(way.authenticated, "API server", "Authenticated", way.credential, "authentication")
+    verdict = "Authorized" if way.decision == "allow" else "Forbidden"
+    yield step(way.authorized, "API server", verdict, way.reason, "authorization")
     members = _written(records, machine, request)
     if audit.succeeded(request):
         took = audit.took(request, "admission")
-        yield step(
-            time + took,
-            "API server",
-            "Admitted",
-            f"defaults, admission and validation took {took * 1000:.1f} ms" if took else "its time was not recorded",
-            "admission",
+        detail = (
+            f"defaults, admission and validation took {took * 1000:.1f} ms" if took else "its time was not recorded"
         )
+        yield step(way.admitted, "API server", "Admitted", detail, "admission")
         in_etcd = sorted(_in_etcd(records, members, ref), key=lambda each: each.time)
         yield from in_etcd
         if seen := records.seen.get((ref, _revision(members))):
@@ -229,13 +202,7 @@ def _request(records: Records, machine: str, request: audit.Record, effects: lis
             )
             yield Step(time, "watch", "Watchers are told", detail, "kube-apiserver", machine, ref, record, "watch")
     title = f"{'Answered' if audit.succeeded(request) else 'Refused'}: {answer.get('code')}"
-    yield step(
-        records.host_time(machine, audit.completed(request)),
-        "kubectl",
-        title,
-        answer.get("message") or answer.get("reason", ""),
-        "answer",
-    )
+    yield step(way.completed, "kubectl", title, answer.get("message") or answer.get("reason", ""), "answer")
 
 
 def _in_etcd(records: Records, members: dict[str, Entry], ref: Ref) -> Iterator[Step]:
@@ -256,7 +223,7 @@ def _in_etcd(records: Records, members: dict[str, Entry], ref: Ref) -> Iterator[
 
 def _consequence(records: Records, machine: str, request: audit.Record) -> Iterator[Step]:
     """Yield the step for a component's request. A controller's status update is not a step."""
-    ref = _ref(request)
+    ref = trace_request.about(request)
     user = audit.user(request)
     subresource = request["objectRef"].get("subresource", "")
     revision = _revision(_written(records, machine, request))

@@ -19,6 +19,7 @@ from kubette.machines import layout, spec
 from kubette.stdx import tasks
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.tools.trace import audit_records, gather
+from kubette.tools.trace.request import Ref
 from kubette.tools.ui import journey, machine_ports
 from kubette.tools.ui.api_watch import ApiWatch
 from kubette.tools.ui.etcd_watch import EtcdWatch
@@ -80,7 +81,7 @@ class Recorder:
 
         def saw(resource: Resource, obj: Object) -> None:
             if resource is not resources.LEASES:
-                ref = journey.Ref(resource.resource, meta.namespace(obj), meta.name(obj))
+                ref = Ref(resource.resource, meta.namespace(obj), meta.name(obj))
                 records.seen[ref, int(meta.resource_version(obj))] = SYSTEM_CLOCK.wall(), obj
 
         def started(machine: str, unit: Object) -> None:

@@ -4,8 +4,9 @@ from typing import Any
 
 from kubette.apimachinery import timestamps
 from kubette.stdx.clock_setting import Setting
+from kubette.tools.trace.request import Ref
 from kubette.tools.ui import journey
-from kubette.tools.ui.journey import Records, Ref
+from kubette.tools.ui.journey import Records
 
 T = 1_800_000_000.0
 CONTROLLER = "system:serviceaccount:kube-system:deployment-controller"
