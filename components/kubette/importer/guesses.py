@@ -98,7 +98,7 @@ def _schedulers(survey: Survey) -> Iterator[Guess]:
     if others := other_schedulers(survey):
         message = f"The default scheduler places the pods of {caveats.abridged(others)}, by its own rules."
         yield Guess(Reason.NOT_COPIED, _CLUSTER, message)
-    if any(word.startswith("--config") for word in settings.command_of(survey, "kube-scheduler")):
+    if "config" in settings.flags_of(survey, "kube-scheduler"):
         message = "The original's scheduler has a configuration file, so it may choose other nodes than the copy's."
         yield Guess(Reason.NOT_COPIED, _CLUSTER, message)
 

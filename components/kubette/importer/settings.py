@@ -12,6 +12,7 @@ from kubette.apimachinery import meta
 from kubette.apimachinery.objects import Object
 from kubette.importer.gaps import Gaps
 from kubette.importer.survey import Survey
+from kubette.program_options.definitions import static_pods
 from kubette.stdx import ip_family
 from kubette.stdx.mappings import get_in
 
@@ -49,7 +50,7 @@ _WIDEST_PREFIX = {4: 12, 6: 108}  # A release before 1.33 refuses a wider range 
 
 def flags(survey: Survey, gaps: Gaps) -> dict[str, Flags]:
     """Return the flags of each component."""
-    found = {component: _flags_of(survey, component) for component in _TAKEN}
+    found = {component: flags_of(survey, component) for component in _TAKEN}
     made = {component: _taken(component, found[component]) for component in _TAKEN}
     services = list(survey.objects("services"))
     if networks := _service_networks(survey, services, found["kube-apiserver"]):
@@ -68,20 +69,14 @@ def flags(survey: Survey, gaps: Gaps) -> dict[str, Flags]:
     return made
 
 
-def command_of(survey: Survey, component: str) -> list[str]:
-    """Return the command line of a component in the original, or nothing if it is not a static pod."""
+def flags_of(survey: Survey, component: str) -> Flags:
+    """Return the flags of a component in the original, or nothing if it is not a static pod."""
     for entry in survey.entries("pods"):
         if entry.namespace == "kube-system" and entry.name.startswith(f"{component}-"):
             pod = entry.object()
-            container = pod["spec"]["containers"][0]
             if (meta.controller_of(pod) or {}).get("kind") == "Node":
-                return [*(container.get("command") or ()), *(container.get("args") or ())]
-    return []
-
-
-def _flags_of(survey: Survey, component: str) -> Flags:
-    pairs = [word.removeprefix("--").partition("=") for word in command_of(survey, component)]
-    return {name: value for name, _, value in pairs}
+                return static_pods.of_pod(pod).flags
+    return {}
 
 
 def _taken(component: str, found: Flags) -> Flags:
