@@ -82,6 +82,15 @@ def test_a_data_directory_that_is_a_mount_point(cluster: Cluster, tmp_path: Path
     check_trace(cluster, "b")
 
 
+def test_a_rollback_refuses_to_boot_without_the_data_on_the_mount(cluster: Cluster) -> None:
+    cluster("checkpoint", "mounted")
+    cluster.kubectl("create", "configmap", "later")
+    refused = cluster.run("rollback", "mounted", "--reboot")
+    assert refused.returncode == 1
+    assert 'machine "controlplane" keeps in /mnt/disk/member/snap, on a mount' in refused.stderr
+    cluster.kubectl("get", "configmap", "later")
+
+
 def test_a_volume_below_the_data_directory(cluster: Cluster, tmp_path: Path) -> None:
     move(
         cluster,

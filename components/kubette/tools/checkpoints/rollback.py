@@ -13,6 +13,7 @@ from kubette.cluster.operations import report, session
 from kubette.cluster.operations.operation import TRANSIENT, Operation, Steps
 from kubette.machines import layout
 from kubette.machines.disk import damage, replacements
+from kubette.machines.disk.outside_view import Disk
 from kubette.machines.formats import migration
 from kubette.machines.host import ownership
 from kubette.stdx import files
@@ -94,6 +95,20 @@ class Rollback(Operation):
                 cluster_copy.copy(self._stored.disks, self._draft, keeps_identity=True)
             self._draft.shared_volumes.mkdir(exist_ok=True)  # Only what the draft has is replaced.
             files.sync_file_system(self._draft.root)
+        self._check_etcd_is_on_the_disks()
+
+    def _check_etcd_is_on_the_disks(self) -> None:
+        """Refuse to boot disks whose etcd would open today's data, because a rollback never touches a mount."""
+        mounts = self.cluster_dir.load().mounts
+        for machine in self._stored.disks.load().machines:
+            root = self._draft.machine_root(machine.name)
+            disk = Disk(root, (*mounts, *machine.mounts))
+            for directory in filter(None, disk.etcd_directories()):
+                if not disk.path(directory).is_relative_to(root):
+                    raise CommandError(
+                        f'cannot roll back to checkpoint "{self.name}": it lacks the data of etcd, which machine '
+                        f'"{machine.name}" keeps in {directory}, on a mount of this computer; use kubette restore'
+                    )
 
     def _power_off(self) -> None:
         if not self.reason:
