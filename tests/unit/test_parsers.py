@@ -260,7 +260,7 @@ PARSERS: dict[str, Parser] = {
     "Protobuf": Parser(protobuf.Decoder.load().decode, protobuf.ProtobufError, [protobuf_encoding.encode(POD)]),
     "JSONPath": Parser(
         lambda text: jsonpath.render(text, POD),
-        jsonpath.JsonPathError,
+        jsonpath_syntax.JsonPathError,
         [
             "{.spec.containers[0:1].name}",
             '{range .spec.containers[*]}{.name}{"\\n"}{end}',

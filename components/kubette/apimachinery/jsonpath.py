@@ -25,8 +25,6 @@ from kubette.apimachinery.jsonpath_syntax import (
 )
 from kubette.stdx import go_escapes
 
-__all__ = ["JsonPathError", "Values", "find", "follow", "look_up", "render", "shown"]
-
 Values = list[Any]
 
 _OPERATORS = {

@@ -12,7 +12,7 @@ from kubette.cluster.access import journal
 from kubette.cluster.access.machine_commands import tail
 from kubette.cluster.errors import PhaseError
 from kubette.cluster.provision import hard_way_files
-from kubette.machines import client, layout, spec
+from kubette.machines import client, errors, layout, spec
 from kubette.stdx import polling
 
 # A program that was killed may have died with its machine, whose PID 1 ends a moment later.
@@ -25,7 +25,7 @@ def first_failure(cluster_dir: layout.Layout, cluster: spec.Cluster) -> tuple[st
     try:
         with client.Control(cluster_dir) as control:
             states = {m["name"]: m for m in control.status()["machines"]}
-    except client.ControlError as error:
+    except errors.ControlError as error:
         return f"the cluster's supervisor ({error})", tail(cluster_dir.supervisor_log)
     for machine in cluster.machines:
         state = states[machine.name]

@@ -12,7 +12,7 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 
 from kubette.cluster.errors import CommandError
-from kubette.machines import layout, os_errors, spec
+from kubette.machines import attachments, layout, os_errors, spec
 
 Copies = Mapping[Path, Path]  # The keys are real paths on the host, and none lies inside another.
 
@@ -64,7 +64,7 @@ def _sizes(source: Path) -> Iterator[int]:
 def redirected(cluster: spec.Cluster, copies: Copies) -> spec.Cluster:
     """Return the cluster with mounts that show the copies."""
 
-    def redirect(mount: spec.Mount) -> spec.Mount:
+    def redirect(mount: attachments.Mount) -> attachments.Mount:
         path = Path(os.path.realpath(mount.host_path))
         for source, copy in copies.items():
             # The copy of a directory has no sockets.

@@ -21,7 +21,7 @@ from kubette.cluster.access import admin_kubeconfig
 from kubette.cluster.errors import CommandError, PhaseError
 from kubette.component_base.cli import addresses
 from kubette.kubeadm import cluster_api
-from kubette.machines import client, layout, spec
+from kubette.machines import attachments, client, layout, spec
 from kubette.machines.disk import outside_view
 from kubette.machines.gateway import host_bindings, node_ports
 from kubette.program_options.kube_apiserver import options as apiserver_options
@@ -54,7 +54,9 @@ def with_own_host_ports(fork: spec.Cluster) -> spec.Cluster:
     return _with_ports(fork, lambda mapping: dataclasses.replace(mapping, host_port=moved[mapping.host_port]))
 
 
-def _with_ports(cluster: spec.Cluster, change: Callable[[spec.PortMapping], spec.PortMapping]) -> spec.Cluster:
+def _with_ports(
+    cluster: spec.Cluster, change: Callable[[attachments.PortMapping], attachments.PortMapping]
+) -> spec.Cluster:
     machines = [dataclasses.replace(each, ports=tuple(map(change, each.ports))) for each in cluster.machines]
     return dataclasses.replace(cluster, ports=tuple(map(change, cluster.ports)), machines=tuple(machines))
 
@@ -116,7 +118,7 @@ async def _services(api: rest.Client) -> list[k8s.Service]:
 def renumber_node_ports(fork_dir: layout.Layout, renumbering: Renumbering) -> None:
     """Change the Services, and the host ports that lead to their node ports. It may be repeated. Raises PhaseError."""
 
-    def follow(mapping: spec.PortMapping) -> spec.PortMapping:
+    def follow(mapping: attachments.PortMapping) -> attachments.PortMapping:
         machine_port = renumbering.get(str(mapping.machine_port), mapping.machine_port)
         return dataclasses.replace(mapping, machine_port=machine_port)
 

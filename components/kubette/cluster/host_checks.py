@@ -13,7 +13,7 @@ from kubette.cluster.access import launcher
 from kubette.cluster.errors import CommandError
 from kubette.cluster.operations import lock
 from kubette.component_base.node import load_balancer_network
-from kubette.machines import layout, spec
+from kubette.machines import attachments, layout, spec
 from kubette.machines.host import official_kubectl, ownership
 from kubette.machines.isolation import namespaces
 from kubette.stdx import system_errors
@@ -90,7 +90,7 @@ def prepare_mounts(cluster: spec.Cluster) -> None:
             raise _unmountable(mount, error) from None
 
 
-def _unmountable(mount: spec.Mount, error: OSError) -> CommandError:
+def _unmountable(mount: attachments.Mount, error: OSError) -> CommandError:
     return CommandError(f"cannot mount {mount.host_path} at {mount.machine_path}: {system_errors.cause(error)}")
 
 

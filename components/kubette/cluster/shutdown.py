@@ -11,7 +11,7 @@ from kubette.cluster import causes, fault_journal
 from kubette.cluster.errors import ClusterError, CommandError
 from kubette.cluster.operations.operation import Operation, Steps
 from kubette.kernel import descriptors
-from kubette.machines import client, layout, spec
+from kubette.machines import client, errors, layout, spec
 from kubette.machines.disk import clock_errors, clocks
 from kubette.machines.host import cluster_contents, ownership
 from kubette.machines.isolation import cgroups
@@ -107,7 +107,7 @@ def is_up(cluster_dir: layout.Layout) -> bool:
     try:
         with client.Control(cluster_dir, any_build=True) as control:
             control.call("ReloadGateway")
-    except (client.ControlError, ConnectionError):
+    except (errors.ControlError, ConnectionError):
         return False
     return True
 
@@ -133,7 +133,7 @@ def _end_supervisor(cluster_dir: layout.Layout, timeout_s: float) -> None:
             pidfd = descriptors.pidfd_open(control.status()["pid"])
             stack.callback(os.close, pidfd)
             control.call("Shutdown", timeout=timeout_s)
-        except (client.ControlError, ProcessLookupError, ConnectionError):
+        except (errors.ControlError, ProcessLookupError, ConnectionError):
             # The supervisor of an interrupted start or stop exits by itself, and has no socket for a moment.
             if polling.wait_for(lambda: not cluster_dir.is_running(), END_TIMEOUT_S):
                 return

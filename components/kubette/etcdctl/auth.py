@@ -5,9 +5,8 @@ from typing import Any
 
 from kubette.component_base.cli.command_tree import Command
 from kubette.component_base.cli.flags import FlagSet
-from kubette.etcd_api import auth_pb2
+from kubette.etcd_api import auth_pb2, key_ranges
 from kubette.etcd_api import rpc_pb2 as pb
-from kubette.etcdctl import printers
 from kubette.etcdctl.connection import RpcFailure
 from kubette.etcdctl.context import Context, ask_password
 from kubette.etcdctl.errors import bad_args
@@ -204,7 +203,7 @@ def _range(options: Options, args: list[str]) -> tuple[str, str]:
         if options.prefix and options.from_key:
             raise bad_args("--from-key and --prefix flags are mutually exclusive")
         if options.prefix:
-            return args[0], printers.prefix_end(encoded(args[0])).decode("utf-8", "surrogateescape")
+            return args[0], key_ranges.prefix_end(encoded(args[0])).decode("utf-8", "surrogateescape")
         return args[0], "\0" if options.from_key else ""
     if options.prefix or options.from_key:
         raise bad_args(f"unexpected endkey argument with {'--prefix' if options.prefix else '--from-key'} flag")

@@ -16,9 +16,10 @@ from dataclasses import dataclass, field
 
 from kubette.component_base.cli.command_tree import Command
 from kubette.component_base.cli.flags import FlagSet
+from kubette.etcd_api import key_ranges
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcd_api.endpoints import without_brackets
-from kubette.etcdctl import golang, printers, versions
+from kubette.etcdctl import golang, versions
 from kubette.etcdctl.connection import Connection
 from kubette.etcdctl.context import Context
 from kubette.etcdctl.errors import CommandError, Exit
@@ -59,7 +60,7 @@ def _load(context: Context, table: dict[str, tuple[int, int]]) -> tuple[int, int
 
 def _refuse_used(context: Context, prefix: bytes) -> None:
     found = context.call(
-        "KV/Range", pb.RangeRequest(key=prefix, range_end=printers.prefix_end(prefix), limit=1), pb.RangeResponse
+        "KV/Range", pb.RangeRequest(key=prefix, range_end=key_ranges.prefix_end(prefix), limit=1), pb.RangeResponse
     )
     if found.kvs:
         text = prefix.decode("utf-8", "surrogateescape")
@@ -139,7 +140,7 @@ def _bar(done: float) -> None:
 
 
 def _clean_up(context: Context, prefix: bytes) -> None:
-    request = pb.DeleteRangeRequest(key=prefix, range_end=printers.prefix_end(prefix))
+    request = pb.DeleteRangeRequest(key=prefix, range_end=key_ranges.prefix_end(prefix))
     revision = context.call("KV/DeleteRange", request, pb.DeleteRangeResponse, timeout_s=_LONG_S).header.revision
     if context.options.auto_compact:
         print(f"Compacting with revision {revision}")

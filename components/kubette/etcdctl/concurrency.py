@@ -13,9 +13,9 @@ from google.protobuf.message import Message
 
 from kubette.component_base.cli.command_tree import Command
 from kubette.component_base.cli.flags import FlagSet
-from kubette.etcd_api import kv_pb2
+from kubette.etcd_api import key_ranges, kv_pb2
 from kubette.etcd_api import rpc_pb2 as pb
-from kubette.etcdctl import exec_command, leases, printers, versions, watches
+from kubette.etcdctl import exec_command, leases, versions, watches
 from kubette.etcdctl.connection import Connection, Response
 from kubette.etcdctl.context import Context
 from kubette.etcdctl.errors import CommandError, Exit, bad_args
@@ -69,7 +69,7 @@ class _Claim:
         while True:
             request = pb.RangeRequest(
                 key=self._prefix,
-                range_end=printers.prefix_end(self._prefix),
+                range_end=key_ranges.prefix_end(self._prefix),
                 sort_order=pb.RangeRequest.DESCEND,
                 sort_target=pb.RangeRequest.CREATE,
                 max_create_revision=self.revision - 1,
@@ -209,7 +209,7 @@ def _observe(context: Context, prefix: bytes) -> None:
     while True:
         first = pb.RangeRequest(
             key=prefix,
-            range_end=printers.prefix_end(prefix),
+            range_end=key_ranges.prefix_end(prefix),
             sort_order=pb.RangeRequest.ASCEND,
             sort_target=pb.RangeRequest.CREATE,
             limit=1,
@@ -222,7 +222,7 @@ def _observe(context: Context, prefix: bytes) -> None:
         else:
             request = pb.WatchCreateRequest(
                 key=prefix,
-                range_end=printers.prefix_end(prefix),
+                range_end=key_ranges.prefix_end(prefix),
                 start_revision=answer.header.revision + 1,
                 filters=[pb.WatchCreateRequest.NODELETE],
             )

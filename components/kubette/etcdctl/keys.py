@@ -9,6 +9,7 @@ from dataclasses import replace
 
 from kubette.component_base.cli.command_tree import Command
 from kubette.component_base.cli.flags import FlagSet
+from kubette.etcd_api import key_ranges
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcdctl import golang, printers, versions
 from kubette.etcdctl.context import Context
@@ -54,7 +55,7 @@ def _key_range(options: Options, args: list[str]) -> tuple[bytes, bytes]:
         return key, encoded(args[1])
     if options.from_key or (options.prefix and not key):
         return key or b"\0", printers.OPEN_END
-    return key, printers.prefix_end(key) if options.prefix else b""
+    return key, key_ranges.prefix_end(key) if options.prefix else b""
 
 
 def put_flags(flags: FlagSet) -> None:

@@ -8,9 +8,9 @@ from dataclasses import dataclass, replace
 
 from kubette.component_base.cli.command_tree import Command
 from kubette.component_base.cli.flags import FlagSet
-from kubette.etcd_api import kv_pb2
+from kubette.etcd_api import key_ranges, kv_pb2
 from kubette.etcd_api import rpc_pb2 as pb
-from kubette.etcdctl import printers, versions, watches
+from kubette.etcdctl import versions, watches
 from kubette.etcdctl.connection import Connection, Settings
 from kubette.etcdctl.context import Context, ask_password
 from kubette.etcdctl.errors import CommandError, bad_args
@@ -34,7 +34,7 @@ class _Mirror:
 
     def copy_base(self) -> int:
         """Copy all keys as of one revision, and return that revision."""
-        key, range_end = (self.prefix, printers.prefix_end(self.prefix)) if self.prefix else (b"\0", b"\0")
+        key, range_end = (self.prefix, key_ranges.prefix_end(self.prefix)) if self.prefix else (b"\0", b"\0")
         revision = 0
         while True:
             page = self.source.call(
@@ -53,7 +53,7 @@ class _Mirror:
             key = page.kvs[-1].key + b"\0"
 
     def follow(self, revision: int) -> None:
-        key, range_end = (self.prefix, printers.prefix_end(self.prefix)) if self.prefix else (b"\0", b"\0")
+        key, range_end = (self.prefix, key_ranges.prefix_end(self.prefix)) if self.prefix else (b"\0", b"\0")
         request = pb.WatchCreateRequest(key=key, range_end=range_end, start_revision=revision + 1)
         for response in watches.watch(self.source, request):
             if response.compact_revision:

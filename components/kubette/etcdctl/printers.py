@@ -11,7 +11,7 @@ from typing import Any
 
 from kubette.etcd_api import auth_pb2, kv_pb2
 from kubette.etcd_api import rpc_pb2 as pb
-from kubette.etcd_api.key_ranges import prefix_end as prefix_end
+from kubette.etcd_api.key_ranges import prefix_end
 from kubette.etcdctl import golang
 from kubette.etcdctl.errors import CommandError, Exit
 from kubette.stdx import go_escapes

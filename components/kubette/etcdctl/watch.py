@@ -11,7 +11,7 @@ from dataclasses import dataclass
 
 from kubette.component_base.cli.command_tree import Command
 from kubette.component_base.cli.flags import FlagError, FlagSet
-from kubette.etcd_api import kv_pb2
+from kubette.etcd_api import key_ranges, kv_pb2
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcdctl import exec_command, golang, printers, versions
 from kubette.etcdctl.connection import RpcFailure
@@ -71,7 +71,7 @@ def wanted(options: Options, words: Sequence[str], args: Sequence[str], env_key:
             raise bad_args("`range_end` and `--prefix` are mutually exclusive")
         range_end = encoded(keys[1])
     if options.prefix:
-        key, range_end = (key, printers.prefix_end(key)) if key else (b"\0", printers.OPEN_END)
+        key, range_end = (key, key_ranges.prefix_end(key)) if key else (b"\0", printers.OPEN_END)
     progress = getattr(options, "progress_notify", False)  # A 3.4 client does not request this.
     request = pb.WatchCreateRequest(
         key=key, range_end=range_end, start_revision=options.rev, prev_kv=options.prev_kv, progress_notify=progress

@@ -29,13 +29,14 @@ from typing import NoReturn, TypedDict, TypeVar, cast
 from kubette.component_base import logs
 from kubette.component_base.configuration import config_shape
 from kubette.component_base.node.init_client import LINE_BYTES_MAX, SOCKET_PATH
+from kubette.component_base.node.unit_file import NAME_PATTERN
 from kubette.init import exit_status, priorities, properties
 from kubette.init.execution import link, processes, service_directories
 from kubette.init.manager import Inhibitor, Manager
 from kubette.init.method_error import MethodError
 from kubette.init.output.streams import CHUNK_BYTES
 from kubette.init.unit_files import install, settings_reader
-from kubette.init.unit_files.loader import CONFIG_DIRECTORY, NAME_PATTERN, RUNTIME_DIRECTORY
+from kubette.init.unit_files.loader import CONFIG_DIRECTORY, RUNTIME_DIRECTORY
 from kubette.init.units import unit_events
 from kubette.init.units.service_runner import ServiceRunner
 from kubette.init.units.unit import Unit

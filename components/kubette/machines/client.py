@@ -12,8 +12,6 @@ from kubette.machines.errors import ControlError
 from kubette.machines.statuses import MachineStatus, SupervisorStatus
 from kubette.stdx import json_lines, unix_sockets
 
-__all__ = ["ANSWER_TIMEOUT_S", "Control", "ControlError"]
-
 ANSWER_TIMEOUT_S = 120.0  # a stop waits for the machine's own time limit
 
 

@@ -7,7 +7,7 @@ import os
 from dataclasses import dataclass
 from pathlib import Path
 
-from kubette.machines import builds, confinement, observed, spec
+from kubette.machines import attachments, builds, confinement, observed, spec
 from kubette.machines.errors import OtherBuildError
 from kubette.machines.formats import record
 from kubette.machines.host import ownership
@@ -121,8 +121,8 @@ class Layout:
         return self.root / "forked-mounts"
 
     @property
-    def shared_mount(self) -> spec.Mount:
-        return spec.Mount(str(self.shared_volumes), spec.SHARED_VOLUMES)
+    def shared_mount(self) -> attachments.Mount:
+        return attachments.Mount(str(self.shared_volumes), spec.SHARED_VOLUMES)
 
     @property
     def foreign_programs(self) -> Path:

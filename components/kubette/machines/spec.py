@@ -16,9 +16,7 @@ from typing import Any
 from kubette.api import hollow_nodes, releases
 from kubette.component_base.installation.foreign_program import ForeignProgram
 from kubette.machines.abilities import BY_HAND, COPY, ORDINARY, Abilities
-from kubette.machines.attachments import LOOPBACK, parse_mount, parse_port
-from kubette.machines.attachments import Mount as Mount
-from kubette.machines.attachments import PortMapping as PortMapping
+from kubette.machines.attachments import LOOPBACK, Mount, PortMapping, parse_mount, parse_port
 from kubette.machines.errors import ClusterError
 from kubette.stdx import ip_family
 from kubette.stdx.ip_family import IPV4, Family

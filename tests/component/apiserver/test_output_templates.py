@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from harness.session import judges
-from kubette.apimachinery import go_template, jsonpath
+from kubette.apimachinery import go_template, jsonpath, jsonpath_syntax
 from kubette.kubeadm.cli import kyaml
 
 pytestmark = pytest.mark.needs("kubectl")
@@ -123,7 +123,7 @@ def test_kyaml_is_kubectls(tmp_path: Path) -> None:
 def test_a_wrong_jsonpath_is_refused_for_kubectls_reason(template: str) -> None:
     with pytest.raises(subprocess.CalledProcessError) as real:
         kubectl(f"jsonpath={template}")
-    with pytest.raises(jsonpath.JsonPathError) as ours:
+    with pytest.raises(jsonpath_syntax.JsonPathError) as ours:
         jsonpath.render(template, {"kind": "Deployment", "metadata": {}, "spec": {"template": {"spec": POD_SPEC}}})
     assert str(ours.value) in real.value.stderr
 

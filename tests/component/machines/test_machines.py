@@ -16,7 +16,7 @@ from harness.nodes import placeholder_init
 from harness.session import judges
 from kubette.cluster import lifecycle
 from kubette.kernel import descriptors
-from kubette.machines import client, layout, spec
+from kubette.machines import client, errors, layout, spec
 from kubette.machines.isolation import cgroups, namespaces, network, processes
 from kubette.stdx import json_lines, unix_sockets
 
@@ -174,7 +174,7 @@ def test_a_killed_machine_is_off_with_all_in_it_and_its_files_survive(cluster_di
     assert len(inside) == 2
     assert switch(cluster_dir, "KillMachine", "node01")["reason"] == "killed"
     assert not any(Path(f"/proc/{pid}").exists() for pid in inside)
-    with pytest.raises(client.ControlError, match='cannot stop machine "node01": it is off'):
+    with pytest.raises(errors.ControlError, match='cannot stop machine "node01": it is off'):
         switch(cluster_dir, "StopMachine", "node01")
     assert switch(cluster_dir, "StartMachine", "node01")["state"] == "running"
     assert ssh(cluster_dir, "node01", "cat /var/lib/kept; ls /tmp/gone 2>/dev/null || echo fresh") == (0, "kept\nfresh")
@@ -229,7 +229,7 @@ def test_machines_are_paused_and_killed_together_or_not_at_all(cluster_dir: layo
     assert session.stdout is not None
     assert session.stdout.readline() == "entered\n"
     with client.Control(cluster_dir) as control:
-        with pytest.raises(client.ControlError, match='machine "other" not found'):
+        with pytest.raises(errors.ControlError, match='machine "other" not found'):
             control.call("KillMachine", name="controlplane", together=["other"])
         control.call("PauseMachine", name="controlplane", together=["node01"])
         assert set(control.init_pids("paused")) == {"controlplane", "node01"}

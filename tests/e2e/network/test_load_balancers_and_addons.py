@@ -20,7 +20,7 @@ from harness.images.oci_images import Layout, skopeo
 from harness.kube_api import gateway_crds
 from harness.processes.eventually import eventually
 from harness.processes.ports import free_port
-from kubette.machines import layout, spec
+from kubette.machines import attachments, layout
 from kubette.tools.addons import ingress, registry
 
 pytestmark = pytest.mark.needs("curl")
@@ -299,9 +299,9 @@ def test_a_restart_keeps_addresses_and_opens_the_configured_ports(front: Cluster
     front.kubectl("delete", "service", "other")
     front("down")
 
-    any_node = spec.PortMapping(free_port(), HOST_PORT)
-    to_service = spec.PortMapping(free_port(), kept["port"], protocol="UDP")
-    taken = spec.PortMapping(free_port(), HOST_PORT)
+    any_node = attachments.PortMapping(free_port(), HOST_PORT)
+    to_service = attachments.PortMapping(free_port(), kept["port"], protocol="UDP")
+    taken = attachments.PortMapping(free_port(), HOST_PORT)
     place = layout.Layout(front.home / front.name)
     stored = place.load()
     machines = (stored.machines[0], dataclasses.replace(stored.machines[1], ports=(taken,)))

@@ -144,7 +144,7 @@ def test_a_fork_shares_only_what_it_cannot_change(original: layout.Layout, tmp_p
         f"{host}/pipe:/pipe",
         "/proc/sys:/settings",
     )
-    machine = dataclasses.replace(original.load().machines[0], mounts=(spec.Mount(f"{host}/two/data", "/two"),))
+    machine = dataclasses.replace(original.load().machines[0], mounts=(attachments.Mount(f"{host}/two/data", "/two"),))
     original.save(dataclasses.replace(original.load(), machines=(machine,)))
 
     for source, name in ((original, "fork"), (layout.of("fork"), "second")):

@@ -12,7 +12,7 @@ from kubette.cli import up
 from kubette.cli.__main__ import main
 from kubette.cluster import config, config_file, lifecycle, membership
 from kubette.cluster.provision import hard_way, hard_way_files, kubeadm_config, node_labels
-from kubette.machines import spec
+from kubette.machines import attachments, spec
 
 ROOT = Path(__file__).parents[3]
 KIND = "kind: Cluster\napiVersion: kind.x-k8s.io/v1alpha4\n"
@@ -77,8 +77,11 @@ def test_a_kind_configuration_reaches_the_machines_and_kubeadm(saved, tmp_path):
     first, worker, _ = cluster.machines
     assert [m.name for m in cluster.machines] == ["dev-control-plane", "dev-worker", "dev-worker2"]
     assert (cluster.kubernetes_version, cluster.api_port, cluster.dns_domain) == ("v1.33.1", 7443, "dev.test")
-    assert first.ports == (spec.PortMapping(8080, 80, "127.0.0.1"), spec.PortMapping(5353, 53, "0.0.0.0", "UDP"))
-    assert worker.mounts == (spec.Mount(str(tmp_path / "data"), "/data", read_only=True, create=True),)
+    assert first.ports == (
+        attachments.PortMapping(8080, 80, "127.0.0.1"),
+        attachments.PortMapping(5353, 53, "0.0.0.0", "UDP"),
+    )
+    assert worker.mounts == (attachments.Mount(str(tmp_path / "data"), "/data", read_only=True, create=True),)
     assert worker.labels == {"tier": "1"}
     _, document, kubelet, proxy = kubeadm_config.configuration(cluster, "token", "key")
     server = document["apiServer"]
@@ -98,7 +101,7 @@ def test_a_port_of_kind_listens_on_the_loopback_of_the_clusters_family(saved, fa
         f"{{kind: Cluster, apiVersion: kind.x-k8s.io/v1alpha4, networking: {{ipFamily: {family}}}, "
         "nodes: [{extraPortMappings: [{containerPort: 80, hostPort: 8080}]}]}"
     )
-    assert config.plan(from_file(saved(text))).machines[0].ports == (spec.PortMapping(8080, 80, address),)
+    assert config.plan(from_file(saved(text))).machines[0].ports == (attachments.PortMapping(8080, 80, address),)
 
 
 def test_what_check_prints_is_a_file_of_the_schema_for_the_same_cluster(saved, capsys):
@@ -286,7 +289,7 @@ def test_every_document_of_a_patch_reaches_kubeadm_without_what_is_left_out(save
     assert cluster.kubernetes_version == "v1.36.1"
     assert {"name": "runtime-config", "value": "batch/v1=false"} in document["apiServer"]["extraArgs"]
     assert {"one.test", "::1"} <= set(document["apiServer"]["certSANs"])
-    assert cluster.machines[0].ports == (spec.PortMapping(6443, 6443, "::1"),)
+    assert cluster.machines[0].ports == (attachments.PortMapping(6443, 6443, "::1"),)
 
 
 def test_only_a_node_that_is_alone_loses_its_exclusion_from_load_balancers():

@@ -6,7 +6,7 @@ import sys
 import pytest
 import yaml
 
-from kubette.machines import spec
+from kubette.machines import attachments
 from kubette.machines.disk.outside_view import Disk
 from kubette.program_options.definitions import static_pods
 
@@ -106,7 +106,7 @@ def test_a_unit_has_its_drop_ins_and_environment_files(tmp_path):
 
 def test_a_mounted_directory_is_read_on_the_host(tmp_path):
     disk_with(tmp_path, {"shared/a": "shared", "root/mnt/a": "hidden"})
-    assert Disk(tmp_path / "root", [spec.Mount(str(tmp_path / "shared"), "/mnt")]).text("/mnt/a") == "shared"
+    assert Disk(tmp_path / "root", [attachments.Mount(str(tmp_path / "shared"), "/mnt")]).text("/mnt/a") == "shared"
 
 
 def test_the_flags_of_a_plain_manifest_need_no_parser_of_yaml():

@@ -7,7 +7,7 @@ import psutil
 
 from kubette.cluster.access import launcher
 from kubette.cluster.errors import ClusterError
-from kubette.machines import client, layout
+from kubette.machines import client, errors, layout
 from kubette.machines.attachments import LOOPBACK
 from kubette.machines.gateway import host_bindings
 from kubette.machines.statuses import SupervisorStatus
@@ -60,7 +60,7 @@ def running_clusters() -> dict[str, SupervisorStatus]:
         try:
             with client.Control(cluster_dir) as control:
                 found[cluster_dir.root.name] = control.status()
-        except client.ControlError:  # The cluster is not running.
+        except errors.ControlError:  # The cluster is not running.
             continue
     return found
 

@@ -12,7 +12,7 @@ from typing import IO
 
 from kubette.cluster.access import on_machines
 from kubette.machines import client, layout
-from kubette.machines.disk import real_node, root_tree
+from kubette.machines.disk import real_node, seeding
 from kubette.oci import archive, errors, reference
 from kubette.stdx import tar
 
@@ -54,7 +54,7 @@ def load(
             )
     with tempfile.NamedTemporaryFile(dir=cluster_dir.image_store) as file:  # every machine sees this directory
         _save(file, packed, names)
-        seen = f"/{root_tree.IMAGE_STORE}/{Path(file.name).name}"
+        seen = f"/{seeding.IMAGE_STORE}/{Path(file.name).name}"
         command = [
             "ctr",
             "--namespace=k8s.io",

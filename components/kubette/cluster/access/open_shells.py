@@ -10,7 +10,7 @@ from collections.abc import Callable, Collection
 from pathlib import Path
 
 from kubette.cluster.access import on_machines
-from kubette.machines import client, layout
+from kubette.machines import client, errors, layout
 from kubette.machines.isolation import processes
 from kubette.stdx import polling
 
@@ -32,7 +32,7 @@ def _on_machines(cluster_dir: layout.Layout, names: Collection[str], work: Calla
     try:
         with client.Control(cluster_dir) as control:
             init_pids = control.init_pids("running")
-    except (client.ControlError, ConnectionError):  # A stopped cluster has no logins.
+    except (errors.ControlError, ConnectionError):  # A stopped cluster has no logins.
         return
 
     def command() -> int:

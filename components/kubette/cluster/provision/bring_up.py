@@ -30,7 +30,7 @@ from kubette.cluster.provision import (
 from kubette.cluster.provision.hard_way_files import Tree
 from kubette.kubeadm.bootstrap import tokens
 from kubette.kubeadm.certificates import pki
-from kubette.machines import client, layout, spec
+from kubette.machines import client, errors, layout, spec
 from kubette.machines.disk import clocks
 from kubette.machines.isolation import processes
 from kubette.machines.supervision import launch
@@ -244,7 +244,7 @@ class BringUp:
             for _ in off:
                 try:
                     statuses.append(control.result(control.receive()))
-                except client.ControlError as error:
+                except errors.ControlError as error:
                     failures.append(error)
         if failures:
             raise PhaseError("machine", str(failures[0]), []) from failures[0]

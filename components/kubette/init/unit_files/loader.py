@@ -25,7 +25,6 @@ TRANSIENT_DIRECTORY = "/run/systemd/transient"
 # `systemctl enable` and `mask` make their links here.
 CONFIG_DIRECTORY, RUNTIME_DIRECTORY = SEARCH_PATH[:2]
 UNIT_SUFFIXES = ("service", "target", "scope", "slice", "timer", "socket")
-NAME_PATTERN = unit_file.NAME_PATTERN
 UNIT_FILE_BYTES_MAX = 1 << 20
 
 
@@ -117,7 +116,7 @@ class Loader:
         if path is None or not path.is_symlink():
             return name
         target = os.path.basename(os.readlink(path))
-        if not NAME_PATTERN.fullmatch(target):
+        if not unit_file.NAME_PATTERN.fullmatch(target):
             return name
         return target.replace("@.", f"@{unit_file.name_specifiers(name)['i']}.")
 
@@ -144,13 +143,13 @@ class Loader:
                 entries = sorted(os.listdir(os.path.join(directory, f"{name}.{kind}")))
             except OSError:
                 continue
-            found.update(dict.fromkeys(entry for entry in entries if NAME_PATTERN.fullmatch(entry)))
+            found.update(dict.fromkeys(entry for entry in entries if unit_file.NAME_PATTERN.fullmatch(entry)))
         return list(found)
 
     def load(self, name: str) -> LoadedUnit:
         """Read a unit. Problems are reported in `load_state` and `error`, and never raised."""
         nothing = UnitSpec(name, name)
-        if not NAME_PATTERN.fullmatch(name) or name.rpartition(".")[2] not in UNIT_SUFFIXES:
+        if not unit_file.NAME_PATTERN.fullmatch(name) or name.rpartition(".")[2] not in UNIT_SUFFIXES:
             return LoadedUnit(name, "not-found", nothing)
         fragment = self.find_fragment(name)
         builtin = builtin_units.text(name)
@@ -248,7 +247,7 @@ class Loader:
                 continue
             for entry in entries:
                 path = Path(directory, entry)
-                if NAME_PATTERN.fullmatch(entry) and not path.is_dir():
+                if unit_file.NAME_PATTERN.fullmatch(entry) and not path.is_dir():
                     found.setdefault(entry, path)
         return found
 

@@ -242,7 +242,7 @@ def formatted(document: dict[str, object], form: str) -> str:
             return go_yaml.dump(document)
         case "kyaml":
             return kyaml.dump(document)
-    from kubette.apimachinery import go_template, jsonpath
+    from kubette.apimachinery import go_template, jsonpath, jsonpath_syntax
 
     if not template:
         raise ConfigError("template format specified but no template given")
@@ -251,7 +251,7 @@ def formatted(document: dict[str, object], form: str) -> str:
         if kind == "jsonpath-as-json":
             return json.dumps(jsonpath.find(text, document), indent=4) + "\n"
         return jsonpath.render(text, document) if kind.startswith("jsonpath") else go_template.render(text, document)
-    except (jsonpath.JsonPathError, go_template.GoTemplateError) as error:
+    except (jsonpath_syntax.JsonPathError, go_template.GoTemplateError) as error:
         raise ConfigError(f"error executing template {json.dumps(text)}: {error}") from None
 
 

@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from kubette.component_base.installation import shipped_files
-from kubette.machines import spec
+from kubette.machines import attachments, spec
 from kubette.oci import layers
 from kubette.program_options.definitions import command_lines, static_pods
 from kubette.program_options.definitions.definition import Definition
@@ -25,7 +25,7 @@ class Disk:
     It remembers links and manifests, because every command reads many files. So make a new one for each look.
     """
 
-    def __init__(self, root: Path, mounts: Iterable[spec.Mount] = ()) -> None:
+    def __init__(self, root: Path, mounts: Iterable[attachments.Mount] = ()) -> None:
         self._root = str(root).rstrip("/")
         self._points = {mount.machine_path.rstrip("/"): mount.host_path for mount in mounts}
         self._mounts = sorted(self._points.items(), reverse=True)  # An inner mount hides the outer one.
@@ -36,7 +36,7 @@ class Disk:
     @classmethod
     def of_saved(cls, directory: Path) -> "Disk":
         """Return a disk that has only a saved `/etc/kubernetes`."""
-        return cls(Path(os.devnull), [spec.Mount(str(directory), "/etc/kubernetes")])
+        return cls(Path(os.devnull), [attachments.Mount(str(directory), "/etc/kubernetes")])
 
     def path(self, path: str) -> Path:
         """Return a path as the host sees it. Raises OSError for a loop of links."""

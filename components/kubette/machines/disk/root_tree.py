@@ -16,9 +16,9 @@ from pathlib import Path
 from kubette.component_base.installation import interpreter, replacement, shipped_files
 from kubette.kernel import syscalls
 from kubette.kernel.syscalls import MS_NODEV, MS_NOEXEC, MS_NOSUID, MS_RDONLY
-from kubette.machines import layout, spec
+from kubette.machines import attachments, layout, spec
 from kubette.machines.disk import system_directories
-from kubette.machines.disk.seeding import IMAGE_STORE as IMAGE_STORE
+from kubette.machines.disk.seeding import IMAGE_STORE
 from kubette.machines.guard import loop_devices
 from kubette.machines.isolation import namespaces
 from kubette.machines.kernel_log import server as kernel_log
@@ -35,8 +35,6 @@ _ALWAYS_WANTED = {
 }
 DEVICES = ("null", "zero", "full", "random", "urandom", "tty")
 OPTIONAL_DEVICES = ("fuse", "net/tun")  # for programs that can use them
-LOOP_DEVICES = loop_devices.COUNT
-DISK_GROUP = loop_devices.DISK_GROUP
 TMPFS_SIZE = "25%"  # This share of memory keeps a machine's /tmp or /run from taking all of it.
 
 
@@ -56,7 +54,11 @@ def write_units(target: Path) -> None:
 
 
 def assemble(
-    root: Path, cluster_dir: layout.Layout, sockets: dict[str, Path], own_clock: Path, mounts: Sequence[spec.Mount] = ()
+    root: Path,
+    cluster_dir: layout.Layout,
+    sockets: dict[str, Path],
+    own_clock: Path,
+    mounts: Sequence[attachments.Mount] = (),
 ) -> None:
     """Mount the machine's tree and make it the root.
 
@@ -127,7 +129,7 @@ def _bind_replacements(root: Path, source: Path) -> None:
     namespaces.bind(source, target, read_only=True)
 
 
-def _shared_volumes(root: Path, cluster_dir: layout.Layout, mounts: Sequence[spec.Mount]) -> spec.Mount:
+def _shared_volumes(root: Path, cluster_dir: layout.Layout, mounts: Sequence[attachments.Mount]) -> attachments.Mount:
     """Return the mount of the shared volumes. Their usual path becomes a link to it, unless the user has taken that."""
     cluster_dir.shared_volumes.mkdir(exist_ok=True)
     cluster_dir.shared_volumes.chmod(0o755)
@@ -145,10 +147,10 @@ def _shared_volumes(root: Path, cluster_dir: layout.Layout, mounts: Sequence[spe
             link.symlink_to(target)
     if not link.is_symlink() or os.readlink(link) != target:
         return cluster_dir.shared_mount
-    return spec.Mount(str(cluster_dir.shared_volumes), point)
+    return attachments.Mount(str(cluster_dir.shared_volumes), point)
 
 
-def _mount_from_host(root: Path, mount: spec.Mount) -> None:
+def _mount_from_host(root: Path, mount: attachments.Mount) -> None:
     try:
         # A link on the machine must lead to a path of the machine, not of the host.
         target = Path(layers.inside(str(root), mount.machine_path))

@@ -5,7 +5,7 @@ from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass, replace
 
 from kubette.apimachinery import k8s, meta
-from kubette.machines import spec
+from kubette.machines import attachments, spec
 from kubette.machines.gateway import node_ports
 from kubette.machines.statuses import PortStatus
 from kubette.stdx import ip_family
@@ -112,7 +112,7 @@ def _overlap(one: Binding, other: Binding) -> bool:
     return one.address == other.address or family.any_address in (one.address, other.address)
 
 
-def _binding(mapping: spec.PortMapping) -> Binding:
+def _binding(mapping: attachments.PortMapping) -> Binding:
     return Binding(mapping.address, mapping.host_port, mapping.protocol)
 
 

@@ -10,7 +10,7 @@ from collections.abc import Collection, Iterator
 from pathlib import Path
 
 from kubette.kernel import proc_stat
-from kubette.machines import client
+from kubette.machines import client, errors
 from kubette.machines.isolation import cgroups, processes
 from kubette.stdx import polling
 
@@ -55,7 +55,7 @@ def _wait_still(name: str, pids: list[int]) -> None:
     for _ in polling.Attempts(pause=SETTLE_PAUSE_S, count_max=SETTLE_TRIES):
         if _is_frozen(pids[0]) or all(_is_stopped(task) for pid in pids for task in _tasks(pid)):
             return
-    raise client.ControlError(f'cannot pause machine "{name}" for the copy')
+    raise errors.ControlError(f'cannot pause machine "{name}" for the copy')
 
 
 def _is_frozen(init_pid: int) -> bool:

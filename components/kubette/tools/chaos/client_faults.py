@@ -8,7 +8,7 @@ import threading
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from kubette.machines import client
+from kubette.machines import errors
 from kubette.tools.chaos import aiming, names, process_faults, questions, recovery
 from kubette.tools.chaos.fault import Fault
 from kubette.tools.chaos.request import Request
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from kubette.tools.chaos.clients.proxy import Interceptor
     from kubette.tools.chaos.clients.service import Service
 
-_FAILURES = (names.ChaosError, client.ControlError, OSError)
+_FAILURES = (names.ChaosError, errors.ControlError, OSError)
 
 
 class ClientFault(Fault):

@@ -28,7 +28,7 @@ from kubette.cluster.errors import CommandError
 from kubette.cluster.fault_journal import Record
 from kubette.component_base.cli.flags import FlagError
 from kubette.kernel import descriptors, process_title
-from kubette.machines import client, layout, os_errors, spec
+from kubette.machines import errors, layout, os_errors, spec
 from kubette.machines.disk import lost_writes
 from kubette.machines.isolation import namespaces
 from kubette.machines.supervision import daemon_log
@@ -63,7 +63,7 @@ REQUEST_BYTES_MAX = 64 << 10
 LOOK_S = 0.5  # how often a fault is asked whether it has ended by itself
 JOURNAL_RETRY_S = 2.0
 WENT_DOWN = "the cluster went down"
-_TOLD = (CommandError, FlagError, spec.SpecError, client.ControlError, OSError)
+_TOLD = (CommandError, FlagError, spec.SpecError, errors.ControlError, OSError)
 KINDS: dict[str, type[Fault]] = {
     "kill": process_faults.Kill,
     "pause": process_faults.Pause,

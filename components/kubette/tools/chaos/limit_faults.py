@@ -15,7 +15,7 @@ import threading
 from collections.abc import Iterable, Sequence
 
 from kubette.kernel import other_limits
-from kubette.machines import client
+from kubette.machines import errors
 from kubette.stdx import polling
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.tools import host_view
@@ -181,7 +181,7 @@ class Limit(Fault):
 
     def _keep(self) -> None:
         share = self.request.cpu
-        with contextlib.suppress(client.ControlError):  # the cluster went down
+        with contextlib.suppress(errors.ControlError):  # the cluster went down
             while not self.over.is_set():
                 for _ in range(PERIODS_PER_SEARCH):
                     if share:
@@ -258,7 +258,7 @@ class Limit(Fault):
         if self._warden is not None:
             self._warden.join()
         self._limited = self._limited or [Process.from_memo(memo) for memo in self.memo.get("limited", ())]
-        with contextlib.suppress(client.ControlError):  # The cluster went down, but a program on the host is left.
+        with contextlib.suppress(errors.ControlError):  # The cluster went down, but a program on the host is left.
             self._search_again()
         if self.request.cpu:
             self.site.continue_stopped(self._limited)

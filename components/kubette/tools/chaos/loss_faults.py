@@ -4,7 +4,7 @@ import posixpath
 from collections.abc import Callable
 from pathlib import Path
 
-from kubette.machines import client
+from kubette.machines import errors
 from kubette.machines.disk import lost_writes, power_cut_reports
 from kubette.stdx import system_errors
 from kubette.tools.chaos import names
@@ -65,7 +65,7 @@ class LoseUnsynced(Fault):
         """Machines that are cut at the same moment finish one after the other, and the proof must name them all."""
         try:
             machines = self.site.machines()
-        except (client.ControlError, OSError):  # The whole cluster is going down.
+        except (errors.ControlError, OSError):  # The whole cluster is going down.
             return True
         return any(now["state"] == "stopping" for name, now in machines.items() if name in self._tracers)
 

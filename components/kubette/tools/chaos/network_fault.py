@@ -18,7 +18,7 @@ from typing import NamedTuple, TypeVar
 
 from kubette.apimachinery import meta
 from kubette.cluster.errors import ClusterError
-from kubette.machines import client
+from kubette.machines import errors
 from kubette.stdx import netlink_messages
 from kubette.tools import netns
 from kubette.tools.chaos import aiming, names, packet_filter, placement, pod_groups, pod_ports, probes, sides
@@ -33,7 +33,7 @@ PROBED_MAX = 4  # machines or pods of each side
 LOOK_S = 0.5
 _LINK_EVENTS = 1  # RTMGRP_LINK
 # A machine may be booting, or losing its power.
-_PASSING = (ClusterError, client.ControlError, names.ChaosError, OSError)
+_PASSING = (ClusterError, errors.ControlError, names.ChaosError, OSError)
 
 
 class Side(NamedTuple):

@@ -16,7 +16,7 @@ import psutil
 from kubette.cluster.access import cluster_network
 from kubette.cluster.errors import CommandError
 from kubette.kernel import mount_table, proc_stat
-from kubette.machines import client, layout, spec
+from kubette.machines import client, errors, layout, spec
 from kubette.machines.isolation import kept_stopped, processes
 from kubette.machines.statuses import MachineStatus
 from kubette.stdx import reaper
@@ -219,7 +219,7 @@ class Site:
         """Continue the processes that no fault pauses. Those of a paused machine continue when it is resumed."""
         try:
             frozen = self._paused_by_signals()
-        except (client.ControlError, OSError):  # The cluster went down, but a program on the host is still there.
+        except (errors.ControlError, OSError):  # The cluster went down, but a program on the host is still there.
             frozen = []
         # Children go first. A parent such as `su` would notice a stopped child, and then stop itself.
         for each in reversed(stopped):

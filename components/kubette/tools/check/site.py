@@ -16,7 +16,7 @@ from kubette.client import kubeconfig
 from kubette.cluster.access import admin_kubeconfig
 from kubette.cluster.errors import CommandError
 from kubette.component_base.run import StartupError
-from kubette.machines import client, layout
+from kubette.machines import errors, layout
 from kubette.machines.isolation import namespaces
 from kubette.stdx import forking, ip_family
 from kubette.stdx.mappings import get_in
@@ -159,7 +159,7 @@ def _child(gateway: int, work: Work, line: socket.socket) -> int:
         signal.signal(signal.SIGTERM, signal.SIG_DFL)
         join_switch(gateway)
         asyncio.run(main())
-    except (CommandError, StartupError, client.ControlError, OSError) as error:
+    except (CommandError, StartupError, errors.ControlError, OSError) as error:
         _say(line, str(error))
         return 1
     except BaseException:

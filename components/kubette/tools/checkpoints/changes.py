@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from kubette.cluster import cluster_copy
 from kubette.cluster.errors import ClusterError
-from kubette.machines import layout
+from kubette.machines import layout, spec
 from kubette.machines.host import packed_tree
 from kubette.machines.host.packed_tree import Listing
 from kubette.tools.checkpoints import baseline, facts, live_cluster, packing, storage, survey
@@ -151,7 +151,7 @@ def _differing_files(old: Mapping[str, Listing], new: Mapping[str, Listing]) -> 
     found = {}
     for tree in sorted((old.keys() & new.keys()) - {"clock"}):
         machine = tree.partition("/")[2]
-        prefix = f"{machine}:" if machine else f":{facts.SHARED_VOLUMES}"
+        prefix = f"{machine}:" if machine else f":{spec.SHARED_VOLUMES}"
         for path in old[tree].keys() | new[tree].keys():
             before = old[tree].get(path)
             after = new[tree].get(path)

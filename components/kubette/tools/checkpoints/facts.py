@@ -18,13 +18,12 @@ SYSCTL = "sysctl "
 POD_BRIDGE = "cni0"
 PODS = "/var/lib/kubelet/pods"
 VOLUMES = settings.BASE
-SHARED_VOLUMES = spec.SHARED_VOLUMES
 HOME = r"(/root|/home/[^/]+)"
 IN_EMPTY_DIR = re.compile(rf"{PODS}/[^/]+/volumes/kubernetes\.io~empty-dir/[^/]+/")
 DESK = ("/root", "/home", "/tmp", "/var/tmp")  # A learner keeps their own files here.
 # Logins leave these elsewhere. vim keeps a swap file beside every file that is open.
 _OF_LOGINS = re.compile(r"/run/(sudo-tickets|screen|user|utmp)(/.*)?|/var/log/([bw]tmp|lastlog)|.*/\.[^/]+\.sw[a-p]")
-_OWNERS = f"{PODS}|{VOLUMES}|{SHARED_VOLUMES}"  # Each entry of these directories is a pod or a volume.
+_OWNERS = f"{PODS}|{VOLUMES}|{spec.SHARED_VOLUMES}"  # Each entry of these directories is a pod or a volume.
 # The kubelet and the runtime make files here for each pod, and remove them with it.
 _OF_PODS = re.compile(
     rf"{FILE}({_OWNERS}|/var/lib/containerd|/var/lib/cni|/run/containerd|/run/netns|/var/log/pods)(/|$)"

@@ -17,7 +17,7 @@ from pathlib import Path
 from kubette.cluster import fault_journal
 from kubette.cluster.errors import ClusterError
 from kubette.etcd_client import EtcdError
-from kubette.machines import layout
+from kubette.machines import layout, spec
 from kubette.machines.gateway.local_path import folders
 from kubette.machines.host import ownership
 from kubette.stdx import files, polling
@@ -289,7 +289,7 @@ class _Rollback:
                 folders.remove(disk, facts.VOLUMES, [volume])
         shared = self._live.cluster_dir.shared_volumes
         present = os.listdir(shared) if shared.exists() else ()
-        for volume in set(present) - facts.names_in(facts.SHARED_VOLUMES, self._wanted.facts[""]):
+        for volume in set(present) - facts.names_in(spec.SHARED_VOLUMES, self._wanted.facts[""]):
             folders.remove(shared, "", [volume])
 
     def _remove_kubectl_caches(self) -> None:

@@ -13,6 +13,7 @@ from pathlib import Path
 
 from kubette.component_base.node import init_client
 from kubette.kernel import mount_entries, mount_table, syscalls
+from kubette.machines import spec
 from kubette.machines.isolation import namespaces
 from kubette.oci import store_protocol
 from kubette.tools import netns
@@ -73,7 +74,7 @@ def is_etcds(path: str) -> bool:
 
 def of_shared_volumes(directory: Path) -> dict[str, str]:
     """Survey the directory that all machines share. Its files have the paths that they have on a machine."""
-    prefix = facts.FILE + facts.SHARED_VOLUMES
+    prefix = facts.FILE + spec.SHARED_VOLUMES
     return {prefix + thing.removeprefix(facts.FILE): state for thing, state in _files(str(directory), "")}
 
 

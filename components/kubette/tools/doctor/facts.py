@@ -26,7 +26,6 @@ HOLLOW_NODES = "hollow-nodes"  # the unit that plays the nodes of a copy
 BALANCERS = ("haproxy", "keepalived", "nginx")  # the units of a user's own load balancer
 
 UNLISTED = "/"  # The entries of a directory that the host may not read. No entry can have this name.
-NO_RESPONSE = failures.NO_RESPONSE
 
 
 @dataclass(frozen=True, slots=True)

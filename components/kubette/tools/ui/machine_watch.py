@@ -11,7 +11,7 @@ from kubette.cluster import fault_journal
 from kubette.cluster.operations import journal, lock
 from kubette.component_base.installation import foreign_program
 from kubette.component_base.node import init_client
-from kubette.machines import client, layout, spec
+from kubette.machines import errors, layout, spec
 from kubette.machines.disk import replacements
 from kubette.machines.gateway import host_bindings
 from kubette.machines.statuses import PortStatus
@@ -112,7 +112,7 @@ class MachineWatch:
             status = host_view.status(self._cluster_dir)
             ports = get_in(status, "gateway", "ports") or ()
             return _Status(status["machines"], self._in_force(status["pid"]), ports)
-        except (client.ControlError, OSError):
+        except (errors.ControlError, OSError):
             stopped = {"state": "off", "pid": 0, "reason": "the cluster is stopped"}
             machines = self._cluster.machines
             return _Status(

@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from kubette.apimachinery.objects import Object
-from kubette.machines import layout, spec
+from kubette.machines import attachments, layout, spec
 from kubette.machines.gateway.local_path import folders, plan, settings
 
 CLASS: Object = {
@@ -131,7 +131,11 @@ def test_a_wrong_config_map_is_named(text: str, why: str) -> None:
 
 
 def test_a_folder_is_made_in_the_mount_that_the_machine_sees(tmp_path: Path) -> None:
-    mounts = (spec.Mount("/home/a", "/srv"), spec.Mount("/home/b", "/srv/b"), spec.Mount("/home/c", "/c", True))
+    mounts = (
+        attachments.Mount("/home/a", "/srv"),
+        attachments.Mount("/home/b", "/srv/b"),
+        attachments.Mount("/home/c", "/c", True),
+    )
     cluster = dataclasses.replace(spec.plan("kubette", 1, 1, "v1.37.0"), mounts=mounts)
     cluster_dir = layout.Layout(tmp_path)
 

@@ -8,7 +8,6 @@ from dataclasses import replace
 from typing import Any
 
 from kubette.tools.doctor.facts import (
-    NO_RESPONSE,
     Certificate,
     Container,
     Etcd,
@@ -20,6 +19,7 @@ from kubette.tools.doctor.facts import (
     Outcome,
     Probe,
 )
+from kubette.tools.doctor.failures import NO_RESPONSE
 
 from . import healthy
 from .healthy import NOW, PKI, certificate, obj, pod, stamp

@@ -54,7 +54,7 @@ def cell(column: k8s.CustomResourceColumnDefinition, obj: Mapping[str, object], 
     """Return the first value at the column's path, or None if it is missing or not of the column's type."""
     try:
         found = jsonpath.follow(_path(column["jsonPath"]), [obj])
-    except (jsonpath.JsonPathError, RecursionError):
+    except (jsonpath_syntax.JsonPathError, RecursionError):
         return None
     if not found:
         return None

@@ -22,7 +22,7 @@ from kubette.component_base.crypto import tls, tls_port
 from kubette.component_base.http import http_server
 from kubette.component_base.run import StartupError
 from kubette.kernel import descriptors
-from kubette.machines.client import ControlError
+from kubette.machines.errors import ControlError
 from kubette.stdx import ip_family, polling
 from kubette.stdx.tasks import Scope
 from kubette.tools import netns

@@ -16,7 +16,6 @@ from kubette.tools.doctor.finding import CONTROL_PLANES, ERROR, NOTE, WARNING, S
 from kubette.tools.doctor.links import Link, Webhook, link
 from kubette.tools.doctor.probes import progress, writes
 
-LEADERS = progress.LEADERS
 ELECTION_S = 25.0  # A lease lasts 15 s, and the API server needs some more to start.
 # Upstream's first check of an aggregated API may come before kube-proxy's rules, and the next comes after 30 s.
 AGGREGATION_S = 60.0
@@ -108,7 +107,7 @@ def _servers(facts: Facts) -> dict[str, releases.Release]:
 
 @rule("component-version-skew", ERROR, "the API server does not support a controller manager's or scheduler's version")
 def component_skew(facts: Facts) -> Iterator[Seen]:
-    for pod, node, version in _versions(facts, "component", *LEADERS):
+    for pod, node, version in _versions(facts, "component", *progress.LEADERS):
         # The server on its own machine is the only one that it is sure to use.
         server = _servers(facts).get(node)
         if server and meta.namespace(pod) == "kube-system" and (against := releases.component_skew(version, server)):
@@ -183,7 +182,7 @@ def webhook_effects(facts: Facts, name: str) -> tuple[Link, ...]:
             effects.append(link("node-not-ready", "kube-proxy-missing", at=(f"node/{machine.node_name}",)))
             # Pods that cannot report their new addresses leave the Services with old endpoints.
             effects.append(link("lookup-failed", "dns-down"))
-        for leader in LEADERS:
+        for leader in progress.LEADERS:
             if webhook in map(links.webhook_in, machine.log(leader)):
                 effects.append(link("leader-lost", at=(leader,)))
                 effects.append(link(*links.EXITS, at=(machine.name,), about=Failure.LOST_LEASE))

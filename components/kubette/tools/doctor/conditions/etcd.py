@@ -10,8 +10,8 @@ from kubette.cluster.upstream import etcd_support
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import commands, etcd_view, evidence, links, remedies
 from kubette.tools.doctor.conditions import etcd_members
-from kubette.tools.doctor.facts import NO_RESPONSE, UNLISTED, Etcd, Facts, Machine, Need
-from kubette.tools.doctor.failures import Failure, classify
+from kubette.tools.doctor.facts import UNLISTED, Etcd, Facts, Machine, Need
+from kubette.tools.doctor.failures import NO_RESPONSE, Failure, classify
 from kubette.tools.doctor.finding import ERROR, POWERED, WARNING, Seen, rule
 from kubette.tools.doctor.links import Address, Topic, link
 

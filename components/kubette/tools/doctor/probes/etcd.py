@@ -15,7 +15,8 @@ from kubette.etcd_api.errors import Code
 from kubette.etcd_client import Client, EtcdError
 from kubette.machines.disk.outside_view import Disk
 from kubette.tools.doctor import etcd_processes, etcd_view
-from kubette.tools.doctor.facts import NO_RESPONSE, Etcd
+from kubette.tools.doctor.facts import Etcd
+from kubette.tools.doctor.failures import NO_RESPONSE
 from kubette.tools.doctor.probes import etcd_peers
 
 TIMEOUT_S = 2.0  # A member that is there responds in milliseconds.

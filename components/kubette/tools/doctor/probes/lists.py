@@ -15,7 +15,8 @@ from kubette.client.kubeconfig import ClientConfig
 from kubette.client.resources import Discovered, Resource
 from kubette.client.transport import TransportError
 from kubette.stdx.mappings import get_in
-from kubette.tools.doctor.facts import NO_RESPONSE, Need, Outcome, Probe
+from kubette.tools.doctor.facts import Need, Outcome, Probe
+from kubette.tools.doctor.failures import NO_RESPONSE
 
 TIMEOUT_S = 5.0
 _ADMISSION = "admissionregistration.k8s.io"

@@ -2,12 +2,8 @@
 
 from dataclasses import replace
 
-from kubette.tools.doctor.facts import (
-    NO_RESPONSE,
-    Etcd,
-    File,
-    Need,
-)
+from kubette.tools.doctor.facts import Etcd, File, Need
+from kubette.tools.doctor.failures import NO_RESPONSE
 from unit.tools.doctor.breaks import (
     ALONE,
     IDENTITY_FIRST,

@@ -3,7 +3,8 @@
 import json
 from dataclasses import replace
 
-from kubette.tools.doctor.facts import NO_RESPONSE, Container, Etcd, Need
+from kubette.tools.doctor.facts import Container, Etcd, Need
+from kubette.tools.doctor.failures import NO_RESPONSE
 from unit.tools.doctor.breaks import Break, both, emptied, flag, on, probed, without
 
 ADDRESSES = ("192.168.56.11", "192.168.56.22", "192.168.56.23")

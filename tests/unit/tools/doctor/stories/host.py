@@ -2,10 +2,8 @@
 
 from dataclasses import replace
 
-from kubette.tools.doctor.facts import (
-    NO_RESPONSE,
-    Etcd,
-)
+from kubette.tools.doctor.facts import Etcd
+from kubette.tools.doctor.failures import NO_RESPONSE
 from kubette.tools.log_check.incidents import Incident, Kind
 from unit.tools.doctor.breaks import (
     BUSY,
