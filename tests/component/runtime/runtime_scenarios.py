@@ -33,7 +33,6 @@ from kubette.component_base.node import init_client
 from kubette.cri import api_pb2 as cri
 from kubette.cri import services
 from kubette.runtime import ctr
-from kubette.runtime.config import Settings
 from kubette.runtime.crictl import program as crictl_program
 
 CONTAINERD = str(Path(sys.executable).with_name("containerd"))
@@ -79,9 +78,6 @@ class Node:
     """One runtime, and the calls of a kubelet."""
 
     def __init__(self) -> None:
-        # Earlier releases could leave these modes, with which no container starts in a user namespace.
-        for directory in (Settings().tasks, Settings().layers):
-            directory.mkdir(mode=0o700, parents=True)
         self.process = self.start()
         channel = grpc.insecure_channel(services.SOCKET)
         self.runtime = services.Stub(channel, services.RUNTIME_SERVICE)
