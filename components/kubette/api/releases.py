@@ -54,7 +54,7 @@ class Line(NamedTuple):
 
 
 OLDEST_MINOR = 30
-NEWEST_MINOR = 37
+NEWEST_MINOR = 38
 
 # Companions are constants of kubeadm's source in each release (cmd/kubeadm/app/constants).
 _LINES = {
@@ -66,6 +66,7 @@ _LINES = {
     35: Line(13, "2027-02-28", Companions("3.6.6-0", "v1.13.1", "3.10.1", "1.35.0", "1.8.0")),
     36: Line(9, "2027-06-28", Companions("3.6.8-0", "v1.14.2", "3.10.2", "1.36.0", "1.8.0")),
     37: Line(5, "2027-10-28", Companions("3.7.0-0", "v1.14.6", "3.10.2", "1.37.0", "1.9.1")),
+    38: Line(1, "2028-02-28", Companions("3.7.3-0", "v1.15.0", "3.10.2", "1.38.0", "1.9.1")),
 }
 # These patch releases have brought newer companions to their lines.
 _NEWER_COMPANIONS = {

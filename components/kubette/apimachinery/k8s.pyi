@@ -161,6 +161,15 @@ class AuditAnnotation(TypedDict, total=False):
     key: str
     valueExpression: str
 
+class AuthorizationCondition(TypedDict, total=False):
+    condition: str
+    description: str
+    id: str
+    type: str
+
+class AuthorizationOptions(TypedDict, total=False):
+    handledDecisionTypes: list[str]
+
 class AzureDiskVolumeSource(TypedDict, total=False):
     cachingMode: str
     diskName: str
@@ -242,7 +251,12 @@ class CSINodeDriver(TypedDict, total=False):
     nodeID: str
     topologyKeys: list[str] | None
 
+class CSINodeDriverRegistration(TypedDict, total=False):
+    name: str
+    nodeID: str
+
 class CSINodeSpec(TypedDict, total=False):
+    driverRegistrations: list[CSINodeDriverRegistration]
     drivers: list[CSINodeDriver] | None
 
 class CSINodeStatus(TypedDict, total=False):
@@ -337,6 +351,9 @@ class CertificateSigningRequestSpec(TypedDict, total=False):
 class CertificateSigningRequestStatus(TypedDict, total=False):
     certificate: str
     conditions: list[CertificateSigningRequestCondition]
+
+class CgroupOptions(TypedDict, total=False):
+    mountMode: str
 
 class CinderPersistentVolumeSource(TypedDict, total=False):
     fsType: str
@@ -454,6 +471,19 @@ class Condition(TypedDict, total=False):
     status: str
     type: str
 
+class ConditionsAwareDecision(TypedDict, total=False):
+    allow: UnconditionalDecision
+    conditionsMap: ConditionsMap
+    deny: UnconditionalDecision
+    noOpinion: UnconditionalDecision
+    type: str
+    union: list[NamedConditionsAwareDecision]
+
+class ConditionsMap(TypedDict, total=False):
+    allowConditions: list[AuthorizationCondition]
+    denyConditions: list[AuthorizationCondition]
+    noOpinionConditions: list[AuthorizationCondition]
+
 class ConfigMap(TypedDict, total=False):
     apiVersion: str
     binaryData: dict[str, str]
@@ -495,6 +525,7 @@ class Container(TypedDict, total=False):
     command: list[str]
     env: list[EnvVar]
     envFrom: list[EnvFromSource]
+    hostCgroupNamespace: bool
     image: str
     imagePullPolicy: str
     lifecycle: Lifecycle
@@ -608,11 +639,23 @@ class CoreResourceClaim(TypedDict, total=False):
     request: str
 
 class Counter(TypedDict, total=False):
+    consumptionPolicy: CapacityRequestPolicy
     value: str
+
+class CounterRequirement(TypedDict, total=False):
+    value: str
+    valueFrom: CounterValueFrom
 
 class CounterSet(TypedDict, total=False):
     counters: dict[str, Counter]
     name: str
+
+class CounterSetConsumption(TypedDict, total=False):
+    counterSet: str
+    counters: dict[str, str]
+
+class CounterValueFrom(TypedDict, total=False):
+    capacityName: str
 
 class CronJob(TypedDict, total=False):
     apiVersion: str
@@ -778,12 +821,19 @@ class DeploymentCondition(TypedDict, total=False):
     status: str
     type: str
 
+class DeploymentSchedulingConfiguration(TypedDict, total=False):
+    disruptionMode: WorkloadPodGroupDisruptionMode
+    resourceClaims: list[WorkloadPodGroupResourceClaim]
+    schedulingConstraints: WorkloadPodGroupSchedulingConstraints
+    schedulingPolicy: WorkloadPodGroupSchedulingPolicy
+
 class DeploymentSpec(TypedDict, total=False):
     minReadySeconds: int
     paused: bool
     progressDeadlineSeconds: int
     replicas: int
     revisionHistoryLimit: int
+    scheduling: DeploymentSchedulingConfiguration
     selector: LabelSelector
     strategy: DeploymentStrategy
     template: PodTemplateSpec
@@ -863,6 +913,7 @@ class DeviceClassConfiguration(TypedDict, total=False):
 class DeviceClassSpec(TypedDict, total=False):
     config: list[DeviceClassConfiguration]
     extendedResourceName: str
+    extendedResourceRequest: ExtendedResourceRequest
     selectors: list[DeviceSelector]
 
 class DeviceConstraint(TypedDict, total=False):
@@ -873,7 +924,7 @@ class DeviceConstraint(TypedDict, total=False):
 class DeviceCounterConsumption(TypedDict, total=False):
     compatibilityGroups: list[str]
     counterSet: str
-    counters: dict[str, Counter]
+    counters: dict[str, CounterRequirement]
 
 class DeviceDerivedAttribute(TypedDict, total=False):
     expression: str
@@ -889,6 +940,7 @@ class DeviceRequestAllocationResult(TypedDict, total=False):
     bindingConditions: list[str]
     bindingFailureConditions: list[str]
     consumedCapacity: dict[str, str]
+    consumedCounters: list[CounterSetConsumption]
     device: str
     driver: str
     pool: str
@@ -931,6 +983,7 @@ class DeviceTaintRuleStatus(TypedDict, total=False):
     conditions: list[Condition]
 
 class DeviceTaintSelector(TypedDict, total=False):
+    all: bool
     device: str
     driver: str
     pool: str
@@ -1053,6 +1106,7 @@ class EphemeralContainer(TypedDict, total=False):
     command: list[str]
     env: list[EnvVar]
     envFrom: list[EnvFromSource]
+    hostCgroupNamespace: bool
     image: str
     imagePullPolicy: str
     lifecycle: Lifecycle
@@ -1194,6 +1248,9 @@ class ExpressionWarning(TypedDict, total=False):
     fieldRef: str
     warning: str
 
+class ExtendedResourceRequest(TypedDict, total=False):
+    capacity: CapacityRequirements
+
 class ExternalDocumentation(TypedDict, total=False):
     description: str
     url: str
@@ -1205,6 +1262,11 @@ class ExternalMetricSource(TypedDict, total=False):
 class ExternalMetricStatus(TypedDict, total=False):
     current: MetricValueStatus
     metric: MetricIdentifier
+
+class ExtraNodeAllocatableResource(TypedDict, total=False):
+    containerName: str
+    limits: dict[str, str]
+    requests: dict[str, str]
 
 class FCVolumeSource(TypedDict, total=False):
     fsType: str
@@ -1884,6 +1946,10 @@ class NFSVolumeSource(TypedDict, total=False):
     readOnly: bool
     server: str
 
+class NamedConditionsAwareDecision(TypedDict, total=False):
+    authorizerName: str
+    decision: ConditionsAwareDecision
+
 class NamedResourcesAllocationResult(TypedDict, total=False):
     name: str
 
@@ -2060,6 +2126,7 @@ class NodeRuntimeHandler(TypedDict, total=False):
     name: str
 
 class NodeRuntimeHandlerFeatures(TypedDict, total=False):
+    cgroupNamespaces: bool
     recursiveReadOnlyMounts: bool
     userNamespaces: bool
 
@@ -2128,7 +2195,7 @@ class NonResourcePolicyRule(TypedDict, total=False):
 
 class NonResourceRule(TypedDict, total=False):
     nonResourceURLs: list[str]
-    verbs: list[str]
+    verbs: list[str] | None
 
 class ObjectFieldSelector(TypedDict, total=False):
     apiVersion: str
@@ -2406,7 +2473,7 @@ class PodExtendedResourceClaimStatus(TypedDict, total=False):
     resourceClaimName: str
 
 class PodFailurePolicy(TypedDict, total=False):
-    rules: list[PodFailurePolicyRule]
+    rules: list[PodFailurePolicyRule] | None
 
 class PodFailurePolicyOnExitCodesRequirement(TypedDict, total=False):
     containerName: str
@@ -2419,6 +2486,7 @@ class PodFailurePolicyOnPodConditionsPattern(TypedDict, total=False):
 
 class PodFailurePolicyRule(TypedDict, total=False):
     action: str
+    name: str
     onExitCodes: PodFailurePolicyOnExitCodesRequirement
     onPodConditions: list[PodFailurePolicyOnPodConditionsPattern]
 
@@ -2554,6 +2622,7 @@ class PodSpec(TypedDict, total=False):
     nodeSelector: dict[str, str]
     os: PodOS
     overhead: dict[str, str]
+    podNetwork: str
     preemptionPolicy: str
     priority: int
     priorityClassName: str
@@ -2583,6 +2652,7 @@ class PodStatus(TypedDict, total=False):
     containerStatuses: list[ContainerStatus]
     ephemeralContainerStatuses: list[ContainerStatus]
     extendedResourceClaimStatus: PodExtendedResourceClaimStatus
+    extraNodeAllocatableResources: list[ExtraNodeAllocatableResource]
     hostIP: str
     hostIPs: list[HostIP]
     initContainerStatuses: list[ContainerStatus]
@@ -2600,6 +2670,7 @@ class PodStatus(TypedDict, total=False):
     resources: ResourceRequirements
     startTime: str
     volumeHealth: list[PodVolumeHealth]
+    volumeStatuses: list[PodVolumeStatus]
 
 class PodTemplate(TypedDict, total=False):
     apiVersion: str
@@ -2614,6 +2685,11 @@ class PodTemplateSpec(TypedDict, total=False):
 class PodVolumeHealth(TypedDict, total=False):
     healthConditions: list[VolumeHealthCondition]
     lastTransitionTime: str
+    name: str
+
+class PodVolumeStatus(TypedDict, total=False):
+    healthStatus: VolumeHealthStatus
+    hostPhase: str
     name: str
 
 class PodsMetricSource(TypedDict, total=False):
@@ -2987,7 +3063,7 @@ class ResourceRule(TypedDict, total=False):
     apiGroups: list[str]
     resourceNames: list[str]
     resources: list[str]
-    verbs: list[str]
+    verbs: list[str] | None
 
 class ResourceSlice(TypedDict, total=False):
     apiVersion: str
@@ -3137,6 +3213,7 @@ class ScopedResourceSelectorRequirement(TypedDict, total=False):
 
 class SeccompProfile(TypedDict, total=False):
     localhostProfile: str
+    oci: SecurityProfileOCI
     type: str
 
 class Secret(TypedDict, total=False):
@@ -3177,6 +3254,7 @@ class SecurityContext(TypedDict, total=False):
     allowPrivilegeEscalation: bool
     appArmorProfile: AppArmorProfile
     capabilities: Capabilities
+    cgroupOptions: CgroupOptions
     privileged: bool
     procMount: str
     readOnlyRootFilesystem: bool
@@ -3186,6 +3264,14 @@ class SecurityContext(TypedDict, total=False):
     seLinuxOptions: SELinuxOptions
     seccompProfile: SeccompProfile
     windowsOptions: WindowsSecurityContextOptions
+
+class SecurityProfileOCI(TypedDict, total=False):
+    baseProfile: SecurityProfileOCIBase
+    ref: str
+
+class SecurityProfileOCIBase(TypedDict, total=False):
+    localhostProfile: str
+    type: str
 
 class SelectableField(TypedDict, total=False):
     jsonPath: str
@@ -3198,6 +3284,7 @@ class SelfSubjectAccessReview(TypedDict, total=False):
     status: SubjectAccessReviewStatus
 
 class SelfSubjectAccessReviewSpec(TypedDict, total=False):
+    authorizationOptions: AuthorizationOptions
     nonResourceAttributes: NonResourceAttributes
     resourceAttributes: ResourceAttributes
 
@@ -3495,6 +3582,7 @@ class SubjectAccessReview(TypedDict, total=False):
     status: SubjectAccessReviewStatus
 
 class SubjectAccessReviewSpec(TypedDict, total=False):
+    authorizationOptions: AuthorizationOptions
     extra: dict[str, list[str]]
     groups: list[str]
     nonResourceAttributes: NonResourceAttributes
@@ -3504,6 +3592,7 @@ class SubjectAccessReviewSpec(TypedDict, total=False):
 
 class SubjectAccessReviewStatus(TypedDict, total=False):
     allowed: bool
+    conditionalDecision: ConditionsAwareDecision
     denied: bool
     evaluationError: str
     reason: str
@@ -3511,8 +3600,8 @@ class SubjectAccessReviewStatus(TypedDict, total=False):
 class SubjectRulesReviewStatus(TypedDict, total=False):
     evaluationError: str
     incomplete: bool
-    nonResourceRules: list[NonResourceRule]
-    resourceRules: list[ResourceRule]
+    nonResourceRules: list[NonResourceRule] | None
+    resourceRules: list[ResourceRule] | None
 
 class SuccessPolicy(TypedDict, total=False):
     rules: list[SuccessPolicyRule]
@@ -3614,6 +3703,10 @@ class TypedObjectReference(TypedDict, total=False):
     kind: str
     name: str
     namespace: str
+
+class UnconditionalDecision(TypedDict, total=False):
+    evaluationError: str
+    reason: str
 
 class UncountedTerminatedPods(TypedDict, total=False):
     failed: list[str]
@@ -3863,7 +3956,7 @@ class WorkloadPodGroupResourceClaim(TypedDict, total=False):
     resourceClaimTemplateName: str
 
 class WorkloadPodGroupSchedulingConstraints(TypedDict, total=False):
-    topology: list[TopologyConstraint]
+    topology: list[WorkloadTopologyConstraint]
 
 class WorkloadPodGroupSchedulingPolicy(TypedDict, total=False):
     basic: dict[str, Any]
@@ -3882,3 +3975,6 @@ class WorkloadSpec(TypedDict, total=False):
     compositePodGroupTemplates: list[CompositePodGroupTemplate]
     controllerRef: SchedulingTypedLocalObjectReference
     podGroupTemplates: list[PodGroupTemplate]
+
+class WorkloadTopologyConstraint(TypedDict, total=False):
+    key: str

@@ -1,5 +1,4 @@
-"""Pure: the three kinds of patches: JSON (RFC 6902), merge (RFC 7396), strategic merge (upstream's, by the schema's
-patch marks).
+"""Pure: JSON patches (RFC 6902), and upstream's strategic merge patches, which follow the schema's marks.
 
 Arguments are not changed; results share unchanged parts with them, so treat both as read-only.
 """
@@ -192,24 +191,6 @@ def _find(doc: Any, path: str, op: str, missing: str) -> _Place:
     if not keys or not isinstance(doc, dict | list):
         raise PatchError(f"{op} operation does not apply: {missing.format(path)}: missing value")
     return _Place(doc, keys[-1], f"error in {op} for path: '{path}'")
-
-
-def merge_patch(doc: Any, patch: Any) -> Any:
-    """Apply a merge patch (RFC 7396): maps merge, null removes a key, and any other value replaces.
-
-    As upstream, null also removes keys from maps inside lists.
-    """
-    if isinstance(patch, list):
-        return [merge_patch(None, one) for one in patch]
-    if not isinstance(patch, dict):
-        return patch
-    out = dict(doc) if isinstance(doc, dict) else {}
-    for key, value in patch.items():
-        if value is None:
-            out.pop(key, None)
-        else:
-            out[key] = merge_patch(out.get(key), value)
-    return out
 
 
 _DIRECTIVE = "$patch"

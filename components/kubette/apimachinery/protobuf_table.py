@@ -1,10 +1,9 @@
 """Makes `protobuf_fields.json`, the facts that reading and writing Protobuf need, from the struct tags of upstream's Go
 types.
 
-Not used while a program runs. To follow a new release: `python -m kubette.apimachinery.protobuf_table DIR... >
-protobuf_fields.json`, with a directory for each release, the newest first, that holds working trees of `api`,
-`apimachinery`, `apiextensions-apiserver` and `kube-aggregator` (as Kubernetes' `staging/src/k8s.io` does). Upstream
-never reuses a field number, so one table serves all releases.
+Not used while a program runs. To follow a new release, run `python -m kubette.apimachinery.protobuf_table DIR` with its
+`staging/src/k8s.io`. Upstream never reuses a field number, so one table serves all releases, and keeps the fields that
+the new one lacks.
 
 A message is a list of fields `[number, json name ("" when inlined), code, reference, flags]`. Codes: s string, y bytes,
 i integer, b boolean, d double, m message, M map (reference is `code:reference` of the values). Flags: r repeated, z its
@@ -175,9 +174,8 @@ def merged(tables: list[dict[str, list[Field]]]) -> dict[str, list[Field]]:
 
 
 if __name__ == "__main__":
-    built = merged([Table(read_release(Path(root))).build() for root in sys.argv[1:]])
-    sys.stdout.write(
-        "{\n"
-        + ",\n".join(f"{json.dumps(k)}:{json.dumps(v, separators=(',', ':'))}" for k, v in sorted(built.items()))
-        + "\n}\n"
-    )
+    (root,) = sys.argv[1:]
+    table = Path(__file__).with_name("protobuf_fields.json")
+    built = merged([Table(read_release(Path(root))).build(), json.loads(table.read_text())])
+    lines = [f"{json.dumps(name)}:{json.dumps(built[name], separators=(',', ':'))}" for name in sorted(built)]
+    table.write_text("{\n" + ",\n".join(lines) + "\n}\n")

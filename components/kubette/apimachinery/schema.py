@@ -2,11 +2,13 @@
 
 The package `kubernetes-validate` ships the definitions (`$defs`, with the `x-kubernetes-*` marks). Descriptions are
 nine tenths of them and are needed by `/openapi` only, so they are dropped here: `load_definitions` reads the file again
-for that.
+for that. A release that is newer than the package is a patch for the one before it (`schema_changes.py`).
 """
 
+import functools
 import importlib.machinery
 import importlib.util
+import pkgutil
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any
@@ -14,7 +16,10 @@ from typing import Any
 import orjson
 
 from kubette.apimachinery.gvk import GroupVersionKind
+from kubette.apimachinery.merge_patch import merge_patch
 
+NEWEST_LINE = "v1.38"
+NEWER_SCHEMAS = "newer_schemas.json"
 _MARK = "x-kubernetes-"
 _PREFIX = "#/$defs/"
 
@@ -100,7 +105,7 @@ class Schemas:
             self._compile_definition(name, definitions)
 
     @classmethod
-    def load(cls, release: str = "v1.37") -> "Schemas":
+    def load(cls, release: str = NEWEST_LINE) -> "Schemas":
         """Load the schemas of a release such as `v1.37`, ignoring its patch. Raises LookupError if it is unknown."""
         return cls(load_definitions(release))
 
@@ -186,14 +191,31 @@ def release_line(release: str) -> str:
     return ".".join(release.split("+")[0].split("-")[0].split(".")[:2])
 
 
-def load_definitions(release: str = "v1.37") -> dict[str, Any]:
-    """Load the shipped definitions with their descriptions. They take about 20 MB of memory, so do not keep them."""
-    definitions: dict[str, Any] = orjson.loads(read_definitions(release))["$defs"]
+def previous_line(release: str) -> str:
+    return f"v1.{int(release_line(release).split('.')[1]) - 1}"
+
+
+@functools.cache
+def _newer_schemas() -> dict[str, Any]:
+    patches: dict[str, Any] = orjson.loads(pkgutil.get_data("kubette.apimachinery", NEWER_SCHEMAS) or b"")
+    return patches
+
+
+def load_definitions(release: str = NEWEST_LINE) -> dict[str, Any]:
+    """Load a release's definitions with their descriptions. They take about 20 MB of memory, so do not keep them."""
+    patch = _newer_schemas().get(release_line(release))
+    definitions: dict[str, Any]
+    if patch is None:
+        definitions = orjson.loads(read_definitions(release))["$defs"]
+    else:
+        definitions = merge_patch(load_definitions(previous_line(release)), patch)
     return definitions
 
 
 def read_definitions(release: str) -> bytes:
-    """Return the shipped file of a release's definitions. Raises LookupError if it is not installed."""
+    """Return the package's file on which a release's definitions rest. Raises LookupError if it is not installed."""
+    if release_line(release) in _newer_schemas():
+        return read_definitions(previous_line(release))
     missing = LookupError(
         f"cannot find the schemas of release {release} in the package kubernetes-validate; "
         "install kubette again to get a release of that package that has them"

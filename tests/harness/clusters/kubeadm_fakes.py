@@ -3,7 +3,7 @@
 import contextlib
 import json
 
-from kubette.apimachinery import patch
+from kubette.apimachinery.merge_patch import merge_patch
 from kubette.client.transport import TransportError
 from kubette.cri import api_pb2 as cri
 from kubette.etcd_api import rpc_pb2
@@ -105,7 +105,7 @@ class Api:
             self.deleted.append(self.objects.pop(path))
             return 200, {}
         if method != "GET":
-            self.put(path, body if method == "PUT" else patch.merge_patch(self.objects[path], body))
+            self.put(path, body if method == "PUT" else merge_patch(self.objects[path], body))
         return 200, self.objects[path]
 
 

@@ -5,6 +5,7 @@ from typing import Any
 import pytest
 
 from kubette.apimachinery import apply, codec, field_errors, patch, status, validation
+from kubette.apimachinery.merge_patch import merge_patch
 from kubette.apimachinery.schema import Schema, Schemas
 
 TIME = "2026-01-01T00:00:00Z"
@@ -121,7 +122,7 @@ def test_a_json_patch_works_or_says_why_not() -> None:
     ],
 )
 def test_merge_patch(original: Any, change: Any, result: Any) -> None:
-    assert patch.merge_patch(original, change) == result
+    assert merge_patch(original, change) == result
 
 
 def test_strategic_merge_merges_lists_by_their_key(deployments: Schema) -> None:

@@ -11,6 +11,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 from kubette.apimachinery import patch as patching
+from kubette.apimachinery.merge_patch import merge_patch
 from kubette.cluster.errors import ConfigError
 from kubette.kubeadm.configuration import patches as patch_files
 from kubette.stdx import nesting
@@ -63,7 +64,7 @@ def applied(document: Document, patches: Iterable[Patch]) -> Document:
 def _applied(document: Document, patch: Patch) -> Document:
     if "jsonPatch" not in patch:
         content = {key: value for key, value in patch.items() if key != "apiVersion"}
-        return dict(patching.merge_patch(document, with_mapped_flags(content)))
+        return dict(merge_patch(document, with_mapped_flags(content)))
     patching.check_operations(patch["jsonPatch"])
     if str(patch.get("apiVersion")).endswith("/v1beta3"):
         return _json_patched(document, patch["jsonPatch"])

@@ -22,6 +22,7 @@ from kubette.apimachinery import (
     typed,
     validation,
 )
+from kubette.apimachinery.merge_patch import merge_patch
 from kubette.apimachinery.objects import Object
 from kubette.apimachinery.schema import ANY, Schema
 from kubette.apimachinery.status import ApiError
@@ -66,7 +67,7 @@ class Change:
                 patched = patch.json_patch(current, self.document)
             elif self.type == MERGE_PATCH:
                 # These two change their target, and `current` may be needed again after a conflict.
-                patched = patch.merge_patch(codec.clone(current), self.document)
+                patched = merge_patch(codec.clone(current), self.document)
             else:
                 patched = patch.strategic_merge_patch(
                     codec.clone(current), validation.overflowed(self.document, schema), schema

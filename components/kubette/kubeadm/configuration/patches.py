@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from kubette.apimachinery import patch
+from kubette.apimachinery.merge_patch import merge_patch
 from kubette.apimachinery.schema import Schema, Schemas
 from kubette.component_base import version
 from kubette.kubeadm.configuration.config import ConfigError
@@ -83,7 +84,7 @@ def _applied(document: dict[str, Any], each: Patch) -> dict[str, Any]:
         case "json":
             result: dict[str, Any] = patch.json_patch(document, each.content)
         case "merge":
-            result = patch.merge_patch(document, each.content)
+            result = merge_patch(document, each.content)
         case _:
             result = patch.strategic_merge_patch(document, each.content, _schema(each.target))
     return result

@@ -40,8 +40,8 @@ from harness.kube_api.custom_resources import APPLY, CRDS, MERGE
 from harness.kube_api.specimens import AS_TABLE, VARYING_COLUMNS, Server, steady
 from harness.processes.eventually import eventually_async
 from kubette.apimachinery.codec import clone
+from kubette.apimachinery.merge_patch import merge_patch
 from kubette.apimachinery.objects import Object
-from kubette.apimachinery.patch import merge_patch
 
 _PATCHES = {"json": "application/json-patch+json", "strategic": "application/strategic-merge-patch+json"}
 _SUBRESOURCES = ("status", "scale", "resize", "approval", "ephemeralcontainers")

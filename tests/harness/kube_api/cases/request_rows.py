@@ -30,7 +30,7 @@ from harness.kube_api.extension_server import Asked, Behaviour, ExtensionServer,
 from harness.kube_api.specimens import REAL_MINOR, Server, steady
 from harness.processes.eventually import eventually_async
 from kubette.api.kinds import Kind, KindTable
-from kubette.apimachinery.patch import merge_patch
+from kubette.apimachinery.merge_patch import merge_patch
 
 _METHODS = ("GET", "HEAD", "OPTIONS", "POST", "PUT", "DELETE")
 _PATCHES = {"PATCH": MERGE, "APPLY": APPLY, "JSON": "application/json-patch+json"}

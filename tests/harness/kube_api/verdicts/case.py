@@ -5,7 +5,8 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from kubette.api.kinds import KINDS, Kind
-from kubette.apimachinery import codec, patch
+from kubette.apimachinery import codec
+from kubette.apimachinery.merge_patch import merge_patch
 from kubette.apimachinery.objects import Object
 
 NAMESPACE = "team"
@@ -49,7 +50,7 @@ def new(kind_name: str, name: str = "a", **fields: Any) -> Object:
 
 
 def merged(obj: Object, change: Object) -> Object:
-    return patch.merge_patch(codec.clone(obj), codec.clone(change))
+    return merge_patch(codec.clone(obj), codec.clone(change))
 
 
 def collection_of(obj: Object, *, everywhere: bool = False) -> str:

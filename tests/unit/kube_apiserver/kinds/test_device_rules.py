@@ -6,7 +6,7 @@ import pytest
 
 from harness.kube_api import specimens
 from kubette.api.releases import NEWEST_MINOR
-from kubette.apimachinery.patch import merge_patch
+from kubette.apimachinery.merge_patch import merge_patch
 from kubette.kube_apiserver.kinds.lookup import strategy_for
 
 SPECIMENS = specimens.load(NEWEST_MINOR)

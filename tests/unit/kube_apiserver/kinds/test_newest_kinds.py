@@ -17,7 +17,7 @@ from harness.kube_api import api_in_process, specimens
 from harness.kube_api.api_in_process import Answer, Api
 from kubette.api.kinds import KINDS
 from kubette.api.releases import NEWEST_MINOR
-from kubette.apimachinery.patch import merge_patch
+from kubette.apimachinery.merge_patch import merge_patch
 from kubette.kube_apiserver.kinds.lookup import strategy_for
 from kubette.kube_apiserver.kinds.strategy import Strategy
 

@@ -11,7 +11,7 @@ from harness.kube_api.cases.notation import expanded
 from harness.kube_api.custom_resources import definition, read, version
 from kubette.api.cel import regex
 from kubette.api.releases import NEWEST_MINOR
-from kubette.apimachinery.patch import merge_patch
+from kubette.apimachinery.merge_patch import merge_patch
 from kubette.apimachinery.validation import copy
 from kubette.kube_apiserver.custom_schemas import schema_checks, values
 from kubette.kube_apiserver.kinds.lookup import strategy_for
