@@ -12,10 +12,10 @@ import pytest
 from harness.samples import cluster_files as files
 from harness.samples.cluster_files import as_json, names, pod, read, real, refusal, secret, snapshot
 from kubette.apimachinery import protobuf_encoding
-from kubette.etcd.storage import bbolt
 from kubette.importer.reading import database, inputs
 from kubette.importer.reading.contents import Cause, LeftOut
 from kubette.kube_apiserver.encryption import transformers
+from kubette.stdx import fnv
 
 POD = ("/registry/pods/shop/a", pod("a"))
 SNAPSHOT = snapshot([POD])
@@ -140,7 +140,7 @@ def streamed() -> bytes:
     content = bytearray(files.database([POD]))
     for start, transaction in ((16, 9), (4096 + 16, 8)):
         struct.pack_into("<Q", content, start + 48, transaction)
-        struct.pack_into("<Q", content, start + 56, bbolt.fnv64a(content[start : start + 56]))
+        struct.pack_into("<Q", content, start + 56, fnv.hash64(content[start : start + 56]))
     return bytes(content)
 
 

@@ -21,6 +21,8 @@ from typing import BinaryIO
 
 import google_crc32c
 
+from kubette.stdx import fnv
+
 PAGE_BYTES = 4096
 MAGIC = 0xED0CDAED
 VERSION = 2
@@ -49,14 +51,6 @@ Buckets = Mapping[bytes, Iterable[tuple[bytes, bytes]]]
 
 class BboltError(Exception):
     """The file is not a usable bbolt database."""
-
-
-def fnv64a(data: bytes) -> int:
-    """FNV-1a, the checksum of a meta page."""
-    value = 0xCBF29CE484222325
-    for byte in data:
-        value = (value ^ byte) * 0x100000001B3 & 0xFFFFFFFFFFFFFFFF
-    return value
 
 
 @dataclass(slots=True)
@@ -236,7 +230,7 @@ class Layout:
         self._transaction += 1
         meta = self._meta_page(self._transaction, _NO_FREELIST)
         crc_sum = sum(tree.full.crc_sum + tree.edge.crc_sum for tree in (self._root, *self._trees.values()))
-        meta += _PAGE_SUM.pack(crc_sum, fnv64a(meta + _U64.pack(crc_sum)))
+        meta += _PAGE_SUM.pack(crc_sum, fnv.hash64(meta + _U64.pack(crc_sum)))
         return [(start, pages.getvalue()), (self._transaction % 2 * PAGE_BYTES, meta)]
 
     def _replace(self, writer: _Writer, name: bytes, items: Iterable[tuple[bytes, bytes]]) -> None:
@@ -251,7 +245,7 @@ class Layout:
     def _meta_page(self, transaction: int, freelist: int) -> bytes:
         pages = self.size // PAGE_BYTES
         meta = _META.pack(MAGIC, VERSION, PAGE_BYTES, 0, self._root.root, 0, freelist, pages, transaction)
-        return _PAGE.pack(transaction % 2, META, 0, 0) + meta + _U64.pack(fnv64a(meta))
+        return _PAGE.pack(transaction % 2, META, 0, 0) + meta + _U64.pack(fnv.hash64(meta))
 
 
 def write(file: BinaryIO, buckets: Buckets) -> int:
@@ -281,7 +275,7 @@ class Database:
                 continue
             magic, version, page_bytes, _, root, _, listed, high_water, transaction = _META.unpack_from(meta)
             (checksum,) = _U64.unpack_from(meta, _META.size)
-            if magic != MAGIC or version != VERSION or checksum != fnv64a(meta[: _META.size]):
+            if magic != MAGIC or version != VERSION or checksum != fnv.hash64(meta[: _META.size]):
                 continue
             if high_water * page_bytes > len(self._content):
                 raise BboltError(
@@ -320,7 +314,7 @@ class Database:
         if at + _PAGE_SUM.size > len(content):
             return
         expected, tie = _PAGE_SUM.unpack_from(content, at)
-        if tie != fnv64a(content[meta_start : at + _U64.size]):
+        if tie != fnv.hash64(content[meta_start : at + _U64.size]):
             return
         roots = [int.from_bytes(header[: _U64.size], "little") for _, _, header in self._elements(self._root)]
         crc_sum = 0

@@ -23,7 +23,7 @@ from kubette.kube_apiserver.storage import keys
 from kubette.kube_apiserver.storage.feed import TooLarge
 from kubette.kube_apiserver.storage.record import Record
 from kubette.kube_apiserver.storage.store import Store
-from kubette.kube_apiserver.verbs import field_selectors, options, render
+from kubette.kube_apiserver.verbs import field_selectors, options, render, shards
 from kubette.kube_apiserver.verbs.selection import Selection
 
 INCONSISTENT = -1
@@ -44,7 +44,8 @@ def selection_of(call: Call, opts: options.ListOptions) -> Selection:
             fields = selectors.parse_field_selector("metadata.name=" + re.sub(r"[\\,=]", r"\\\g<0>", name))
         elif fields.required_value("metadata.name") != name:
             raise status.bad_request("fieldSelector metadata.name doesn't match requested name")
-    return Selection(call.info.namespace, opts.labels, fields, call.resource.strategy.selectable_fields)
+    shard = shards.of_query(call.query) if call.core.features["ShardedListAndWatch"] else None
+    return Selection(call.info.namespace, opts.labels, fields, call.resource.strategy.selectable_fields, shard)
 
 
 async def handle(call: Call) -> Answer:
@@ -76,6 +77,7 @@ class Page:
         self.revision = revision
         self.next_start = next_start
         self.remaining = remaining
+        self.shard: shards.Shard | None = None
 
     def metadata(self) -> dict[str, object]:
         out: dict[str, object] = {"resourceVersion": str(self.revision)}
@@ -83,14 +85,22 @@ class Page:
             out["continue"] = options.encode_continue(self.revision, self.next_start)
             if self.remaining is not None:
                 out["remainingItemCount"] = self.remaining
+        if self.shard is not None:
+            out["shardInfo"] = {"selector": str(self.shard)}
         return out
 
 
 async def select(call: Call, opts: options.ListOptions) -> Page:
     """Return the page that the options describe."""
+    selection = selection_of(call, opts)
+    page = await _page(call, selection, opts)
+    page.shard = selection.shard
+    return page
+
+
+async def _page(call: Call, selection: Selection, opts: options.ListOptions) -> Page:
     store = call.resource.store
     assert store is not None
-    selection = selection_of(call, opts)
     await store.wait_ready()
     if opts.continue_token:
         if opts.resource_version not in ("", "0"):

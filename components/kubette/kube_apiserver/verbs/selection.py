@@ -1,4 +1,4 @@
-"""Which records a list or watch shows: a namespace, a label selector, a field selector.
+"""Which records a list or watch shows: a namespace, a label selector, a field selector and a shard.
 
 The name and the namespace are read off the key; labels and other fields are parsed once per record, and only when a
 selector asks. A list first skips the records in whose bytes a wanted value does not even occur: `kubectl describe`
@@ -9,8 +9,9 @@ import re
 from collections.abc import Callable, Sequence
 from typing import Any
 
-from kubette.apimachinery import selectors
+from kubette.apimachinery import meta, selectors
 from kubette.kube_apiserver.storage.record import Record
+from kubette.kube_apiserver.verbs import shards
 
 Fields = Callable[[dict[str, Any]], dict[str, str]]
 KEY_FIELDS = frozenset({"metadata.name", "metadata.namespace"})
@@ -19,7 +20,7 @@ _OF_ABSENT_FIELDS = ("0", "false")
 
 
 class Selection:
-    """Says which records match. It is `everything` if neither labels nor fields restrict it, whatever the namespace."""
+    """Says which records match. It is `everything` if nothing but the namespace restricts it."""
 
     def __init__(
         self,
@@ -27,10 +28,12 @@ class Selection:
         labels: selectors.Selector,
         fields: selectors.FieldSelector,
         read_fields: Fields,
+        shard: shards.Shard | None = None,
     ) -> None:
         self.namespace = namespace or fields.required_value("metadata.namespace") or ""
         self.name = fields.required_value("metadata.name")
-        self.everything = labels.empty and fields.empty
+        self.everything = labels.empty and fields.empty and shard is None
+        self.shard = shard
         self.prefix = f"{self.namespace}/" if self.namespace else ""
         self._labels = None if labels.empty else labels
         self._fields = None if fields.empty else fields
@@ -63,4 +66,10 @@ class Selection:
                 seen = record.fields(self._read)
             if not self._fields.matches(seen):
                 return False
-        return self._labels is None or self._labels.matches(record.labels())
+        if self._labels is not None and not self._labels.matches(record.labels()):
+            return False
+        return self.shard is None or self.shard.has(_value_of(self.shard.field, record))
+
+
+def _value_of(field: str, record: Record) -> str:
+    return record.namespace if field == shards.NAMESPACE else meta.uid(record.shared())
