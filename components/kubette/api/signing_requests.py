@@ -3,10 +3,14 @@
 import base64
 from typing import TYPE_CHECKING, NamedTuple
 
+from kubette.api.changes import Change
 from kubette.stdx import go_pem
 
 if TYPE_CHECKING:
     from cryptography import x509
+
+KNOWS_ML_DSA = Change(38)  # It is the first release that is built with Go 1.27.
+_ML_DSA_OIDS = ("2.16.840.1.101.3.4.3.17", "2.16.840.1.101.3.4.3.18", "2.16.840.1.101.3.4.3.19")
 
 
 class Subject(NamedTuple):
@@ -23,6 +27,10 @@ def subject_of(request: str) -> Subject:
     organizations = [str(one.value) for one in subject.get_attributes_for_oid(NameOID.ORGANIZATION_NAME)]
     # Go takes the last of several common names.
     return Subject(common_names[-1] if common_names else "", organizations)
+
+
+def has_ml_dsa_key(request: "x509.CertificateSigningRequest") -> bool:
+    return request.public_key_algorithm_oid.dotted_string in _ML_DSA_OIDS
 
 
 def parse_request(request: str) -> "x509.CertificateSigningRequest":

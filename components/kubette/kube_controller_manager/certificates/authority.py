@@ -5,11 +5,11 @@ from pathlib import Path
 from typing import Any
 
 from cryptography import x509
-from cryptography.hazmat.primitives import hashes, serialization
+from cryptography.hazmat.primitives import serialization
 from cryptography.x509.oid import ExtendedKeyUsageOID
 
 from kubette.api import signing_requests
-from kubette.component_base.crypto import private_keys
+from kubette.component_base.crypto import new_keys, private_keys
 from kubette.component_base.crypto.go_x509 import certificates
 from kubette.kube_controller_manager.certificates.requests import RequestError
 from kubette.stdx import input_files
@@ -87,8 +87,7 @@ class Authority:
             builder = builder.add_extension(names.value, critical=names.critical)
         except x509.ExtensionNotFound:
             pass
-        algorithm = None if type(key).__name__.endswith("Ed25519PrivateKey") else hashes.SHA256()
-        return builder.sign(key, algorithm).public_bytes(serialization.Encoding.PEM)
+        return builder.sign(key, new_keys.digest_for(key)).public_bytes(serialization.Encoding.PEM)
 
 
 def _key_usage(usages: list[str]) -> x509.KeyUsage | None:

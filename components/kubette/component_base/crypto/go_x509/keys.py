@@ -118,7 +118,7 @@ def read(key_info: bytes) -> Key:
             return _read_ed25519(parameters, content)
         case "1.2.840.10040.4.1":
             return _read_dsa(parameters, content)
-    return Key()
+    return Key(point=content)
 
 
 def _read_rsa(parameters: bytes, content: bytes) -> Key:

@@ -6,7 +6,7 @@ The requester's identity is recorded by the server; approval and issuing have a 
 import base64
 from collections.abc import Callable
 
-from kubette.api.signing_requests import parse_request, subject_of
+from kubette.api.signing_requests import KNOWS_ML_DSA, has_ml_dsa_key, parse_request, subject_of
 from kubette.apimachinery import field_errors, k8s, meta, names, timestamps
 from kubette.apimachinery.field_errors import Errors
 from kubette.apimachinery.validation import copy
@@ -46,6 +46,10 @@ _USAGES = tuple(
         ]
     )
 )
+_ENCRYPTING = ("data encipherment", "decipher only", "encipher only", "key agreement", "key encipherment")
+_SIGNING = ("cert sign", "content commitment", "crl sign", "digital signature")
+_ML_DSA_IS_OFF = "ML-DSA keys cannot be used for requests"
+_UNIMPLEMENTED = "x509: cannot verify signature: algorithm unimplemented"
 _DECISIONS = ("Approved", "Denied")
 _MINIMUM_EXPIRATION_S = 600
 _SIGNER_LENGTH_MAX = 571
@@ -126,13 +130,13 @@ class CertificateSigningRequestStrategy(Strategy[k8s.CertificateSigningRequest])
         usages = spec["usages"]
         signer = spec["signerName"].otherwise("")
         seconds = spec["expirationSeconds"]
-        errors = [
-            error
-            for text in _request_problems(request.value or "")
-            for error in request.showing(request.value or None).invalid(text)
-        ]
+        problems = _request_problems(request.value or "", self.minor)
+        errors = [error for text in problems for error in request.showing(request.value or None).invalid(text)]
         errors += [] if usages else usages.required()
         errors += usages.check(rules.each(rules.word(*_USAGES), rules.unique()))
+        if not problems and has_ml_dsa_key(parse_request(request.value)):
+            is_allowed = self.features["CertificateSigningRequestMLDSA"]
+            errors += _usages_of_ml_dsa(usages) if is_allowed else request.invalid(_ML_DSA_IS_OFF)
         if signer.value == "kubernetes.io/legacy-unknown":
             errors += signer.invalid("the legacy signerName is not allowed via this API version")
         errors += signer.check(signer_name)
@@ -163,7 +167,17 @@ def _restore_decisions(
         conditions[index] = decisions.get(condition.get("type"), condition).copy()
 
 
-def _request_problems(request: str) -> list[str]:
+def _usages_of_ml_dsa(usages: Field) -> Errors:
+    errors: Errors = []
+    for usage in usages:
+        if usage.value in _ENCRYPTING:
+            errors += usage.invalid(f"When using ML-DSA keys, the usages [{' '.join(_ENCRYPTING)}] are not allowed")
+    if not any(usage.value in _SIGNING for usage in usages):
+        errors += usages.invalid(f"When using ML-DSA keys, at least one of [{' '.join(_SIGNING)}] usages are required")
+    return errors
+
+
+def _request_problems(request: str, minor: int) -> list[str]:
     from cryptography.exceptions import UnsupportedAlgorithm
     from cryptography.hazmat.primitives.asymmetric import ec, rsa
     from cryptography.x509.oid import SignatureAlgorithmOID
@@ -173,6 +187,8 @@ def _request_problems(request: str) -> list[str]:
     except ValueError as error:
         return [str(error)]
     parsed = parse_request(request)
+    if has_ml_dsa_key(parsed) and not KNOWS_ML_DSA.is_in(minor):
+        return [_UNIMPLEMENTED]
     # Go accepts SHA-1 in a request, but the library calls every such signature invalid.
     with_sha1 = (SignatureAlgorithmOID.RSA_WITH_SHA1, SignatureAlgorithmOID.ECDSA_WITH_SHA1)
     try:
@@ -180,7 +196,9 @@ def _request_problems(request: str) -> list[str]:
         if parsed.signature_algorithm_oid in with_sha1 or parsed.is_signature_valid:
             return []
     except (ValueError, UnsupportedAlgorithm):
-        return ["x509: cannot verify signature: algorithm unimplemented"]
+        return [_UNIMPLEMENTED]
+    if has_ml_dsa_key(parsed):
+        return ["x509: ML-DSA verification failure: mldsa: invalid signature"]
     if isinstance(key, rsa.RSAPublicKey):
         return ["crypto/rsa: verification error"]
     algorithm = "ECDSA" if isinstance(key, ec.EllipticCurvePublicKey) else "Ed25519"

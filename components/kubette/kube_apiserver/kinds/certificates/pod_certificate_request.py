@@ -3,6 +3,7 @@
 import base64
 
 from kubette.api import pod_certificates
+from kubette.api.signing_requests import KNOWS_ML_DSA, has_ml_dsa_key
 from kubette.apimachinery import field_errors, k8s, meta, names
 from kubette.apimachinery.field_errors import Errors
 from kubette.apimachinery.status import invalid
@@ -85,8 +86,9 @@ class PodCertificateRequestStrategy(Strategy[k8s.PodCertificateRequest]):
     def validate(self, obj: k8s.PodCertificateRequest) -> Errors:
         longest = pod_certificates.life_s_max(obj["spec"].get("signerName", ""))
         life = holds(lambda seconds: _HOUR_S <= seconds <= longest, f"must be in the range [{_HOUR_S}, {longest}]")
+        request = required(lambda encoded, path: _request(encoded, path, self.minor))
         return super().validate(obj) + Field(obj)["spec"].check(
-            all_of(_WHOSE, struct(maxExpirationSeconds=life, stubPKCS10Request=required(_request)))
+            all_of(_WHOSE, struct(maxExpirationSeconds=life, stubPKCS10Request=request))
         )
 
     def validate_transition(self, obj: k8s.PodCertificateRequest, old: k8s.PodCertificateRequest) -> Errors:
@@ -137,7 +139,7 @@ def _refused(path: str, why: str) -> Errors:
     return [field_errors.invalid(path, field_errors.OMITTED, why)]
 
 
-def _request(encoded: str, path: str) -> Errors:
+def _request(encoded: str, path: str, minor: int) -> Errors:
     from cryptography import exceptions, x509
     from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
 
@@ -160,6 +162,9 @@ def _request(encoded: str, path: str) -> Errors:
                 path, f"curve P-{key.curve.key_size}", "elliptic public keys must use curve P256, P384, or P521"
             )
         ]
-    if not isinstance(key, rsa.RSAPublicKey | ec.EllipticCurvePublicKey | ed25519.Ed25519PublicKey):
+    is_classic = isinstance(key, rsa.RSAPublicKey | ec.EllipticCurvePublicKey | ed25519.Ed25519PublicKey)
+    if not is_classic and not KNOWS_ML_DSA.is_in(minor):
         return _refused(path, "unknown public key type; supported types are Ed25519, ECDSA, and RSA")
+    if not is_classic and not has_ml_dsa_key(request):
+        return _refused(path, "unknown public key type; supported types are Ed25519, ECDSA, RSA, and ML-DSA")
     return [] if request.is_signature_valid else _refused(path, "invalid signature")
