@@ -128,6 +128,26 @@ def test_the_egress_keeps_its_value_under_its_new_name() -> None:
     assert (record["format"], record["egress"], "wayOut" in record) == (spec.FORMAT, "relay", False)
 
 
+@pytest.mark.parametrize(("release", "is_kept"), [("v1.36.2", True), ("v1.37.1", False)])
+def test_a_gate_that_is_now_refused_leaves_the_manifests_and_the_kubelets_file(release: str, is_kept: bool) -> None:
+    cluster_dir = planned("old", kubernetesVersion=release)
+    gate = "PreventStaticPodAPIReferences"
+    flag = f"--feature-gates={gate}=false,WatchList=true"
+    container = {"name": "kube-scheduler", "command": ["kube-scheduler", flag]}
+    pod = {"kind": "Pod", "metadata": {"name": "kube-scheduler"}, "spec": {"containers": [container]}}
+    texts = {
+        "controlplane/etc/kubernetes/manifests/kube-scheduler.yaml": (json.dumps(pod), f"{gate}=false,"),
+        "node01/var/lib/kubelet/config.yaml": (f"featureGates:\n  {gate}: false\nmaxPods: 9\n", f"  {gate}: false\n"),
+    }
+    machines = cluster_dir.machine_root("node01").parent
+    for name, (text, _) in texts.items():
+        (machines / name).parent.mkdir(parents=True)
+        (machines / name).write_text(text)
+    migration.run(cluster_dir)
+    for name, (text, setting) in texts.items():
+        assert (machines / name).read_text() == (text if is_kept else text.replace(setting, ""))
+
+
 def test_operations_that_earlier_releases_have_left_unfinished_can_be_resumed() -> None:
     cluster_dir = planned("old")
     restore = {"snapshot": "/s.db", "identity": "7", "keys": 1, "was_serving": True, "whose": "own", "uid": "u"}

@@ -1,19 +1,24 @@
 """The steps that bring the disks of machines that are off up to today's format."""
 
 import json
+import re
 import stat
 from collections.abc import Callable
 from pathlib import Path
 
 from kubette.api import changes, releases
-from kubette.component_base import version
+from kubette.component_base import feature_gates, version
 from kubette.component_base.crypto.go_x509 import certificates
+from kubette.component_base.installation import foreign_program
 from kubette.component_base.node import machine_size
 from kubette.machines import layout, spec
 from kubette.machines.disk import pending_objects, seeding
+from kubette.machines.disk.outside_view import Disk
 from kubette.oci import layers
 from kubette.stdx import files
 
+_LATE_REFUSALS = ("PreventStaticPodAPIReferences", "TopologyManagerPolicyOptions=false")
+_KUBELET_FILES = ("/var/lib/kubelet/config.yaml", "/var/lib/kubelet/kubeadm-flags.env", "/etc/default/kubelet")
 _RBAC = "rbac.authorization.k8s.io"
 _KUBELET_CLIENT_BINDING = {
     "apiVersion": f"{_RBAC}/v1",
@@ -59,11 +64,26 @@ def _bind_kubelet_client(root: Path, _machine: spec.Machine, cluster: spec.Clust
         pending_objects.write(root, [_KUBELET_CLIENT_BINDING])
 
 
+def _drop_refused_gates(root: Path, _machine: spec.Machine, cluster: spec.Cluster) -> None:
+    """Remove the settings of gates that kubette used to take in releases whose real programs refuse them."""
+    refused = feature_gates.lacking(cluster.kubernetes_version).intersection(_LATE_REFUSALS)
+    disk = Disk(root)
+    paths = [path for program in foreign_program.COMPONENTS for path in disk.definition(program).files]
+    for path in (*paths, *_KUBELET_FILES):
+        before = disk.text(path)
+        after = before
+        for name in (setting.partition("=")[0] for setting in refused):
+            after = re.sub(rf"(?m)\b{name}=\w+,?|^ +{name}: \w+\n", "", after)
+        if after != before:
+            files.write_atomic(disk.path(path), after, stat.S_IMODE(disk.path(path).stat().st_mode), durable=True)
+
+
 # Each step comes with the format that it leads to, in the order in which they run.
 _STEPS: tuple[tuple[int, Callable[[Path, spec.Machine, spec.Cluster], None]], ...] = (
     (3, _record_given_files),
     (5, _open_up_snapshots),
     (5, _bind_kubelet_client),
+    (5, _drop_refused_gates),
 )
 
 
