@@ -18,7 +18,7 @@ import pytest
 from harness.images.oci_images import Entry, Layout, directory, entry, file, hardlink, layer, symlink
 from harness.session import judges
 
-PROGRAMS = judges.UPSTREAM.parents[1] / "image-programs"
+PROGRAMS = judges.CACHE / "image-programs"
 NET_RAW = struct.pack("<5I", 0x02000001, 1 << 13, 0, 0, 0)  # security.capability: permitted and effective
 FAR_OWNER = 1_000_660_000  # beyond any ordinary user's range
 

@@ -15,9 +15,12 @@ from typing import NoReturn
 import pytest
 
 _OURS = Path(sys.executable).parent
-# Kubernetes 1.34 and Helm, by scripts/test --judges
-UPSTREAM = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "kubette/judges/bin")
-NODE_PACKAGES = UPSTREAM.parents[1] / "node-judges"  # @kubernetes/client-node, by the same command
+CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "kubette")
+_INSTALLED = CACHE / "judges/bin"  # Kubernetes 1.34 and Helm, by scripts/test --judges
+UPSTREAM = Path(
+    os.environ.get("KUBETTE_TEST_UPSTREAM") or _INSTALLED
+).absolute()  # Or any other release.
+NODE_PACKAGES = CACHE / "node-judges"  # @kubernetes/client-node, by the same command
 NEWEST_PYTHON = "python3.14"  # scripts/test --judges installs it, or links to the computer's own.
 CURRENT_ETCD = "current-etcd"  # The same command unpacks it. The name "etcd" means the computer's own.
 PACKAGES = {
@@ -75,11 +78,11 @@ def find(name: str) -> str | None:
     if name == "kubectl":
         return shutil.which(name, path=str(_OURS)) or shutil.which(name)
     if name == NEWEST_PYTHON:
-        return shutil.which(name, path=UPSTREAM.parents[1] / name / "bin")
+        return shutil.which(name, path=CACHE / name / "bin")
     if name == CURRENT_ETCD:
-        return shutil.which("etcd", path=UPSTREAM.parents[1] / name / "bin")
+        return shutil.which("etcd", path=CACHE / name / "bin")
     folders = [folder for folder in os.get_exec_path() if not _is_ours(folder)]
-    found = (shutil.which(name, path=folder) for folder in (UPSTREAM, *folders, "/usr/sbin", "/sbin"))
+    found = (shutil.which(name, path=folder) for folder in (UPSTREAM, _INSTALLED, *folders, "/usr/sbin", "/sbin"))
     return next((program for program in found if program and not _starts_kubette(program)), None)
 
 
