@@ -80,6 +80,8 @@ def table() -> dict[str, Gate]:
 
 # Each stands for all gates of a stage that are not named themselves.
 _GROUPS = {"AllAlpha": Stage(0, ALPHA, False), "AllBeta": Stage(0, BETA, False)}
+# From this release on, the other programs do not know these gates.
+_OF_CONTROLLER_MANAGER = {"ControllerManagerReleaseLeaderElectionLockOnExit": 38, "LeaderElectionRecovery": 38}
 _DEPENDENCIES_SINCE_MINOR = 35
 # What each feature needs, as far as a gate that can be switched here is concerned.
 _DEPENDENCIES = {
@@ -120,6 +122,14 @@ def _stages_at(minor: int) -> dict[str, Stage]:
 
 def _minor(release: str) -> int:
     return int(release.split(".")[1]) - ("-alpha" in release)
+
+
+def of_program(program: str, release: str) -> dict[str, Stage]:
+    """Return those gates of a release that a program knows."""
+    if program == "kube-controller-manager":
+        return reached(release)
+    foreign = {name for name, since in _OF_CONTROLLER_MANAGER.items() if since <= _minor(release)}
+    return {name: stage for name, stage in reached(release).items() if name not in foreign}
 
 
 def lacking(release: str) -> set[str]:
@@ -247,9 +257,12 @@ def parse(text: str) -> dict[str, bool]:
 
 def add_flag(flags: FlagSet, release: str) -> None:
     """Add `--feature-gates`, with the gates of the release."""
+    known = of_program(flags.program, release)
 
     def checked(text: str) -> dict[str, bool]:
         found = parse(text)
+        if unknown := [name for name in found if name not in known]:
+            raise LateValueError(f"unrecognized feature gate: {unknown[0]}")
         try:
             FeatureGates(release, found)
         except ValueError as error:
@@ -258,7 +271,7 @@ def add_flag(flags: FlagSet, release: str) -> None:
 
     options = [
         f"{name}=true|false ({stage.maturity} - default={_text(stage.is_on)})"
-        for name, stage in sorted(reached(release).items())
+        for name, stage in sorted(known.items())
         if stage.maturity in (ALPHA, BETA)
     ]
     text = "Turn features on or off, as in Name=true,Other=false. This release has these gates:"

@@ -47,7 +47,7 @@ from kubette.kube_apiserver.bootstrap.hooks import PostStart
 from kubette.kube_apiserver.bootstrap.informer_sync import InformerSync
 from kubette.kube_apiserver.bootstrap.loopback import Loopback
 from kubette.kube_apiserver.bootstrap.service_repair import Repair
-from kubette.kube_apiserver.catalogue import built_in
+from kubette.kube_apiserver.catalogue import built_in, pod_subresources
 from kubette.kube_apiserver.catalogue.cache_lister import CacheLister
 from kubette.kube_apiserver.catalogue.live import Catalogue
 from kubette.kube_apiserver.config import Config
@@ -191,9 +191,8 @@ class App:
         cfg = self.config
         _, minor = version.major_minor()
         schemas = Schemas.load(f"v1.{minor}")
-        definitions = built_in.definitions(
-            kinds.KindTable(minor), schemas, self._store_of, cfg.disabled_group_versions, features
-        )
+        table = kinds.KindTable(minor, pod_subresources.kinds_without(cfg.options.disable_pod_subresources))
+        definitions = built_in.definitions(table, schemas, self._store_of, cfg.disabled_group_versions, features)
         return Catalogue(
             minor, schemas, ip_family.host_port(cfg.advertise_address, cfg.options.secure_port), definitions
         )

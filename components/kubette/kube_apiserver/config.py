@@ -13,6 +13,7 @@ from kubette.apimachinery import field_errors
 from kubette.component_base import run, version
 from kubette.component_base.cli import addresses
 from kubette.component_base.crypto import tls_names
+from kubette.kube_apiserver.catalogue import pod_subresources
 from kubette.kube_apiserver.filters import browser_headers
 from kubette.program_options.kube_apiserver import audit_options, auth_options, runtime_config
 from kubette.program_options.kube_apiserver.options import Options
@@ -62,6 +63,7 @@ def load(options: Options) -> Config:
     if options.shutdown_watch_termination_grace_period < 0:
         faults.append("shutdown-watch-termination-grace-period, if provided, can not be a negative value")
     faults += audit_options.check(options)
+    faults += pod_subresources.problems(options.disable_pod_subresources)
     service_range, secondary_range = _service_ranges(options, faults)
     node_ports = addresses.parse_port_range(options.service_node_port_range)
     if options.kubernetes_service_node_port and options.kubernetes_service_node_port not in node_ports:

@@ -8,6 +8,7 @@ import pytest
 
 from harness.documents import flags_page
 from harness.session import judges
+from kubette.api.releases import NEWEST_MINOR, OLDEST_MINOR
 from kubette.component_base import feature_gates, run, version
 from kubette.component_base.cli.flags import FlagError, FlagSet
 from kubette.component_base.feature_gates import FeatureGates
@@ -56,8 +57,8 @@ def test_the_tables_have_what_the_real_program_shows_in_its_help(program: str) -
     rows = known_flags.of_release(program, int(release.split(".")[1]))
     assert {(row.name, row.shorthand, row.kind) for row in rows if not row.is_hidden} == real
 
-    real_gates = set(re.findall(r"(\w+)=true\|false \((\w+) - default=(\w+)\)", shown))
-    stages = feature_gates.reached(release).items()
+    real_gates = set(re.findall(r"(?<!, or )\b(\w+)=true\|false \((\w+) - default=(\w+)\)", shown))
+    stages = feature_gates.of_program(program, release).items()
     ours = {(name, stage.maturity, str(stage.is_on).lower()) for name, stage in stages}
     differing = {gate for gate in ours if gate[1] in ("ALPHA", "BETA")} ^ real_gates
     assert {gate[0] for gate in differing} <= {"WatchListClient"}  # The controller manager overrides this default.
@@ -77,7 +78,7 @@ def test_the_gates_of_the_real_kubeadm_are_known() -> None:
     assert re.findall(gate, kubeadm_gates.explained(minor)) == re.findall(gate, output_of("kubeadm", "init", "--help"))
 
 
-@pytest.mark.parametrize("minor", range(30, 38))
+@pytest.mark.parametrize("minor", range(OLDEST_MINOR, NEWEST_MINOR + 1))
 def test_each_flag_is_in_one_class_and_its_program_agrees(minor: int, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv(version.VARIABLE, f"v1.{minor}.0")
     for program, make in FLAG_SETS.items():
@@ -111,7 +112,7 @@ def test_the_page_is_current() -> None:
     assert flags_page.PAGE.read_text() == flags_page.render(), "run tests/harness/documents/flags_page.py"
 
 
-@pytest.mark.parametrize("minor", range(30, 38))
+@pytest.mark.parametrize("minor", range(OLDEST_MINOR, NEWEST_MINOR + 1))
 def test_every_gate_may_be_set_to_its_default(minor: int) -> None:
     release = f"v1.{minor}.0"
     FeatureGates(release, {name: stage.is_on for name, stage in feature_gates.reached(release).items()})
@@ -176,6 +177,7 @@ def test_a_flag_of_another_release_is_unknown(monkeypatch: pytest.MonkeyPatch) -
         ("kube-controller-manager", "--concurrent-daemonset-syncs=2", 32, 31),
         ("kubelet", "--global-housekeeping-interval=1m", 36, 37),
         ("kube-proxy", "--proxy-port-range=1-2", 30, 31),
+        ("kube-proxy", "--boot-id-file=a", 36, 38),
     ],
 )
 def test_a_program_stops_at_a_flag_that_its_release_lacks(program, word, last, lacking, monkeypatch, capsys) -> None:
@@ -183,6 +185,16 @@ def test_a_program_stops_at_a_flag_that_its_release_lacks(program, word, last, l
         monkeypatch.setenv(version.VARIABLE, f"v1.{minor}.0")
         assert started(FLAG_SETS[program](), word, monkeypatch=monkeypatch) == code
     assert f"unknown flag: {word.partition('=')[0]}" in capsys.readouterr().err
+
+
+def test_only_the_controller_manager_knows_its_own_gates_from_1_38_on(monkeypatch) -> None:
+    flag = ["--feature-gates=ControllerManagerReleaseLeaderElectionLockOnExit=true"]
+    monkeypatch.setenv(version.VARIABLE, "v1.37.4")
+    apiserver_options.flag_set().parse(flag)
+    monkeypatch.setenv(version.VARIABLE, "v1.38.0")
+    manager_options.flag_set().parse(flag)
+    with pytest.raises(FlagError, match="unrecognized feature gate: ControllerManagerRelease"):
+        apiserver_options.flag_set().parse(flag)
 
 
 def test_a_program_without_a_release_takes_a_removed_flag_and_says_so(monkeypatch, capsys) -> None:

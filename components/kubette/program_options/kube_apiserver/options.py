@@ -257,6 +257,9 @@ class Options(AuditOptions, AuthOptions, ComponentOptions, ProfilingOptions):
     disable_http2_serving: bool = option.boolean(
         False, "Offer only HTTP/1.1. Each watch then needs its own connection, and clients cannot ping the server."
     )
+    disable_pod_subresources: list[str] = option.strings(
+        (), "The subresources of pods that nobody may use, such as exec or portforward."
+    )
     goaway_chance: float = option.number(
         0.0,
         "The share of HTTP/2 requests, up to 0.02, after which the client must reconnect. "
