@@ -13,7 +13,7 @@ import platform
 import re
 import sys
 
-DEFAULT_VERSION = "v1.37.4"
+DEFAULT_VERSION = "v1.38.0"
 VARIABLE = "KUBETTE_KUBERNETES_VERSION"
 RELEASES_DIRECTORY = "/var/lib/kubette/releases"
 ETCD_RELEASE_FILE = f"{RELEASES_DIRECTORY}/etcd"

@@ -185,7 +185,7 @@ def test_describe_tells_the_story_of_a_pod(kubectl: Kubectl) -> None:
         "PodCIDR:",
         "10.244.",
         "Kubelet Version:",
-        "v1.37.4",
+        "v1.38.0",
         "Non-terminated Pods:",
     ):
         assert words in described
@@ -262,7 +262,7 @@ def test_explain_events_and_discovery(kubectl: Kubectl) -> None:
     kubectl.apply(pod("seen", command=["sleep", "1000"]))
     kubectl.wait("condition=Ready", "pod/seen")
     eventually(lambda: kubectl("events", "--for", "pod/seen"), lambda text: "Started" in text)
-    assert "Server Version: v1.37.4" in kubectl("version")
+    assert "Server Version: v1.38.0" in kubectl("version")
 
 
 def test_configuration_reaches_the_container(kubectl: Kubectl) -> None:

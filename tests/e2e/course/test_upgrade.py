@@ -192,7 +192,7 @@ _____________________________________________________________________
     # Without a version: the newest of the line that this kubeadm can install.
     alone = lab.typed("controlplane", "kubeadm upgrade plan")
     assert re.search(
-        r"^I\d{4} .*\] remote version is much newer: v1\.37\.\d+; falling back to: stable-1\.30$", alone, re.MULTILINE
+        r"^I\d{4} .*\] remote version is much newer: v1\.38\.\d+; falling back to: stable-1\.30$", alone, re.MULTILINE
     )
     assert "[upgrade/versions] Latest version in the v1.30 series: v1.30.14\n" in alone
 

@@ -1,4 +1,4 @@
-"""Rows U01, U02, U05-U08 over eight releases: one minor at a time from v1.30 to v1.37, the workers drained one by one,
+"""Rows U01, U02, U05-U08 over all releases: one minor at a time from the oldest to the newest, the workers drained one by one,
 and nobody notices.
 
 Minutes: --long only.
@@ -12,10 +12,11 @@ import pytest
 from harness.checks.prober import Prober
 from harness.clusters.cluster import Cluster
 from harness.processes.eventually import eventually
+from kubette.api import releases
 
 LIST = "/etc/apt/sources.list.d/kubernetes.list"
 WORKERS = ("node01", "node02")
-FIRST, LAST = 30, 37
+FIRST, LAST = releases.OLDEST_MINOR, releases.NEWEST_MINOR
 
 
 def web() -> list[dict[str, Any]]:

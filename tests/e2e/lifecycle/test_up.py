@@ -50,7 +50,7 @@ PHASES = {
 
 def test_each_phase_is_one_line_with_its_time(style: str, cluster: Cluster) -> None:
     lines = cluster.up_output.splitlines()
-    assert lines[0] == f'Creating cluster "{cluster.name}" (v1.37.4) ...'
+    assert lines[0] == f'Creating cluster "{cluster.name}" (v1.38.0) ...'
     phases = [line for line in lines if line.startswith(" ✓ ")]
     assert all(re.fullmatch(r" ✓ .+  \d+\.\ds", line) for line in phases)
     titles = " ".join(phases)

@@ -9,8 +9,8 @@ from harness.processes.eventually import eventually
 pytestmark = pytest.mark.timeout(900)
 
 MACHINES = ("controlplane", "controlplane02", "controlplane03")
-OLD = "1.36"
-NEW = "1.37"
+OLD = "1.37"
+NEW = "1.38"
 TIMEOUT_S = 300.0
 # The check's Job has 15 seconds, and three control planes on a busy computer may need more.
 APPLY = f"kubeadm upgrade apply v{NEW}.0 --yes --ignore-preflight-errors=CreateJob"

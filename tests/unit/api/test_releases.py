@@ -13,11 +13,11 @@ def test_alpha_beta_and_candidates_come_before_the_release() -> None:
     assert [str(release) for release in parsed] == texts
 
 
-def test_the_list_reaches_from_v1_30_to_v1_37_with_its_alpha_and_beta_releases() -> None:
+def test_the_list_reaches_from_v1_30_to_v1_38_with_its_alpha_and_beta_releases() -> None:
     listed = {str(release) for release in releases.RELEASES}
-    assert {"v1.30.0", "v1.30.6", *(f"v1.{minor}.0" for minor in range(30, 38))} <= listed
+    assert {"v1.30.0", "v1.30.6", *(f"v1.{minor}.0" for minor in range(30, 39))} <= listed
     assert {"v1.31.0-alpha.1", "v1.37.0-beta.0"} <= {str(release) for release in releases.PRERELEASES}
-    assert releases.latest().line == "v1.37"
+    assert releases.latest().line == "v1.38"
     assert releases.latest("v1.30").patch >= 6
 
 
@@ -29,6 +29,7 @@ def test_every_line_has_companions_of_its_own_versions() -> None:
     assert releases.companions(34)[:3] == ("3.6.4-0", "v1.12.1", "3.10.1")
     assert releases.companions(36)[:3] == ("3.6.8-0", "v1.14.2", "3.10.2")
     assert releases.companions(37)[:3] == ("3.7.0-0", "v1.14.6", "3.10.2")
+    assert releases.companions(38)[:3] == ("3.7.3-0", "v1.15.0", "3.10.2")
 
 
 def test_a_patch_release_can_bring_newer_companions() -> None:

@@ -16,9 +16,9 @@ def listed(capsys: pytest.CaptureFixture[str], *words: str) -> list[dict[str, st
 def test_three_lines_are_supported_and_every_line_has_companions(capsys: pytest.CaptureFixture[str]) -> None:
     rows = listed(capsys)
     assert [row["version"].rpartition(".")[0] for row in rows if row["support"] == "supported"] == [
+        "v1.38",
         "v1.37",
         "v1.36",
-        "v1.35",
     ]
     assert rows[-1]["version"].startswith("v1.30.")
     assert rows[-1]["support"] == "ended"
@@ -36,7 +36,7 @@ def test_a_line_has_alpha_beta_and_stable_releases_the_newest_first(capsys: pyte
 
 @pytest.mark.parametrize(
     ("line", "said"),
-    [("v1.99", "no release of v1.99 is known: there are v1.30 to v1.37"), ("latest", "cannot parse version 'latest'")],
+    [("v1.99", "no release of v1.99 is known: there are v1.30 to v1.38"), ("latest", "cannot parse version 'latest'")],
 )
 def test_a_line_that_does_not_exist_is_an_error(line: str, said: str, capsys: pytest.CaptureFixture[str]) -> None:
     assert cli.main(["versions", line]) == 1

@@ -365,7 +365,7 @@ def test_addons_that_are_left_out_need_no_images() -> None:
 
 @pytest.mark.parametrize(
     ("label", "release"),
-    [("1.36.0", "v1.36.0"), ("stable-1.31", "v1.31.14"), ("stable", "v1.37.4"), ("latest-1.32", "v1.32.13")],
+    [("1.36.0", "v1.36.0"), ("stable-1.31", "v1.31.14"), ("stable", "v1.38.0"), ("latest-1.32", "v1.32.13")],
 )
 def test_labels_of_releases_are_resolved(label: str, release: str) -> None:
     assert documents.resolve_version(label) == release

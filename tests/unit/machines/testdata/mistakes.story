@@ -54,7 +54,7 @@ E: Failed to fetch https://pkgs.k8s.io/core:/stable:/v1.99/deb/InRelease  403  F
 E: The repository 'https://pkgs.k8s.io/core:/stable:/v1.99/deb  InRelease' is not signed.
 N: Updating from such a repository can't be done securely, and is therefore disabled by default.
 N: See apt-secure(8) manpage for repository creation and user configuration details.
-N: kubette has v1.30 to v1.37 of core:/stable: and core:/prerelease:.
+N: kubette has v1.30 to v1.38 of core:/stable: and core:/prerelease:.
 [exit status 100]
 $ echo 'deb https://apt.kubernetes.io/ kubernetes-xenial main' > /etc/apt/sources.list.d/kubernetes.list
 $ apt-get update
