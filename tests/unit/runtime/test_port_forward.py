@@ -3,6 +3,7 @@
 import asyncio
 import socket
 from collections.abc import AsyncIterator
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -92,3 +93,23 @@ async def test_the_pod_is_hung_up_on_when_the_client_resets_its_stream(is_half_c
         await asyncio.sleep(0)
         with pytest.raises(ConnectionError):
             pods.sendall(b"that goes on")
+
+
+@pytest.mark.looptime
+async def test_a_pair_ends_soon_after_the_pod_although_the_client_keeps_its_stream_open() -> None:
+    """The conformance suite reads the error stream to its end before it closes anything."""
+    sent: list[bytes] = []
+
+    async def send(frame: bytes) -> None:
+        sent.append(frame)
+
+    transport: Any = SimpleNamespace(send=send)
+    server = wire.SpdyServer(transport)
+    data: Any = await server._handle(spdy.StreamOpened(1))
+    error: Any = await server._handle(spdy.StreamOpened(3))
+    ours, pods = socket.socketpair()
+    pods.close()
+    async with asyncio.timeout(60):
+        await port_forward._forward_pair(server, data, error, 80, lambda _: asyncio.open_connection(sock=ours))
+    end_of_errors = bytes.fromhex("00000003 01000000")
+    assert sent[-1] == end_of_errors

@@ -22,6 +22,7 @@ WEBSOCKET_PROTOCOLS = ("v4.channel.k8s.io", "v4.base64.channel.k8s.io", "")
 CHUNK_BYTES = 32 << 10
 # How long the second stream of a pair may take after the first (upstream's streamCreationTimeout).
 PAIR_TIMEOUT_S = 30.0
+LINGER_S = 1.0  # As with containerd, a client may send for this long after the pod has ended its side.
 
 # Connects to a port of the pod. It raises an OSError whose text is for the client.
 Dial = Callable[[int], Awaitable[tuple[asyncio.StreamReader, asyncio.StreamWriter]]]
@@ -91,8 +92,10 @@ async def _forward_pair(
         return
     try:
         async with asyncio.TaskGroup() as group:
-            group.create_task(_to_pod(data, writer))
-            group.create_task(_from_pod(reader, data))
+            sending = group.create_task(_to_pod(data, writer))
+            await _from_pod(reader, data)
+            await asyncio.wait([sending], timeout=LINGER_S)
+            sending.cancel()
     except* OSError as problems:
         log.v(3, "Forwarded connection ended", port=port, err=problems.exceptions[0])
     finally:
