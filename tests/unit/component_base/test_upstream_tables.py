@@ -177,7 +177,7 @@ def test_a_flag_of_another_release_is_unknown(monkeypatch: pytest.MonkeyPatch) -
         ("kube-controller-manager", "--concurrent-daemonset-syncs=2", 32, 31),
         ("kubelet", "--global-housekeeping-interval=1m", 36, 37),
         ("kube-proxy", "--proxy-port-range=1-2", 30, 31),
-        ("kube-proxy", "--boot-id-file=a", 36, 38),
+        ("kube-proxy", "--boot-id-file=a", 36, 37),
     ],
 )
 def test_a_program_stops_at_a_flag_that_its_release_lacks(program, word, last, lacking, monkeypatch, capsys) -> None:
