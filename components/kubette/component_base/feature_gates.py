@@ -80,8 +80,9 @@ def table() -> dict[str, Gate]:
 
 # Each stands for all gates of a stage that are not named themselves.
 _GROUPS = {"AllAlpha": Stage(0, ALPHA, False), "AllBeta": Stage(0, BETA, False)}
-# From this release on, the other programs do not know these gates.
-_OF_CONTROLLER_MANAGER = {"ControllerManagerReleaseLeaderElectionLockOnExit": 38, "LeaderElectionRecovery": 38}
+# The scheduler has never known these gates, and the other programs have forgotten them.
+_OF_CONTROLLER_MANAGER = ("ControllerManagerReleaseLeaderElectionLockOnExit", "LeaderElectionRecovery")
+_FORGOTTEN_SINCE_MINOR = 38
 _DEPENDENCIES_SINCE_MINOR = 35
 # What each feature needs, as far as a gate that can be switched here is concerned.
 _DEPENDENCIES = {
@@ -126,10 +127,10 @@ def _minor(release: str) -> int:
 
 def of_program(program: str, release: str) -> dict[str, Stage]:
     """Return those gates of a release that a program knows."""
-    if program == "kube-controller-manager":
+    is_shared = _minor(release) < _FORGOTTEN_SINCE_MINOR and program != "kube-scheduler"
+    if is_shared or program == "kube-controller-manager":
         return reached(release)
-    foreign = {name for name, since in _OF_CONTROLLER_MANAGER.items() if since <= _minor(release)}
-    return {name: stage for name, stage in reached(release).items() if name not in foreign}
+    return {name: stage for name, stage in reached(release).items() if name not in _OF_CONTROLLER_MANAGER}
 
 
 def lacking(release: str) -> set[str]:

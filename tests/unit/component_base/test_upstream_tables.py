@@ -191,6 +191,8 @@ def test_only_the_controller_manager_knows_its_own_gates_from_1_38_on(monkeypatc
     flag = ["--feature-gates=ControllerManagerReleaseLeaderElectionLockOnExit=true"]
     monkeypatch.setenv(version.VARIABLE, "v1.37.4")
     apiserver_options.flag_set().parse(flag)
+    with pytest.raises(FlagError, match="unrecognized feature gate: ControllerManagerRelease"):
+        scheduler_options.flag_set().parse(flag)
     monkeypatch.setenv(version.VARIABLE, "v1.38.0")
     manager_options.flag_set().parse(flag)
     with pytest.raises(FlagError, match="unrecognized feature gate: ControllerManagerRelease"):
