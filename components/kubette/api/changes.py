@@ -71,6 +71,15 @@ RESTART_KEEPS_PROBE_RESULTS = Change(35)
 COUNTS_TERMINATED_CONTAINERS = Change(36)
 LOGS_EFFECTIVE_CONFIGURATION = Change(37)
 
+# These are changes of kube-proxy.
+NFTABLES_SERVES_PRIMARY_ADDRESS = Change(31)  # That is the mode's default for nodePortAddresses.
+IPVS_IS_DEPRECATED = Change(35)
+IPVS_HAS_END_DATE = Change(37)  # The warning names the releases that will disable and remove the mode.
+WARNS_OF_UNSET_MODE = Change(37)
+HAS_NODE_PORT_KEYWORDS = Change(37)  # nodePortAddresses takes `localhost` and `all`, and keywords beside CIDRs.
+PROXY_EXITS_WITH_ITS_NODE = Change(37)  # It exits when its node is deleted or gets other addresses.
+PROXY_ERRORS_NAME_PUBLIC_FIELDS = Change(38)  # Before, they had the names of Go's types and fields.
+
 # These are changes of kubeadm.
 OUTPUT_V1ALPHA3 = Change(31)  # All results have this version. Before, images and tokens had v1alpha2.
 EXTRA_ARGS_FLAGS_ARE_DEPRECATED = Change(31)

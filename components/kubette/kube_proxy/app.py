@@ -16,7 +16,7 @@ from kubette.component_base.monitoring.request_metrics import RequestMetrics
 from kubette.component_base.monitoring.slis import Slis
 from kubette.component_base.node.iptables import IptablesError, monitor
 from kubette.component_base.run import StartupError
-from kubette.kube_proxy import config, conntrack, health_server, iptables
+from kubette.kube_proxy import config, conntrack, health_server, iptables, mode_warnings
 from kubette.kube_proxy.config import Config
 from kubette.kube_proxy.iptables import Iptables
 from kubette.kube_proxy.nftables import Nftables
@@ -73,6 +73,9 @@ async def serve(options: config.Options) -> None:
         recorder = events.NewRecorder(client, "kube-proxy", f"kube-proxy-{settings.node}")
         node = {"apiVersion": "v1", "kind": "Node", "name": settings.node}
         recorder.event(node, events.NORMAL, "Starting", "StartKubeProxy", "")
+        for reason, message in mode_warnings.by_reason(settings.mode, mode, version.minor()).items():
+            log.error(message)
+            recorder.event(node, events.WARNING, reason, "StartKubeProxy", message)
         scope.start(recorder.run(), "events")
         for family in families if mode == "iptables" else ():
             scope.start(monitor(iptables.CANARY, settings.sync_s, proxier.force_sync, family), "iptables canary")
@@ -105,13 +108,19 @@ def _families(settings: Config) -> list[Family]:
 
 async def _mode(settings: Config, families: Sequence[Family]) -> str:
     """Return the requested mode, or the first that works. An installed iptables may still not work."""
+    wanted = settings.mode
+    if wanted == "ipvs":
+        log.warning(
+            "Can't use the ipvs proxier, using the best-available one", reason="it is not part of this kube-proxy"
+        )
+        wanted = ""
     for mode, refusal in (("iptables", iptables.refusal), ("nftables", _nftables_refusal)):
-        if settings.mode not in ("", mode):
+        if wanted not in ("", mode):
             continue
         reason = max([await refusal(family) for family in families])
         if not reason:
             return mode
-        if settings.mode == mode:
+        if wanted == mode:
             raise StartupError(f"can't use {mode} mode: {reason}")
         log.info("This mode does not work here", mode=mode, reason=reason)
     return "userspace"
@@ -120,7 +129,7 @@ async def _mode(settings: Config, families: Sequence[Family]) -> str:
 async def _backend(mode: str, family: Family, settings: Config, scope: Scope, registry: metrics.Registry) -> Backend:
     pods = family.first(ip_family.listed(settings.cluster_cidr))
     with_iptables = Iptables(pods, settings.masquerade_all, registry, settings.localhost_node_ports, family)
-    with_nftables = Nftables(pods, settings.masquerade_all, family)
+    with_nftables = Nftables(pods, settings.masquerade_all, family, settings.localhost_node_ports)
     in_kernel: dict[str, Backend] = {"iptables": with_iptables, "nftables": with_nftables}
     chosen = in_kernel.get(mode) or Userspace(scope, family)
     # Rules that another mode has left behind would take precedence.

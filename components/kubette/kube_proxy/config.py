@@ -5,9 +5,10 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
+from kubette.api import changes
 from kubette.component_base import logs, version
 from kubette.component_base.cli import common_options, option
-from kubette.component_base.cli.addresses import cidr, parse_ip_port
+from kubette.component_base.cli.addresses import cidr, ip, parse_ip_port
 from kubette.component_base.cli.common_options import ComponentOptions
 from kubette.component_base.cli.flags import FlagSet, parse_duration
 from kubette.component_base.configuration import config_file, config_shape
@@ -15,10 +16,11 @@ from kubette.component_base.configuration.config_file import ConfigFileError
 from kubette.component_base.configuration.versioned_config import aggregate, strict_decoding_error
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.component_base.run import StartupError, log_notices
-from kubette.kube_proxy import address_settings, conntrack, field_types, node_port_addresses
+from kubette.kube_proxy import conntrack, field_types, node_port_addresses
+from kubette.kube_proxy.validation import Validator
+from kubette.stdx import ip_family
 from kubette.stdx.mappings import get_in
 
-_MODES = ("", "iptables", "nftables", "userspace")
 _HEALTHZ_PORT = 10256
 _METRICS_PORT = 10249
 _HEALTHZ_ADDRESS = f"0.0.0.0:{_HEALTHZ_PORT}"
@@ -111,7 +113,9 @@ class Options(ComponentOptions):
         kind="ipport",
     )
     nodeport_addresses: list[str] = option.strings(
-        [], "CIDR ranges of the node's addresses on which node ports answer, or 'primary'. If unset: all."
+        [],
+        "CIDR ranges of the node's addresses on which node ports answer, or 'primary'. Since 1.37 also 'localhost' and "
+        "'all'. If unset: all, but in nftables mode the primary address.",
     )
     masquerade_all: bool = option.boolean(
         help=(
@@ -176,22 +180,6 @@ def load(options: Options) -> Config:
     section = document.get("nftables" if mode == "nftables" else "iptables") or {}
     if verbosity := get_in(document, "logging", "verbosity"):
         logs.set_verbosity(int(verbosity))
-    if mode == "ipvs":
-        log.warning(
-            "Can't use the ipvs proxier, using the best-available one", reason="it is not part of this kube-proxy"
-        )
-        mode = ""
-    if mode not in _MODES:
-        text = (
-            "must be iptables, ipvs, nftables, userspace or blank (blank means the best-available proxy "
-            "[currently iptables])"
-        )
-        raise StartupError(f'failed validate: KubeProxyConfiguration.Mode.ProxyMode: Invalid value: "{mode}": {text}')
-    addresses = document.get("nodePortAddresses") or list(options.nodeport_addresses)
-    if not isinstance(addresses, list) or not all(isinstance(each, str) for each in addresses):
-        raise StartupError("failed complete: failed to decode: nodePortAddresses must be a list of strings")
-    if problem := node_port_addresses.problem(addresses):
-        raise StartupError(f"failed validate: {problem}")
     try:
         logs.set_format(get_in(document, "logging", "format") or "text")
         features = FeatureGates(version.git_version(), document.get("featureGates") or options.feature_gates)
@@ -199,18 +187,38 @@ def load(options: Options) -> Config:
         raise StartupError(f"failed complete: {error}") from None
     if document.get("featureGates"):
         log_notices(features.notices)
-    localhost_node_ports = get_in(document, "iptables", "localhostNodePorts")
+    addresses = _node_port_addresses(document, options, mode)
+    healthz, metrics = _listeners(document, options)
+    network = document.get("clusterCIDR") or options.cluster_cidr
+    ranges = network.split(",") if network else []
+    min_sync_s = _seconds(section.get("minSyncPeriod"), options.iptables_min_sync_period)
+    sync_s = _seconds(section.get("syncPeriod"), options.iptables_sync_period)
+    validator = Validator(version.minor())
+    errors = [
+        *validator.numbers(document, mode),
+        *validator.mode(mode, features),
+        *validator.sync_periods(mode, min_sync_s, sync_s),
+        *validator.bind_address(document.get("bindAddress") or ""),
+        *(validator.listener("healthzBindAddress", healthz) if healthz else ()),
+        *validator.listener("metricsBindAddress", metrics),
+        *validator.node_port_addresses(addresses),
+        *validator.local_traffic(document, ranges),
+    ]
+    if errors:
+        raise StartupError(f"failed validate: {aggregate(errors)}")
     return Config(
         connection.get("kubeconfig") or options.kubeconfig,
         options.hostname_override or document.get("hostnameOverride") or os.uname().nodename.lower(),
         mode,
-        *_addresses(document, options),
+        ",".join(map(cidr, ranges)),
+        healthz,
+        metrics,
         bool(section.get("masqueradeAll", options.masquerade_all)),
-        _seconds(section.get("minSyncPeriod"), options.iptables_min_sync_period),
-        _seconds(section.get("syncPeriod"), options.iptables_sync_period),
+        min_sync_s,
+        sync_s,
         options.cleanup,
         features,
-        options.iptables_localhost_nodeports if localhost_node_ports is None else localhost_node_ports,
+        _serves_localhost(document, options, mode, addresses, features),
         tuple(addresses),
         _conntrack_timeouts(document.get("conntrack") or {}, options),
         options.master,
@@ -218,34 +226,48 @@ def load(options: Options) -> Config:
     )
 
 
-def _addresses(document: dict[str, Any], options: Options) -> tuple[str, str, str]:
-    """Return the pod network, and where health and metrics are served. Raises StartupError."""
+def _node_port_addresses(document: dict[str, Any], options: Options, mode: str) -> list[str]:
+    addresses = document.get("nodePortAddresses") or list(options.nodeport_addresses)
+    if not isinstance(addresses, list) or not all(isinstance(each, str) for each in addresses):
+        raise StartupError("failed complete: failed to decode: nodePortAddresses must be a list of strings")
+    if not addresses and mode == "nftables" and changes.NFTABLES_SERVES_PRIMARY_ADDRESS.is_in(version.minor()):
+        return [node_port_addresses.PRIMARY]
+    return addresses
+
+
+def _serves_localhost(
+    document: dict[str, Any], options: Options, mode: str, addresses: list[str], features: FeatureGates
+) -> bool:
+    """Return whether node ports may respond on 127.0.0.1. A mode that stands in for iptables does what that would."""
+    if mode == "nftables":
+        return features["KubeProxyNFTablesLocalhostNodePorts"] and node_port_addresses.names_loopback(addresses)
+    wanted = get_in(document, "iptables", "localhostNodePorts")
+    return options.iptables_localhost_nodeports if wanted is None else bool(wanted)
+
+
+def _listeners(document: dict[str, Any], options: Options) -> tuple[str, str]:
+    """Return where health and metrics are served."""
     healthz = _of_flags(options.healthz_bind_address, _HEALTHZ_ADDRESS, options.healthz_port)
     metrics = _of_flags(options.metrics_bind_address, _METRICS_ADDRESS, options.metrics_port)
-    bind_address = document.get("bindAddress") or ""
-    if ":" in bind_address:
+    if ":" in (document.get("bindAddress") or ""):
         healthz = "::"
         metrics = "::1"
-    healthz = address_settings.with_port(document.get("healthzBindAddress") or healthz, _HEALTHZ_PORT)
-    metrics = address_settings.with_port(document.get("metricsBindAddress") or metrics, _METRICS_PORT)
-    network = document.get("clusterCIDR") or options.cluster_cidr
-    ranges = network.split(",") if network else []
-    problems = [
-        *address_settings.bind_address_problems(bind_address),
-        *(address_settings.listener_problems("HealthzBindAddress", healthz) if healthz else ()),
-        *address_settings.listener_problems("MetricsBindAddress", metrics),
-        *address_settings.cluster_cidr_problems(ranges),
-    ]
-    if problems:
-        raise StartupError(f"failed validate: {aggregate(problems)}")
-    return ",".join(map(cidr, ranges)), healthz, metrics
+    return (
+        _with_port(document.get("healthzBindAddress") or healthz, _HEALTHZ_PORT),
+        _with_port(document.get("metricsBindAddress") or metrics, _METRICS_PORT),
+    )
 
 
 def _of_flags(address: str, default: str, port: int) -> str:
     """Give the port of the deprecated flag to an address without one, and to the default. Port 0 means no server."""
     if address in ("", default):
         address = default.partition(":")[0]
-    return address_settings.with_port(address, port) if port else ""
+    return _with_port(address, port) if port else ""
+
+
+def _with_port(address: str, port: int) -> str:
+    """Add the port to a bare IP address. Any other text is left for the validation."""
+    return ip_family.host_port(ip(address), port) if ip(address) else address
 
 
 def _conntrack_timeouts(section: dict[str, Any], options: Options) -> dict[str, float]:

@@ -6,7 +6,7 @@ from kubette.component_base.run import StartupError
 from kubette.kube_proxy import conntrack
 
 _SYNC = {"syncPeriod": duration, "minSyncPeriod": duration}
-_RULES = {**_SYNC, "masqueradeAll": bool, "masqueradeBit": config_shape.Between(0, 31)}
+_RULES = {**_SYNC, "masqueradeAll": bool, "masqueradeBit": int}
 _TIMEOUTS = {timeout.field: object for timeout in conntrack.TIMEOUTS}
 _IPVS_TIMEOUTS = dict.fromkeys(("tcpFinTimeout", "tcpTimeout", "udpTimeout"), object)
 _WINDOWS = ("enableDSR", "forwardHealthCheckVip", "networkName", "rootHnsEndpointName", "sourceVip")
@@ -26,7 +26,7 @@ _SHAPE = {
     "ipvs": {**_SYNC, **_IPVS_TIMEOUTS, "excludeCIDRs": [str], "scheduler": str, "strictARP": bool},
     "logging": {"format": str, "verbosity": int, "flushFrequency": object, "options": object, "vmodule": object},
     "nftables": _RULES,
-    "oomScoreAdj": config_shape.Between(-1000, 1000),
+    "oomScoreAdj": int,
     "winkernel": dict.fromkeys(_WINDOWS, object),
 }
 

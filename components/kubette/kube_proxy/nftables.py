@@ -15,8 +15,8 @@ from kubette.kube_proxy import localhost_node_ports
 from kubette.kube_proxy.change_tracker import Endpoint, ServicePort
 from kubette.kube_proxy.node_port_addresses import EVERY
 from kubette.kube_proxy.udp_flows import UdpFlows
-from kubette.stdx import ip_family, local_matches, nftables
-from kubette.stdx.ip_family import IPV4, IPV6, Family
+from kubette.stdx import local_matches, nftables
+from kubette.stdx.ip_family import IPV4, Family
 
 TABLE = "kube-proxy"
 MASQUERADE_MARK = 0x4000
@@ -27,8 +27,11 @@ _MAPS = ("service-ips", "service-nodeports", "no-endpoint-services", "no-endpoin
 class Nftables:
     """The nftables backend. It remembers the chains and sets that it has created, so that it can update them."""
 
-    def __init__(self, cluster_cidr: str, masquerade_all: bool, family: Family = IPV4) -> None:
+    def __init__(
+        self, cluster_cidr: str, masquerade_all: bool, family: Family = IPV4, serves_localhost: bool = True
+    ) -> None:
         self._family = family
+        self._serves_localhost = serves_localhost and family == IPV4  # IPv6 cannot route from its loopback address.
         self._cluster_cidr = cluster_cidr
         self._masquerade_all = masquerade_all
         self._written: tuple[Sequence[ServicePort], tuple[str, ...]] | None = None
@@ -36,7 +39,7 @@ class Nftables:
         self._flows = UdpFlows(family)
 
     async def prepare(self) -> None:
-        if self._family == IPV4:
+        if self._serves_localhost:
             localhost_node_ports.allow()
 
     def forget_written(self) -> None:
@@ -55,7 +58,7 @@ class Nftables:
         rules = _Rules(self._cluster_cidr, self._masquerade_all, self._made, self._family)
         before = self._made
         self._made = None  # If this write fails, the next attempt starts from scratch.
-        rules.write(ports, node_port_ips)
+        rules.write(ports, node_port_ips, self._serves_localhost)
         if before is not None:
             for chain in before.chains - rules.chains:
                 rules.batch.delete_chain(chain)
@@ -85,7 +88,7 @@ class _Rules:
         self.affinities: set[str] = set()
         self._jumps: dict[str, dict[bytes, str]] = {name: {} for name in _MAPS}
 
-    def write(self, ports: Sequence[ServicePort], node_port_ips: tuple[str, ...]) -> None:
+    def write(self, ports: Sequence[ServicePort], node_port_ips: tuple[str, ...], serves_localhost: bool) -> None:
         if self._before is None:
             self.batch.replace_table()
             for name in _MAPS:
@@ -103,7 +106,7 @@ class _Rules:
             self._nowhere_to_go(port)
         for name, jumps in self._jumps.items():
             self.batch.add_jumps(name, jumps.items())
-        self._hooks(node_port_ips)
+        self._hooks(self._to_node_ports(node_port_ips, serves_localhost))
 
     def _chain(self, name: str, *rules: bytes) -> str:
         """Create a chain with these rules, unless this pass has already created it."""
@@ -210,14 +213,18 @@ class _Rules:
                 verdict
             )
 
-    def _hooks(self, node_port_ips: tuple[str, ...]) -> None:
+    def _to_node_ports(self, node_port_ips: tuple[str, ...], serves_localhost: bool) -> list[bytes]:
+        """Return the matches for the addresses on which node ports respond."""
         if node_port_ips == EVERY:
             to_here = local_matches.to_here(self._family, self._has_fib)
-            if self._family == IPV6:  # It cannot route a packet from its loopback address to a pod.
-                is_routable = nftables.destination(IPV6) + nftables.differs(ip_family.packed(IPV6.loopback))
-                to_here = [match + is_routable for match in to_here]
         else:
             to_here = [nftables.destination_is(address) for address in node_port_ips]
+        if serves_localhost:
+            return to_here
+        loopback = _bounds("127.0.0.0/8" if self._family == IPV4 else "::1/128")
+        return [match + nftables.destination(self._family) + nftables.outside(*loopback) for match in to_here]
+
+    def _hooks(self, to_here: list[bytes]) -> None:
         self._chain(
             "services",
             nftables.service(self._family) + nftables.look_up_verdict("service-ips"),
@@ -267,8 +274,10 @@ def _name(kind: str, port: ServicePort, more: str = "") -> str:
 
 
 def _network(cidr: str) -> tuple[bytes, bytes] | None:
+    return _bounds(cidr) if cidr else None
+
+
+def _bounds(cidr: str) -> tuple[bytes, bytes]:
     """Return the first and the last address of a network."""
-    if not cidr:
-        return None
     network = ipaddress.ip_network(cidr, strict=False)
     return (network.network_address.packed, network.broadcast_address.packed)

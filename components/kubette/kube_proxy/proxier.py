@@ -4,17 +4,19 @@ import asyncio
 from collections.abc import Iterator, Sequence
 from typing import Protocol
 
+from kubette.api import changes
 from kubette.apimachinery import k8s
 from kubette.client import resources
 from kubette.client.informer import Informer
 from kubette.client.rest import Client
-from kubette.component_base import logs
+from kubette.component_base import logs, version
 from kubette.component_base.monitoring.metrics import Registry
 from kubette.kube_proxy import node_port_addresses
 from kubette.kube_proxy.change_tracker import ServicePort, service_ports
 from kubette.kube_proxy.config import Config
 from kubette.kube_proxy.health_checks import HealthChecks
 from kubette.kube_proxy.node_port_addresses import EVERY
+from kubette.kube_proxy.node_watch import NodeWatch
 from kubette.kube_proxy.sync_metrics import SyncMetrics
 from kubette.stdx.clock import Clock
 from kubette.stdx.ip_family import IPV4, Family
@@ -70,6 +72,7 @@ class Proxier:
         self._dirty = asyncio.Event()
         self._needs_full_sync = False
         self._nodes.on_change(self._node_changed)
+        self._node_watch = NodeWatch(self._nodes) if changes.PROXY_EXITS_WITH_ITS_NODE.is_in(version.minor()) else None
         for informer in (self._services, self._slices):
             informer.on_change(lambda _: self._dirty.set())
         self._metrics = SyncMetrics(registry, clock, list(self._backends))
@@ -123,6 +126,8 @@ class Proxier:
         async with Scope() as scope:
             for informer in (self._services, self._slices, self._nodes):
                 scope.start(informer.run(), f"informer {informer.resource.resource}")
+            if self._node_watch is not None:
+                scope.start(self._node_watch.run(), "node watch")
             # Rules that were written before both lists have arrived would drop existing endpoints.
             await self._services.wait_synced()
             await self._slices.wait_synced()

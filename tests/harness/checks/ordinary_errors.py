@@ -193,6 +193,7 @@ _CAUSES = (
     (_with_cause([ADMIN_NOT_YET_BOUND]), Cause.OUTAGE),
     (_with_cause([MISSING_RULE]), Cause.REFUSAL),  # No mistake in a pod takes a right from the kubelet.
     (_with_message(USERS_MESSAGES), Cause.USER),
+    ('^"(No kube-proxy mode specified|The ipvs proxier)', Cause.USER),  # cmd/kube-proxy warns at this level.
     (r'^"([A-Z][a-z]+(?:[A-Z][a-z]+)+|Attach|Exec) failed"', Cause.USER),  # containerd logs each CRI call that fails.
     (_with_cause(USERS_CAUSES), Cause.USER),
     (_with_cause([" is invalid: "]), Cause.UNKNOWN),

@@ -9,8 +9,10 @@ from aiohttp.test_utils import TestClient, TestServer
 from harness.kube_api import controllers_in_process
 from kubette.apimachinery import timestamps
 from kubette.client import resources
+from kubette.component_base import version
 from kubette.component_base.monitoring.metrics import Registry
 from kubette.kube_proxy import config, health_server, proxier
+from kubette.kube_proxy.node_watch import NodeChangedError
 from kubette.stdx.ip_family import IPV4
 from kubette.stdx.tasks import Scope
 
@@ -106,3 +108,36 @@ async def test_a_proxy_whose_syncs_keep_failing_becomes_unhealthy(tmp_path, monk
     assert (code, health["healthy"]) == (503, False)
     assert timestamps.parse_time(health["currentTime"]) - timestamps.parse_time(health["lastUpdated"]) >= 100
     assert health["status"] == {"IPv4": {"lastUpdated": health["lastUpdated"], "healthy": False}}
+
+
+class IdleMachine(Machine):
+    """Signals each sync that knows the node's address."""
+
+    def __init__(self, client):
+        super().__init__(client, 0)
+        self.addresses = asyncio.Queue()
+
+    async def apply(self, ports, pod_network, node_port_ips):
+        if node_port_ips:
+            self.addresses.put_nowait(node_port_ips)
+
+
+@pytest.mark.parametrize("change", ["address", "deletion"])
+async def test_since_1_37_the_proxy_exits_when_its_node_changes(tmp_path, monkeypatch, change):
+    def status(address):
+        return {"status": {"addresses": [{"type": "InternalIP", "address": address}]}}
+
+    monkeypatch.setenv(version.VARIABLE, "v1.37.0")
+    flags = ["--hostname-override=a", "--nodeport-addresses=primary"]
+    settings = config.load(config.flag_set().parse_as(config.Options, flags))
+    async with controllers_in_process.running(tmp_path) as cluster:
+        await cluster.client.create(resources.NODES, "", {"metadata": {"name": "a"}, **status("192.0.2.1")})
+        machine = IdleMachine(cluster.client)
+        proxy = asyncio.create_task(proxier.Proxier(cluster.client, machine, settings, machine, Registry()).run())
+        assert await asyncio.wait_for(machine.addresses.get(), 30) == ("192.0.2.1",)
+        if change == "address":
+            await cluster.client.patch(resources.NODES, "", "a", status("192.0.2.2"), subresource="status")
+        else:
+            await cluster.client.delete(resources.NODES, "", "a")
+        with pytest.raises(NodeChangedError):
+            await asyncio.wait_for(proxy, 30)
