@@ -294,7 +294,9 @@ PARSERS: dict[str, Parser] = {
         ValueError,
         ["memory.available<100Mi,nodefs.available<10%"],
     ),
-    "env file of a pod": Parser(env_files.parse, env_files.EnvFileError, ["A='b'\n# c\nD='e\nf'\n"]),
+    "env file of a pod": Parser(
+        lambda text: env_files.value_of(text, "D", 38), env_files.EnvFileError, ["A='b'\n# c\nD='e\nf'\n"]
+    ),
     "static pod": Parser(
         lambda text: static_pods.from_manifest(static_pods.checked(go_yaml.load(text), "/a"), "/a", "node", "now"),
         (go_yaml.YamlError, static_pods.InvalidManifest),

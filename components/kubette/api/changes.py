@@ -70,6 +70,16 @@ REFUSES_UNSUPPORTED_STRICT_GROUPS = Change(33)
 RESTART_KEEPS_PROBE_RESULTS = Change(35)
 COUNTS_TERMINATED_CONTAINERS = Change(36)
 LOGS_EFFECTIVE_CONFIGURATION = Change(37)
+CHECKS_MINIMUM_IMAGE_AGE = Change(36)  # A negative imageMinimumGCAge is refused.
+CONFIGZ_HAS_KIND = Change(36)
+THROTTLING_FACTOR_HAS_NO_DEFAULT = Change(37)  # Another value than the earlier default needs the gate MemoryQoS.
+RESERVES_HUGE_PAGES = Change(38)  # kubeReserved and systemReserved may name them.
+KNOWS_MORE_MEMORY_POLICIES = Change(38)  # Alpha gates allow more values of memoryReservationPolicy and swapBehavior.
+ENV_FILES_NEED_QUOTES = Change(35)
+# An env file may be missing and a value empty. `KEY='a'#b` and `KEY= 'a'` are errors.
+ENV_FILES_ARE_READ_LIKE_A_SHELL = Change(38)
+# The kubelet does not start with a range of IDs that includes 2^32-1, which no kernel maps.
+REFUSES_LAST_USER_ID = Backport(("1.35.11", "1.36.7", "1.37.3"))
 
 # These are changes of kube-proxy.
 NFTABLES_SERVES_PRIMARY_ADDRESS = Change(31)  # That is the mode's default for nodePortAddresses.

@@ -385,6 +385,7 @@ def _node_facts(settings: config.Config, node: NodeState, cgroups: Tree, cgroup_
         max_pods=settings.max_pods,
         pinned_resources=tuple(name for name, policy in policies.items() if policy.lower() == "static"),
         throttles_own_cpus=not settings.features["DisableCPUQuotaWithExclusiveCPUs"],
+        default_sysctls=settings.default_sysctls,
         minor=version.minor(),
     )
 

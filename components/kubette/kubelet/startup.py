@@ -10,8 +10,7 @@ import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
-from kubette.api import releases
-from kubette.api.releases import Release
+from kubette.api import changes, releases
 from kubette.apimachinery import quantity
 from kubette.client import kubeconfig, transport
 from kubette.client.rest import Client
@@ -175,7 +174,7 @@ def check_node(settings: config.Config, node: NodeState) -> None:
         advice = "please disable swap or set --fail-swap-on flag to false"
         raise StartupError(f"{_RUN}: running with swap on is not supported, {advice}")
     _check_node_ips(settings.node_ips)
-    if releases.parse(version.git_version()) >= Release(1, 37, 3):
+    if changes.REFUSES_LAST_USER_ID.is_in(releases.parse(version.git_version())):
         _check_pod_ids(settings)
     if settings.tls_cert_file and settings.enable_server and not settings.server_tls_bootstrap:
         with _step(
@@ -185,7 +184,8 @@ def check_node(settings: config.Config, node: NodeState) -> None:
             "unable to set up dynamic certificate manager for kubelet server cert files",
         ):
             tls.check_pair(settings.tls_cert_file, settings.tls_key_file)
-    for name, capacity in (("cpu", node.machine.cpus), ("memory", node.machine.memory_bytes)):
+    capacities = {"cpu": node.machine.cpus, "memory": node.machine.memory_bytes, "hugepages-1Gi": 0, "hugepages-2Mi": 0}
+    for name, capacity in capacities.items():
         reserved = sum((quantity.parse(table.get(name, "0")) for table in node.reserved), quantity.zero())
         if reserved.value > capacity:
             raise FatalError(

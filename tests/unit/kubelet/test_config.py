@@ -83,6 +83,8 @@ VALID: dict[str, Any] = {"tlsMinVersion": "VersionTLS13", "tlsCipherSuites": ["T
     "serializeImagePulls": False, "reservedSystemCPUs": "", "containerLogMaxSize": "5Mi", "imageMaximumGCAge": "24h",
     "cgroupRoot": "/", "clientCAFile": "", "mode": "AlwaysAllow", "swapBehavior": "LimitedSwap",
     "shutdownGracePeriodCriticalPods": "10s", "maxContainerRestartPeriod": "1m",
+    "imagePullCredentialsVerificationPolicy": "NeverVerifyAllowlistedImages", "memoryReservationPolicy": "None",
+    "clientCertificateKeyAlgorithm": "RSA-2048", "serverCertificateKeyAlgorithm": "ECDSA-P384",
 }  # fmt: skip
 
 
@@ -104,7 +106,6 @@ def test_a_file_with_every_field_of_the_release_is_accepted_and_what_has_no_effe
     told = capsys.readouterr().err
     assert told.count("has no effect on this node") == 1
     assert "kubeAPIQPS: the client of the API is not limited" in told
-    assert "clientCertificateKeyAlgorithm: keys are ECDSA P-256" in told
     assert "imageServiceEndpoint: the runtime's socket serves images too" in told
     assert "seccompDefault" not in told
 

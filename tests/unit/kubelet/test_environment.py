@@ -74,20 +74,28 @@ def test_service_variables_are_docker_links() -> None:
     assert environment.service_variables([api], "other", False)["KUBERNETES_SERVICE_PORT"] == "443"
 
 
-def test_variables_come_from_a_file_that_the_pod_has_written() -> None:
-    text = "# made by init\nADDRESS='db:5432'\n\nLONG='one\ntwo = 2' \r\nPLAIN=value\nADDRESS='db:1'"
-    assert env_files.parse(text) == {"ADDRESS": "db:1", "LONG": "one\ntwo = 2", "PLAIN": "value"}
-    with pytest.raises(env_files.EnvFileError, match="line 2 is not of the form"):
-        env_files.parse("A='1'\nnonsense\n")
-    wanted = {"volumeName": "data", "path": "config.env", "key": "ADDRESS"}
-    a_container = container("a", env=[{"name": "DB", "valueFrom": {"fileKeyRef": wanted}}])
-    assert environment.needed_files(a_container) == {("data", "config.env")}
-    objects = {("files/data", "config.env"): env_files.parse(text)}
-    assert environment.make_environment(pod(a_container), a_container, objects, {}, {}) == {"DB": "db:1"}
-    with pytest.raises(
-        environment.InvalidEnvironment, match='environment variable key "ADDRESS" not found in file "config.env"'
-    ):
-        environment.make_environment(pod(a_container), a_container, {}, {}, {})
+@pytest.mark.parametrize(
+    ("text", "in_1_34", "in_1_37", "in_1_38"),
+    [
+        ("# made by init\n\n A='db:1' # here\r\nA='db:2'\nnonsense", "db:1", "db:1", "db:1"),
+        ("B='x\nA=y'\nA='one\ntwo = 2' ", "one\ntwo = 2", "one\ntwo = 2", "one\ntwo = 2"),
+        ("A=plain", "plain", "error", "error"),
+        ("A='a'#b", "a", "a", "error"),
+        ("A= 'a'", "'a'", None, "error"),
+        ("A=''", None, None, ""),
+        ("A ='a'", "error", "error", "error"),
+        ("nonsense\nA='a'", "error", "error", "error"),
+        ("B='b'", None, None, None),
+    ],
+)
+def test_each_release_reads_an_env_file_by_its_own_rules(text, in_1_34, in_1_37, in_1_38):
+    def read(minor):
+        try:
+            return env_files.value_of(text, "A", minor)
+        except env_files.EnvFileError:
+            return "error"
+
+    assert [read(34), read(37), read(38)] == [in_1_34, in_1_37, in_1_38]
 
 
 def test_a_sub_path_is_expanded_and_must_stay_in_its_volume():

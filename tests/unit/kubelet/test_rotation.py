@@ -22,7 +22,7 @@ async def test_a_certificate_is_replaced_when_most_of_its_life_is_over(
 ) -> None:
     authority, now = Authority(tmp_path, "ca"), [BEGIN_OF_2030]
     first, second = (Path(authority.issue("node", years=(year, year + 1)).cert).read_bytes() for year in (2030, 2031))
-    config: Any = SimpleNamespace(cert_dir=str(tmp_path))
+    config: Any = SimpleNamespace(cert_dir=str(tmp_path), client_key_algorithm="")
     clock: Any = SimpleNamespace(wall=lambda: now[0])
     certificates = ClientCertificates(config, clock)
     certificates.current.write_bytes(first)

@@ -12,6 +12,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
+from kubette.api import changes
 from kubette.api.priorities import SYSTEM_CRITICAL_PRIORITY
 from kubette.apimachinery import k8s, names, quantity
 from kubette.apimachinery.objects import Object
@@ -35,6 +36,7 @@ log = logs.logger(__name__)
 CONFIG_API_VERSION = "kubelet.config.k8s.io/v1beta1"
 DEFAULT_RUNTIME_ENDPOINT = "unix:///run/containerd/containerd.sock"
 RESERVABLE = ("cpu", "memory", "ephemeral-storage", "pid")
+_HUGE_PAGES = "hugepages-"
 # The flags are older than the file, and have kept their open defaults (upstream's applyLegacyDefaults).
 _WITHOUT_A_FILE: Object = {
     "authentication": {"anonymous": {"enabled": True}, "webhook": {"enabled": False}},
@@ -79,6 +81,8 @@ class Config:
     tls_key_file: str = ""
     rotate_certificates: bool = False
     server_tls_bootstrap: bool = False
+    client_key_algorithm: str = ""
+    server_key_algorithm: str = ""
     client_ca_file: str = ""
     webhook_authentication: bool = True
     webhook_authentication_ttl_s: float = 120.0
@@ -127,6 +131,7 @@ class Config:
     cpu_quota_period_s: float = 0.1  # 0: no quota
     crash_loop_s_max: float | None = None
     unsafe_sysctls: tuple[str, ...] = ()
+    default_sysctls: dict[str, str] = field(default_factory=dict)
     shutdown_periods: tuple[tuple[int, int], ...] = ()  # (lowest priority, seconds), highest first
     debugging_handlers: bool = True
     system_log_handler: bool = True
@@ -203,7 +208,7 @@ def load(options: Options) -> Config:
             f"failed to merge global and in-flight KubeletConfiguration while setting defaults, error: {error}"
         ) from None
     log_notices(config.features.notices)
-    if problems := config_validation.problems(document, config.features):
+    if problems := config_validation.problems(document, config.features, version.minor()):
         text = problems[0] if len(problems) == 1 else f"[{', '.join(problems)}]"
         raise StartupError(
             f"failed to validate kubelet configuration, error: {text}, path: &TypeMeta{{Kind:,APIVersion:,}}"
@@ -326,6 +331,7 @@ def _apply(config: Config, document: Object) -> None:
     config.static_pod_url_header = dict(document.get("staticPodURLHeader") or {})
     config.tls_cipher_suites = tuple(document.get("tlsCipherSuites") or ())
     config.unsafe_sysctls = tuple(document.get("allowedUnsafeSysctls") or ())
+    config.default_sysctls = dict(document.get("defaultPodSysctls") or {})
     config.cpu_options = dict(document.get("cpuManagerPolicyOptions") or {})
     config.topology_options = dict(document.get("topologyManagerPolicyOptions") or {})
     config.taints = list(document.get("registerWithTaints") or [])
@@ -380,6 +386,8 @@ _PLAIN = {
     "tls_min_version": "tlsMinVersion",
     "rotate_certificates": "rotateCertificates",
     "server_tls_bootstrap": "serverTLSBootstrap",
+    "client_key_algorithm": "clientCertificateKeyAlgorithm",
+    "server_key_algorithm": "serverCertificateKeyAlgorithm",
     "healthz_port": "healthzPort",
     "healthz_address": "healthzBindAddress",
     "cluster_domain": "clusterDomain",
@@ -424,6 +432,8 @@ _NONZERO = {
 def effective(config: Config) -> Object:
     """Return the configuration as /configz shows it, with the effective values of the defaulted fields."""
     document = {name: value for name, value in config.raw.items() if name not in ("apiVersion", "kind")}
+    if changes.CONFIGZ_HAS_KIND.is_in(version.minor()):
+        document = {"kind": "KubeletConfiguration", "apiVersion": CONFIG_API_VERSION, **document}
     for attribute, name in _DURATIONS.items():
         document[name] = flags.format_duration(getattr(config, attribute))
     for attribute, name in (_PLAIN | _NONZERO).items():
@@ -456,7 +466,8 @@ def _apply_reservations(config: Config, document: Object) -> None:
     """Set the resources that are reserved for the system and for Kubernetes' own processes. Raises ValueError."""
     for table in (document.get("kubeReserved") or {}, document.get("systemReserved") or {}):
         for name, amount in table.items():
-            if name not in RESERVABLE:
+            is_huge = name.startswith(_HUGE_PAGES) and changes.RESERVES_HUGE_PAGES.is_in(version.minor())
+            if name not in RESERVABLE and not is_huge:
                 raise ValueError(f'cannot reserve "{name}" resource')
             try:
                 parsed = quantity.parse(amount)
@@ -464,6 +475,8 @@ def _apply_reservations(config: Config, document: Object) -> None:
                 raise ValueError(f'failed to parse quantity "{amount}" for "{name}" resource: {error}') from None
             if parsed < quantity.zero():
                 raise ValueError(f'resource quantity for "{name}" cannot be negative: {amount}')
+            if is_huge:
+                _check_whole_pages(name, parsed)
     config.kube_reserved = dict(document.get("kubeReserved") or {})
     config.system_reserved = dict(document.get("systemReserved") or {})
     config.enforced = tuple(document.get("enforceNodeAllocatable", config.enforced))
@@ -473,6 +486,15 @@ def _apply_reservations(config: Config, document: Object) -> None:
         # A list of reserved CPUs replaces both CPU reservations.
         config.kube_reserved.pop("cpu", None)
         config.system_reserved["cpu"] = str(len(config.reserved_cpus))
+
+
+def _check_whole_pages(name: str, amount: quantity.Quantity) -> None:
+    try:
+        page = quantity.parse(name.removeprefix(_HUGE_PAGES))
+    except ValueError as error:
+        raise ValueError(f'invalid hugepage resource name "{name}": {error}') from None
+    if page.value <= 0 or amount.value % page.value:
+        raise ValueError(f'resource quantity for "{name}" must be a positive integer multiple of page size {page}')
 
 
 def _shutdown_periods(document: Object) -> tuple[tuple[int, int], ...]:

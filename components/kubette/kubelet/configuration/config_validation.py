@@ -1,13 +1,17 @@
 """Pure: which KubeletConfigurations are refused, in upstream's words (pkg/kubelet/apis/config/validation)."""
 
+import re
 from collections.abc import Iterator, Mapping
 from typing import Any
 
+from kubette.api import changes
 from kubette.apimachinery import quantity
 from kubette.component_base.cli import flags
 from kubette.component_base.crypto import tls_names
 from kubette.component_base.feature_gates import FeatureGates
-from kubette.stdx import cpu_lists
+from kubette.kubelet.decisions import sysctls
+from kubette.program_options.kubelet.config_fields import KEY_ALGORITHMS
+from kubette.stdx import cpu_lists, go_quoting
 from kubette.stdx.mappings import get_in
 
 _ENFORCEMENTS = (
@@ -20,6 +24,11 @@ _ENFORCEMENTS = (
 )
 _TOPOLOGY_POLICIES = ("none", "best-effort", "restricted", "single-numa-node")
 _HAIRPIN_MODES = ("none", "hairpin-veth", "promiscuous-bridge")
+_VERIFICATION_POLICIES = ("NeverVerify", "NeverVerifyPreloadedImages", "NeverVerifyAllowlistedImages", "AlwaysVerify")
+_ML_DSA = ("ML-DSA-44", "ML-DSA-65", "ML-DSA-87")
+_EARLIER_THROTTLING_FACTOR = 0.9
+_SYSCTL_NAME = re.compile(r"([a-z0-9]([-_a-z0-9]*[a-z0-9])?[./])*[a-z0-9]([-_a-z0-9]*[a-z0-9])?")
+_SYSCTL_LENGTH_MAX = 253
 _IDS_UNIT = 65536
 _ID_MAX = 2**32 - 1
 # Field, flag, lowest and highest value.
@@ -47,11 +56,16 @@ _NOT_NEGATIVE = (
 )
 
 
-def problems(document: Mapping[str, Any], features: FeatureGates) -> list[str]:
+def problems(document: Mapping[str, Any], features: FeatureGates, minor: int) -> list[str]:
     """Return the validation errors of a decoded configuration, or an empty list if it is valid."""
     found = [
         *_numbers(document),
-        *_images(document),
+        *_images(document, minor),
+        *_image_credentials(document),
+        *_default_sysctls(document, features),
+        *_key_algorithms(document),
+        *_swap(document, features, minor),
+        *_memory_protection(document, features, minor),
         *_words(document),
         *_reserved_cpus(document),
         *_reserved_memory(document),
@@ -95,7 +109,7 @@ def _numbers(document: Mapping[str, Any]) -> Iterator[str]:
         )
 
 
-def _images(document: Mapping[str, Any]) -> Iterator[str]:
+def _images(document: Mapping[str, Any], minor: int) -> Iterator[str]:
     parallel = document.get("maxParallelImagePulls")
     if parallel is not None and parallel < 1:
         yield f"maxParallelImagePulls {parallel} must be a positive number"
@@ -106,11 +120,88 @@ def _images(document: Mapping[str, Any]) -> Iterator[str]:
         )
     youngest = _seconds(document, "imageMinimumGCAge") or 120.0
     oldest = _seconds(document, "imageMaximumGCAge")
-    if oldest and oldest <= youngest:
+    if youngest < 0 and changes.CHECKS_MINIMUM_IMAGE_AGE.is_in(minor):
+        yield f"imageMinimumGCAge {flags.format_duration(youngest)} must not be negative"
+    if oldest < 0:
+        yield f"imageMaximumGCAge {flags.format_duration(oldest)} must not be negative"
+    if 0 < oldest <= youngest:
         yield (
-            f"imageMaximumGCAge {{{flags.format_duration(oldest)}}} must be greater than imageMinimumGCAge "
-            f"{{{flags.format_duration(youngest)}}}"
+            f"imageMaximumGCAge {flags.format_duration(oldest)} must be greater than imageMinimumGCAge "
+            f"{flags.format_duration(youngest)}"
         )
+
+
+def _image_credentials(document: Mapping[str, Any]) -> Iterator[str]:
+    policy = document.get("imagePullCredentialsVerificationPolicy") or "NeverVerifyPreloadedImages"
+    if policy not in _VERIFICATION_POLICIES:
+        options = _either(_VERIFICATION_POLICIES)
+        yield f'option "{policy}" specified for imagePullCredentialsVerificationPolicy. Valid options are {options}'
+    if document.get("preloadedImagesVerificationAllowlist") and policy != "NeverVerifyAllowlistedImages":
+        yield (
+            "can't set `preloadedImagesVerificationAllowlist` if `imagePullCredentialsVertificationPolicy` is not "
+            '"NeverVerifyAllowlistedImages"'
+        )
+
+
+def _default_sysctls(document: Mapping[str, Any], features: FeatureGates) -> Iterator[str]:
+    names = document.get("defaultPodSysctls") or {}
+    if names and not features["DefaultPodSysctls"]:
+        yield "DefaultPodSysctls feature gate is required for Kubelet configuration option defaultPodSysctls"
+        return
+    seen = set()
+    for name in names:
+        if len(name) > _SYSCTL_LENGTH_MAX or not _SYSCTL_NAME.fullmatch(name):
+            yield f"{go_quoting.quoted(name)} is not a valid sysctl name for defaultPodSysctls"
+            continue
+        dotted = sysctls.dotted(name)
+        if not sysctls.namespace_of(dotted):
+            yield f'"{name}" is not known to be namespaced for defaultPodSysctls'
+        if dotted in seen:
+            yield f'duplicate sysctl "{dotted}" found in defaultPodSysctls'
+        seen.add(dotted)
+
+
+def _key_algorithms(document: Mapping[str, Any]) -> Iterator[str]:
+    for name in ("clientCertificateKeyAlgorithm", "serverCertificateKeyAlgorithm"):
+        if name in document and document[name] not in (*KEY_ALGORITHMS, *_ML_DSA):
+            yield f"{name} {go_quoting.quoted(document[name])} is not a supported algorithm"
+    algorithm = document.get("serverCertificateKeyAlgorithm")
+    oldest = document.get("tlsMinVersion") or ""
+    if algorithm in _ML_DSA and oldest != "VersionTLS13":
+        yield (
+            f'tlsMinVersion "{oldest}" is incompatible with serverCertificateKeyAlgorithm "{algorithm}", ML-DSA '
+            "requires VersionTLS13"
+        )
+
+
+def _swap(document: Mapping[str, Any], features: FeatureGates, minor: int) -> Iterator[str]:
+    behavior = get_in(document, "memorySwap", "swapBehavior") or ""
+    known: tuple[str, ...] = ("", "LimitedSwap", "NoSwap")
+    if changes.KNOWS_MORE_MEMORY_POLICIES.is_in(minor):
+        known += ("WorkloadControlledSwap",)
+    if behavior not in known:
+        yield f'memorySwap.swapBehavior "{behavior}" must be one of: {_either(known)}'
+    elif behavior == "WorkloadControlledSwap" and not features["WorkloadControlledSwap"]:
+        yield f'memorySwap.swapBehavior "{behavior}" requires feature gate WorkloadControlledSwap'
+
+
+def _memory_protection(document: Mapping[str, Any], features: FeatureGates, minor: int) -> Iterator[str]:
+    factor = document.get("memoryThrottlingFactor", _EARLIER_THROTTLING_FACTOR)
+    needs_gate = factor != _EARLIER_THROTTLING_FACTOR and changes.THROTTLING_FACTOR_HAS_NO_DEFAULT.is_in(minor)
+    if needs_gate and not features["MemoryQoS"]:
+        yield "memoryThrottlingFactor must not be set when MemoryQoS feature gate is disabled"
+    if not 0 < factor <= 1:
+        yield f"memoryThrottlingFactor {factor:g} must be greater than 0 and less than or equal to 1.0"
+    policy = document.get("memoryReservationPolicy") or "None"
+    knows_more = changes.KNOWS_MORE_MEMORY_POLICIES.is_in(minor)
+    gates = {"TieredReservation": "MemoryQoS"}
+    if knows_more:
+        gates |= dict.fromkeys(("Soft", "Hard"), "NodeMemoryReservationPolicy")
+    if policy in gates and not features[gates[policy]]:
+        yield f'memoryReservationPolicy "{policy}" requires {gates[policy]} feature gate to be enabled'
+    elif policy not in ("None", *gates):
+        subject = f'"{policy}"' if knows_more else f'option "{policy}"'
+        yield f'{subject} specified for memoryReservationPolicy. Valid options are "None" or "TieredReservation"'
 
 
 def _words(document: Mapping[str, Any]) -> Iterator[str]:
@@ -136,9 +227,6 @@ def _words(document: Mapping[str, Any]) -> Iterator[str]:
             f'option "{mode}" specified for hairpinMode (--hairpin-mode). Valid options are "none", "hairpin-veth" or '
             '"promiscuous-bridge"'
         )
-    swap = get_in(document, "memorySwap", "swapBehavior") or ""
-    if swap not in ("", "NoSwap", "LimitedSwap"):
-        yield f'memorySwap.swapBehavior "{swap}" must be one of: "", "LimitedSwap" or "NoSwap"'
     yield from _encryption(document)
     yield from _enforcements(document)
 
@@ -149,9 +237,18 @@ def _encryption(document: Mapping[str, Any]) -> Iterator[str]:
 
 def _enforcements(document: Mapping[str, Any]) -> Iterator[str]:
     wanted = document.get("enforceNodeAllocatable") or []
-    for name in wanted:
+    for side in ("system-reserved", "kube-reserved"):
+        if {side, f"{side}-compressible"} <= set(wanted):
+            yield (
+                f'both "{side}" and "{side}-compressible" cannot be specified together in enforceNodeAllocatable '
+                "(--enforce-node-allocatable)"
+            )
+    for index, name in enumerate(wanted):
+        if name in wanted[:index]:
+            yield f'duplicated enforcements "{name}" in enforceNodeAllocatable (--enforce-node-allocatable)'
+            continue
         if name not in _ENFORCEMENTS:
-            options = f'{_quoted(_ENFORCEMENTS[:-1], ", ")} or "none"'
+            options = _either(_ENFORCEMENTS)
             yield (
                 f'option "{name}" specified for enforceNodeAllocatable (--enforce-node-allocatable). Valid '
                 f"options are {options}"
@@ -275,3 +372,7 @@ def _seconds(document: Mapping[str, Any], name: str) -> float:
 
 def _quoted(words: tuple[str, ...], between: str) -> str:
     return between.join(f'"{word}"' for word in words)
+
+
+def _either(words: tuple[str, ...]) -> str:
+    return f'{_quoted(words[:-1], ", ")} or "{words[-1]}"'

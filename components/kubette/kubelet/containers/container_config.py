@@ -60,6 +60,7 @@ class NodeFacts:
     max_pods: int = 110
     pinned_resources: tuple[str, ...] = ()  # The resources whose manager uses its static policy.
     throttles_own_cpus: bool = False
+    default_sysctls: dict[str, str] = field(default_factory=dict)
     minor: int = NEWEST_MINOR  # The kubelet's release.
 
     def lifts_quota(self, pod: k8s.Pod, container: k8s.Container) -> bool:
@@ -139,8 +140,7 @@ def sandbox_config(pod: k8s.Pod, attempt: int, dns: network_files.Dns, node: Nod
     context = spec.get("securityContext") or {}
     linux = config.linux
     linux.cgroup_parent = cgroup_parent(pod, node.cgroup_driver, node.cgroup_root)
-    for sysctl in context.get("sysctls") or []:
-        linux.sysctls[sysctls.dotted(sysctl["name"])] = str(sysctl["value"])
+    linux.sysctls.update(sysctls.of_sandbox(pod, node.default_sysctls))
     security = linux.security_context
     security.namespace_options.CopyFrom(_namespaces(pod))
     security.privileged = any(get_in(c, "securityContext", "privileged") for c in pod_spec.all_containers(pod))

@@ -6,8 +6,10 @@ import secrets
 import stat
 from pathlib import Path
 
+from kubette.api import changes
 from kubette.apimachinery import k8s
 from kubette.client.informer import Informer
+from kubette.component_base import version
 from kubette.kubelet.configuration.config import Config
 from kubette.kubelet.containers import env_files, network_files
 from kubette.kubelet.containers.container_config import BindMount
@@ -80,28 +82,36 @@ class ContainerInputs:
         objects: dict[tuple[str, str], environment.Source | None] = {}
         for kind, name in wanted:
             objects[kind, name] = await self._objects.get(uid, kind, namespace, name)
-        for volume, path in environment.needed_files(container):
-            objects[f"files/{volume}", path] = self._env_file(uid, volume, path)
+        for reference in environment.needed_files(container):
+            if (value := self._file_variable(uid, reference)) is not None:
+                objects[environment.file_key(reference)] = {reference["key"]: value}
         return environment.make_environment(
             self._with_addresses(pod, ips), container, objects, services, self._node.allocatable()
         )
 
-    def _env_file(self, uid: str, volume: str, path: str) -> dict[str, str] | None:
-        """Read the variables from a file in a pod's volume, or return None without one. Raises InvalidEnvironment."""
+    def _file_variable(self, uid: str, reference: k8s.FileKeySelector) -> str | None:
+        """Read a variable from a file in a pod's volume. An optional one may be missing. Raises InvalidEnvironment."""
+        volume = reference["volumeName"]
         root = self.volume_paths.get(uid, {}).get(volume)
         if root is None:
             raise environment.InvalidEnvironment(f'cannot find the volume "{volume}" referenced by FileKeyRef')
+        file = (root / reference["path"]).resolve()
+        failure = f'couldn\'t parse env file "{reference["path"]}"'
         try:
-            file = (root / path).resolve()
             if root.resolve() not in file.parents or file.stat().st_size > ENV_FILE_BYTES_MAX:
-                raise environment.InvalidEnvironment(
-                    f'couldn\'t parse env file "{path}": it is too large, or outside its volume'
-                )
-            return env_files.parse(file.read_text(errors="surrogateescape"))
+                raise environment.InvalidEnvironment(f"{failure}: it is too large, or outside its volume")
+            value = env_files.value_of(file.read_text(errors="surrogateescape"), reference["key"], version.minor())
         except FileNotFoundError:
-            return None
+            if reference.get("optional") and changes.ENV_FILES_ARE_READ_LIKE_A_SHELL.is_in(version.minor()):
+                return None
+            raise environment.InvalidEnvironment(f"{failure}: no such file or directory") from None
         except env_files.EnvFileError as error:
-            raise environment.InvalidEnvironment(f'couldn\'t parse env file "{path}": {error}') from None
+            raise environment.InvalidEnvironment(f"{failure}: {error}") from None
+        if value is None and not reference.get("optional"):
+            raise environment.InvalidEnvironment(
+                f'environment variable key "{reference["key"]}" not found in file "{file}"'
+            )
+        return value
 
     async def _wait_services(self) -> None:
         assert self._services is not None

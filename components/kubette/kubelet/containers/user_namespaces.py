@@ -71,16 +71,25 @@ class IdRanges:
         return api_pb2.UserNamespace(mode=api_pb2.POD, uids=[mapping], gids=[mapping])
 
     def check_end(self) -> None:
-        """Raise UserNamespaceError if the IDs of the user `kubelet` include the last one, which no kernel maps."""
+        """Raise UserNamespaceError if the user `kubelet` or a pod has the last ID, which no kernel maps."""
         try:
             pool = self._configured_pool()
         except (OSError, UserNamespaceError):
             return  # The first pod that needs the IDs reports this.
         if pool is not None and pool.end >= _ID_COUNT:
             raise UserNamespaceError(
-                f"kubelet user assigned IDs end at {pool.end - 1}, but must end below {_ID_COUNT - 1}: "
-                f"reduce their count in /etc/subuid and /etc/subgid by {self._ids_per_pod}"
+                f"kubelet user assigned ID {pool.first} with assigned IDs length {pool.length} ends past the last "
+                f"mappable ID {_ID_COUNT - 2}"
             )
+        for record in self._pods_directory.glob(f"*/{_RECORD}"):
+            try:
+                ids = _read(record)
+            except (OSError, UserNamespaceError):
+                continue  # The pod reports this.
+            if ids.end == _ID_COUNT:
+                raise UserNamespaceError(
+                    f'record pod mappings for existing pod "{record.parent.name}": id {ids.first} is out of range'
+                )
 
     def _allocate(self, record: Path) -> IdRange:
         taken = self._taken()

@@ -116,10 +116,14 @@ def needed_objects(container: k8s.Container) -> set[tuple[str, str]]:
     return needed
 
 
-def needed_files(container: k8s.Container) -> set[tuple[str, str]]:
-    """Return the volume and path of each file that variables are taken from."""
+def needed_files(container: k8s.Container) -> list[k8s.FileKeySelector]:
+    """Return the container's references to variables in files."""
     references = [get_in(entry, "valueFrom", "fileKeyRef") for entry in container.get("env") or []]
-    return {(reference["volumeName"], reference["path"]) for reference in references if reference}
+    return [reference for reference in references if reference]
+
+
+def file_key(reference: k8s.FileKeySelector) -> tuple[str, str]:
+    return f"files/{reference['volumeName']}/{reference['path']}", reference["key"]
 
 
 def make_environment(
@@ -131,7 +135,7 @@ def make_environment(
 ) -> dict[str, str]:
     """Return the variables of one container. Raises InvalidEnvironment.
 
-    `objects` has the `needed_objects`, and under (`files/VOLUME`, path) the `needed_files`. A missing one is None.
+    `objects` has the `needed_objects`, and under their `file_key` the `needed_files`. A missing one is None.
     """
     result: dict[str, str] = {}
     for source in container.get("envFrom") or []:
@@ -181,12 +185,8 @@ def _value_from(
     if "resourceFieldRef" in source:
         return resource_value(pod, container, source["resourceFieldRef"], allocatable)
     if file := source.get("fileKeyRef"):
-        variables: Mapping[str, object] = objects.get((f"files/{file['volumeName']}", file["path"])) or {}
-        if file["key"] in variables:
-            return str(variables[file["key"]])
-        if file.get("optional"):
-            return None
-        raise InvalidEnvironment(f'environment variable key "{file["key"]}" not found in file "{file["path"]}"')
+        variables: Mapping[str, object] = objects.get(file_key(file)) or {}
+        return str(variables[file["key"]]) if variables else None
     for title, reference in (("ConfigMap", source.get("configMapKeyRef")), ("Secret", source.get("secretKeyRef"))):
         if reference is None:
             continue

@@ -1,6 +1,6 @@
 """Pure: which kernel parameters a pod may set (kubelet/sysctl)."""
 
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
 
 from kubette.apimachinery import k8s
 from kubette.kubelet.pods import pod_spec
@@ -28,12 +28,39 @@ _SAFE_SINCE = {
     "net.ipv4.tcp_notsent_lowat": (1, 37),
 }
 _IPC = ("kernel.shm", "kernel.msg", "kernel.sem", "fs.mqueue.")
+_IPC_NAMES = frozenset(
+    f"kernel.{name}" for name in ("sem", "shmall", "shmmax", "shmmni", "shm_rmid_forced", "msgmax", "msgmnb", "msgmni")
+)
 
 
 def dotted(name: str) -> str:
     """Return the name with dots. If its first separator is a slash, dots and slashes swap, as in sysctl.d(5)."""
     is_path = "/" in name.partition(".")[0]
     return name.translate(str.maketrans("./", "/.")) if is_path else name
+
+
+def namespace_of(name: str) -> str:
+    """Return the kind of namespace that has its own value of a dotted parameter, or "" if there is none."""
+    if name in _IPC_NAMES or name.startswith("fs.mqueue."):
+        return "ipc"
+    if name == "kernel.domainname":
+        return "uts"
+    kind, dot, _ = name.partition(".")
+    return kind if dot and kind in ("net", "user") else ""
+
+
+def of_sandbox(pod: k8s.Pod, defaults: Mapping[str, str]) -> dict[str, str]:
+    """Return the pod's parameters, and the node's defaults for the namespaces that the pod does not share with it."""
+    is_own = {
+        "ipc": not pod["spec"].get("hostIPC"),
+        "net": not pod_spec.host_network(pod),
+        "uts": not pod_spec.host_network(pod),
+        "user": pod_spec.has_own_users(pod),
+    }
+    found = {dotted(name): value for name, value in defaults.items() if is_own[namespace_of(dotted(name))]}
+    for entry in get_in(pod["spec"], "securityContext", "sysctls") or []:
+        found[dotted(entry["name"])] = str(entry["value"])
+    return found
 
 
 def added_in(release: tuple[int, int]) -> tuple[str, ...]:

@@ -26,17 +26,19 @@ from kubette.client.kubeconfig import ClientConfig
 from kubette.client.rest import Client
 from kubette.client.transport import TransportError
 from kubette.component_base import logs
-from kubette.component_base.crypto import private_keys, tls, tls_port
+from kubette.component_base.crypto import new_keys, private_keys, tls, tls_port
 from kubette.component_base.crypto.go_x509 import certificates
 from kubette.component_base.monitoring.metrics import Registry
 from kubette.component_base.run import StartupError
 from kubette.kubelet.configuration.config import Config
+from kubette.program_options.kubelet.config_fields import KEY_ALGORITHMS
 from kubette.stdx import cluster_time, files, input_files, polling
 from kubette.stdx.backoff import Backoff
 from kubette.stdx.clock import Clock
 
 if TYPE_CHECKING:
     from cryptography import x509
+    from cryptography.hazmat.primitives.asymmetric.types import CertificateIssuerPrivateKeyTypes
 
 log = logs.logger(__name__)
 
@@ -58,6 +60,7 @@ class _Certificates:
 
     def __init__(self, config: Config, clock: Clock) -> None:
         self._config = config
+        self._algorithm = config.client_key_algorithm if self.role == "client" else config.server_key_algorithm
         self._clock = clock
         self.current = Path(config.cert_dir) / f"kubelet-{self.role}-current.pem"
         self._failures = 0
@@ -81,7 +84,6 @@ class _Certificates:
         """Return a key and its signed certificate as one PEM. A pending key is stored, so a restart reuses it."""
         from cryptography import x509
         from cryptography.hazmat.primitives import hashes, serialization
-        from cryptography.hazmat.primitives.asymmetric import ec
 
         directory = Path(self._config.cert_dir)
         directory.mkdir(parents=True, exist_ok=True)
@@ -93,7 +95,7 @@ class _Certificates:
             except ValueError:
                 key = None
         if key is None:
-            key = ec.generate_private_key(ec.SECP256R1())
+            key = _new_key(self._algorithm)
         encoding = serialization.Encoding.PEM
         form = serialization.PrivateFormat.TraditionalOpenSSL
         key_pem = key.private_bytes(encoding, form, serialization.NoEncryption())
@@ -123,6 +125,8 @@ class _Certificates:
             "signerName": self.signer,
             "usages": list(self.usages),
         }
+        if self._algorithm.startswith("RSA"):
+            spec["usages"].insert(1, "key encipherment")
         body: k8s.CertificateSigningRequest = {"metadata": {"generateName": "csr-"}, "spec": spec}
         if name:
             body["metadata"] = {"name": name}
@@ -394,19 +398,24 @@ def serving_pair(config: Config, names: tuple[str, ...], now: float) -> tuple[st
     key_file = directory / "kubelet.key"
     if cert_file.exists() and key_file.exists() and _not_after(input_files.read(cert_file)) > now:
         return str(cert_file), str(key_file)
-    _make_serving_pair(cert_file, key_file, config.hostname, names, now)
+    _make_serving_pair(cert_file, key_file, config, names, now)
     return str(cert_file), str(key_file)
 
 
-def _make_serving_pair(cert_file: Path, key_file: Path, hostname: str, names: tuple[str, ...], now: float) -> None:
+def _new_key(algorithm: str) -> "CertificateIssuerPrivateKeyTypes":
+    """Generate a key. ML-DSA gets the default, and the log has said that its field has no effect."""
+    return new_keys.generate(algorithm if algorithm in KEY_ALGORITHMS else KEY_ALGORITHMS[0])
+
+
+def _make_serving_pair(cert_file: Path, key_file: Path, config: Config, names: tuple[str, ...], now: float) -> None:
     from cryptography import x509
     from cryptography.hazmat.primitives import hashes, serialization
-    from cryptography.hazmat.primitives.asymmetric import ec
 
+    hostname = config.hostname
     begin = datetime.datetime.fromtimestamp(now, datetime.UTC) - datetime.timedelta(hours=1)
     end = begin + datetime.timedelta(days=SERVING_DAYS)
-    ca_key = ec.generate_private_key(ec.SECP256R1())
-    key = ec.generate_private_key(ec.SECP256R1())
+    ca_key = _new_key(config.server_key_algorithm)
+    key = _new_key(config.server_key_algorithm)
     ca_name = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, f"{hostname}-ca@{int(now)}")])
     builder = x509.CertificateBuilder().not_valid_before(begin).not_valid_after(end)
     ca = (

@@ -53,6 +53,8 @@ _ASKED = "it is computed when somebody asks"
 _PROFILE = "there is no Go runtime to profile"
 _CLIENT = "the client of the API is not limited"
 _IPTABLES = "the kubelet's iptables rules mark no packets"
+_NO_ML_DSA = "TLS has no ML-DSA keys"
+KEY_ALGORITHMS = ("ECDSA-P256", "ECDSA-P384", "RSA-2048", "RSA-3072", "RSA-4096")  # The first is the default.
 
 FIELDS: dict[str, Field] = {
     "apiVersion": Field(TEXT),
@@ -71,7 +73,7 @@ FIELDS: dict[str, Field] = {
     "tlsCertFile": Field(TEXT, "tls-cert-file"),
     "tlsPrivateKeyFile": Field(TEXT, "tls-private-key-file"),
     "tlsCipherSuites": Field(TEXTS, "tls-cipher-suites"),
-    "tlsCurvePreferences": Field(NUMBERS, since=37, refused="the key exchange groups are fixed to Go's defaults"),
+    "tlsCurvePreferences": Field(NUMBERS, since=36, refused="the key exchange groups are fixed to Go's defaults"),
     "tlsMinVersion": Field(TEXT, "tls-min-version"),
     "rotateCertificates": Field(BOOL, "rotate-certificates"),
     "serverTLSBootstrap": Field(BOOL, "rotate-server-certificates"),
@@ -131,9 +133,6 @@ FIELDS: dict[str, Field] = {
     "singleProcessOOMKill": Field(BOOL, since=32),
     "cpuManagerPolicyOptions": Field(MAP, "cpu-manager-policy-options"),
     "cpuManagerReconcilePeriod": Field(DURATION, "cpu-manager-reconcile-period"),
-    "draManagerReconcilePeriod": Field(
-        DURATION, since=37, idle="unused claims are looked for every 10 seconds", default="60s"
-    ),
     "memoryManagerPolicy": Field(TEXT, "memory-manager-policy"),
     "topologyManagerPolicy": Field(TEXT, "topology-manager-policy"),
     "topologyManagerScope": Field(TEXT, "topology-manager-scope"),
@@ -232,10 +231,9 @@ FIELDS: dict[str, Field] = {
     ),
     "failCgroupV1": Field(BOOL, "fail-cgroupv1", since=31, idle=_NO_GROUPS, default=False),
     "userNamespaces": Field({"idsPerPod": Field(INT64)}, since=33),
-    "podHousekeepingPeriod": Field(DURATION, since=37, idle="pods are tidied up as they end", default="2s"),
-    "clientCertificateKeyAlgorithm": Field(TEXT, since=37, refused="keys are ECDSA P-256", accepted=("ECDSA-P256",)),
-    "serverCertificateKeyAlgorithm": Field(TEXT, since=37, refused="keys are ECDSA P-256", accepted=("ECDSA-P256",)),
-    "defaultPodSysctls": Field(MAP, since=37, refused="pods have only the sysctls that they ask for"),
+    "clientCertificateKeyAlgorithm": Field(TEXT, since=38, refused=_NO_ML_DSA, accepted=KEY_ALGORITHMS),
+    "serverCertificateKeyAlgorithm": Field(TEXT, since=38, refused=_NO_ML_DSA, accepted=KEY_ALGORITHMS),
+    "defaultPodSysctls": Field(MAP, since=37),
 }
 
 

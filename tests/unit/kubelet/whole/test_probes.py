@@ -154,7 +154,7 @@ def test_a_timeout_is_a_failure_but_an_error_or_a_warning_is_none(node):
     assert node.runtime.running() == ["moved", "unnamed"]
     assert sorted(one.replace("Unhealthy: Liveness probe ", "") for one in node.warnings()) == [
         "ProbeWarning: Liveness probe warning: Probe terminated redirects, Response body: body",
-        'errored and resulted in unknown state: strconv.Atoi: parsing "web": invalid syntax',
+        'errored and resulted in unknown state: port "web" not found',
         'failed: command timed out: "hang" timed out after 2s',
         f'failed: timeout: failed to connect service "{POD_IP}:1" within 1s: context deadline exceeded',
     ]

@@ -8,6 +8,7 @@ import pytest
 
 from harness.nodes.kubelet_in_process import container, pod
 from kubette.component_base import version
+from kubette.component_base.crypto import private_keys
 from kubette.component_base.run import StartupError
 from kubette.kubelet.containers import user_namespaces
 from kubette.stdx import control_groups
@@ -96,9 +97,72 @@ def test_an_upgrade_to_1_35_on_cgroup_v1_gets_a_caveat(bare, upgrade, monkeypatc
     assert len(bare.events("n1", reason="CgroupV1Accepted")) == count
 
 
-def test_the_last_user_id_stops_a_kubelet_from_1_37_3_on(upgrade, monkeypatch):
+@pytest.mark.parametrize(
+    ("before", "after"), [("v1.35.10", "v1.35.11"), ("v1.36.6", "v1.36.7"), ("v1.37.2", "v1.38.0")]
+)
+def test_the_last_user_id_stops_a_patched_kubelet(upgrade, monkeypatch, before, after):
     monkeypatch.setattr(pwd, "getpwnam", lambda _: types.SimpleNamespace(pw_uid=999))
     monkeypatch.setattr(user_namespaces, "_subordinate_ids", lambda *_: user_namespaces.IdRange(65536, 4294901760))
-    upgrade("v1.37.2")
-    with pytest.raises(StartupError, match="reduce their count in /etc/subuid and /etc/subgid by 65536"):
-        upgrade("v1.37.3")
+    upgrade(before)
+    with pytest.raises(StartupError, match="length 4294901760 ends past the last mappable ID 4294967294"):
+        upgrade(after)
+
+
+def test_a_pod_with_the_last_user_id_stops_a_patched_kubelet(bare, upgrade):
+    mappings = [{"hostId": 4294901760, "containerId": 0, "length": 65536}]
+    (bare.root / "pods/stuck").mkdir(parents=True)
+    (bare.root / "pods/stuck/userns").write_text(json.dumps({"uidMappings": mappings, "gidMappings": mappings}))
+    with pytest.raises(StartupError, match='existing pod "stuck": id 4294901760 is out of range'):
+        upgrade("v1.38.0")
+
+
+def test_an_optional_env_file_may_be_missing_from_1_38_on(bare, upgrade):
+    reference = {"volumeName": "data", "path": "app.env", "key": "A", "optional": True}
+    reader = container(env=[{"name": "A", "valueFrom": {"fileKeyRef": reference}}])
+    reader["volumeMounts"] = [{"name": "data", "mountPath": "/data"}]
+    upgrade("v1.37.4")
+    bare.create(pod(reader, volumes=[{"name": "data", "emptyDir": {}}]))
+    assert bare.states()["main"].startswith("CreateContainerConfigError: couldn't parse env file")
+    upgrade("v1.38.0")
+    assert bare.states() == {"main": "running"}
+    (bare.mounted("/data") / "app.env").write_text("A='1'\n")
+    bare.exit(1)
+    assert [one.value for one in bare.config().envs if one.key == "A"] == [b"1"]
+
+
+def test_a_pod_gets_the_default_sysctls_of_its_own_namespaces(bare, upgrade):
+    upgrade("v1.38.0", defaultPodSysctls={"net/ipv4/tcp_syncookies": "0", "kernel.msgmax": "9", "user.max_x": "1"})
+    own = {"sysctls": [{"name": "net.ipv4.tcp_syncookies", "value": "1"}]}
+    bare.create(pod(name="a"), pod(name="b", securityContext=own, hostIPC=True), pod(name="c", hostNetwork=True))
+    configs = [sandbox["config"] for sandbox in bare.runtime.sandboxes.values()]
+    assert {config.metadata.name: dict(config.linux.sysctls) for config in configs} == {
+        "a": {"net.ipv4.tcp_syncookies": "0", "kernel.msgmax": "9"},
+        "b": {"net.ipv4.tcp_syncookies": "1"},
+        "c": {"kernel.msgmax": "9"},
+    }
+
+
+@pytest.mark.parametrize(
+    ("release", "fields", "words"),
+    [
+        ("v1.37.4", {"defaultPodSysctls": {"net.a": "1"}}, "DefaultPodSysctls feature gate is required"),
+        ("v1.38.0", {"defaultPodSysctls": {"vm.swappiness": "1"}}, "is not known to be namespaced"),
+        ("v1.36.8", {"imageMinimumGCAge": "-1m"}, "imageMinimumGCAge -1m0s must not be negative"),
+        ("v1.36.8", {"memoryReservationPolicy": "TieredReservation"}, "requires MemoryQoS feature gate"),
+        ("v1.38.0", {"memoryReservationPolicy": "Hard"}, "requires NodeMemoryReservationPolicy feature gate"),
+        ("v1.37.4", {"memoryThrottlingFactor": 0.8, "featureGates": {"MemoryQoS": False}}, "must not be set"),
+        ("v1.38.0", {"clientCertificateKeyAlgorithm": "RSA"}, '"RSA" is not a supported algorithm'),
+        ("v1.38.0", {"serverCertificateKeyAlgorithm": "ML-DSA-44"}, "ML-DSA requires VersionTLS13"),
+        ("v1.37.4", {"kubeReserved": {"hugepages-2Mi": "0"}}, 'cannot reserve "hugepages-2Mi" resource'),
+        ("v1.38.0", {"kubeReserved": {"hugepages-2Mi": "3Mi"}}, "multiple of page size 2Mi"),
+        ("v1.38.0", {"kubeReserved": {"hugepages-2Mi": "4Mi"}}, "reservation of 4Mi but capacity of 0"),
+    ],
+)
+def test_each_release_refuses_its_own_mistakes(upgrade, release, fields, words):
+    with pytest.raises(StartupError, match=words):
+        upgrade(release, **fields)
+
+
+def test_the_serving_key_has_the_configured_algorithm(bare, upgrade):
+    upgrade("v1.38.0", serverCertificateKeyAlgorithm="ECDSA-P384")
+    assert private_keys.load((bare.root / "pki/kubelet.key").read_bytes()).curve.name == "secp384r1"
