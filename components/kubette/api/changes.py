@@ -80,6 +80,8 @@ ENV_FILES_NEED_QUOTES = Change(35)
 ENV_FILES_ARE_READ_LIKE_A_SHELL = Change(38)
 # The kubelet does not start with a range of IDs that includes 2^32-1, which no kernel maps.
 REFUSES_LAST_USER_ID = Backport(("1.35.11", "1.36.7", "1.37.3"))
+PROBE_NAMES_UNKNOWN_PORT = Change(37)  # Before, an unknown name was tried as a number.
+GRPC_PROBE_FAILS_AT_ONCE = Change(38)  # Before, it tried to connect until its timeout.
 
 # These are changes of kube-proxy.
 NFTABLES_SERVES_PRIMARY_ADDRESS = Change(31)  # That is the mode's default for nodePortAddresses.

@@ -17,7 +17,6 @@ from kubette.kubelet.probes import http_probe
 from kubette.stdx import go_quoting
 
 OUTPUT_BYTES_MAX = 10 * 1024
-_SERVING_STATES = {0: "UNKNOWN", 1: "SERVING", 2: "NOT_SERVING", 3: "SERVICE_UNKNOWN"}
 
 
 @dataclass(frozen=True, slots=True)
@@ -88,36 +87,7 @@ async def tcp(host: str, port: int, timeout_s: float) -> Outcome:
 
 
 async def grpc_health(action: k8s.GRPCAction, ip: str, timeout_s: float) -> Outcome:
-    """Call grpc.health.v1.Health/Check.
+    from kubette.kubelet.probes import grpc_probe
 
-    Its request and response have the wire format of two well-known wrapper messages.
-    """
-    import grpc
-    from google.protobuf import wrappers_pb2
-
-    request = wrappers_pb2.StringValue(value=action.get("service") or "").SerializeToString()
-    address = http_probe.joined(ip, int(action["port"]))
-    timeout = format_duration(timeout_s)
-    async with grpc.aio.insecure_channel(address, options=[("grpc.enable_http_proxy", 0)]) as channel:
-        check = channel.unary_unary(
-            "/grpc.health.v1.Health/Check", response_deserializer=wrappers_pb2.Int32Value.FromString
-        )
-        try:
-            response = await check(request, timeout=timeout_s)
-        except grpc.aio.AioRpcError as error:
-            code = error.code()
-            if code is grpc.StatusCode.UNIMPLEMENTED:
-                text = (
-                    "error: this server does not implement the grpc health protocol (grpc.health.v1.Health): "
-                    f"{error.details()}"
-                )
-            elif channel.get_state() is not grpc.ChannelConnectivity.READY:
-                text = f'timeout: failed to connect service "{address}" within {timeout}: context deadline exceeded'
-            elif code is grpc.StatusCode.DEADLINE_EXCEEDED:
-                text = f"timeout: health rpc did not complete within {timeout}"
-            else:
-                name = code.name.title().replace("_", "")
-                text = f"error: health rpc probe failed: rpc error: code = {name} desc = {error.details()}"
-            return Outcome(Result.FAILURE, text)
-    state = _SERVING_STATES.get(response.value, str(response.value))
-    return SUCCESS if state == "SERVING" else Outcome(Result.FAILURE, f'service unhealthy (responded with "{state}")')
+    failure = await grpc_probe.failure(action, ip, timeout_s)
+    return Outcome(Result.FAILURE, failure) if failure else SUCCESS

@@ -8,12 +8,13 @@ import urllib.parse
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
+from kubette.api import changes
 from kubette.apimachinery import k8s
 from kubette.component_base import version
 from kubette.component_base.crypto import tls
 from kubette.component_base.http import http1
 from kubette.component_base.http.health_line import HealthLine
-from kubette.stdx import go_addresses, go_integers, go_urls, ip_family, system_errors
+from kubette.stdx import go_addresses, go_integers, go_urls, ip_family, mappings, system_errors
 
 REDIRECTS_MAX = 10
 
@@ -31,6 +32,7 @@ class Request:
     port: int
     path: str
     headers: Mapping[str, str] = field(default_factory=dict)
+    is_http2: bool = False
 
     @property
     def address(self) -> str:
@@ -66,8 +68,10 @@ def resolve_port(port: int | str, container: k8s.Container) -> int:
     for entry in container.get("ports") or []:
         if entry.get("name") == port:
             return int(entry["containerPort"])
+    if isinstance(port, str) and changes.PROBE_NAMES_UNKNOWN_PORT.is_in(version.minor()):
+        raise ProbeError(f'port "{port}" not found')
     try:
-        number = go_integers.atoi(str(port))  # Upstream tries an unknown name as a number, and reports that error.
+        number = go_integers.atoi(str(port))
     except ValueError as error:
         raise ProbeError(str(error)) from None
     if not 0 < number < 65536:
@@ -90,9 +94,9 @@ def request_of(action: k8s.HTTPGetAction, container: k8s.Container, pod_ip: str,
         del headers["Accept"]
     scheme = str(action.get("scheme") or "HTTP").lower()
     host = action.get("host") or pod_ip
-    return Request(
-        scheme, host, resolve_port(action["port"], container), path if path.startswith("/") else f"/{path}", headers
-    )
+    port = resolve_port(action["port"], container)
+    is_http2 = action.get("protocol") == "HTTP2" and purpose == "probe"
+    return Request(scheme, host, port, path if path.startswith("/") else f"/{path}", headers, is_http2)
 
 
 def unverified() -> ssl.SSLContext:
@@ -154,16 +158,29 @@ async def _get_once(
     secure = (context or unverified()) if request.scheme == "https" else None
     headers = {"Host": request.address, **{name.title(): value for name, value in request.headers.items()}}
     headers.pop("Content-Length", None)  # a probe has no body, whatever its httpHeaders say
+    target = urllib.parse.quote(request.path, safe=string.punctuation)
+    if request.is_http2 and secure is None:
+        return await _get_over_http2(request, target, headers)
     if kept is None:
         headers.setdefault("Connection", "close")
     line = kept or HealthLine()
     try:
-        head, body = await line.get(
-            (request.host, request.port), secure, urllib.parse.quote(request.path, safe=string.punctuation), headers
-        )
+        head, body = await line.get((request.host, request.port), secure, target, headers)
     except http1.ProtocolError as error:
         raise ProbeError(str(error)) from error
     finally:
         if kept is None:
             line.close()
     return head.status, {name.lower(): value for name, value in head.headers}, body
+
+
+async def _get_over_http2(request: Request, target: str, headers: dict[str, str]) -> tuple[int, dict[str, str], bytes]:
+    from kubette.kubelet.probes import http2_exchange
+
+    pseudo = {":method": "GET", ":scheme": "http", ":authority": headers["Host"], ":path": target}
+    others = mappings.without_keys(headers, ["Host", "Connection"])
+    try:
+        response = await http2_exchange.ask((request.host, request.port), None, {**pseudo, **others})
+    except http1.ProtocolError as error:
+        raise ProbeError(str(error)) from error
+    return int(response.headers[":status"]), response.headers, response.body

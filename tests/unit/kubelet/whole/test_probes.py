@@ -1,13 +1,10 @@
 """When probes run, what they send, and what follows from their results."""
 
 import asyncio
-import types
 
 import pytest
 from aiohttp import web
-from google.protobuf import wrappers_pb2
 
-from harness.nodes.closed_loop import rpc_error
 from harness.nodes.kubelet_in_process import NODE_IP, command, container, pod
 from kubette.component_base import version
 from kubette.kubelet.probes import handlers, http_probe
@@ -214,22 +211,3 @@ def test_a_frozen_https_server_fails_a_patient_probe_after_ten_seconds(bare):
     outcome = bare.run(handlers.http(request, 15, None, None))
     assert outcome.message == f'Get "{request.url}": net/http: TLS handshake timeout'
     assert round(bare.loop.time() - began) == 10
-
-
-def test_a_grpc_probe_succeeds_only_for_a_serving_service(bare):
-    async def check(request, _):
-        service = wrappers_pb2.StringValue.FromString(request).value
-        if not service.isdigit():
-            raise rpc_error(service, "why")
-        return wrappers_pb2.Int32Value(value=int(service))
-
-    bare.loop.services[f"{POD_IP}:1"] = types.SimpleNamespace(Check=check, failures={})
-    for service, message in {
-        "1": "",
-        "2": 'service unhealthy (responded with "NOT_SERVING")',
-        "UNIMPLEMENTED": "error: this server does not implement the grpc health protocol (grpc.health.v1.Health): why",
-        "DEADLINE_EXCEEDED": "timeout: health rpc did not complete within 1s",
-        "NOT_FOUND": "error: health rpc probe failed: rpc error: code = NotFound desc = why",
-    }.items():
-        outcome = bare.run(handlers.grpc_health({"port": 1, "service": service}, POD_IP, 1))
-        assert outcome == handlers.Outcome("Failure" if message else "Success", message)
