@@ -107,13 +107,13 @@ def _families(settings: Config) -> list[Family]:
 
 
 async def _mode(settings: Config, families: Sequence[Family]) -> str:
-    """Return the requested mode, or the first that works. An installed iptables may still not work."""
-    wanted = settings.mode
-    if wanted == "ipvs":
+    """Return the requested mode, or the first that works. Even an installed iptables may not work."""
+    if settings.mode == "ipvs":
         log.warning(
             "Can't use the ipvs proxier, using the best-available one", reason="it is not part of this kube-proxy"
         )
-        wanted = ""
+    # Since 1.37, kubeadm writes `iptables` where nobody has asked for a mode.
+    wanted = "" if settings.mode in ("ipvs", "iptables") else settings.mode
     for mode, refusal in (("iptables", iptables.refusal), ("nftables", _nftables_refusal)):
         if wanted not in ("", mode):
             continue

@@ -90,8 +90,8 @@ class Options(ComponentOptions):
     )
     proxy_mode: str = option.string(
         help=(
-            "How Service traffic is forwarded: 'iptables', 'nftables' or 'userspace'. Unset, it is iptables wherever "
-            "that works."
+            "How Service traffic is forwarded: 'iptables', 'nftables' or 'userspace'. The default is iptables. Where "
+            "that does not work, the next mode stands in."
         )
     )
     cluster_cidr: str = option.string(

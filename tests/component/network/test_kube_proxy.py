@@ -81,9 +81,6 @@ def test_iptables_that_is_there_and_does_not_work_is_not_used(tmp_path: Path, mo
         (tmp_path / name).chmod(0o755)
     monkeypatch.setenv("PATH", f"{tmp_path}:{os.environ['PATH']}")
     reason = "iptables-restore: exit status 3: Protocol not supported"
-    mode, _, log = pods.run(pods.AS_USER, _SCRIPT, str(tmp_path)).stdout.partition("\n")
+    mode, _, log = pods.run(pods.AS_USER, _SCRIPT, str(tmp_path), "--proxy-mode=iptables").stdout.partition("\n")
     assert mode == "nftables"
     assert f'mode="iptables" reason="{reason}"' in log
-    mode, _, log = pods.run(pods.AS_USER, _SCRIPT, str(tmp_path), "--proxy-mode=iptables").stdout.partition("\n")
-    assert mode == "ended"
-    assert f"can't use iptables mode: {reason}" in log
