@@ -82,6 +82,23 @@ ENV_FILES_ARE_READ_LIKE_A_SHELL = Change(38)
 REFUSES_LAST_USER_ID = Backport(("1.35.11", "1.36.7", "1.37.3"))
 PROBE_NAMES_UNKNOWN_PORT = Change(37)  # Before, an unknown name was tried as a number.
 GRPC_PROBE_FAILS_AT_ONCE = Change(38)  # Before, it tried to connect until its timeout.
+# A resize beyond the node's capacity is Deferred and not Infeasible. The API server refuses most of them.
+OVERSIZED_RESIZE_WAITS = Change(36)
+SHOWS_METRICS_PROVIDER = Change(36)
+DECIMAL_EPHEMERAL_STORAGE = Change(37)  # The node's capacity has the same format as what is allocatable.
+ENFORCES_STORAGE_LIMIT_OF_SIDECARS = Change(37)
+HOST_PATH_ERROR_NAMES_TYPE = Change(37)
+NODE_EVENTS_HAVE_UID = Change(37)
+WARNS_OF_STATIC_POD_PRIORITY = Change(37)
+ADMITS_RUNNING_PODS_FIRST = Change(38)  # Before, a restarted kubelet admitted the oldest pod first.
+# A deletion cancels the pod's sync, and a shorter grace period cancels its termination. Before, only force did.
+DELETION_CANCELS_STEPS = Change(38)
+DISRUPTED_POD_FAILS = Change(38)  # That is so even if its containers exit with 0.
+DROPS_SCOPED_NAME_SERVERS = Change(38)  # A pod with a network of its own does not inherit `fe80::1%eth0`.
+RESIZE_NAMES_ALLOCATION_MODE = Change(38)  # Before, the refusal named the policy of the CPU or memory manager.
+RESIZE_EVENTS_LIST_VOLUMES = Change(38)
+COUNTS_SYNC_ERRORS = Change(38)  # Errors of the runtime are also exported from 0 on.
+COUNTS_PLUGIN_DEVICES = Change(38)
 
 # These are changes of kube-proxy.
 NFTABLES_SERVES_PRIMARY_ADDRESS = Change(31)  # That is the mode's default for nodePortAddresses.

@@ -138,7 +138,9 @@ class Agent:
         self._victims: dict[str, list[k8s.Pod]] = {}  # The preempted pods that must stop before this one starts.
         self._mount_failures = derived.Dict[str, int]()
         self._allocations = Allocations(reporting.recorder, kubelet.release, containers.runner.node.pinned_resources)
-        self._resizer = PodResizer(containers.cri, containers.runner, containers.groups, self._allocations)
+        self._resizer = PodResizer(
+            containers.cri, containers.runner, containers.groups, self._allocations, self._volumes.resize_memory
+        )
         self.housekeeping_wake = asyncio.Event()
         self.measures = reporting.measures
         self.workers = PodWorkers(kubelet.scope, self, kubelet.resync_s, self.pod_finished, reporting.measures)

@@ -356,6 +356,8 @@ class _Kubelet:
         assert self.node.informer is not None
         api.informer.on_change(lambda _: mirrors.poke())
         self.node.informer.on_change(lambda _: mirrors.poke())
+        if changes.NODE_EVENTS_HAVE_UID.is_in(version.minor()):
+            self.node.informer.on_change(self.recorder.follow_uid)
         self.scope.start(self.node.informer.run(), name="node informer")
         self.scope.start(self.services.run(), name="services informer")
         self.scope.start(self.events.run(), name="events")

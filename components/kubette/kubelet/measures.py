@@ -148,6 +148,18 @@ class Measures:
             "[ALPHA] Containers that have ended.",
             ("container_type", "exit_code", "reason"),
         )
+        self._counts_sync_errors = changes.COUNTS_SYNC_ERRORS.is_in(version.minor())
+        of_errors = registry if self._counts_sync_errors else Registry()
+        self.worker_errors = of_errors.counter(
+            "kubelet_pod_worker_errors_total",
+            "[ALPHA] Passes of a worker over its pod that failed, apart from back-offs.",
+            ("operation_type",),
+        )
+        self._action_errors = of_errors.counter(
+            "kubelet_sync_result_errors_total",
+            "[ALPHA] Actions of a pod's sync that failed, apart from back-offs.",
+            ("action",),
+        )
         self.rejections = registry.counter(
             "kubelet_admission_rejections_total",
             "[ALPHA] Pods that were assigned to this node, but that the kubelet refused to run.",
@@ -171,9 +183,15 @@ class Measures:
         )
         words = words.replace("update_container_resources", "update_container")
         self._calls.inc(words)
-        if failed:
-            self._errors.inc(words)
+        if failed or self._counts_sync_errors:
+            self._errors.inc(words, by=int(failed))
         self._call_duration.observe(seconds, words)
+
+    def action_failed(self, action: str, reason: str) -> None:
+        """Record a failed action, such as StartContainer. It makes its sync fail too."""
+        if not reason.endswith("BackOff"):
+            self._action_errors.inc(action)
+            self.worker_errors.inc("sync")
 
     def stepped(self, seconds: float, is_first: bool) -> None:
         """Record the duration of one step of a pod's worker."""

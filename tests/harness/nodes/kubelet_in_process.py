@@ -288,6 +288,9 @@ class Node:
     def patch(self, kind, name, **fields):
         self._request("PATCH", _path(kind, name), fields, content_type="application/strategic-merge-patch+json")
 
+    def bind(self, name):
+        self._request("POST", _path("Pod", f"{name}/binding"), api_object("Binding", name, target={"name": "n1"}))
+
     def delete(self, name="web", grace_s=None, kind="Pod"):
         self._request("DELETE", _path(kind, name), query={} if grace_s is None else {"gracePeriodSeconds": grace_s})
 

@@ -68,13 +68,13 @@ def test_who_writes_more_than_it_may_is_evicted(
         ],
     )
     assert local_storage.is_limited(a_pod)
-    assert local_storage.exceeded(a_pod, volumes, containers)[1] == reason
+    assert local_storage.exceeded(a_pod, volumes, containers, 37)[1] == reason
 
 
 def test_a_container_has_its_own_limit_within_the_pods() -> None:
     limited = {"limits": {"ephemeral-storage": "2Mi"}}
     a_pod = pod(container("web", resources=limited), container("other", resources=limited))
-    assert local_storage.exceeded(a_pod, {}, {"web": 3 * MIB}) == (
+    assert local_storage.exceeded(a_pod, {}, {"web": 3 * MIB}, 37) == (
         "ephemeralcontainerfs.limit",
         'Container web exceeded its local ephemeral storage limit "2Mi". ',
     )
@@ -120,7 +120,8 @@ def test_the_event_names_a_pod_that_has_a_memory_request_of_its_own() -> None:
     assert (found["offending_pod"], found["offending_pod_usage"]) == ("web", "2Mi")
 
 
-def test_a_sidecar_may_exceed_its_storage_limit_while_the_pod_keeps_its_total() -> None:
+def test_a_sidecar_must_keep_its_storage_limit_from_1_37_on() -> None:
     limited = {"resources": {"limits": {"ephemeral-storage": "2Mi"}}}
     a_pod = pod(container("web", **limited), init=[container("proxy", restartPolicy="Always", **limited)])
-    assert local_storage.exceeded(a_pod, {}, {"proxy": 3 * MIB}) == ("", "")
+    assert local_storage.exceeded(a_pod, {}, {"proxy": 3 * MIB}, 36) == ("", "")
+    assert local_storage.exceeded(a_pod, {}, {"proxy": 3 * MIB}, 37)[0] == "ephemeralcontainerfs.limit"

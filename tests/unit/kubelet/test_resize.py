@@ -54,17 +54,22 @@ def test_a_policy_may_want_a_new_beginning() -> None:
 
 
 @pytest.mark.parametrize(
-    ("cpu", "pending"),
+    ("cpu", "minor", "pending"),
     [
-        ("3", ("Infeasible", "Node didn't have enough capacity: cpu, requested: 3000, capacity: 2000")),
-        ("1500m", ("Deferred", "Node didn't have enough resource: cpu, requested: 1500, used: 1000, capacity: 2000")),
+        ("3", 36, ("Deferred", "Node didn't have enough resource: cpu, requested: 3000, used: 1000, capacity: 2000")),
+        ("3", 35, ("Infeasible", "Node didn't have enough capacity: cpu, requested: 3000, capacity: 2000")),
+        (
+            "1500m",
+            35,
+            ("Deferred", "Node didn't have enough resource: cpu, requested: 1500, used: 1000, capacity: 2000"),
+        ),
     ],
 )
-def test_what_does_not_fit_waits_with_the_reason(cpu: str, pending: tuple[str, str]) -> None:
+def test_what_does_not_fit_waits_with_the_reason(cpu: str, minor: int, pending: tuple[str, str]) -> None:
     neighbour = pod(asks("1"))
     neighbour["metadata"]["uid"] = "other"
     a_pod = running(asks("500m"), asks(cpu))
-    found = resize.plan(a_pod, lambda: [a_pod, neighbour], ALLOCATABLE)
+    found = resize.plan(a_pod, lambda: [a_pod, neighbour], ALLOCATABLE, minor=minor)
     assert (found.pending, found.changes) == (pending, [])
     shown = compute_status(
         found.pod, runtime(ran("web")), Inputs(now=0, release=(1, 37), resize=("PodResizePending", *pending))

@@ -60,6 +60,8 @@ class ContainerInputs:
             )
         except OSError as error:
             raise ValueError(f"open {self._config.resolv_conf}: {system_errors.cause(error)}") from error
+        if changes.DROPS_SCOPED_NAME_SERVERS.is_in(version.minor()) and not pod_spec.host_network(pod):
+            node = network_files.without_scoped_servers(node)
         dns, warning = network_files.pod_dns(pod, node, self._config.cluster_dns, self._config.cluster_domain)
         if warning:
             self._recorder.pod(pod, WARNING, "MissingClusterDNS", f'pod: "{pod_spec.described(pod)}". {warning}')

@@ -85,6 +85,11 @@ def parse_resolv_conf(text: str) -> Dns:
     return Dns(tuple(servers), tuple(searches), tuple(options.values()))
 
 
+def without_scoped_servers(dns: Dns) -> Dns:
+    """Leave out name servers such as `fe80::1%eth0`, which only the node's own network can reach."""
+    return Dns(tuple(server for server in dns.servers if "%" not in server), dns.searches, dns.options)
+
+
 def pod_dns(pod: k8s.Pod, node: Dns, cluster_dns: tuple[str, ...], cluster_domain: str) -> tuple[Dns, str]:
     """Return the pod's DNS, and a warning (event MissingClusterDNS) when its policy could not be honoured."""
     policy = pod["spec"].get("dnsPolicy") or "ClusterFirst"

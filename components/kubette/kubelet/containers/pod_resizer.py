@@ -1,6 +1,9 @@
 """Gives a running pod the resources that were allocated to it (kuberuntime's doPodResizeAction)."""
 
+from collections.abc import Callable
+
 from kubette.apimachinery import k8s
+from kubette.component_base import error_text
 from kubette.kubelet.containers.pod_groups import PodGroups
 from kubette.kubelet.containers.pod_runner import PodRunner
 from kubette.kubelet.cri.cri_client import POD_UID_LABEL, CriClient, CriError
@@ -16,7 +19,15 @@ class PodResizer:
     `pod` always has the allocated resources, and `runtime` is what the sync found before it acted.
     """
 
-    def __init__(self, cri: CriClient, runner: PodRunner, groups: PodGroups, allocations: Allocations) -> None:
+    def __init__(
+        self,
+        cri: CriClient,
+        runner: PodRunner,
+        groups: PodGroups,
+        allocations: Allocations,
+        resize_volume: Callable[[k8s.Pod, str], None],
+    ) -> None:
+        self._resize_volume = resize_volume
         self._cri = cri
         self._runner = runner
         self._groups = groups
@@ -40,7 +51,7 @@ class PodResizer:
         self._allocations.actuated(pod, replaced)
         kept = {container.name for container in runtime.running()} - replaced
         try:
-            error = await self._below_usage(pod, kept)
+            error = await self._below_usage(pod, kept) or self._resize_volumes(pod)
             if not error:
                 await self._update(pod, runtime, [change.container for change in changes if change.container in kept])
         except CriError as failure:
@@ -60,6 +71,17 @@ class PodResizer:
             await self._runner.resize(pod, name, container)
             self._allocations.actuated(pod, [name])
         self._groups.ensure(pod)
+
+    def _resize_volumes(self, pod: k8s.Pod) -> str:
+        """Resize the memory-backed volumes, and return why that has failed, or an empty string."""
+        allocation = self._allocations.get(pod_spec.uid(pod))
+        assert allocation is not None, "a resize is under way"
+        for name in resize.resized_volumes(allocation.actuated, pod):
+            try:
+                self._resize_volume(pod, name)
+            except OSError as failure:
+                return f"failed to resize volume {name}: {error_text.describe(failure)}"
+        return ""
 
     async def _below_usage(self, pod: k8s.Pod, names: set[str]) -> str:
         uid = pod_spec.uid(pod)

@@ -58,12 +58,6 @@ class _Sandbox:
     image_volumes: dict[str, ImageInfo | StartError] = field(default_factory=dict)
 
 
-def _log_failure(pod: k8s.Pod, action: str, target: str, error: StartError) -> None:
-    """Log a failed sync. While the API is down, only this line says why a static pod does not start."""
-    cause = f'failed to "{action}" for "{target}" with {error.reason}: {go_quoting.quoted(error.message)}'
-    log.error("Error syncing pod, skipping", err=cause, pod=pod_spec.key(pod), podUID=pod_spec.uid(pod))
-
-
 @dataclass(frozen=True, kw_only=True)
 class PodInputs:
     """What the rest of the kubelet contributes to a pod. `environment_of` and `mounts_of` may raise StartError."""
@@ -164,10 +158,16 @@ class PodRunner:
             sandbox = _Sandbox(actions.sandbox_id, config, runtime.sandboxes[0].ips if runtime.sandboxes else ())
         return await self._start_all(pod, runtime, actions, sandbox)
 
+    def _note_failure(self, pod: k8s.Pod, action: str, target: str, error: StartError) -> None:
+        """Log and count a failed sync. While the API is down, only this line says why a static pod does not start."""
+        cause = f'failed to "{action}" for "{target}" with {error.reason}: {go_quoting.quoted(error.message)}'
+        log.error("Error syncing pod, skipping", err=cause, pod=pod_spec.key(pod), podUID=pod_spec.uid(pod))
+        self._measures.action_failed(action, error.reason)
+
     def _sandbox_failed(self, pod: k8s.Pod, step: str, error: Exception) -> StartError:
         name = pod_spec.described(pod)
         failure = StartError("CreatePodSandboxError", f'Failed to {step} for pod "{name}": {error}')
-        _log_failure(pod, "CreatePodSandbox", name, failure)
+        self._note_failure(pod, "CreatePodSandbox", name, failure)
         text = f"Failed to create pod sandbox: {error}"
         self._recorder.pod(pod, WARNING, "FailedCreatePodSandBox", text)
         uid = pod_spec.uid(pod)
@@ -213,7 +213,7 @@ class PodRunner:
                 if error.reason != "CrashLoopBackOff":
                     self._measures.container_errors.inc(error.reason, kind)
                 retries.append(START_RETRY_S if error.retry_after_s is None else error.retry_after_s)
-                _log_failure(pod, "StartContainer", name, error)
+                self._note_failure(pod, "StartContainer", name, error)
                 # A sidecar in back-off must not keep the regular containers from restarting.
                 if name in actions.start_init and not pod_spec.is_sidecar(container):
                     break

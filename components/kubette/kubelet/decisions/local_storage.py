@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping
 
-from kubette.api import pod_resources
+from kubette.api import changes, pod_resources
 from kubette.apimachinery import k8s, quantity
 from kubette.kubelet.pods import pod_spec
 from kubette.stdx.mappings import get_in
@@ -17,7 +17,7 @@ def is_limited(pod: k8s.Pod) -> bool:
     )
 
 
-def exceeded(pod: k8s.Pod, volumes: Mapping[str, int], containers: Mapping[str, int]) -> tuple[str, str]:
+def exceeded(pod: k8s.Pod, volumes: Mapping[str, int], containers: Mapping[str, int], minor: int) -> tuple[str, str]:
     """Return the eviction signal and the reason why the pod must go. Both are empty if it may stay.
 
     `volumes` and `containers` are bytes by name; a container's are its writable layer and its log.
@@ -36,8 +36,8 @@ def exceeded(pod: k8s.Pod, volumes: Mapping[str, int], containers: Mapping[str, 
                 f"{quantity.of(total, quantity.BINARY_SI)}. "
             ),
         )
-    # The limit of a sidecar counts only towards the pod's total.
-    for container in pod_spec.containers(pod):
+    has_sidecars = changes.ENFORCES_STORAGE_LIMIT_OF_SIDECARS.is_in(minor)
+    for container in pod_spec.long_running_containers(pod) if has_sidecars else pod_spec.containers(pod):
         limit = _limit(container)
         if limit and containers.get(container["name"], 0) > quantity.parse(limit).value:
             return (

@@ -11,7 +11,9 @@ from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Literal, TypeVar
 
+from kubette.api import changes as api_changes
 from kubette.api import pod_resources, qos
+from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import k8s, quantity
 from kubette.kubelet.decisions import admission
 from kubette.kubelet.pods import pod_spec
@@ -20,6 +22,7 @@ from kubette.stdx.mappings import get_in
 RESIZABLE = ("cpu", "memory")
 PENDING = "PodResizePending"
 _STATIC_POLICIES = {"cpu": 'CPU Manager policy "static"', "memory": 'Memory Manager policy "Static"'}
+_TITLES = {"cpu": "CPU", "memory": "memory"}
 _Owner = TypeVar("_Owner", k8s.Container, k8s.PodSpec)
 _Side = Literal["requests", "limits"]
 
@@ -111,6 +114,12 @@ def _as_shown(owner: _Owner, status: k8s.PodStatus | k8s.ContainerStatus, is_all
 def with_resources(pod: k8s.Pod, source: k8s.Pod, containers: Collection[str] | None = None) -> k8s.Pod:
     """Return `pod` with the resources of its other version `source`, or only with those of the named `containers`."""
     spec = _with_resources(pod["spec"], source["spec"]) if containers is None else pod["spec"].copy()
+    if containers is None and (resized := resized_volumes(pod, source)):
+        sources = pod_spec.memory_volumes(source)
+        spec["volumes"] = [
+            {**volume, "emptyDir": sources[volume["name"]]} if volume["name"] in resized else volume
+            for volume in spec["volumes"]
+        ]
     for group in ("containers", "initContainers"):
         if spec.get(group):
             pairs = zip(spec[group], source["spec"][group], strict=True)
@@ -119,6 +128,12 @@ def with_resources(pod: k8s.Pod, source: k8s.Pod, containers: Collection[str] | 
                 for own, other in pairs
             ]
     return pod if spec == pod["spec"] else {**pod, "spec": spec}
+
+
+def resized_volumes(before: k8s.Pod, after: k8s.Pod) -> list[str]:
+    """Return the memory-backed volumes whose `sizeLimit` differs between two versions of a pod."""
+    old = pod_spec.memory_volumes(before)
+    return [name for name, source in pod_spec.memory_volumes(after).items() if source != old.get(name, source)]
 
 
 def _with_resources(owner: _Owner, source: _Owner) -> _Owner:
@@ -146,6 +161,7 @@ def plan(
     allocatable: Mapping[str, str],
     held: k8s.Pod | None = None,
     pinned: Collection[str] = (),
+    minor: int = NEWEST_MINOR,
 ) -> Resize:
     """Decide whether the pod gets the resources that its spec now asks for.
 
@@ -161,19 +177,25 @@ def plan(
         pairs = zip(pod_spec.all_containers(before), pod_spec.all_containers(pod), strict=True)
         if any(name in _changed(old.get("resources") or {}, new.get("resources") or {}) for old, new in pairs):
             text = f"Resize is infeasible for Guaranteed Pods alongside {_STATIC_POLICIES[name]}"
+            if api_changes.RESIZE_NAMES_ALLOCATION_MODE.is_in(minor):
+                text = f"Resize is infeasible for Guaranteed Pods when {_TITLES[name]} allocation mode is exclusive"
             return Resize(before, pending=("Infeasible", text))
-    wanted = pod_resources.total(pod["spec"], "requests")
-    for name in ("memory", "cpu"):
-        if name in wanted and wanted[name] > quantity.parse(allocatable.get(name, "0")):
-            numbers = [
-                q.milli_value if name == "cpu" else q.value
-                for q in (wanted[name], quantity.parse(allocatable.get(name, "0")))
-            ]
-            text = f"Node didn't have enough capacity: {name}, requested: {numbers[0]}, capacity: {numbers[1]}"
-            return Resize(before, pending=("Infeasible", text))
+    if not api_changes.OVERSIZED_RESIZE_WAITS.is_in(minor) and (text := _beyond_capacity(pod, allocatable)):
+        return Resize(before, pending=("Infeasible", text))
     if rejection := admission.room(pod, [p for p in active() if pod_spec.uid(p) != pod_spec.uid(pod)], allocatable):
         return Resize(before, pending=("Deferred", rejection.message))
     return Resize(pod, changes(before, pod))
+
+
+def _beyond_capacity(pod: k8s.Pod, allocatable: Mapping[str, str]) -> str:
+    """Return why the pod would not fit even on the empty node, or an empty string."""
+    wanted = pod_resources.total(pod["spec"], "requests")
+    for name in ("memory", "cpu"):
+        capacity = quantity.parse(allocatable.get(name, "0"))
+        if name in wanted and wanted[name] > capacity:
+            numbers = [q.milli_value if name == "cpu" else q.value for q in (wanted[name], capacity)]
+            return f"Node didn't have enough capacity: {name}, requested: {numbers[0]}, capacity: {numbers[1]}"
+    return ""
 
 
 def urgency(pod: k8s.Pod, held: k8s.Pod) -> tuple[bool, int, bool]:
@@ -252,7 +274,7 @@ def below_usage(before: k8s.Pod, after: k8s.Pod, usage: Mapping[str, int]) -> st
     return "cannot decrease memory limits: " + (problems[0] if len(problems) == 1 else f"[{', '.join(problems)}]")
 
 
-def event_text(what: str, pod: k8s.Pod, generation: int, error: str) -> str:
+def event_text(what: str, pod: k8s.Pod, generation: int, error: str, minor: int) -> str:
     """Return the message of an event about a resize; `what` is `started`, `completed`, `error`, `Deferred` or
     `Infeasible`.
 
@@ -262,6 +284,9 @@ def event_text(what: str, pod: k8s.Pod, generation: int, error: str) -> str:
     for group in ("initContainers", "containers"):
         if containers := get_in(pod, "spec", group):
             summary[group] = [{"name": c["name"], "resources": c.get("resources") or {}} for c in containers]
+    volumes = pod_spec.memory_volumes(pod)
+    if volumes and api_changes.RESIZE_EVENTS_LIST_VOLUMES.is_in(minor):
+        summary["volumes"] = [{"name": name, "emptyDir": source} for name, source in volumes.items()]
     if generation:
         summary["generation"] = generation
     if error:

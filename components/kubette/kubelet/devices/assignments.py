@@ -11,9 +11,11 @@ from dataclasses import dataclass
 
 from google.protobuf import json_format
 
+from kubette.api import changes
 from kubette.apimachinery import k8s, meta, quantity
 from kubette.apimachinery.objects import Object
-from kubette.component_base import logs
+from kubette.component_base import logs, version
+from kubette.component_base.monitoring.metrics import Table
 from kubette.cri import api_pb2
 from kubette.kubelet.decisions import exclusive
 from kubette.kubelet.devices import checkpoint
@@ -54,8 +56,19 @@ class Assignments:
             "[ALPHA] Seconds that a device plugin took to respond to Allocate.",
             ("resource_name",),
         )
+        if changes.COUNTS_PLUGIN_DEVICES.is_in(version.minor()):
+            text = "[ALPHA] The devices that plugins have reported, by their health."
+            labels = ("resource_name", "health_state")
+            services.metrics.add(Table("kubelet_device_plugin_devices", text, labels, "gauge", self._count_by_health))
         checkpoint.read(services.assignments_checkpoint, self._restore)
         self._publish()
+
+    def _count_by_health(self) -> dict[tuple[str, ...], float]:
+        counts: dict[tuple[str, ...], float] = {}
+        for name, resource in self.plugins.resources.items():
+            counts[name, "healthy"] = len(resource.healthy())
+            counts[name, "unhealthy"] = len(resource.devices) - len(resource.healthy())
+        return counts
 
     def _restore(self, entry: Object) -> None:
         self.plugins.remember(entry["resource"], entry["devices"])

@@ -72,7 +72,7 @@ class Allocations:
         for pod in sorted(self._waiting.values(), key=lambda pod: resize.urgency(pod, self.applied(pod))):
             uid = pod_spec.uid(pod)
             allocation = self._by_uid[uid]
-            plan = resize.plan(pod, active, allocatable(), allocation.allocated, self._pinned)
+            plan = resize.plan(pod, active, allocatable(), allocation.allocated, self._pinned, self._release[1])
             if plan.pending is None:
                 log.v(
                     2,
@@ -117,7 +117,7 @@ class Allocations:
         self._tell(pod, WARNING, "error", progress.generation, error)
 
     def _tell(self, pod: k8s.Pod, severity: str, what: str, generation: int, error: str = "") -> None:
-        text = resize.event_text(what, pod, generation if self._release >= (1, 35) else 0, error)
+        text = resize.event_text(what, pod, generation if self._release >= (1, 35) else 0, error, self._release[1])
         self._recorder.pod(pod, severity, f"Resize{what.capitalize()}", text)
 
 

@@ -6,6 +6,7 @@
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 
+from kubette.api import changes
 from kubette.apimachinery import k8s, quantity, timestamps
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.kubelet.cri.runtime_state import Abilities
@@ -15,8 +16,10 @@ from kubette.stdx.mappings import without_keys
 IMAGE_NAMES_MAX = 5
 # Upstream's scheduler and API server give a pod that uses one of these only to a node that declares it.
 DECLARED_FEATURES = (
+    "DRAOptionalNodeOperations",
     "InPlacePodLevelResourcesVerticalScaling",
     "InPlacePodVerticalScalingInitContainers",
+    "InPlacePodVerticalScalingMemoryBackedVolumes",
     "RestartAllContainersOnContainerExits",
 )
 
@@ -166,9 +169,13 @@ def compute_status(facts: Facts, old: k8s.NodeStatus, now: float) -> k8s.NodeSta
     if handlers and facts.release >= (1, 33):
         status["features"] = {"supplementalGroupsPolicy": facts.abilities.strict_groups}
     for_pods = allocatable(machine, facts.max_pods, facts.reserved, facts.eviction_hard)
+    total = capacity(machine, facts.max_pods)
+    if changes.DECIMAL_EPHEMERAL_STORAGE.is_in(facts.release[1]):
+        for amounts in (total, for_pods):
+            amounts["ephemeral-storage"] = str(quantity.parse(amounts["ephemeral-storage"]).value)
     return status | {
         "addresses": [*addresses, {"type": "Hostname", "address": facts.hostname}],
-        "capacity": _canonical({**capacity(machine, facts.max_pods), **extended}),
+        "capacity": _canonical({**total, **extended}),
         "allocatable": _canonical({**for_pods, **extended, **facts.healthy}),
         "conditions": conditions(facts, old.get("conditions") or [], now),
         "daemonEndpoints": {"kubeletEndpoint": {"Port": facts.port}},
@@ -264,12 +271,12 @@ def status_patch(old: k8s.NodeStatus, new: k8s.NodeStatus) -> dict[str, object]:
         # Only what differs is sent: `old` may be stale, and must not bring back an extended resource that was removed
         # since.
         shown = old[name] if old.get(name) else {}
-        changes: dict[str, str | None] = {
+        changed: dict[str, str | None] = {
             resource: amount for resource, amount in new[name].items() if shown.get(resource) != amount
         }
-        changes |= dict.fromkeys(filter(admission.is_extended, shown.keys() - new[name].keys()))
-        if changes:
-            patch[name] = changes
+        changed |= dict.fromkeys(filter(admission.is_extended, shown.keys() - new[name].keys()))
+        if changed:
+            patch[name] = changed
     for whole in ("daemonEndpoints", "nodeInfo", "images", "runtimeHandlers", "features"):
         if whole in new and old.get(whole) != new[whole]:
             patch[whole] = new[whole]

@@ -187,3 +187,9 @@ RESTART_ALL = "RestartAllContainers"
 def could_restart_all(pod: k8s.Pod) -> bool:
     """Return whether the exit of one container may restart all containers of the pod."""
     return any(rule["action"] == RESTART_ALL for c in all_containers(pod) for rule in c.get("restartPolicyRules") or [])
+
+
+def memory_volumes(pod: k8s.Pod) -> dict[str, k8s.EmptyDirVolumeSource]:
+    """Return the pod's memory-backed emptyDir volumes by name."""
+    volumes = pod["spec"].get("volumes") or ()
+    return {one["name"]: one["emptyDir"] for one in volumes if (one.get("emptyDir") or {}).get("medium") == "Memory"}

@@ -18,8 +18,9 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Protocol
 
+from kubette.api import changes
 from kubette.apimachinery import k8s
-from kubette.component_base import logs
+from kubette.component_base import logs, version
 from kubette.kubelet.measures import Measures
 from kubette.kubelet.pods import pod_spec
 from kubette.stdx import cluster_time
@@ -82,8 +83,10 @@ class _Worker:
     is_protected_unless_forced: bool = False
 
     def is_forced(self) -> bool:
-        """Return whether the pod has left its source, or was deleted without a grace period."""
-        if self.termination is not None and self.termination.removed:
+        """Return whether the pod has left its source, or was deleted without a grace period. In 1.38 every end is."""
+        if self.termination is None:
+            return False
+        if self.termination.removed or changes.DELETION_CANCELS_STEPS.is_in(version.minor()):
             return True
         return pod_spec.is_deleted(self.pod) and pod_spec.grace_period_s(self.pod) == 0
 
@@ -304,7 +307,7 @@ class PodWorkers:
 
     async def _step(self, worker: _Worker, work: Callable[[], object], on_error: object) -> object:
         """Run one step so that `terminate` can cancel it alone. Return `on_error` if it fails."""
-        worker.step = self._scope.start(_guarded(work, on_error, worker.pod), name=f"step {pod_spec.key(worker.pod)}")
+        worker.step = self._scope.start(self._guarded(work, on_error, worker), name=f"step {pod_spec.key(worker.pod)}")
         try:
             await asyncio.wait({worker.step})
             return on_error if worker.step.cancelled() else worker.step.result()
@@ -321,14 +324,16 @@ class PodWorkers:
                 return
             await _wait(worker.wake, TRANSIENT_RETRY_S)
 
-
-async def _guarded(work: Callable[[], object], on_error: object, pod: k8s.Pod) -> object:
-    """Run one step of a worker. If it raises, log the error and return `on_error`, so that it is retried later."""
-    try:
-        return await work()  # type: ignore[misc]
-    except Exception as error:
-        log.error("Error syncing pod, skipping", err=error, pod=pod_spec.key(pod), podUID=pod_spec.uid(pod))
-        return on_error
+    async def _guarded(self, work: Callable[[], object], on_error: object, worker: _Worker) -> object:
+        """Run one step of a worker. If it raises, log the error and return `on_error`, so that it is retried later."""
+        try:
+            return await work()  # type: ignore[misc]
+        except Exception as error:
+            pod = worker.pod
+            log.error("Error syncing pod, skipping", err=error, pod=pod_spec.key(pod), podUID=pod_spec.uid(pod))
+            if self._measures is not None:
+                self._measures.worker_errors.inc(worker.phase.value)
+            return on_error
 
 
 def _grace(pod: k8s.Pod, termination: Termination) -> int:

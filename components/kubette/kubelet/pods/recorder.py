@@ -16,6 +16,11 @@ class EventRecorder:
         self._sink = sink
         self._node = {"kind": "Node", "name": node_name, "uid": node_name}
 
+    def follow_uid(self, node: k8s.Node) -> None:
+        """Let the node's events name its first UID. Until then they have its name, by which kubectl also searches."""
+        if self._node["uid"] == self._node["name"]:
+            self._node = {**self._node, "uid": node["metadata"]["uid"]}
+
     def pod(
         self,
         pod: k8s.Pod,

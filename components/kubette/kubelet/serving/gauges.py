@@ -2,7 +2,9 @@
 
 from collections import Counter
 
+from kubette.api import changes
 from kubette.apimachinery import k8s
+from kubette.component_base import version
 from kubette.component_base.monitoring.metrics import Registry, Table
 from kubette.cri import api_pb2
 from kubette.kubelet.agent import Agent
@@ -26,6 +28,9 @@ def register(metrics: Registry, agent: Agent, pods: PodManager, node_name: str, 
     metrics.gauge("kubelet_cgroup_version", "[ALPHA] Whether the node has cgroup v1 or v2.").set(
         control_groups.Tree(control_groups.MOUNT_POINT).version
     )
+    if changes.SHOWS_METRICS_PROVIDER.is_in(version.minor()):
+        text = "[ALPHA] Always 1. The label says whose metrics /metrics/cadvisor has."
+        metrics.gauge("kubelet_metrics_provider", text, ("provider",)).set(1, "cadvisor")
     metrics.function("kubelet_running_pods", "Pods whose sandbox is up.", lambda: agent.running()[0])
     metrics.function(
         "kubelet_mirror_pods",

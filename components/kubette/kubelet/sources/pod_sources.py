@@ -14,11 +14,12 @@ import os
 from collections.abc import Callable, Mapping
 from pathlib import Path
 
+from kubette.api import changes
 from kubette.apimachinery import k8s, timestamps
 from kubette.client import resources
 from kubette.client.informer import Handler, Informer
 from kubette.client.rest import Client
-from kubette.component_base import logs
+from kubette.component_base import logs, version
 from kubette.component_base.configuration import config_file
 from kubette.component_base.configuration.config_file import ConfigFileError
 from kubette.kubelet.pods import pod_spec
@@ -153,6 +154,8 @@ class FileSource:
             pod = static_pods.from_manifest(
                 document, file, self._node_name, now, "file", self._may_reference, self._salt
             )
+            if warning := static_pods.priority_warning(document["spec"], version.minor()):
+                log.info(warning, pod=pod_spec.key(pod))
         except static_pods.InvalidManifest as error:
             log.error("Could not process manifest file", err=error, path=file)
             self._unparsable.add(file)
@@ -239,7 +242,6 @@ class ApiSource:
         async with Scope() as scope:
             scope.start(self.informer.run(), name="pods reflector")
             await self.informer.wait_synced()
-            # The oldest pod is admitted first, even if it takes the room of a younger one that already runs.
             for pod in sorted(self.informer.list(), key=_seniority):
                 try:
                     self._put(pod)
@@ -256,6 +258,9 @@ class ApiSource:
         self._put(new)
 
 
-def _seniority(pod: k8s.Pod) -> tuple[str, bool]:
-    """Order pods by age. Timestamps have whole seconds, and a pod that already runs wins a tie."""
-    return pod["metadata"].get("creationTimestamp") or "", not pod_spec.has_begun(pod)
+def _seniority(pod: k8s.Pod) -> tuple[bool, str, bool]:
+    """Order pods for their admission. Until 1.37 the oldest comes first, even if it takes a running pod's room."""
+    is_new = not pod_spec.has_begun(pod)
+    comes_last = is_new and changes.ADMITS_RUNNING_PODS_FIRST.is_in(version.minor())
+    # Timestamps have whole seconds, and a pod that already runs wins a tie.
+    return comes_last, pod["metadata"].get("creationTimestamp") or "", is_new

@@ -10,12 +10,13 @@ from typing import Any, cast
 
 import orjson
 
-from kubette.api import pod_references, priorities
+from kubette.api import changes, pod_references, priorities
 from kubette.apimachinery import k8s, meta
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.sources import manifest_checks
 
+_NODE_CRITICAL = "system-node-critical"
 BACKUPS = ("~", ".bak", ".backup", ".old", ".orig", ".save", ".swp", ".swo", ".swx", ".rpmsave", ".dpkg-old")
 PROBE_DEFAULTS: k8s.Probe = {"timeoutSeconds": 1, "periodSeconds": 10, "successThreshold": 1, "failureThreshold": 3}
 
@@ -114,6 +115,31 @@ def _pod(document: k8s.Pod, path: str, node_name: str, now_text: str, source: st
         tolerations.append(everything)
     set_defaults(pod)
     return pod
+
+
+def priority_warning(spec: k8s.PodSpec, minor: int) -> str:
+    """Return upstream's warning about the priority in a manifest, or an empty string."""
+    priority = spec.get("priority")
+    name = spec.get("priorityClassName")
+    highest = priorities.SYSTEM_PRIORITY_CLASSES[_NODE_CRITICAL]
+    if not changes.WARNS_OF_STATIC_POD_PRIORITY.is_in(minor) or (priority is None and not name):
+        return ""
+    if priority is None:
+        return (
+            "Static pod has priorityClassName and nil priority. Kubelet will not use priorityClassName, and mirror pod "
+            "creation may fail."
+        )
+    if not name:
+        return (
+            "Static pod has priority without priorityClassName. Mirror pod creation may fail if the default priority "
+            "class doesn't match the given priority."
+        )
+    if (priority, name) == (highest, _NODE_CRITICAL):
+        return ""
+    return (
+        f"Static pod has a priority other than {highest} or a priorityClassName other than {_NODE_CRITICAL}. Mirror "
+        "pod may be attempted to be evicted from the node ineffectively."
+    )
 
 
 def hash_of(document: k8s.Pod, origin: str) -> str:

@@ -6,7 +6,7 @@ are given.
 
 from typing import cast
 
-from kubette.api import pod_resources, qos
+from kubette.api import changes, pod_resources, qos
 from kubette.apimachinery import k8s, timestamps
 from kubette.kubelet.cri.runtime_state import ContainerState, PodRuntime
 from kubette.kubelet.decisions import deadline, eviction, pod_actions, resize
@@ -64,12 +64,14 @@ def compute_status(pod: k8s.Pod, runtime: PodRuntime, inputs: Inputs) -> Status:
 def _is_failed_by_kubelet(status: Status, inputs: Inputs) -> bool:
     """Return whether a pod that the kubelet ends has failed, and shows the kubelet's reason.
 
-    After an eviction, a preemption or a shutdown, the exit codes decide. If all are 0, the pod has succeeded, although
-    its work may be unfinished. A rejected pod and one that is past its deadline always fail.
+    After an eviction, a preemption or a shutdown, the exit codes decide until 1.37. If all are 0, the pod has
+    succeeded, although its work may be unfinished. A rejected pod and one that is past its deadline always fail.
     """
     assert inputs.terminated_reason is not None, "the kubelet has a reason to end the pod"
     if not inputs.is_terminal and not pod_spec.is_finished(status):
         return False
+    if changes.DISRUPTED_POD_FAILS.is_in(inputs.release[1]):
+        return True
     may_succeed = inputs.is_disruption or inputs.terminated_reason[0] == eviction.EVICTED
     return not (may_succeed and status["phase"] == "Succeeded")
 

@@ -11,7 +11,7 @@ import dataclasses
 from collections.abc import Awaitable, Callable, Mapping
 
 from kubette.apimachinery import k8s
-from kubette.component_base import logs
+from kubette.component_base import logs, version
 from kubette.kubelet.agent import Agent
 from kubette.kubelet.configuration.config import Config
 from kubette.kubelet.cri.cri_client import CriClient, CriError
@@ -164,7 +164,7 @@ class EvictionManager:
         evicted = []
         for pod in limited:
             volumes = {name: usage.used for name, usage in (await self._volumes_of(pod)).items()}
-            signal, reason = local_storage.exceeded(pod, volumes, written.get(pod_spec.uid(pod), {}))
+            signal, reason = local_storage.exceeded(pod, volumes, written.get(pod_spec.uid(pod), {}), version.minor())
             if signal:
                 log.warning("Eviction manager: pod exceeded its local storage", pod=pod_spec.key(pod), reason=reason)
                 self._agent.evict(

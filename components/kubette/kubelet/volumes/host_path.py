@@ -4,7 +4,9 @@ import os
 import stat
 from pathlib import Path
 
+from kubette.api import changes
 from kubette.apimachinery import k8s
+from kubette.component_base import version
 from kubette.kubelet.volumes.payloads import VolumeError
 from kubette.stdx import host_paths, kmsg
 
@@ -41,9 +43,22 @@ def prepare(source: k8s.HostPathVolumeSource) -> Path:
     try:
         mode = os.stat(path).st_mode
     except FileNotFoundError:
-        raise VolumeError(f"hostPath type check failed: {path} is not a {noun}") from None
+        raise _mismatch(path, noun, None) from None
     if str(path) == kmsg.PATH and stat.S_ISREG(mode):  # A machine's kernel log is a file that acts as the device.
         mode = stat.S_IFCHR
     if not check(mode):
-        raise VolumeError(f"hostPath type check failed: {path} is not a {noun}")
+        raise _mismatch(path, noun, mode)
     return path
+
+
+def _mismatch(path: Path, noun: str, mode: int | None) -> VolumeError:
+    """Return the error for a path that has another type. `mode` is None if it does not exist."""
+    if not changes.HOST_PATH_ERROR_NAMES_TYPE.is_in(version.minor()):
+        return VolumeError(f"hostPath type check failed: {path} is not a {noun}")
+    cause = f'path "{path}" does not exist'
+    if mode is not None:
+        for kind, (check, _) in _CHECKS.items():
+            if check(mode):
+                return VolumeError(f"hostPath type check failed: {path} is not a {noun}, it's a {kind}")
+        cause = "only recognise file, directory, socket, block device and character device"
+    return VolumeError(f"hostPath type check failed, {path} is not a {noun}, unable to determine its type: {cause}")

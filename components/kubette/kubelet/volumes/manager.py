@@ -255,6 +255,10 @@ class VolumeManager:
     def _empty_dir(self, pod: k8s.Pod, path: Path, source: k8s.EmptyDirVolumeSource) -> None:
         in_memory = source.get("medium") == "Memory"
         if path.exists() and not (in_memory and not mounts.is_mount_point(path)):
+            if in_memory and path.name not in self._paths[pod_spec.uid(pod)]:
+                # No status records the size, and the pod may have been resized while no kubelet ran.
+                with contextlib.suppress(OSError):
+                    mounts.resize_tmpfs(path, self._tmpfs_options(pod, source))
             return
         path.mkdir(parents=True, exist_ok=True)
         if in_memory:
@@ -262,8 +266,14 @@ class VolumeManager:
                 log.warning("May not mount a tmpfs, the volume is on disk", path=str(path))
         elif str(source.get("medium") or "").startswith("HugePages"):
             raise VolumeError("hugepages are not available on this node")
-        self._open_to_pod(pod, path)
+        self._open_to_pod(pod, path, source.get("mode"))
         self._mark_ready(pod, path.name)
+
+    def resize_memory(self, pod: k8s.Pod, name: str) -> None:
+        """Give a memory-backed emptyDir the size that `pod` has for it. Raises OSError if it holds more than that."""
+        path = self._path(pod, "emptyDir", name)
+        if mounts.is_mount_point(path):
+            mounts.resize_tmpfs(path, self._tmpfs_options(pod, pod_spec.memory_volumes(pod)[name]))
 
     def _mark_ready(self, pod: k8s.Pod, name: str) -> None:
         """Leave the file by which upstream's kubelet knows that an emptyDir has been set up."""
@@ -275,12 +285,13 @@ class VolumeManager:
         allocatable = quantity.parse(self._node.allocatable().get("memory") or "0").value
         return f"size={empty_dir.memory_size(pod, source, allocatable)}"
 
-    def _open_to_pod(self, pod: k8s.Pod, path: Path) -> None:
-        """Set the mode and group of a volume's root. A tmpfs keeps its sticky bit."""
-        mode = 0o777 | (path.stat().st_mode & stat.S_ISVTX)
+    def _open_to_pod(self, pod: k8s.Pod, path: Path, mode: int | None = None) -> None:
+        """Set the mode and group of a volume's root. A tmpfs keeps its sticky bit, unless the volume has a mode."""
+        if mode is None:
+            mode = 0o777 | (path.stat().st_mode & stat.S_ISVTX)
         group = pod_spec.fs_group(pod)
         ownership.give_to_group(path, group)
-        os.chmod(path, mode if group is None else mode | stat.S_ISGID)
+        os.chmod(path, mode if group is None else mode | 0o770 | stat.S_ISGID)
 
     async def usage(self, pod: k8s.Pod) -> dict[str, Usage]:
         """Measure the pod's own, `local` and CSI volumes, as upstream does. This walks through every file."""

@@ -54,6 +54,16 @@ def mount_tmpfs(path: Path, options: str) -> bool:
     return False
 
 
+def resize_tmpfs(path: Path, options: str) -> None:
+    """Change the size of a tmpfs. Raises OSError."""
+    # Some kernels refuse a remount that leaves out `noswap`, and others one that adds it.
+    with contextlib.suppress(OSError):
+        syscalls.mount("tmpfs", path, "tmpfs", flags=syscalls.MS_REMOUNT, data=options)
+        return
+    with syscalls.errors_about(path):
+        syscalls.mount("tmpfs", path, "tmpfs", flags=syscalls.MS_REMOUNT, data=f"{options},noswap")
+
+
 def unmount(path: Path) -> bool:
     """Detach a mount, and return whether there was one. What still uses it keeps it until it is done."""
     try:

@@ -13,6 +13,7 @@ from kubette.stdx.mappings import get_in
 
 Objects = Mapping[tuple[str, str], k8s.ConfigMap | k8s.Secret | None]
 DEFAULT_MODE = 0o644
+_CREDENTIALS = ("serviceAccountToken", "clusterTrustBundle", "podCertificate")
 
 
 class VolumeError(Exception):
@@ -72,19 +73,20 @@ def files(
         if kind not in volume:
             continue
         source = volume[kind] or {}
-        mode = _mode(source.get("defaultMode"), DEFAULT_MODE)
+        default = _inheriting(File(b"", DEFAULT_MODE), b"", source.get("defaultMode"), source.get("defaultUser"))
         if kind == "projected":
             for part in get_in(volume, "projected", "sources") or []:
-                payload.update(_part(pod, part, mode, objects, token_of, allocatable))
+                payload.update(_part(pod, part, default, objects, token_of, allocatable))
         else:
-            payload.update(_part(pod, cast(k8s.VolumeProjection, {kind: source}), mode, objects, token_of, allocatable))
+            part = cast(k8s.VolumeProjection, {kind: source})
+            payload.update(_part(pod, part, default, objects, token_of, allocatable))
     return payload
 
 
 def _part(
     pod: k8s.Pod,
     part: k8s.VolumeProjection,
-    mode: int,
+    default: File,
     objects: Objects,
     token_of: Mapping[str, str],
     allocatable: Mapping[str, str],
@@ -92,17 +94,19 @@ def _part(
     if "configMap" in part:
         source = part["configMap"]
         name = source.get("name", "")
-        return _keys("configmaps", name, source, objects.get(("configmaps", name)), mode)
+        return _keys("configmaps", name, source, objects.get(("configmaps", name)), default)
     if "secret" in part:
         source = part["secret"]
         name = _secret_name(source)
-        return _keys("secrets", name, source, objects.get(("secrets", name)), mode)
+        return _keys("secrets", name, source, objects.get(("secrets", name)), default)
     if "downwardAPI" in part:
-        return _downward(pod, part["downwardAPI"] or {}, mode, allocatable)
+        return _downward(pod, part["downwardAPI"] or {}, default, allocatable)
     paths = _credential_paths(part)
     if not all(path in token_of for path in paths):
         raise VolumeError(f"unsupported projected volume source: {', '.join(sorted(part))}")
-    owner = _common_user(pod)
+    users = [*(get_in(part, kind, "user") for kind in _CREDENTIALS), default.owner, _common_user(pod)]
+    owner = next((user for user in users if user is not None), None)
+    mode = default.mode
     # A credential is readable by everybody only if there is no other way to let the containers read it.
     if owner is not None or get_in(pod["spec"], "securityContext", "fsGroup") is not None:
         mode = 0o600
@@ -116,8 +120,9 @@ def _credential_paths(part: k8s.VolumeProjection) -> list[str]:
     return [path for path in paths if path]
 
 
-def _mode(given: int | None, default: int) -> int:
-    return default if given is None else int(given)
+def _inheriting(default: File, content: bytes, mode: int | None = None, user: int | None = None) -> File:
+    """Return a file that has the default's mode and owner, unless it is given its own."""
+    return File(content, default.mode if mode is None else mode, default.owner if user is None else user)
 
 
 def _common_user(pod: k8s.Pod) -> int | None:
@@ -131,7 +136,7 @@ def _common_user(pod: k8s.Pod) -> int | None:
 
 
 def _keys(
-    kind: str, name: str, source: k8s.SecretProjection, found: k8s.ConfigMap | k8s.Secret | None, mode: int
+    kind: str, name: str, source: k8s.SecretProjection, found: k8s.ConfigMap | k8s.Secret | None, default: File
 ) -> dict[str, File]:
     title = kind[:-1]
     if found is None:
@@ -146,7 +151,7 @@ def _keys(
         data = {k: base64.b64decode(v) for k, v in (found.get("data") or {}).items()}
     items = source.get("items")
     if not items:
-        return {key: File(value, mode) for key, value in data.items()}
+        return {key: _inheriting(default, value) for key, value in data.items()}
     payload = {}
     for item in items:
         if item["key"] not in data:
@@ -155,12 +160,12 @@ def _keys(
             noun = "config" if kind == "configmaps" else "secret"
             prefix = "configmap " if kind == "configmaps" else ""
             raise VolumeError(f"{prefix}references non-existent {noun} key: {item['key']}")
-        payload[item["path"]] = File(data[item["key"]], _mode(item.get("mode"), mode))
+        payload[item["path"]] = _inheriting(default, data[item["key"]], item.get("mode"), item.get("user"))
     return payload
 
 
 def _downward(
-    pod: k8s.Pod, source: k8s.DownwardAPIProjection, mode: int, allocatable: Mapping[str, str]
+    pod: k8s.Pod, source: k8s.DownwardAPIProjection, default: File, allocatable: Mapping[str, str]
 ) -> dict[str, File]:
     payload = {}
     for item in source.get("items") or []:
@@ -172,5 +177,5 @@ def _downward(
                 text = environment.resource_value(pod, container, item["resourceFieldRef"], allocatable)
         except environment.InvalidEnvironment as error:
             raise VolumeError(str(error)) from error
-        payload[item["path"]] = File(text.encode(), _mode(item.get("mode"), mode))
+        payload[item["path"]] = _inheriting(default, text.encode(), item.get("mode"), item.get("user"))
     return payload

@@ -30,7 +30,7 @@ def test_each_port_serves_only_what_its_configuration_allows(bare):
     defaults = {"syncFrequency": "1m0s", "maxPods": 110, "containerLogMaxSize": "10Mi", "cpuCFSQuota": True}
     assert shown.items() >= (defaults | {"serializeImagePulls": True, "enforceNodeAllocatable": ["pods"]}).items()
     assert shown["evictionHard"]["memory.available"] == "100Mi"
-    assert not shown.keys() & {"kind", "providerID"}
+    assert shown.keys() & {"kind", "providerID"} == {"kind"}
     bare.refused = ["reviews"]
     assert [bare.ask("/pods")[0], bare.ask("/stats/summary")[0], bare.ask("/pods", token="new")[0]] == [200, 500, 401]
     bare.advance(31)

@@ -57,6 +57,7 @@ def test_variables_come_from_a_file_that_an_init_container_has_written(node):
     node.create(pod(*readers, initContainers=[init], volumes=[{"name": "v"}]))
     volume = node.mounted("/v", "init")
     (volume / "good").write_text("A='1'\n".ljust(1 << 20, "#"))
+    (volume / "absent").write_text("B='1'")
     (volume / "bad").write_text("A")
     (volume / "link").symlink_to(node.directory / "config")
     node.exit(0, "init")

@@ -49,7 +49,7 @@ def test_a_node_registers_and_its_pods_wait_for_its_network(bare):
     assert bare.runtime.pod_cidr == "127.10.0.0/24,fd00::/64"
     assert (readiness(bare), bare.phases()["web"]) == (READY, "Running")
     status = bare.get("Node", "n1")["status"]
-    assert status["capacity"].items() >= {"cpu": "4", "memory": "8Gi", "ephemeral-storage": "100Gi"}.items()
+    assert status["capacity"].items() >= {"cpu": "4", "memory": "8Gi", "ephemeral-storage": "107374182400"}.items()
     assert status["allocatable"] == status["capacity"] | {
         "cpu": "3500m",
         "memory": "7Gi",

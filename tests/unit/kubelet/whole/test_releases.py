@@ -11,7 +11,11 @@ from kubette.component_base import version
 from kubette.component_base.crypto import private_keys
 from kubette.component_base.run import StartupError
 from kubette.kubelet.containers import user_namespaces
+from kubette.kubelet.status import pod_status
+from kubette.kubelet.status.container_statuses import Inputs
 from kubette.stdx import control_groups
+
+from .. import builders
 
 
 @pytest.fixture
@@ -166,3 +170,65 @@ def test_each_release_refuses_its_own_mistakes(upgrade, release, fields, words):
 def test_the_serving_key_has_the_configured_algorithm(bare, upgrade):
     upgrade("v1.38.0", serverCertificateKeyAlgorithm="ECDSA-P384")
     assert private_keys.load((bare.root / "pki/kubelet.key").read_bytes()).curve.name == "secp384r1"
+
+
+def sized(cpu, name="web", **fields):
+    return pod(container(name, resources={"requests": {"cpu": cpu}}, **fields), name=name)
+
+
+@pytest.mark.parametrize(("release", "rejected"), [("v1.37.4", "younger"), ("v1.38.0", "older")])
+def test_a_new_kubelet_of_1_38_admits_the_running_pods_first(bare, upgrade, release, rejected):
+    bare.create(sized("3", "older") | {"spec": sized("3", "older")["spec"] | {"nodeName": ""}})
+    upgrade(release)
+    bare.create(sized("2", "younger"))
+    bare.stop()
+    bare.bind("older")
+    bare.launch()
+    assert [name for name, phase in bare.phases().items() if phase == "OutOfcpu"] == [rejected]
+
+
+@pytest.mark.parametrize(("release", "running"), [("v1.37.4", ["main"]), ("v1.38.0", [])])
+def test_a_second_deletion_shortens_the_grace_period_from_1_38_on(bare, upgrade, release, running):
+    upgrade(release)
+    bare.create(pod(container(args=["stubborn"]), terminationGracePeriodSeconds=600))
+    bare.delete()
+    bare.delete(grace_s=3)
+    bare.advance(5)
+    assert bare.runtime.running() == running
+
+
+@pytest.mark.parametrize(("release", "phase"), [("v1.37.4", "Succeeded"), ("v1.38.0", "Preempting")])
+def test_a_preempted_pod_that_exits_cleanly_has_failed_from_1_38_on(release, phase):
+    reason = ("Preempting", "why")
+    minor = int(release.split(".")[1])
+    inputs = Inputs(now=0, release=(1, minor), is_terminal=True, terminated_reason=reason, is_disruption=True)
+    ended = builders.runtime(builders.ran("web", builders.EXITED))
+    status = pod_status.compute_status(builders.pod(), ended, inputs)
+    assert (status.get("reason") or status["phase"]) == phase
+
+
+def test_what_a_node_shows_follows_its_release(bare, upgrade):
+    def shown(release):
+        upgrade(release)
+        bare.create(pod(container(image="private.test/a"), name=release))
+        status = bare.get("Node", "n1")["status"]
+        names = bare.metrics("kubelet_metrics_provider", "kubelet_sync_result_errors_total")
+        return status["capacity"]["ephemeral-storage"].endswith("i"), len(names)
+
+    assert [shown("v1.35.12"), shown("v1.37.4"), shown("v1.38.0")] == [(True, 0), (False, 1), (False, 2)]
+
+
+def test_a_pod_of_1_38_inherits_no_scoped_name_server(bare, upgrade):
+    (bare.directory / "resolv.conf").write_text("nameserver fe80::1%3\nnameserver 192.0.2.53\n")
+    upgrade("v1.38.0")
+    bare.create(pod(name="own", dnsPolicy="Default"), pod(name="host", hostNetwork=True))
+    configs = [sandbox["config"] for sandbox in bare.runtime.sandboxes.values()]
+    servers = {config.metadata.name: config.dns_config.servers for config in configs}
+    assert servers == {"own": ["192.0.2.53"], "host": ["fe80::1%3", "192.0.2.53"]}
+
+
+def test_a_host_path_of_another_type_is_named_from_1_37_on(bare, upgrade):
+    upgrade("v1.37.0")
+    volumes = [{"name": "data", "hostPath": {"path": str(bare.directory), "type": "File"}}]
+    bare.create(pod(container(volumeMounts=[{"name": "data", "mountPath": "/data"}]), volumes=volumes))
+    assert bare.warnings()[0].endswith("is not a file, it's a Directory")

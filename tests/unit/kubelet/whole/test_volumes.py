@@ -11,12 +11,14 @@ import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives import serialization
 
-from harness.nodes.kubelet_in_process import GIB, api_object, container, pod
+from harness.nodes.kubelet_in_process import GIB, api_object, container, node_without_kubelet, pod
 from harness.nodes.memory_plugin import MemoryPlugin
 from kubette.api import csi
 from kubette.apimachinery import timestamps
+from kubette.component_base import version
 from kubette.kernel import syscalls
 from kubette.kubelet.csi import csi_pb2
+from kubette.stdx import id_maps
 
 pytestmark = pytest.mark.slow
 
@@ -399,3 +401,43 @@ def test_an_orphans_directory_stays_while_a_csi_volume_may_have_data_in_it(bare)
     bare.start()
     bare.advance(11)
     assert os.listdir(bare.root / "pods") == ["full"]
+
+
+@pytest.fixture
+def node_of_1_38(monkeypatch):
+    monkeypatch.setenv(version.VARIABLE, "v1.38.0")
+    with node_without_kubelet() as node:
+        node.start()
+        yield node
+
+
+def test_volumes_have_the_modes_and_owners_that_they_ask_for(node_of_1_38, monkeypatch):
+    node = node_of_1_38
+    owners = {}
+    monkeypatch.setattr(os, "chown", lambda path, user, _: owners.update({path.name: user}))
+    monkeypatch.setattr(id_maps, "nearest", lambda number, *_: number)
+    items = [{"key": "a", "path": "inherits"}, {"key": "a", "path": "own", "user": 1002}]
+    node.create(api_object("ConfigMap", "settings", data={"a": "b"}))
+    settings = {"configMap": {"name": "settings", "defaultUser": 1001, "items": items}}
+    node.create(mounting({"private": {"emptyDir": {"mode": 0o1750}}, "settings": settings}))
+    assert node.mounted("/private").stat().st_mode & 0o7777 == 0o1750
+    assert owners == {"inherits": 1001, "own": 1002}
+
+
+def test_a_memory_volume_is_resized_in_place_even_while_the_kubelet_is_away(node_of_1_38):
+    node = node_of_1_38
+
+    def resize(limit):
+        volumes = [{"name": "cache", "emptyDir": {"medium": "Memory", "sizeLimit": limit}}]
+        node.patch("Pod", "web/resize", spec={"volumes": volumes})
+
+    node.create(mounting({"cache": {"emptyDir": {"medium": "Memory", "sizeLimit": "1Gi"}}}))
+    node.runtime.history()
+    resize("2Gi")
+    assert f"size={2 * GIB}" in node.mounts[node.mounted("/cache")]
+    assert '"sizeLimit":"2Gi"' in node.events(reason="ResizeCompleted")[0]
+    node.stop()
+    resize("3Gi")
+    node.launch()
+    assert f"size={3 * GIB}" in node.mounts[node.mounted("/cache")]
+    assert node.runtime.history() == []
