@@ -31,7 +31,7 @@ from harness.tls.handshakes import unverified_client
 
 TOKEN = "admintoken"
 START_TIMEOUT_S = 120.0
-REAL_RELEASE = "v1.34.3"
+REAL_RELEASE = judges.upstream_release()
 OURS = [sys.executable, "-m", "kubette.etcd"]
 
 

@@ -8,6 +8,7 @@ kubectl alone is taken from it: that one is upstream's, as a wheel.
 import functools
 import os
 import shutil
+import subprocess
 import sys
 from pathlib import Path
 from typing import NoReturn
@@ -17,9 +18,7 @@ import pytest
 _OURS = Path(sys.executable).parent
 CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "kubette")
 _INSTALLED = CACHE / "judges/bin"  # Kubernetes 1.34 and Helm, by scripts/test --judges
-UPSTREAM = Path(
-    os.environ.get("KUBETTE_TEST_UPSTREAM") or _INSTALLED
-).absolute()  # Or any other release.
+UPSTREAM = Path(os.environ.get("KUBETTE_TEST_UPSTREAM") or _INSTALLED).absolute()  # Or any other release.
 NODE_PACKAGES = CACHE / "node-judges"  # @kubernetes/client-node, by the same command
 NEWEST_PYTHON = "python3.14"  # scripts/test --judges installs it, or links to the computer's own.
 CURRENT_ETCD = "current-etcd"  # The same command unpacks it. The name "etcd" means the computer's own.
@@ -71,6 +70,13 @@ def _starts_kubette(program: str) -> bool:
         return False
     with open(program, "rb") as script:
         return b"\nfrom kubette." in script.read(4096)
+
+
+def upstream_release() -> str:
+    """Return the release of the programs in `UPSTREAM`. The installed ones need not be asked, and may be absent."""
+    if UPSTREAM == _INSTALLED:
+        return "v1.34.3"
+    return subprocess.check_output([UPSTREAM / "kube-apiserver", "--version"], text=True).split()[-1]
 
 
 def find(name: str) -> str | None:
