@@ -9,6 +9,7 @@ from kubette.component_base.cli import addresses, flags
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.kube_proxy.node_port_addresses import KEYWORDS, PRIMARY
 from kubette.stdx import go_addresses, ip_family
+from kubette.stdx.mappings import get_in
 
 _CONNTRACK = "KubeProxyLinuxConfiguration.KubeProxyConntrackConfiguration"
 # Before 1.38, an error names a field as Go's internal types do. Most only differ by a capital letter.
@@ -38,11 +39,11 @@ class Validator:
 
     def numbers(self, document: Mapping[str, Any], mode: str) -> Iterator[str]:
         for section in ("iptables", "nftables") if mode == "nftables" else ("iptables",):
-            bit = (document.get(section) or {}).get("masqueradeBit") or 0
+            bit = get_in(document, section, "masqueradeBit") or 0
             if not 0 <= bit <= 31:
                 yield self._invalid(f"{section}.masqueradeBit", bit, "must be within the range [0, 31]")
         for section, name in (("conntrack", "maxPerCore"), ("conntrack", "min"), ("clientConnection", "burst")):
-            if (number := (document.get(section) or {}).get(name) or 0) < 0:
+            if (number := get_in(document, section, name) or 0) < 0:
                 yield self._invalid(f"{section}.{name}", number, _NOT_NEGATIVE)
         if not -1000 <= (document.get("oomScoreAdj") or 0) <= 1000:
             yield self._invalid("oomScoreAdj", document["oomScoreAdj"], "must be within the range [-1000, 1000]")
@@ -97,7 +98,7 @@ class Validator:
     def local_traffic(self, document: Mapping[str, Any], ranges: Sequence[str]) -> Iterator[str]:
         """Check the settings by which kube-proxy tells the traffic of pods from other traffic."""
         name = _INTERFACE_FIELDS.get(document.get("detectLocalMode") or "")
-        if name and not (document.get("detectLocal") or {}).get(name):
+        if name and not get_in(document, "detectLocal", name):
             yield self._invalid(f"detectLocal.{name}", "", "must not be empty")
         wrong = [index for index, text in enumerate(ranges) if not addresses.cidr(text)]
         if len(ranges) > 2 or (not wrong and len(set(map(ip_family.of, ranges))) < len(ranges)):

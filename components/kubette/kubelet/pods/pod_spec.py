@@ -192,4 +192,4 @@ def could_restart_all(pod: k8s.Pod) -> bool:
 def memory_volumes(pod: k8s.Pod) -> dict[str, k8s.EmptyDirVolumeSource]:
     """Return the pod's memory-backed emptyDir volumes by name."""
     volumes = pod["spec"].get("volumes") or ()
-    return {one["name"]: one["emptyDir"] for one in volumes if (one.get("emptyDir") or {}).get("medium") == "Memory"}
+    return {one["name"]: one["emptyDir"] for one in volumes if get_in(one, "emptyDir", "medium") == "Memory"}

@@ -19,7 +19,7 @@ _HEADER_BYTES_MAX = 1 << 20
 
 @dataclass(slots=True)
 class Response:
-    """`headers` includes `:status` and the trailers. `body` is only the beginning of a long one."""
+    """A response whose `headers` include `:status` and the trailers. `body` is only the beginning of a long one."""
 
     headers: dict[str, str] = field(default_factory=dict)
     body: bytes = b""

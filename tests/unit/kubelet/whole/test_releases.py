@@ -14,8 +14,7 @@ from kubette.kubelet.containers import user_namespaces
 from kubette.kubelet.status import pod_status
 from kubette.kubelet.status.container_statuses import Inputs
 from kubette.stdx import control_groups
-
-from .. import builders
+from unit.kubelet import builders
 
 
 @pytest.fixture
