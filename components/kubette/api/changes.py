@@ -61,6 +61,33 @@ SUSPENSION_CLEARS_START_TIME = Change(36)
 PARALLEL_ROLLING_UPDATE = Change(37)
 COMPLETES_ON_DELETE = Change(37)  # An update of a StatefulSet with the strategy OnDelete can count as complete.
 PREEMPTION_NAMES_ITS_NODE = Change(37)  # The message of a pod that preempts has the node and the number of victims.
+AUTOSCALER_NAMES_TWO_RIVALS = Change(37)  # Before, its message named all autoscalers that select the same pods.
+SHARES_CLAIM_METRICS = Change(37)  # Both programs' metrics of claims begin with dynamic_resource_allocation.
+AUTOSCALER_IGNORES_OVERHEAD = Change(38)  # Before, it counted for a pod with pod-level requests.
+NAMES_OVERLAPPING_BUDGETS = Change(38)  # Before, the event named one that it had chosen.
+FAILED_ROLLOUT_GETS_STATUS = Change(38)  # A Deployment gets its status even if a ReplicaSet cannot be scaled.
+CONDEMNED_PODS_GO_FIRST = Change(38)  # A parallel StatefulSet deletes before it creates, which frees quota.
+MAX_UNAVAILABLE_FOLLOWS_PARTITION = Change(38)  # Only the pods from the partition on count.
+ORDINALS_HAVE_NO_LEADING_ZERO = Change(38)  # `web-01` is no member of the StatefulSet `web`.
+EMPTY_EFFECT_TOLERATES_EVICTION = Change(38)  # Before, a toleration of a device had to name NoExecute.
+COUNTS_VOLUMES_BY_DRIVER = Change(38)  # Before, pv_collector_total_pv_count had N/A for CSI.
+CHECKS_RATIO_AGAINST_STRATEGY = Change(36)  # requestedToCapacityRatio is refused beside another scoring strategy.
+SCORES_IMAGE_VOLUMES = Change(36)
+IMAGE_VOLUMES_RAISE_CEILING = Change(37)  # Each counts like a container toward the size that gets the highest score.
+NODE_NAME_FILTERS_FIRST = Change(37)
+IDLE_DEVICE_PLUGIN_IS_SILENT = Change(37)  # Before, every refusal said "no new claims to deallocate".
+SPREADS_BY_EMPTY_SELECTOR = Change(38)  # Before, such a constraint counted no pod.
+PREEMPTION_HONORS_EMPTY_SELECTOR = Change(38)  # Before, it ignored such budgets, and pods without labels.
+LIMITS_PLACEMENTS_TO_SCORE = Change(38)  # The configuration has percentageOfPlacementsToScore.
+CONFIG_FOR_ALL_NAMES_NO_REQUEST = Change(37)  # This concerns a configuration in the allocation of a claim.
+# A claim with admin access leaves its device to a later claim of the same pod.
+ADMIN_ACCESS_BLOCKS_NO_CLAIM = Backport(("1.35.12", "1.36.8", "1.37.4"))
+ADMIN_ACCESS_CONSUMES_NOTHING = Change(38)  # It ignores counters, and a request for capacity only selects.
+SHARES_PREVENT_EXCLUSIVE_USE = Change(38)  # That matters after a driver has withdrawn allowMultipleAllocations.
+UNUSABLE_POOL_REFUSES_ITS_NODE = Change(38)  # Before, a request for all devices failed on every node.
+CAPACITY_NAMES_ARE_QUALIFIED = Change(38)  # A name means the same with the driver's domain and without it.
+CAPACITY_STEPS_ARE_FRACTIONAL = Change(38)
+MISSING_KEY_GETS_ADVICE = Change(37)  # The error of a device selector suggests optional chaining.
 
 # These are changes of the kubelet.
 HASHES_NAME_AND_IMAGE = Change(31)  # A container's hash has other contents, so this upgrade restarts every container.
@@ -99,6 +126,7 @@ RESIZE_NAMES_ALLOCATION_MODE = Change(38)  # Before, the refusal named the polic
 RESIZE_EVENTS_LIST_VOLUMES = Change(38)
 COUNTS_SYNC_ERRORS = Change(38)  # Errors of the runtime are also exported from 0 on.
 COUNTS_PLUGIN_DEVICES = Change(38)
+PREEMPTING_RESIZES_GO_FIRST = Change(38)  # So a pod gets the room that its victims have left.
 
 # These are changes of kube-proxy.
 NFTABLES_SERVES_PRIMARY_ADDRESS = Change(31)  # That is the mode's default for nodePortAddresses.

@@ -11,8 +11,9 @@ from kubette.program_options.kube_controller_manager.options import Options
 
 def validate(options: Options) -> list[controllers.Entry]:
     """Validate the options and return the controllers to run. Raises StartupError in upstream's words."""
+    minor = version.minor()
     try:
-        chosen = controllers.selected(options.controllers)
+        chosen = controllers.selected(options.controllers, minor)
     except controllers.UnknownController as error:
         raise StartupError(str(error)) from None
     if bool(options.tls_cert_file) != bool(options.tls_private_key_file):
@@ -25,7 +26,6 @@ def validate(options: Options) -> list[controllers.Entry]:
         signers = signing_files.by_signer(options)
     except ValueError as error:
         raise StartupError(str(error)) from None
-    minor = version.minor()
     chosen = [e for e in chosen if e.since <= minor]
     if not options.enable_garbage_collector:
         chosen = [e for e in chosen if e.name != "garbage-collector-controller"]

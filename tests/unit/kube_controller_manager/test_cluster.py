@@ -38,7 +38,14 @@ def test_the_flag_that_chooses_controllers_knows_old_names_and_refuses_unknown_o
 
 def test_the_flag_takes_the_controllers_that_only_upstream_has_and_the_first_mention_decides() -> None:
     flag = ["-service", "route", "-selinux-warning-controller", "-job", "job-controller", "ttl", "-ttl"]
-    assert [entry.name for entry in controllers.selected(flag)] == ["ttl-controller"]
+    assert [entry.name for entry in controllers.selected(flag, 36)] == ["ttl-controller"]
+
+
+@pytest.mark.parametrize(("name", "knowing", "other"), [("route", 36, 37), ("evictionrequest-controller", 38, 37)])
+def test_the_flag_refuses_a_controller_that_the_release_lacks(name: str, knowing: int, other: int) -> None:
+    assert controllers.selected([name], knowing) == []
+    with pytest.raises(controllers.UnknownController):
+        controllers.selected([f"-{name}"], other)
 
 
 # Node IPAM

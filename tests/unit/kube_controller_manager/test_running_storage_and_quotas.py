@@ -253,7 +253,7 @@ async def test_the_binder_counts_volumes_and_claims_and_times_a_provisioner(tmp_
             f"pv_collector_bound_pvc_count{of_claims} 1",
             'pv_collector_bound_pv_count{storage_class="fast"} 1',
             'pv_collector_unbound_pv_count{storage_class=""} 1',
-            'pv_collector_total_pv_count{plugin_name="N/A",volume_mode="Filesystem"} 2',
+            'pv_collector_total_pv_count{plugin_name="kubernetes.io/csi:disks.example.com",volume_mode="Filesystem"} 2',
             'volume_operation_total_seconds_count{operation_name="provision",plugin_name="disks.example.com"} 1',
         )
         for name in ("a", "b"):

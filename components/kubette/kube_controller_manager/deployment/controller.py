@@ -1,9 +1,11 @@
 """Carries out the plans for Deployments."""
 
+from kubette.api import changes
 from kubette.apimachinery import k8s, meta, selectors, status
 from kubette.client import events, resources
 from kubette.client.controller import DONE, Result
 from kubette.client.store import by_controller_uid, by_namespace
+from kubette.component_base import version
 from kubette.kube_controller_manager import objects, owners, pod_control
 from kubette.kube_controller_manager.absence import delete_if_present
 from kubette.kube_controller_manager.context import Context, QueueController
@@ -90,8 +92,14 @@ class DeploymentController(QueueController):
     async def _carry_out(self, deployment: k8s.Deployment, decided: plan.Plan) -> None:
         if decided.create is not None:
             await self._create(deployment, decided)
-        for change in decided.resize:
-            await self._resize(deployment, change)
+        try:
+            for change in decided.resize:
+                await self._resize(deployment, change)
+        except status.ApiError as error:
+            # A conflict means that the plan is stale. After another error, the status can tell of the deadline.
+            if changes.FAILED_ROLLOUT_GETS_STATUS.is_in(version.minor()) and not status.is_conflict(error):
+                await self._write_planned_status(deployment, decided)
+            raise
         for rs in decided.delete:
             await delete_if_present(self._client, resources.REPLICASETS, rs)
         if decided.revision:
@@ -102,6 +110,9 @@ class DeploymentController(QueueController):
                 "kind": "Deployment",
                 **await self._client.update(resources.DEPLOYMENTS, body, "status"),
             }
+        await self._write_planned_status(deployment, decided)
+
+    async def _write_planned_status(self, deployment: k8s.Deployment, decided: plan.Plan) -> None:
         # An unchanged status is not written, or each sync would cause the next.
         if decided.status is not None and objects.without_zeros(decided.status, *_COUNTS) != objects.status(deployment):
             await self._update_status(deployment, decided.status)

@@ -2,10 +2,12 @@
 
 from typing import Any
 
+from kubette.api import changes
 from kubette.apimachinery import k8s, meta, selectors
 from kubette.client import events, label_index, resources
 from kubette.client.controller import DONE, Result
-from kubette.client.informer import Informer
+from kubette.client.informer import Handler, Informer
+from kubette.component_base import version
 from kubette.kube_controller_manager import objects
 from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.disruption import plan
@@ -31,15 +33,22 @@ class DisruptionController:
             "disruption", self.reconcile, caches, context.options.concurrent_disruption_syncs
         )
         self._budgets.on_change(self._controller.enqueue)
-        self._pods.on_change(self._pod_changed)
+        self._pods.add_handler(Handler(self._pod_changed, self._pod_updated, self._pod_changed))
+
+    def _budgets_of(self, pod: k8s.Pod) -> list[k8s.PodDisruptionBudget]:
+        budgets = label_index.maybe_selecting(self._budgets.store, pod)
+        return [budget for budget in budgets if _selector(budget).matches(meta.labels(pod))]
+
+    def _pod_updated(self, old: k8s.Pod, new: k8s.Pod) -> None:
+        if meta.labels(old) != meta.labels(new):
+            for budget in self._budgets_of(old):
+                self._controller.enqueue(budget)
+        self._pod_changed(new)
 
     def _pod_changed(self, pod: k8s.Pod) -> None:
-        budgets = label_index.maybe_selecting(self._budgets.store, pod)
-        matching = [budget for budget in budgets if _selector(budget).matches(meta.labels(pod))]
+        matching = self._budgets_of(pod)
         if len(matching) > 1:
-            subject = f'Pod "{meta.namespace(pod)}"/"{meta.name(pod)}"'
-            message = f'{subject} matches multiple PodDisruptionBudgets.  Chose "{meta.name(matching[0])}" arbitrarily.'
-            self._warn_of(pod, "MultiplePodDisruptionBudgets", message)
+            self._warn_of(pod, "MultiplePodDisruptionBudgets", _overlap_message(pod, matching))
         for budget in matching:
             self._controller.enqueue(budget)
 
@@ -99,6 +108,14 @@ class DisruptionController:
             )
             self._recorder.event(budget, events.WARNING, "UnmanagedPods", message)
         return scale
+
+
+def _overlap_message(pod: k8s.Pod, budgets: list[k8s.PodDisruptionBudget]) -> str:
+    fact = f'Pod "{meta.namespace(pod)}"/"{meta.name(pod)}" matches multiple PodDisruptionBudgets'
+    if not changes.NAMES_OVERLAPPING_BUDGETS.is_in(version.minor()):
+        return f'{fact}.  Chose "{meta.name(budgets[0])}" arbitrarily.'
+    names = " ".join(f'"{name}"' for name in sorted(map(meta.name, budgets)))
+    return f"{fact} [{names}]. Overlapping PDBs are unsupported for eviction."
 
 
 def _selector(budget: k8s.PodDisruptionBudget) -> selectors.Selector:

@@ -57,6 +57,7 @@ class HorizontalController(QueueController):
             cpu_initialization_s=options.horizontal_pod_autoscaler_cpu_initialization_period,
             initial_readiness_s=options.horizontal_pod_autoscaler_initial_readiness_delay,
             tolerance=options.horizontal_pod_autoscaler_tolerance,
+            minor=version.minor(),
         )
         self.default_tolerance: float = options.horizontal_pod_autoscaler_tolerance
         self.reads_tolerances = context.features["HPAConfigurableTolerance"]
@@ -305,10 +306,12 @@ class _Round:
             if key.startswith(f"{self._namespace}/") and any(other.matches(meta.labels(pod)) for pod in self._pods):
                 sharing.append(key)
         if len(sharing) > 1:
-            names = " ".join(sorted(sharing))
-            raise self._refusal(
-                "AmbiguousSelector", f"pods by selector {self._selector} are controlled by multiple HPAs: [{names}]"
-            )
+            sharing.sort()
+            if changes.AUTOSCALER_NAMES_TWO_RIVALS.is_in(version.minor()):
+                rivals = f"more than one HPA (e.g. [{sharing[0]} {sharing[1]}])"
+            else:
+                rivals = f"multiple HPAs: [{' '.join(sharing)}]"
+            raise self._refusal("AmbiguousSelector", f"pods by selector {self._selector} are controlled by {rivals}")
 
     def _refusal(self, reason: str, message: str) -> Failed:
         self._tell("Warning", reason, message)

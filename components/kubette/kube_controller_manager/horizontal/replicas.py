@@ -8,7 +8,8 @@ import math
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from kubette.api import pod_resources
+from kubette.api import changes, pod_resources
+from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import k8s, meta, quantity, timestamps
 from kubette.kube_controller_manager.objects import spec, status
 from kubette.kube_controller_manager.pods import sidecars
@@ -50,12 +51,13 @@ def tolerance_of(hpa_spec: k8s.HorizontalPodAutoscalerSpec, default: float) -> T
 
 @dataclass(frozen=True, slots=True)
 class Settings:
-    """These are the current time and the values of three `--horizontal-pod-autoscaler-*` flags."""
+    """These are the current time, the release, and the values of three `--horizontal-pod-autoscaler-*` flags."""
 
     now: float = 0.0
     cpu_initialization_s: float = 300.0
     initial_readiness_s: float = 30.0
     tolerance: float | Tolerance = 0.1
+    minor: int = NEWEST_MINOR
 
 
 @dataclass(slots=True)
@@ -108,13 +110,18 @@ def _starts(pod: k8s.Pod, value: Value, settings: Settings) -> bool:
     return condition.get("status") == "False" and began + settings.initial_readiness_s > changed
 
 
-def requests_of(pods: Iterable[k8s.Pod], resource: str, container: str = "") -> dict[str, int]:
+def requests_of(
+    pods: Iterable[k8s.Pod], resource: str, container: str = "", minor: int = NEWEST_MINOR
+) -> dict[str, int]:
     """Return each pod's request in milli-units. Raises NoMetrics for a pod without a request."""
-    return {meta.name(pod): _request(pod, resource, container) for pod in pods}
+    return {meta.name(pod): _request(pod, resource, container, minor) for pod in pods}
 
 
-def _request(pod: k8s.Pod, resource: str, container: str) -> int:
-    if not container and get_in(spec(pod), "resources", "requests"):
+def _request(pod: k8s.Pod, resource: str, container: str, minor: int) -> int:
+    pod_level = {} if container else get_in(spec(pod), "resources", "requests") or {}
+    if resource in pod_level and changes.AUTOSCALER_IGNORES_OVERHEAD.is_in(minor):
+        return pod_resources.total(spec(pod), "requests", with_overhead=False)[resource].milli_value
+    if pod_level and not changes.AUTOSCALER_IGNORES_OVERHEAD.is_in(minor):
         whole = pod_resources.total(spec(pod), "requests").get(resource)
         if whole is None:
             raise NoMetrics(f"missing pod-level request for {resource} in Pod {meta.name(pod)}")
@@ -155,7 +162,7 @@ def by_utilization(
     pods = list(pods)
     groups = group(pods, values, resource, settings)
     usable = _usable(pods, values, groups)
-    requests = requests_of(pods, resource, container)
+    requests = requests_of(pods, resource, container, settings.minor)
     utilization, average = _utilization(usable, requests)
     ratio = utilization / target_percent
     fallback = max(100, target_percent)

@@ -4,10 +4,11 @@ from collections import Counter
 from collections.abc import Callable
 from functools import partial
 
-from kubette.api import volumes
+from kubette.api import changes, volumes
 from kubette.apimachinery import k8s, meta
 from kubette.apimachinery.objects import Kind
 from kubette.client.informer import Informer
+from kubette.component_base import version
 from kubette.component_base.monitoring.metrics import Registry, Table
 from kubette.stdx.mappings import get_in
 
@@ -43,7 +44,13 @@ def plugin_of(volume: k8s.PersistentVolume) -> str:
 
 
 def _count_kinds(cache: Informer[k8s.PersistentVolume]) -> Counter[Labels]:
-    return Counter((plugin_of(volume), volume["spec"]["volumeMode"]) for volume in cache.list())
+    return Counter((_counted_plugin(volume), volume["spec"]["volumeMode"]) for volume in cache.list())
+
+
+def _counted_plugin(volume: k8s.PersistentVolume) -> str:
+    if "csi" in volume["spec"] and changes.COUNTS_VOLUMES_BY_DRIVER.is_in(version.minor()):
+        return f"kubernetes.io/csi:{volume['spec']['csi']['driver']}"
+    return plugin_of(volume)
 
 
 def _count(cache: Informer[Kind], is_bound: bool, labels_of: Callable[[Kind], Labels]) -> Counter[Labels]:

@@ -3,7 +3,7 @@
 from collections import Counter
 from collections.abc import Iterable
 
-from kubette.api import device_claims
+from kubette.api import changes, device_claims
 from kubette.apimachinery import k8s, meta, status
 from kubette.client import events, resources
 from kubette.client.controller import DONE, Result
@@ -18,6 +18,7 @@ from kubette.stdx import derived
 from kubette.stdx.tasks import together
 
 _CLAIMS = resources.RESOURCECLAIMS
+_SHARED_CREATES = "dynamic_resource_allocation_resourceclaim_creates_total"
 
 
 def by_resource_claim(pod: k8s.Pod) -> Iterable[str]:
@@ -48,14 +49,17 @@ class ResourceClaimController:
         self._pods.on_change(self._pod_changed)
         self._claims.on_change(self._claim_changed)
         self._templates.on_change(self._template_changed)
+        is_shared = changes.SHARES_CLAIM_METRICS.is_in(version.minor())
+        self._owner_labels = {"owner_api_group": "", "owner_api_kind": "Pod"} if is_shared else {}
         self._creates = context.registry.counter(
-            "resourceclaim_controller_creates_total",
+            _SHARED_CREATES if is_shared else "resourceclaim_controller_creates_total",
             "[ALPHA] Number of requests to create a ResourceClaim, by admin access and outcome.",
-            ("admin_access", "status"),
+            ("admin_access", *self._owner_labels, "status"),
         )
+        subsystem = "dynamic_resource_allocation" if is_shared else "resourceclaim_controller"
         context.registry.add(
             Table(
-                "resourceclaim_controller_resource_claims",
+                f"{subsystem}_resource_claims",
                 "[ALPHA] Number of ResourceClaims, by admin access, allocation and source.",
                 ("admin_access", "allocated", "source"),
                 "gauge",
@@ -136,9 +140,9 @@ class ResourceClaimController:
         try:
             claim = await self._client.create(_CLAIMS, meta.namespace(pod), body)
         except FAILURES:
-            self._creates.inc(plan.admin_access_label(body), "failure")
+            self._creates.inc(plan.admin_access_label(body), *self._owner_labels.values(), "failure")
             raise
-        self._creates.inc(plan.admin_access_label(body), "success")
+        self._creates.inc(plan.admin_access_label(body), *self._owner_labels.values(), "success")
         if self._claims.get(meta.key(claim)) is None:
             self._unseen[meta.key(claim)] = claim
         return meta.name(claim)

@@ -1,7 +1,8 @@
 """Carries out the plans for StatefulSets."""
 
+from kubette.api import changes
 from kubette.apimachinery import k8s, meta, selectors
-from kubette.client import resources
+from kubette.client import events, resources
 from kubette.client.controller import DONE, Result
 from kubette.client.informer import Handler
 from kubette.client.store import by_namespace
@@ -13,6 +14,8 @@ from kubette.kube_controller_manager.own_writes import OwnWrites
 from kubette.kube_controller_manager.owners import NAMESPACE, OWNER
 from kubette.kube_controller_manager.statefulset import plan, pods_of
 from kubette.kube_controller_manager.statefulset.pod_writer import PodWriter
+
+_RECREATE = "StatefulSetRecreateStrategy"
 
 
 class StatefulSetController(QueueController):
@@ -26,7 +29,8 @@ class StatefulSetController(QueueController):
         self._own_deletions = OwnDeletions(self._pods)
         self._revisions = context.informer(resources.CONTROLLERREVISIONS, {OWNER: owners.by_owner})
         claims = context.informer(resources.PERSISTENTVOLUMECLAIMS)
-        self._writer = PodWriter(self._client, context.recorder("statefulset-controller", self._client), claims)
+        self._recorder = context.recorder("statefulset-controller", self._client)
+        self._writer = PodWriter(self._client, self._recorder, claims)
         caches = (self._sets, self._pods, self._revisions, claims)
         self._controller = context.controller(
             "statefulset", self.reconcile, caches, context.options.concurrent_statefulset_syncs
@@ -59,6 +63,8 @@ class StatefulSetController(QueueController):
             self._client, resources.CONTROLLERREVISIONS, resources.STATEFULSETS, stateful_set, selector, history
         )
         members = [pod for pod in owners.candidates(self._pods, stateful_set) if pods_of.is_member(stateful_set, pod)]
+        if changes.ORDINALS_HAVE_NO_LEADING_ZERO.is_in(version.minor()):
+            members = [pod for pod in members if not pods_of.has_leading_zero(pod)]
         owned = await pod_control.claim(
             self._client, resources.PODS, resources.STATEFULSETS, stateful_set, selector, members
         )
@@ -70,7 +76,12 @@ class StatefulSetController(QueueController):
         )
         current_name = objects.status(stateful_set).get("currentRevision")
         current = next((revision for revision in known if meta.name(revision) == current_name), update)
-        room = plan.max_unavailable(stateful_set) if self._features["MaxUnavailableStatefulSet"] else None
+        if plan.recreates(stateful_set) and not self._features[_RECREATE]:
+            message = f"statefulset {key} uses Recreate strategy but feature gate {_RECREATE} is disabled"
+            self._recorder.event(stateful_set, events.WARNING, "UnknownStrategy", message)
+            return DONE
+        has_room = self._features["MaxUnavailableStatefulSet"]
+        room = plan.max_unavailable(stateful_set, version.minor()) if has_room else None
         decided = plan.plan_set(
             stateful_set,
             owned,

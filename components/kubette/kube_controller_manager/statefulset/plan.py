@@ -3,7 +3,7 @@
 A sync has three parts: the pods that the set should have, from the lowest ordinal; the pods that it should not have,
 from the highest; and the rolling update. With OrderedReady, the first pod that is not available ends the sync. With
 Parallel, only an error does. A name is never reused before its pod object is gone, so a pod on a lost node is waited
-for and not replaced.
+for and not replaced. With the strategy Recreate, all outdated pods must be gone before the first part.
 """
 
 import itertools
@@ -13,12 +13,14 @@ from typing import NamedTuple
 
 from kubette.api import changes
 from kubette.api.releases import NEWEST_MINOR
-from kubette.apimachinery import k8s, meta
+from kubette.apimachinery import k8s, meta, timestamps
 from kubette.kube_controller_manager import objects, pods
 from kubette.kube_controller_manager.expectations import slow_start_batches
 from kubette.kube_controller_manager.objects import spec, status
 from kubette.kube_controller_manager.statefulset import pods_of
 from kubette.stdx.mappings import get_in
+
+_PROGRESSING = "Progressing"
 
 
 class Create(NamedTuple):
@@ -81,6 +83,7 @@ class _Members:
     stateful_set: k8s.StatefulSet
     by_ordinal: dict[int, k8s.Pod]
     now: float
+    minor: int
 
     @property
     def wanted(self) -> range:
@@ -106,6 +109,10 @@ def is_rolling(stateful_set: k8s.StatefulSet) -> bool:
     return get_in(spec(stateful_set), "updateStrategy", "type", default="RollingUpdate") == "RollingUpdate"
 
 
+def recreates(stateful_set: k8s.StatefulSet) -> bool:
+    return get_in(spec(stateful_set), "updateStrategy", "type") == "Recreate"
+
+
 def _rolling_update(stateful_set: k8s.StatefulSet) -> k8s.RollingUpdateStatefulSetStrategy | None:
     return get_in(spec(stateful_set), "updateStrategy", "rollingUpdate")
 
@@ -118,10 +125,16 @@ def partition(stateful_set: k8s.StatefulSet) -> int:
     return (_rolling_update(stateful_set) or {}).get("partition") or 0
 
 
-def max_unavailable(stateful_set: k8s.StatefulSet) -> int:
+def max_unavailable(stateful_set: k8s.StatefulSet, minor: int = NEWEST_MINOR) -> int:
     """Return `maxUnavailable` as a number of pods. A percentage is rounded down, but never to zero."""
     value = (_rolling_update(stateful_set) or {}).get("maxUnavailable", 1)
-    return max(1, objects.scaled(value, pods_of.replicas(stateful_set), round_up=False))
+    return max(1, objects.scaled(value, len(_counted_ordinals(stateful_set, minor)), round_up=False))
+
+
+def _counted_ordinals(stateful_set: k8s.StatefulSet, minor: int) -> range:
+    """Return the ordinals to which `maxUnavailable` applies."""
+    wanted = pods_of.ordinals(stateful_set)
+    return wanted[partition(stateful_set) :] if changes.MAX_UNAVAILABLE_FOLLOWS_PARTITION.is_in(minor) else wanted
 
 
 def plan_set(
@@ -138,12 +151,20 @@ def plan_set(
     `room` is how many pods an update may leave unavailable, or None if the feature MaxUnavailableStatefulSet is off.
     """
     by_ordinal = {pods_of.ordinal(pod): pod for pod in owned if pods_of.is_member(stateful_set, pod)}
-    members = _Members(stateful_set, by_ordinal, now)
-    found = _status(members, current, update, minor)
+    members = _Members(stateful_set, by_ordinal, now, minor)
+    found = _status(members, current, update)
     plan = Plan(status=found)
     plan.check_after_s = pods.next_available_in_s(owned, _min_ready_s(stateful_set), now)
     if meta.is_being_deleted(stateful_set):
         return plan
+    if recreates(stateful_set):
+        outdated = [pod for _, pod in sorted(by_ordinal.items()) if pods_of.revision_of(pod) != update]
+        if outdated:
+            _add_batches(plan, [None if meta.is_being_deleted(pod) else Delete(pod) for pod in outdated])
+            _set_progressing(found, "True", "RecreateInProgress", "Deleting old revision pods", now)
+            return plan
+        if found["currentRevision"] != update:
+            _set_progressing(found, "True", "RecreateInProgress", "Waiting for new-revision pods to be created", now)
     if spec(stateful_set).get("podManagementPolicy") == "Parallel":
         _scale_in_parallel(plan, members, current == update)
     elif not _scale_in_order(plan, members, current == update):
@@ -211,9 +232,14 @@ def _scale_in_order(plan: Plan, members: _Members, has_one_revision: bool) -> bo
 
 def _scale_in_parallel(plan: Plan, members: _Members, has_one_revision: bool) -> None:
     condemned = members.condemned()
-    _add_batches(plan, [_step_for(members, number, has_one_revision) for number in members.wanted])
+    for_wanted = [_step_for(members, number, has_one_revision) for number in members.wanted]
+    deletes_first = changes.CONDEMNED_PODS_GO_FIRST.is_in(members.minor)
+    if not deletes_first:
+        _add_batches(plan, for_wanted)
     _add_batches(plan, [Repair(pod) for pod in condemned])
     _add_batches(plan, [None if meta.is_being_deleted(pod) else Delete(pod) for pod in condemned])
+    if deletes_first:
+        _add_batches(plan, for_wanted)
 
 
 def _add_batches(plan: Plan, steps: Sequence[Step | None]) -> None:
@@ -266,11 +292,12 @@ def _all_outdated(members: _Members, update: str) -> list[k8s.Pod]:
 
 
 def _room_left(members: _Members, room: int) -> int:
-    unavailable = sum(not members.is_available(members.by_ordinal.get(number)) for number in members.wanted)
+    counted = _counted_ordinals(members.stateful_set, members.minor)
+    unavailable = sum(not members.is_available(members.by_ordinal.get(number)) for number in counted)
     return max(0, room - unavailable)
 
 
-def _status(members: _Members, current: str, update: str, minor: int) -> k8s.StatefulSetStatus:
+def _status(members: _Members, current: str, update: str) -> k8s.StatefulSetStatus:
     stateful_set = members.stateful_set
     all_pods = list(members.by_ordinal.values())
     ready = [pod for pod in all_pods if pods.phase(pod) == "Running" and pods.is_ready(pod)]
@@ -289,7 +316,21 @@ def _status(members: _Members, current: str, update: str, minor: int) -> k8s.Sta
     if status(stateful_set).get("conditions"):
         found["conditions"] = status(stateful_set)["conditions"]
     is_complete = len(all_pods) == len(ready) == found["updatedReplicas"] == len(members.wanted)
-    if is_complete and (is_rolling(stateful_set) or changes.COMPLETES_ON_DELETE.is_in(minor)):
+    if is_complete and (is_rolling(stateful_set) or changes.COMPLETES_ON_DELETE.is_in(members.minor)):
         found["currentReplicas"] = found["updatedReplicas"]
         found["currentRevision"] = update
+        was_recreating = current != update or objects.find_condition(found.get("conditions", []), _PROGRESSING)
+        if recreates(stateful_set) and was_recreating:
+            _set_progressing(found, "False", "RecreateCompleted", "All pods recreated successfully", members.now)
     return found
+
+
+def _set_progressing(found: k8s.StatefulSetStatus, value: str, reason: str, message: str, now: float) -> None:
+    condition: k8s.StatefulSetCondition = {
+        "type": _PROGRESSING,
+        "status": value,
+        "lastTransitionTime": timestamps.format_time(now),
+        "reason": reason,
+        "message": message,
+    }
+    found["conditions"] = objects.replace_condition(found.get("conditions", []), condition)

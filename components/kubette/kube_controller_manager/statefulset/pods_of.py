@@ -23,6 +23,10 @@ def is_member(stateful_set: k8s.StatefulSet, pod: k8s.Pod) -> bool:
     return found is not None and found[1] == meta.name(stateful_set)
 
 
+def has_leading_zero(pod: k8s.Pod) -> bool:
+    return not meta.name(pod).endswith(f"-{ordinal(pod)}")
+
+
 def start_ordinal(stateful_set: k8s.StatefulSet) -> int:
     return get_in(spec(stateful_set), "ordinals", "start") or 0
 

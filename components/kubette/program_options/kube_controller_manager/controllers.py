@@ -8,7 +8,10 @@ and later; the aliases are the older names.
 from collections.abc import Sequence
 from dataclasses import dataclass
 
+from kubette.api.releases import NEWEST_MINOR
+
 _HERE = "kubette.kube_controller_manager"
+_NO_END = 1000
 
 
 @dataclass(frozen=True, slots=True)
@@ -174,31 +177,39 @@ CONTROLLERS = (
     ),
 )
 
-# Upstream's other controllers, with their aliases. They serve cloud providers, SELinux, or APIs that are not served.
-ABSENT = (
-    *("cloud-node-lifecycle-controller", "cloud-node-lifecycle"),
-    *("node-route-controller", "route"),
-    *("service-lb-controller", "service"),
-    *("storageversion-garbage-collector-controller", "storage-version-gc"),
-    "podgroup-protection-controller",
-    "resourcepoolstatusrequest-controller",
-    "selinux-warning-controller",
-)
+# Upstream's other controllers and their aliases, with the minors that know them. They serve cloud providers, SELinux,
+# or APIs that are not served.
+ABSENT = {
+    "cloud-node-lifecycle-controller": range(37),
+    "cloud-node-lifecycle": range(37),
+    "node-route-controller": range(37),
+    "route": range(37),
+    "service-lb-controller": range(37),
+    "service": range(37),
+    "storageversion-garbage-collector-controller": range(_NO_END),
+    "storage-version-gc": range(_NO_END),
+    "selinux-warning-controller": range(32, _NO_END),
+    "podgroup-protection-controller": range(36, _NO_END),
+    "resourcepoolstatusrequest-controller": range(36, _NO_END),
+    "evictionrequest-controller": range(38, _NO_END),
+    "imperative-eviction-responder-controller": range(38, _NO_END),
+    "service-serving-signer-controller": range(38, _NO_END),
+}
 
 
 class UnknownController(ValueError):
     """The flag `--controllers` names one that does not exist. The text is upstream's."""
 
 
-def selected(flag: Sequence[str], table: Sequence[Entry] = CONTROLLERS) -> list[Entry]:
+def selected(flag: Sequence[str], minor: int = NEWEST_MINOR) -> list[Entry]:
     """Apply `--controllers`: `*` is the defaults, `foo` adds one, and `-foo` removes one. Raises UnknownController."""
-    names = {e.name: e.name for e in table} | {e.alias: e.name for e in table}
+    names = {e.name: e.name for e in CONTROLLERS} | {e.alias: e.name for e in CONTROLLERS}
     is_wanted: dict[str, bool] = {}
     for word in flag:
         name = word.removeprefix("-")
-        if word == "*" or name in ABSENT:
+        if word == "*" or minor in ABSENT.get(name, ()):
             continue
         if name not in names:
             raise UnknownController(f'"{name}" is not in the list of known controllers')
         is_wanted.setdefault(names[name], word == name)  # As upstream, the first mention decides.
-    return [e for e in table if is_wanted.get(e.name, e.by_default and "*" in flag)]
+    return [e for e in CONTROLLERS if is_wanted.get(e.name, e.by_default and "*" in flag)]

@@ -2,7 +2,7 @@
 
 import pytest
 
-from harness.kube_api.control_plane_in_process import LABELS, claim_spec, owned_by, template, workload
+from harness.kube_api.control_plane_in_process import HOLD, LABELS, claim_spec, owned_by, template, workload
 from kubette.apimachinery import meta
 from kubette.kube_controller_manager.daemonset.nodes import node_of
 
@@ -175,9 +175,6 @@ def test_refused_writes_of_members_are_reported_and_retried(plane):
 
 @pytest.mark.parametrize("release", ["1.34", "1.37"])
 def test_parallel_members_are_updated_from_the_top_as_they_become_available(plane, release):
-    def images():
-        return {meta.name(pod): pod["spec"]["containers"][0]["image"] for pod in plane.all("po")}
-
     plane.release(release)
     plane.start("statefulset")
     plane.create(
@@ -187,7 +184,7 @@ def test_parallel_members_are_updated_from_the_top_as_they_become_available(plan
     plane.advance(5)
     plane.change("sts", template=template("v2"))
     plane.make_ready("web-4")
-    assert images() == {"web-3": "v1", "web-4": "v2"}
+    assert images_of(plane) == {"web-3": "v1", "web-4": "v2"}
     assert plane.counts("sts") == {
         "replicas": 2,
         "readyReplicas": 2,
@@ -197,4 +194,58 @@ def test_parallel_members_are_updated_from_the_top_as_they_become_available(plan
     }
     plane.advance(5)
     plane.change("sts", replicas=1)
-    assert images() == {"web-3": "v2"}
+    assert images_of(plane) == {"web-3": "v2"}
+
+
+def images_of(plane):
+    return {meta.name(pod): pod["spec"]["containers"][0]["image"] for pod in plane.all("po")}
+
+
+def test_a_set_that_recreates_starts_no_new_member_while_an_old_one_is_left(plane):
+    plane.release("1.38")
+    plane.start("statefulset")
+    plane.create("sts", spec=workload(replicas=2, podManagementPolicy="Parallel", updateStrategy={"type": "Recreate"}))
+    plane.make_ready()
+    assert plane.conditions("sts") == {}
+    plane.patch("po", "web-0", metadata=HOLD)
+    plane.change("sts", template=template("v2"))
+    assert images_of(plane) == {"web-0": "v1"}
+    assert plane.conditions("sts", detail="message") == {"Progressing": "True Deleting old revision pods"}
+    plane.patch("po", "web-0", metadata={"finalizers": None})
+    assert images_of(plane) == {"web-0": "v2", "web-1": "v2"}
+    assert plane.conditions("sts") == {"Progressing": "True RecreateInProgress"}
+    plane.make_ready()
+    assert plane.conditions("sts") == {"Progressing": "False RecreateCompleted"}
+
+    plane.start("statefulset", "--feature-gates=StatefulSetRecreateStrategy=false")
+    assert "Warning UnknownStrategy" in plane.reasons()
+
+
+@pytest.mark.parametrize(("release", "image"), [("1.37", "v1"), ("1.38", "v2")])
+def test_an_unavailable_member_below_the_partition_holds_an_update_only_before_1_38(plane, release, image):
+    plane.release(release)
+    plane.start("statefulset")
+    strategy = {"rollingUpdate": {"partition": 1}}
+    plane.create("sts", spec=workload(replicas=2, podManagementPolicy="Parallel", updateStrategy=strategy))
+    plane.make_ready("web-1")
+    plane.change("sts", template=template("v2"))
+    assert images_of(plane) == {"web-0": "v1", "web-1": image}
+
+
+@pytest.mark.parametrize(("release", "left"), [("1.37", ["web-0"]), ("1.38", [])])
+def test_a_refused_creation_holds_the_deletions_of_a_parallel_set_only_before_1_38(plane, release, left):
+    plane.release(release)
+    plane.start("statefulset")
+    plane.create("sts", spec=workload(replicas=1, podManagementPolicy="Parallel"))
+    plane.refused["POST"] = 403
+    plane.change("sts", ordinals={"start": 1})
+    assert plane.names("po") == left
+
+
+def test_a_pod_with_a_leading_zero_is_no_member(plane):
+    plane.release("1.38")
+    plane.add_pod("web-00")
+    plane.start("statefulset")
+    plane.create("sts", spec=workload(replicas=1))
+    assert plane.names("po") == ["web-0", "web-00"]
+    assert meta.controller_of(plane.get("po", "web-00")) is None

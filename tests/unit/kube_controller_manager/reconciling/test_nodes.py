@@ -224,3 +224,46 @@ def test_a_node_gets_a_free_subnet_or_waits_for_one(plane, capsys):
     ]:
         with pytest.RaisesGroup(pytest.RaisesExc(FatalError, match=message), allow_unwrapped=True):
             plane.start("nodeipam", f"--cluster-cidr={ranges}", "--node-cidr-mask-size=25")
+
+
+def add_pod_with_device(plane, *tolerations):
+    request = {"name": "gpu", "exactly": {"deviceClassName": "gpu"}}
+    plane.create("resourceclaims", spec={"devices": {"requests": [request]}})
+    pod = plane.add_pod(nodeName="a", resourceClaims=[{"name": "gpu", "resourceClaimName": "web"}])
+    result = {"request": "gpu", "driver": "gpu.test", "pool": "a", "device": "one", "tolerations": tolerations}
+    consumer = {"resource": "pods", "name": "web", "uid": meta.uid(pod)}
+    plane.report("resourceclaims", allocation={"devices": {"results": [result]}}, reservedFor=[consumer])
+
+
+def add_taint_rule(plane, effect):
+    taint = {"key": "hot", "effect": effect}
+    plane.create("devicetaintrules", spec={"deviceSelector": {"driver": "gpu.test"}, "taint": taint})
+
+
+def test_a_taint_rule_tells_what_it_would_evict_then_what_is_pending_then_that_it_is_done(plane):
+    def shown():
+        return plane.conditions("devicetaintrules", detail="message")["EvictionInProgress"]
+
+    plane.release("1.37")
+    add_pod_with_device(plane, {"operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 30})
+    pool = {"name": "a", "resourceSliceCount": 1}
+    devices = [{"name": "one"}, {"name": "two"}]
+    plane.create("resourceslices", spec={"driver": "gpu.test", "nodeName": "a", "pool": pool, "devices": devices})
+    plane.start("device-taint-eviction-controller")
+    add_taint_rule(plane, "None")
+    selected = "2 published devices selected. 1 allocated device selected."
+    assert shown().startswith(f"False {selected} 1 pod would be evicted in 1 namespace if the effect was NoExecute.")
+    plane.change("devicetaintrules", taint={"effect": "NoExecute"})
+    assert shown() == "True 1 pod needs to be evicted in 1 namespace."
+    plane.advance(45)
+    assert plane.terminating() == ["web"]
+    assert shown() == "False 1 pod evicted since starting the controller."
+
+
+@pytest.mark.parametrize(("release", "evicted"), [("1.37", ["web"]), ("1.38", [])])
+def test_a_toleration_of_all_effects_prevents_the_eviction_from_a_device_since_1_38(plane, release, evicted):
+    plane.release(release)
+    add_pod_with_device(plane, {"operator": "Exists"})
+    plane.start("device-taint-eviction-controller")
+    add_taint_rule(plane, "NoExecute")
+    assert plane.terminating() == evicted

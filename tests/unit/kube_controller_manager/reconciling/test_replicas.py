@@ -179,3 +179,16 @@ def test_a_rollback_that_cannot_be_made_says_why(plane):
     ]:
         plane.patch("deploy", metadata={"annotations": {"deprecated.deployment.rollback.to": revision}})
         assert plane.events() == [f"Warning DeploymentRollback{event}"]
+
+
+def test_a_budget_notices_that_a_pod_has_left_it(plane):
+    plane.release("1.38")
+    plane.start("disruption")
+    for name in ("b", "a"):
+        plane.create("pdb", name, spec={"selector": {"matchLabels": LABELS}, "minAvailable": 1})
+    plane.add_pod()
+    overlap = 'matches multiple PodDisruptionBudgets ["a" "b"]. Overlapping PDBs are unsupported for eviction.'
+    assert any(event.endswith(overlap) for event in plane.events())
+    assert plane.status("pdb", "a")["expectedPods"] == 1
+    plane.patch("po", metadata={"labels": {"app": "other"}})
+    assert plane.status("pdb", "a")["expectedPods"] == 0
