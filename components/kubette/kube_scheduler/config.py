@@ -1,10 +1,12 @@
 """Reads the KubeSchedulerConfiguration (kubescheduler.config.k8s.io/v1)."""
 
+import json
 from dataclasses import dataclass
 
-from kubette.api import releases
+from kubette.api import changes, releases
 from kubette.apimachinery.objects import Object
 from kubette.component_base import feature_gates, logs, version
+from kubette.component_base.cli.flags import format_duration
 from kubette.component_base.configuration import config_file
 from kubette.component_base.configuration.config_file import ConfigFileError
 from kubette.component_base.configuration.config_shape import ShapeError, decode
@@ -43,7 +45,8 @@ def load(options: Options) -> Config:
     """Read --config, and copy its connection and leader election settings into `options`. Raises StartupError."""
     of_flags: Object = {"clientConnection": {"qps": options.kube_api_qps, "burst": options.kube_api_burst}}
     try:
-        document = decode(_read(options.config), config_fields.CONFIGURATION) if options.config else of_flags
+        shape = config_fields.configuration(version.minor())
+        document = decode(_read(options.config), shape) if options.config else of_flags
         found = _of_document(document, feature_gates.FeatureGates(version.git_version(), options.feature_gates))
     except ShapeError as error:
         raise StartupError(str(error)) from None
@@ -66,6 +69,7 @@ def _of_document(document: Object, features: feature_gates.FeatureGates) -> Conf
     extenders = document.get("extenders", [])
     _note_without_effect(document | connection)
     _check_extenders(extenders)
+    _refuse_placements(document, "")
     initial_s = document.get("podInitialBackoffSeconds", queue.INITIAL_BACKOFF_S)
     max_s = document.get("podMaxBackoffSeconds", queue.MAX_BACKOFF_S)
     if max_s < initial_s:
@@ -84,6 +88,7 @@ def _of_document(document: Object, features: feature_gates.FeatureGates) -> Conf
         name = given.get("schedulerName") or profiles.DEFAULT_SCHEDULER
         if name in policies:
             raise ShapeError(f'profiles[{index}].schedulerName: Duplicate value: "{name}"')
+        _refuse_placements(given, f"profiles[{index}].")
         arguments = _arguments(given.get("pluginConfig", []), f"profiles[{index}].pluginConfig", features)
         if ignored:
             arguments.setdefault("NodeResourcesFit", {})["ignoredResources"] = ignored
@@ -96,6 +101,14 @@ def _of_document(document: Object, features: feature_gates.FeatureGates) -> Conf
     return Config(
         policies, extenders, initial_s, max_s, max(0, connection.get("qps", 0)), connection.get("burst") or 100
     )
+
+
+def _refuse_placements(fields: Object, prefix: str) -> None:
+    """Refuse the field as upstream does by default. Its gate cannot be turned on here."""
+    if (name := config_fields.PLACEMENTS_TO_SCORE) in fields:
+        raise ShapeError(
+            f"{prefix}{name}: Forbidden: {name} requires TopologyAwareWorkloadScheduling feature gate to be enabled"
+        )
 
 
 def _check_extenders(extenders: list[Object]) -> None:
@@ -122,8 +135,8 @@ def _arguments(entries: list[Object], path: str, features: feature_gates.Feature
                 args, {"apiVersion": (_API_VERSION,), "kind": (f"{name}Args",), **config_fields.ARGUMENTS[name]}, at
             )
             _check_arguments(args, at)
-            if name != "VolumeBinding" or not features["StorageCapacityScoring"]:
-                _note_without_effect(args)
+            _check_gated_arguments(args, at, features)
+            _note_without_effect(args)
         found[name] = args
     return found
 
@@ -131,15 +144,46 @@ def _arguments(entries: list[Object], path: str, features: feature_gates.Feature
 def _check_arguments(args: Object, path: str) -> None:
     if args.get("defaultConstraints") and args.get("defaultingType") != "List":
         raise ShapeError(f'{path}.defaultingType: Invalid value: "System": when .defaultConstraints are not empty')
-    if (strategy := args.get("scoringStrategy", {})).get("type") == RATIO:
-        points = [one.get("utilization", 0) for one in strategy.get("requestedToCapacityRatio", {}).get("shape", ())]
-        if not points:
-            raise ShapeError(f"{path}.scoringStrategy.shape: Required value: at least one point must be specified")
-        if points != sorted(set(points)):
-            raise ShapeError(
-                f"{path}.scoringStrategy.shape: Invalid value: {points}: utilization values must be sorted in "
-                "increasing order"
-            )
+    _check_ratio(args.get("scoringStrategy", {}), f"{path}.scoringStrategy")
+
+
+def _check_gated_arguments(args: Object, path: str, features: feature_gates.FeatureGates) -> None:
+    if args.get("shape") and not features["StorageCapacityScoring"]:
+        points = [{"Utilization": one.get("utilization", 0), "Score": one.get("score", 0)} for one in args["shape"]]
+        raise ShapeError(
+            f"{path}.shape: Invalid value: {json.dumps(points, separators=(',', ':'))}: unexpected field `shape`, "
+            "remove it or turn on the feature gate StorageCapacityScoring"
+        )
+    if "bindingTimeout" not in args:
+        return
+    if not features["DRADeviceBindingConditions"]:
+        raise ShapeError(
+            f"{path}.bindingTimeout: Forbidden: DRADeviceBindingConditions or DRAResourceClaimDeviceStatus feature "
+            "gate is disabled"
+        )
+    if args["bindingTimeout"] < 1:
+        shown = format_duration(args["bindingTimeout"])
+        raise ShapeError(f'{path}.bindingTimeout: Invalid value: "{shown}": must be at least 1 second')
+
+
+def _check_ratio(strategy: Object, path: str) -> None:
+    ratio = strategy.get("requestedToCapacityRatio")
+    is_chosen = strategy.get("type") == RATIO
+    if changes.CHECKS_RATIO_AGAINST_STRATEGY.is_in(version.minor()):
+        path += ".requestedToCapacityRatio"
+        if is_chosen and ratio is None:
+            raise ShapeError(f"{path}: Required value: must be specified when type is {RATIO}")
+        if not is_chosen and ratio is not None:
+            raise ShapeError(f"{path}: Forbidden: must be nil when type is not {RATIO}")
+    if not is_chosen:
+        return
+    points = [one.get("utilization", 0) for one in (ratio or {}).get("shape", ())]
+    if not points:
+        raise ShapeError(f"{path}.shape: Required value: at least one point must be specified")
+    if points != sorted(set(points)):
+        raise ShapeError(
+            f"{path}.shape: Invalid value: {points}: utilization values must be sorted in increasing order"
+        )
 
 
 def _note_without_effect(fields: Object) -> None:

@@ -4,6 +4,7 @@ pkg/scheduler/apis/config).
 
 from typing import Any
 
+from kubette.api import changes
 from kubette.component_base.configuration.config_shape import Between, Required, duration
 from kubette.kube_scheduler.plugins import node_resources, pod_topology_spread
 from kubette.stdx import go_base64
@@ -22,6 +23,9 @@ POINTS = (
     "bind",
     "postBind",
 )
+# The points for groups of pods, with the first minor that has each. Groups are alpha, and are not scheduled here.
+_GROUP_POINTS_SINCE = {"placementGenerate": 36, "placementScore": 36, "podGroupPostFilter": 37, "placementFeasible": 38}
+PLACEMENTS_TO_SCORE = "percentageOfPlacementsToScore"
 
 
 def _pem(text: str) -> str:
@@ -43,7 +47,7 @@ _EXTENDER = {
         **dict.fromkeys(("certData", "keyData", "caData"), _pem),
     },
 }
-CONFIGURATION = {
+_COMMON = {
     "apiVersion": str,
     "kind": str,
     "clientConnection": {
@@ -61,14 +65,6 @@ CONFIGURATION = {
     **dict.fromkeys(("enableProfiling", "enableContentionProfiling", "delayCacheUntilActive"), bool),
     **dict.fromkeys(("parallelism", "podInitialBackoffSeconds", "podMaxBackoffSeconds"), Between(1)),
     "percentageOfNodesToScore": _PERCENT,
-    "profiles": [
-        {
-            "schedulerName": str,
-            "percentageOfNodesToScore": _PERCENT,
-            "plugins": {point: {"enabled": _PLUGINS, "disabled": _PLUGINS} for point in (*POINTS, "multiPoint")},
-            "pluginConfig": [{"name": Required(str), "args": dict}],
-        }
-    ],
     "extenders": [_EXTENDER],
 }
 # A valid file is accepted, and the log names its fields that have no effect here.
@@ -78,7 +74,6 @@ WITHOUT_EFFECT = {
     **dict.fromkeys(("enableProfiling", "enableContentionProfiling"), "there is no Go runtime to profile"),
     **dict.fromkeys(("acceptContentTypes", "contentType"), "the client speaks JSON"),
     "filterTimeout": "the search for devices is limited by its number of steps",
-    "shape": "the feature gate StorageCapacityScoring is off; with the gate on, the field works",
 }
 
 _RESOURCES = [{"name": Required(str), "weight": _PERCENT}]
@@ -131,3 +126,16 @@ ARGUMENTS: dict[str, dict[str, Any]] = {
     },
     "VolumeBinding": {"bindTimeoutSeconds": Between(0), "shape": _SHAPE},
 }
+
+
+def configuration(minor: int) -> dict[str, Any]:
+    """Return the shape of a release's KubeSchedulerConfiguration."""
+    points = [*POINTS, "multiPoint", *(point for point, since in _GROUP_POINTS_SINCE.items() if since <= minor)]
+    placements = {PLACEMENTS_TO_SCORE: _PERCENT} if changes.LIMITS_PLACEMENTS_TO_SCORE.is_in(minor) else {}
+    profile = {
+        "schedulerName": str,
+        "percentageOfNodesToScore": _PERCENT,
+        "plugins": {point: {"enabled": _PLUGINS, "disabled": _PLUGINS} for point in points},
+        "pluginConfig": [{"name": Required(str), "args": dict}],
+    }
+    return {**_COMMON, **placements, "profiles": [profile | placements]}

@@ -13,7 +13,7 @@ from kubette.client.informer import Handler, Informer, InformerFactory
 from kubette.client.store import by_namespace
 from kubette.component_base import logs, version
 from kubette.component_base.monitoring.metrics import Registry
-from kubette.kube_scheduler import csi_watch, named_nodes, preemption
+from kubette.kube_scheduler import csi_watch, named_nodes, preemption, resizes
 from kubette.kube_scheduler.cache import Cache
 from kubette.kube_scheduler.device_watch import DeviceWatch
 from kubette.kube_scheduler.extenders import Extender
@@ -223,7 +223,9 @@ class Decider:
         promised = self.nominations.node_of(meta.key(pod))
         args = policy.arguments.get("DefaultPreemption")
         with self.nominations.seen_by(pod, self.cache.node):
-            verdict = preemption.preempt(profile, pod, snapshot, failure, self._budgets.list(), promised, args)
+            verdict = preemption.preempt(
+                profile, pod, snapshot, failure, self._budgets.list(), promised, args, version.minor()
+            )
         failure.post_filter = verdict.message
         failure.ends_nomination = verdict.is_hopeless
         candidates = verdict.candidates
@@ -237,6 +239,12 @@ class Decider:
             placement = f"found a potential placement for pod on node {best.node}"
             failure.post_filter = f"preemption: {placement}, preempting {len(best.victims)} victims"
         return best
+
+    def judge_resize(self, policy: Policy, pod: k8s.Pod) -> resizes.Shortage | None:
+        """Return why a deferred resize does not fit on the pod's node, or None if it does."""
+        budgets = preemption.Budgets(self._budgets.list(), version.minor())
+        with self.nominations.seen_by(pod, self.cache.node):
+            return resizes.judge(policy, pod, self.snapshot(), budgets)
 
 
 async def _answer(asking: Awaitable[T], is_ignorable: bool, otherwise: T) -> T:

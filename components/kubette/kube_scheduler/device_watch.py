@@ -5,12 +5,13 @@ import contextlib
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
-from kubette.api import device_claims
+from kubette.api import device_claims, releases
 from kubette.apimachinery import k8s
 from kubette.apimachinery.objects import Kind
 from kubette.client import resources
 from kubette.client.informer import Handler, Informer, wait_synced
 from kubette.client.rest import Client
+from kubette.component_base import version
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.component_base.monitoring.metrics import Registry
 from kubette.kube_scheduler.node_info import requests
@@ -56,7 +57,7 @@ class DeviceWatch:
         from kubette.kube_scheduler.devices.binder import ClaimBinder
         from kubette.kube_scheduler.devices.inventory import Inventory
 
-        inventory = Inventory(self._features["DRAExtendedResource"])
+        inventory = Inventory(self._features["DRAExtendedResource"], releases.parse(version.git_version()))
         informers: list[Informer[Any]] = [
             self._start_informer(resources.DEVICECLASSES, inventory.update_class),
             self._start_informer(resources.RESOURCESLICES, inventory.update_slice),

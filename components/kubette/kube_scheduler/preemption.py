@@ -3,7 +3,10 @@
 import math
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
+from typing import NamedTuple
 
+from kubette.api import changes
+from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import k8s, meta, selectors, timestamps
 from kubette.apimachinery.objects import Object
 from kubette.kube_scheduler.framework import FitError, Profile, Rejection, Snapshot, explain, unresolvable
@@ -12,7 +15,7 @@ from kubette.kube_scheduler.plugins.dynamic_resources import DynamicResources
 from kubette.stdx.mappings import get_in
 
 _NOT_HELPFUL = unresolvable("Preemption is not helpful for scheduling")
-_NO_VICTIMS = unresolvable("No preemption victims found for incoming pod")
+NO_VICTIMS = unresolvable("No preemption victims found for incoming pod")
 DEFAULT_ARGUMENTS = {"minCandidateNodesPercentage": 10, "minCandidateNodesAbsolute": 100}
 
 
@@ -34,6 +37,13 @@ class Verdict:
     is_hopeless: bool = False  # every node was tried in vain
 
 
+class Budgets(NamedTuple):
+    """The disruption budgets, and the release whose reading of them applies."""
+
+    all: Sequence[k8s.PodDisruptionBudget]
+    minor: int
+
+
 def preempt(
     profile: Profile,
     pod: k8s.Pod,
@@ -42,6 +52,7 @@ def preempt(
     budgets: Sequence[k8s.PodDisruptionBudget],
     promised: str = "",
     args: Object | None = None,
+    minor: int = NEWEST_MINOR,
 ) -> Verdict:
     """Find nodes for preemption. The best has the fewest broken budgets, then the least important victims, then the
     fewest victims.
@@ -57,10 +68,10 @@ def preempt(
     args = DEFAULT_ARGUMENTS | (args or {})
     hopeful = sum(rejection.resolvable for rejection in failure.rejections.values())
     enough = max(hopeful * args["minCandidateNodesPercentage"] // 100, args["minCandidateNodesAbsolute"])
-    verdict = _verdict(profile, pod, snapshot, failure, budgets, promised, enough)
+    verdict = _verdict(profile, pod, snapshot, failure, Budgets(budgets, minor), promised, enough)
     if verdict.message and devices_plugin:
         remedy = devices_plugin.remedy(pod, snapshot, failure)
-        return replace(verdict, message=f"{remedy.message}, {verdict.message}")
+        return replace(verdict, message=", ".join(filter(None, (remedy.message, verdict.message))))
     return verdict
 
 
@@ -69,7 +80,7 @@ def _verdict(
     pod: k8s.Pod,
     snapshot: Snapshot,
     failure: FitError,
-    budgets: Sequence[k8s.PodDisruptionBudget],
+    budgets: Budgets,
     promised: str,
     enough: int,
 ) -> Verdict:
@@ -78,9 +89,7 @@ def _verdict(
         return Verdict((), "preemption: not eligible due to preemptionPolicy=Never.")
     if promised and (promised not in failure.rejections or failure.rejections[promised].resolvable):
         there = next((node for node in snapshot.nodes if node.name == promised), None)
-        if there is not None and any(
-            _is_being_preempted(p) and priority(p) < priority(pod) for p in there.pods.values()
-        ):
+        if there is not None and is_making_room(there, pod):
             return Verdict((), "preemption: not eligible due to a terminating pod on the nominated node.")
     refusals: dict[str, Rejection] = {}
     candidates = []
@@ -88,7 +97,7 @@ def _verdict(
         rejection = failure.rejections.get(node.name)
         if rejection is not None and not rejection.resolvable:
             refusals[node.name] = _NOT_HELPFUL
-        elif isinstance(found := _victims_on(profile, pod, node, snapshot, budgets), Rejection):
+        elif isinstance(found := victims_on(profile, pod, node, snapshot, budgets), Rejection):
             refusals[node.name] = found
         else:
             candidates.append(found)
@@ -101,12 +110,12 @@ def _verdict(
     )
 
 
-def _victims_on(
-    profile: Profile, pod: k8s.Pod, node: NodeInfo, snapshot: Snapshot, budgets: Sequence[k8s.PodDisruptionBudget]
+def victims_on(
+    profile: Profile, pod: k8s.Pod, node: NodeInfo, snapshot: Snapshot, budgets: Budgets
 ) -> Candidate | Rejection:
     """Remove all less important pods, and put back as many as fit, the most important first. The node is restored."""
     if not node.priorities or min(node.priorities) >= priority(pod):
-        return _NO_VICTIMS
+        return NO_VICTIMS
     lower = [p for p in node.pods.values() if priority(p) < priority(pod)]
     victims = []
     violations = 0
@@ -125,32 +134,37 @@ def _victims_on(
     finally:
         for each in lower:
             node.add_pod(each)
-    return Candidate(node.name, tuple(victims), violations) if victims else _NO_VICTIMS
+    return Candidate(node.name, tuple(victims), violations) if victims else NO_VICTIMS
 
 
-def _split_by_budget(
-    pods: Sequence[k8s.Pod], budgets: Sequence[k8s.PodDisruptionBudget]
-) -> tuple[list[k8s.Pod], list[k8s.Pod]]:
+def _split_by_budget(pods: Sequence[k8s.Pod], budgets: Budgets) -> tuple[list[k8s.Pod], list[k8s.Pod]]:
     """Return the pods whose eviction would break a budget, and the others. Each pod uses up some of its budgets."""
-    left = {id(b): int(get_in(b, "status", "disruptionsAllowed") or 0) for b in budgets}
+    left = {id(b): int(get_in(b, "status", "disruptionsAllowed") or 0) for b in budgets.all}
     broken: list[k8s.Pod] = []
     fine: list[k8s.Pod] = []
     for pod in sorted(pods, key=_importance):
-        covering = [budget for budget in budgets if _spends(pod, budget)]
+        covering = [budget for budget in budgets.all if _spends(pod, budget, budgets.minor)]
         for budget in covering:
             left[id(budget)] -= 1
         (broken if any(left[id(b)] < 0 for b in covering) else fine).append(pod)
     return broken, fine
 
 
-def _spends(pod: k8s.Pod, budget: k8s.PodDisruptionBudget) -> bool:
+def _spends(pod: k8s.Pod, budget: k8s.PodDisruptionBudget, minor: int) -> bool:
     """Return whether evicting the pod takes from the budget. A pod that it lists as disrupted was already counted."""
     selector = get_in(budget, "spec", "selector")
-    if not selector or not meta.labels(pod) or meta.namespace(budget) != meta.namespace(pod):
+    if selector is None or meta.namespace(budget) != meta.namespace(pod):
+        return False
+    if not (selector and meta.labels(pod)) and not changes.PREEMPTION_HONORS_EMPTY_SELECTOR.is_in(minor):
         return False
     if meta.name(pod) in (get_in(budget, "status", "disruptedPods") or {}):
         return False
     return selectors.from_label_selector(selector).matches(meta.labels(pod))
+
+
+def is_making_room(node: NodeInfo, pod: k8s.Pod) -> bool:
+    """Return whether a victim that is less important than the pod is leaving the node."""
+    return any(_is_being_preempted(other) and priority(other) < priority(pod) for other in node.pods.values())
 
 
 def _is_being_preempted(pod: k8s.Pod) -> bool:

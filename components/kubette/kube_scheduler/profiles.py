@@ -3,6 +3,7 @@
 from collections.abc import Callable
 from dataclasses import dataclass
 
+from kubette.api.changes import NODE_NAME_FILTERS_FIRST
 from kubette.api.releases import Release
 from kubette.apimachinery.objects import Object
 from kubette.component_base.feature_gates import FeatureGates
@@ -22,6 +23,7 @@ from kubette.kube_scheduler.plugins.volume_restrictions import VolumeRestriction
 from kubette.kube_scheduler.plugins.volume_zone import VolumeZone
 
 DEFAULT_SCHEDULER = "default-scheduler"
+_NO_END = 1000
 _FILTERS = ("preFilter", "filter")
 _SCORES = ("preScore", "score")
 _BINDS = ("reserve", "preBind")
@@ -40,13 +42,34 @@ _POINTS_OF: dict[str, tuple[str, ...]] = {
     "VolumeZone": _FILTERS,
     "PodTopologySpread": _FILTERS + _SCORES,
     "InterPodAffinity": _FILTERS + _SCORES,
-    "DynamicResources": ("preEnqueue", "postFilter", *_FILTERS, "score", *_BINDS),
+    "DynamicResources": ("preEnqueue", "postFilter", *_FILTERS, *_BINDS),
     "DefaultPreemption": ("preEnqueue", "postFilter"),
     "NodeResourcesBalancedAllocation": _SCORES,
     "ImageLocality": ("score",),
     "DefaultBinder": ("bind",),
     "NodeDeclaredFeatures": _FILTERS,
 }
+RESIZES = "DeferredPodScheduling"
+_RESIZE_GATE = "InPlacePodVerticalScalingSchedulerPreemption"
+# The points that a plugin has in some minors. One that is not in `_POINTS_OF` exists only then. All but RESIZES and
+# DynamicResources do nothing at these points here.
+_LATER_POINTS = (
+    ("DynamicResources", ("score",), range(35, _NO_END)),
+    ("GangScheduling", ("preEnqueue", "reserve", "permit"), range(35, 36)),
+    ("GangScheduling", ("preEnqueue", "permit"), range(36, 38)),
+    ("GangScheduling", ("preEnqueue", "placementFeasible"), range(37, _NO_END)),
+    ("TopologyPlacementGenerator", ("placementGenerate",), range(36, _NO_END)),
+    ("PodGroupPodsCount", ("placementScore",), range(36, _NO_END)),
+    ("NodeResourcesFit", ("placementScore",), range(36, _NO_END)),
+    ("DynamicResources", ("podGroupPostFilter",), range(37, _NO_END)),
+    ("DefaultPreemption", ("podGroupPostFilter",), range(37, _NO_END)),
+    ("NodeName", ("preFilter",), range(37, _NO_END)),
+    ("NodeUnschedulable", ("preFilter",), range(37, 38)),
+    ("TaintToleration", ("preFilter",), range(37, 38)),
+    (RESIZES, (*_FILTERS, "permit"), range(37, 38)),
+    (RESIZES, (*_FILTERS, "bind"), range(38, _NO_END)),
+    ("DefaultPreemption", ("reserve",), range(38, _NO_END)),
+)
 # Until 1.31, these counted the volumes of the clouds' in-tree drivers. No node here has such a volume.
 _CLOUD_VOLUME_LIMITS = ("AzureDiskLimits", "CinderLimits", "EBSLimits", "GCEPDLimits")
 _WEIGHTS = {
@@ -58,7 +81,7 @@ _WEIGHTS = {
 }
 _MADE_OF_ARGUMENTS: tuple[type[Plugin], ...] = (
     *(NodeUnschedulable, NodeName, NodeAffinity, NodePorts, NodeResourcesFit, NodeDeclaredFeatures),
-    *(VolumeRestrictions, VolumeZone, InterPodAffinity, DynamicResources, ImageLocality),
+    *(VolumeRestrictions, VolumeZone, InterPodAffinity),
 )
 
 
@@ -88,9 +111,13 @@ def build(
     made = [kind(arguments.get(kind.__name__)) for kind in _MADE_OF_ARGUMENTS]
     made += [
         TaintToleration(release),
+        DynamicResources(arguments.get("DynamicResources"), release.minor),
+        ImageLocality(release.minor),
         VolumeBinding(arguments.get("VolumeBinding"), scores_capacity=features["StorageCapacityScoring"]),
         NodeVolumeLimits(requires_drivers=features["VolumeLimitScaling"]),
-        PodTopologySpread(arguments.get("PodTopologySpread"), features["MatchLabelKeysInPodTopologySpread"]),
+        PodTopologySpread(
+            arguments.get("PodTopologySpread"), features["MatchLabelKeysInPodTopologySpread"], release.minor
+        ),
     ]
     is_from_1_36 = (release.major, release.minor) >= (1, 36)
     made.append(
@@ -100,13 +127,15 @@ def build(
     )
     plugins = {one.name: one for one in made}
     points_of = dict(_POINTS_OF)
-    if (release.major, release.minor) < (1, 35):
-        points_of["DynamicResources"] = tuple(point for point in points_of["DynamicResources"] if point != "score")
+    for name, points, minors in _LATER_POINTS:
+        if release.minor in minors:
+            points_of[name] = points_of.get(name, ()) + points
     if (release.major, release.minor) < (1, 32):
         points_of |= dict.fromkeys(_CLOUD_VOLUME_LIMITS, _FILTERS)
     changes = entry.get("plugins", {})
     for point, change in changes.items():
-        interface = f"{point[0].upper()}{point[1:]}Plugin"
+        # Upstream resolves multiPoint for each point in turn, so its error names the first.
+        interface = "PreFilterPlugin" if point == "multiPoint" else f"{point[0].upper()}{point[1:]}Plugin"
         for name in _named(change, "enabled"):
             if name not in points_of:
                 if (own := load(name, arguments.get(name, {}))) is None:
@@ -115,13 +144,7 @@ def build(
                 points_of[name] = _FILTERS * own.is_filter + _SCORES * own.is_scorer
             if point not in ("multiPoint", *points_of[name]):
                 raise ProfileError(f'plugin "{name}" does not extend {interface} plugin')
-    defaults = {
-        name: _WEIGHTS.get(name, 1)
-        for name in _POINTS_OF
-        if name != "DynamicResources" or features["DynamicResourceAllocation"]
-    }
-    if not features["NodeDeclaredFeatures"]:
-        del defaults["NodeDeclaredFeatures"]
+    defaults = _defaults(release, features)
     everywhere = _kept(defaults, changes.get("multiPoint", {})) | _named(changes.get("multiPoint", {}), "enabled")
     enabled = {}
     for point in POINTS:
@@ -134,11 +157,28 @@ def build(
     name = entry.get("schedulerName") or DEFAULT_SCHEDULER
     if not enabled["queueSort"]:
         raise ProfileError(f'only one queue sort plugin required for profile with scheduler name "{name}", but got 0')
+    if not features[_RESIZE_GATE]:
+        enabled["filter"].pop(RESIZES, None)
     if not enabled["bind"]:
         raise ProfileError(f'at least one bind plugin is needed for profile with scheduler name "{name}"')
     filters = [plugins[one] for one in enabled["filter"] if one in plugins]
     scorers = [(plugins[one], weight) for one, weight in enabled["score"].items() if plugins[one].is_scorer]
     return Policy(name, Profile(filters, scorers), enabled, arguments, entry.get("percentageOfNodesToScore") or 100)
+
+
+def _defaults(release: Release, features: FeatureGates) -> dict[str, int]:
+    """Return the default plugins in their order, with their weights."""
+    names = list(_POINTS_OF)
+    if NODE_NAME_FILTERS_FIRST.is_in(release.minor):
+        names.remove("NodeName")
+        names.insert(names.index("NodeUnschedulable"), "NodeName")
+    if not features["DynamicResourceAllocation"]:
+        names.remove("DynamicResources")
+    if not features["NodeDeclaredFeatures"]:
+        names.remove("NodeDeclaredFeatures")
+    if features[_RESIZE_GATE]:
+        names.append(RESIZES)
+    return {name: _WEIGHTS.get(name, 1) for name in names}
 
 
 def _named(change: Object, which: str) -> dict[str, int]:

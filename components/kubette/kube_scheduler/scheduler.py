@@ -20,7 +20,7 @@ from kubette.client.informer import Handler, InformerFactory
 from kubette.client.rest import FAILURES, Client, PatchType
 from kubette.component_base import logs, version
 from kubette.component_base.feature_gates import FeatureGates
-from kubette.kube_scheduler import preemption
+from kubette.kube_scheduler import preemption, resizes
 from kubette.kube_scheduler.config import Config
 from kubette.kube_scheduler.decider import Decider, storage_resources
 from kubette.kube_scheduler.device_steps import DeviceSteps
@@ -112,16 +112,21 @@ class Scheduler:
         key = key_of(pod)
         now = self._clock.monotonic()
         self._awaiting_claims.pop(key, None)
+        policy = self._policies.get(_scheduler_name(pod))
         if pod["spec"].get("nodeName"):
-            # A pod that is bound needs no decision. But it may satisfy another's affinity, or have freed some room.
-            self._queue.done(key)
+            is_resizing = policy is not None and resizes.awaits_evaluation(policy, pod)
+            if is_resizing:
+                self._queue.update(pod, now)
+            else:
+                self._queue.done(key)
+            # A pod that is bound may satisfy another's affinity, or have freed some room.
             if old is None or not old["spec"].get("nodeName"):
                 self._queue.pod_arrived(now)
             elif is_terminal(pod) or _occupying(old) != _occupying(pod):
                 self._queue.move_all(now, "AssignedPodDelete" if is_terminal(pod) else "AssignedPodUpdate")
-            else:
+            elif not is_resizing:
                 return
-        elif (policy := self._policies.get(_scheduler_name(pod))) is None or self._cache.is_assumed(key):
+        elif policy is None or self._cache.is_assumed(key):
             # The pod is another scheduler's, or its binding is under way.
             return
         elif is_terminal(pod) or meta.is_being_deleted(pod):
@@ -171,6 +176,10 @@ class Scheduler:
             return
 
     async def _schedule_one(self, waiting: Waiting, scope: Scope) -> None:
+        if waiting.pod["spec"].get("nodeName"):
+            shortage = self._decider.judge_resize(self._policies[_scheduler_name(waiting.pod)], waiting.pod)
+            scope.start(self._settle_resize(waiting, waiting.pod, shortage), "deferred resize")
+            return
         # Each await in this method lets the handlers run. `holds` then says whether the pod is still the same one.
         await self._devices.start_for(waiting.pod)
         if self._decider.csi is not None:
@@ -326,6 +335,17 @@ class Scheduler:
         has_failed = candidate is not None and not await self._evict(waiting.pod, candidate)
         await self._report(waiting.pod, message, "Unschedulable", candidate.node if candidate else "")
         self._put_back(waiting, error=has_failed)
+
+    async def _settle_resize(self, waiting: Waiting, pod: k8s.Pod, shortage: resizes.Shortage | None) -> None:
+        """Act on the judgement of `pod`. It stays in the queue until its status shows that nothing is left to do."""
+        has_failed = False
+        if shortage is None:
+            await self._patch_status(pod, {"conditions": [self._stamped(pod, resizes.EVALUATED)]})
+        else:
+            has_failed = shortage.candidate is not None and not await self._evict(pod, shortage.candidate)
+            recorder = self._recorders[_scheduler_name(pod)]
+            recorder.event(_with_kind(pod), WARNING, "FailedScheduling", "Scheduling", shortage.message)
+        self._put_back(waiting, error=has_failed or shortage is None)
 
     async def _failed(self, waiting: Waiting, message: str, started: float) -> None:
         self._metrics.attempted("error", _scheduler_name(waiting.pod), self._clock.monotonic() - started)

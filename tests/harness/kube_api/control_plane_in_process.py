@@ -117,6 +117,7 @@ class Plane:
         self.run = loop.run_until_complete
         self.skip = loop.skip
         self.registry = Registry()
+        self._scheduler_registry = Registry()
         self.writes = []  # the method and the path of the programs' requests, except for GET
         self.carried_out = []  # those of them that the API server has accepted
         # A request reads "METHOD path?query$", without the namespace `default`.
@@ -198,9 +199,9 @@ class Plane:
         self._launch("controllers", app.run_controllers(parsed, chosen, self.client, self.registry, features))
 
     def start_scheduler(self, **fields):
-        self._launch(
-            "scheduler", scheduler_app.schedule(self.client, self.configured(**fields), Metrics(self.registry))
-        )
+        self._scheduler_registry = Registry()
+        instruments = Metrics(self._scheduler_registry)
+        self._launch("scheduler", scheduler_app.schedule(self.client, self.configured(**fields), instruments))
 
     def configured(self, **fields):
         """Return the scheduler's settings for a configuration file with these fields."""
@@ -332,7 +333,7 @@ class Plane:
 
     def metrics(self, prefix):
         """Return the series with this prefix that are not zero, by the rest of their name."""
-        lines = self.registry.render().replace('"', "").splitlines()
+        lines = (self.registry.render() + self._scheduler_registry.render()).replace('"', "").splitlines()
         samples = [line.rsplit(" ", 1) for line in lines if line.startswith(prefix)]
         return {name.removeprefix(prefix): float(value) for name, value in samples if float(value)}
 

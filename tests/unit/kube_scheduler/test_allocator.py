@@ -2,6 +2,7 @@
 
 import pytest
 
+from kubette.api import releases
 from kubette.api.device_claims import ClaimError
 from kubette.kube_scheduler.devices import allocation, capacity, extended_resources
 from kubette.kube_scheduler.devices.demand import Demand, Offer
@@ -44,8 +45,8 @@ def offering(*devices, pool="p", generation=1, slices=1, **spec):
     }
 
 
-def stock(*specs):
-    inventory = Inventory(serves_extended_resources=True)
+def stock(*specs, release="1.38.0"):
+    inventory = Inventory(True, releases.parse(release))
     inventory.update_class(
         {"metadata": {"name": "gpu"}, "spec": {"extendedResourceName": "a.test/gpu", "config": [{"opaque": "class"}]}}
     )
@@ -177,8 +178,8 @@ def test_an_allocation_has_the_configuration_and_the_nodes_of_what_was_picked():
     devices = {
         "results": [{"request": "r0/o0", "driver": "gpu.test", "pool": "p", "device": name} for name in "ab"],
         "config": [
-            {"opaque": "class", "source": "FromClass", "requests": ["r0/o0"]},
-            *(one | {"source": "FromClaim"} for one in config[:2]),
+            {"opaque": "class", "source": "FromClass"},
+            *({"opaque": one["opaque"], "source": "FromClaim"} for one in config[:2]),
         ],
     }
     for placement, binds, nodes in [
@@ -257,3 +258,38 @@ def test_a_node_with_the_first_choice_scores_higher():
     inventory.update_claim(claim([numa(1), {}]))
     nodes = [NodeInfo({"metadata": {"name": name}}) for name in "mn"]
     assert scores_of(DynamicResources(), POD, Snapshot(nodes, devices=inventory), nodes) == {"m": 100, "n": 87}
+
+
+def test_lists_match_by_a_common_value_and_are_distinct_without_one():
+    values = {"a": {"ints": [1, 2]}, "b": {"ints": [2, 3]}, "c": {"ints": [1, 3]}, "d": {"int": 2}, "e": {"int": 4}}
+    listed = offering(*({"name": name, "attributes": {"numa": value}} for name, value in values.items()))
+    assert picked(stock(listed), {"count": 3}, constraints=[{"matchAttribute": "gpu.test/numa"}]) == "abd"
+    assert picked(stock(listed), {"count": 3}, constraints=[{"distinctAttribute": "gpu.test/numa"}]) == "cde"
+
+
+@pytest.mark.parametrize(("release", "found"), [("1.37.4", REFUSED), ("1.38.0", "a")])
+def test_admin_access_consumes_nothing_and_a_capacity_has_two_names_since_1_38(release, found):
+    shared = offering(device("a", allowMultipleAllocations=True, capacity={"m": {"value": "2"}}))
+    assert picked(stock(shared, release=release), {"capacity": {"requests": {"gpu.test/m": "1"}}}) == found
+    assert picked(stock(shared, release=release), {}, {"adminAccess": True}) == ("aa" if found == "a" else found)
+
+
+def test_a_pool_that_is_being_updated_refuses_only_its_node_since_1_38():
+    updating = offering(device("a"), slices=2)
+    assert not offer(stock(updating), claim(ALL)).resolvable
+    with pytest.raises(SchedulingError, match="currently being updated"):
+        offer(stock(updating, release="1.37.4"), claim(ALL))
+
+
+def test_a_step_of_capacity_may_be_a_fraction_since_1_38():
+    fine = {"m": {"value": "2", "requestPolicy": {"validRange": {"min": "100m", "step": "250m"}}}}
+    assert str(capacity.consumption({"m": "400m"}, fine, 38)["m"]) == "600m"
+
+
+def test_a_device_without_node_operations_needs_a_node_that_declares_the_feature():
+    inventory = stock(offering(device("a"), nodeName="n", skipNodeOperations=["*"]))
+    assert picked(inventory, {}) == REFUSED
+    declaring = NodeInfo(NODE | {"status": {"declaredFeatures": ["DRAOptionalNodeOperations"]}})
+    picks = Demand(POD, inventory).offer(declaring).picks
+    [result] = allocation.compute(claim({}), picks, "n", str)["devices"]["results"]
+    assert result["skipNodeOperations"] == ["*"]

@@ -115,3 +115,27 @@ def test_the_plugins_for_cloud_volumes_stop_a_scheduler_from_1_32_on(tmp_path, m
     monkeypatch.setenv(version.VARIABLE, "v1.32.3")
     with pytest.raises(StartupError, match='FilterPlugin "EBSLimits" does not exist'):
         load(file)
+
+
+STRAY_RATIO = "scoringStrategy: {type: MostAllocated, requestedToCapacityRatio: {shape: [{utilization: 5}]}}"
+
+
+@pytest.mark.parametrize(
+    ("text", "taking", "refusing", "message"),
+    [
+        (ARGUMENTS % ("NodeResourcesFit", STRAY_RATIO), "1.35", "1.36", "must be nil when type is not"),
+        (ARGUMENTS % ("DynamicResources", "bindingTimeout: 5s"), "1.36", "1.35", "feature gate is disabled"),
+        (ARGUMENTS % ("VolumeBinding", "shape: [{score: 1}]"), "1.37", "1.36", "unexpected field `shape`"),
+        ("profiles: [{plugins: {placementScore: {}}}]", "1.36", "1.35", "unknown field"),
+        ("profiles: [{plugins: {preFilter: {enabled: [{name: TaintToleration}]}}}]", "1.37", "1.38", "does not extend"),
+        ("profiles: [{plugins: {bind: {enabled: [{name: DeferredPodScheduling}]}}}]", "1.38", "1.36", "does not exist"),
+    ],
+)
+def test_the_release_decides_what_a_file_may_say(text, taking, refusing, message, tmp_path, monkeypatch):
+    file = tmp_path / "config.yaml"
+    file.write_text(HEAD + text)
+    monkeypatch.setenv(version.VARIABLE, f"v{taking}.0")
+    load(file)
+    monkeypatch.setenv(version.VARIABLE, f"v{refusing}.0")
+    with pytest.raises(StartupError, match=message):
+        load(file)

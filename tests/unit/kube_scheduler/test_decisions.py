@@ -131,9 +131,7 @@ def test_preemption_takes_the_least_important_and_spares_what_still_fits() -> No
     with pytest.raises(FitError) as failure:
         PROFILE.feasible(too_big, snapshot)
     verdict = preemption.preempt(PROFILE, too_big, snapshot, failure.value, [])
-    assert verdict.message == (
-        "no new claims to deallocate, preemption: 0/1 nodes are available: 1 Preemption is not helpful for scheduling."
-    )
+    assert verdict.message == ("preemption: 0/1 nodes are available: 1 Preemption is not helpful for scheduling.")
 
 
 @pytest.mark.parametrize(("release", "score"), [(Release(1, 35, 0), 75), (Release(1, 36, 0), 62)])

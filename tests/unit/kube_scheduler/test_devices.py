@@ -77,7 +77,8 @@ async def test_the_claim_of_a_template_is_freed_when_its_pod_ends(cluster: Clust
     assert await node_of(cluster, "second") == "b"
     await cluster.until(lambda: [meta.name(one)[:9] for one in cluster.all(RESOURCECLAIMS)] == ["second-c-"])
     metrics = cluster.metrics.render()
-    assert 'resourceclaim_controller_creates_total{admin_access="false",status="success"} 2' in metrics
+    labels = 'admin_access="false",owner_api_group="",owner_api_kind="Pod",status="success"'
+    assert f"dynamic_resource_allocation_resourceclaim_creates_total{{{labels}}} 2" in metrics
     assert 'resource_claims{admin_access="false",allocated="true",source="resource_claim_template"}' in metrics
 
 

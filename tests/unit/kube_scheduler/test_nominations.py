@@ -53,7 +53,7 @@ def test_nobody_else_has_to_go_while_a_victim_is_leaving() -> None:
     verdict = preemption.preempt(PROFILE, vip, snapshot, failure.value, [], promised="a")
     assert (verdict.candidates, verdict.message) == (
         (),
-        "no new claims to deallocate, preemption: not eligible due to a terminating pod on the nominated node.",
+        "preemption: not eligible due to a terminating pod on the nominated node.",
     )
     assert preemption.preempt(PROFILE, vip, snapshot, failure.value, []).candidates
     cordoned = FitError(1, {"a": unresolvable("node(s) were unschedulable")})

@@ -29,3 +29,13 @@ def test_a_condition_that_became_true_loses_the_reason_why_it_was_not() -> None:
     shown = {"conditions": [{"type": "Ready", "status": "False", "reason": "ContainersNotReady", "message": "m"}]}
     patch = status_patch.status_patch(shown, {"conditions": [{"type": "Ready", "status": "True"}]})
     assert patch == {"conditions": [{"type": "Ready", "status": "True", "reason": None, "message": None}]}
+
+
+def test_the_schedulers_verdict_on_a_resize_goes_when_the_shortage_ends_or_changes() -> None:
+    pending = {"type": "PodResizePending", "status": "True", "reason": "Deferred", "message": "used: 3"}
+    verdict = {"type": "SchedulerEvaluationCompleted", "status": "True", "reason": "DeferredPodResize"}
+    shown = {"conditions": [pending, verdict]}
+    assert status_patch.status_patch(shown, shown) is None
+    for conditions in ([verdict], [pending | {"message": "used: 4"}, verdict]):
+        patch = status_patch.status_patch(shown, {"conditions": conditions})
+        assert {"$patch": "delete", "type": verdict["type"]} in patch["conditions"]

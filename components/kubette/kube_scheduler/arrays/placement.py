@@ -10,7 +10,7 @@ from kubette.kube_scheduler.arrays.cycle import Cycle, Refusals
 from kubette.kube_scheduler.arrays.table import Array, Table
 from kubette.kube_scheduler.framework import MAX_SCORE, SKIP, Plugin, Rejection
 from kubette.kube_scheduler.node_info import AMOUNT_MAX, NodeInfo
-from kubette.kube_scheduler.plugins.image_locality import BYTES_MIN, BYTES_PER_CONTAINER_MAX, images_of
+from kubette.kube_scheduler.plugins.image_locality import BYTES_MIN, ImageLocality
 from kubette.kube_scheduler.plugins.node_placement import NOT_SELECTED, NodeAffinity
 from kubette.stdx.mappings import get_in
 
@@ -87,10 +87,10 @@ def _matching(term: k8s.NodeSelectorTerm, table: Table) -> Array:
     return mask
 
 
-def score_images(plugin: Plugin, cycle: Cycle, rows: Array) -> Array:
-    images = images_of(cycle.pod)
+def score_images(plugin: ImageLocality, cycle: Cycle, rows: Array) -> Array:
+    images = plugin.images_of(cycle.pod)
     total = sum((_spread_size(image, cycle.table) for image in images), cycle.table.everywhere(0))
-    most = BYTES_PER_CONTAINER_MAX * max(1, len(images))
+    most = plugin.bytes_max(cycle.pod)
     return np.asarray(MAX_SCORE * (total[rows].clip(BYTES_MIN, most) - BYTES_MIN) // (most - BYTES_MIN))
 
 

@@ -81,7 +81,7 @@ def _siblings(constraint: spread.Constraint, cycle: Cycle) -> Array:
     selector = constraint.selector
     namespace = meta.namespace(cycle.pod)
     return cycle.table.pod_counts(
-        ("siblings", selector, namespace), selector, lambda node: spread.matching_pods(selector, namespace, node)
+        ("siblings", selector, namespace), selector, lambda node: spread.matching_pods(constraint, namespace, node)
     )
 
 

@@ -3,7 +3,8 @@
 from collections.abc import Callable, Sequence
 from typing import cast
 
-from kubette.api import device_claims
+from kubette.api import changes, device_claims
+from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import k8s, meta
 from kubette.kube_scheduler.devices import requests
 from kubette.kube_scheduler.devices.allocator import Pick
@@ -16,11 +17,12 @@ class BindingFailed(SchedulingError):
 
 
 def compute(
-    claim: k8s.ResourceClaim, picks: Sequence[Pick], node: str, new_id: Callable[[], str]
+    claim: k8s.ResourceClaim, picks: Sequence[Pick], node: str, new_id: Callable[[], str], minor: int = NEWEST_MINOR
 ) -> k8s.AllocationResult:
     devices: k8s.DeviceAllocationResult = {"results": [_result(pick, new_id) for pick in picks]}
     if config := _config(claim, picks):
-        devices["config"] = config
+        is_brief = changes.CONFIG_FOR_ALL_NAMES_NO_REQUEST.is_in(minor)
+        devices["config"] = [_without_needless_requests(one, picks) for one in config] if is_brief else config
     allocation: k8s.AllocationResult = {"devices": devices}
     if term := _node_term(picks, node):
         allocation["nodeSelector"] = {"nodeSelectorTerms": [term]}
@@ -38,6 +40,7 @@ def _result(pick: Pick, new_id: Callable[[], str]) -> k8s.DeviceRequestAllocatio
         "tolerations": pick.option.spec.get("tolerations"),
         "bindingConditions": pick.device.spec.get("bindingConditions"),
         "bindingFailureConditions": pick.device.spec.get("bindingFailureConditions"),
+        "skipNodeOperations": pick.device.skipped_operations,
         "shareID": new_id() if pick.device.is_shareable else None,
         "consumedCapacity": {name: str(amount) for name, amount in pick.consumed.items()},
     }
@@ -58,6 +61,16 @@ def _config(claim: k8s.ResourceClaim, picks: Sequence[Pick]) -> list[k8s.DeviceA
         if not entry.get("requests") or any(requests.applies(entry, one.request, one.name) for one in options):
             config.append({**entry, "source": "FromClaim"})
     return config
+
+
+def _without_needless_requests(
+    entry: k8s.DeviceAllocationConfiguration, picks: Sequence[Pick]
+) -> k8s.DeviceAllocationConfiguration:
+    names = entry.get("requests") or ()
+    brief = entry.copy()
+    if all(pick.option.request in names or pick.option.name in names for pick in picks):
+        brief.pop("requests", None)
+    return brief
 
 
 def _node_term(picks: Sequence[Pick], node: str) -> k8s.NodeSelectorTerm:

@@ -7,6 +7,7 @@ devices in the order of their pools and slices, so it finds the same devices as 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
+from kubette.api import changes
 from kubette.apimachinery import meta, quantity
 from kubette.apimachinery.quantity import Quantity
 from kubette.kube_scheduler.devices import capacity, pools
@@ -20,6 +21,10 @@ from kubette.stdx.mappings import get_in
 DEVICES_MAX = 32  # For each claim.
 # The search can take exponential time, and no other pod is scheduled meanwhile. This many steps take about a second.
 STEPS_MAX = 200_000
+
+
+class UnusablePool(SchedulingError):
+    """A request asks for all devices of a node, and one of its pools cannot say which they are."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -36,6 +41,8 @@ class Search:
 
     def __init__(self, inventory: Inventory, node: NodeInfo, requests: Sequence[Sequence[Option]]) -> None:
         self._inventory = inventory
+        self._minor = inventory.release.minor
+        self._admin_blocks_claims = not changes.ADMIN_ACCESS_BLOCKS_NO_CLAIM.is_in(inventory.release)
         self._node = node
         self._requests = requests
         self._pools = inventory.pools_of(node.name, node.labels)
@@ -77,7 +84,7 @@ class Search:
     def _all_devices(self, option: Option) -> list[Device]:
         for pool in self._pools:
             if pool.problem:
-                raise SchedulingError(
+                raise UnusablePool(
                     f"{_described(option)}: asks for all devices, but resource pool {pool.driver}/{pool.name} is "
                     f"currently {pool.problem}"
                 )
@@ -153,15 +160,25 @@ class Search:
             return False
         if device.is_shareable:
             return True
+        is_shared = device.id in self._inventory.shares
+        if is_shared and not is_admin and changes.SHARES_PREVENT_EXCLUSIVE_USE.is_in(self._minor):
+            return False
         for pick in self._picks:
-            if pick.device is device and (not is_admin or pick.option.claim is option.claim):
-                return False
+            if pick.device is device:
+                takes_it = self._admin_blocks_claims or not pick.option.spec.get("adminAccess")
+                if pick.option.claim is option.claim or (takes_it and not is_admin):
+                    return False
         return True
+
+    def _consumes(self, option: Option) -> bool:
+        return not (option.spec.get("adminAccess") and changes.ADMIN_ACCESS_CONSUMES_NOTHING.is_in(self._minor))
 
     def _try(self, option: Option, device: Device) -> Pick | None:
         if device.taints and not option.tolerates(device):
             return None
-        if device.counters and not self._has_counters(device):
+        if device.skipped_operations and not pools.can_skip_operations(self._node.node):
+            return None
+        if device.counters and self._consumes(option) and not self._has_counters(device):
             return None
         consumed = self._consumption(option, device, self._picks)
         return None if consumed is None else Pick(option, device, consumed)
@@ -171,7 +188,12 @@ class Search:
         if not device.is_shareable and "capacity" not in option.spec:
             return {}
         capacities = device.spec.get("capacity") or {}
-        consumed = capacity.consumption(get_in(option.spec, "capacity", "requests") or {}, capacities)
+        requested = get_in(option.spec, "capacity", "requests") or {}
+        if changes.CAPACITY_NAMES_ARE_QUALIFIED.is_in(self._minor):
+            requested = capacity.named_as_published(requested, capacities, device.id[0])
+        if not self._consumes(option):
+            return {} if capacity.has_at_least(requested, capacities) else None
+        consumed = capacity.consumption(requested, capacities, self._minor)
         if consumed is None:
             return None
         for name, amount in consumed.items():
@@ -184,7 +206,7 @@ class Search:
     def _has_counters(self, device: Device) -> bool:
         """Return whether enough is left of the counters that the device shares with others of its pool."""
         pool = self._pool_of(device)
-        picked = [pick.device for pick in self._picks]
+        picked = [pick.device for pick in self._picks if self._consumes(pick.option)]
         inventory = self._inventory
         users = [
             other
@@ -203,13 +225,16 @@ class Search:
         for constraint in option.constraints:
             must_match = "matchAttribute" in constraint
             name = constraint["matchAttribute" if must_match else "distinctAttribute"]
-            value = device.attribute(name)
-            if value is None:
+            values = device.values(name)
+            bound = [
+                pick.device.values(name)
+                for pick in self._picks
+                if pick.option.claim is option.claim and constraint in pick.option.constraints
+            ]
+            # To match, all devices need a value in common. To be distinct, no two may have one.
+            is_met = values.intersection(*bound) if must_match else values and all(map(values.isdisjoint, bound))
+            if not is_met:
                 return False
-            for pick in self._picks:
-                is_bound = pick.option.claim is option.claim and constraint in pick.option.constraints
-                if is_bound and (pick.device.attribute(name) == value) != must_match:
-                    return False
         return True
 
 

@@ -93,7 +93,7 @@ class ClaimBinder:
 
     def _allocated(self, claim: k8s.ResourceClaim, offer: Offer, node: str) -> k8s.ResourceClaim:
         picks = [pick for pick in offer.picks if pick.option.claim is claim]
-        result = allocation.compute(claim, picks, node, _new_id)
+        result = allocation.compute(claim, picks, node, _new_id, self._inventory.release.minor)
         if self._stamps:
             result["allocationTimestamp"] = timestamps.format_time(self._wall())
         return device_claims.with_status(claim, allocation=result)
@@ -120,9 +120,9 @@ class ClaimBinder:
         try:
             created = await self._client.create(_CLAIMS, meta.namespace(pod), body)
         except FAILURES as error:
-            self._measures.creates.inc("failure")
+            self._measures.created("failure")
             raise SchedulingError(f"create claim for extended resources {meta.key(pod)}: {error}") from error
-        self._measures.creates.inc("success")
+        self._measures.created("success")
         claim = reservation.generated = created | {"status": planned["status"]}
         self._inventory.assume(claim)
         self._inventory.forget(planned)

@@ -2,18 +2,22 @@
 
 from dataclasses import dataclass, field
 
-from kubette.api import device_claims
+from kubette.api import changes, device_claims
 from kubette.api.device_claims import ClaimError
 from kubette.apimachinery import k8s, meta, timestamps
 from kubette.kube_scheduler import node_info
 from kubette.kube_scheduler.devices import allocation, extended_resources, pools, requests
-from kubette.kube_scheduler.devices.allocator import Pick, Search
+from kubette.kube_scheduler.devices.allocator import Pick, Search, UnusablePool
 from kubette.kube_scheduler.devices.inventory import Inventory
 from kubette.kube_scheduler.framework import Rejection, SchedulingError, unresolvable, unschedulable
 from kubette.kube_scheduler.node_info import NodeInfo
 
 NOT_AVAILABLE = unresolvable("resourceclaim not available on the node")
 _CANNOT_ALLOCATE = unresolvable("cannot allocate all claims")
+_MISSING_KEY_ADVICE = (
+    "consider using CEL optional chaining (.? followed by orValue()) or guarding the check with has() "
+    "for optional fields"
+)
 _OPTIONS_MAX = 8  # In `firstAvailable`.
 
 
@@ -103,8 +107,23 @@ class Demand:
             wanted = wanted + requests.of_claim(extended.claim, self._inventory.classes)
         if not wanted:
             return Offer()
+        return self._search(node, wanted, extended)
+
+    def _search(
+        self, node: NodeInfo, wanted: list[list[requests.Option]], extended: extended_resources.Plan | None
+    ) -> Offer | Rejection:
+        minor = self._inventory.release.minor
         search = Search(self._inventory, node, wanted)
-        picks = search.run()
+        try:
+            picks = search.run()
+        except UnusablePool as error:
+            if changes.UNUSABLE_POOL_REFUSES_ITS_NODE.is_in(minor):
+                return unresolvable(str(error))
+            raise
+        except SchedulingError as error:
+            if "no such key:" in str(error) and changes.MISSING_KEY_GETS_ADVICE.is_in(minor):
+                raise SchedulingError(f"{error}. {_MISSING_KEY_ADVICE}") from error
+            raise
         if picks is not None:
             return Offer(picks, extended)
         if search.has_invalid_pool():
@@ -136,6 +155,9 @@ class Demand:
         allocated = claim["status"]["allocation"]
         selector = allocated.get("nodeSelector")
         if selector and not pools.reaches(k8s.Device(nodeSelector=selector), node.name, node.labels):
+            return False
+        skips_operations = any(result.get("skipNodeOperations") for result in device_claims.results(claim))
+        if skips_operations and not pools.can_skip_operations(node.node):
             return False
         try:
             if allocation.is_ready_for_binding(claim) or not allocated.get("allocationTimestamp"):

@@ -3,7 +3,8 @@
 from collections import Counter, defaultdict
 from collections.abc import Mapping
 
-from kubette.api import device_claims
+from kubette.api import device_claims, releases
+from kubette.api.releases import Release
 from kubette.apimachinery import k8s, meta, quantity
 from kubette.apimachinery.objects import Kind
 from kubette.kube_scheduler import node_info
@@ -22,7 +23,8 @@ class Inventory:
     A claim holds its devices from the moment that the scheduler decides, before the API server knows of it.
     """
 
-    def __init__(self, serves_extended_resources: bool = False) -> None:
+    def __init__(self, serves_extended_resources: bool = False, release: Release | None = None) -> None:
+        self.release = release or releases.latest()
         self.classes: dict[str, k8s.DeviceClass] = {}
         self.claims: dict[str, k8s.ResourceClaim] = {}
         self.assumed: dict[str, k8s.ResourceClaim] = {}  # Claims with an allocation that is being written, by uid.

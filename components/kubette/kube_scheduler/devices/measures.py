@@ -2,17 +2,21 @@
 
 from collections.abc import Sequence
 
-from kubette.api import device_claims
+from kubette.api import changes, device_claims
 from kubette.apimachinery import k8s
+from kubette.component_base import version
 from kubette.component_base.monitoring.metrics import Registry
 
 
 class Measures:
     def __init__(self, registry: Registry) -> None:
-        self.creates = registry.counter(
-            "scheduler_resourceclaim_creates_total",
+        is_shared = changes.SHARES_CLAIM_METRICS.is_in(version.minor())
+        subsystem = "dynamic_resource_allocation" if is_shared else "scheduler"
+        self._fixed = {"admin_access": "false", "owner_api_group": "", "owner_api_kind": "Pod"} if is_shared else {}
+        self._creates = registry.counter(
+            f"{subsystem}_resourceclaim_creates_total",
             "[ALPHA] Number of the scheduler's requests to create a ResourceClaim.",
-            ("status",),
+            (*self._fixed, "status"),
         )
         labels = ("driver", "profile", "status")
         self._allocations = registry.counter(
@@ -26,6 +30,9 @@ class Measures:
             labels,
             tuple(0.1 * 2**n for n in range(14)),
         )
+
+    def created(self, outcome: str) -> None:
+        self._creates.inc(*self._fixed.values(), outcome)
 
     def waited(self, pod: k8s.Pod, claims: Sequence[k8s.ResourceClaim], outcome: str, seconds: float) -> None:
         """Record a finished wait for the binding conditions of a pod's devices."""

@@ -5,6 +5,7 @@ from dataclasses import dataclass, field
 
 from kubette.api import device_claims, node_selectors
 from kubette.apimachinery import k8s, meta, quantity
+from kubette.stdx.mappings import get_in
 
 Placement = k8s.ResourceSliceSpec | k8s.Device
 DeviceId = tuple[str, str, str]  # The driver, the pool and the device.
@@ -24,11 +25,17 @@ class Device:
     taints: list[k8s.DeviceTaint]
     counters: Counters
     is_shareable: bool
+    skipped_operations: list[str]  # The kubelet does not call the driver for these.
     verdicts: dict[str, bool] = field(default_factory=dict)  # Cached selector results, by expression.
 
-    def attribute(self, qualified: str) -> k8s.DeviceAttribute | None:
+    def values(self, qualified: str) -> set[tuple[str, object]]:
+        """Return an attribute's values, each with its type. A single value equals a list of one."""
         attributes: dict[str, k8s.DeviceAttribute] = self.spec.get("attributes") or {}
-        return attributes.get(qualified) or attributes.get(qualified.removeprefix(f"{self.id[0]}/"))
+        attribute = attributes.get(qualified) or attributes.get(qualified.removeprefix(f"{self.id[0]}/")) or {}
+        found: set[tuple[str, object]] = set()
+        for kind, value in attribute.items():
+            found.update((kind.removesuffix("s"), one) for one in (value if isinstance(value, list) else [value]))
+        return found
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,6 +53,10 @@ class Pool:
 
 INCOMPLETE = "being updated"
 INVALID = "invalid"
+
+
+def can_skip_operations(node: k8s.Node) -> bool:
+    return "DRAOptionalNodeOperations" in (get_in(node, "status", "declaredFeatures") or ())
 
 
 def reaches(placement: Placement, node: str, labels: Mapping[str, str]) -> bool:
@@ -90,10 +101,11 @@ def _device(spec: k8s.ResourceSliceSpec, entry: k8s.Device, taint_rules: Collect
         taints=[taint for taint in taints if taint.get("effect") in ("NoSchedule", "NoExecute")],
         counters=_counters((one["counterSet"], one.get("counters")) for one in entry.get("consumesCounters") or ()),
         is_shareable=bool(entry.get("allowMultipleAllocations")),
+        skipped_operations=spec.get("skipNodeOperations") or [],
     )
 
 
-def _counters(sets: Iterable[tuple[str, dict[str, k8s.Counter] | None]]) -> Counters:
+def _counters(sets: Iterable[tuple[str, Mapping[str, k8s.Counter | k8s.CounterRequirement] | None]]) -> Counters:
     counters = {}
     for set_name, members in sets:
         for name, counter in (members or {}).items():

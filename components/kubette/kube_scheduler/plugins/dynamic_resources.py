@@ -4,7 +4,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from kubette.api import device_claims
+from kubette.api import changes, device_claims
+from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import k8s
 from kubette.apimachinery.objects import Object
 from kubette.component_base.configuration.config_shape import duration
@@ -25,8 +26,6 @@ from kubette.kube_scheduler.node_info import NodeInfo
 if TYPE_CHECKING:
     from kubette.kube_scheduler.devices.demand import Demand
 
-# The plugin reports this during preemption if it has no claim to free.
-NOTHING_TO_DEALLOCATE = "no new claims to deallocate"
 BINDING_TIMEOUT_S = 600.0
 
 
@@ -40,8 +39,9 @@ class Remedy:
 
 
 class DynamicResources(Plugin):
-    def __init__(self, args: Object | None = None) -> None:
+    def __init__(self, args: Object | None = None, minor: int = NEWEST_MINOR) -> None:
         super().__init__(args)
+        self._is_silent_when_idle = changes.IDLE_DEVICE_PLUGIN_IS_SILENT.is_in(minor)
         timeout = self.args.get("bindingTimeout", BINDING_TIMEOUT_S)
         self.binding_timeout_s: float = duration(timeout) if isinstance(timeout, str) else timeout
 
@@ -87,10 +87,10 @@ class DynamicResources(Plugin):
     def remedy(self, pod: k8s.Pod, snapshot: Snapshot, failure: FitError) -> Remedy:
         demand = self.demand(pod, snapshot)
         if demand is None:
-            return Remedy(NOTHING_TO_DEALLOCATE)
+            return Remedy("" if self._is_silent_when_idle else "no new claims to deallocate")
         if demand.leftovers:
             return Remedy("deletion of ResourceClaim completed", delete=demand.leftovers[0])
         refused = {name for name, rejection in failure.rejections.items() if rejection.plugin == self.name}
         if claim := demand.to_deallocate([node for node in snapshot.nodes if node.name in refused]):
             return Remedy("deallocation of ResourceClaim completed", deallocate=claim)
-        return Remedy("still not schedulable")
+        return Remedy("" if self._is_silent_when_idle else "still not schedulable")

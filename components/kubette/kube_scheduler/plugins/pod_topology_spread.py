@@ -4,7 +4,8 @@ import math
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from kubette.api import node_selectors
+from kubette.api import changes, node_selectors
+from kubette.api.releases import NEWEST_MINOR
 from kubette.api.taints import tolerates
 from kubette.apimachinery import k8s, meta, selectors
 from kubette.apimachinery.objects import Object
@@ -41,10 +42,12 @@ class Constraint:
     min_domains: int
     honors_affinity: bool
     honors_taints: bool
+    counts_by_empty_selector: bool
 
 
-def matching_pods(selector: Selector, namespace: str, node: NodeInfo) -> int:
-    if selector.empty:
+def matching_pods(constraint: Constraint, namespace: str, node: NodeInfo) -> int:
+    selector = constraint.selector
+    if selector.empty and not constraint.counts_by_empty_selector:
         return 0
     return sum(
         meta.namespace(one) == namespace and not meta.is_being_deleted(one) and selector.matches(meta.labels(one))
@@ -65,13 +68,14 @@ def _pods_by_domain(constraint: Constraint, needed_keys: set[str], pod: k8s.Pod,
             and (not constraint.honors_taints or tolerates_node(pod, node))
         ):
             domain = node.labels.get(constraint.topology_key, "")
-            found[domain] = found.get(domain, 0) + matching_pods(constraint.selector, meta.namespace(pod), node)
+            found[domain] = found.get(domain, 0) + matching_pods(constraint, meta.namespace(pod), node)
     return found
 
 
 class PodTopologySpread(Plugin):
-    def __init__(self, args: Object | None, has_match_label_keys: bool) -> None:
+    def __init__(self, args: Object | None, has_match_label_keys: bool, minor: int = NEWEST_MINOR) -> None:
         super().__init__(args)
+        self._minor = minor
         self._has_match_label_keys = has_match_label_keys
         self._defaults = (
             self.args.get("defaultConstraints", []) if self.args.get("defaultingType") == "List" else _SYSTEM_DEFAULTS
@@ -94,6 +98,7 @@ class PodTopologySpread(Plugin):
                 each.get("minDomains") or 1,
                 each.get("nodeAffinityPolicy") != "Ignore",
                 each.get("nodeTaintsPolicy") == "Honor",
+                changes.SPREADS_BY_EMPTY_SELECTOR.is_in(self._minor),
             )
             for each in given
         ]
@@ -137,7 +142,7 @@ class PodTopologySpread(Plugin):
             key = constraint.topology_key
             if key == HOSTNAME:
                 domains = len(crowding)
-                pods = {node: matching_pods(constraint.selector, meta.namespace(pod), node) for node in crowding}
+                pods = {node: matching_pods(constraint, meta.namespace(pod), node) for node in crowding}
             else:
                 counted = _pods_by_domain(constraint, needed, pod, snapshot)
                 domains = len({node.labels.get(key, "") for node in crowding})

@@ -13,6 +13,7 @@ from typing import Literal, TypeVar
 
 from kubette.api import changes as api_changes
 from kubette.api import pod_resources, qos
+from kubette.api.changes import PREEMPTING_RESIZES_GO_FIRST
 from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import k8s, quantity
 from kubette.kubelet.decisions import admission
@@ -198,12 +199,16 @@ def _beyond_capacity(pod: k8s.Pod, allocatable: Mapping[str, str]) -> str:
     return ""
 
 
-def urgency(pod: k8s.Pod, held: k8s.Pod) -> tuple[bool, int, bool]:
-    """Return the sort key of a waiting resize: those that do not grow come first, then priority, then Guaranteed."""
+def urgency(pod: k8s.Pod, held: k8s.Pod, minor: int = NEWEST_MINOR) -> tuple[bool, int, bool, bool]:
+    """Return the sort key of a waiting resize.
+
+    Those that do not grow come first, then priority decides, then the right to preempt, then Guaranteed.
+    """
     before = admission.requests_of(held)
     after = admission.requests_of(pod)
     grows = any(after.get(name, 0) > before.get(name, 0) for name in RESIZABLE)
-    return grows, -pod_spec.priority(pod), qos.qos_class(pod) != qos.GUARANTEED
+    yields = pod["spec"].get("preemptionPolicy") == "Never" and PREEMPTING_RESIZES_GO_FIRST.is_in(minor)
+    return grows, -pod_spec.priority(pod), yields, qos.qos_class(pod) != qos.GUARANTEED
 
 
 def changes(before: k8s.Pod, after: k8s.Pod) -> list[Change]:

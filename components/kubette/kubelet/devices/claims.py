@@ -26,6 +26,8 @@ from kubette.kubelet.devices.node_services import NodeServices
 from kubette.kubelet.plugins.handler import PluginError
 from kubette.stdx.mappings import get_in
 
+_PREPARE = "NodePrepareResources"
+_UNPREPARE = "NodeUnprepareResources"
 _Response = TypeVar("_Response", dra_pb2.PrepareResponse, dra_pb2.UnprepareResponse)
 
 
@@ -49,6 +51,10 @@ class Claim:
     drivers: list[str]
     pod_uids: list[str] = field(default_factory=list)
     devices: list[Device] = field(default_factory=list)
+    skipped: dict[str, list[str]] = field(default_factory=dict)  # The methods that a driver does without, by driver.
+
+    def drivers_for(self, method: str) -> list[str]:
+        return [driver for driver in self.drivers if method not in self.skipped.get(driver, ())]
 
     @property
     def key(self) -> str:
@@ -135,8 +141,8 @@ class Claims:
                 claim.pod_uids = sorted({*claim.pod_uids, meta.uid(pod)})
             self._save()
             missing = [claim for claim in claims if claim.uid not in self._prepared]
-            for driver, batch in _by_driver(missing).items():
-                response = await self._ask(driver, "NodePrepareResources", batch, dra_pb2.PrepareResponse)
+            for driver, batch in _by_driver(missing, _PREPARE).items():
+                response = await self._ask(driver, _PREPARE, batch, dra_pb2.PrepareResponse)
                 for claim in batch:
                     others = [device for device in claim.devices if device.driver != driver]
                     claim.devices = others + [_device(driver, one) for one in response.claims[claim.uid].devices]
@@ -165,11 +171,14 @@ class Claims:
             raise PluginError(
                 f"pod {meta.name(pod)} ({meta.uid(pod)}) is not allowed to use ResourceClaim {name} ({meta.uid(claim)})"
             )
-        drivers = sorted({result["driver"] for result in device_claims.results(claim)})
+        results = device_claims.results(claim)
+        drivers = sorted({result["driver"] for result in results})
+        skipped = {driver: _skipped_methods(driver, results) for driver in drivers}
+        fetched = Claim(meta.namespace(pod), name, meta.uid(claim), drivers, skipped=skipped)
         # If a driver was never registered, the pod's deletion must not have to wait for it.
-        for driver in drivers:
+        for driver in fetched.drivers_for(_PREPARE):
             self.drivers.check_registered(driver)
-        return Claim(meta.namespace(pod), name, meta.uid(claim), drivers)
+        return fetched
 
     def _known(self, fetched: Claim) -> Claim:
         known = self._claims.get(fetched.key, fetched)
@@ -186,8 +195,8 @@ class Claims:
             claims = self._of_pod(pod_uid)
             unused = [claim for claim in claims if claim.pod_uids == [pod_uid]]
             self._prepared.difference_update(claim.uid for claim in unused)
-            for driver, batch in _by_driver(unused).items():
-                await self._ask(driver, "NodeUnprepareResources", batch, dra_pb2.UnprepareResponse)
+            for driver, batch in _by_driver(unused, _UNPREPARE).items():
+                await self._ask(driver, _UNPREPARE, batch, dra_pb2.UnprepareResponse)
             for claim in claims:
                 claim.pod_uids.remove(pod_uid)
             for claim in unused:
@@ -250,10 +259,20 @@ class Claims:
         return statuses
 
 
-def _by_driver(claims: list[Claim]) -> dict[str, list[Claim]]:
+def _skipped_methods(driver: str, results: Iterable[k8s.DeviceRequestAllocationResult]) -> list[str]:
+    """Return the methods that all of the driver's devices do without."""
+    wishes = [result.get("skipNodeOperations") or () for result in results if result["driver"] == driver]
+    methods = [_PREPARE, _UNPREPARE]
+    for wish in wishes:
+        if "*" not in wish:
+            methods = [method for method in methods if method in wish]
+    return methods
+
+
+def _by_driver(claims: list[Claim], method: str) -> dict[str, list[Claim]]:
     batches: dict[str, list[Claim]] = {}
     for claim in claims:
-        for driver in claim.drivers:
+        for driver in claim.drivers_for(method):
             batches.setdefault(driver, []).append(claim)
     return batches
 

@@ -69,7 +69,9 @@ class Allocations:
     def retry(self, active: Callable[[], Iterable[k8s.Pod]], allocatable: Callable[[], Mapping[str, str]]) -> list[str]:
         """Allocate the waiting resizes that fit, and return the uids of the pods for which something changed."""
         changed = []
-        for pod in sorted(self._waiting.values(), key=lambda pod: resize.urgency(pod, self.applied(pod))):
+        for pod in sorted(
+            self._waiting.values(), key=lambda pod: resize.urgency(pod, self.applied(pod), self._release[1])
+        ):
             uid = pod_spec.uid(pod)
             allocation = self._by_uid[uid]
             plan = resize.plan(pod, active, allocatable(), allocation.allocated, self._pinned, self._release[1])

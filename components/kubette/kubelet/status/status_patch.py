@@ -5,6 +5,8 @@ kubelet owns is replaced or removed. The uid in it makes the server refuse a pod
 the same name.
 """
 
+from collections.abc import Mapping, Sequence
+
 from kubette.apimachinery import k8s
 from kubette.kubelet.status.pod_status import OWN_CONDITIONS, TERMINATION_BY_KUBELET
 
@@ -14,6 +16,7 @@ OWNED = (
     "resources", "allocatedResources",
 )  # fmt: skip
 MERGED_BY_KEY = ("podIPs", "hostIPs")
+_EVALUATED = "SchedulerEvaluationCompleted"
 
 
 def normalized(value: object) -> object:
@@ -29,6 +32,14 @@ def normalized(value: object) -> object:
 def is_kubelets(condition: k8s.PodCondition) -> bool:
     """Return whether the kubelet owns this condition. Its copy of any other may be stale, so never write that back."""
     return condition["type"] in OWN_CONDITIONS or condition.get("reason") == TERMINATION_BY_KUBELET
+
+
+def _outdates_evaluation(shown: dict[str, k8s.PodCondition], changed: Sequence[Mapping[str, object]]) -> bool:
+    """Return whether the scheduler's verdict on a deferred resize is void, since the resize or its shortage changed."""
+    if shown[_EVALUATED].get("reason") != "DeferredPodResize":
+        return False
+    is_deferred = shown.get("PodResizePending", {}).get("reason") == "Deferred"
+    return not is_deferred or any(one["type"] == "PodResizePending" for one in changed)
 
 
 def status_patch(shown: k8s.PodStatus, known: k8s.PodStatus) -> dict[str, object] | None:
@@ -48,6 +59,8 @@ def status_patch(shown: k8s.PodStatus, known: k8s.PodStatus) -> dict[str, object
             changed += [
                 {"$patch": "delete", "type": kind} for kind in by_type if kind in OWN_CONDITIONS and kind not in present
             ]
+            if _EVALUATED in by_type and _outdates_evaluation(by_type, changed):
+                changed.append({"$patch": "delete", "type": _EVALUATED})
             if changed:
                 patch["conditions"] = changed
             continue

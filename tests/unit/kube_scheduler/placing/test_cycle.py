@@ -26,6 +26,10 @@ from kubette.stdx.tasks import Scope
 HOSTNAME = "kubernetes.io/hostname"
 BACKOFF_S = 10.1
 CLAIMS = "resourceclaims"
+CLAIM_CREATIONS = (
+    "dynamic_resource_allocation_resourceclaim_creates_total"
+    "{admin_access=false,owner_api_group=,owner_api_kind=Pod,status="
+)
 
 
 def outcome(plane, name="web"):
@@ -246,7 +250,7 @@ def test_a_pod_gets_one_claim_from_its_template_and_waits_for_the_device_to_atta
     plane.recover()
     [claim] = plane.all(CLAIMS)
     assert (claim["metadata"]["generateName"], meta.labels(claim)) == ("we-" + "c" * 52, LABELS)
-    assert plane.metrics("resourceclaim_controller_creates_total")["{admin_access=false,status=failure}"]
+    assert plane.metrics(CLAIM_CREATIONS)["failure}"]
     plane.start_scheduler(
         profiles=[{"pluginConfig": [{"name": "DynamicResources", "args": {"bindingTimeout": "20s"}}]}]
     )
@@ -326,7 +330,7 @@ def test_an_extended_resource_waits_for_an_untainted_device_and_a_fresh_claim(pl
     assert outcome(plane).endswith("create claim for extended resources default/web: refused")
     plane.recover()
     assert outcome(plane) == "a"
-    assert plane.metrics("scheduler_resourceclaim_creates_total") == {"{status=failure}": 1, "{status=success}": 1}
+    assert plane.metrics(CLAIM_CREATIONS) == {"failure}": 1, "success}": 1}
 
 
 def test_bindings_keep_to_the_configured_rate(plane):
@@ -348,3 +352,71 @@ def test_the_scheduler_is_ready_once_it_may_list_the_nodes(plane):
     plane.recover()
     plane.run(readiness.run(plane.client))
     assert plane.run(readiness.check()) is None
+
+
+def defer_resize(plane, name, cpu):
+    """Resize a pod of one CPU, and answer as a kubelet that has no room."""
+    held = {"cpu": "1"}
+    container = {"name": "main", "allocatedResources": held, "resources": {"requests": held}}
+    plane.report("po", name, containerStatuses=[container | {"image": "v1", "imageID": "", "ready": True}])
+    plane.patch("po", name, "resize", spec={"containers": resized(plane, name, cpu)})
+    plane.report("po", name, conditions=[{"type": "PodResizePending", "status": "True", "reason": "Deferred"}])
+
+
+def resized(plane, name, cpu):
+    return [one | {"resources": {"requests": {"cpu": cpu}}} for one in plane.get("po", name)["spec"]["containers"]]
+
+
+def test_a_deferred_resize_preempts_on_its_own_node_unless_the_node_forbids_it(plane):
+    plane.release("1.38")
+    plane.add_node("a", podPreemptionPolicy={"disableResizePreemption": ["example.com/scaler"]})
+    plane.add_node("b")
+    for name, cpu, priority in [("web", "1", 2), ("victim", "2", 0), ("spared", "1", 1)]:
+        plane.add_pod(name, cpu=cpu, priority=priority, nodeName="a")
+    plane.start_scheduler()
+    defer_resize(plane, "web", "3")
+    assert "1 node had resize preemption disabled" in plane.events()[-1]
+    plane.change("no", "a", podPreemptionPolicy=None)
+    plane.advance(BACKOFF_S)
+    assert plane.terminating() == ["victim"]
+    assert any(event.endswith("for pod resize on node a, preempting 1 victims") for event in plane.events())
+    assert plane.conditions("po") == {"PodResizePending": "True Deferred"}
+    plane.remove_pod("victim")
+    plane.advance(BACKOFF_S)
+    assert plane.conditions("po")["SchedulerEvaluationCompleted"] == "True DeferredPodResize"
+    assert plane.terminating() == []
+    assert plane.metrics("scheduler_pending_pods") == {}
+
+
+@pytest.mark.parametrize(("release", "victim"), [("1.37", "guarded"), ("1.38", "other")])
+def test_a_budget_with_an_empty_selector_guards_against_preemption_since_1_38(plane, release, victim):
+    plane.release(release)
+    plane.add_node("a")
+    plane.create("ns", "far")
+    plane.add_pod("guarded", cpu="2", nodeName="a")
+    plane.add_pod("far/other", cpu="2", nodeName="a", priority=1)
+    plane.create("pdb", spec={"selector": {}, "minAvailable": 1})
+    plane.start_scheduler()
+    plane.add_pod(cpu="2", priority=2)
+    assert (plane.terminating() or ["other"]) == [victim]
+
+
+@pytest.mark.parametrize(("release", "is_bound"), [("1.37", True), ("1.38", False)])
+def test_a_spread_constraint_with_an_empty_selector_counts_all_pods_since_1_38(plane, release, is_bound):
+    plane.release(release)
+    plane.add_node("a", {"zone": "a"})
+    plane.add_node("b", {"zone": "b"}, unschedulable=True)
+    plane.add_pod("first", nodeName="a")
+    plane.start_scheduler()
+    constraint = {"topologyKey": "zone", "maxSkew": 1, "whenUnsatisfiable": "DoNotSchedule", "labelSelector": {}}
+    plane.add_pod(topologySpreadConstraints=[constraint])
+    assert ("nodeName" in plane.get("po")["spec"]) == is_bound
+
+
+@pytest.mark.parametrize(("release", "remark"), [("1.36", "no new claims to deallocate, "), ("1.37", "")])
+def test_a_pod_without_claims_is_not_told_of_claims_since_1_37(plane, release, remark):
+    plane.release(release)
+    plane.add_node("a")
+    plane.start_scheduler()
+    plane.add_pod(cpu="5")
+    assert f"1 Insufficient cpu. {remark}preemption: " in plane.events()[-1]

@@ -107,9 +107,10 @@ def create_claim(node):
     return node.create(api_object("ResourceClaim", "gpus", spec={"devices": {"requests": requests}}))
 
 
-def reserve_for_all(node):
+def reserve_for_all(node, **fields):
     users = [{"resource": "pods", "name": p["metadata"]["name"], "uid": p["metadata"]["uid"]} for p in node.all("Pod")]
     results = [{"request": name, "driver": "gpu.test", "pool": "p", "device": name} for name in ("big", "small")]
+    results = [result | fields for result in results]
     node.patch(
         "ResourceClaim", "gpus/status", status={"allocation": {"devices": {"results": results}}, "reservedFor": users}
     )
@@ -339,3 +340,15 @@ def test_cpus_come_from_the_numa_node_of_the_devices_and_a_lost_plugins_devices_
     plugin.socket.unlink()
     bare.advance(2)
     assert dongles(bare) == [0, 0]
+
+
+def test_a_pod_needs_no_driver_on_its_node_if_its_devices_skip_all_operations(bare):
+    bare.start(release="v1.38.0")
+    create_claim(bare)
+    bare.create(claiming("web"))
+    reserve_for_all(bare, skipNodeOperations=["*"])
+    bare.advance(15)
+    assert bare.phases() == {"web": "Running"}
+    bare.delete("web")
+    bare.advance(5)
+    assert bare.phases() == {}
