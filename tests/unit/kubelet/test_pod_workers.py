@@ -6,6 +6,7 @@ from typing import Any
 
 import pytest
 
+from kubette.component_base import version
 from kubette.kubelet.pods.pod_workers import Phase, PodWorkers, SyncOutcome, Termination
 from kubette.stdx.tasks import Scope
 
@@ -103,7 +104,8 @@ async def test_termination_interrupts_a_sync(stage: Stage) -> None:
     assert not workers.knows("a")
 
 
-async def test_only_a_forced_deletion_interrupts_a_termination(stage: Stage) -> None:
+async def test_only_a_forced_deletion_interrupts_a_termination(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv(version.VARIABLE, "v1.37.4")
     syncer, workers = stage
     syncer.hold["terminating a None"] = asyncio.Event()
     workers.update(named("a", deleted=True))

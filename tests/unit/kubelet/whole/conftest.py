@@ -3,6 +3,7 @@
 import pytest
 
 from harness.nodes import kubelet_in_process
+from kubette.component_base import version
 
 
 @pytest.fixture
@@ -16,3 +17,9 @@ def bare():
 def node(bare):
     bare.start()
     return bare
+
+
+@pytest.fixture
+def release_1_37(monkeypatch):
+    """Makes kubelets behave as 1.37. `usefixtures` sets it up before `node`."""
+    monkeypatch.setenv(version.VARIABLE, "v1.37.4")

@@ -97,7 +97,8 @@ def test_a_start_is_retried_through_every_failure_of_the_runtime(node):
     assert node.warnings() == [
         "FailedCreatePodSandBox: Failed to create pod sandbox: rpc error: code = Internal desc = no"
     ]
-    assert node.metrics("kubelet_started_pods", "kubelet_runtime_operations_errors") == {
+    counts = node.metrics("kubelet_started_pods", "kubelet_runtime_operations_errors")
+    assert {name: count for name, count in counts.items() if count} == {
         "kubelet_started_pods_total": 4,
         "kubelet_started_pods_errors_total": 4,
         'kubelet_runtime_operations_errors_total{operation_type="run_podsandbox"}': 4,

@@ -7,6 +7,7 @@ import pytest
 
 from harness.nodes.kubelet_in_process import api_object, container, pod
 from harness.nodes.memory_plugin import MemoryPlugin
+from kubette.component_base import version
 from kubette.kubelet.devices import device_plugin_pb2 as pb
 from kubette.kubelet.devices import dra_pb2
 from kubette.kubelet.placement import placer
@@ -342,8 +343,9 @@ def test_cpus_come_from_the_numa_node_of_the_devices_and_a_lost_plugins_devices_
     assert dongles(bare) == [0, 0]
 
 
-def test_a_pod_needs_no_driver_on_its_node_if_its_devices_skip_all_operations(bare):
-    bare.start(release="v1.38.0")
+def test_a_pod_needs_no_driver_on_its_node_if_its_devices_skip_all_operations(bare, monkeypatch):
+    monkeypatch.setenv(version.VARIABLE, "v1.38.0")
+    bare.start()
     create_claim(bare)
     bare.create(claiming("web"))
     reserve_for_all(bare, skipNodeOperations=["*"])

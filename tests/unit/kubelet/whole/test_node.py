@@ -235,7 +235,7 @@ def test_a_shutdown_ends_critical_pods_last_and_admits_no_new_one(bare, monkeypa
     bare.advance(6)
     assert init.delay_s == 9
     assert bare.runtime.history()[2:] == ["2s main: stop within 5s", "7s vital: stop within 3s"]
-    assert bare.phases() == {"web": "Terminated", "vital": "Succeeded", "late": "NodeShutdown"}
+    assert bare.phases() == {"web": "Terminated", "vital": "Terminated", "late": "NodeShutdown"}
     assert "Shutdown: Shutdown manager detected shutdown event" in bare.events("n1")
     assert "DisruptionTarget" in bare.conditions()
 

@@ -141,6 +141,7 @@ def test_hooks_begin_together_and_sidecars_stop_last_within_one_grace_period(nod
     assert node.phases() == {}
 
 
+@pytest.mark.usefixtures("release_1_37")
 def test_a_second_deletion_shortens_the_grace_period_only_by_force(node):
     node.create(pod(container(args=STUBBORN)))
     node.delete()
@@ -352,6 +353,7 @@ def test_a_static_pod_follows_its_file_and_keeps_a_mirror(node):
     assert leftovers(node) == []
 
 
+@pytest.mark.usefixtures("release_1_37")
 def test_a_deletion_waits_until_the_containers_have_started(node):
     body = pod(container(), container("next"))
     body["metadata"]["annotations"] = {"fake/start-takes": "2"}
@@ -364,6 +366,7 @@ def test_a_deletion_waits_until_the_containers_have_started(node):
 
 
 @pytest.mark.more
+@pytest.mark.usefixtures("release_1_37")
 def test_only_a_forced_deletion_interrupts_a_post_start_hook(node):
     node.create(pod(container(lifecycle={"postStart": {"sleep": {"seconds": 20}}})))
     node.delete()

@@ -135,6 +135,7 @@ def test_a_new_kubelet_ends_a_startup_probe_that_has_never_passed(node):
     assert node.status()["containerStatuses"][0]["started"]
 
 
+@pytest.mark.usefixtures("release_1_37")
 def test_a_timeout_is_a_failure_but_an_error_or_a_warning_is_none(node):
     serve(node, POD_IP)
     probes = {

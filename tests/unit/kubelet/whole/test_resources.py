@@ -128,7 +128,7 @@ def test_other_containers_leave_the_cpus_of_a_guaranteed_pod_while_it_runs(bare,
     assert main == {"name": "main", "cpuIds": ["1", "2"], "memory": [on_node | {"size": str(GIB)}]}
     allocatable = {"cpuIds": ["1", "2", "3"], "memory": [on_node | {"size": str(8 * GIB - (100 << 20))}]}
     assert bare.pod_resources("GetAllocatableResources") == allocatable
-    assert resize(bare, guaranteed("1"))["PodResizePending"].endswith('alongside CPU Manager policy "static"')
+    assert resize(bare, guaranteed("1"))["PodResizePending"].endswith("when CPU allocation mode is exclusive")
     bare.create(pod(guaranteed("2"), name="late"))
     assert bare.phases()["late"] == "UnexpectedAdmissionError"
     assert bare.metrics("kubelet_cpu_manager") == {
@@ -202,13 +202,14 @@ def test_a_pod_is_evicted_for_its_own_storage_limit_but_not_for_the_hosts_full_d
     Path(node.runtime.latest("over")["status"].log_path).write_text("x" * 8192)
     node.signals["nodefs.available"] = Signal(1, 100)
     node.advance(10)
-    assert node.phases() == {"over": "Succeeded", "under": "Running", "vital": "Running"}
+    assert node.phases() == {"over": "Evicted", "under": "Running", "vital": "Running"}
     assert node.events("over", reason="Evicted")
     assert "DisruptionTarget" not in node.conditions("over")
     assert node.conditions("n1", "Node")["DiskPressure"].startswith("True")
 
 
 @pytest.mark.more
+@pytest.mark.usefixtures("release_1_37")
 def test_a_new_kubelet_admits_the_oldest_pod_even_if_a_younger_one_runs(node):
     older = asking("older", "3")
     older["spec"]["containers"][0]["image"] = "private.test/a"
@@ -220,6 +221,7 @@ def test_a_new_kubelet_admits_the_oldest_pod_even_if_a_younger_one_runs(node):
 
 
 @pytest.mark.more
+@pytest.mark.usefixtures("release_1_37")
 def test_no_other_pod_is_evicted_while_the_biggest_one_is_terminating(node):
     node.runtime.usage["main"] = {"memory": {"working_set_bytes": {"value": GIB}}}
     node.create(asking("modest", "1"), pod(container(args=["stubborn"])))
