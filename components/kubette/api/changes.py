@@ -86,7 +86,6 @@ ADMIN_ACCESS_CONSUMES_NOTHING = Change(38)  # It ignores counters, and a request
 SHARES_PREVENT_EXCLUSIVE_USE = Change(38)  # That matters after a driver has withdrawn allowMultipleAllocations.
 UNUSABLE_POOL_REFUSES_ITS_NODE = Change(38)  # Before, a request for all devices failed on every node.
 CAPACITY_NAMES_ARE_QUALIFIED = Change(38)  # A name means the same with the driver's domain and without it.
-CAPACITY_STEPS_ARE_FRACTIONAL = Change(38)
 MISSING_KEY_GETS_ADVICE = Change(37)  # The error of a device selector suggests optional chaining.
 
 # These are changes of the kubelet.

@@ -57,7 +57,10 @@ class DeviceWatch:
         from kubette.kube_scheduler.devices.binder import ClaimBinder
         from kubette.kube_scheduler.devices.inventory import Inventory
 
-        inventory = Inventory(self._features["DRAExtendedResource"], releases.parse(version.git_version()))
+        release = releases.parse(version.git_version())
+        inventory = Inventory(
+            self._features["DRAExtendedResource"], release, self._features["DRAFractionalCapacityRange"]
+        )
         informers: list[Informer[Any]] = [
             self._start_informer(resources.DEVICECLASSES, inventory.update_class),
             self._start_informer(resources.RESOURCESLICES, inventory.update_slice),

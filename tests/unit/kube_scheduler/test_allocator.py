@@ -281,9 +281,9 @@ def test_a_pool_that_is_being_updated_refuses_only_its_node_since_1_38():
         offer(stock(updating, release="1.37.4"), claim(ALL))
 
 
-def test_a_step_of_capacity_may_be_a_fraction_since_1_38():
+def test_a_step_of_capacity_may_be_a_fraction():
     fine = {"m": {"value": "2", "requestPolicy": {"validRange": {"min": "100m", "step": "250m"}}}}
-    assert str(capacity.consumption({"m": "400m"}, fine, 38)["m"]) == "600m"
+    assert str(capacity.consumption({"m": "400m"}, fine, has_fractions=True)["m"]) == "600m"
 
 
 def test_a_device_without_node_operations_needs_a_node_that_declares_the_feature():

@@ -193,7 +193,7 @@ class Search:
             requested = capacity.named_as_published(requested, capacities, device.id[0])
         if not self._consumes(option):
             return {} if capacity.has_at_least(requested, capacities) else None
-        consumed = capacity.consumption(requested, capacities, self._minor)
+        consumed = capacity.consumption(requested, capacities, self._inventory.has_fractional_steps)
         if consumed is None:
             return None
         for name, amount in consumed.items():

@@ -2,8 +2,6 @@
 
 from collections.abc import Mapping
 
-from kubette.api import changes
-from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import k8s, quantity
 from kubette.apimachinery.quantity import Quantity
 
@@ -25,7 +23,7 @@ def has_at_least(requested: Mapping[str, str], capacities: Mapping[str, k8s.Devi
 
 
 def consumption(
-    requested: Mapping[str, str], capacities: Mapping[str, k8s.DeviceCapacity], minor: int = NEWEST_MINOR
+    requested: Mapping[str, str], capacities: Mapping[str, k8s.DeviceCapacity], has_fractions: bool = False
 ) -> dict[str, Quantity] | None:
     """Return the amount of each capacity, or None if the device lacks one or its policy forbids the amount."""
     if not requested.keys() <= capacities.keys():
@@ -35,14 +33,14 @@ def consumption(
         policy = capacity.get("requestPolicy") or {}
         amount: Quantity | None = quantity.parse(policy.get("default", capacity["value"]))
         if name in requested:
-            amount = _rounded_up(quantity.parse(requested[name]), policy, minor)
+            amount = _rounded_up(quantity.parse(requested[name]), policy, has_fractions)
         if amount is None:
             return None
         consumed[name] = amount
     return consumed
 
 
-def _rounded_up(amount: Quantity, policy: k8s.CapacityRequestPolicy, minor: int) -> Quantity | None:
+def _rounded_up(amount: Quantity, policy: k8s.CapacityRequestPolicy, has_fractions: bool) -> Quantity | None:
     if values := policy.get("validValues"):
         return next((value for value in map(quantity.parse, values) if not value < amount), None)
     bounds = policy.get("validRange")
@@ -51,7 +49,7 @@ def _rounded_up(amount: Quantity, policy: k8s.CapacityRequestPolicy, minor: int)
     minimum = quantity.parse(bounds["min"])
     if amount < minimum:
         return minimum
-    if "step" in bounds and changes.CAPACITY_STEPS_ARE_FRACTIONAL.is_in(minor):
+    if "step" in bounds and has_fractions:
         exact_step = quantity.parse(bounds["step"])
         missing = (minimum.milli_value - amount.milli_value) % max(1, exact_step.milli_value)
         amount = quantity.of_milli(amount.milli_value + missing, exact_step.format)

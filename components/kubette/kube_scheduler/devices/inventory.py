@@ -23,7 +23,13 @@ class Inventory:
     A claim holds its devices from the moment that the scheduler decides, before the API server knows of it.
     """
 
-    def __init__(self, serves_extended_resources: bool = False, release: Release | None = None) -> None:
+    def __init__(
+        self,
+        serves_extended_resources: bool = False,
+        release: Release | None = None,
+        has_fractional_steps: bool = False,
+    ) -> None:
+        self.has_fractional_steps = has_fractional_steps
         self.release = release or releases.latest()
         self.classes: dict[str, k8s.DeviceClass] = {}
         self.claims: dict[str, k8s.ResourceClaim] = {}
