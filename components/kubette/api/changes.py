@@ -86,7 +86,7 @@ ADMIN_ACCESS_CONSUMES_NOTHING = Change(38)  # It ignores counters, and a request
 SHARES_PREVENT_EXCLUSIVE_USE = Change(38)  # That matters after a driver has withdrawn allowMultipleAllocations.
 UNUSABLE_POOL_REFUSES_ITS_NODE = Change(38)  # Before, a request for all devices failed on every node.
 CAPACITY_NAMES_ARE_QUALIFIED = Change(38)  # A name means the same with the driver's domain and without it.
-MISSING_KEY_GETS_ADVICE = Change(37)  # The error of a device selector suggests optional chaining.
+SELECTOR_ERROR_HAS_DETAILS = Change(37)  # It names the device, and suggests optional chaining for a missing key.
 
 # These are changes of the kubelet.
 HASHES_NAME_AND_IMAGE = Change(31)  # A container's hash has other contents, so this upgrade restarts every container.

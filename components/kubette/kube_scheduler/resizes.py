@@ -9,14 +9,13 @@ from typing import NamedTuple
 
 from kubette.apimachinery import k8s, meta
 from kubette.kube_scheduler import preemption
-from kubette.kube_scheduler.framework import FitError, Profile, Rejection, Snapshot, explain, unresolvable
+from kubette.kube_scheduler.framework import FitError, Profile, Rejection, Snapshot, unresolvable
 from kubette.kube_scheduler.node_info import NodeInfo, is_terminal
 from kubette.kube_scheduler.plugins.node_resources import NodeResourcesFit
 from kubette.kube_scheduler.profiles import RESIZES, Policy
 from kubette.stdx.mappings import get_in
 
 EVALUATED: k8s.PodCondition = {"type": "SchedulerEvaluationCompleted", "status": "True", "reason": "DeferredPodResize"}
-_OTHER_NODE = unresolvable(f"node(s) didn't satisfy plugin(s) [{RESIZES} NodeName]")
 _DISABLED = unresolvable("node had resize preemption disabled")
 _NOT_HELPFUL = unresolvable("Preemption is not helpful for pod resize")
 _NO_VICTIMS = unresolvable("No preemption victims found for pod resize")
@@ -37,18 +36,16 @@ def awaits_evaluation(policy: Policy, pod: k8s.Pod) -> bool:
 
 def judge(policy: Policy, pod: k8s.Pod, snapshot: Snapshot, budgets: preemption.Budgets) -> Shortage | None:
     """Return why the resize does not fit and whose eviction would help, or None if it fits."""
-    refusals = dict.fromkeys((node.name for node in snapshot.nodes), _OTHER_NODE)
-    failure = FitError(len(snapshot.nodes), refusals)
     home = next((node for node in snapshot.nodes if node.name == pod["spec"]["nodeName"]), None)
     if home is None:
-        return Shortage(str(failure), None)
+        return Shortage(str(FitError(0, {})), None)
     node = _without(home, pod)
     profile = Profile([one for one in policy.profile.filters if isinstance(one, NodeResourcesFit)], ())
     is_disabled = get_in(node.node, "spec", "podPreemptionPolicy", "disableResizePreemption")
     refusal = _DISABLED if is_disabled else profile.rejection(pod, node, snapshot)
     if refusal is None:
         return None
-    refusals[node.name] = refusal
+    failure = FitError(1, {node.name: refusal})
     if "DefaultPreemption" not in policy.enabled["postFilter"]:
         return Shortage(str(failure), None)
     candidate = None
@@ -59,9 +56,7 @@ def judge(policy: Policy, pod: k8s.Pod, snapshot: Snapshot, budgets: preemption.
     else:
         found = preemption.victims_on(profile, pod, node, snapshot, budgets) if refusal.resolvable else _NOT_HELPFUL
         if isinstance(found, Rejection):
-            reasons = dict.fromkeys(refusals, _NOT_HELPFUL)
-            reasons[node.name] = _NO_VICTIMS if found is preemption.NO_VICTIMS else found
-            outcome = f"0/{len(reasons)} nodes are available: {explain(reasons)}."
+            outcome = str(FitError(1, {node.name: _NO_VICTIMS if found is preemption.NO_VICTIMS else found}))
         else:
             candidate = found
             count = len(found.victims)

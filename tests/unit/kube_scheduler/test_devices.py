@@ -163,7 +163,7 @@ async def test_a_quota_counts_devices_and_a_failing_selector_is_named(cluster: C
     await publish(cluster, "a", devices=[{"name": "one"}])
     selectors = [{"cel": {"expression": f"device.attributes['{DRIVER}'].missing"}}]
     await create_claiming(cluster, "p", claim_spec(selectors=selectors))
-    await wait_refused(cluster, "p", "claim default/p: selector #0: CEL runtime error: no such key: missing")
+    await wait_refused(cluster, "p", "/one: CEL runtime error: no such key: missing. consider using CEL optional")
 
 
 async def test_a_scheduler_reads_no_objects_of_plugins_until_a_pod_needs_them(tmp_path: Path) -> None:

@@ -14,10 +14,6 @@ from kubette.kube_scheduler.node_info import NodeInfo
 
 NOT_AVAILABLE = unresolvable("resourceclaim not available on the node")
 _CANNOT_ALLOCATE = unresolvable("cannot allocate all claims")
-_MISSING_KEY_ADVICE = (
-    "consider using CEL optional chaining (.? followed by orValue()) or guarding the check with has() "
-    "for optional fields"
-)
 _OPTIONS_MAX = 8  # In `firstAvailable`.
 
 
@@ -120,9 +116,9 @@ class Demand:
             if changes.UNUSABLE_POOL_REFUSES_ITS_NODE.is_in(minor):
                 return unresolvable(str(error))
             raise
-        except SchedulingError as error:
-            if "no such key:" in str(error) and changes.MISSING_KEY_GETS_ADVICE.is_in(minor):
-                raise SchedulingError(f"{error}. {_MISSING_KEY_ADVICE}") from error
+        except requests.SelectorFailed as error:
+            if changes.SELECTOR_ERROR_HAS_DETAILS.is_in(minor):
+                raise SchedulingError(error.detailed) from error
             raise
         if picks is not None:
             return Offer(picks, extended)

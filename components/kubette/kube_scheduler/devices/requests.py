@@ -11,6 +11,20 @@ from kubette.kube_scheduler.framework import SchedulingError
 from kubette.stdx.mappings import get_in
 
 _VERDICTS_MAX = 32  # For each device. Users can write any number of expressions.
+_MISSING_KEY_ADVICE = (
+    "consider using CEL optional chaining (.? followed by orValue()) or guarding the check with has() "
+    "for optional fields"
+)
+
+
+class SelectorFailed(SchedulingError):
+    """A selector cannot be evaluated. `detailed` is the message of newer releases."""
+
+    def __init__(self, origin: str, device: Device, problem: str) -> None:
+        super().__init__(f"{origin}: {problem}")
+        place = f" on device {'/'.join(device.id)}" if problem.startswith("CEL runtime error") else ""
+        advice = f". {_MISSING_KEY_ADVICE}" if "no such key:" in problem else ""
+        self.detailed = f"{origin}{place}: {problem}{advice}"
 
 
 @dataclass(frozen=True, slots=True)
@@ -57,7 +71,7 @@ def _evaluate(selector: Selector, device: Device) -> bool:
     try:
         verdict = cel.matches(selector.expression, device.id[0], device.spec)
     except cel.SelectorError as error:
-        raise SchedulingError(f"{selector.origin}: {error}") from error
+        raise SelectorFailed(selector.origin, device, str(error)) from error
     if len(device.verdicts) >= _VERDICTS_MAX:
         device.verdicts.clear()
     device.verdicts[selector.expression] = verdict

@@ -375,7 +375,7 @@ def test_a_deferred_resize_preempts_on_its_own_node_unless_the_node_forbids_it(p
         plane.add_pod(name, cpu=cpu, priority=priority, nodeName="a")
     plane.start_scheduler()
     defer_resize(plane, "web", "3")
-    assert "1 node had resize preemption disabled" in plane.events()[-1]
+    assert "0/1 nodes are available: 1 node had resize preemption disabled." in plane.events()[-1]
     plane.change("no", "a", podPreemptionPolicy=None)
     plane.advance(BACKOFF_S)
     assert plane.terminating() == ["victim"]
