@@ -30,7 +30,8 @@ def subject_of(request: str) -> Subject:
 
 
 def has_ml_dsa_key(request: "x509.CertificateSigningRequest") -> bool:
-    return request.public_key_algorithm_oid.dotted_string in _ML_DSA_OIDS
+    algorithm = request.public_key_algorithm_oid  # type: ignore[attr-defined]  # The library's stubs lack it.
+    return algorithm.dotted_string in _ML_DSA_OIDS
 
 
 def parse_request(request: str) -> "x509.CertificateSigningRequest":

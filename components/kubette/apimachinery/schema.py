@@ -11,7 +11,7 @@ import importlib.util
 import pkgutil
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
-from typing import Any
+from typing import Any, cast
 
 import orjson
 
@@ -204,12 +204,9 @@ def _newer_schemas() -> dict[str, Any]:
 def load_definitions(release: str = NEWEST_LINE) -> dict[str, Any]:
     """Load a release's definitions with their descriptions. They take about 20 MB of memory, so do not keep them."""
     patch = _newer_schemas().get(release_line(release))
-    definitions: dict[str, Any]
     if patch is None:
-        definitions = orjson.loads(read_definitions(release))["$defs"]
-    else:
-        definitions = merge_patch(load_definitions(previous_line(release)), patch)
-    return definitions
+        return cast(dict[str, Any], orjson.loads(read_definitions(release))["$defs"])
+    return cast(dict[str, Any], merge_patch(load_definitions(previous_line(release)), patch))
 
 
 def read_definitions(release: str) -> bytes:

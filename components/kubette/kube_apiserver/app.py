@@ -47,7 +47,7 @@ from kubette.kube_apiserver.bootstrap.hooks import PostStart
 from kubette.kube_apiserver.bootstrap.informer_sync import InformerSync
 from kubette.kube_apiserver.bootstrap.loopback import Loopback
 from kubette.kube_apiserver.bootstrap.service_repair import Repair
-from kubette.kube_apiserver.catalogue import built_in, pod_subresources
+from kubette.kube_apiserver.catalogue import built_in
 from kubette.kube_apiserver.catalogue.cache_lister import CacheLister
 from kubette.kube_apiserver.catalogue.live import Catalogue
 from kubette.kube_apiserver.config import Config
@@ -75,6 +75,7 @@ from kubette.kube_apiserver.storage.measures import Measures
 from kubette.kube_apiserver.storage.store import Store
 from kubette.kube_apiserver.storage.values import Values
 from kubette.kube_apiserver.subresources import table as subresources
+from kubette.program_options.kube_apiserver import pod_subresources
 from kubette.program_options.kube_apiserver.options import Options
 from kubette.stdx import ip_family, polling
 from kubette.stdx.clock import SYSTEM_CLOCK

@@ -13,9 +13,8 @@ from kubette.apimachinery import field_errors
 from kubette.component_base import run, version
 from kubette.component_base.cli import addresses
 from kubette.component_base.crypto import tls_names
-from kubette.kube_apiserver.catalogue import pod_subresources
 from kubette.kube_apiserver.filters import browser_headers
-from kubette.program_options.kube_apiserver import audit_options, auth_options, runtime_config
+from kubette.program_options.kube_apiserver import audit_options, auth_options, pod_subresources, runtime_config
 from kubette.program_options.kube_apiserver.options import Options
 from kubette.stdx import ip_family, own_addresses
 

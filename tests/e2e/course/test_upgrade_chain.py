@@ -1,5 +1,4 @@
-"""Rows U01, U02, U05-U08 over all releases: one minor at a time from the oldest to the newest, the workers drained one by one,
-and nobody notices.
+"""Rows U01, U02, U05-U08 over all releases: one minor at a time, the workers drained one by one, and nobody notices.
 
 Minutes: --long only.
 """

@@ -50,7 +50,7 @@ def test_every_field_has_a_flag_that_sets_it_alone(tmp_path: Path) -> None:
         tmp_path,
         (
             "authentication: {x509: {clientCAFile: ''}, webhook: {cacheTTL: 1m}}\nsystemReserved: {memory: 1Gi}\n"
-            "featureGates: {WatchList: false}\n"
+            "featureGates: {EnvFiles: false}\n"
         ),
         "--authentication-token-webhook=false",
         "--system-reserved=cpu=100m",
@@ -65,7 +65,7 @@ def test_every_field_has_a_flag_that_sets_it_alone(tmp_path: Path) -> None:
         60.0,
         {"cpu": "100m"},
     )
-    assert (found.sync_frequency_s, found.resolv_conf, found.features["WatchList"]) == (90.0, "", False)
+    assert (found.sync_frequency_s, found.resolv_conf, found.features["EnvFiles"]) == (90.0, "", False)
     assert found.taints == [{"key": "a", "value": "b", "effect": "NoSchedule"}, {"key": "c", "effect": "NoExecute"}]
 
 
@@ -225,11 +225,11 @@ def test_a_wrong_file_is_refused(tmp_path: Path, text: str, message: str) -> Non
 def test_gates_of_upstream_are_accepted_and_others_are_a_mistake(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    assert not load(
-        tmp_path, "featureGates: {NodeSwap: true, GracefulNodeShutdown: true, WatchList: false}\n"
-    ).features["WatchList"]
-    assert 'has no effect in kubette" setting="NodeSwap=true' in capsys.readouterr().err
-    assert "unrecognized feature gate: NodeSwpa" in refusal(tmp_path, "featureGates: {NodeSwpa: true}\n")
+    assert not load(tmp_path, "featureGates: {MemoryQoS: true, GracefulNodeShutdown: true, EnvFiles: false}\n").features[
+        "EnvFiles"
+    ]
+    assert 'has no effect in kubette" setting="MemoryQoS=true' in capsys.readouterr().err
+    assert "unrecognized feature gate: MemoryQSo" in refusal(tmp_path, "featureGates: {MemoryQSo: true}\n")
 
 
 def test_drop_ins_are_merged_in_the_order_of_their_names(tmp_path: Path) -> None:

@@ -233,12 +233,12 @@ def kubelet_configuration(cluster: spec.Cluster, machine: spec.Machine) -> dict[
 
 
 def proxy_configuration(cluster: spec.Cluster) -> dict[str, object]:
-    """Return kube-proxy's configuration. By default it chooses its mode, which is iptables if that program exists."""
+    """Return kube-proxy's configuration. Where iptables does not work, kube-proxy takes another mode."""
     return {
         "kind": "KubeProxyConfiguration",
         "apiVersion": "kubeproxy.config.k8s.io/v1alpha1",
         "clientConnection": {"kubeconfig": "/var/lib/kube-proxy/kubeconfig"},
-        "mode": "" if cluster.components.proxy_mode == "auto" else cluster.components.proxy_mode,
+        "mode": "iptables" if cluster.components.proxy_mode == "auto" else cluster.components.proxy_mode,
         "clusterCIDR": cluster.pod_network,
         **component_flags.gates(cluster),
     }

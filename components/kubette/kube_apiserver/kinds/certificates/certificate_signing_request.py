@@ -135,7 +135,7 @@ class CertificateSigningRequestStrategy(Strategy[k8s.CertificateSigningRequest])
         errors += [] if usages else usages.required()
         errors += usages.check(rules.each(rules.word(*_USAGES), rules.unique()))
         if not problems and has_ml_dsa_key(parse_request(request.value)):
-            is_allowed = self.features["CertificateSigningRequestMLDSA"]
+            is_allowed = self.has_feature("CertificateSigningRequestMLDSA")
             errors += _usages_of_ml_dsa(usages) if is_allowed else request.invalid(_ML_DSA_IS_OFF)
         if signer.value == "kubernetes.io/legacy-unknown":
             errors += signer.invalid("the legacy signerName is not allowed via this API version")
