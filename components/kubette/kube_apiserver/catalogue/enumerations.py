@@ -115,11 +115,20 @@ _TABLE = (
     ("storage.v1", "StorageClass", "reclaimPolicy", "Delete|Recycle|Retain"),
     ("storage.v1", "StorageClass", "volumeBindingMode", "Immediate|WaitForFirstConsumer"),
 )
+# These rows are added by a release, and replace those above.
+_LATER = {
+    38: (
+        ("apps.v1", "StatefulSetUpdateStrategy", "type", "OnDelete|Recreate|RollingUpdate"),
+        ("core.v1", "GRPCAction", "mode", "Plaintext|TLS"),
+        ("core.v1", "HTTPGetAction", "protocol", "HTTP1|HTTP2"),
+    )
+}
 
 
-def of_definition(name: str) -> Iterator[tuple[str, list[str]]]:
+def of_definition(name: str, minor: int) -> Iterator[tuple[str, list[str]]]:
     """Yield each enum field of a definition, such as `io.k8s.api.core.v1.Container`, with its values."""
     package, _, named = name.removeprefix("io.k8s.api.").rpartition(".")
-    for of_package, types, field, values in _TABLE:
+    later = [row for since, rows in _LATER.items() if since <= minor for row in rows]
+    for of_package, types, field, values in (*_TABLE, *later):
         if of_package == package and named in types.split():
             yield field, values.split("|")

@@ -26,7 +26,7 @@ from kubette.kube_apiserver.catalogue.remote import RemoteAPI
 _DEFS = "#/$defs/"
 
 # Part of the hash in the index: to be raised when the way documents are made changes.
-_FORMAT = "5"
+_FORMAT = "6"
 
 _CUSTOM_INFO = {"title": "Kubernetes CRD Swagger", "version": "v0.1.0"}
 
@@ -171,9 +171,10 @@ class OpenAPI:
         used = {OBJECT_META, LIST_META} if all(kind.is_custom for kind in kinds) else {_WATCH_EVENT}
         paths, referenced = openapi_paths.describe(self._kinds, kinds, names, v3=prefix == V3_SCHEMAS)
         used |= referenced
-        return paths, custom | {
-            name: _rewrite(definitions[name], prefix, name) for name in sorted(_closure(used, definitions))
-        }
+        schemas = {name: _rewrite(definitions[name], prefix, name) for name in sorted(_closure(used, definitions))}
+        for name, definition in schemas.items():
+            _add_enumerations(name, definition, self._kinds.minor)
+        return paths, custom | schemas
 
 
 def _parse_root(path: str) -> tuple[str, str]:
@@ -257,12 +258,15 @@ def _rewrite(raw: Any, prefix: str, name: str = "") -> Any:
     if name and "x-kubernetes-group-version-kind" in raw:
         for field in ("apiVersion", "kind"):  # the package narrows these two to the one value; upstream does not
             out.get("properties", {}).get(field, {}).pop("enum", None)
-    for field, values in enumerations.of_definition(name) if name else ():
-        found = out.get("properties", {}).get(field)
-        if found is not None:
-            found = found.get("items") or found.get("additionalProperties") or found
-            found["enum"] = values
     if "$ref" in out and len(out) > 1 and prefix == V3_SCHEMAS:
         # OpenAPI 3.0 ignores what stands beside a $ref.
         out = {**{key: value for key, value in out.items() if key != "$ref"}, "allOf": [{"$ref": out["$ref"]}]}
     return out
+
+
+def _add_enumerations(name: str, definition: Object, minor: int) -> None:
+    for field, values in enumerations.of_definition(name, minor):
+        found = definition.get("properties", {}).get(field)
+        if found is not None:
+            found = found.get("items") or found.get("additionalProperties") or found
+            found["enum"] = values
