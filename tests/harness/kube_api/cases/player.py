@@ -21,7 +21,7 @@ from harness.kube_api.cases.request_rows import RequestRows, Surroundings
 from harness.kube_api.specimens import Server, steady
 from harness.processes.eventually import eventually_async
 
-_OF_THE_SERVER = ("flag", "file", "listen", "newest", "controller")
+_OF_THE_SERVER = ("flag", "file", "listen", "newer", "controller")
 _ALTERNATIVES = re.compile(r"\(\((.*?)\)\)")
 _TIME = re.compile(r"\d{4}-\d\d-\d\dT[\d:.]+Z")
 _FIRST_YEAR_OF_A_RUN = "2025"

@@ -5,7 +5,7 @@ file NAME YAML    Adds a line of JSON to the file `$dir/NAME`.
 listen            Our server listens on a socket and creates its default objects. Otherwise the requests go straight
                   to its handler, which is much faster, and the only objects are the namespace and account `default`.
                   A server for webhooks and kubelets also listens, at `$url`.
-newest --a=b      Our server runs as its newest release, and not as upstream's. Only upstream's gets this flag.
+newer --a=b       Our server runs as v1.36, which has this feature on by default. Only upstream's gets this flag.
 controller NAME   A controller manager runs this controller. Our server is then a process too.
 """
 
@@ -29,10 +29,11 @@ from harness.kube_api.cases.request_rows import Surroundings, replying
 
 # Nothing tells when upstream's informers have seen a write.
 _UPSTREAMS_CACHE_DELAY_S = 0.1
+_NEWER_RELEASE = "v1.36.0"
 
 
 async def play_on_kubette(file: CaseFile, directory: Path) -> list[Response]:
-    release = {} if file.arguments_of("newest") else {"KUBETTE_KUBERNETES_VERSION": apiserver.REAL_RELEASE}
+    release = {"KUBETTE_KUBERNETES_VERSION": _NEWER_RELEASE if file.arguments_of("newer") else apiserver.REAL_RELEASE}
     with mock.patch.dict("os.environ", release), _surroundings(file, directory) as surroundings:
         flags = _flags(file, surroundings)
         if file.arguments_of("controller"):
@@ -48,7 +49,7 @@ async def play_on_kubette(file: CaseFile, directory: Path) -> list[Response]:
 
 async def play_on_upstream(file: CaseFile, directory: Path) -> list[Response]:
     with _surroundings(file, directory, _UPSTREAMS_CACHE_DELAY_S) as surroundings:
-        flags = _flags(file, surroundings) + file.arguments_of("newest")
+        flags = _flags(file, surroundings) + file.arguments_of("newer")
         with apiserver.running(
             directory, flags, etcd_program=current_etcd.command(), program=apiserver.real()
         ) as server:
