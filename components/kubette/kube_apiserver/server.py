@@ -240,8 +240,9 @@ class Server:
         if not await trail.wait_sent():
             raise trail.rejection()
         if authentication.is_impersonating(request):
-            attrs = attributes(request, info, await authentication.impersonate(core.authorizer, request, user))
-            trail.impersonated(attrs.user)
+            wanted, constraint = await authentication.impersonate(core.authorizer, request, attrs, core.release.minor)
+            attrs = attributes(request, info, wanted)
+            trail.impersonated(wanted, constraint)
         progress.recorded = self._recent.begin(attrs, request.headers.get("User-Agent", ""))
         if long_running:
             if info.verb == "watch" and self._gate is not None:

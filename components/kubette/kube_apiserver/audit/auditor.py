@@ -270,8 +270,10 @@ class RecordedTrail(Trail):
         self._is_over = True  # a webhook that has just failed is not waited for again
         return self._auditor.rejection()
 
-    def impersonated(self, user: UserInfo) -> None:
+    def impersonated(self, user: UserInfo, constraint: str) -> None:
         self._record["impersonatedUser"] = event.user_of(user)
+        if constraint:
+            self._record["authenticationMetadata"] = {"impersonationConstraint": constraint}
 
     def decided(self, decision: Decision) -> None:
         """Record the authorization decision."""

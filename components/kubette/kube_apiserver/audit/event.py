@@ -159,6 +159,7 @@ _ORDER = (
         "verb",
         "user",
         "impersonatedUser",
+        "authenticationMetadata",
         "sourceIPs",
         "userAgent",
         "objectRef",

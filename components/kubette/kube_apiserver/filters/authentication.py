@@ -2,12 +2,14 @@
 
 import html
 import json
+from dataclasses import replace
 
 from aiohttp import web
 
-from kubette.apimachinery import names, status
+from kubette.apimachinery import status
 from kubette.component_base import logs
 from kubette.component_base.crypto import tls
+from kubette.kube_apiserver.auth import constrained_impersonation as constrained
 from kubette.kube_apiserver.auth import extra_keys
 from kubette.kube_apiserver.auth.authenticators import with_authenticated_group
 from kubette.kube_apiserver.auth.interfaces import (
@@ -28,7 +30,6 @@ GROUP = "Impersonate-Group"
 UID = "Impersonate-Uid"
 EXTRA = "Impersonate-Extra-"
 PREFIX = "impersonate-"
-_SERVICE_ACCOUNT = "system:serviceaccount:"
 
 log = logs.logger(__name__)
 
@@ -58,8 +59,29 @@ def is_impersonating(request: web.BaseRequest) -> bool:
     return f"\n{PREFIX}" in "\n".join(("", *request.headers)).lower()
 
 
-async def impersonate(authorizer: Authorizer, request: web.BaseRequest, user: UserInfo) -> UserInfo:
-    """Return the impersonated user. The requester must be allowed to impersonate each part of that identity."""
+async def impersonate(
+    authorizer: Authorizer, request: web.BaseRequest, attrs: AuthzAttributes, minor: int
+) -> tuple[UserInfo, str]:
+    """Return the impersonated user, and the constraint under which the request's user may act as that one, if any."""
+    wanted = _wanted_user(request)
+    if wanted is None:
+        return attrs.user, ""
+    refusals = []
+    for mode in constrained.modes(attrs.user, wanted) if constrained.IS_ON.is_in(minor) else ():
+        refusal = await constrained.refusal(authorizer, mode, attrs, wanted)
+        if refusal is None:
+            return _with_groups(constrained.with_implied_groups(wanted)), f"impersonate:{mode}"
+        refusals.append(refusal)
+    try:
+        await _check_unconstrained(authorizer, attrs.user, wanted)
+    except status.ApiError:
+        if refusals:  # Upstream reports the first mode that it has tried.
+            raise forbidden(*refusals[0]) from None
+        raise
+    return _with_groups(wanted), ""
+
+
+def _wanted_user(request: web.BaseRequest) -> UserInfo | None:
     headers = request.headers
     name = headers.get(USER, "")
     groups = tuple(headers.getall(GROUP, []))
@@ -68,36 +90,42 @@ async def impersonate(authorizer: Authorizer, request: web.BaseRequest, user: Us
     for header in headers:
         if header.lower().startswith(EXTRA.lower()):
             extra[extra_keys.unescape(header[len(EXTRA) :])] = tuple(headers.getall(header))
-    if not name:
-        # Upstream prints the object references that it asks authorization for.
-        asked = [f"{{Group  {group}    }}" for group in groups]
-        asked += [
-            f"{{UserExtra  {value}  authentication.k8s.io/v1  {key}}}"
-            for key, values in extra.items()
-            for value in values
-        ]
-        asked += [f"{{UID  {uid}  authentication.k8s.io/v1  }}"] if uid else []
-        if asked:
-            raise status.bad_request(f"requested [{' '.join(asked)}] without impersonating a user")
-        return user
-    implied_groups: tuple[str, ...] = ()
-    namespace, _, account = name.removeprefix(_SERVICE_ACCOUNT).partition(":")
-    if name.startswith(_SERVICE_ACCOUNT) and not (names.dns1123_label(namespace) or names.dns1123_subdomain(account)):
-        await _check(authorizer, user, "serviceaccounts", account, namespace=namespace)
-        # An account's own groups need no permission.
-        implied_groups = ("system:serviceaccounts", f"system:serviceaccounts:{namespace}")
+    if name:
+        return UserInfo(name, uid, groups, extra)
+    # Upstream prints the object references that it asks authorization for.
+    asked = [f"{{Group  {group}    }}" for group in groups]
+    asked += [
+        f"{{UserExtra  {value}  authentication.k8s.io/v1  {key}}}" for key, values in extra.items() for value in values
+    ]
+    asked += [f"{{UID  {uid}  authentication.k8s.io/v1  }}"] if uid else []
+    if asked:
+        raise status.bad_request(f"requested [{' '.join(asked)}] without impersonating a user")
+    return None
+
+
+def _with_groups(wanted: UserInfo) -> UserInfo:
+    """Add the groups that need no permission."""
+    groups = wanted.groups
+    if not groups and (account := constrained.service_account(wanted.name)):
+        groups = ("system:serviceaccounts", f"system:serviceaccounts:{account[0]}")
+    if wanted.name == ANONYMOUS and ALL_UNAUTHENTICATED not in groups:
+        groups = (*groups, ALL_UNAUTHENTICATED)
+    return with_authenticated_group(replace(wanted, groups=groups))
+
+
+async def _check_unconstrained(authorizer: Authorizer, user: UserInfo, wanted: UserInfo) -> None:
+    """Require the verb `impersonate` for each part of the wanted identity."""
+    if account := constrained.service_account(wanted.name):
+        await _check(authorizer, user, "serviceaccounts", account[1], namespace=account[0])
     else:
-        await _check(authorizer, user, "users", name)
-    for group in groups:
+        await _check(authorizer, user, "users", wanted.name)
+    for group in wanted.groups:
         await _check(authorizer, user, "groups", group)
-    for key, values in extra.items():
+    for key, values in wanted.extra.items():
         for value in values:
             await _check(authorizer, user, "userextras", value, group="authentication.k8s.io", subresource=key)
-    if uid:
-        await _check(authorizer, user, "uids", uid, group="authentication.k8s.io")
-    if name == ANONYMOUS and ALL_UNAUTHENTICATED not in groups:
-        groups = (*groups, ALL_UNAUTHENTICATED)
-    return with_authenticated_group(UserInfo(name, uid, groups or implied_groups, extra))
+    if wanted.uid:
+        await _check(authorizer, user, "uids", wanted.uid, group="authentication.k8s.io")
 
 
 async def _check(
