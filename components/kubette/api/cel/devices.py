@@ -13,6 +13,7 @@ from kubette.apimachinery import k8s
 from kubette.apimachinery.objects import Object
 
 ATTRIBUTE = Type("any", size_max=64)
+ATTRIBUTE_OR_LIST = Type("dyn", size_max=64)
 _DOMAIN = Type("string", size_max=63)
 
 
@@ -34,10 +35,10 @@ def _by_domain_and_name(value: Type) -> Type:
     return types.map_of(_DOMAIN, types.map_of(Type("string", size_max=32), value, 32), 32)
 
 
-def device_type(has_multiple_allocations: bool) -> Type:
+def device_type(has_multiple_allocations: bool, attribute: Type) -> Type:
     fields = {
         "driver": _DOMAIN,
-        "attributes": _by_domain_and_name(ATTRIBUTE),
+        "attributes": _by_domain_and_name(attribute),
         "capacity": _by_domain_and_name(Type("kubernetes.Quantity")),
     }
     if has_multiple_allocations:
@@ -47,7 +48,7 @@ def device_type(has_multiple_allocations: bool) -> Type:
 
 @functools.lru_cache(maxsize=64)
 def _compile(expression: str) -> Program:
-    variables = {"device": device_type(has_multiple_allocations=True)}
+    variables = {"device": device_type(has_multiple_allocations=True, attribute=ATTRIBUTE_OR_LIST)}
     return Program(expression, Environment(variables, usable_minor(NEWEST_MINOR, True), has_bind=True))
 
 
@@ -81,7 +82,10 @@ def _variable(driver: str, device: k8s.Device) -> dict[str, object]:
 def _attribute(attribute: k8s.DeviceAttribute) -> object:
     if "version" in attribute:
         return semver.parse(attribute["version"])
-    return next((attribute[kind] for kind in ("bool", "int", "string") if kind in attribute), None)
+    if "versions" in attribute:
+        return list(map(semver.parse, attribute["versions"]))
+    kinds = ("bool", "int", "string", "bools", "ints", "strings")
+    return next((value for kind, value in attribute.items() if kind in kinds), None)
 
 
 def _grouped(values: Object, driver: str) -> _ByDomain:

@@ -12,7 +12,12 @@ from kubette.api.cel.library.overload import LIST_COST, MAP_COST, OBJECT_COST, U
 from kubette.api.cel.nodes import OPTIONAL_TARGET, Aggregate, Bind, Call, Literal, Loop, Node, Select
 from kubette.api.cel.types import OPTIONAL, Type
 from kubette.api.cel.values import size_of
+from kubette.api.changes import Change
+from kubette.api.releases import NEWEST_MINOR
 
+_BOUNDS_URL_PARTS = Change(38)
+# How many times as long as its URL a part can be.
+_URL_PARTS = {"getScheme": 1, "getHost": 1, "getHostname": 1, "getPort": 1, "getEscapedPath": 3, "getQuery": 1}
 _SCALARS = ("bool", "int", "uint", "double", "duration", "timestamp")
 # The fixed cost of each expanded macro, and its cost per iteration.
 _LOOP_COSTS = {
@@ -39,9 +44,9 @@ class _Worst(NamedTuple):
 _Scope = Mapping[str, _Worst]
 
 
-def worst_cost(checked: Checked, root: Type, root_name: str = "") -> int:
+def worst_cost(checked: Checked, root: Type, root_name: str = "", minor: int = NEWEST_MINOR) -> int:
     """Estimate the worst-case cost. Without `root_name`, every path starts at `root`, as in the rules of a schema."""
-    return _Estimate(checked, root, root_name).node(checked.tree, {}).cost
+    return _Estimate(checked, root, root_name, minor).node(checked.tree, {}).cost
 
 
 def _wider(one: _Worst, other: _Worst) -> tuple[int, int] | None:
@@ -56,6 +61,7 @@ class _Estimate(NamedTuple):
     checked: Checked
     root: Type
     root_name: str
+    minor: int
 
     def node(self, node: Node, scope: _Scope) -> _Worst:
         cost, size, path, entries = self._by_kind(node, scope)
@@ -127,6 +133,8 @@ class _Estimate(NamedTuple):
                 return _Worst(
                     cost + 1, container.entries[1] if container.entries else None, (*container.path, "@values")
                 )
+            case part, [url] if part in _URL_PARTS and _BOUNDS_URL_PARTS.is_in(self.minor):
+                return _Worst(cost + 1, url.bound * _URL_PARTS[part])
         operands = list(map(self._operand, nodes, args))
         cost += max(one.price.worst(*operands) if one.price else 1 for one in overloads)
         sizes = [one.price.result_size(*operands) for one in overloads if one.price and one.price.result_size]

@@ -37,7 +37,7 @@ class Subject:
 
     def _estimate(self, program: Program, minor: int = NEWEST_MINOR) -> int:
         root = self._type_with_bounded_names if minor >= _BOUNDED_NAMES_SINCE_MINOR else self.type
-        return worst_cost(program.checked, root or types.DYN)
+        return worst_cost(program.checked, root or types.DYN, minor=minor)
 
     def _compile(self, text: str, is_old_optional: bool, minor: int) -> Program:
         own = self.type or types.DYN

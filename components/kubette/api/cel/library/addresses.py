@@ -117,3 +117,4 @@ OVERLOADS = [
         ".containsCIDR(net.CIDR, string) bool", lambda cidr, text: _contains_cidr(cidr, _cidr(text)), _containment(3, 7)
     ),
 ]
+MASKS = [overload(".isMask(net.CIDR) bool", lambda cidr: cidr.address == cidr.network.network_address)]

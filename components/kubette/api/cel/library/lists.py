@@ -65,6 +65,10 @@ def _worst_walk(items: Operand, *_: Operand) -> int:
     return items.size * (1 + (scan(items.item_size) if items.type.params[0].name in ("string", "bytes") else 0))
 
 
+def _worst_inclusion(held: Operand, *_: Operand) -> int:
+    return _worst_walk(held) if held.type.name == "list" else held.size
+
+
 _WALK = Price(_walk_cost, _worst_walk)
 _PAIRS = by_size(lambda one, other: 1 + one * other)
 
@@ -94,6 +98,14 @@ OVERLOADS = [
         by_size(lambda a, b: 1 + 2 * a * b),
     ),
 ]
+
+
+def _includes(held: object, wanted: object) -> bool:
+    """Treat a single value as a list of one, because a device's attribute may be either."""
+    return any(equal(one, wanted) for one in (held if isinstance(held, list) else [held]))
+
+
+INCLUDES = [overload(".includes(dyn, dyn) bool", _includes, Price(_walk_cost, _worst_inclusion))]
 
 
 def _slice(items: list[object], start: int, end: int) -> list[object]:

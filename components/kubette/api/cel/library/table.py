@@ -34,6 +34,8 @@ _SINCE = (
     (31, formats.OVERLOADS + authorizer.SELECTORS),
     (33, semver.OVERLOADS),
     (34, lists.EXTENSION),
+    (37, lists.INCLUDES),
+    (38, addresses.MASKS),
 )
 
 
