@@ -8,11 +8,13 @@ from collections.abc import Collection, Mapping
 from typing import Any, cast
 
 from kubette.api import pod_resources, volumes
+from kubette.api.changes import Change
 from kubette.api.pod_containers import without_ephemeral
 from kubette.api.pod_resources import Amounts
 from kubette.apimachinery import k8s, meta, quantity, timestamps
 from kubette.stdx.mappings import get_in
 
+_POD_LEVEL_COVERS_ONLY_ITS_OWN = Change(38)  # Before, any resource of the pod excused its containers from all.
 # These resources predate `count/…`, so quotas also count them under their bare names.
 _BARE = frozenset(
     {"configmaps", "persistentvolumeclaims", "replicationcontrollers", "resourcequotas", "secrets", "services"}
@@ -109,20 +111,22 @@ def _claim(claim: k8s.PersistentVolumeClaim) -> Amounts:
     return found
 
 
-def unsaid(names: Collection[str], spec: k8s.PodSpec) -> str:
+def unsaid(names: Collection[str], spec: k8s.PodSpec, minor: int) -> str:
     """Describe which of these resources the containers do not specify: `cpu for: a,b; limits.memory for: a`."""
     pod_level = spec.get("resources") or {}
-    if pod_level.get("requests") or pod_level.get("limits"):
+    if (pod_level.get("requests") or pod_level.get("limits")) and not _POD_LEVEL_COVERS_ONLY_ITS_OWN.is_in(minor):
         return ""
     found = []
     for name in sorted(_MUST_BE_SAID.keys() & set(names)):
+        if _says(spec, name):
+            continue
         silent = [one["name"] for one in without_ephemeral(spec) if not _says(one, name)]
         if silent:
             found.append(f"{name} for: {','.join(sorted(silent))}")
     return "; ".join(found)
 
 
-def _says(owner: k8s.Container, name: str) -> bool:
+def _says(owner: k8s.Container | k8s.PodSpec, name: str) -> bool:
     field, resource = _MUST_BE_SAID[name]
     return resource in (get_in(owner, "resources", field) or {})
 

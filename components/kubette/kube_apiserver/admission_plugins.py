@@ -79,8 +79,9 @@ OFF_BY_DEFAULT = frozenset(
 # This plugin was alpha until v1.13, and older clusters' units still name it. It held back the objects that an
 # InitializerConfiguration named, and none of those exist here.
 REMOVED = frozenset({"Initializers"})
-# These are on by default upstream, and appear in many command lines. The kinds that they act on cannot be created here.
+# These are on by default upstream, and appear in many command lines. What they act on cannot be created here.
 WITHOUT_KINDS = {
+    "AuthorizationConditionsEnforcer": "conditional decisions",
     "JobValidation": "Workloads",
     "PodGroupProtection": "PodGroups",
     "PodGroupWorkloadExists": "PodGroups",
@@ -96,6 +97,7 @@ _RELEASES = {
     "JobValidation": range(36, 99),
     "PodGroupProtection": range(36, 99),
     "PodGroupWorkloadExists": range(36, 37),
+    "AuthorizationConditionsEnforcer": range(38, 99),
     "PodResizeValidator": range(pod_resize.SINCE_MINOR, 99),
 }
 
@@ -123,7 +125,7 @@ def build(
     """Return `first` and the plugins that the flags ask for. Raises StartupError for a bad name or configuration."""
     documents = configuration.read(options.admission_control_config_file)
     skips_reviews = features["ExcludeAdmissionWebhookVirtualResources"]
-    means = Means(lister, authorizer, webhooks, Metrics(registry), SYSTEM_CLOCK, skips_reviews)
+    means = Means(lister, authorizer, webhooks, Metrics(registry, release_minor), SYSTEM_CLOCK, skips_reviews)
     # In upstream's recommended order.
     known: dict[str, Callable[[], Plugin]] = {
         "AlwaysAdmit": optional.AlwaysAdmit,
@@ -131,7 +133,7 @@ def build(
         "NamespaceLifecycle": lambda: NamespaceLifecycle(lister),
         "NamespaceExists": lambda: optional.NamespaceExists(lister),
         "LimitPodHardAntiAffinityTopology": optional.LimitPodHardAntiAffinityTopology,
-        "LimitRanger": lambda: LimitRanger(lister),
+        "LimitRanger": lambda: LimitRanger(lister, release_minor),
         "ServiceAccount": lambda: ServiceAccount(lister, random.Random()),
         "NodeRestriction": lambda: NodeRestriction(
             lister, authorizer if features["ServiceAccountNodeAudienceRestriction"] else None, release_minor, authorizer
@@ -156,7 +158,7 @@ def build(
             authorizer, lambda: catalogue.current.table.kinds
         ),
         "PersistentVolumeClaimResize": lambda: PersistentVolumeClaimResize(lister),
-        "RuntimeClass": lambda: RuntimeClass(lister),
+        "RuntimeClass": lambda: RuntimeClass(lister, release_minor),
         "CertificateApproval": lambda: CertificateApproval(authorizer),
         "CertificateSigning": lambda: CertificateSigning(authorizer),
         "ClusterTrustBundleAttest": lambda: ClusterTrustBundleAttest(authorizer),
@@ -173,7 +175,7 @@ def build(
             means, documents.get("ValidatingAdmissionWebhook")
         ),
         "ResourceQuota": lambda: ResourceQuota(
-            lister, writer, documents.get("ResourceQuota"), features["DRAExtendedResource"]
+            lister, writer, documents.get("ResourceQuota"), features["DRAExtendedResource"], release_minor
         ),
         "AlwaysDeny": optional.AlwaysDeny,
     }

@@ -3,6 +3,7 @@ plugin/pkg/admission/limitranger).
 """
 
 from collections.abc import Iterable, Iterator
+from itertools import zip_longest
 from typing import Any, Literal
 
 from kubette.api import pod_resources
@@ -11,6 +12,9 @@ from kubette.apimachinery import k8s
 from kubette.apimachinery.quantity import Quantity
 from kubette.stdx.mappings import get_in
 
+_Sides = tuple[Amounts, Amounts]  # requests and limits
+_Bound = Literal["min", "max", "maxLimitRequestRatio"]
+_BOUNDS: tuple[_Bound, ...] = ("min", "max", "maxLimitRequestRatio")
 ANNOTATION = "kubernetes.io/limit-ranger"
 # Larger numbers are compared in whole units, as upstream does; it shows in the ratio.
 _MILLI_MAX = (2**63 - 1) // 1000
@@ -45,29 +49,47 @@ def set_defaults(pod: k8s.Pod, items: Iterable[k8s.LimitRangeItem]) -> None:
         }
 
 
-def of_pod(pod: k8s.Pod, items: Iterable[k8s.LimitRangeItem]) -> list[str]:
-    """Return the pod's violations of the limits, each once."""
-    spec = pod["spec"]
+def of_pod(pod: k8s.Pod, items: Iterable[k8s.LimitRangeItem], old: k8s.Pod | None = None) -> list[str]:
+    """Return the pod's violations of the limits, each once. Resources that are as in `old` are not checked."""
     found: list[str] = []
     for item in items:
-        if item["type"] == "Container":
-            for container in [*(spec.get("containers") or ()), *(spec.get("initContainers") or ())]:
-                resources = container.get("resources") or {}
-                found += _faults(
-                    item,
-                    pod_resources.amounts(resources.get("requests")),
-                    pod_resources.amounts(resources.get("limits")),
-                )
-        elif item["type"] == "Pod":
-            requests = pod_resources.total(spec, "requests", with_overhead=False)
-            limits = pod_resources.total(spec, "limits", with_overhead=False)
-            found += _faults(item, requests, limits)
+        before = _amounts(old["spec"], item["type"]) if old else []
+        for amounts, old_amounts in zip_longest(_amounts(pod["spec"], item["type"]), before):
+            if amounts is not None:
+                found += _faults(_of_changed(item, amounts, old_amounts), *amounts)
     return list(dict.fromkeys(found))
 
 
-def of_claim(claim: k8s.PersistentVolumeClaim, items: Iterable[k8s.LimitRangeItem]) -> list[str]:
+def _amounts(spec: k8s.PodSpec, of_type: str) -> list[_Sides]:
+    """Return the requests and limits of each part of the pod to which a limit of that type applies."""
+    if of_type == "Pod":
+        requests = pod_resources.total(spec, "requests", with_overhead=False)
+        return [(requests, pod_resources.total(spec, "limits", with_overhead=False))]
+    if of_type != "Container":
+        return []
+    containers = [*(spec.get("containers") or ()), *(spec.get("initContainers") or ())]
+    resources = [container.get("resources") or {} for container in containers]
+    return [(pod_resources.amounts(one.get("requests")), pod_resources.amounts(one.get("limits"))) for one in resources]
+
+
+def _of_changed(item: k8s.LimitRangeItem, new: _Sides, old: _Sides | None) -> k8s.LimitRangeItem:
+    """Return the item without its bounds for the resources that have not changed."""
+    if old is None:
+        return item
+    changed = {name for side, before in zip(new, old, strict=True) for name, _ in side.items() ^ before.items()}
+    narrowed = item.copy()
+    for field in _BOUNDS:
+        narrowed[field] = {name: bound for name, bound in item.get(field, {}).items() if name in changed}
+    return narrowed
+
+
+def of_claim(
+    claim: k8s.PersistentVolumeClaim, items: Iterable[k8s.LimitRangeItem], old: k8s.PersistentVolumeClaim | None = None
+) -> list[str]:
     """Return the limits that a claim violates. A claim has only requests, which give its size."""
     requests = pod_resources.amounts(get_in(claim, "spec", "resources", "requests"))
+    if old is not None and requests == pod_resources.amounts(get_in(old, "spec", "resources", "requests")):
+        return []
     found: list[str] = []
     for item in items:
         if item["type"] == "PersistentVolumeClaim":
@@ -80,9 +102,7 @@ def of_claim(claim: k8s.PersistentVolumeClaim, items: Iterable[k8s.LimitRangeIte
     return list(dict.fromkeys(found))
 
 
-def _bounds(
-    item: k8s.LimitRangeItem, field: Literal["min", "max", "maxLimitRequestRatio"]
-) -> Iterator[tuple[str, Quantity]]:
+def _bounds(item: k8s.LimitRangeItem, field: _Bound) -> Iterator[tuple[str, Quantity]]:
     return iter(sorted(pod_resources.amounts(item.get(field)).items()))
 
 

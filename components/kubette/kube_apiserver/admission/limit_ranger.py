@@ -1,8 +1,13 @@
 """LimitRanger: defaults and bounds of a namespace for containers, pods and claims."""
 
+from kubette.api.changes import Change
+from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import field_errors, k8s, meta
 from kubette.kube_apiserver.admission import limit_range
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, ListerPlugin, Operation, forbidden
+from kubette.kube_apiserver.lister import Lister
+
+_SKIPS_UNCHANGED = Change(38)  # An update may keep an amount that a newer limit forbids.
 
 
 class LimitRanger(ListerPlugin):
@@ -12,6 +17,10 @@ class LimitRanger(ListerPlugin):
     """
 
     name = "LimitRanger"
+
+    def __init__(self, lister: Lister, minor: int = NEWEST_MINOR) -> None:
+        super().__init__(lister)
+        self._minor = minor
 
     def handles(self, attrs: AdmissionAttributes) -> bool:
         if attrs.group or attrs.operation not in (Operation.create, Operation.update):
@@ -36,6 +45,7 @@ class LimitRanger(ListerPlugin):
     async def validate(self, attrs: AdmissionAttributes) -> None:
         assert attrs.object is not None
         check = limit_range.of_pod if attrs.resource == "pods" else limit_range.of_claim
-        faults = check(attrs.object, await self._items(attrs.namespace))
+        old = attrs.old_object if _SKIPS_UNCHANGED.is_in(self._minor) else None
+        faults = check(attrs.object, await self._items(attrs.namespace), old)
         if faults:
             raise forbidden(attrs, field_errors.joined(faults))

@@ -2,6 +2,7 @@
 
 from typing import Any
 
+from kubette.api.changes import Change
 from kubette.api.signing_requests import subject_of
 from kubette.api.volumes import ephemeral_claim
 from kubette.apimachinery import field_errors, k8s, meta, status
@@ -11,6 +12,8 @@ from kubette.kube_apiserver.auth.interfaces import Authorizer, AuthzAttributes
 from kubette.kube_apiserver.lister import Lister, require
 from kubette.stdx.mappings import get_in
 
+_SHORTER_REFUSAL = Change(37)
+_PERMISSION_OUTWEIGHS_MISSING_VOLUMES = Change(38)
 _KUBELET_SIGNERS = ("kubernetes.io/kubelet-serving", "kubernetes.io/kube-apiserver-client-kubelet")
 
 
@@ -28,7 +31,11 @@ def check_signing_request(attrs: AdmissionAttributes[k8s.CertificateSigningReque
 
 
 async def check_token(
-    attrs: AdmissionAttributes[k8s.TokenRequest], node: str, lister: Lister, audience_authorizer: Authorizer | None
+    attrs: AdmissionAttributes[k8s.TokenRequest],
+    node: str,
+    lister: Lister,
+    audience_authorizer: Authorizer | None,
+    minor: int,
 ) -> None:
     """Require that the token is bound to a pod of the node."""
     reference = get_in(attrs.object, "spec", "boundObjectRef") or {}
@@ -46,11 +53,11 @@ async def check_token(
     if pod["spec"].get("nodeName") != node:
         raise forbidden(attrs, "node requested token bound to a pod scheduled on a different node")
     if audience_authorizer is not None:
-        await _check_audience(attrs, pod, lister, audience_authorizer)
+        await _check_audience(attrs, pod, lister, audience_authorizer, minor)
 
 
 async def _check_audience(
-    attrs: AdmissionAttributes[k8s.TokenRequest], pod: k8s.Pod, lister: Lister, authorizer: Authorizer
+    attrs: AdmissionAttributes[k8s.TokenRequest], pod: k8s.Pod, lister: Lister, authorizer: Authorizer, minor: int
 ) -> None:
     audience, *others = get_in(attrs.object, "spec", "audiences") or [""]
     if others:
@@ -62,17 +69,19 @@ async def _check_audience(
                 return
         except status.ApiError as error:
             missing.append(error.message)
-    if missing:
-        raise forbidden(attrs, f'error validating audience "{audience}": {field_errors.joined(dict.fromkeys(missing))}')
     verb = "request-serviceaccounts-token-audience"
     question = AuthzAttributes(attrs.user, verb, "", "v1", audience, "", attrs.namespace, attrs.name)
     decision = await authorizer.authorize(question)
-    if decision.allowed:
+    if decision.allowed and (not missing or _PERMISSION_OUTWEIGHS_MISSING_VOLUMES.is_in(minor)):
         return
-    why = f"{attrs.user.name} is not authorized to request tokens for this audience"
+    if missing:
+        raise forbidden(attrs, f'error validating audience "{audience}": {field_errors.joined(dict.fromkeys(missing))}')
+    is_short = _SHORTER_REFUSAL.is_in(minor)
+    wish = f'request tokens for audience "{audience}"' if is_short else "request tokens for this audience"
+    why = f"{attrs.user.name} is not authorized to {wish}"
     if decision.error:
-        why = f"error authorizing {attrs.user.name} to request tokens for this audience: {decision.error}"
-    raise forbidden(attrs, f'audience "{audience}" not found in pod spec volume, {why}')
+        why = f"error authorizing {attrs.user.name} to {wish}: {decision.error}"
+    raise forbidden(attrs, why if is_short else f'audience "{audience}" not found in pod spec volume, {why}')
 
 
 async def _audiences_of(pod: k8s.Pod, volume: k8s.Volume, lister: Lister) -> list[str]:

@@ -129,7 +129,7 @@ class NodeRestriction(Plugin):
             case ("", "persistentvolumeclaims", _):
                 _claim(attrs, node)
             case ("", "serviceaccounts", "token"):
-                await node_credentials.check_token(attrs, node, self._lister, self._audience_authorizer)
+                await node_credentials.check_token(attrs, node, self._lister, self._audience_authorizer, self._minor)
             case ("certificates.k8s.io", "certificatesigningrequests", _):
                 if self._minor >= _SIGNING_REQUESTS_SINCE_MINOR:
                     node_credentials.check_signing_request(attrs)
@@ -137,6 +137,8 @@ class NodeRestriction(Plugin):
                 await node_credentials.check_pod_certificate_request(attrs, node, self._lister, self._signer_authorizer)
             case ("coordination.k8s.io", "leases", _):
                 _lease(attrs, node)
+            case ("storage.k8s.io", "csinodes", "status"):
+                raise forbidden(attrs, "CSIVolumeHealth feature gate is disabled")
             case ("storage.k8s.io", "csinodes", _) if attrs.name != node:
                 raise forbidden(attrs, "can only access CSINode with the same name as the requesting node")
             case ("resource.k8s.io", "resourceslices", _):

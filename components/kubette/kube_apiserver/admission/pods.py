@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from kubette.api.mirror_pod import MIRROR_ANNOTATION
 from kubette.api.pod_containers import without_ephemeral
 from kubette.api.pod_references import api_resources
-from kubette.apimachinery import k8s, meta
+from kubette.apimachinery import k8s, meta, names
 from kubette.kube_apiserver.admission.interfaces import (
     AdmissionAttributes,
     ListerPlugin,
@@ -17,6 +17,7 @@ from kubette.kube_apiserver.admission.interfaces import (
 )
 from kubette.kube_apiserver.lister import Lister
 from kubette.stdx import go_booleans, polling
+from kubette.stdx.go_quoting import quoted
 from kubette.stdx.mappings import get_in
 
 _TOKEN_VOLUME = "kube-api-access-"
@@ -95,14 +96,15 @@ class ServiceAccount(OnPodCreate):
 
     async def _account(self, attrs: AdmissionAttributes, name: str) -> k8s.ServiceAccount:
         """Return the account. The default one is awaited, because a new namespace gets it from a controller."""
+        lookup = f"error looking up service account {attrs.namespace}/{name}"
+        if problems := names.path_segment(name):
+            raise forbidden(attrs, f"{lookup}: invalid resource name {quoted(name)}: [{' '.join(problems)}]")
         attempts = _ACCOUNT_ATTEMPTS if name == "default" else 1
         async for _ in polling.Attempts(pause=_ACCOUNT_INTERVAL_S, count_max=attempts):
             found: k8s.ServiceAccount | None = await self._lister.get("", "serviceaccounts", attrs.namespace, name)
             if found is not None:
                 return found
-        raise forbidden(
-            attrs, f'error looking up service account {attrs.namespace}/{name}: serviceaccount "{name}" not found'
-        )
+        raise forbidden(attrs, f"{lookup}: serviceaccount {quoted(name)} not found")
 
     def _mount_token(self, spec: k8s.PodSpec) -> None:
         wanting = [container for container in without_ephemeral(spec) if not _has_token_mount(container)]

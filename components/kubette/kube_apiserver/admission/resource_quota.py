@@ -12,6 +12,7 @@ from weakref import WeakValueDictionary
 
 from kubette.api import device_quota, quota
 from kubette.api.pod_resources import Amounts, add, amounts
+from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import field_errors, k8s, meta, quantity
 from kubette.apimachinery.objects import Object
 from kubette.apimachinery.schema import Schema
@@ -52,13 +53,21 @@ _VERSIONS = frozenset(
 class ResourceQuota(Plugin):
     name = "ResourceQuota"
 
-    def __init__(self, lister: Lister, writer: Writer, document: object = None, extends_claims: bool = False) -> None:
+    def __init__(
+        self,
+        lister: Lister,
+        writer: Writer,
+        document: object = None,
+        extends_claims: bool = False,
+        minor: int = NEWEST_MINOR,
+    ) -> None:
         """Read which resources are limited by default.
 
         `extends_claims` says whether ResourceClaims count as extended resources too.
         Raises StartupError when the configuration cannot be used.
         """
         self._extends_claims = extends_claims
+        self._minor = minor
         self._lister = lister
         self._writer = writer
         self._limited = _limited_resources(document)
@@ -87,7 +96,7 @@ class ResourceQuota(Plugin):
             used |= device_quota.usage(attrs.object, around)
             covering = [one for one in covering if device_quota.counts_claims(_hard(one), around.classes)]
         for one in covering if kind == "pods" else ():
-            unsaid = quota.unsaid(_hard(one).keys(), attrs.object["spec"])
+            unsaid = quota.unsaid(_hard(one).keys(), attrs.object["spec"], self._minor)
             if unsaid:
                 raise forbidden(attrs, f"failed quota: {meta.name(one)}: must specify {unsaid}")
         growth = used if attrs.old_object is None else _growth(quota.usage(kind, attrs.old_object), used)

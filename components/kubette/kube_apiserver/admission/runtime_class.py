@@ -3,15 +3,24 @@ plugin/pkg/admission/runtimeclass).
 """
 
 from kubette.api import pod_resources
+from kubette.api.changes import Change
+from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import k8s
 from kubette.kube_apiserver.admission import pod_tolerations
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, ListerPlugin, forbidden
 from kubette.kube_apiserver.admission.pods import OnPodCreate
+from kubette.kube_apiserver.lister import Lister
 from kubette.stdx.mappings import get_in
+
+_EMPTY_OVERHEAD_IS_NONE = Change(38)
 
 
 class RuntimeClass(OnPodCreate, ListerPlugin):
     name = "RuntimeClass"
+
+    def __init__(self, lister: Lister, minor: int = NEWEST_MINOR) -> None:
+        super().__init__(lister)
+        self._minor = minor
 
     async def admit(self, attrs: AdmissionAttributes[k8s.Pod]) -> None:
         assert attrs.object is not None
@@ -30,7 +39,9 @@ class RuntimeClass(OnPodCreate, ListerPlugin):
         found = await self._class_of(attrs, spec)
         if "overhead" in found:
             _check_overhead(attrs, spec, found)
-        elif "overhead" in spec or attrs.request.has_empty_overhead:
+        elif "overhead" in spec or (
+            not _EMPTY_OVERHEAD_IS_NONE.is_in(self._minor) and attrs.request.has_empty_overhead
+        ):
             raise forbidden(attrs, "pod rejected: Pod Overhead set without corresponding RuntimeClass defined Overhead")
 
     async def _class_of(self, attrs: AdmissionAttributes, spec: k8s.PodSpec) -> k8s.RuntimeClass:
