@@ -344,20 +344,19 @@ async def site(server, kubelet, tmp_path_factory):
         await server("PATCH", f"{PODS}/site/status", {"status": {"podIP": "127.0.0.1"}}, content_type=MERGE)
         ports = [{"name": "idle", "port": 1}, {"name": "web", "port": 2}]
         await server("POST", SERVICES, {"metadata": {"name": "site"}, "spec": {"ports": ports}})
-        # Validation refuses an endpoint on loopback, so the Endpoints go straight into the store.
-        store = server.app.core.resources.by_group("", "endpoints").store
-        subsets = []
-        for port, field, pod in (
-            ("idle", "notReadyAddresses", "site"),
-            ("forged", "addresses", "web"),
-            ("web", "addresses", "site"),
-        ):
-            address = {"ip": "127.0.0.1", "targetRef": {"namespace": "default", "name": pod}}
-            subsets.append({"ports": [{"name": port, "port": other.server_port}], field: [address]})
-        metadata = {"name": "site", "namespace": "default"}
-        await store.create(
-            "default", "site", {"kind": "Endpoints", "apiVersion": "v1", "metadata": metadata, "subsets": subsets}
-        )
+        # Validation refuses an endpoint on loopback, so the slices go straight into the store.
+        store = server.app.core.resources.by_group("discovery.k8s.io", "endpointslices").store
+        for port, is_ready, pod in (("idle", False, "site"), ("forged", True, "web"), ("web", True, "site")):
+            target = {"namespace": "default", "name": pod}
+            one = {
+                "kind": "EndpointSlice",
+                "apiVersion": "discovery.k8s.io/v1",
+                "metadata": {"name": port, "namespace": "default", "labels": {"kubernetes.io/service-name": "site"}},
+                "addressType": "IPv4",
+                "ports": [{"name": port, "port": other.server_port}],
+                "endpoints": [{"addresses": ["127.0.0.1"], "conditions": {"ready": is_ready}, "targetRef": target}],
+            }
+            await store.create("default", port, one)
         await store.consistent()
         yield other
 
@@ -418,7 +417,7 @@ async def test_the_proxy_says_why_it_has_no_target(session, site, proxies_to_loo
         (f"{PODS}/site:web", 400, "invalid port"),
         (f"{PODS}/site:{site.deaf.getsockname()[1]}", 503, "connect: connection refused"),
         (f"{SERVICES}/site:3", 503, "no service port"),
-        (f"{SERVICES}/site:idle", 503, 'no endpoints available for service "site:idle"'),
+        (f"{SERVICES}/site:idle", 503, 'no endpoints available for service "site"'),
         (f"{SERVICES}/site:forged", 503, "no endpoints available"),
         (f"{SERVICES}/site", 503, "no endpoints available"),
         ("/api/v1/nodes/none", 404, 'nodes "none" not found'),

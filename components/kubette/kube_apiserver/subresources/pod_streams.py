@@ -7,7 +7,8 @@ from urllib.parse import quote, unquote
 from aiohttp import web
 from multidict import MultiDict
 
-from kubette.apimachinery import k8s, status
+from kubette.api.changes import Change
+from kubette.apimachinery import k8s, meta, status
 from kubette.apimachinery.objects import Object
 from kubette.apimachinery.request_info import is_true
 from kubette.kube_apiserver.admission.interfaces import Operation
@@ -22,6 +23,8 @@ from kubette.stdx import go_integers
 from kubette.stdx.go_quoting import quoted
 from kubette.stdx.mappings import get_in
 
+_PROXIES_BY_SLICES = Change(37)
+_Backends = list[tuple[k8s.EndpointAddress, int]]  # each with its port
 Streamed = Answer | web.StreamResponse
 
 
@@ -207,20 +210,44 @@ async def proxy_service(call: Call) -> Streamed:
     call = await _admit_proxy(call)
     scheme, name, port = split_name(call.info.name, "service")
     port_name = await _port_name(call, name, port) if port.isdecimal() else port
-    endpoints: k8s.Endpoints | None = await call.core.lister.get("", "endpoints", call.info.namespace, name)
-    if endpoints is None:
-        raise status.not_found("services", name)
-    candidates = []
-    for subset in endpoints.get("subsets") or ():
-        for one in subset.get("ports") or ():
-            if one.get("name", "") == port_name:
-                candidates += [(address, one["port"]) for address in subset.get("addresses") or ()]
+    find = _from_slices if _PROXIES_BY_SLICES.is_in(call.resource.minor) else _from_endpoints
+    candidates, shown = await find(call, name, port_name)
     call.core.rng.shuffle(candidates)
     for address, number in candidates:
         if await _is_of_pod(call, address):
             return await _forward(call, Location(scheme, address["ip"], number, _target(call)), kubelet=False)
-    shown = call.info.name if endpoints.get("subsets") else name
     raise status.service_unavailable(f"no endpoints available for service {quoted(shown)}")
+
+
+async def _from_slices(call: Call, name: str, port_name: str) -> tuple[_Backends, str]:
+    """Return the ready backends of a Service's port, and the name by which an error calls the Service."""
+    backends: _Backends = []
+    for one in await call.core.lister.list("discovery.k8s.io", "endpointslices", call.info.namespace):
+        if meta.labels(one).get("kubernetes.io/service-name") != name:
+            continue
+        numbers = [
+            port["port"] for port in one.get("ports") or () if port.get("name", "") == port_name and "port" in port
+        ]
+        for endpoint in one.get("endpoints") or ():
+            if get_in(endpoint, "conditions", "ready") is not False:
+                address: k8s.EndpointAddress = {
+                    "ip": endpoint["addresses"][0],
+                    "targetRef": endpoint.get("targetRef", {}),
+                }
+                backends += [(address, number) for number in numbers]
+    return backends, name
+
+
+async def _from_endpoints(call: Call, name: str, port_name: str) -> tuple[_Backends, str]:
+    endpoints: k8s.Endpoints | None = await call.core.lister.get("", "endpoints", call.info.namespace, name)
+    if endpoints is None:
+        raise status.not_found("services", name)
+    backends: _Backends = []
+    for subset in endpoints.get("subsets") or ():
+        for one in subset.get("ports") or ():
+            if one.get("name", "") == port_name:
+                backends += [(address, one["port"]) for address in subset.get("addresses") or ()]
+    return backends, call.info.name if endpoints.get("subsets") else name
 
 
 async def _port_name(call: Call, service_name: str, number: str) -> str:
