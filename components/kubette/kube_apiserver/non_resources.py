@@ -6,6 +6,7 @@ from typing import Protocol
 import orjson
 from aiohttp import web
 
+from kubette.api.changes import Change
 from kubette.apimachinery import status
 from kubette.apimachinery.request_info import RequestInfo
 from kubette.component_base import version
@@ -16,6 +17,7 @@ from kubette.kube_apiserver.filters import answer
 from kubette.kube_apiserver.filters.answer import Answer
 from kubette.kube_apiserver.healthz import Health
 
+_NO_PAGE_IS_A_STATUS = Change(38)
 Page = Callable[[web.BaseRequest], Awaitable[Answer]]
 NO_PAGE = "404 page not found\n"  # the words of Go's own handler, as plain text
 JSON_INDENTED = orjson.OPT_INDENT_2
@@ -60,7 +62,7 @@ class NonResources:
         if path == "/":
             return Answer(orjson.dumps({"paths": self.paths()}, option=JSON_INDENTED))
         page = self._pages.get(path)
-        return await page(request) if page is not None else answer.text(NO_PAGE, 404)
+        return await page(request) if page is not None else self._no_page()
 
     async def unknown_resource(
         self, request: web.BaseRequest, info: RequestInfo, user: UserInfo
@@ -71,8 +73,14 @@ class NonResources:
         # Below a built-in group, upstream also responds with a Status for a version that it has removed.
         version_of_group = "v1" if info.group else info.version
         if not self._core.resources.is_built_in(info.group, version_of_group):
-            return answer.text(NO_PAGE, 404)
+            return self._no_page()
         raise status.path_not_found()
+
+    def _no_page(self) -> Answer:
+        """Respond to a path that no handler has. Raises the Status for that in the releases that have one."""
+        if _NO_PAGE_IS_A_STATUS.is_in(self._core.release.minor):
+            raise status.ApiError(404, "NotFound", NO_PAGE.strip())
+        return answer.text(NO_PAGE, 404)
 
     def paths(self) -> list[str]:
         """Return the paths that `/` lists."""
@@ -101,7 +109,7 @@ class NonResources:
             if root == "apis" and not any(
                 kind.group in rest[:1] and not kind.is_custom for kind in self._core.resources.table.kinds
             ):
-                return answer.text(NO_PAGE, 404)
+                return self._no_page()
             raise status.path_not_found()
         headers = {"Vary": "Accept"}
         if found.etag:
@@ -122,7 +130,7 @@ class NonResources:
                 return Answer(b"", 404, content_type="")
             found = document
         else:
-            return answer.text(NO_PAGE, 404)
+            return self._no_page()
         headers = {"ETag": found.etag, "Vary": "Accept-Encoding,Accept"}
         if "hash" in request.query:
             # the index names the hash, so the document behind it never changes

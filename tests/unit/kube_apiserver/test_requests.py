@@ -76,7 +76,7 @@ async def test_explain_knows_the_values_of_a_field(api: Api) -> None:
 async def test_where_nothing_is_there_is_no_page(api: Api) -> None:
     for path in ("/foo", "/apis/example.com/v1/things"):
         answer = await api("GET", path)
-        assert (answer.status, answer.body) == (404, "404 page not found\n")
+        assert (answer.status, answer.body["message"]) == (404, "404 page not found")
     assert (await api("GET", "/api/v1/things")).body["reason"] == "NotFound"
 
 
