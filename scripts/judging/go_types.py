@@ -1,5 +1,5 @@
 """The types of a Go program, read from what its linker left for reflection (64-bit little-endian ELF; `internal/abi` of
-Go 1.21 to 1.25).
+Go 1.21 to 1.27).
 """
 
 import re
@@ -11,6 +11,9 @@ from typing import NamedTuple
 
 BOOL, MAP, POINTER, SLICE, STRING, STRUCT = 1, 21, 22, 23, 24, 25
 _HEAD = 48  # the size of the header that all type descriptors share
+_TYPES_IN_MODULE = 37 * 8
+# The header of a pointer's descriptor: two sizes, a hash and flags, two alignments, and the kind.
+_POINTER_HEAD = re.compile(rb"(?s)(\x08\0{7}){2}.{5}\x08\x08\x16")
 _NO_BITS = 8  # a section that takes no space in the file
 
 
@@ -24,15 +27,26 @@ class Program:
         self._sections = [header[2:] for header in headers if header[2] and header[1] != _NO_BITS]
         texts = data[headers[names][3] :][: headers[names][4]]
         named = {texts[header[0] :].partition(b"\0")[0].rpartition(b".")[2]: header[2:] for header in headers}
+        self.base = self._base(named, path)
+        if b"typelink" in named:
+            _, offset, length = named[b"typelink"]
+            self._links = struct.unpack_from(f"<{length // 4}i", data, offset)
+        else:
+            # From Go 1.27 on, the descriptors that had links come first, and the word after the base is their length.
+            length = self.number(named[b"module"][0] + _TYPES_IN_MODULE + 8)
+            descriptors = data[self._offset(self.base) :][:length]
+            self._links = tuple(found.start() for found in _POINTER_HEAD.finditer(descriptors))
+
+    def _base(self, named: dict[bytes, tuple[int, ...]], path: Path) -> int:
+        """Return the address from which all offsets count. It is a field of the runtime's `moduledata`."""
+        if b"module" in named:
+            return self.number(named[b"module"][0] + _TYPES_IN_MODULE)
         if b"typelink" not in named:
             raise ValueError(f"{path} has no table of Go's types")
-        address, offset, length = named[b"typelink"]
-        self._links = struct.unpack_from(f"<{length // 4}i", data, offset)
-        # The runtime's `moduledata` has that table as a slice, and seven words before it the address from which all
-        # offsets count.
-        self.base: int = struct.unpack_from(
-            "<Q", data, data.index(struct.pack("<QQQ", address, length // 4, length // 4)) - 56
-        )[0]
+        # Before Go 1.26 it has no section, but the field lies seven words before the slice of links.
+        address, _, length = named[b"typelink"]
+        links = self._data.index(struct.pack("<QQQ", address, length // 4, length // 4))
+        return struct.unpack_from("<Q", self._data, links - 56)[0]
 
     def _offset(self, address: int) -> int:
         return next(

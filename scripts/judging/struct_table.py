@@ -12,6 +12,7 @@ from pathlib import Path
 
 from judging.go_types import BOOL, MAP, POINTER, SLICE, STRING, STRUCT, Program, Type
 from kubette.api.kinds import KINDS
+from kubette.apimachinery.go_structs import TABLE_MINOR
 
 # Structs that JSON encodes as a single value, and their zero values.
 _SCALARS = {
@@ -28,6 +29,24 @@ _SERVED_PACKAGE = re.compile(
     r"k8s\.io/(api|(apimachinery|apiextensions-apiserver|kube-aggregator)/pkg/apis)/(\w+/v\d+|flowcontrol/v1beta3)"
 )
 _PLAIN = re.compile(r"(\[\]|map\[string\])*(string|bool|u?int\d+|float64)")
+
+
+def write(program: Path, minor: int, folder: Path) -> None:
+    """Write the tables of their base release, or else what that newer release changes. Take releases in order."""
+    if minor == TABLE_MINOR:
+        (folder / "go_structs.json").write_text(made_of(program))
+        (folder / "zero_values.json").write_text(zero_values_of(program))
+        return
+    if minor < TABLE_MINOR:
+        raise ValueError(f"the tables begin with v1.{TABLE_MINOR}")
+    path = folder / "newer_go_structs.json"
+    newer = json.loads(path.read_text())
+    newer = {key: rows for key, rows in newer.items() if int(key.split()[0]) != minor}
+    known = json.loads((folder / "go_structs.json").read_text())
+    known |= {key.split()[1]: rows for key, rows in newer.items() if int(key.split()[0]) < minor}
+    found = json.loads(made_of(program))
+    newer |= {f"{minor} {name}": rows for name, rows in found.items() if rows != known.get(name)}
+    path.write_text(_one_row_a_line(newer))
 
 
 def made_of(program: Path) -> str:

@@ -439,7 +439,7 @@ _OTHERS = (
     _row("resource.k8s.io/v1", "ResourceSlice", "resourceslices", cluster=True, releases=(34, 99)),
     _row("scheduling.k8s.io/v1", "PriorityClass", "priorityclasses", "pc", cluster=True),
     _row("storage.k8s.io/v1", "CSIDriver", "csidrivers", cluster=True),
-    _row("storage.k8s.io/v1", "CSINode", "csinodes", cluster=True),
+    _row("storage.k8s.io/v1", "CSINode", "csinodes", cluster=True, sub=(Subresource("status", since=37),)),
     _row("storage.k8s.io/v1", "CSIStorageCapacity", "csistoragecapacities"),
     _row("storage.k8s.io/v1", "StorageClass", "storageclasses", "sc", cluster=True),
     _row("storage.k8s.io/v1", "VolumeAttachment", "volumeattachments", cluster=True, status=True),

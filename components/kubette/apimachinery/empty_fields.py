@@ -116,6 +116,7 @@ _STRING_KEPT = frozenset(
         "patchType",
         "persistentVolumeName",
         "podGroupName",
+        "podNetwork",
         "podReplacementPolicy",
         "preemptionPolicy",
         "preferredHolder",

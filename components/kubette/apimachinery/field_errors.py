@@ -4,7 +4,7 @@ Strategies return lists of these; `status.invalid` turns a list into the 422 tha
 """
 
 import json
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from typing import Any, TypeVar
 
@@ -24,9 +24,11 @@ _REASONS = {
     "Forbidden": "FieldValueForbidden",
     "Too long": "FieldValueTooLong",
     "Too many": "FieldValueTooMany",
+    "Too short": "FieldValueTooShort",
+    "Too few": "FieldValueTooFew",
     "Internal error": "InternalError",
 }
-_VALUE_OMITTED = frozenset({"Required value", "Forbidden", "Too long", "Internal error"})
+_VALUE_OMITTED = frozenset({"Required value", "Forbidden", "Too long", "Too short", "Internal error"})
 
 IMMUTABLE = "field is immutable"
 # A placeholder for a value that should not be printed.
@@ -132,6 +134,16 @@ def too_many(field: str, actual: int, limit: int) -> FieldError:
     return FieldError("Too many", field, actual, f"must have at most {limit} {'item' if limit == 1 else 'items'}")
 
 
+def too_short(field: str, least: int) -> FieldError:
+    return FieldError(
+        "Too short", field, None, f"must be at least {least} {'character' if least == 1 else 'characters'}"
+    )
+
+
+def too_few(field: str, actual: int, least: int) -> FieldError:
+    return FieldError("Too few", field, actual, f"must have at least {least} {'item' if least == 1 else 'items'}")
+
+
 def joined(errors: Iterable[object]) -> str:
     """Join errors as upstream does: one stands alone, and several are listed in brackets."""
     texts = list(map(str, errors))
@@ -148,3 +160,12 @@ def child(path: str, name: str | int) -> str:
 def key(path: str, name: str) -> str:
     """Return the path of a map entry: `metadata.labels[app]`."""
     return f"{path}[{name}]"
+
+
+def one_of_union(path: str, given: Sequence[str], members: Sequence[str]) -> Errors:
+    """Return the error of a union, unless exactly one of its members is given."""
+    listed = ", ".join(f"`{name}`" for name in members)
+    if not given:
+        return [invalid(path, "", f"must specify one of: {listed}")]
+    several = invalid(path, f"{{{', '.join(given)}}}", f"must specify exactly one of: {listed}")
+    return [several] if len(given) > 1 else []

@@ -100,8 +100,10 @@ def _managed_fields(entries: list[k8s.ManagedFieldsEntry], metadata_path: str) -
     errors = []
     for index, entry in enumerate(entries):
         path = f"{metadata_path}.managedFields[{index}]"
-        if (operation := entry.get("operation", "")) not in ("Apply", "Update"):
-            errors.append(field_errors.invalid(f"{path}.operation", operation, "must be `Apply` or `Update`"))
+        if not (operation := entry.get("operation")):
+            errors.append(field_errors.required(f"{path}.operation", "must not be empty"))
+        elif operation not in ("Apply", "Update"):
+            errors.append(field_errors.not_supported(f"{path}.operation", operation, ("Apply", "Update")))
         if entry.get("fieldsType", "FieldsV1") != "FieldsV1":
             errors.append(field_errors.invalid(f"{path}.fieldsType", entry["fieldsType"], "must be `FieldsV1`"))
         errors += field_manager(entry.get("manager", ""), f"{path}.manager")
@@ -147,14 +149,16 @@ def annotations(found: dict[str, str] | None, path: str) -> list[FieldError]:
 def _owner_references(references: list[k8s.OwnerReference], path: str) -> list[FieldError]:
     errors: list[FieldError] = []
     controller = ""
-    for reference in references:
+    for index, reference in enumerate(references):
+        where = child(path, index)
         api_version = str(reference.get("apiVersion") or "")
-        if not api_version.rpartition("/")[2] or api_version.count("/") > 1:
-            errors.append(field_errors.invalid(child(path, "apiVersion"), api_version, "version must not be empty"))
-        missing = [name for name in ("kind", "name", "uid") if not reference.get(name)]
-        errors += [field_errors.invalid(child(path, name), "", "must not be empty") for name in missing]
+        if api_version.endswith("/") or api_version.count("/") > 1:
+            text = "must be <group>/<version> or <version>"
+            errors.append(field_errors.invalid(child(where, "apiVersion"), api_version, text))
+        missing = [name for name in ("apiVersion", "kind", "name", "uid") if not reference.get(name)]
+        errors += [field_errors.required(child(where, name), "must not be empty") for name in missing]
         if (api_version.removeprefix("/"), reference.get("kind")) == ("v1", "Event"):
-            errors.append(field_errors.invalid(path, reference, "/v1, Kind=Event is disallowed from being an owner"))
+            errors.append(field_errors.invalid(where, reference, "/v1, Kind=Event is disallowed from being an owner"))
         if reference.get("controller"):
             named = f"{reference.get('kind', '')}/{reference.get('name', '')}"
             if controller:

@@ -7,7 +7,7 @@ A *leaf* is a scalar or anything atomic. Maps, structs, sets and lists with keys
 import contextlib
 from typing import Any, NamedTuple
 
-from kubette.apimachinery import field_set, go_values
+from kubette.apimachinery import field_set, go_values, zero_values
 from kubette.apimachinery.field_set import MEMBER, Trie
 from kubette.apimachinery.schema import ANY, Schema
 from kubette.stdx import go_quoting
@@ -66,7 +66,7 @@ def _element(item: Any, schema: Schema) -> str:
             keys[name] = item[name]
             continue
         value = of_item.key_defaults.get(name)
-        if value is None and name in of_item.required:
+        if value is None and (name in of_item.required or zero_values.is_always_written(of_item, name)):
             below = of_item.property(name)
             value = 0 if below is not None and below.type == "integer" else ""
         if value is not None:
@@ -150,7 +150,7 @@ def _list_errors(items: list[Any], schema: Schema, path: str) -> list[str]:
                 element = _element(item, schema)
             except TypedError as error:
                 found.append(f"{path}: element {index}: {error}")
-                continue
+                break
             if element in seen:
                 found.append(f"{path}{_DUPLICATE}{field_set.show_element(element)}")
                 continue

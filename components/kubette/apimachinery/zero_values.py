@@ -21,7 +21,8 @@ from kubette.apimachinery.objects import Object
 from kubette.apimachinery.schema import Schema
 
 _OMITS_CREATION_TIMESTAMP_SINCE = 34
-_OMITTED_SINCE = {"resource.v1.ResourceSliceSpec.devices": 36}  # The table was generated from 1.34.
+_OMITTED_SINCE = {"resource.v1.ResourceSliceSpec.devices": 35}  # The table was generated from 1.34.
+_NEWER_FIELDS: dict[str, Object] = {"storage.v1.CSINode": {"status": {}}}
 _ZERO_BY_TYPE: dict[str, Any] = {
     "string": "",
     "integer": 0,
@@ -119,6 +120,11 @@ def is_always_struct(schema: Schema, name: str) -> bool:
     return schema.type == "object" and _zeros(struct, schema, _OMITS_CREATION_TIMESTAMP_SINCE).get(name) == {}
 
 
+def is_always_written(schema: Schema, name: str) -> bool:
+    """Return whether Go writes this field of a built-in struct even when it is unset."""
+    return name in _table().get(f"{schema.group}.{schema.package}.{schema.name}", ())
+
+
 def _compile(schema: Schema, minor: int, known: dict[str, Layout]) -> Layout:
     """Build the layout of a struct. `known` ends the recursion in structs that contain themselves."""
     struct = f"{schema.group}.{schema.package}.{schema.name}"
@@ -140,6 +146,7 @@ def _zeros(struct: str, schema: Schema, minor: int) -> Object:
         return {"creationTimestamp": None}
     listed = _table().get(struct)
     if listed is not None:
+        listed = listed | _NEWER_FIELDS.get(struct, {})
         written = [
             name
             for name in listed

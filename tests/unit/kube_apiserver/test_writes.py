@@ -316,7 +316,7 @@ async def test_a_port_in_the_host_network_without_a_number_gets_the_host_port_ze
 async def test_another_uid_is_invalid_in_a_patch_and_a_conflict_in_an_update(api: Api) -> None:
     await apply(api, f"{MAPS}/a", config_map())
     other = config_map() | {"metadata": {"name": "a", "uid": "other"}}
-    refusal = 'ConfigMap "a" is invalid: metadata.uid: Invalid value: "other": field is immutable'
+    refusal = 'ConfigMap "a" is invalid: metadata.uid: Invalid value: null: field is immutable'
     for answer in (await api("PATCH", f"{MAPS}/a", other, content_type=MERGE), await apply(api, f"{MAPS}/a", other)):
         assert (answer.status, answer.body["message"]) == (422, refusal)
     assert (await api("PUT", f"{MAPS}/a", other)).status == 409

@@ -6,6 +6,7 @@ Each handler takes a posted object that has passed `check`, and returns it with 
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import replace
 
+from kubette.api.changes import Change
 from kubette.api.policy_rules import Rule
 from kubette.apimachinery import field_errors, go_structs, k8s, object_meta, selectors, status
 from kubette.apimachinery.field_errors import FieldError
@@ -24,10 +25,13 @@ from kubette.kube_apiserver.auth.modes import Chain, RuleList
 from kubette.kube_apiserver.auth.rbac import Rbac
 from kubette.stdx.mappings import get_in
 
+_BLAMES_THE_SPEC = Change(37)
+_ATTRIBUTES_ARE_A_UNION = Change(38)
+_ATTRIBUTES = ("resourceAttributes", "nonResourceAttributes")
 Authenticate = Callable[[Credentials, Sequence[str]], Awaitable[tuple[UserInfo | None, list[str]]]]
 
 
-def check(obj: Object, namespace: str) -> None:
+def check(obj: Object, namespace: str, minor: int) -> None:
     """Validate a review of any kind that was posted to this namespace. Raises BadRequest or Invalid."""
     match obj["kind"]:
         case "TokenReview" if not get_in(obj, "spec", "token"):
@@ -35,9 +39,9 @@ def check(obj: Object, namespace: str) -> None:
         case "SelfSubjectRulesReview" if not get_in(obj, "spec", "namespace"):
             raise status.bad_request("no namespace on request")
         case "SelfSubjectAccessReview":
-            _check(obj, has_user=False)
+            _check(obj, minor, has_user=False)
         case "SubjectAccessReview" | "LocalSubjectAccessReview":
-            _check(obj, has_user=True, namespace=namespace)
+            _check(obj, minor, has_user=True, namespace=namespace)
 
 
 async def token_review(obj: Object, authenticate: Authenticate, api_audiences: Sequence[str]) -> Object:
@@ -113,7 +117,7 @@ def _is_readable(selector: k8s.FieldSelectorAttributes | k8s.LabelSelectorAttrib
     return all(one.get("operator") in ("In", "NotIn", "Exists", "DoesNotExist") for one in requirements)
 
 
-def _check(obj: Object, *, has_user: bool, namespace: str = "") -> None:
+def _check(obj: Object, minor: int, *, has_user: bool, namespace: str = "") -> None:
     """Validate an access review. Raises Invalid. Upstream's errors name the group and no kind."""
     spec = obj.get("spec") or {}
     metadata = {name: value for name, value in (obj.get("metadata") or {}).items() if name != "managedFields"}
@@ -122,16 +126,7 @@ def _check(obj: Object, *, has_user: bool, namespace: str = "") -> None:
     narrowed = (
         {name: resource[name] for name in ("fieldSelector", "labelSelector") if name in resource} if resource else {}
     )
-    errors: list[FieldError] = []
-    if resource is not None and path is not None:
-        errors.append(
-            field_errors.invalid(
-                "spec.nonResourceAttributes", path, "cannot be specified in combination with resourceAttributes"
-            )
-        )
-    elif resource is None and path is None:
-        text = "exactly one of nonResourceAttributes or resourceAttributes must be specified"
-        errors.append(field_errors.invalid("spec.resourceAttributes", None, text))
+    errors = [] if _ATTRIBUTES_ARE_A_UNION.is_in(minor) else _one_kind_of_attributes(resource, path, minor)
     if has_user and not spec.get("user") and not spec.get("groups"):
         errors.append(field_errors.invalid("spec.user", "", "at least one of user or group must be specified"))
     for name, selector in narrowed.items():
@@ -150,12 +145,26 @@ def _check(obj: Object, *, has_user: bool, namespace: str = "") -> None:
         )
     if namespace and path is not None:
         errors.append(field_errors.invalid("spec.nonResourceAttributes", path, "disallowed on this kind of request"))
+    if _ATTRIBUTES_ARE_A_UNION.is_in(minor):
+        errors += field_errors.one_of_union("spec", [name for name in _ATTRIBUTES if name in spec], _ATTRIBUTES)
     if errors:
         raise status.invalid(
             ".authorization.k8s.io",
             "",
-            go_structs.with_printed_values(errors, obj, "authorization.SubjectAccessReview"),
+            go_structs.with_printed_values(errors, obj, "authorization.SubjectAccessReview", minor),
         )
+
+
+def _one_kind_of_attributes(resource: Object | None, path: Object | None, minor: int) -> list[FieldError]:
+    if (resource is None) != (path is None):
+        return []
+    text = "exactly one of nonResourceAttributes or resourceAttributes must be specified"
+    if _BLAMES_THE_SPEC.is_in(minor):
+        return [field_errors.invalid("spec", path, text)]
+    if path is None:
+        return [field_errors.invalid("spec.resourceAttributes", None, text)]
+    text = "cannot be specified in combination with resourceAttributes"
+    return [field_errors.invalid("spec.nonResourceAttributes", path, text)]
 
 
 def _selector_errors(

@@ -8,11 +8,13 @@ have none.
 import math
 from typing import Any
 
+from kubette.api.changes import Change
 from kubette.apimachinery import field_errors, go_values
 from kubette.apimachinery.field_errors import FieldError, child, show
 from kubette.kube_apiserver.custom_schemas import formats, keywords
 from kubette.kube_apiserver.custom_schemas.keywords import INT_OR_STRING, LIST_TYPE, NO_PATH, Node, canonical
 
+_NAMES_MINIMUMS = Change(38)  # A value below its minimum size gets an error of its own type.
 ABSENT: Any = object()
 
 _TYPES = {
@@ -163,6 +165,8 @@ class _Walk:
     def _string(self, value: str, node: Node, path: str) -> None:
         if len(value) > node.get("maxLength", math.inf):
             self.errors.append(field_errors.too_long(self._field(path), node["maxLength"]))
+        elif len(value) < node.get("minLength", 0) and _NAMES_MINIMUMS.is_in(self._minor):
+            self.errors.append(field_errors.too_short(self._field(path), node["minLength"]))
         elif len(value) < node.get("minLength", 0):
             self._should(path, value, f"be at least {node['minLength']} chars long")
         elif "pattern" in node and not pattern_of(node["pattern"]).search(value):
@@ -222,7 +226,9 @@ class _Walk:
         self._size(len(value), node.get("minItems", 0), node.get("maxItems"), path, "items")
 
     def _size(self, size: int, least: int, most: int | None, path: str, unit: str) -> None:
-        if size < least:
+        if size < least and _NAMES_MINIMUMS.is_in(self._minor):
+            self.errors.append(field_errors.too_few(self._field(path), size, least))
+        elif size < least:
             self._should(path, size, f"have at least {least} {unit}")
         if most is not None and size > most:
             self.errors.append(field_errors.too_many(self._field(path), size, most))

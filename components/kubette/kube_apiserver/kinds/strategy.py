@@ -10,13 +10,14 @@ from dataclasses import dataclass, field
 from typing import Any, Generic, TypedDict, cast
 
 from kubette.api.kinds import Kind
+from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import go_structs, meta, names, object_meta
 from kubette.apimachinery.field_errors import FieldError
 from kubette.apimachinery.objects import Object
 from kubette.apimachinery.validation import copy
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.kube_apiserver.kinds.cells import Column, ColumnDefinition
-from kubette.kube_apiserver.kinds.shared import gated_fields, ratcheting, wording
+from kubette.kube_apiserver.kinds.shared import declared, gated_fields, ratcheting, wording
 from kubette.kube_apiserver.object_type import Stored
 from kubette.stdx.mappings import get_dotted, get_in
 
@@ -35,7 +36,7 @@ class Context:
     uid: str = ""
     groups: Sequence[str] = ()
     extra: dict[str, list[str]] = field(default_factory=dict)
-    minor: int = 37
+    minor: int = NEWEST_MINOR
     warn: Callable[[str], None] = lambda text: None  # for what can no longer be seen in the prepared object
 
 
@@ -88,6 +89,9 @@ class Strategy(Generic[Stored]):
 
     def default(self, obj: Stored) -> None:
         """Fills in what the client left out, as upstream's defaulting functions do."""
+
+    def settle_defaults(self, obj: Stored, old: Stored | None, now: Callable[[], str]) -> None:
+        """Adjust the defaults that depend on the time or on the stored object, before a manager comes to own them."""
 
     def prepare_for_create(self, obj: Stored, context: Context) -> None:
         gated_fields.drop_disabled(self.gated, obj, None, context.features)
@@ -184,7 +188,8 @@ class Strategy(Generic[Stored]):
 
     def worded(self, errors: Sequence[FieldError], obj: Stored, minor: int) -> list[FieldError]:
         """Return the errors in the wording of that release."""
-        return wording.of_release(go_structs.with_printed_values(errors, obj, self.struct), minor)
+        reported = declared.of_release(errors, obj, self.struct, minor)
+        return wording.of_release(go_structs.with_printed_values(reported, obj, self.struct, minor), minor)
 
     def warnings(self, obj: Stored, old: Stored | None = None) -> list[str]:
         """Texts for Warning headers (`299 - "…"`)."""

@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from kubette.api import backports
+from kubette.api.changes import Backport
 from kubette.apimachinery import field_errors, meta, names, object_meta, status
 from kubette.apimachinery.gvk import GroupVersionKind
 from kubette.apimachinery.objects import Object
@@ -16,14 +16,13 @@ from kubette.kube_apiserver.verbs import persist, write
 
 _KIND = GroupVersionKind("", "v1", "Binding")
 _VALID_NODE_NAME_SINCE_MINOR = 37
-_VALID_METADATA_SINCE = "1.37.3"
+_VALID_METADATA = Backport(("1.35.11", "1.36.7", "1.37.3"))
 
 
 async def create(call: Call) -> Answer:
     """POST pods/<name>/binding."""
     binding, opts = await posted.read(call, _KIND)
-    await bind(call, binding, opts.dry_run)
-    return posted.success(call)
+    return posted.success(call, await bind(call, binding, opts.dry_run))
 
 
 async def create_named_inside(call: Call) -> Answer:
@@ -31,12 +30,12 @@ async def create_named_inside(call: Call) -> Answer:
     binding, opts = await posted.read(call, _KIND)
     pods = call.core.resources.by_group("", "pods")
     assert pods is not None
-    await bind(replace(call, resource=pods, info=replace(call.info, name=meta.name(binding))), binding, opts.dry_run)
-    return posted.success(call)
+    of_pod = replace(call, resource=pods, info=replace(call.info, name=meta.name(binding)))
+    return posted.success(call, await bind(of_pod, binding, opts.dry_run))
 
 
-async def bind(call: Call, binding: Object, dry_run: bool) -> None:
-    """Give a pod its node. Raises Conflict when the pod has a node already or is being deleted."""
+async def bind(call: Call, binding: Object, dry_run: bool) -> Object:
+    """Give a pod its node, and return it. Raises Conflict when the pod has a node already or is being deleted."""
     attrs = write.attributes(call, Operation.create, binding, None, dry_run)
     attrs.subresource = "binding"  # This applies to the old `bindings` too.
     binding = await posted.mutated(call, attrs)
@@ -50,7 +49,7 @@ async def bind(call: Call, binding: Object, dry_run: bool) -> None:
         errors.append(field_errors.required("target.name"))
     elif call.resource.minor >= _VALID_NODE_NAME_SINCE_MINOR:
         errors += field_errors.malformed("target.name", target["name"], names.dns1123_subdomain)
-    if backports.has_change(call.core.release, _VALID_METADATA_SINCE):
+    if _VALID_METADATA.is_in(call.core.release):
         errors += object_meta.labels(meta.labels(binding), "metadata.labels")
         errors += object_meta.annotations(meta.annotations(binding), "metadata.annotations")
     if errors:
@@ -86,7 +85,7 @@ async def bind(call: Call, binding: Object, dry_run: bool) -> None:
             pod["status"].pop("nominatedNodeName", None)
         return pod
 
-    await persist.update(call, change, dry_run)
+    return (await persist.update(call, change, dry_run)).object()
 
 
 def _quoted(text: str) -> str:

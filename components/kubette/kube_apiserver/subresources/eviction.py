@@ -47,8 +47,8 @@ async def create(call: Call) -> Answer:
             await _spend(call, budgets[0], pod, deleting.dry_run)
     if not deleting.dry_run:
         deleting = await _mark(call, deleting)
-    await delete.delete(call, deleting)
-    return posted.success(call)
+    deleted, _ = await delete.delete(call, deleting)
+    return posted.success(call, deleted)
 
 
 def _check(eviction: Object, pod_name: str) -> None:

@@ -10,7 +10,7 @@ from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes
 from kubette.kube_apiserver.core import Call
 from kubette.kube_apiserver.filters.answer import Answer
-from kubette.kube_apiserver.verbs import body, options, render, write
+from kubette.kube_apiserver.verbs import body, delete, options, render, write
 
 
 async def read(call: Call, kind: GroupVersionKind) -> tuple[Object, options.WriteOptions]:
@@ -31,5 +31,6 @@ async def mutated(call: Call, attrs: AdmissionAttributes[Object]) -> Object:
     return attrs.object
 
 
-def success(call: Call) -> Answer:
-    return render.plain(call, status.success() | {"code": 201}, 201)
+def success(call: Call, pod: Object) -> Answer:
+    """Respond to a Binding or an Eviction that has left the pod in this state."""
+    return render.plain(call, delete.with_version(status.success(), pod, call.resource.minor) | {"code": 201}, 201)

@@ -22,7 +22,8 @@ async def _read(call: Call) -> Object:
     write.track_create(call, obj, opts)
     attrs = write.attributes(call, Operation.create, obj, None, opts.dry_run)
     obj = await posted.mutated(call, attrs)
-    reviews.check(obj, call.info.namespace)
+    obj.get("spec", {}).pop("authorizationOptions", None)  # ConditionalAuthorization is off.
+    reviews.check(obj, call.info.namespace, call.resource.minor)
     await call.core.chain.validate(attrs)
     return obj
 

@@ -3,6 +3,7 @@
 from collections.abc import Callable
 from typing import Any
 
+from kubette.api.changes import Change
 from kubette.apimachinery import (
     apply,
     codec,
@@ -24,11 +25,13 @@ from kubette.kube_apiserver.custom_schemas import scale_paths
 from kubette.kube_apiserver.custom_schemas.scale_paths import ScalePaths
 from kubette.kube_apiserver.extensions.custom_resources.strategy import CustomStrategy
 from kubette.kube_apiserver.filters.answer import Answer
+from kubette.kube_apiserver.kinds.shared import wording
 from kubette.kube_apiserver.storage.store import Remove
 from kubette.kube_apiserver.subresources import posted, scale_managers
 from kubette.kube_apiserver.verbs import body, options, patch, persist, render, update, write
 from kubette.stdx.mappings import get_in
 
+_IGNORES_METADATA = Change(37)
 API_VERSION = "autoscaling/v1"
 _UNSET = -(2**31)  # marks unset replicas in a patched Scale, where zero and absence look alike
 _COLUMNS = (("Name", "string"), ("Desired", "integer"), ("Available", "integer"), ("Age", "string"))
@@ -205,11 +208,12 @@ def _checked_replicas(call: Call, scale: Object, workload: Object) -> int:
         raise status.bad_request(f'the spec replicas field "{_paths(call).spec}" cannot be empty')
     if not kind.is_custom:
         unmanaged = {"metadata": scale["metadata"] | {"managedFields": []}}
-        errors = object_meta.validate(unmanaged, True, names.dns1123_subdomain)
+        is_checked = not _IGNORES_METADATA.is_in(call.resource.minor)
+        errors = object_meta.validate(unmanaged, True, names.dns1123_subdomain) if is_checked else []
         if replicas < 0:
             errors.append(field_errors.invalid("spec.replicas", replicas, "must be greater than or equal to 0"))
         if errors:
-            raise status.invalid("Scale.autoscaling", name, errors)
+            raise status.invalid("Scale.autoscaling", name, wording.of_release(errors, call.resource.minor))
         if is_of_other:
             why = (
                 f"Precondition failed: UID in precondition: {meta.uid(scale)}, UID in object meta: {meta.uid(workload)}"

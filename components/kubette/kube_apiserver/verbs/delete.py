@@ -11,6 +11,7 @@ only the mark can tell the kubelet that the grace period is 0.
 from dataclasses import dataclass, field
 from typing import cast
 
+from kubette.api.changes import Change
 from kubette.apimachinery import codec, field_errors, k8s, meta, protobuf, status, timestamps, validation
 from kubette.apimachinery.objects import Object
 from kubette.apimachinery.request_info import is_true
@@ -24,6 +25,7 @@ from kubette.kube_apiserver.storage.store import Remove
 from kubette.kube_apiserver.verbs import body, options, persist, render, write
 from kubette.stdx.mappings import get_in
 
+_STATUS_HAS_VERSION = Change(38)
 POLICIES = ("Foreground", "Background", "Orphan")
 ERASE = "unsafe-delete-ignore-read-errors"  # the verb that it requires in addition to delete
 # Kinds whose default policy predates garbage collection. kubectl always names a policy.
@@ -162,7 +164,7 @@ async def handle(call: Call) -> Answer:
         if kind.group:
             details["group"] = kind.group
         details |= {"kind": kind.resource, "uid": meta.uid(obj)}
-        return render.plain(call, status.success(details))
+        return render.plain(call, with_version(status.success(details), obj, call.resource.minor))
     accepted = not removed and opts.orphan_dependents is False
     return render.plain(call, call.resource.to_served(obj), 202 if accepted else 200)
 
@@ -185,6 +187,13 @@ async def _erase(call: Call, opts: DeleteOptions) -> Answer:
         why = "is exclusively used to delete corrupt object(s), try again by removing this option"
         raise status.invalid(kind.group_resource, info.name, [field_errors.invalid(IGNORE_READ_ERROR, True, why)])
     return render.plain(call, {**status.success({"name": info.name, "kind": kind.kind}), "code": 200})
+
+
+def with_version(success: Object, obj: Object, minor: int) -> Object:
+    """Return a Status that tells the client which resource version its cache must reach to show the write."""
+    if not _STATUS_HAS_VERSION.is_in(minor):
+        return success
+    return success | {"metadata": {"resourceVersion": meta.resource_version(obj)}}
 
 
 async def delete(call: Call, opts: DeleteOptions) -> tuple[Object, bool]:

@@ -139,6 +139,7 @@ def track_create(call: Call, obj: Object, options: WriteOptions) -> None:
     """
     resource = call.resource
     resource.strategy.default(obj)
+    resource.strategy.settle_defaults(obj, None, call.core.now)
     if resource.strategy.initial_status is not None and resource.kind.has_status():
         obj.pop("status", None)  # The client may not set the status, so it must not own it.
     _track_as_served(call, None, obj, options.manager, call.core.now())
@@ -325,6 +326,7 @@ async def _prepare_update(
         layout = zero_values.layout_of(stored_schema(call), call.resource.minor)
         layout.drop_added(obj, old)
     call.resource.strategy.default(obj)
+    call.resource.strategy.settle_defaults(obj, old, call.core.now)
     if not tracked:
         # This comes before admission and the strategy, so the manager owns what it sent and none of their changes.
         _track_as_served(call, old, obj, options.manager, call.core.now(), subresource)

@@ -42,7 +42,7 @@ def test_a_step_of_zero_is_refused() -> None:
     capacity = {"value": "2", "requestPolicy": {"default": "1", "validRange": {"min": "1", "step": "0"}}}
     assert refusals_of_slice(
         devices=[{"name": "a", "allowMultipleAllocations": True, "capacity": {"c": capacity}}]
-    ) == ['spec.devices[0].capacity[c].requestPolicy.validRange.step: Invalid value: "0": must not be zero']
+    ) == ['spec.devices[0].capacity[c].requestPolicy.validRange.step: Invalid value: "0": must be greater than zero']
 
 
 @pytest.mark.parametrize("name", ["example.com/gpu", "claim:a", "claim:b/c"])

@@ -197,7 +197,7 @@ async def test_an_init_container_and_the_pod_itself_are_resized_within_the_rules
     assert await refusal(initializing(cpu="2")) == ""
     assert "only cpu and memory" in await refusal(initializing(cpu="1", **{"ephemeral-storage": "1"}))
     assert await refusal({"resources": {"requests": {"cpu": "3"}}}) == ""
-    assert "cannot be removed" in await refusal({"resources": None})
+    assert await refusal({"resources": None}) == ""  # The pod keeps what it has.
 
 
 async def test_a_migration_has_one_end(api: Api) -> None:

@@ -23,7 +23,7 @@ GATES = "--feature-gates=CoordinatedLeaderElection=true,DRAListTypeAttributes=tr
 # Each row has a kind, a change of its smallest object, and a part of the refusal or of a warning.
 ROWS = """
 HorizontalPodAutoscaler | spec: {behavior: {scaleUp: {tolerance: -1}}} | tolerance: Invalid value: "-1"
-HorizontalPodAutoscaler | spec: {maxReplicas: 0} | Required value: must be set and greater than 0
+HorizontalPodAutoscaler | spec: {maxReplicas: 0} | spec.maxReplicas: Required value
 EndpointSlice | endpoints: [{addresses: ["::ffff:1.2.3.4"]}] | must not be an IPv4-mapped
 CSIDriver | spec: {nodeAllocatableUpdatePeriodSeconds: 9} | greater than or equal to 10 seconds
 RuntimeClass | handler: null | handler: Required value

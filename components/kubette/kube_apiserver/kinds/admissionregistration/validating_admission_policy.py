@@ -8,7 +8,7 @@ from kubette.apimachinery.field_errors import Errors, FieldError, Struct
 from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.admissionregistration.policies import PolicyStrategy
-from kubette.kube_apiserver.kinds.shared.conditions import CONDITIONS
+from kubette.kube_apiserver.kinds.shared.conditions import condition_list
 from kubette.kube_apiserver.kinds.shared.rules import QUALIFIED_NAME, each, optional, required, struct, word
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import USER_METADATA
@@ -28,10 +28,7 @@ def _field_reference(given: str | None, path: str) -> Errors:
     return reference.invalid(f"invalid JSONPath: {why}") if (why := jsonpath_syntax.fault(reference.value)) else []
 
 
-_STATUS = struct(
-    typeChecking=struct(expressionWarnings=each(struct(warning=required(), fieldRef=_field_reference))),
-    conditions=CONDITIONS,
-)
+_TYPE_CHECKING = struct(expressionWarnings=each(struct(warning=required(), fieldRef=_field_reference)))
 
 
 class ValidatingAdmissionPolicyStrategy(PolicyStrategy[k8s.ValidatingAdmissionPolicy]):
@@ -66,7 +63,7 @@ class ValidatingAdmissionPolicyStrategy(PolicyStrategy[k8s.ValidatingAdmissionPo
             seen.add(key.value)
 
     def validate_status(self, obj: k8s.ValidatingAdmissionPolicy, old: k8s.ValidatingAdmissionPolicy) -> Errors:
-        return Field(obj)["status"].check(_STATUS)
+        return Field(obj)["status"].check(struct(typeChecking=_TYPE_CHECKING, conditions=condition_list(self.minor)))
 
 
 def _validation(validation: Field, compiler: "Compiler") -> Iterator[FieldError]:

@@ -4,7 +4,7 @@ from kubette.apimachinery import field_errors, k8s, meta
 from kubette.apimachinery.field_errors import Errors, child
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.apps import numeric_annotations
-from kubette.kube_apiserver.kinds.shared import rules, workload
+from kubette.kube_apiserver.kinds.shared import delegation, rules, workload
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context
 
@@ -22,7 +22,10 @@ _STATUS = rules.all_of(
 class DeploymentStrategy(workload.WorkloadStrategy[k8s.Deployment]):
     status_keeps = ("labels",)
     initial_status = {}
-    gated = {"DeploymentReplicaSetTerminatingReplicas": ("status.terminatingReplicas",)}
+    gated = {
+        "DeploymentReplicaSetTerminatingReplicas": ("status.terminatingReplicas",),
+        "WorkloadWithDeployment": ("spec.scheduling",),
+    }
     status_rule = staticmethod(_STATUS)
     printer_columns = cells.columns(
         "Name", "Ready", "Up-to-date", "Available", "Age", "Containers*", "Images*", "Selector*"
@@ -55,6 +58,12 @@ class DeploymentStrategy(workload.WorkloadStrategy[k8s.Deployment]):
     def generation_changes(self, obj: k8s.Deployment, old: k8s.Deployment) -> bool:
         # Annotations of a deployment count too: rollbacks and pauses of old were written there.
         return super().generation_changes(obj, old) or meta.annotations(obj) != meta.annotations(old)
+
+    def validate(self, obj: k8s.Deployment) -> Errors:
+        return super().validate(obj) + delegation.incomplete(Field(obj), self.minor)
+
+    def validate_metadata_update(self, obj: k8s.Deployment, old: k8s.Deployment) -> Errors:
+        return super().validate_metadata_update(obj, old) + delegation.changed(obj, old, self.minor)
 
     def validate_spec(self, obj: k8s.Deployment) -> Errors:
         spec = Field(obj)["spec"]

@@ -3,7 +3,7 @@
 from kubette.apimachinery import k8s
 from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.shared import rules, workload
+from kubette.kube_apiserver.kinds.shared import delegation, rules, workload
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.object_type import Stored
 from kubette.stdx.mappings import get_in
@@ -44,6 +44,12 @@ class ReplicaSetStrategy(ReplicasStrategy[k8s.ReplicaSet]):
         spec = obj.setdefault("spec", {})
         workload.default_template(spec)
         spec.setdefault("replicas", 1)
+
+    def validate(self, obj: k8s.ReplicaSet) -> Errors:
+        return super().validate(obj) + delegation.incomplete(Field(obj), self.minor)
+
+    def validate_metadata_update(self, obj: k8s.ReplicaSet, old: k8s.ReplicaSet) -> Errors:
+        return super().validate_metadata_update(obj, old) + delegation.changed(obj, old, self.minor)
 
     def validate_spec(self, obj: k8s.ReplicaSet) -> Errors:
         spec = Field(obj)["spec"]

@@ -1,5 +1,6 @@
 """Pure: stateful sets, their claim templates included."""
 
+from kubette.api.changes import Change
 from kubette.apimachinery import field_errors, go_structs, k8s, names
 from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
@@ -9,6 +10,7 @@ from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context
 from kubette.stdx.mappings import get_in
 
+_NAMES_IMMUTABLE_FIELDS = Change(37)
 _VALID_CLAIM_TEMPLATES_SINCE_MINOR = 34
 _VALID_SERVICE_NAME_SINCE_MINOR = 33
 _MUTABLE_HISTORY_LIMIT_SINCE_MINOR = 33
@@ -111,10 +113,13 @@ class StatefulSetStrategy(workload.WorkloadStrategy[k8s.StatefulSet]):
             else policy.invalid("must be 'OrderedReady' or 'Parallel'")
         )
         rolling = strategy["rollingUpdate"]
-        if strategy["type"].value == "OnDelete":
+        has_recreate = self.has_feature("StatefulSetRecreateStrategy")
+        if strategy["type"].value == "OnDelete" or (has_recreate and strategy["type"].value == "Recreate"):
             errors += rolling.invalid("only allowed for updateStrategy 'RollingUpdate'") if rolling.is_set else []
         elif strategy["type"].value == "RollingUpdate":
             errors += rolling["partition"].not_negative() + rolling["maxUnavailable"].check(_max_unavailable)
+        elif has_recreate:
+            errors += strategy.invalid("must be 'RollingUpdate', 'OnDelete', or 'Recreate'")
         else:
             errors += strategy.invalid("must be 'RollingUpdate' or 'OnDelete'")
         for name in ("whenDeleted", "whenScaled"):
@@ -126,6 +131,8 @@ class StatefulSetStrategy(workload.WorkloadStrategy[k8s.StatefulSet]):
         return errors + workload.runs_for_ever(spec["template"], "StatefulSet")
 
     def validate_transition(self, obj: k8s.StatefulSet, old: k8s.StatefulSet) -> Errors:
+        if _NAMES_IMMUTABLE_FIELDS.is_in(self.minor):
+            return _changed_fields(Field(obj)["spec"], Field(old)["spec"])
         is_same = go_structs.same(self._fixed_part(obj), self._fixed_part(old), "apps.StatefulSetSpec")
         return [] if is_same else Field(obj)["spec"].forbidden(_IMMUTABLE_TEXT)
 
@@ -150,6 +157,15 @@ class StatefulSetStrategy(workload.WorkloadStrategy[k8s.StatefulSet]):
     def cells(self, obj: k8s.StatefulSet, now: float) -> list[object]:
         ready = f"{get_in(obj, 'status', 'readyReplicas') or 0}/{get_in(obj, 'spec', 'replicas', default=1)}"
         return [cells.name(obj), ready, cells.age(obj, now), *cells.containers(cells.template(obj))]
+
+
+def _changed_fields(spec: Field, before: Field) -> Errors:
+    errors: Errors = []
+    for name in ("selector", "volumeClaimTemplates", "serviceName", "podManagementPolicy"):
+        if not go_structs.same({name: spec[name].value}, {name: before[name].value}, "apps.StatefulSetSpec"):
+            shown = spec[name].otherwise("") if name == "serviceName" else spec[name]
+            errors += shown.invalid(field_errors.IMMUTABLE)
+    return errors
 
 
 def _pods_template(spec: k8s.StatefulSetSpec) -> k8s.PodTemplateSpec:

@@ -14,7 +14,7 @@ from kubette.component_base.feature_gates import FeatureGates
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.pod_spec import resource_validation
 from kubette.kube_apiserver.kinds.shared import field_checks
-from kubette.kube_apiserver.kinds.shared.rules import counts
+from kubette.kube_apiserver.kinds.shared.rules import counts, each
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Strategy
 from kubette.stdx.mappings import get_in
@@ -125,7 +125,9 @@ class HorizontalPodAutoscalerStrategy(Strategy[k8s.HorizontalPodAutoscaler]):
         return errors
 
     def validate_status(self, obj: k8s.HorizontalPodAutoscaler, old: k8s.HorizontalPodAutoscaler) -> Errors:
-        return Field(obj)["status"].check(counts("currentReplicas", "desiredReplicas"))
+        status = Field(obj)["status"]
+        errors = status.check(counts("currentReplicas", "desiredReplicas"))
+        return errors + status["conditions"].check(each(counts("observedGeneration")))
 
     def cells(self, obj: k8s.HorizontalPodAutoscaler, now: float) -> list[object]:
         spec = obj.get("spec") or {}

@@ -4,7 +4,7 @@ from kubette.apimachinery import k8s, meta, names
 from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.batch import cron_schedule, job
-from kubette.kube_apiserver.kinds.shared import workload
+from kubette.kube_apiserver.kinds.shared import delegation, workload
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.stdx.mappings import get_in
 
@@ -15,6 +15,7 @@ _SUFFIX_LENGTH = 11
 class CronJobStrategy(workload.TemplateStrategy[k8s.CronJob]):
     rechecks_name = False
     initial_status = {}
+    gated = job.gated_fields_of("spec.jobTemplate.spec")
     printer_columns = cells.columns(
         "Name",
         "Schedule",
@@ -58,6 +59,7 @@ class CronJobStrategy(workload.TemplateStrategy[k8s.CronJob]):
             zone.text(cron_schedule.zone_problems) if zone.is_set else []
         )
         errors += spec["concurrencyPolicy"].one_of("Allow", "Forbid", "Replace") + jobs.check_struct(job.job_spec)
+        errors += delegation.incomplete(spec["jobTemplate"], self.minor)
         if jobs["selector"].is_set:
             errors += jobs["selector"].invalid("`selector` will be auto-generated")
         if jobs["manualSelector"]:

@@ -2,6 +2,8 @@
 
 import re
 
+from kubette.stdx.go_quoting import quoted
+
 
 def intervals(text: str, completions: int) -> list[range]:
     """Read a set of indexes. Raises ValueError in upstream's words."""
@@ -37,7 +39,7 @@ def first_in_both(some: list[range], others: list[range]) -> int | None:
 
 def _index(text: str, completions: int) -> int:
     if not re.fullmatch("[-+]?0{0,99}[0-9]{1,19}", text):
-        raise ValueError(f'cannot convert string to integer for index: "{text}"')
+        raise ValueError(f"cannot convert string to integer for index: {quoted(text)}")
     if int(text) >= completions:
         raise ValueError(f'too large index: "{text}"')
     return int(text)

@@ -1,16 +1,21 @@
 """Pure: jobs, and the job templates of cron jobs."""
 
+from kubette.api.changes import Change
+from kubette.api.kinds import Kind
 from kubette.apimachinery import field_errors, k8s, meta, names, object_meta, prefixed_paths, timestamps
 from kubette.apimachinery.field_errors import OMITTED, Errors, child
+from kubette.component_base.feature_gates import FeatureGates
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.batch import indexes, job_status, job_template
 from kubette.kube_apiserver.kinds.pod_spec import pod_validation
-from kubette.kube_apiserver.kinds.shared import workload
+from kubette.kube_apiserver.kinds.shared import delegation, workload
 from kubette.kube_apiserver.kinds.shared.field_checks import INT32_MAX, not_negative
+from kubette.kube_apiserver.kinds.shared.gated_fields import Gated
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context
 from kubette.stdx.mappings import get_in
 
+_LIGHTER_UPDATES = Change(37)  # An update no longer checks the name and the generated selector again.
 _CONTROLLER_UID = "batch.kubernetes.io/controller-uid"
 _JOB_NAME = "batch.kubernetes.io/job-name"
 _LEGACY_CONTROLLER_UID = "controller-uid"
@@ -39,15 +44,28 @@ def default_failure_policy(spec: k8s.JobSpec) -> None:
             condition["status"] = condition.get("status") or "True"
 
 
+def gated_fields_of(spec: str) -> Gated:
+    """Return the fields of a Job's spec that each feature gate controls. `spec` is the path of that spec."""
+    return {
+        "PodFailurePolicyName": (f"{spec}.podFailurePolicy.rules.name",),
+        "WorkloadWithJob": (f"{spec}.scheduling",),
+    }
+
+
 class JobStrategy(workload.TemplateStrategy[k8s.Job]):
     """Jobs select their pods by the job's own uid, unless `manualSelector`."""
 
     initial_status = {}
     selectable = ("status.successful",)
+    gated = gated_fields_of("spec")
     introduced = {31: ("spec.successPolicy",), job_status.STRICT_SINCE_MINOR: ("spec.managedBy",)}
     printer_columns = cells.columns(
         "Name", "Status", "Completions", "Duration", "Age", "Containers*", "Images*", "Selector*"
     )
+
+    def __init__(self, kind: Kind, minor: int, features: FeatureGates | None = None) -> None:
+        super().__init__(kind, minor, features)
+        self.rechecks_name = not _LIGHTER_UPDATES.is_in(minor)
 
     def default(self, obj: k8s.Job) -> None:
         spec = obj.setdefault("spec", {})
@@ -90,7 +108,10 @@ class JobStrategy(workload.TemplateStrategy[k8s.Job]):
     def validate(self, obj: k8s.Job) -> Errors:
         errors = self.validate_metadata(obj)
         errors += _generated_selector(obj) + self.validate_spec(obj) + self.validate_ratcheted(obj)
-        return errors + _last_hostname(obj)
+        return errors + delegation.incomplete(Field(obj), self.minor) + _last_hostname(obj)
+
+    def validate_metadata_update(self, obj: k8s.Job, old: k8s.Job) -> Errors:
+        return super().validate_metadata_update(obj, old) + delegation.changed(obj, old, self.minor, has_parent=True)
 
     def validate_spec(self, obj: k8s.Job) -> Errors:
         spec = Field(obj)["spec"]
@@ -101,6 +122,8 @@ class JobStrategy(workload.TemplateStrategy[k8s.Job]):
         return spec.check_struct(job_spec) + wrong
 
     def validate_change(self, obj: k8s.Job, old: k8s.Job) -> Errors:
+        if _LIGHTER_UPDATES.is_in(self.minor):
+            return super().validate_change(obj, old) + _last_hostname(obj)
         return (
             _generated_selector(obj)
             + self.validate_spec(obj)

@@ -3,9 +3,12 @@
 A signer's bundle has the signer's name in its own name.
 """
 
+from kubette.api.changes import Change
+from kubette.api.kinds import Kind
 from kubette.apimachinery import field_errors, k8s, names, object_meta
 from kubette.apimachinery.field_errors import Errors
 from kubette.component_base.crypto.go_x509 import certificates
+from kubette.component_base.feature_gates import FeatureGates
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.certificates.certificate_signing_request import signer_name
 from kubette.kube_apiserver.kinds.shared.rules import (
@@ -18,14 +21,19 @@ from kubette.kube_apiserver.kinds.strategy import Strategy
 from kubette.stdx import go_pem
 from kubette.stdx.mappings import get_in
 
+_HAS_GENERATION = Change(38)
 _BYTES_MAX = 1024 * 1024
 
 
 class ClusterTrustBundleStrategy(Strategy[k8s.ClusterTrustBundle]):
-    name_check = staticmethod(names.path_segment)
+    rechecks_name = False
     allow_unconditional_update = False
     selectable = ("spec.signerName",)
     printer_columns = cells.columns("Name", "SignerName")
+
+    def __init__(self, kind: Kind, minor: int, features: FeatureGates | None = None) -> None:
+        super().__init__(kind, minor, features)
+        self.has_generation = _HAS_GENERATION.is_in(minor)
 
     def validate_metadata(self, obj: k8s.ClusterTrustBundle) -> Errors:
         return object_meta.validate(
@@ -35,10 +43,12 @@ class ClusterTrustBundleStrategy(Strategy[k8s.ClusterTrustBundle]):
     def validate_spec(self, obj: k8s.ClusterTrustBundle) -> Errors:
         return Field(obj)["spec"].check(struct(signerName=optional(signer_name), trustBundle=_bundle))
 
-    def validate_transition(self, obj: k8s.ClusterTrustBundle, old: k8s.ClusterTrustBundle) -> Errors:
+    def validate_change(self, obj: k8s.ClusterTrustBundle, old: k8s.ClusterTrustBundle) -> Errors:
+        errors = object_meta.generated_name(obj, lambda name: _name_problems(name, _signer(obj)))
         if _signer(obj) == _signer(old):
-            return []
-        errors = Field(obj)["metadata"]["name"].text(lambda name: _name_problems(name, _signer(obj)))
+            return errors + self.validate_spec(obj)
+        errors += Field(obj)["metadata"]["name"].text(lambda name: _name_problems(name, _signer(obj)))
+        errors += self.validate_spec(obj)
         return errors + Field(obj)["spec"]["signerName"].otherwise("").invalid(field_errors.IMMUTABLE)
 
     def cells(self, obj: k8s.ClusterTrustBundle, now: float) -> list[object]:

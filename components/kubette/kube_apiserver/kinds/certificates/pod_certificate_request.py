@@ -3,21 +3,23 @@
 import base64
 
 from kubette.api import pod_certificates
+from kubette.api.changes import Change
+from kubette.api.kinds import Kind
 from kubette.api.signing_requests import KNOWS_ML_DSA, has_ml_dsa_key
 from kubette.apimachinery import field_errors, k8s, meta, names
 from kubette.apimachinery.field_errors import Errors
 from kubette.apimachinery.status import invalid
+from kubette.component_base.feature_gates import FeatureGates
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.certificates import issued_chain
 from kubette.kube_apiserver.kinds.certificates.certificate_signing_request import signer_name
-from kubette.kube_apiserver.kinds.shared.conditions import CONDITIONS
+from kubette.kube_apiserver.kinds.shared.conditions import condition_list
 from kubette.kube_apiserver.kinds.shared.rules import (
     SUBDOMAIN,
     all_of,
     bytes_at_most,
     holds,
     optional,
-    required,
     struct,
     text,
     word,
@@ -25,6 +27,8 @@ from kubette.kube_apiserver.kinds.shared.rules import (
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import USER_METADATA, Context, Strategy
 
+_HAS_GENERATION = Change(38)
+_PLAIN_CONDITION_PATHS = Change(38)
 _HOUR_S = 3600
 _DAY_S = 86400
 _REQUEST_BYTES_MAX = 10 * 1024
@@ -58,10 +62,17 @@ _WHOSE = struct(
 
 class PodCertificateRequestStrategy(Strategy[k8s.PodCertificateRequest]):
     initial_status = {}
+    rechecks_name = False
     status_keeps = USER_METADATA
     allow_unconditional_update = False
     selectable = ("spec.signerName", "spec.podName", "spec.nodeName")
-    printer_columns = cells.columns("Name", "PodName", "ServiceAccountName", "NodeName", "SignerName", "State")
+    printer_columns = cells.columns(
+        "Name", "PodName", "ServiceAccountName", "NodeName", "SignerName", "State", "UnverifiedUserAnnotations"
+    )
+
+    def __init__(self, kind: Kind, minor: int, features: FeatureGates | None = None) -> None:
+        super().__init__(kind, minor, features)
+        self.has_generation = _HAS_GENERATION.is_in(minor)
 
     def default(self, obj: k8s.PodCertificateRequest) -> None:
         obj.setdefault("spec", {}).setdefault("maxExpirationSeconds", _DAY_S)
@@ -80,23 +91,23 @@ class PodCertificateRequestStrategy(Strategy[k8s.PodCertificateRequest]):
         if errors := self.validate_status(obj, old) or issued_chain.begins_now(Field(obj)["status"], context.now):
             raise invalid(self.kind.group_kind, meta.name(obj), errors)
 
-    def reset_fields(self, subresource: str = "") -> tuple[tuple[str, ...], ...]:
-        return (("spec",),) if subresource == "status" else ()
-
     def validate(self, obj: k8s.PodCertificateRequest) -> Errors:
         longest = pod_certificates.life_s_max(obj["spec"].get("signerName", ""))
         life = holds(lambda seconds: _HOUR_S <= seconds <= longest, f"must be in the range [{_HOUR_S}, {longest}]")
-        request = required(lambda encoded, path: _request(encoded, path, self.minor))
-        return super().validate(obj) + Field(obj)["spec"].check(
-            all_of(_WHOSE, struct(maxExpirationSeconds=life, stubPKCS10Request=request))
-        )
+        spec = Field(obj)["spec"]
+        errors = super().validate(obj) + spec.check(all_of(_WHOSE, struct(maxExpirationSeconds=life)))
+        if spec["stubPKCS10Request"]:
+            return errors + spec["stubPKCS10Request"].check(_request, self.minor)
+        # The other two fields exist only in the beta version.
+        why = "exactly one of (stubPKCS10Request) or (pkixPublicKey, proofOfPossession) must be set"
+        return errors + spec.showing(field_errors.OMITTED).invalid(why)
 
     def validate_transition(self, obj: k8s.PodCertificateRequest, old: k8s.PodCertificateRequest) -> Errors:
         return Field(obj)["spec"].same_as(Field(old)["spec"])
 
     def validate_status(self, obj: k8s.PodCertificateRequest, old: k8s.PodCertificateRequest) -> Errors:
         status = Field(obj)["status"].otherwise({})
-        if (errors := _conditions(status["conditions"])) or status.value == cells.status(old):
+        if (errors := _conditions(status["conditions"], self.minor)) or status.value == cells.status(old):
             return errors
         if _state(old) != "Pending":
             return _refused(status.path, "immutable after PodCertificateRequest is issued, denied, or failed")
@@ -112,14 +123,16 @@ class PodCertificateRequestStrategy(Strategy[k8s.PodCertificateRequest]):
             cells.name(obj),
             *(cells.spec(obj).get(name, "") for name in ("podName", "serviceAccountName", "nodeName", "signerName")),
             _state(obj),
+            cells.labels(cells.spec(obj).get("unverifiedUserAnnotations")),
         ]
 
 
-def _conditions(conditions: Field) -> Errors:
+def _conditions(conditions: Field, minor: int) -> Errors:
     errors: Errors = []
     has_outcome = False
+    dot = "" if _PLAIN_CONDITION_PATHS.is_in(minor) else "."
     for index, value in enumerate(conditions.value or ()):
-        condition = Field(value, f"{conditions.path}.[{index}]")  # The dot is upstream's.
+        condition = Field(value, f"{conditions.path}{dot}[{index}]")
         kind = condition["type"].otherwise("")
         if kind.value not in _OUTCOMES:
             errors += kind.not_supported(_OUTCOMES)
@@ -128,7 +141,7 @@ def _conditions(conditions: Field) -> Errors:
             errors += kind.invalid('There may be at most one condition with type "Issued", "Denied", or "Failed"')
         has_outcome = True
         errors += condition["status"].check(word("True"))
-    return errors + conditions.check(CONDITIONS)
+    return errors + conditions.check(condition_list(minor))
 
 
 def _state(obj: k8s.PodCertificateRequest) -> str:

@@ -2,16 +2,19 @@
 
 from typing import cast
 
+from kubette.api.changes import Change
 from kubette.apimachinery import k8s
 from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.core import node_validation
-from kubette.kube_apiserver.kinds.pod_spec import pod_defaults
+from kubette.kube_apiserver.kinds.shared import resource_lists
 from kubette.kube_apiserver.kinds.shared.addresses import cidr_warnings
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Strategy
 from kubette.stdx.mappings import get_in
 
+_PROVIDER_IS_SET_ONCE = Change(37)
+_RANGES_CANNOT_BE_CLEARED = Change(38)
 _ARCHITECTURE_SHOWN_SINCE_MINOR = 36
 _NODE_INFO = (
     "machineID",
@@ -31,6 +34,11 @@ class NodeStrategy(Strategy[k8s.Node]):
     """Nodes: kubelets create them with a status, so that is kept."""
 
     selectable = ("spec.unschedulable",)
+    gated = {
+        "CgroupNamespacesSupport": ("status.runtimeHandlers.features.cgroupNamespaces",),
+        "InPlacePodVerticalScalingSchedulerPreemption": ("spec.podPreemptionPolicy",),
+        "NodeDeclaredFeatures": ("status.declaredFeatures",),
+    }
     printer_columns = cells.columns(
         "Name",
         "Status",
@@ -49,7 +57,7 @@ class NodeStrategy(Strategy[k8s.Node]):
         if status and status.get("capacity") and not status.get("allocatable"):
             status["allocatable"] = dict(status["capacity"])
         for name in ("capacity", "allocatable"):
-            pod_defaults.round_up(get_in(obj, "status", name))
+            resource_lists.round_up(get_in(obj, "status", name))
         spec = obj.setdefault("spec", {})
         if spec.get("podCIDR") and spec["podCIDR"] not in spec.get("podCIDRs", [])[:1]:  # the older field wins
             spec["podCIDRs"] = [spec["podCIDR"]]
@@ -88,12 +96,14 @@ class NodeStrategy(Strategy[k8s.Node]):
         spec = Field(obj)["spec"]
         before = Field(old)["spec"]
         errors: Errors = []
-        if before["podCIDRs"] and spec["podCIDRs"] != before["podCIDRs"]:
+        if before["podCIDRs"] and not spec["podCIDRs"] and _RANGES_CANNOT_BE_CLEARED.is_in(self.minor):
+            errors += spec["podCIDRs"].showing(None).invalid("field cannot be cleared once set")
+        elif before["podCIDRs"] and spec["podCIDRs"] != before["podCIDRs"]:
             errors += spec["podCIDRs"].forbidden('node updates may not change podCIDR except from "" to valid')
         if spec["externalID"] != before["externalID"]:
             errors += spec["externalID"].forbidden("may not be updated")
         if before["providerID"] and spec["providerID"] != before["providerID"]:
-            errors += spec["providerID"].forbidden('node updates may not change providerID except from "" to valid')
+            errors += _changed_provider(spec["providerID"], self.minor)
         return errors
 
     def validate_status(self, obj: k8s.Node, old: k8s.Node) -> Errors:
@@ -145,3 +155,9 @@ class NodeStrategy(Strategy[k8s.Node]):
 def _drop_config_source(node: k8s.Node) -> None:
     """Drop `configSource`, which no kubelet uses any more. NodeRestriction has already checked the field."""
     node.get("spec", {}).pop("configSource", None)
+
+
+def _changed_provider(provider: Field, minor: int) -> Errors:
+    if not _PROVIDER_IS_SET_ONCE.is_in(minor):
+        return provider.forbidden('node updates may not change providerID except from "" to valid')
+    return provider.showing(None).invalid(f"field cannot be {'modified' if provider else 'cleared'} once set")

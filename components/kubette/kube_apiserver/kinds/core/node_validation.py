@@ -4,7 +4,7 @@ import re
 
 from kubette.apimachinery import names
 from kubette.apimachinery.field_errors import Errors, FieldError
-from kubette.kube_apiserver.kinds.shared import addresses, embedded_json, field_checks
+from kubette.kube_apiserver.kinds.shared import addresses, embedded_json, field_checks, rules
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.stdx.go_quoting import quoted
 
@@ -18,6 +18,7 @@ _FEATURE_NAME_TEXT = (
     "(e.g., MyFeature or MyFeature/mySubFeature), and contain only alphanumeric characters and slashes"
 )
 _FEATURE_NAME_LENGTH_MAX = 253
+_OWNERS_OF_POLICY = rules.each(rules.QUALIFIED_NAME, rules.at_most(20), rules.unique())
 
 
 def whole(node: Field, minor: int) -> Errors:
@@ -26,6 +27,7 @@ def whole(node: Field, minor: int) -> Errors:
     swap = node["status"]["nodeInfo"]["swap"].named_as(node["metadata"]["nodeSwapStatus"])["capacity"]
     if swap.is_set and swap.value <= 0:
         errors += swap.invalid("must be greater than zero")
+    errors += node["spec"]["podPreemptionPolicy"]["disableResizePreemption"].check(_OWNERS_OF_POLICY)
     return errors + _pod_ranges(node["spec"]["podCIDRs"], minor)
 
 
@@ -122,6 +124,11 @@ def _pod_ranges(cidrs: Field, minor: int) -> Errors:
         if network is None:
             errors += cidr.invalid(field_checks.NOT_A_CIDR)
         versions.append(0 if network is None else network.version)
+    if len(versions) > 1 and 0 in versions:
+        index = versions.index(0)
+        why = f"invalid CIDR[{index}]: <nil> (invalid CIDR address: {cidrs[index].value})"
+        why = f"invalid PodCIDRs. failed to check with dual stack with error:{why}"
+        errors.append(FieldError("Internal error", cidrs.path, None, why))
     if len(versions) > 1 and sorted(versions) != [4, 6]:
         errors += cidrs.invalid("may specify no more than one CIDR for each IP family")
     return errors

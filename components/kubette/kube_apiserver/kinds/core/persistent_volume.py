@@ -14,6 +14,7 @@ from kubette.kube_apiserver.kinds.pod_spec import (
     scheduling_validation,
     volume_sources,
 )
+from kubette.kube_apiserver.kinds.shared import resource_lists
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Strategy, restore
 from kubette.stdx.mappings import get_in
@@ -71,7 +72,7 @@ class PersistentVolumeStrategy(Strategy[k8s.PersistentVolume]):
             spec["persistentVolumeReclaimPolicy"] = "Retain"
         spec.setdefault("volumeMode", "Filesystem")
         obj.setdefault("status", {}).setdefault("phase", "Pending")
-        pod_defaults.round_up(spec.get("capacity"))
+        resource_lists.round_up(spec.get("capacity"))
         pod_defaults.default_volume_source(spec)
 
     def prepare_for_create(self, obj: k8s.PersistentVolume, context: Context) -> None:
@@ -130,7 +131,7 @@ class PersistentVolumeStrategy(Strategy[k8s.PersistentVolume]):
             source = spec["persistentvolumesource"]  # the Go struct that holds all sources
             errors += source.forbidden(
                 f"{source.path} is immutable after creation"
-                + go_structs.difference(former, new, "core.PersistentVolumeSource")
+                + go_structs.difference(former, new, "core.PersistentVolumeSource", self.minor)
             )
         errors += spec["volumeMode"].named_as(Field(obj)["volumeMode"]).same_as(before["volumeMode"])
         if before["nodeAffinity"].is_set and not _selects_the_same_nodes(spec["nodeAffinity"], before["nodeAffinity"]):
@@ -196,9 +197,9 @@ def _capacity(capacity: Field) -> Errors:
     if set(amounts) != {"storage"}:
         errors += capacity.showing(amounts or None).not_supported(["storage"])
     for name, amount in amounts.items():
-        size = quantity.parse(amount).value
+        size = quantity.parse(amount).nanos
         if size < 0:
-            errors += capacity.entry(name).showing(size).invalid("must be a valid resource quantity")
+            errors += capacity.entry(name).invalid("must be a valid resource quantity")
         if size <= 0:
             errors += capacity.entry(name).invalid("must be greater than zero")
     return errors

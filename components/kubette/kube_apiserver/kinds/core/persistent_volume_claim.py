@@ -7,7 +7,7 @@ from kubette.apimachinery import field_errors, go_structs, k8s, meta, names, obj
 from kubette.apimachinery.field_errors import Errors, child
 from kubette.apimachinery.validation import copy
 from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.shared import field_checks, rules
+from kubette.kube_apiserver.kinds.shared import field_checks, resource_lists, rules
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Strategy, restore
 from kubette.stdx.mappings import get_in
@@ -30,11 +30,15 @@ def default(claim: k8s.PersistentVolumeClaim) -> None:
     """Set the defaults of a claim or of a claim template."""
     default_spec(claim.setdefault("spec", {}))
     claim.setdefault("status", {}).setdefault("phase", "Pending")
+    resource_lists.round_up(claim["status"].get("capacity"))
+    resource_lists.round_up(claim["status"].get("allocatedResources"))
 
 
 def default_spec(spec: k8s.PersistentVolumeClaimSpec) -> None:
     spec.setdefault("volumeMode", "Filesystem")
-    spec.setdefault("resources", {})
+    resources = spec.setdefault("resources", {})
+    resource_lists.round_up(resources.get("limits"))
+    resource_lists.round_up(resources.get("requests"))
 
 
 def claim_spec(spec: k8s.PersistentVolumeClaimSpec, path: str) -> Errors:
@@ -132,11 +136,10 @@ def _attributes_class_stays(wanted: Field, old: Field) -> Errors:
 
 
 def _capacities(amounts: dict[str, str] | None, path: str) -> Errors:
-    numbers = {name: quantity.parse(amount).nanos // 10**9 for name, amount in (amounts or {}).items()}
     return [
         field_errors.invalid(field_errors.key(path, name), one, "must be a valid resource quantity")
-        for name, one in numbers.items()
-        if one < 0
+        for name, one in (amounts or {}).items()
+        if quantity.parse(one).nanos < 0
     ]
 
 
@@ -180,6 +183,7 @@ _STATUS = rules.struct(
 
 class PersistentVolumeClaimStrategy(Strategy[k8s.PersistentVolumeClaim]):
     initial_status = {"phase": "Pending"}
+    gated = {"CSIVolumeHealth": ("status.healthStatus",)}
     introduced = {
         _RECOVERY_SINCE_MINOR: ("status.allocatedResources", "status.allocatedResourceStatuses"),
         34: ("spec.volumeAttributesClassName", "status.currentVolumeAttributesClassName", "status.modifyVolumeStatus"),
@@ -239,7 +243,7 @@ class PersistentVolumeClaimStrategy(Strategy[k8s.PersistentVolumeClaim]):
         wanted = Field(obj)["spec"]
         if not go_structs.same(new, former, "core.PersistentVolumeClaimSpec"):
             errors += wanted.forbidden(
-                _CLAIM_TEXT + go_structs.difference(former, new, "core.PersistentVolumeClaimSpec")
+                _CLAIM_TEXT + go_structs.difference(former, new, "core.PersistentVolumeClaimSpec", self.minor)
             )
         before = _requested(old)
         after = _requested(obj)

@@ -1,7 +1,10 @@
 """Pure: pods (upstream's `pkg/registry/core/pod`). What they share with templates is in `pod_spec`."""
 
+from collections.abc import Callable
+
 from kubette.api import changes, mirror_pod, qos
 from kubette.api.kinds import Kind
+from kubette.api.pod_containers import all_containers
 from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import go_structs, k8s, meta, names
 from kubette.apimachinery.field_errors import FieldError
@@ -34,7 +37,9 @@ _UPDATE_TEXT = (
     "pod updates may not change fields other than `spec.containers[*].image`,`spec.initContainers[*].image`,"
     "`spec.activeDeadlineSeconds`,"
     "`spec.tolerations` (only additions to existing tolerations),`spec.terminationGracePeriodSeconds` "
-    "(allow it to be set to 1 if it was previously negative)"
+    "(allow it to be set to 1 if it was previously negative),`spec.schedulingGates` (only deletions of existing "
+    "scheduling gates),`spec.nodeSelector` (only additions, and only while the pod has scheduling gates),"
+    "`spec.affinity.nodeAffinity` (only while the pod has scheduling gates)"
 )
 # Upstream reports the errors of a whole pod under a path with an empty name.
 _NOWHERE = Field(None).entry("")
@@ -58,6 +63,7 @@ class PodStrategy(Strategy[k8s.Pod]):
     )
     gated = {
         "DRAExtendedResource": ("status.extendedResourceClaimStatus",),
+        "InPlacePodLevelResourcesVerticalScaling": ("status.allocatedResources", "status.resources"),
         "PodObservedGenerationTracking": ("status.observedGeneration", "status.conditions.observedGeneration"),
     }
     printer_columns = cells.columns(
@@ -72,11 +78,23 @@ class PodStrategy(Strategy[k8s.Pod]):
 
     def default(self, obj: k8s.Pod) -> None:
         pod_defaults.default_pod(obj)
+        # Without gates, the release of a stored object is unknown.
+        if self.features is not None and self.features["H2CContainerProbe"]:
+            for action in _http_actions(obj):
+                action.setdefault("protocol", "HTTP1")
+
+    def settle_defaults(self, obj: k8s.Pod, old: k8s.Pod | None, now: Callable[[], str]) -> None:
+        """Take back the protocols that a pod from an older release lacks, or they would count as a forbidden change."""
+        if old is None:
+            return
+        for action, before in zip(_http_actions(obj), _http_actions(old), strict=False):
+            if "protocol" not in before and action.get("protocol") == "HTTP1":
+                del action["protocol"]
 
     def prepare_for_create(self, obj: k8s.Pod, context: Context) -> None:
         super().prepare_for_create(obj, context)
         feature_fields.drop_unsupported(obj, obj["spec"], None, self.minor, context.features)
-        pod_defaults.default_pod_level_resources(obj["spec"])
+        pod_defaults.default_pod_level_resources(obj["spec"], self.minor)
         label_keys.merge(obj["spec"], meta.labels(obj), self.minor)
         self._align_app_armor(obj, context)
         obj["status"]["qosClass"] = qos.qos_class(obj, self.minor)
@@ -113,9 +131,7 @@ class PodStrategy(Strategy[k8s.Pod]):
                 obj, obj.setdefault("spec", {}), old.get("spec") or {}, self.minor, context.features
             )
         _mend_grace_period(obj.get("spec") or {})
-        # A pod that an earlier kubette stored without these defaults must stay updatable.
-        if obj.get("spec", {}).get("resources") != old.get("spec", {}).get("resources"):
-            pod_defaults.default_pod_level_resources(obj.get("spec", {}))
+        self._default_resources_of_update(obj.setdefault("spec", {}), old.get("spec") or {}, subresource)
         super().prepare_for_update(obj, old, subresource, context)
         if subresource == "ephemeralcontainers":
             # Only the list of ephemeral containers is taken from the request.
@@ -136,6 +152,17 @@ class PodStrategy(Strategy[k8s.Pod]):
         if generation:
             changed = subresource != "status" and self.differs(obj, old, "spec")
             meta.metadata(obj)["generation"] = generation + changed
+
+    def _default_resources_of_update(self, spec: k8s.PodSpec, old: k8s.PodSpec, subresource: str) -> None:
+        if not pod_defaults.FULLER_POD_RESOURCES.is_in(self.minor):
+            # A pod that an earlier kubette stored without these defaults must stay updatable.
+            if spec.get("resources") != old.get("resources"):
+                pod_defaults.default_pod_level_resources(spec, self.minor)
+            return
+        if "resources" in old:
+            spec.setdefault("resources", copy(old["resources"]))
+        if subresource == "resize":
+            pod_defaults.default_pod_level_resources(spec, self.minor)
 
     def prepare_for_status_update(self, obj: k8s.Pod, old: k8s.Pod) -> None:
         super().prepare_for_status_update(obj, old)
@@ -170,7 +197,8 @@ class PodStrategy(Strategy[k8s.Pod]):
 
     def validate_update(self, obj: k8s.Pod, old: k8s.Pod, subresource: str = "") -> list[FieldError]:
         if subresource not in ("ephemeralcontainers", "resize", "binding"):
-            return super().validate_update(obj, old, subresource) + _annotation_changes(obj, old, subresource)
+            errors = super().validate_update(obj, old, subresource) + _annotation_changes(obj, old, subresource)
+            return sorted(errors, key=lambda error: error.detail.startswith(_UPDATE_TEXT))
         errors = self.validate_metadata_update(obj, old) + self.new_violations(obj, old)
         if subresource == "binding":
             return errors
@@ -225,7 +253,9 @@ class PodStrategy(Strategy[k8s.Pod]):
             errors += gated_pod.validate_update(spec, old_spec)
             gated_pod.restore_choice_of_nodes(allowed, old_spec)
         if not go_structs.same(allowed, old_spec, "core.PodSpec"):
-            errors += spec.forbidden(_UPDATE_TEXT + go_structs.difference(old_spec, allowed, "core.PodSpec"))
+            errors += spec.forbidden(
+                _UPDATE_TEXT + go_structs.difference(old_spec, allowed, "core.PodSpec", self.minor)
+            )
         return errors
 
     def validate_status(self, obj: k8s.Pod, old: k8s.Pod) -> list[FieldError]:
@@ -286,6 +316,10 @@ def _spec_errors(obj: k8s.Pod) -> list[FieldError]:
     return errors + spec.check(container_validation.untrimmed_images)
 
 
+def _http_actions(pod: k8s.Pod) -> list[k8s.HTTPGetAction]:
+    return [action for one in all_containers(pod.get("spec") or {}) for action in pod_defaults.http_actions(one)]
+
+
 def _is_mirror(pod: k8s.Pod) -> bool:
     return mirror_pod.MIRROR_ANNOTATION in meta.annotations(pod)
 
@@ -336,9 +370,9 @@ def _tolerations_only_grow(new: Field, old: list[k8s.Toleration]) -> list[FieldE
 
 
 def _gates_only_shrink(new: Field, old_names: list[str | None]) -> list[FieldError]:
-    added = (gate["name"] for gate in new if gate["name"].value not in old_names)
+    added = {gate["name"].value: gate["name"] for gate in new if gate["name"].value not in old_names}
     return [
         error
-        for name in added
+        for name in added.values()
         for error in name.forbidden(f"only deletion is allowed, but found new scheduling gate '{name.value or ''}'")
     ]

@@ -3,7 +3,8 @@
 from typing import Literal
 
 from kubette.api import qos
-from kubette.apimachinery import k8s, meta, quantity
+from kubette.api.changes import Change
+from kubette.apimachinery import go_structs, k8s, meta, quantity
 from kubette.apimachinery.field_errors import Errors
 from kubette.apimachinery.validation import copy
 from kubette.component_base.feature_gates import FeatureGates
@@ -12,6 +13,7 @@ from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import restore
 from kubette.stdx.mappings import get_in
 
+_EVERY_NODE_RESIZES = Change(38)
 _RESIZABLE = ("cpu", "memory")
 _SIDES: tuple[Literal["requests", "limits"], ...] = ("requests", "limits")
 _LISTS: tuple[ContainerList, ...] = ("containers", "initContainers")
@@ -35,6 +37,8 @@ def resized_spec(wanted: k8s.PodSpec, old: k8s.PodSpec, minor: int, features: Fe
             restore(container, new, "resizePolicy")
     if _resizes_pods(minor, features):
         restore(spec, wanted, "resources")
+    if features is not None and features["InPlacePodVerticalScalingMemoryBackedVolumes"]:
+        restore(spec, wanted, "volumes")
     return spec
 
 
@@ -57,7 +61,7 @@ def validate(pod: k8s.Pod, old: k8s.Pod, minor: int, features: FeatureGates | No
     errors: Errors = []
     if qos.qos_class({**old, "spec": spec.value}) != qos.qos_class(old):
         errors += spec.showing(qos.qos_class(old)).invalid("Pod QOS Class may not change as a result of resizing")
-    if not _node_can_resize(old):
+    if not _EVERY_NODE_RESIZES.is_in(minor) and not _node_can_resize(old):
         errors += spec.forbidden("Pod running on node without support for resize")
     if spec.value.get("resources") or old["spec"].get("resources"):
         if not _resizes_pods(minor, features):
@@ -71,7 +75,32 @@ def validate(pod: k8s.Pod, old: k8s.Pod, minor: int, features: FeatureGates | No
         errors += _init_container(spec, container, before, minor)
     for container, before in zip(spec["containers"], old["spec"]["containers"], strict=True):
         errors += _container(container, before, minor, spec.forbidden(_ONLY_CPU_AND_MEMORY))
+    return errors + _volumes(spec["volumes"], old["spec"].get("volumes", []))
+
+
+def _volumes(volumes: Field, old: list[k8s.Volume]) -> Errors:
+    """Check that only the size of volumes in memory changes."""
+    if len(volumes.value or ()) != len(old):
+        return volumes.forbidden("volumes may not be added or removed on resize")
+    errors: Errors = []
+    for volume, before in zip(volumes, old, strict=True):
+        if volume["name"].value != before.get("name"):
+            errors += volume["name"].forbidden("volumes may not be renamed or reordered on resize")
+        elif not go_structs.same(_unsized(volume.value), _unsized(before), "core.Volume"):
+            errors += volume.forbidden("only sizeLimit of memory-backed emptyDir volumes is mutable on resize")
+        elif volume["emptyDir"]["medium"].value != "Memory" and not go_structs.same(
+            volume.value, before, "core.Volume"
+        ):
+            errors += volume["emptyDir"]["sizeLimit"].forbidden(
+                "sizeLimit is only mutable for memory-backed emptyDir volumes"
+            )
     return errors
+
+
+def _unsized(volume: k8s.Volume) -> k8s.Volume:
+    unsized: k8s.Volume = copy(volume)
+    unsized.get("emptyDir", {}).pop("sizeLimit", None)
+    return unsized
 
 
 def _node_can_resize(pod: k8s.Pod) -> bool:

@@ -5,6 +5,7 @@ from collections.abc import Sequence
 from typing import Final, Literal
 
 from kubette.api import changes, pod_containers
+from kubette.api.changes import Change
 from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import field_errors, k8s, names
 from kubette.apimachinery.field_errors import Errors, FieldError, child
@@ -16,13 +17,20 @@ from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.stdx import ip_family
 from kubette.stdx.mappings import get_in
 
+_POD_IPS_NEED_POD_IP = Change(37)
 _Statuses = Literal["containerStatuses", "initContainerStatuses", "ephemeralContainerStatuses"]
 _LISTS: dict[_Statuses, ContainerList] = {
     "containerStatuses": "containers",
     "initContainerStatuses": "initContainers",
     "ephemeralContainerStatuses": "ephemeralContainers",
 }
-_ALPHA = ("nodeAllocatableResourceClaimStatuses", *(f"{name}.volumeMounts.volumeStatus" for name in _LISTS))
+_ALPHA = (
+    "extraNodeAllocatableResources",
+    "nodeAllocatableResourceClaimStatuses",
+    "volumeHealth",
+    "volumeStatuses",
+    *(f"{name}.volumeMounts.volumeStatus" for name in _LISTS),
+)
 _HEALTH: Final = "allocatedResourcesStatus"
 _HEALTH_MESSAGE_BYTES_MAX = 1024
 _HEALTH_SINCE_MINOR = 36  # ResourceHealthStatus is on
@@ -81,6 +89,9 @@ def validate(status: k8s.PodStatus, path: str, old: k8s.Pod, minor: int = NEWEST
         errors += _ended_for_good(spec, name, status.get(name, ()), before.get(name, ()), child(path, name))
     errors += _claims(status.get("resourceClaimStatuses", ()), spec, child(path, "resourceClaimStatuses"), minor)
     errors += _addresses(status.get("podIPs", []), child(path, "podIPs"))
+    if status.get("podIPs") and not status.get("podIP") and _POD_IPS_NEED_POD_IP.is_in(minor):
+        why = "podIP and podIPs must either both be set or both be unset"
+        errors.append(field_errors.invalid(child(path, "podIPs"), status["podIPs"], why))
     errors += _host_addresses(status.get("hostIPs", []), status.get("hostIP", ""), child(path, "hostIPs"))
     for field in ("podIPs", "hostIPs"):
         if status.get(field) != before.get(field):
@@ -172,8 +183,8 @@ def _asked_for(name: Field, resources: k8s.ResourceRequirements) -> Errors:
         for one in resources.get("claims", ())
     ]
     why = (
-        "must match one of the container's resource claims in a format 'claim:<claimName>/<request>' or "
-        "'claim:<claimName>' if request is empty"
+        "must match one of the container's resource claims as 'claim:<claimName>/<requestName>' when "
+        "container.resources.claims[*].request is set or 'claim:<claimName>' when it is empty"
     )
     return [] if name.value in claims else name.invalid(why)
 

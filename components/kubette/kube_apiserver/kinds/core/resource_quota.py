@@ -4,8 +4,8 @@ from kubette.apimachinery import field_errors, k8s
 from kubette.apimachinery.field_errors import Errors, key
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.cells import ColumnDefinition
-from kubette.kube_apiserver.kinds.pod_spec import pod_defaults, resource_validation
-from kubette.kube_apiserver.kinds.shared import field_checks, rules
+from kubette.kube_apiserver.kinds.pod_spec import resource_validation
+from kubette.kube_apiserver.kinds.shared import field_checks, resource_lists, rules
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
 from kubette.stdx.mappings import get_in
@@ -37,9 +37,9 @@ class ResourceQuotaStrategy(Strategy[k8s.ResourceQuota]):
     printer_columns = cells.columns("Name", "Request", "Limit", "Age")
 
     def default(self, obj: k8s.ResourceQuota) -> None:
-        pod_defaults.round_up(get_in(obj, "spec", "hard"))
+        resource_lists.round_up(get_in(obj, "spec", "hard"))
         for name in ("hard", "used"):
-            pod_defaults.round_up(get_in(obj, "status", name))
+            resource_lists.round_up(get_in(obj, "status", name))
 
     def validate_spec(self, obj: k8s.ResourceQuota) -> Errors:
         spec = Field(obj)["spec"]

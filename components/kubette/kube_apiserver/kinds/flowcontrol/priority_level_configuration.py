@@ -2,6 +2,7 @@
 
 import math
 
+from kubette.api.changes import Change
 from kubette.api.conversions import DEFAULT_SHARES, ZERO_SHARES_ANNOTATION
 from kubette.apimachinery import k8s, meta
 from kubette.apimachinery.field_errors import Errors
@@ -12,6 +13,8 @@ from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import USER_METADATA, Strategy
 from kubette.stdx.mappings import get_in
 
+_REQUIRES_TYPES = Change(36)
+_TAGS_CHECK_UNIONS = Change(37)
 # Shuffle sharding picks a request's candidate queues from a 60-bit number.
 _HAND_ENTROPY_BITS_MAX = 60
 _QUEUES_MAX = 10_000_000
@@ -44,7 +47,22 @@ class PriorityLevelConfigurationStrategy(Strategy[k8s.PriorityLevelConfiguration
         if ZERO_SHARES_ANNOTATION in meta.annotations(obj):
             annotations = Field(obj)["metadata"]["annotations"]
             errors += annotations.forbidden(f"annotation '{ZERO_SHARES_ANNOTATION}' is forbidden")
-        return errors + _spec(Field(obj)["spec"], meta.name(obj)) + mandatory.level_errors(obj)
+        return (
+            errors
+            + _spec(Field(obj)["spec"], meta.name(obj), self.minor)
+            + mandatory.level_errors(obj)
+            + self._strays(obj)
+        )
+
+    def _strays(self, obj: k8s.PriorityLevelConfiguration) -> Errors:
+        """Refuse the members of a union whose type is unknown."""
+        if not _TAGS_CHECK_UNIONS.is_in(self.minor):
+            return []
+        spec = Field(obj)["spec"]
+        response = spec["limited"]["limitResponse"]
+        members = [] if spec["type"].value in ("Exempt", "Limited") else [spec["exempt"], spec["limited"]]
+        members += [] if response["type"].value in ("Queue", "Reject") else [response["queuing"]]
+        return [error for member in members if member.is_set for error in member.forbidden("")]
 
     def validate_status(self, obj: k8s.PriorityLevelConfiguration, old: k8s.PriorityLevelConfiguration) -> Errors:
         return Field(obj)["status"].check(conditions.STATUS)
@@ -65,7 +83,7 @@ class PriorityLevelConfigurationStrategy(Strategy[k8s.PriorityLevelConfiguration
         ]
 
 
-def _spec(spec: Field, name: str) -> Errors:
+def _spec(spec: Field, name: str, minor: int) -> Errors:
     kind = spec["type"].otherwise("")
     limited = spec["limited"]
     exempt = spec["exempt"]
@@ -77,8 +95,14 @@ def _spec(spec: Field, name: str) -> Errors:
         errors += _shares(exempt)
     elif kind.value == "Limited":
         errors += exempt.forbidden("must be nil if the type is Limited") if exempt.is_set else []
-        errors += _limited(limited) if limited.is_set else limited.required("must not be empty when type is Limited")
-    return errors + kind.one_of("Exempt", "Limited")
+        errors += (
+            _limited(limited, minor) if limited.is_set else limited.required("must not be empty when type is Limited")
+        )
+    return errors + _type(kind, minor, "Exempt", "Limited")
+
+
+def _type(kind: Field, minor: int, *supported: str) -> Errors:
+    return kind.required() if not kind and _REQUIRES_TYPES.is_in(minor) else kind.one_of(*supported)
 
 
 def _shares(level: Field) -> Errors:
@@ -89,10 +113,10 @@ def _shares(level: Field) -> Errors:
     return errors
 
 
-def _limited(limited: Field) -> Errors:
+def _limited(limited: Field, minor: int) -> Errors:
     kind = limited["limitResponse"]["type"].otherwise("")
     queuing = limited["limitResponse"]["queuing"]
-    errors = _shares(limited) + kind.one_of("Queue", "Reject")
+    errors = _shares(limited) + _type(kind, minor, "Queue", "Reject")
     if kind.value == "Reject" and queuing.is_set:
         errors += queuing.forbidden("must be nil if limited.limitResponse.type is not Limited")
     elif kind.value == "Queue" and queuing.is_set:

@@ -1,18 +1,27 @@
 """Pure: network policies: who may talk to which pods."""
 
+from kubette.api.changes import Change
+from kubette.api.kinds import Kind
 from kubette.apimachinery import field_errors, k8s, names, object_meta
 from kubette.apimachinery.field_errors import Errors, child
+from kubette.component_base.feature_gates import FeatureGates
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.shared import addresses, field_checks
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
 from kubette.stdx.mappings import get_in
 
+_CHECKS_NAME_ONCE = Change(36)
+_PRINTS_END_PORT = Change(37)
+
 
 class NetworkPolicyStrategy(Strategy[k8s.NetworkPolicy]):
-    rechecks_name = False
     has_generation = True
     printer_columns = cells.columns("Name", "Pod-Selector", "Age")
+
+    def __init__(self, kind: Kind, minor: int, features: FeatureGates | None = None) -> None:
+        super().__init__(kind, minor, features)
+        self.rechecks_name = not _CHECKS_NAME_ONCE.is_in(minor)
 
     def default(self, obj: k8s.NetworkPolicy) -> None:
         spec = obj.setdefault("spec", {})
@@ -29,7 +38,7 @@ class NetworkPolicyStrategy(Strategy[k8s.NetworkPolicy]):
         errors = spec["podSelector"].check(object_meta.label_selector)
         for direction, peers in (("ingress", "from"), ("egress", "to")):
             for rule in spec[direction]:
-                errors += [error for port in rule["ports"] for error in port.check(_policy_port)]
+                errors += [error for port in rule["ports"] for error in port.check(_policy_port, self.minor)]
                 errors += [error for peer in rule[peers] for error in peer.check(_policy_peer, self.minor)]
         if len(spec["policyTypes"].value or ()) > 2:
             return errors + spec["policyTypes"].invalid("may not specify more than two policyTypes")
@@ -51,7 +60,7 @@ def _cidrs(policy: k8s.NetworkPolicy) -> list[Field]:
     return cidrs
 
 
-def _policy_port(port: k8s.NetworkPolicyPort, path: str) -> Errors:
+def _policy_port(port: k8s.NetworkPolicyPort, path: str, minor: int) -> Errors:
     errors: Errors = []
     number = port.get("port")
     end = port.get("endPort")
@@ -67,7 +76,8 @@ def _policy_port(port: k8s.NetworkPolicyPort, path: str) -> Errors:
             errors.append(field_errors.invalid(where, end, "may not be specified when `port` is non-numeric"))
         else:
             if end < number:
-                errors.append(field_errors.invalid(where, number, "must be greater than or equal to `port`"))
+                shown = end if _PRINTS_END_PORT.is_in(minor) else number
+                errors.append(field_errors.invalid(where, shown, "must be greater than or equal to `port`"))
             errors += field_errors.malformed(where, end, names.port_number)
     if isinstance(number, str):
         errors += field_checks.port_or_name(number, child(path, "port"))

@@ -3,8 +3,8 @@
 from kubette.apimachinery import k8s, names, object_meta
 from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.pod_spec import pod_defaults, resource_validation, scheduling_validation
-from kubette.kube_apiserver.kinds.shared import node_labels
+from kubette.kube_apiserver.kinds.pod_spec import resource_validation, scheduling_validation
+from kubette.kube_apiserver.kinds.shared import node_labels, resource_lists
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
 from kubette.stdx.mappings import get_in
@@ -21,7 +21,7 @@ class RuntimeClassStrategy(Strategy[k8s.RuntimeClass]):
     printer_columns = cells.columns("Name", "Handler", "Age")
 
     def default(self, obj: k8s.RuntimeClass) -> None:
-        pod_defaults.round_up(get_in(obj, "overhead", "podFixed"))
+        resource_lists.round_up(get_in(obj, "overhead", "podFixed"))
 
     def validate_spec(self, obj: k8s.RuntimeClass) -> Errors:
         runtime = Field(obj)

@@ -46,6 +46,7 @@ def _request(certificate: Field) -> Errors:
     signer = certificate["signerName"].otherwise("")
     errors = signer.check(signer_name)
     errors += certificate["userAnnotations"].otherwise({}).check(user_annotations)
+    errors += certificate["user"].check(volume_sources.file_user)
     errors += certificate["keyType"].otherwise("").one_of(*pod_certificates.KEY_TYPES)
     life = certificate["maxExpirationSeconds"]
     longest = pod_certificates.life_s_max(signer.value)

@@ -332,6 +332,8 @@ def _life(container: k8s.Container, path: str, spec: k8s.PodSpec) -> Errors:
 def _stop_signal(signal: str, system: str | None, path: str) -> Errors:
     if system is None:
         return [field_errors.forbidden(path, "may not be set for containers with empty `spec.os.name`")]
+    if system not in ("linux", "windows"):  # The name has its own error.
+        return []
     supported = _SIGNALS_OF_WINDOWS if system == "windows" else SIGNALS
     return [] if signal in supported else [field_errors.not_supported(path, signal, supported)]
 
@@ -371,11 +373,13 @@ def _handler(handler: Mapping[str, Any], path: str, grace: int | None) -> Errors
                     field_errors.invalid(child(where, "httpHeaders"), header.get("name") or "", text)
                     for text in problems
                 ]
+            errors += _http_protocol(Field(action, where))
         case "tcpSocket":
             errors += field_checks.port_or_name(action.get("port"), child(where, "port"))
         case "grpc":
             problems = names.port_number(action.get("port") or 0)
             errors += [field_errors.invalid(child(where, "port"), action.get("port") or 0, text) for text in problems]
+            errors += Field(action, where)["mode"].if_set_one_of("Plaintext", "TLS")
         case "sleep":
             seconds = action.get("seconds") or 0
             if grace is not None and not 0 <= seconds <= grace:
@@ -384,6 +388,15 @@ def _handler(handler: Mapping[str, Any], path: str, grace: int | None) -> Errors
     return errors + [
         field_errors.forbidden(child(path, name), "may not specify more than 1 handler type") for name in kinds[1:]
     ]
+
+
+def _http_protocol(action: Field) -> Errors:
+    protocol = action["protocol"]
+    if protocol.value != "HTTP2":
+        return protocol.if_set_one_of("HTTP1", "HTTP2")
+    if action["scheme"].value != "HTTP":
+        return protocol.invalid("is only supported with HTTP (H2C)")
+    return action["host"].invalid('must be empty when `protocol` is "HTTP2"') if action["host"] else []
 
 
 @repeated_parts.skips_known_valid

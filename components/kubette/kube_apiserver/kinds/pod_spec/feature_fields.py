@@ -35,6 +35,9 @@ def drop_disabled(
 ) -> None:
     """Drop the fields whose feature gate is off, unless the old spec already uses them."""
     gated_fields.drop_alpha(_ALPHA, spec, old)
+    gated_fields.drop_disabled(_GATED, spec, old, features)
+    if spec.get("podNetwork") == "Default":  # Validation refuses the other values.
+        del spec["podNetwork"]
     for gate, places in _FIELDS.items():
         if features[gate]:
             continue
@@ -153,28 +156,43 @@ _FIELDS: dict[str, Callable[[k8s.PodSpec], Places]] = {
     "PodLevelResources": _in_spec("resources"),
 }
 
+_PROBES = ("livenessProbe", "readinessProbe", "startupProbe")
+_HANDLERS = (*_PROBES, "lifecycle.postStart", "lifecycle.preStop")
+
+
+def _of_containers(*paths: str) -> tuple[str, ...]:
+    return tuple(f"{name}.{path}" for name in CONTAINER_LISTS for path in paths)
+
+
+_GATED: gated_fields.Gated = {
+    "AtomicWriteVolumeUserFields": (
+        *(f"volumes.{kind}.defaultUser" for kind in ("configMap", "downwardAPI", "projected", "secret")),
+        *(f"volumes.{kind}.items.user" for kind in ("configMap", "downwardAPI", "secret")),
+        *(f"volumes.projected.sources.{kind}.items.user" for kind in ("configMap", "downwardAPI", "secret")),
+        *(
+            f"volumes.projected.sources.{kind}.user"
+            for kind in ("clusterTrustBundle", "podCertificate", "serviceAccountToken")
+        ),
+    ),
+    "EmptyDirVolumeMode": ("volumes.emptyDir.mode",),
+    "GRPCContainerProbeTLS": _of_containers(*(f"{probe}.grpc.mode" for probe in _PROBES)),
+    "H2CContainerProbe": _of_containers(*(f"{handler}.httpGet.protocol" for handler in _HANDLERS)),
+}
 # Upstream drops these by default. If they were stored, a pod would seem to have a guarantee that it lacks.
 _ALPHA = (
+    "evictionResponders",
     "schedulingGroup",
     "workloadRef",
-    *(f"{name}.volumeMounts.bindMountOptions" for name in CONTAINER_LISTS),
-    "volumes.emptyDir.mode",
-    *(f"volumes.{kind}.defaultUser" for kind in ("configMap", "downwardAPI", "projected", "secret")),
-    *(f"volumes.{kind}.items.user" for kind in ("configMap", "downwardAPI", "secret")),
-    *(f"volumes.projected.sources.{kind}.items.user" for kind in ("configMap", "downwardAPI", "secret")),
-    "volumes.projected.sources.serviceAccountToken.user",
+    *_of_containers("hostCgroupNamespace", "securityContext.cgroupOptions", "volumeMounts.bindMountOptions"),
 )
-
-_OF_CLAIMS: gated_fields.Gated = {
-    "DynamicResourceAllocation": ("resourceClaims", *(f"{name}.resources.claims" for name in CONTAINER_LISTS))
-}
+_OF_CLAIMS: gated_fields.Gated = {"DynamicResourceAllocation": ("resourceClaims", *_of_containers("resources.claims"))}
 
 _INTRODUCED: gated_fields.Introduced = {
-    31: tuple(f"{name}.volumeMounts.recursiveReadOnly" for name in CONTAINER_LISTS),
+    31: _of_containers("volumeMounts.recursiveReadOnly"),
     33: (
         "securityContext.seLinuxChangePolicy",
         "securityContext.supplementalGroupsPolicy",
-        *(f"{name}.resizePolicy" for name in CONTAINER_LISTS),
+        *_of_containers("resizePolicy"),
     ),
 }
 _LAST_INTRODUCTION = max(_INTRODUCED)

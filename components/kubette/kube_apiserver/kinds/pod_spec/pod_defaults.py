@@ -4,12 +4,16 @@ from collections.abc import Mapping
 from typing import Any
 
 from kubette.api import pod_resources
+from kubette.api.changes import Change
 from kubette.api.pod_containers import all_containers, without_ephemeral
 from kubette.apimachinery import k8s, quantity
 from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.kinds.core import persistent_volume_claim
+from kubette.kube_apiserver.kinds.shared import resource_lists
 from kubette.stdx.mappings import get_in
 
+# PodLevelResourcesFixDefaulting is on: requests alone bring defaults too, and an update that omits them keeps them.
+FULLER_POD_RESOURCES = Change(37)
 _IMAGE_NAME_LENGTH_MAX = 255
 DEFAULT_MODE = 0o644
 TOKEN_EXPIRATION_S = 3600
@@ -30,7 +34,7 @@ def default_pod_spec(spec: k8s.PodSpec) -> None:
         default_container(container)
     for volume in spec.get("volumes") or []:
         default_volume(volume)
-    round_up(spec.get("overhead"))
+    resource_lists.round_up(spec.get("overhead"))
 
 
 def default_pod(pod: k8s.Pod) -> None:
@@ -49,27 +53,52 @@ def default_pod(pod: k8s.Pod) -> None:
                 requests.setdefault(name, amount)
 
 
-def default_pod_level_resources(spec: k8s.PodSpec) -> None:
-    """Default the requests of a pod with its own limits to its containers' total requests, or else to its limits."""
+def http_actions(container: k8s.Container) -> list[k8s.HTTPGetAction]:
+    """Return the HTTP requests of a container's probes and hooks."""
+    lifecycle = container.get("lifecycle") or {}
+    handlers = (
+        container.get("livenessProbe"),
+        container.get("readinessProbe"),
+        container.get("startupProbe"),
+        lifecycle.get("postStart"),
+        lifecycle.get("preStop"),
+    )
+    return [handler["httpGet"] for handler in handlers if handler and "httpGet" in handler]
+
+
+def default_pod_level_resources(spec: k8s.PodSpec, minor: int) -> None:
+    """Default the requests of a pod with its own resources to its containers' total requests, or else to its limits."""
     resources = spec.get("resources")
-    if not resources:
+    if not resources or not any(map(_is_of_pods, (*resources.get("requests", ()), *resources.get("limits", ())))):
         return
     containers_only = spec.copy()
     del containers_only["resources"]
-    for name, amount in pod_resources.total(containers_only, "limits", with_overhead=False).items():
+    total_limits = pod_resources.total(containers_only, "limits", with_overhead=False)
+    for name, amount in total_limits.items():
         if name.startswith("hugepages-") and name not in resources.get("requests", {}):
             resources.setdefault("limits", {}).setdefault(name, str(amount))
-    if not resources.get("limits"):
+    if not resources.get("limits") and not FULLER_POD_RESOURCES.is_in(minor):
         return
     requests = resources.get("requests", {})
     for name, amount in pod_resources.total(containers_only, "requests", with_overhead=False).items():
         if name in ("cpu", "memory"):
             requests.setdefault(name, str(amount))
-    for name, limit in resources["limits"].items():
-        if name in ("cpu", "memory") or name.startswith("hugepages-"):
+    for name, limit in resources.get("limits", {}).items():
+        if _is_of_pods(name):
             requests.setdefault(name, limit)
     if requests:
         resources["requests"] = requests
+    if not FULLER_POD_RESOURCES.is_in(minor):
+        return
+    # A pod whose containers all have a limit gets their total, but never less than it requests.
+    for name in filter(_is_of_pods, requests):
+        if name in total_limits and all(get_in(one, "resources", "limits", name) for one in all_containers(spec)):
+            total = max(total_limits[name], quantity.parse(requests[name]))
+            resources.setdefault("limits", {}).setdefault(name, str(total))
+
+
+def _is_of_pods(resource: str) -> bool:
+    return resource in ("cpu", "memory") or resource.startswith("hugepages-")
 
 
 def image_tag(image: str) -> str:
@@ -91,7 +120,7 @@ def default_container(container: k8s.Container, host_network: bool = False) -> N
     resources = container.setdefault("resources", {})
     for name in ("limits", "requests"):
         if resources.get(name):
-            round_up(resources[name])
+            resource_lists.round_up(resources[name])
     for port in container.get("ports") or []:
         port.setdefault("protocol", "TCP")
         if host_network and not port.get("hostPort"):
@@ -182,10 +211,3 @@ def _default_divisor(reference: k8s.ResourceFieldSelector | None) -> None:
     """Set the divisor, because Go always writes this field."""
     if reference is not None:
         reference.setdefault("divisor", "0")
-
-
-def round_up(resources: dict[str, str] | None) -> None:
-    """Round each amount up to thousandths, because resource lists keep nothing finer."""
-    if resources:
-        for name, amount in resources.items():
-            resources[name] = str(quantity.parse(amount).round_up_milli())

@@ -3,13 +3,16 @@
 import re
 from collections.abc import Mapping
 
+from kubette.api.changes import Change
 from kubette.api.releases import NEWEST_MINOR
-from kubette.apimachinery import field_errors, meta, names
+from kubette.apimachinery import field_errors, meta, names, quantity
 from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds.pod_spec import certificate_sources, container_validation, label_keys, volume_sources
 from kubette.kube_apiserver.kinds.shared import addresses, rules
 from kubette.kube_apiserver.kinds.shared.walk import Field
 
+_KNOWS_OCI_PROFILES = Change(38)
+_LIMITS_INIT_CONTAINERS = Change(38)  # PodLevelResourcesFixInitContainerLimits is on.
 OWN_RESTART_POLICY_SINCE_MINOR = 34
 _RELAXED_VARIABLE_NAMES_SINCE_MINOR = 32
 _RELAXED_SEARCHES_SINCE_MINOR = 33
@@ -65,6 +68,12 @@ def validate(obj: Mapping[str, object], spec: Field, minor: int) -> Errors:
         errors += policy.not_supported(["Recursive"]) if policy.value == "MountOption" else []
     errors += label_keys.validate(spec, minor)
     errors += _hostname_override(spec)
+    if _LIMITS_INIT_CONTAINERS.is_in(minor) and spec.has_any("resources"):
+        errors += _init_limits(spec)
+    if _KNOWS_OCI_PROFILES.is_in(minor):
+        for holder in (*containers(spec), spec):
+            errors += _oci_profile(holder["securityContext"]["seccompProfile"])
+    errors += _pod_network(spec)
     return errors + addresses.ip_errors(ip_addresses(spec), minor)
 
 
@@ -196,3 +205,34 @@ def _hostname_override(spec: Field) -> Errors:
     if len(name.value) > _HOSTNAME_LENGTH_MAX:
         errors += name.too_long(_HOSTNAME_LENGTH_MAX)
     return errors + name.text(names.dns1123_subdomain)
+
+
+def _init_limits(spec: Field) -> Errors:
+    errors: Errors = []
+    for container in spec["initContainers"]:
+        limits = container["resources"]["limits"]
+        for name, amount in (limits.value or {}).items():
+            whole = spec["resources"]["limits"].entry(name).value
+            if whole is not None and quantity.parse(amount) > quantity.parse(whole):
+                errors += limits.entry(name).invalid(f"must be less than or equal to pod limits of {whole}")
+    return errors
+
+
+def _oci_profile(profile: Field) -> Errors:
+    """Check that the type and the field `oci` come together. The type itself is refused, because its gate is off."""
+    oci = profile["oci"]
+    errors = oci["ref"].required() if oci.is_set and not oci["ref"] else []
+    if oci.is_set == (profile["type"].value == "OCI"):
+        return errors
+    why = f'{"may only" if oci.is_set else "must"} be specified when `type` is "OCI"'
+    return oci.showing("").invalid(why) + errors
+
+
+def _pod_network(spec: Field) -> Errors:
+    network = spec["podNetwork"]
+    if not network.is_set:
+        return []
+    errors = network.forbidden("the NetworkIsolatedPods feature gate is disabled")
+    if spec["hostNetwork"]:
+        errors += network.forbidden("may not be set when hostNetwork is true")
+    return errors + network.one_of("Default", "Isolated")

@@ -135,11 +135,7 @@ def _seccomp(profile: k8s.SeccompProfile | None, path: str) -> Errors:
         errors.append(field_errors.not_supported(child(path, "type"), kind, _PROFILES))
     if kind != "Localhost":
         text = "can only be set when seccomp type is Localhost"
-        return (
-            errors
-            if local is None
-            else [*errors, field_errors.invalid(where, field_errors.Struct(Type=kind, LocalhostProfile=local), text)]
-        )
+        return errors if local is None else [*errors, field_errors.invalid(where, profile, text)]
     if local is None:
         return [*errors, field_errors.required(where, "must be set when seccomp type is Localhost")]
     return errors + volume_sources.descending_path(local, where)

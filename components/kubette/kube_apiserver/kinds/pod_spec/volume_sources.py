@@ -16,9 +16,11 @@ from kubette.kube_apiserver.kinds.certificates.certificate_signing_request impor
 from kubette.kube_apiserver.kinds.core import persistent_volume_claim
 from kubette.kube_apiserver.kinds.pod_spec import downward_references
 from kubette.kube_apiserver.kinds.shared import field_checks
+from kubette.kube_apiserver.kinds.shared.field_checks import INT32_MAX
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.stdx.mappings import get_in
 
+_DIRECTORY_MODE_MAX = 0o1777
 FILE_MODE_MAX = 0o777
 _MODE_TEXT = "must be a number between 0 and 0777 (octal), both inclusive"
 _HOST_PATH_TYPES = ("", "BlockDevice", "CharDevice", "Directory", "DirectoryOrCreate", "File", "FileOrCreate", "Socket")
@@ -160,13 +162,17 @@ def file_path(found: str, path: str) -> Errors:
     return errors
 
 
-def _mode(holder: Mapping[str, Any], name: str, path: str) -> Errors:
-    mode = holder.get(name)
-    return (
-        [field_errors.invalid(child(path, name), mode, _MODE_TEXT)]
-        if mode is not None and not 0 <= mode <= FILE_MODE_MAX
-        else []
-    )
+def _mode_and_user(holder: Mapping[str, Any], path: str, *, is_default: bool = False) -> Errors:
+    """Check the mode and the owner of one file, or their defaults for a volume."""
+    fields = Field(holder, path)
+    mode = fields["defaultMode" if is_default else "mode"]
+    errors = mode.invalid(_MODE_TEXT) if mode.is_set and not 0 <= mode.value <= FILE_MODE_MAX else []
+    return errors + fields["defaultUser" if is_default else "user"].check(file_user)
+
+
+def file_user(user: int | None, path: str) -> Errors:
+    is_valid = 0 <= (user or 0) <= INT32_MAX
+    return [] if is_valid else [field_errors.invalid(path, user, names.between(0, INT32_MAX))]
 
 
 def _items(found: k8s.SecretVolumeSource | k8s.ConfigMapVolumeSource, path: str) -> Errors:
@@ -174,7 +180,7 @@ def _items(found: k8s.SecretVolumeSource | k8s.ConfigMapVolumeSource, path: str)
     for index, item in enumerate(found.get("items") or []):
         where = child(child(path, "items"), index)
         errors += [field_errors.required(child(where, name)) for name in ("key", "path") if not item.get(name)]
-        errors += file_path(item.get("path") or "", child(where, "path")) + _mode(item, "mode", where)
+        errors += file_path(item.get("path") or "", child(where, "path")) + _mode_and_user(item, where)
     return errors
 
 
@@ -199,7 +205,7 @@ def _files(found: k8s.DownwardAPIProjection, path: str) -> Errors:
             errors += downward_references.resource(resource, child(path, "resourceFieldRef"), in_file=True)
         else:
             errors.append(field_errors.required(path, "one of fieldRef and resourceFieldRef is required"))
-        errors += _mode(item, "mode", path)
+        errors += _mode_and_user(item, path)
     return errors
 
 
@@ -210,9 +216,12 @@ def _in_range(found: Mapping[str, Any], name: str, limit: int, path: str, text: 
 
 def _empty_dir(found: k8s.EmptyDirVolumeSource, path: str) -> Errors:
     limit = found.get("sizeLimit")
-    if limit is None or quantity.parse(limit).nanos >= 0:
-        return []
-    return [field_errors.forbidden(child(path, "sizeLimit"), "SizeLimit field must be a valid resource quantity")]
+    errors: Errors = []
+    if limit is not None and quantity.parse(limit).nanos < 0:
+        errors += Field(found, path)["sizeLimit"].forbidden("SizeLimit field must be a valid resource quantity")
+    if not 0 <= found.get("mode", 0) <= _DIRECTORY_MODE_MAX:
+        errors += Field(found, path)["mode"].invalid("must be a number between 0 and 01777 (octal), both inclusive")
+    return errors
 
 
 def _host_path(found: k8s.HostPathVolumeSource, path: str) -> Errors:
@@ -230,7 +239,7 @@ def _disk(found: k8s.GCEPersistentDiskVolumeSource | k8s.AWSElasticBlockStoreVol
 
 
 def _key_files(found: k8s.SecretVolumeSource | k8s.ConfigMapVolumeSource, path: str) -> Errors:
-    return _mode(found, "defaultMode", path) + _items(found, path)
+    return _mode_and_user(found, path, is_default=True) + _items(found, path)
 
 
 def _nfs(found: k8s.NFSVolumeSource, path: str) -> Errors:
@@ -315,7 +324,7 @@ def _quobyte(found: k8s.QuobyteVolumeSource, path: str) -> Errors:
 
 
 def _downward_api(found: k8s.DownwardAPIVolumeSource, path: str) -> Errors:
-    return _mode(found, "defaultMode", path) + _files(found, path)
+    return _mode_and_user(found, path, is_default=True) + _files(found, path)
 
 
 def _fibre_channel(found: k8s.FCVolumeSource, path: str) -> Errors:
@@ -448,7 +457,7 @@ def _local(found: k8s.LocalVolumeSource, path: str) -> Errors:
 
 @repeated_parts.skips_known_valid
 def _projected(found: k8s.ProjectedVolumeSource, path: str) -> Errors:
-    errors = _mode(found, "defaultMode", path)
+    errors = _mode_and_user(found, path, is_default=True)
     seen: set[str] = set()
     for index, projection in enumerate(found.get("sources") or []):
         where = child(child(path, "sources"), index)
@@ -468,9 +477,9 @@ def _projected(found: k8s.ProjectedVolumeSource, path: str) -> Errors:
                 errors += _files(one, at)
                 written = [(item.get("path") or "", item.get("path") or "") for item in one.get("items") or []]
             elif kind == "serviceAccountToken":
-                errors += _token(one, at, path)
+                errors += _token(one, at, path) + file_user(one.get("user"), child(at, "user"))
             else:
-                errors += _trust_bundle(one, at)
+                errors += _trust_bundle(one, at) + file_user(one.get("user"), child(at, "user"))
                 written = [(one.get("path") or "", one.get("path") or "")]
             for file, culprit in written:
                 if file and file in seen:

@@ -4,15 +4,12 @@ from kubette.apimachinery import k8s, names, object_meta
 from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.shared import rules, workload
-from kubette.kube_apiserver.kinds.shared.conditions import CONDITIONS
+from kubette.kube_apiserver.kinds.shared.conditions import condition_list
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
 from kubette.stdx.mappings import get_in
 
-_STATUS = rules.all_of(
-    rules.struct(conditions=CONDITIONS),
-    rules.counts("disruptionsAllowed", "currentHealthy", "desiredHealthy", "expectedPods"),
-)
+_COUNTS = rules.counts("disruptionsAllowed", "currentHealthy", "desiredHealthy", "expectedPods")
 
 
 class PodDisruptionBudgetStrategy(Strategy[k8s.PodDisruptionBudget]):
@@ -34,7 +31,7 @@ class PodDisruptionBudgetStrategy(Strategy[k8s.PodDisruptionBudget]):
         return errors + spec["unhealthyPodEvictionPolicy"].if_set_one_of("AlwaysAllow", "IfHealthyBudget")
 
     def validate_status(self, obj: k8s.PodDisruptionBudget, old: k8s.PodDisruptionBudget) -> Errors:
-        return Field(obj)["status"].check(_STATUS)
+        return Field(obj)["status"].check(rules.all_of(rules.struct(conditions=condition_list(self.minor)), _COUNTS))
 
     def cells(self, obj: k8s.PodDisruptionBudget, now: float) -> list[object]:
         spec = obj.get("spec") or {}

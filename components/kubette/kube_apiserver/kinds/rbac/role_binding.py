@@ -1,5 +1,6 @@
 """Pure: role bindings: who has a role."""
 
+from kubette.api.changes import Change
 from kubette.apimachinery import field_errors, k8s, names
 from kubette.apimachinery.field_errors import Errors, child
 from kubette.kube_apiserver.kinds import cells
@@ -8,6 +9,7 @@ from kubette.kube_apiserver.kinds.shared.rules import struct, word
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
 
+_SAYS_IMMUTABLE = Change(37)
 _RBAC = "rbac.authorization.k8s.io"
 
 
@@ -34,7 +36,9 @@ class RoleBindingStrategy(Strategy[k8s.RoleBinding]):
     def validate_transition(self, obj: k8s.RoleBinding, old: k8s.RoleBinding) -> Errors:
         if obj.get("roleRef") == old.get("roleRef"):
             return []
-        return Field(obj)["roleRef"].invalid("cannot change roleRef")
+        return Field(obj)["roleRef"].invalid(
+            field_errors.IMMUTABLE if _SAYS_IMMUTABLE.is_in(self.minor) else "cannot change roleRef"
+        )
 
     def cells(self, obj: k8s.RoleBinding, now: float) -> list[object]:
         role = obj.get("roleRef") or {}

@@ -6,10 +6,10 @@ in separate slices, and each list has a limit.
 
 from functools import partial
 
-from kubette.apimachinery import names
+from kubette.apimachinery import field_errors, k8s, names
 from kubette.apimachinery.field_errors import Errors
-from kubette.kube_apiserver.kinds.resource import limited
-from kubette.kube_apiserver.kinds.shared.rules import LABEL, at_most, each, required, struct, unique
+from kubette.kube_apiserver.kinds.resource import devices, limited
+from kubette.kube_apiserver.kinds.shared.rules import LABEL, Rule, at_most, each, required, struct, unique
 from kubette.kube_apiserver.kinds.shared.walk import Field
 
 APART_SINCE_MINOR = 35
@@ -19,7 +19,7 @@ _CONSUMED_IN_A_SLICE_MAX = 1024
 
 def shared(spec: Field, minor: int) -> Errors:
     sets = spec["sharedCounters"]
-    one_set = struct(name=required(LABEL), counters=partial(_counters, minor))
+    one_set = struct(name=required(LABEL), counters=partial(_counters, minor, _offered))
     if minor >= APART_SINCE_MINOR:
         return sets.check(limited.unique_items(minor, 8, one_set, "name"))
     consumed = sum(_total(device["consumesCounters"]) for device in spec["devices"])
@@ -32,7 +32,7 @@ def consumed(device: Field, spec: Field, minor: int) -> Errors:
     uses = device["consumesCounters"]
     if not uses:
         return []
-    one_use = struct(counterSet=required(LABEL), counters=partial(_counters, minor))
+    one_use = struct(counterSet=required(LABEL), counters=partial(_counters, minor, _needed))
     if minor >= APART_SINCE_MINOR:
         return uses.check(limited.unique_items(minor, 2, one_use, "counterSet"))
     errors = uses.check(each(one_use, unique("counterSet")))
@@ -52,12 +52,22 @@ def consumed(device: Field, spec: Field, minor: int) -> Errors:
     return errors
 
 
-def _counters(minor: int, value: dict[str, object] | None, path: str) -> Errors:
+def _counters(minor: int, of_value: Rule, value: dict[str, object] | None, path: str) -> Errors:
     counters = Field(value, path)
     if not counters:
         return counters.required()
     too_many = counters.check(at_most(_COUNTERS_MAX)) if minor >= APART_SINCE_MINOR else []
-    return too_many or counters.check(limited.entries(minor, names.LABEL_LENGTH_MAX, LABEL))
+    of_values = [of_value] if devices.STRICTER_RULES.is_in(minor) else []
+    return too_many or counters.check(limited.entries(minor, names.LABEL_LENGTH_MAX, LABEL, *of_values))
+
+
+def _offered(counter: k8s.Counter, path: str) -> Errors:
+    return Field(counter, path)["value"].check(devices.amount)
+
+
+def _needed(counter: k8s.Counter, path: str) -> Errors:
+    given = list(counter.keys() & {"value"})
+    return field_errors.one_of_union(path, given, ("value", "valueFrom")) + _offered(counter, path)
 
 
 def _total(holders: Field) -> int:

@@ -5,20 +5,24 @@ from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.resource import devices, limited
 from kubette.kube_apiserver.kinds.shared.field_checks import is_extended_resource
+from kubette.kube_apiserver.kinds.shared.long_names import LongNameStrategy
 from kubette.kube_apiserver.kinds.shared.rules import (
     holds,
     optional,
     struct,
 )
 from kubette.kube_apiserver.kinds.shared.walk import Field
-from kubette.kube_apiserver.kinds.strategy import Strategy
 
 _RESOURCE_NAME = optional(holds(is_extended_resource, "must be a valid extended resource name"))
 
 
-class DeviceClassStrategy(Strategy[k8s.DeviceClass]):
+class DeviceClassStrategy(LongNameStrategy[k8s.DeviceClass]):
+    rechecks_name = False
     has_generation = True
-    gated = {"DRAExtendedResource": ("spec.extendedResourceName",)}
+    gated = {
+        "DRAExtendedResource": ("spec.extendedResourceName",),
+        "DRAExtendedResourceCapacity": ("spec.extendedResourceRequest",),
+    }
     printer_columns = cells.columns("Name", "Age")
 
     def default(self, obj: k8s.DeviceClass) -> None:

@@ -3,6 +3,7 @@
 from collections.abc import Iterable
 from functools import partial
 
+from kubette.api.changes import Change
 from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import field_errors, k8s
 from kubette.apimachinery.field_errors import Errors
@@ -23,22 +24,32 @@ from kubette.kube_apiserver.kinds.shared.rules import (
 )
 from kubette.kube_apiserver.kinds.shared.walk import Field
 
+_DROPS_TOLERATIONS = Change(35)
 _ITEMS_MAX = 32
 _NO_REQUEST = "must be the name of a request in the claim or the name of a request and a subrequest separated by '/'"
 _ONE_WAY = "exactly one of `exactly` or `firstAvailable` is required"
 
 
 def gated(spec: str) -> dict[str, tuple[str, ...]]:
-    """Return the field paths that each feature gate controls. `spec` is the path of the claim's spec.
-
-    Upstream keeps tolerations and `distinctAttribute` whatever the gates say.
-    """
+    """Return the field paths that each feature gate controls. `spec` is the path of the claim's spec."""
     exactly, first = (f"{spec}.devices.requests.{way}" for way in ("exactly", "firstAvailable"))
     return {
         "DRAAdminAccess": (f"{exactly}.adminAccess",),
         "DRAConsumableCapacity": (f"{exactly}.capacity", f"{first}.capacity"),
         "DRADerivedAttributes": (f"{exactly}.derivedAttributes", f"{first}.derivedAttributes"),
         "DRAPrioritizedList": (first,),
+    }
+
+
+def gated_in_release(fields: dict[str, tuple[str, ...]], spec: str, minor: int) -> dict[str, tuple[str, ...]]:
+    """Add the fields that older releases keep whatever their gates say."""
+    if not _DROPS_TOLERATIONS.is_in(minor):
+        return fields
+    distinct = f"{spec}.devices.constraints.distinctAttribute"
+    return {
+        **fields,
+        "DRAConsumableCapacity": (*fields["DRAConsumableCapacity"], distinct),
+        "DRADeviceTaints": tuple(f"{spec}.devices.requests.{way}.tolerations" for way in ("exactly", "firstAvailable")),
     }
 
 
@@ -50,8 +61,8 @@ def default(spec: k8s.ResourceClaimSpec) -> None:
             default_tolerations(wish.get("tolerations", ()))
 
 
-def default_tolerations(tolerations: Iterable[k8s.DeviceToleration]) -> None:
-    for toleration in tolerations:
+def default_tolerations(found: Iterable[k8s.DeviceToleration]) -> None:
+    for toleration in found:
         toleration.setdefault("operator", "Equal")
 
 
@@ -95,7 +106,7 @@ def _request(minor: int, request: k8s.DeviceRequest, path: str) -> Errors:
     wish = all_of(
         struct(deviceClassName=required(SUBDOMAIN), selectors=devices.selectors(minor)),
         _amount,
-        struct(tolerations=each(partial(_toleration, minor))),
+        struct(tolerations=tolerations(minor), capacity=struct(requests=devices.capacities(minor))),
     )
     alternatives = limited.unique_items(minor, 8, all_of(struct(name=LABEL), wish), "name")
     return struct(exactly=optional(wish), firstAvailable=alternatives)(request, path)
@@ -110,6 +121,10 @@ def _amount(wish: k8s.ExactDeviceRequest | k8s.DeviceSubRequest, path: str) -> E
         case "ExactCount":
             return struct(count=devices.POSITIVE)(wish, path)
     return struct(allocationMode=word("All", "ExactCount"))(wish, path)
+
+
+def tolerations(minor: int) -> Rule:
+    return each(partial(_toleration, minor))
 
 
 def _toleration(minor: int, toleration: k8s.DeviceToleration, path: str) -> Errors:

@@ -3,12 +3,15 @@ pools and attributes.
 """
 
 import re
+from functools import partial
 
+from kubette.api.changes import Change
 from kubette.api.releases import NEWEST_MINOR
-from kubette.apimachinery import codec, field_errors, k8s, names
+from kubette.apimachinery import codec, field_errors, k8s, names, quantity
 from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds.pod_spec import release_rules, scheduling_validation, volume_sources
 from kubette.kube_apiserver.kinds.resource import limited
+from kubette.kube_apiserver.kinds.shared import field_checks
 from kubette.kube_apiserver.kinds.shared.rules import (
     LABEL_VALUE,
     QUALIFIED_NAME,
@@ -27,6 +30,10 @@ from kubette.kube_apiserver.kinds.shared.rules import (
 )
 from kubette.kube_apiserver.kinds.shared.walk import Field
 
+# A name has at most one slash, amounts are not negative, and a device's own node selector has one term.
+STRICTER_RULES = Change(38)
+NAME_LENGTH_MAX = 96  # of an attribute or a capacity, with its domain
+_CAPACITIES_MAX = 32
 POSITIVE = at_least(1, "must be greater than zero")
 _PARAMETERS_BYTES_MAX = 10 * 1024
 _C_NAME = "[A-Za-z_][A-Za-z0-9_]*"
@@ -67,7 +74,7 @@ def node_selector(value: k8s.NodeSelector, path: str) -> Errors:
 
 
 def attribute_name(name: str, path: str, minor: int = NEWEST_MINOR) -> Errors:
-    """Validate a name such as `model` or `example.com/model`. As upstream, a name with more slashes passes."""
+    """Validate a name such as `model` or `example.com/model`."""
     is_reworded = minor >= limited.REWORDED_SINCE_MINOR
     empty = Field("", path).invalid if is_reworded else Field("", path).required
     match name.split("/"):
@@ -78,7 +85,29 @@ def attribute_name(name: str, path: str, minor: int = NEWEST_MINOR) -> Errors:
         case [domain, identifier]:
             errors = driver(domain, path) if domain else empty("the domain must not be empty")
             return errors + (_IDENTIFIER(identifier, path) if identifier else empty("the name must not be empty"))
-    return []
+    return Field(name, path).invalid("must not contain more than one slash") if STRICTER_RULES.is_in(minor) else []
+
+
+def capacities(minor: int) -> Rule:
+    """Return the rule for the amounts that a claim wants or has got of a device."""
+    if not STRICTER_RULES.is_in(minor):
+        return all_of()
+    named = limited.entries(minor, NAME_LENGTH_MAX, partial(attribute_name, minor=minor), amount)
+    return all_of(named, at_most(_CAPACITIES_MAX))
+
+
+def amount(value: str | None, path: str) -> Errors:
+    is_negative = value is not None and quantity.parse(value).nanos < 0
+    return Field(value, path).invalid(field_checks.NOT_NEGATIVE) if is_negative else []
+
+
+def skipped_operations(value: list[str] | None, path: str) -> Errors:
+    """Check the calls of a driver that the kubelet leaves out."""
+    skipped = Field(value, path)
+    errors = []
+    if "NodePrepareResources" in (value or ()) and {"*", "NodeUnprepareResources"}.isdisjoint(value or ()):
+        errors = skipped.invalid("NodePrepareResources cannot be skipped unless NodeUnprepareResources is also skipped")
+    return errors + skipped.check(each(word("*", "NodePrepareResources", "NodeUnprepareResources"), unique()))
 
 
 def raw_object(value: object, path: str) -> Errors:

@@ -2,12 +2,15 @@
 
 import re
 
+from kubette.api.changes import Change
+from kubette.api.kinds import Kind
 from kubette.apimachinery import field_errors, k8s, meta
 from kubette.apimachinery.field_errors import Errors
+from kubette.component_base.feature_gates import FeatureGates
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.resource import device_requests, devices, limited
 from kubette.kube_apiserver.kinds.shared import canonical_addresses
-from kubette.kube_apiserver.kinds.shared.conditions import CONDITIONS
+from kubette.kube_apiserver.kinds.shared.conditions import condition_list
 from kubette.kube_apiserver.kinds.shared.rules import (
     LABEL,
     Rule,
@@ -23,6 +26,7 @@ from kubette.kube_apiserver.kinds.shared.rules import (
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import USER_METADATA, Strategy
 
+_CHECKS_ALLOCATED_TOLERATIONS = Change(37)
 _DEVICE = struct(driver=devices.driver, pool=devices.POOL, device=LABEL)
 _USER = struct(resource=required(), name=required(), uid=required())
 _UUID = "[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}"
@@ -35,6 +39,8 @@ _GATED["DRADeviceBindingConditions"] = (
     f"{_RESULT}.bindingConditions",
     f"{_RESULT}.bindingFailureConditions",
 )
+_GATED["DRAOptionalNodeOperations"] = (f"{_RESULT}.skipNodeOperations",)
+_GATED["DRASharedConsumableCapacity"] = (f"{_RESULT}.consumedCounters",)
 _STATUS_OWNS_NO_METADATA_SINCE_MINOR = 36
 
 
@@ -43,6 +49,10 @@ class ResourceClaimStrategy(Strategy[k8s.ResourceClaim]):
     status_keeps = USER_METADATA
     gated = _GATED | {"DRAResourceClaimDeviceStatus": ("status.devices",)}
     printer_columns = cells.columns("Name", "State", "Age")
+
+    def __init__(self, kind: Kind, minor: int, features: FeatureGates | None = None) -> None:
+        super().__init__(kind, minor, features)
+        self.gated = device_requests.gated_in_release(self.gated, "spec", minor)
 
     def default(self, obj: k8s.ResourceClaim) -> None:
         device_requests.default(obj.setdefault("spec", {}))
@@ -108,7 +118,7 @@ class ResourceClaimStrategy(Strategy[k8s.ResourceClaim]):
 def _device_statuses(statuses: Field, allocated: set[str], minor: int) -> Errors:
     addresses = limited.unique_items(minor, 16, text(canonical_addresses.interface))
     details = struct(
-        conditions=all_of(at_most(8), CONDITIONS),
+        conditions=all_of(at_most(8), condition_list(minor)),
         data=optional(devices.raw_object),
         networkData=struct(interfaceName=bytes_at_most(256), hardwareAddress=bytes_at_most(128), ips=addresses),
     )
@@ -143,7 +153,12 @@ def _allocation(spec: k8s.ResourceClaimSpec, minor: int) -> Rule:
         struct(request=device_requests.reference(spec)),
         _DEVICE,
         devices.binding_conditions,
-        struct(shareID=optional(_share_id)),
+        struct(
+            tolerations=device_requests.tolerations(minor) if _CHECKS_ALLOCATED_TOLERATIONS.is_in(minor) else all_of(),
+            shareID=optional(_share_id),
+            skipNodeOperations=devices.skipped_operations,
+            consumedCapacity=devices.capacities(minor),
+        ),
     )
     config = all_of(
         struct(source=required(word("FromClaim", "FromClass"))),

@@ -1,7 +1,9 @@
 """Pure: templates from which each pod gets a claim for devices of its own."""
 
+from kubette.api.kinds import Kind
 from kubette.apimachinery import k8s, object_meta
 from kubette.apimachinery.field_errors import Errors
+from kubette.component_base.feature_gates import FeatureGates
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.resource import device_requests
 from kubette.kube_apiserver.kinds.shared.walk import Field
@@ -11,6 +13,10 @@ from kubette.kube_apiserver.kinds.strategy import Strategy
 class ResourceClaimTemplateStrategy(Strategy[k8s.ResourceClaimTemplate]):
     gated = device_requests.gated("spec.spec")
     printer_columns = cells.columns("Name", "Age")
+
+    def __init__(self, kind: Kind, minor: int, features: FeatureGates | None = None) -> None:
+        super().__init__(kind, minor, features)
+        self.gated = device_requests.gated_in_release(self.gated, "spec.spec", minor)
 
     def default(self, obj: k8s.ResourceClaimTemplate) -> None:
         spec = obj.setdefault("spec", {})

@@ -14,6 +14,7 @@ from kubette.kube_apiserver.kinds.resource import counters, devices, limited, re
 from kubette.kube_apiserver.kinds.shared import field_checks, gated_fields
 from kubette.kube_apiserver.kinds.shared.rules import (
     LABEL,
+    Rule,
     all_of,
     at_least,
     bytes_at_most,
@@ -28,13 +29,13 @@ from kubette.kube_apiserver.kinds.strategy import Context, Strategy
 
 _PLACES = ("nodeName", "nodeSelector", "allNodes", "perDeviceNodeSelection")
 _PROPERTIES_MAX = 32
-_PROPERTY_NAME_LENGTH_MAX = 96
 _ATTRIBUTE_VALUES_MAX = 48
 _LISTS = ("bools", "ints", "strings", "versions")
 _LISTS_SINCE_MINOR = 36
 _LOWER_CASE_DRIVERS_SINCE_MINOR = 35
 _DEVICES_MAX = 128
 _LARGE_DEVICES_MAX = 64  # the limit if any device has taints, counters or lists
+_DIGITS_MAX = 18
 _NUMBER = "(0|[1-9][0-9]*)"
 _PRERELEASE = f"({_NUMBER}|[0-9]*[A-Za-z-][0-9A-Za-z-]*)"
 _SEMVER = re.compile(
@@ -61,6 +62,10 @@ class ResourceSliceStrategy(Strategy[k8s.ResourceSlice]):
             "spec.devices.nodeAllocatableResourceMappings",
         ),
         "DRAOptionalNodeOperations": ("spec.skipNodeOperations",),
+        "DRASharedConsumableCapacity": (
+            "spec.sharedCounters.counters.*.consumptionPolicy",
+            "spec.devices.consumesCounters.counters.*.valueFrom",
+        ),
         "DRAPartitionableDevicesType": ("spec.partitionTypeAttribute",),
         "DRAPartitionableDevices": (
             "spec.sharedCounters",
@@ -157,7 +162,7 @@ def _offer(spec: Field, minor: int) -> Errors:
         if any(device["taints"] or device["consumesCounters"] or _has_lists(device) for device in offered):
             limit = _LARGE_DEVICES_MAX
     errors += offered.check(limited.unique_items(minor, limit, partial(_device, spec, minor), "name"))
-    return errors + counters.shared(spec, minor)
+    return errors + counters.shared(spec, minor) + spec["skipNodeOperations"].check(devices.skipped_operations)
 
 
 def _has_lists(device: Field) -> bool:
@@ -169,7 +174,7 @@ def _device(spec: Field, minor: int, value: k8s.Device, path: str) -> Errors:
     taints_max = 16 if minor >= devices.NEWER_TAINTS_SINCE_MINOR else 4
     errors = device["name"].check(LABEL) + _properties(device, minor)
     errors += device["taints"].check(limited.items(minor, taints_max, devices.taint(minor)))
-    errors += counters.consumed(device, spec, minor) + _place_of_device(device, spec)
+    errors += counters.consumed(device, spec, minor) + _place_of_device(device, spec, minor)
     return errors + device.check(devices.binding_conditions) + _node_resources(device)
 
 
@@ -192,12 +197,14 @@ def _node_resources(device: Field) -> Errors:
     return errors
 
 
-def _place_of_device(device: Field, spec: Field) -> Errors:
+def _place_of_device(device: Field, spec: Field, minor: int) -> Errors:
     switch = "`perDeviceNodeSelection` is set to true in the ResourceSlice spec"
     if not spec["perDeviceNodeSelection"]:
         why = f"`nodeName`, `nodeSelector` and `allNodes` can only be set if {switch}"
         return device.showing(None).invalid(why) if device.value.keys() & _PLACES else []
     errors = device.check(_PLACE_OF_DEVICE)
+    if devices.STRICTER_RULES.is_in(minor):
+        errors += device["nodeSelector"].check(optional(_ONE_TERM))
     given = _places(device.value)
     why = f"exactly one of `nodeName`, `nodeSelector`, or `allNodes` is required when {switch}"
     if len(given) > 1:
@@ -225,24 +232,48 @@ def _properties(device: Field, minor: int) -> Errors:
     if minor >= _LISTS_SINCE_MINOR and count > _ATTRIBUTE_VALUES_MAX:
         why = f"the total number of attribute values must not exceed {_ATTRIBUTE_VALUES_MAX}"
         errors += device.showing(count).invalid(why)
-    named = partial(limited.entries, minor, _PROPERTY_NAME_LENGTH_MAX, partial(devices.attribute_name, minor=minor))
-    errors += attributes.check(named(_VALUE, partial(_one_value, minor)))
-    return errors + capacities.check(named(partial(_capacity, device)))
+    named = partial(limited.entries, minor, devices.NAME_LENGTH_MAX, partial(devices.attribute_name, minor=minor))
+    errors += attributes.check(named(_value(minor), partial(_one_value, minor)))
+    return errors + capacities.check(named(partial(_capacity, device, minor)))
+
+
+def _value(minor: int) -> Rule:
+    version = all_of(text(partial(_version_problems, minor)), _STRING)
+    return struct(
+        string=_STRING,
+        version=optional(version),
+        bools=optional(_NOT_EMPTY),
+        ints=optional(_NOT_EMPTY),
+        strings=optional(_NOT_EMPTY, each(_STRING)),
+        versions=optional(_NOT_EMPTY, each(version)),
+    )
+
+
+def _version_problems(minor: int, version: str) -> list[str]:
+    why = "must be a string compatible with semver.org spec 2.0.0"
+    if not devices.STRICTER_RULES.is_in(minor):
+        return [] if _SEMVER.fullmatch(version) else [why]
+    identifiers = version.partition("+")[0].replace("-", ".", 1).split(".")
+    fits = all(len(one) <= _DIGITS_MAX for one in identifiers if one.isdigit())
+    return [] if fits and _SEMVER.fullmatch(version) else [f"{why}, with at most {_DIGITS_MAX} digits in numbers"]
 
 
 def _value_count(attribute: Field) -> int:
     return sum(len(attribute.value.get(name, ())) for name in _LISTS) or 1
 
 
-def _capacity(device: Field, value: k8s.DeviceCapacity, path: str) -> Errors:
+def _capacity(device: Field, minor: int, value: k8s.DeviceCapacity, path: str) -> Errors:
     capacity = Field(value, path)
     if device["allowMultipleAllocations"]:
-        return request_policy.validate(capacity)
+        return request_policy.validate(capacity, minor)
     policy = capacity["requestPolicy"]
     return policy.forbidden("allowMultipleAllocations must be true") if policy.is_set else []
 
 
 _TRUE = optional(holds(bool, "must be either unset or set to true"))
+_ONE_TERM = struct(
+    nodeSelectorTerms=holds(lambda terms: len(terms or ()) == 1, "must have exactly one node selector term")
+)
 _ORIGIN = struct(
     driver=devices.driver,
     pool=struct(
@@ -259,26 +290,12 @@ _PLACE = struct(
             )
         )
     ),
-    nodeSelector=optional(
-        devices.node_selector,
-        struct(
-            nodeSelectorTerms=holds(lambda terms: len(terms or ()) == 1, "must have exactly one node selector term")
-        ),
-    ),
+    nodeSelector=optional(devices.node_selector, _ONE_TERM),
     allNodes=_TRUE,
     perDeviceNodeSelection=_TRUE,
 )
 _STRING = bytes_at_most(64)
-_VERSION = all_of(holds(_SEMVER.fullmatch, "must be a string compatible with semver.org spec 2.0.0"), _STRING)
 _NOT_EMPTY = holds(bool, "must not be empty if specified")
-_VALUE = struct(
-    string=_STRING,
-    version=optional(_VERSION),
-    bools=optional(_NOT_EMPTY),
-    ints=optional(_NOT_EMPTY),
-    strings=optional(_NOT_EMPTY, each(_STRING)),
-    versions=optional(_NOT_EMPTY, each(_VERSION)),
-)
 _PLACE_OF_DEVICE = struct(
     nodeName=optional(text(lambda name: names.dns1123_subdomain(name) if name else ["must not be empty"])),
     nodeSelector=optional(devices.node_selector),

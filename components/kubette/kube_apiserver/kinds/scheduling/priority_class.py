@@ -1,5 +1,6 @@
 """Pure: priority classes: which pods come first."""
 
+from kubette.api.changes import Change
 from kubette.api.priorities import HIGHEST_USER_DEFINABLE_PRIORITY, SYSTEM_PRIORITY_CLASSES
 from kubette.apimachinery import k8s, meta
 from kubette.apimachinery.field_errors import Errors
@@ -9,6 +10,7 @@ from kubette.kube_apiserver.kinds.shared import field_checks
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Strategy
 
+_SAYS_IMMUTABLE = Change(38)
 _POLICY_SHOWN_SINCE_MINOR = 32
 
 
@@ -35,7 +37,9 @@ class PriorityClassStrategy(Strategy[k8s.PriorityClass]):
 
     def validate_change(self, obj: k8s.PriorityClass, old: k8s.PriorityClass) -> Errors:
         errors: Errors = []
-        if obj.get("value", 0) != old.get("value", 0):
+        if _SAYS_IMMUTABLE.is_in(self.minor):
+            errors += Field(obj)["value"].otherwise(0).same_as(Field(old)["value"].otherwise(0))
+        elif obj.get("value", 0) != old.get("value", 0):
             errors += Field(obj)["value"].forbidden("may not be changed in an update.")
         return errors + Field(obj)["preemptionPolicy"].same_as(Field(old)["preemptionPolicy"])
 

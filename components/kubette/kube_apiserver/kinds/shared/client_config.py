@@ -66,7 +66,8 @@ def _service(service: k8s.AdmissionregistrationServiceReference, path: str) -> E
     if given == "/":
         return errors
     texts = [] if given.startswith("/") else ["must start with a '/'"]
-    for index, step in enumerate(given[1:].removesuffix("/").split("/")):
+    rest = given.encode()[1:].decode(errors="replace")  # Go cuts off a byte, and not a character.
+    for index, step in enumerate(rest.removesuffix("/").split("/")):
         texts += (
             [f"segment[{index}]: {text}" for text in names.dns1123_subdomain(step)]
             if step

@@ -1,7 +1,9 @@
 """Pure: the conditions of newer kinds (`metav1.Condition`)."""
 
 import re
+from functools import partial
 
+from kubette.api.changes import Change
 from kubette.apimachinery import field_errors, k8s, names
 from kubette.apimachinery.field_errors import Errors, child
 from kubette.kube_apiserver.kinds.shared.rules import (
@@ -15,6 +17,7 @@ from kubette.kube_apiserver.kinds.shared.rules import (
     word,
 )
 
+_REWORDED = Change(37)
 _REASON = "[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?"
 _NO_REASON = names.regex_error(
     "a condition reason must start with alphabetic character, optionally followed by a string of alphanumeric "
@@ -22,9 +25,13 @@ _NO_REASON = names.regex_error(
     _REASON,
     *("my_name", "MY_NAME", "MyName", "ReasonA,ReasonB", "ReasonA:ReasonB"),
 )
-_CONDITION = struct(
-    type=QUALIFIED_NAME,
-    status=word("False", "True", "Unknown"),
+_STATUS = word("False", "True", "Unknown")
+_OLDER_HEAD = struct(type=QUALIFIED_NAME, status=_STATUS)
+_HEAD = struct(
+    type=lambda name, path: QUALIFIED_NAME(name, path) if name else [field_errors.required(path, "is required")],
+    status=required(_STATUS),
+)
+_DETAILS = struct(
     observedGeneration=at_least(0, "must be greater than or equal to zero"),
     lastTransitionTime=required(),
     reason=required(holds(re.compile(_REASON).fullmatch, _NO_REASON), bytes_at_most(1024)),
@@ -32,17 +39,19 @@ _CONDITION = struct(
 )
 
 
-def _conditions(found: list[k8s.Condition] | None, path: str) -> Errors:
+def condition_list(minor: int) -> Rule:
+    """Return the rule for a list of conditions."""
+    return partial(_conditions, _REWORDED.is_in(minor))
+
+
+def _conditions(is_reworded: bool, found: list[k8s.Condition] | None, path: str) -> Errors:
     errors: Errors = []
     seen = set()
     for index, one in enumerate(found or ()):
         where = child(path, index)
         kind = one.get("type", "")
         if kind in seen:
-            errors.append(field_errors.duplicate(child(where, "type"), kind))
+            errors.append(field_errors.duplicate(where if is_reworded else child(where, "type"), kind))
         seen.add(kind)
-        errors += _CONDITION(one, where)
+        errors += (_HEAD if is_reworded else _OLDER_HEAD)(one, where) + _DETAILS(one, where)
     return errors
-
-
-CONDITIONS: Rule = _conditions

@@ -1,11 +1,13 @@
 """Pure: what a CSI driver says of itself."""
 
+from kubette.api.changes import Change
 from kubette.apimachinery import k8s
 from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.shared.walk import Field
-from kubette.kube_apiserver.kinds.strategy import Context, Strategy
+from kubette.kube_apiserver.kinds.strategy import Context, Strategy, restore
 
+_SPELLS_ATTACH_REQUIRED = Change(38)
 _TOKEN_LIFE_S_MIN = 600
 _TOKEN_LIFE_S_MAX = 2**32
 _UPDATE_PERIOD_S_MIN = 10
@@ -36,8 +38,9 @@ class CSIDriverStrategy(Strategy[k8s.CSIDriver]):
     )
 
     def prepare_for_create(self, obj: k8s.CSIDriver, context: Context) -> None:
+        sent = obj["metadata"].copy()
         super().prepare_for_create(obj, context)
-        del obj["metadata"]["generation"]  # upstream begins to count at the first change
+        restore(obj["metadata"], sent, "generation")  # upstream begins to count at the first change
 
     def default(self, obj: k8s.CSIDriver) -> None:
         spec = obj.setdefault("spec", {})
@@ -88,7 +91,8 @@ class CSIDriverStrategy(Strategy[k8s.CSIDriver]):
     def validate_transition(self, obj: k8s.CSIDriver, old: k8s.CSIDriver) -> Errors:
         spec = Field(obj)["spec"]
         before = Field(old)["spec"]
-        errors = spec["attachRequired"].named_as(spec["attachedRequired"]).same_as(before["attachRequired"])
+        blamed = spec["attachRequired" if _SPELLS_ATTACH_REQUIRED.is_in(self.minor) else "attachedRequired"]
+        errors = spec["attachRequired"].named_as(blamed).same_as(before["attachRequired"])
         return errors + spec["volumeLifecycleModes"].same_as(before["volumeLifecycleModes"])
 
     def cells(self, obj: k8s.CSIDriver, now: float) -> list[object]:

@@ -5,14 +5,16 @@ from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.pod_spec import volume_sources
 from kubette.kube_apiserver.kinds.shared.walk import Field
-from kubette.kube_apiserver.kinds.strategy import Strategy
+from kubette.kube_apiserver.kinds.strategy import USER_METADATA, Strategy
 from kubette.stdx.mappings import get_in
 
 _NODE_ID_LENGTH_MAX = 256
 
 
 class CSINodeStrategy(Strategy[k8s.CSINode]):
+    status_keeps = USER_METADATA
     allow_unconditional_update = False
+    gated = {"CSIControllerGetNodeInfo": ("spec.driverRegistrations",), "CSIVolumeHealth": ("status.storageHealth",)}
     printer_columns = cells.columns("Name", "Drivers#", "Age")
 
     def validate_spec(self, obj: k8s.CSINode) -> Errors:

@@ -1,10 +1,13 @@
 """Pure: how much room a class of storage has, and where."""
 
+from kubette.api.changes import Change
 from kubette.apimachinery import k8s, names, object_meta, quantity
 from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds.shared import field_checks, node_labels
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
+
+_REQUIRES_CLASS = Change(38)
 
 
 class CSIStorageCapacityStrategy(Strategy[k8s.CSIStorageCapacity]):
@@ -13,7 +16,12 @@ class CSIStorageCapacityStrategy(Strategy[k8s.CSIStorageCapacity]):
     def validate_spec(self, obj: k8s.CSIStorageCapacity) -> Errors:
         new = Field(obj)
         errors = new["nodeTopology"].check(object_meta.label_selector)
-        errors += new["storageClassName"].text(names.dns1123_subdomain)
+        class_name = new["storageClassName"]
+        errors += (
+            class_name.required()
+            if not class_name and _REQUIRES_CLASS.is_in(self.minor)
+            else class_name.text(names.dns1123_subdomain)
+        )
         if quantity.parse(obj.get("capacity", "0")).nanos < 0:
             errors += new["capacity"].invalid(field_checks.NOT_NEGATIVE)
         return errors

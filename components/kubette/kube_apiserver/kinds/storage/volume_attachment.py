@@ -21,12 +21,9 @@ def _metadata(found: dict[str, str] | None, path: str) -> Errors:
     return [field_errors.too_long(path, _METADATA_BYTES_MAX)] if size > _METADATA_BYTES_MAX else []
 
 
-def _message(text: str | None, path: str) -> Errors:
-    """Check a message's length. As upstream, the error names the metadata's limit instead."""
-    return [field_errors.too_long(path, _METADATA_BYTES_MAX)] if len((text or "").encode()) > _MESSAGE_BYTES_MAX else []
-
-
-_ERROR = rules.struct(message=_message, errorCode=rules.at_least(0, names.between(0, INT32_MAX)))
+_ERROR = rules.struct(
+    message=rules.bytes_at_most(_MESSAGE_BYTES_MAX), errorCode=rules.at_least(0, names.between(0, INT32_MAX))
+)
 _STATUS = rules.struct(attachmentMetadata=_metadata, attachError=_ERROR, detachError=_ERROR)
 
 

@@ -5,7 +5,7 @@ import re
 from kubette.apimachinery import k8s, meta, names
 from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.shared.conditions import CONDITIONS
+from kubette.kube_apiserver.kinds.shared.conditions import condition_list
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import USER_METADATA, Strategy
 from kubette.stdx.mappings import get_in
@@ -39,7 +39,7 @@ class StorageVersionMigrationStrategy(Strategy[k8s.StorageVersionMigration]):
         errors: Errors = []
         if (version := status["resourceVersion"]) and not re.fullmatch("[1-9][0-9]*", version.value):
             errors += version.invalid(f"resource version is not well formed: {version.value}")
-        errors += status["conditions"].check(CONDITIONS)
+        errors += status["conditions"].check(condition_list(self.minor))
         if before["resourceVersion"]:
             errors += status["resourceVersion"].otherwise("").same_as(before["resourceVersion"])
         ends = [end for condition, end in _ENDS.items() if meta.is_condition_true(obj, condition)]
