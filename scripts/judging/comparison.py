@@ -196,7 +196,7 @@ async def compare_kind(
             tally.add(way, f"{kind.kind} {change['path']} = {json.dumps(change['value'])}", *answers)
         if way == "create":
             await asyncio.gather(*map(specimen.store, servers))
-    for _ in range(changes if kind.has_status() else 0):
+    for _ in range(changes if kind.has_status() and "status" in schema.properties else 0):
         said = {"status": odd_objects.odd(rng, {}, schema.properties["status"])[0]}
         answers = await asyncio.gather(*(specimen.ask(server, "status", said) for server in servers))
         tally.add("status", f"{kind.kind} {json.dumps(said)}", *answers)

@@ -77,7 +77,8 @@
   request: ^create Job /metadata/name =
   ours: ^422 .*metadata\.labels
   real: ^422
-- reason: We also check the names in a VolumeAttachment that may not change anyway.
+- reason: Before v1.36, upstream does not check the names in a VolumeAttachment that may not change anyway.
+  before: 36
   request: ^(merge|strategic) VolumeAttachment /spec
   ours: ^422 .*spec\.(attacher|source).*field is immutable
   real: ^422 .*field is immutable
@@ -92,9 +93,10 @@
 - reason: The error names a source file, which upstream's other two servers and other builds have elsewhere.
   level: text
   real: in scheme "(pkg/apiserver|k8s\.io)/
-- reason: An error prints a struct with the fields that it has in v1.34.
+- reason: A tag prints a duplicate item of a device API with its fields in another order, and with their zero values.
   level: text
-  real: '^422 .*"(SchedulingGroup|WorkloadRef|IntValues)":null'
+  request: '^\w+ Resource(Claim|ClaimTemplate|Slice) '
+  either: '\A422 .*\]: Duplicate value: \{.*\n422 .*\]: Duplicate value: \{'
 - reason: Upstream adds warnings about its internal type when it refuses a patch that removes the apiVersion.
   level: text
   request: ^merge \w+ /apiVersion = (""|null)$
@@ -103,8 +105,8 @@
   ours: '^422 .*patch: Invalid value: "map.*:<nil>'
 - reason: A type error names another Go type than upstream's, or the other one of two wrong fields.
   level: text
-  ours: cannot unmarshal \w+ .*into Go|cannot convert int64 to (string|\[\]uint8)|unrecognized type. \[\]uint8
-  real: cannot unmarshal \w+ .*into Go|cannot convert int64 to \w+\.|cannot restore slice|parsing time
+  ours: cannot unmarshal \w+ .*into Go|cannot convert int64 to (string|\[\]uint8)|unrecognized type. (\[\]uint8|string)
+  real: cannot unmarshal \w+ .*into Go|cannot convert int64 to \w+\.|cannot restore (slice|struct)|parsing time
 - reason: An error escapes an unusual character otherwise, because upstream's way depends on the field's Go type.
   level: text
   request: '"\\(u0000|u00e9|n)"'
@@ -122,8 +124,7 @@
   request: /image = "(?![a-z0-9./]{1,20}")
   ours: '"imagePullPolicy": "Always"'
   real: '"imagePullPolicy": "IfNotPresent"'
-- reason: v1.34 also checks the alternatives of a device request that may have none. We report only that it has them.
-  before: 35
+- reason: Upstream also checks the alternatives of a device request that may have none. We report only that it has them.
   request: /firstAvailable
   ours: ^422 .*but multiple fields are set
   real: ^422 .*but multiple fields are set
@@ -131,6 +132,35 @@
   level: text
   request: = \[\]$
   ours: 'null'
+- reason: Empty Base64 counts as absent here. Upstream prints it as empty, or takes it for a change.
+  request: ^\w+ (CertificateSigningRequest /spec/request|\w+WebhookConfiguration \S+/caBundle) = ("(\\n)?"|\[\])$
+  either: 'spec\.request: Invalid value: null|\A200 .*"generation": 1,.*\n200 .*"generation": 2,'
+- reason: Upstream takes a null label in a network policy's selector for a change, and raises the generation.
+  request: '^(merge|strategic) NetworkPolicy \S+/matchLabels = \{"[^"]*": null\}$'
+  ours: '^200 .*"generation": 1,'
+  real: '^200 .*"generation": 2,'
+- reason: Upstream reads a quantity that a patch gives as a number beyond 64 bits as a float, and spells it otherwise.
+  request: ^(strategic|apply) .* = (9223372036854775808|1e\+300)$
+  real: ^200 .*"(9223372036854776k|1e\+300)"
+- reason: Before v1.37, upstream lets a new pod name its own QoS class. We always compute it.
+  before: 37
+  level: result
+  request: ^create Pod /status/qosClass =
+- reason: v1.35 keeps the observed generations in a definition's status although their gate is off. We drop them.
+  before: 36
+  level: result
+  request: ^status CustomResourceDefinition .*"observedGeneration"
+  real: '"observedGeneration"'
+- reason: Upstream returns the emptied conditions of a definition as an empty list, and we return them as null.
+  level: raw
+  ours: ^only \['\.status\.conditions=null'\]$
+  real: ^only \['\.status\.conditions=\[\]'\]$
+- reason: Each server finds an APIService unavailable in the background, and one of them is first.
+  level: result
+  either: \A(?!.*"ServiceNotFound".*\n.*"ServiceNotFound")200 (?s:.*)"ServiceNotFound"
+- reason: Each server establishes a definition in the background, and one of them is first.
+  level: result
+  either: \A(?!.*"Installing".*\n.*"Installing")200 (?s:.*)"Installing"
 - reason: Each server marks a dangling FlowSchema in the background, and one of them is first.
   level: result
   either: \A(?!.*"Dangling".*\n.*"Dangling")200 (?s:.*)"Dangling"

@@ -82,7 +82,7 @@ async def built_in(servers: Sequence[Server], specimen: Specimen, schemas: Schem
         collection = collection.replace("/default/", "/limited/")
         for server in servers:
             await server("POST", "/api/v1/namespaces", {"metadata": {"name": "limited"}})
-    subresources = [one.name for one in kind.subresources if one.name in ("status", "scale", "resize")]
+    subresources = [one.name for one in specimen.subresources if one.name in ("status", "scale", "resize")]
     smallest = specimen.obj | {"metadata": {"name": "unused"}}
     return Version(collection, smallest, schemas.for_gvk(*kind.gvk) or ANY, subresources)
 

@@ -44,6 +44,7 @@ class Specimen:
         self.kind = kind = next(
             one for one in table.kinds if (one.api_version, one.kind) == (obj["apiVersion"], obj["kind"])
         )
+        self.subresources = table.subresources(kind)
         # Two versions of one kind lie in one place.
         self.obj = {"metadata": {"name": "a" if kind.gv == kind.stored_gv else "b"}} | obj
         self.collection = (
