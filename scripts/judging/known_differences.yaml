@@ -110,7 +110,7 @@
 - reason: An error escapes an unusual character otherwise, because upstream's way depends on the field's Go type.
   level: text
   request: '"\\(u0000|u00e9|n)"'
-  either: \\u0000|\x00|\\xc3|RuntimeClass "\\n"
+  either: \\u0000|\x00|\\xc3|RuntimeClass "\\n"|data. Invalid value. "\\u00e9"
 - reason: An error prints a malformed list item or its key otherwise.
   level: text
   ours: failed to create typed patch object .*\[\w+=[\[{]|list element types are not identical
@@ -139,8 +139,8 @@
   request: '^(merge|strategic) NetworkPolicy \S+/matchLabels = \{"[^"]*": null\}$'
   ours: '^200 .*"generation": 1,'
   real: '^200 .*"generation": 2,'
-- reason: Upstream reads a quantity that a patch gives as a number beyond 64 bits as a float, and spells it otherwise.
-  request: ^(strategic|apply) .* = (9223372036854775808|1e\+300)$
+- reason: Upstream reads a quantity that is given as a number beyond 64 bits as a float, and spells it otherwise.
+  request: ^\w+ \w+ \S+ = (9223372036854775808|1e\+300)$
   real: ^200 .*"(9223372036854776k|1e\+300)"
 - reason: Before v1.37, upstream lets a new pod name its own QoS class. We always compute it.
   before: 37

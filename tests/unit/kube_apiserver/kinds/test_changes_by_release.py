@@ -28,7 +28,7 @@ Servers = Callable[[int], Awaitable[Api]]
 # that release. The response is written as JSON without its quotation marks.
 ROWS = """
 36 create Node | status: {declaredFeatures: [A]} | declaredFeatures
-36 status Pod | status: {allocatedResources: {cpu: "1"}} | allocatedResources
+36 status Pod | status: {allocatedResources: {cpu: "1"}} | allocatedResources: {cpu: 1}
 36 merge NetworkPolicy | metadata: {generateName: "-"} | policyTypes
 36 create PriorityLevelConfiguration | spec: {type: ""} | spec.type: Required value
 37 create PriorityLevelConfiguration | spec: {type: a} | spec.limited: Forbidden

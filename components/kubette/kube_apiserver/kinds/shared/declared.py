@@ -11,7 +11,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from importlib import resources
 
-from kubette.apimachinery import field_errors, go_structs, names
+from kubette.apimachinery import field_errors, go_structs, meta, names
 from kubette.apimachinery.field_errors import IMMUTABLE, Errors, FieldError
 from kubette.apimachinery.validation import copy
 from kubette.kube_apiserver.kinds.shared.walk import Field
@@ -48,7 +48,7 @@ def of_release(errors: Sequence[FieldError], obj: Mapping[str, object], struct: 
         is_hidden = any(_hides(stop, error) for stop in stops)
         if not is_hidden:
             by_tags.append((_position(error, line, check, lines), instead))
-        if "twin-stays" in line.checks or (is_hidden and "no-twin" not in line.checks):
+        if ("twin-stays" in line.checks and meta.resource_version(obj)) or (is_hidden and "no-twin" not in line.checks):
             by_hand.append(error)
     for _, instead in sorted(by_tags, key=lambda pair: pair[0]):
         by_hand += instead
@@ -95,7 +95,7 @@ def _position(error: FieldError, line: _Line, check: int, lines: Sequence[_Line]
     match = line.pattern.fullmatch(error.field)
     assert match is not None, (error, line)
     # Duplicates are found before the items are looked into.
-    subscripts = ["-1"] * len(match.groups()) if error.type == "Duplicate value" else match.groups()
+    subscripts = [*match.groups()[:-1], "-1"] if error.type == "Duplicate value" else match.groups()
     position: list[int] = []
     parts = line.path.split("[]")
     for level, subscript in enumerate([*subscripts, ""], 1):
@@ -216,6 +216,7 @@ _CHECKS: dict[str, _Check] = {
     "pool": _pool,
     "required": _reworded("Required value", ""),
     "size": _moved("Too many", "Too long"),
+    # An update of these kinds also gets the hand-written checks that all kinds share.
     "twin-stays": _moved(),
     "unique": _unique,
     "unmodifiable": _unchanging("field cannot be modified once set"),
