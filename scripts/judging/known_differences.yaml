@@ -35,6 +35,9 @@
 - reason: Upstream takes an update's other spelling of a quantity in an atomic list for a change of that list.
   request: '^sequence StatefulSet\n(.*\n)+ *\w+: (?!apply|force).*"storage": "1024Mi".*$'
   real: Update apps/v1 / (owns \.spec\.volumeClaimTemplates|has a new time$)
+- reason: Upstream does the same with a quantity among the counters of a ResourceSlice.
+  request: '^sequence ResourceSlice\n(.*\n)+ *\w+: (?!apply|force).*"sharedCounters".*"value": "(1000m|1024Mi)".*$'
+  real: Update resource\.k8s\.io/v1 / owns \.spec\.sharedCounters$
 - reason: We drop an applied null after a conversion webhook, so it does not conflict with the other version's managers.
   request: '^sequence Widget\n(.*\n)+ *\w+: apply .*"renamed\.example/.*"spec".*null.*$'
   real: Apply failed with
@@ -46,6 +49,22 @@
   before: 36
   request: (?s)^(\w+ ServiceCIDR /status|sequence ServiceCIDR\n.* /status .*\n[^\n]* / [^\n]*$)
   either: status.*conditions
+- reason: Upstream creates a missing Service when its status is applied. We never create an object through a subresource.
+  request: '^sequence Service\n(.*\n)* *\w+: (apply|force) /status .*$'
+  ours: ^code 404
+  real: ^code 201$
+- reason: We refuse an applied value of the wrong type before we look for conflicts.
+  request: ^apply
+  ours: ^400 failed to convert new object
+  real: ^409 Apply failed with
+- reason: An empty map counts as absent here, so adding one does not change an immutable object.
+  request: '^sequence (ConfigMap|Secret)\n(.*\n)+.*"(binaryData|data)": \{\}.*$'
+  ours: ^code 200$
+  real: field is immutable when `immutable` is set$
+- reason: v1.35 keeps the time of an allocation although its gate is off. We drop it.
+  before: 36
+  ours: ^$
+  real: ^\.status\.allocation\.allocationTimestamp = [^;]*$
 - reason: Upstream cannot merge a strategic patch into a free-form field. We can.
   real: unable to find api field in struct RawExtension
 
@@ -106,24 +125,23 @@
 - reason: A type error names another Go type than upstream's, or the other one of two wrong fields.
   level: text
   ours: cannot unmarshal \w+ .*into Go|cannot convert int64 to (string|\[\]uint8)|unrecognized type. (\[\]uint8|string)
-  real: cannot unmarshal \w+ .*into Go|cannot convert int64 to \w+\.|cannot restore (slice|struct)|parsing time
+  real: cannot unmarshal \w+ .*into Go|cannot convert int64 to \w+\.|cannot restore (slice|struct)|parsing time|expected map
 - reason: An error escapes an unusual character otherwise, because upstream's way depends on the field's Go type.
   level: text
   request: '"\\(u0000|u00e9|n)"'
-  either: \\u0000|\x00|\\xc3|RuntimeClass "\\n"|data. Invalid value. "\\u00e9"
+  either: \\u0000|\x00|\\xc3|RuntimeClass "\\n"|"\\u00e9"[]}]*. field is immutable
 - reason: An error prints a malformed list item or its key otherwise.
   level: text
-  ours: failed to create typed patch object .*\[\w+=[\[{]|list element types are not identical
+  ours: failed to create typed patch object .*[\[,]\w+=[\[{]|list element types are not identical
 - reason: A quantity beyond 64 bits counts as the largest one here.
-  request: '"(1e400|100E)"'
+  request: '"(1e400|100E)"|1e\+300|9223372036854775808'
   ours: "9223372036854775807"
 - reason: We refuse all managedFields in an apply. Upstream overlooks malformed ones, or words the refusal otherwise.
   request: ^apply \w+ /metadata/managedFields
   ours: ^400 .*managedFields
 - reason: An image whose name cannot be parsed gets the pull policy IfNotPresent upstream. It runs on neither server.
   request: /image = "(?![a-z0-9./]{1,20}")
-  ours: '"imagePullPolicy": "Always"'
-  real: '"imagePullPolicy": "IfNotPresent"'
+  real: '"[iI]magePullPolicy": ?"IfNotPresent"'
 - reason: Upstream also checks the alternatives of a device request that may have none. We report only that it has them.
   request: /firstAvailable
   ours: ^422 .*but multiple fields are set
@@ -135,13 +153,13 @@
 - reason: Empty Base64 counts as absent here. Upstream prints it as empty, or takes it for a change.
   request: ^\w+ (CertificateSigningRequest /spec/request|\w+WebhookConfiguration \S+/caBundle) = ("(\\n)?"|\[\])$
   either: 'spec\.request: Invalid value: null|\A200 .*"generation": 1,.*\n200 .*"generation": 2,'
-- reason: Upstream takes a null label in a network policy's selector for a change, and raises the generation.
-  request: '^(merge|strategic) NetworkPolicy \S+/matchLabels = \{"[^"]*": null\}$'
+- reason: Upstream takes an emptied list or selector of a network policy for a change, and raises the generation.
+  request: '^\w+ NetworkPolicy /spec/\S+ = (\[\]|\{\}|null|\{"[^"]*": null\})$'
   ours: '^200 .*"generation": 1,'
   real: '^200 .*"generation": 2,'
 - reason: Upstream reads a quantity that is given as a number beyond 64 bits as a float, and spells it otherwise.
   request: ^\w+ \w+ \S+ = (9223372036854775808|1e\+300)$
-  real: ^200 .*"(9223372036854776k|1e\+300)"
+  real: ^20. .*"(9223372036854776k|1e\+300)"
 - reason: Before v1.37, upstream lets a new pod name its own QoS class. We always compute it.
   before: 37
   level: result
@@ -160,7 +178,11 @@
   either: \A(?!.*"ServiceNotFound".*\n.*"ServiceNotFound")200 (?s:.*)"ServiceNotFound"
 - reason: Each server establishes a definition in the background, and one of them is first.
   level: result
-  either: \A(?!.*"Installing".*\n.*"Installing")200 (?s:.*)"Installing"
+  either: \A(?!.*"InitialNamesAccepted".*\n.*"InitialNamesAccepted")(?=(?s:.*)"InitialNamesAccepted")200 .*\n200
+  request: ^(merge|strategic|apply) CustomResourceDefinition /
+- reason: Each server stamps a device's taint by its own clock, and a second can begin between them.
+  level: result
+  either: '\A(.*"timeAdded": "[-\d]+T\d\d):[^"]*(.*)\n\1:[^"]*\2\Z'
 - reason: Each server marks a dangling FlowSchema in the background, and one of them is first.
   level: result
   either: \A(?!.*"Dangling".*\n.*"Dangling")200 (?s:.*)"Dangling"

@@ -66,7 +66,7 @@ def _element(item: Any, schema: Schema) -> str:
             keys[name] = item[name]
             continue
         value = of_item.key_defaults.get(name)
-        if value is None and (name in of_item.required or zero_values.is_always_written(of_item, name)):
+        if value is None and zero_values.is_always_written(of_item, name):
             below = of_item.property(name)
             value = 0 if below is not None and below.type == "integer" else ""
         if value is not None:

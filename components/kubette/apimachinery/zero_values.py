@@ -121,8 +121,8 @@ def is_always_struct(schema: Schema, name: str) -> bool:
 
 
 def is_always_written(schema: Schema, name: str) -> bool:
-    """Return whether Go writes this field of a built-in struct even when it is unset."""
-    return name in _table().get(f"{schema.group}.{schema.package}.{schema.name}", ())
+    """Return whether Go writes this field of a struct even when it is unset."""
+    return name in _table().get(f"{schema.group}.{schema.package}.{schema.name}", schema.required)
 
 
 def _compile(schema: Schema, minor: int, known: dict[str, Layout]) -> Layout:

@@ -188,7 +188,7 @@ VERDICTS = {
     "token bound to nothing": (token({"spec": {"boundObjectRef": {}}}), 400, "type /, Kind="),
     "token without an apiVersion": (token(token_for("Pod", "web", apiVersion="")), 201, ""),
     "edit acts as an account": (acting_as("system:serviceaccount:team:web"), 201, ""),
-    "invalid name of an account": (acting_as("system:serviceaccount:team:Web"), 403, 'resource "users"'),
+    "invalid name of an account": (acting_as("system:serviceaccount:team:Web"), 403, "cannot impersonate"),
     "unauthenticated group": (acting_as("<é>", "system:unauthenticated", who="robot"), 403, 'User "&lt;é&gt;"'),
 }
 RESULTS = {

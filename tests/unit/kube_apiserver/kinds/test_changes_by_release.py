@@ -27,6 +27,7 @@ Servers = Callable[[int], Awaitable[Api]]
 # Each row has a release, a way and a kind, a change of its smallest object, and a part of the response that is new in
 # that release. The response is written as JSON without its quotation marks.
 ROWS = """
+35 merge DeviceClass | metadata: {generateName: "-1"} | generateName: -1
 36 create Node | status: {declaredFeatures: [A]} | declaredFeatures
 36 status Pod | status: {allocatedResources: {cpu: "1"}} | allocatedResources: {cpu: 1}
 36 merge NetworkPolicy | metadata: {generateName: "-"} | policyTypes

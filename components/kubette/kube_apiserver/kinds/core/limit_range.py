@@ -7,6 +7,7 @@ from kubette.apimachinery import field_errors, k8s, meta, names, quantity
 from kubette.apimachinery.field_errors import Errors, child, key
 from kubette.apimachinery.quantity import Quantity
 from kubette.kube_apiserver.kinds.pod_spec import resource_validation
+from kubette.kube_apiserver.kinds.shared import resource_lists
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Strategy
 from kubette.stdx.mappings import get_in
@@ -30,6 +31,8 @@ class LimitRangeStrategy(Strategy[k8s.LimitRange]):
 
     def default(self, obj: k8s.LimitRange) -> None:
         for item in get_in(obj, "spec", "limits") or []:
+            for name in _AMOUNTS:
+                resource_lists.round_up(Field(item)[name].value)
             if item.get("type") != "Container":
                 continue
             default = item.setdefault("default", {})

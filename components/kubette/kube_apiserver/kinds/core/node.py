@@ -37,7 +37,6 @@ class NodeStrategy(Strategy[k8s.Node]):
     gated = {
         "CgroupNamespacesSupport": ("status.runtimeHandlers.features.cgroupNamespaces",),
         "InPlacePodVerticalScalingSchedulerPreemption": ("spec.podPreemptionPolicy",),
-        "NodeDeclaredFeatures": ("status.declaredFeatures",),
     }
     printer_columns = cells.columns(
         "Name",
@@ -77,6 +76,8 @@ class NodeStrategy(Strategy[k8s.Node]):
         _drop_config_source(obj)
         status = obj.get("status") or {}
         status.pop("config", None)
+        if not context.features["NodeDeclaredFeatures"]:  # As upstream, a write to the status keeps them.
+            status.pop("declaredFeatures", None)
         # Two fields whose parts are always written; a kubelet fills them in.
         obj["status"] = {
             "daemonEndpoints": {"kubeletEndpoint": {"Port": 0}},

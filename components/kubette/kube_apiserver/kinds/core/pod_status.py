@@ -11,7 +11,7 @@ from kubette.apimachinery import field_errors, k8s, names
 from kubette.apimachinery.field_errors import Errors, FieldError, child
 from kubette.kube_apiserver.kinds.pod_spec import operating_system
 from kubette.kube_apiserver.kinds.pod_spec.container_lists import ContainerList
-from kubette.kube_apiserver.kinds.shared import field_checks, gated_fields, rules
+from kubette.kube_apiserver.kinds.shared import field_checks, gated_fields, resource_lists, rules
 from kubette.kube_apiserver.kinds.shared.addresses import ip_errors
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.stdx import ip_family
@@ -43,7 +43,11 @@ _UINT32_MAX = 2**32 - 1
 
 
 def default(status: k8s.PodStatus) -> None:
-    """Make `podIP` the first of `podIPs`. If they disagree, the older field `podIP` wins."""
+    """Round amounts, and make `podIP` the first of `podIPs`. If they disagree, the older field `podIP` wins."""
+    for holder in (status, *(one for name in _LISTS for one in status.get(name) or ())):
+        resource_lists.round_up(holder.get("allocatedResources"))
+        for side in ("limits", "requests"):
+            resource_lists.round_up(get_in(holder, "resources", side))
     first = status["podIPs"][0].get("ip") if status.get("podIPs") else None
     if status.get("podIP") and status["podIP"] != first:
         status["podIPs"] = [{"ip": status["podIP"]}]

@@ -2,15 +2,13 @@
 
 import re
 
-from kubette.api.kinds import Kind
 from kubette.apimachinery import k8s, meta
 from kubette.apimachinery.field_errors import Errors
-from kubette.component_base.feature_gates import FeatureGates
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.apps.replica_set import ReplicasStrategy
 from kubette.kube_apiserver.kinds.pod_spec import pod_defaults, pod_validation
 from kubette.kube_apiserver.kinds.shared import workload
-from kubette.kube_apiserver.kinds.shared.long_names import BY_TAG, LongNameStrategy
+from kubette.kube_apiserver.kinds.shared.long_names import LongNameStrategy
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.stdx.mappings import get_in
 
@@ -19,10 +17,6 @@ class ReplicationControllerStrategy(
     LongNameStrategy[k8s.ReplicationController], ReplicasStrategy[k8s.ReplicationController]
 ):
     """A ReplicationController's selector is a map, and its template may be missing."""
-
-    def __init__(self, kind: Kind, minor: int, features: FeatureGates | None = None) -> None:
-        super().__init__(kind, minor, features)
-        self.rechecks_name = not BY_TAG.is_in(minor)
 
     def default(self, obj: k8s.ReplicationController) -> None:
         spec = obj.setdefault("spec", {})

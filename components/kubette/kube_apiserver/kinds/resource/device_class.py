@@ -17,7 +17,6 @@ _RESOURCE_NAME = optional(holds(is_extended_resource, "must be a valid extended 
 
 
 class DeviceClassStrategy(LongNameStrategy[k8s.DeviceClass]):
-    rechecks_name = False
     has_generation = True
     gated = {
         "DRAExtendedResource": ("spec.extendedResourceName",),

@@ -41,7 +41,7 @@ _GATED["DRADeviceBindingConditions"] = (
 )
 _GATED["DRAOptionalNodeOperations"] = (f"{_RESULT}.skipNodeOperations",)
 _GATED["DRASharedConsumableCapacity"] = (f"{_RESULT}.consumedCounters",)
-_STATUS_OWNS_NO_METADATA_SINCE_MINOR = 36
+_STATUS_OWNS_NO_METADATA_SINCE_MINOR = 35
 
 
 class ResourceClaimStrategy(Strategy[k8s.ResourceClaim]):
