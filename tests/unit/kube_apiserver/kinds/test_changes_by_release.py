@@ -7,6 +7,7 @@ import contextlib
 import json
 from collections.abc import AsyncIterator, Awaitable, Callable
 from importlib import resources
+from pathlib import Path
 
 import pytest
 import pytest_asyncio
@@ -14,6 +15,7 @@ import pytest_asyncio
 from harness.kube_api import api_in_process, specimens
 from harness.kube_api.api_in_process import Api
 from harness.kube_api.custom_resources import read
+from harness.kube_api.memory_etcd import MemoryEtcd
 from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery.merge_patch import merge_patch
 from kubette.apimachinery.validation import copy
@@ -44,6 +46,12 @@ ROWS = """
 37 status CSINode | status: {} | kind: CSINode,
 38 create Pod | spec: {podNetwork: Isolated} | the NetworkIsolatedPods feature gate is disabled
 38 create Pod | spec: {securityContext: {seccompProfile: {type: RuntimeDefault, oci: {}}}} | oci.ref: Required value
+38 create Pod | spec: {volumes: [{name: a, emptyDir: {mode: 448}}]} | emptyDir: {mode: 448}
+38 create Pod | spec: {volumes: [{name: a, emptyDir: {mode: -1}}]} | emptyDir.mode: Invalid value
+38 create Pod | spec: {volumes: [{name: a, secret: {secretName: a, defaultUser: -1}}]} | defaultUser: Invalid value
+38 create Pod | spec: {containers: [{name: a, image: a, startupProbe: {httpGet: {port: 1}}}]} | protocol: HTTP1
+38 create Pod | spec: {containers: [{name: a, image: a, startupProbe: {grpc: {port: 1, mode: a}}}]} | mode: Unsupported
+38 create StatefulSet | spec: {updateStrategy: {type: Recreate}} | type: Recreate
 38 create Job | metadata: {annotations: {scheduling.k8s.io/workload-name: a}} | must be set to a non-empty value
 38 create ClusterTrustBundle | {} | generation: 1
 38 create PodCertificateRequest | {} | generation: 1
@@ -175,3 +183,17 @@ async def test_the_proxy_reads_slices_from_1_37_on(of_release: Servers, minor: i
     await create(api, "Service", {})
     answer = await api("GET", f"{OF['Service'].path}/proxy/")
     assert answer.status == (503 if minor == 37 else 404)  # There are neither Endpoints nor slices.
+
+
+async def test_a_pod_that_1_37_has_stored_stays_updatable(tmp_path: Path) -> None:
+    """Its probe lacks the protocol that 1.38 fills in."""
+    etcd = MemoryEtcd()
+    container = {"name": "a", "image": "a", "readinessProbe": {"httpGet": {"port": 80}}}
+    for minor in (37, 38):
+        with pytest.MonkeyPatch.context() as patched:
+            patched.setenv("KUBETTE_KUBERNETES_VERSION", f"v1.{minor}.0")
+            async with api_in_process.serving(tmp_path, etcd=etcd) as api:
+                await create(api, "Pod", {"spec": {"containers": [container]}})
+                pod = (await api("GET", OF["Pod"].path)).body
+                pod["metadata"]["labels"] = {"release": str(minor)}
+                assert (await api("PUT", OF["Pod"].path, pod)).status == 200
