@@ -1,7 +1,7 @@
 """Pure: every built-in kind, as a table: names, scope, verbs, subresources, categories, storage, releases.
 
 One row is one group-version of one resource. Discovery, routing, storage keys, printing and RBAC mapping all read this
-table.
+table. It holds up to 1.38.
 """
 
 from collections.abc import Iterable

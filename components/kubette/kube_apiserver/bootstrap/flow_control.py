@@ -1,4 +1,4 @@
-"""Pure: defines every cluster's initial flow schemas and priority levels (upstream's `flowcontrol/bootstrap`)."""
+"""Pure: every cluster's initial flow schemas and priority levels, up to 1.38 (upstream's `flowcontrol/bootstrap`)."""
 
 from collections.abc import Mapping
 from typing import Any

@@ -44,8 +44,16 @@ def selection_of(call: Call, opts: options.ListOptions) -> Selection:
             fields = selectors.parse_field_selector("metadata.name=" + re.sub(r"[\\,=]", r"\\\g<0>", name))
         elif fields.required_value("metadata.name") != name:
             raise status.bad_request("fieldSelector metadata.name doesn't match requested name")
-    shard = shards.of_query(call.query) if call.core.features["ShardedListAndWatch"] else None
-    return Selection(call.info.namespace, opts.labels, fields, call.resource.strategy.selectable_fields, shard)
+    return Selection(call.info.namespace, opts.labels, fields, call.resource.strategy.selectable_fields, _shard(call))
+
+
+def _shard(call: Call) -> shards.Shard | None:
+    text = call.query.get("shardSelector")
+    if not text or not call.core.features["ShardedListAndWatch"]:
+        return None
+    from kubette.kube_apiserver.verbs import shard_selectors
+
+    return shard_selectors.parse(text)
 
 
 async def handle(call: Call) -> Answer:

@@ -21,6 +21,7 @@ SAFE = frozenset(
         "net.ipv4.tcp_keepalive_probes",
     ]
 )
+# Later releases allow these too, up to 1.38.
 _SAFE_SINCE = {
     "net.ipv4.tcp_rmem": (1, 32),
     "net.ipv4.tcp_wmem": (1, 32),

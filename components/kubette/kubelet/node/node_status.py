@@ -15,6 +15,7 @@ from kubette.stdx.mappings import without_keys
 
 IMAGE_NAMES_MAX = 5
 # Upstream's scheduler and API server give a pod that uses one of these only to a node that declares it.
+# Of the others that 1.38 has, ExtendWebSocketsToKubelet concerns no pod, and the rest are off by default.
 DECLARED_FEATURES = (
     "DRAOptionalNodeOperations",
     "InPlacePodLevelResourcesVerticalScaling",

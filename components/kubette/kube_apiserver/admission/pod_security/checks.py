@@ -1,7 +1,8 @@
 """Pure: the checks of the Pod Security Standards, release by release, in upstream's words.
 
 A check looks at a pod, or at the template of one, and says what is forbidden in it. A newer revision of a check holds
-from its release on; a namespace may ask for the standards of an older one.
+from its release on; a namespace may ask for the standards of an older one. The checks that 1.38 adds are left out,
+because their fields are alpha and never stored.
 """
 
 from collections.abc import Callable, Iterable, Iterator
