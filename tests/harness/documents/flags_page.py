@@ -69,7 +69,8 @@ upgrade fails here where it fails on real servers. Change such flags before you 
 | Kubernetes 1.33 | The API server's `--cloud-provider` and `--cloud-config`. |
 | Kubernetes 1.34 | The kubelet's `--cloud-config` and `--register-schedulable`. |
 | Kubernetes 1.35 | The kubelet's `--pod-infra-container-image`. |
-| Kubernetes 1.37 | The kubelet's flags for cAdvisor, and the controller manager's `--concurrent-service-syncs`. |
+| Kubernetes 1.37 | The flags for cAdvisor, and the controller manager's `--concurrent-service-syncs`. |
+| Kubernetes 1.38 | Only gates, such as `DynamicResourceAllocation` and `NodeSwap`. It locks `WatchList`. |
 
 As upstream, etcd ignores such a setting in an `ETCD_` variable or in its configuration file. The log names it.
 A member of 3.5 that has v2 keys does not start as 3.6.
