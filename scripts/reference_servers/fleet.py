@@ -6,6 +6,7 @@ import shutil
 import subprocess
 import time
 import uuid
+from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -42,11 +43,11 @@ kubectl --namespace=kube-system rollout status daemonset/kube-proxy deployment/c
 """
 
 
-def start(directory: Path, count: int) -> list[str]:
-    """Boot new servers, and return their names when they are ready for kubeadm."""
+def start(directory: Path, count: int, programs: Sequence[Path] = ()) -> list[str]:
+    """Boot new servers, and return their names when they are ready for kubeadm. See `software.build` for `programs`."""
     _check_new(directory)
     print("Preparing the disks. The first time, that takes several minutes.", flush=True)
-    kubernetes, debian = software.build()
+    kubernetes, debian = software.build(programs)
     names = [f"server{number}" for number in range(1, count + 1)]
     directory.mkdir(parents=True, exist_ok=True)
     directory.chmod(0o700)

@@ -5,6 +5,7 @@ import hashlib
 import os
 import re
 import shutil
+from collections.abc import Sequence
 from pathlib import Path
 
 from emulated_hosts import systems
@@ -14,6 +15,8 @@ from harness.images.oci_images import Entry, Layout, file, layer, symlink
 CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "kubette/hosts")
 KUBERNETES = CACHE.parent / "judges/bin"
 ENTRYPOINTS = Path(__file__).with_name("entrypoints")
+ON_SERVERS = ("kubeadm", "kubelet", "kubectl")
+IN_IMAGES = ("kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-proxy")
 COREDNS_VERSION = "1.8.4"
 PACKAGES = (
     *("systemd-sysv", "dbus", "openssh-server", "sudo", "python3", "curl", "ca-certificates", "procps", "kmod"),
@@ -39,13 +42,15 @@ kill $! && wait
 """
 
 
-def build() -> tuple[Path, Path]:
-    """Return the layers of Kubernetes and of Debian, and build those first that are not in the cache."""
-    if not (KUBERNETES / "kubeadm").exists():
+def build(sources: Sequence[Path]) -> tuple[Path, Path]:
+    """Return the layers of Kubernetes and of Debian, and build those first that are not in the cache.
+
+    Each of `sources` has the programs of one release. The first is installed, and the others are there for upgrades.
+    """
+    if not sources and not (KUBERNETES / "kubeadm").exists():
         raise BuildError(f"cannot find kubeadm in {KUBERNETES}: `scripts/test --judges` installs it")
-    version = run([KUBERNETES / "kubeadm", "version", "--output=short"]).strip()
-    recipe = b"".join(path.read_bytes() for path in [Path(__file__), *sorted(ENTRYPOINTS.iterdir())])
-    kubernetes = CACHE / f"kubernetes-{version}-{hashlib.sha256(recipe).hexdigest()[:8]}"
+    releases = {_release_in(source): source for source in sources or [KUBERNETES]}
+    kubernetes = CACHE / f"kubernetes-{'-'.join(releases)}-{_fingerprint(list(releases.values()))}"
     CACHE.mkdir(parents=True, exist_ok=True)
     with (CACHE / "servers.lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
@@ -54,9 +59,26 @@ def build() -> tuple[Path, Path]:
         if not kubernetes.exists():
             partial = CACHE / "kubernetes.partial"
             shutil.rmtree(partial, ignore_errors=True)
-            _write_kubernetes(partial, version, debian, coredns)
+            _write_kubernetes(partial, releases, debian, coredns)
             partial.rename(kubernetes)
     return kubernetes, debian
+
+
+def _release_in(source: Path) -> str:
+    if missing := [name for name in (*ON_SERVERS, *IN_IMAGES) if not (source / name).is_file()]:
+        raise BuildError(f"cannot find {', '.join(missing)} in {source}")
+    return run([source / "kubeadm", "version", "--output=short"]).strip()
+
+
+def _fingerprint(sources: list[Path]) -> str:
+    """Return a text that changes with the recipe and with the programs, which are too large to read every time."""
+    found = hashlib.sha256()
+    for path in [Path(__file__), *sorted(ENTRYPOINTS.iterdir())]:
+        found.update(path.read_bytes())
+    for source in sources:
+        for path in [source / name for name in (*ON_SERVERS, *IN_IMAGES, "etcd")]:
+            found.update(f"{path.stat().st_size} {path.stat().st_mtime_ns}".encode() if path.exists() else b"")
+    return found.hexdigest()[:8]
 
 
 def _install_coredns() -> Path:
@@ -71,23 +93,37 @@ def _install_coredns() -> Path:
     return program
 
 
-def _write_kubernetes(root: Path, version: str, debian: Path, coredns: Path) -> None:
+def _write_kubernetes(root: Path, releases: dict[str, Path], debian: Path, coredns: Path) -> None:
     for directory in ("usr/bin", "usr/share"):
         (root / directory).mkdir(parents=True)
-    for name in ("kubeadm", "kubelet", "kubectl"):
-        shutil.copy(KUBERNETES / name, root / "usr/bin")
-    programs = {"coredns": coredns, "etcd": debian / "usr/bin/etcd", "pause": debian / "usr/bin/catatonit"}
-    shell = layer(*_with_libraries(debian, *IN_EVERY_IMAGE), symlink("bin", "usr/bin"))
     layout = Layout(root / "layout")
-    images = run([KUBERNETES / "kubeadm", "config", "images", "list", "--kubernetes-version", version])
-    (root / "usr/share/kubernetes-images").write_text(images)
-    for image in images.split():
-        name = Path(image).name.partition(":")[0]
-        own = layer(*_program(name, programs.get(name, KUBERNETES / name)), *_tools(name, debian))
-        layout.add(image, [shell, own], Entrypoint=[name], Env=["PATH=/usr/local/bin:/usr/sbin:/usr/bin"])
+    images = {}
+    for release, source in releases.items():
+        (root / "opt/kubernetes" / release).mkdir(parents=True)
+        for name in ON_SERVERS:
+            shutil.copy(source / name, root / "opt/kubernetes" / release)
+        images[release] = run([source / "kubeadm", "config", "images", "list", "--kubernetes-version", release])
+        _add_images(layout, images[release].split(), source, debian, coredns)
+    installed = next(iter(releases))
+    for name in ON_SERVERS:
+        (root / "usr/bin" / name).symlink_to(f"/opt/kubernetes/{installed}/{name}")
+    (root / "usr/share/kubernetes-images").write_text(images[installed])
     unshare = ["unshare", "--mount", "--net", "--pid", "--fork", "--kill-child"]
     run([*unshare, "env", "-i", "PATH=/usr/sbin:/usr/bin", "sh", "-ec", UNPACK_IMAGES, "sh", debian, root])
     shutil.rmtree(layout.path)
+
+
+def _add_images(layout: Layout, images: list[str], source: Path, debian: Path, coredns: Path) -> None:
+    stand_ins = {"coredns": coredns, "etcd": debian / "usr/bin/etcd", "pause": debian / "usr/bin/catatonit"}
+    shell = layer(*_with_libraries(debian, *IN_EVERY_IMAGE), symlink("bin", "usr/bin"))
+    for image in images:
+        name = Path(image).name.partition(":")[0]
+        if name == "etcd" and (source / name).exists():  # Unlike Debian's, it takes kubeadm's flags as they are.
+            main = [file("usr/local/bin/etcd", (source / name).read_bytes(), 0o755)]
+        else:
+            main = _program(name, stand_ins.get(name, source / name))
+        own = layer(*main, *_tools(name, debian))
+        layout.add(image, [shell, own], Entrypoint=[name], Env=["PATH=/usr/local/bin:/usr/sbin:/usr/bin"])
 
 
 def _program(name: str, program: Path) -> list[Entry]:
