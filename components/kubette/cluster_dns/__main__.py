@@ -14,7 +14,7 @@ def flag_set() -> FlagSet:
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    return run.run(flag_set(), argv, app.serve, version_line=app.VERSION)
+    return run.run(flag_set(), argv, app.serve, version_line=app.version_line())
 
 
 if __name__ == "__main__":

@@ -10,6 +10,7 @@ import contextlib
 import dataclasses
 import gc
 import hashlib
+import os
 import signal
 import sys
 from collections.abc import Sequence
@@ -24,7 +25,7 @@ from kubette.component_base.monitoring.metrics import Registry
 from kubette.component_base.run import StartupError
 from kubette.stdx.tasks import Scope
 
-VERSION = "CoreDNS-1.13.1+kubette"
+_DEFAULT_RELEASE = "1.15.0"
 _SYNC_TIMEOUT_S = 5.0
 _SYNC_LOG_PERIOD_S = 0.5
 
@@ -56,12 +57,17 @@ class CommandLine(flags.Options):
     dns_port: str = option.added_by(_add_port)  # its name has a dot
 
 
+def version_line() -> str:
+    """Return the program's name with the release in its image's tag."""
+    return f"CoreDNS-{os.environ.get('KUBETTE_COREDNS_VERSION', _DEFAULT_RELEASE).removeprefix('v')}+kubette"
+
+
 async def serve(options: CommandLine) -> None:
     if options.dns_port and not addresses.is_port(options.dns_port, lowest=0):
         raise StartupError(f'invalid value "{options.dns_port}" for flag -dns.port')
     registry = Registry()
     async with Scope() as scope, contextlib.aclosing(Listeners(scope, registry)) as listeners:
-        server_metrics.register(registry, VERSION.removeprefix("CoreDNS-"), lambda: listeners.configuration)
+        server_metrics.register(registry, version_line().removeprefix("CoreDNS-"), lambda: listeners.configuration)
         server = _Server(options, scope, listeners, registry)
         try:
             await server.start()
@@ -122,7 +128,7 @@ class _Server:
         for block in blocks:
             for key in block.keys:
                 output.write(f"{key.zone}.:{key.port}")
-        output.write(VERSION)
+        output.write(version_line())
 
     async def follow_corefile(self) -> None:
         # A ConfigMap's file changes by a swapped symlink, which no inode watch of the file sees.

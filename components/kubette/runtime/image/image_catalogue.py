@@ -316,6 +316,7 @@ def _of_the_cluster() -> list[Image]:
             entrypoint=("/coredns",),
             programs=(("/coredns", "ours:coredns"),),
             size=22_400_000,
+            version_variable="KUBETTE_COREDNS_VERSION",
             tags=image_tags.COREDNS,
             described="the catalogue (kubette's cluster DNS in place of CoreDNS)",
         ),
