@@ -35,9 +35,10 @@ def _encode(data: bytes) -> str:
 def document(server: str, cluster: str, user: str, ca: bytes, credentials: dict[str, str]) -> Kubeconfig:
     """Return a kubeconfig with one cluster, one user, one context."""
     context = f"{user}@{cluster}"
+    trust = {"certificate-authority-data": _encode(ca)} if ca else {}
     return {
         "apiVersion": "v1",
-        "clusters": [{"cluster": {"certificate-authority-data": _encode(ca), "server": server}, "name": cluster}],
+        "clusters": [{"cluster": {**trust, "server": server}, "name": cluster}],
         "contexts": [{"context": {"cluster": cluster, "user": user}, "name": context}],
         "current-context": context,
         "kind": "Config",

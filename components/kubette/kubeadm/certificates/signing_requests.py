@@ -14,13 +14,17 @@ def generate(context: Context, kubeconfig_dir: Path) -> None:
     leaves = pki.leaves(context.cluster, context.local)
     names = list(kubeconfig.PHASES.values())
     keys = iter(pki.new_keys(len(leaves) + len(names), context.cluster.key_algorithm))
+    context.say(f"generating keys and CSRs in {context.pki}")
     for leaf in leaves:
+        context.say(f"  {leaf.stem}")
         key = next(keys)
         path = context.pki / leaf.stem
         path.parent.mkdir(parents=True, exist_ok=True)
         files.write_atomic(path.with_name(f"{path.name}.key"), pki.key_pem(key), mode=0o600)
         files.write_atomic(path.with_name(f"{path.name}.csr"), pki.request(leaf, key), mode=0o600)
+    context.say(f"generating keys and CSRs in {kubeconfig_dir}")
     for name in names:
+        context.say(f"  {name}")
         leaf = kubeconfig.leaf(name, context.local.node_name)
         key = next(keys)
         ca = context.pki / "ca.crt"
@@ -32,5 +36,5 @@ def generate(context: Context, kubeconfig_dir: Path) -> None:
             ca.read_bytes() if ca.exists() else b"",
             credentials,
         )
-        write_yaml(kubeconfig_dir / name, document)
+        write_yaml(kubeconfig_dir / name, kubeconfigs.as_written_by(context.cluster.kubeadm.minor, document))
         files.write_atomic(kubeconfig_dir / f"{name}.csr", pki.request(leaf, key), mode=0o600)
