@@ -14,6 +14,8 @@ from kubette.kubeadm.configuration.config import Cluster
 from kubette.kubeadm.control_plane import images, proxy_variables
 from kubette.stdx import go_yaml, ip_family
 
+_NAMES_PROXY_MODE = changes.Change(37)  # Its kube-proxy warns of an empty mode, because the default is going to change.
+
 
 @functools.cache
 def templates() -> dict[str, Template]:
@@ -62,19 +64,21 @@ def kube_proxy(
     daemon_set = next(cast(k8s.DaemonSet, body) for body in found if body["kind"] == "DaemonSet")
     daemon_set["spec"]["template"]["spec"]["containers"][0]["env"] += proxy_variables.of(environment or {})
     data = _config_map(found)["data"]
-    defaults = go_yaml.load(data["config.conf"])
+    defaults = proxy_configuration(cluster)
     settings = component_defaults.filled(defaults, wanted)
+    data["config.conf"] = go_yaml.dump(settings)
     if settings == defaults:
         checksums.sign(_config_map(found))
-    else:
-        data["config.conf"] = go_yaml.dump(settings)
     return found
 
 
 def proxy_configuration(cluster: Cluster) -> dict[str, object]:
     """Return our KubeProxyConfiguration."""
     found = objects("kube-proxy", {"image": "", "server": "", "pod_subnet": cluster.pod_subnet or '""'})
-    return dict(go_yaml.load(_config_map(found)["data"]["config.conf"]))
+    settings = dict(go_yaml.load(_config_map(found)["data"]["config.conf"]))
+    if _NAMES_PROXY_MODE.is_in(cluster.kubeadm.minor):
+        settings["mode"] = "iptables"
+    return settings
 
 
 def _config_map(bodies: list[k8s.KubeObject]) -> k8s.ConfigMap:
