@@ -101,6 +101,8 @@ def apiserver_flags(cluster: Cluster, local: Local) -> dict[str, str]:
     }
     if "authorization-config" in dict(cluster.extra_args("apiServer")):
         del flags["authorization-mode"]  # the API server refuses the two together
+    if advertised := dict(cluster.extra_args("etcd")).get("advertise-client-urls"):
+        flags["etcd-servers"] = advertised
     if external := cluster.etcd_external:
         flags |= {"etcd-servers": ",".join(external["endpoints"])}
         flags |= {name: str(external.get(key) or "") for name, key in _EXTERNAL_ETCD_FILES.items()}
@@ -261,7 +263,9 @@ def etcd(
     ]
     client_url = f"https://{ip_family.host_port(local.advertise_address, 2379)}"
     annotations = {"kubeadm.kubernetes.io/etcd.advertise-client-urls": client_url}
-    return _static_pod(container, mounts, annotations)
+    pod = _static_pod(container, mounts, annotations)
+    pod["spec"]["containers"][0]["volumeMounts"].reverse()  # Upstream lists the data first, and users edit by line.
+    return pod
 
 
 def kube_apiserver(cluster: Cluster, local: Local) -> k8s.Pod:
