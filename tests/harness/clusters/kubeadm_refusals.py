@@ -1,4 +1,7 @@
-"""What `kubeadm upgrade` and `kubeadm join` refuse or skip, and the machine and the cluster on which they do."""
+"""What `kubeadm upgrade` and `kubeadm join` refuse or skip, and the machine and the cluster on which they do.
+
+The cases hold for each release since 1.34. KUBETTE_TEST_UPSTREAM chooses the release, by the directory of its programs.
+"""
 
 import base64
 import copy
@@ -16,12 +19,18 @@ import yaml
 from harness.clusters import real_server
 from harness.kube_api import apiserver, guarded
 from harness.kube_api.guarded import Guarded
+from harness.session import judges
 from harness.tls import pki
+from kubette.api import releases
 from kubette.apimachinery.objects import Object
 from kubette.kubeadm.bootstrap.discovery import jws_signature
 from kubette.kubeadm.certificates.pki import load_certificate, public_key_hash
 
 RELEASE = apiserver.REAL_RELEASE
+if os.environ.get("KUBETTE_TEST_UPSTREAM"):
+    RELEASE = subprocess.check_output([judges.UPSTREAM / "kubeadm", "version", "--output=short"], text=True).strip()
+MINOR = releases.parse(RELEASE).minor
+COMPANIONS = releases.companions(MINOR, releases.parse(RELEASE).patch)
 TOKEN = "abcdef.0123456789abcdef"
 SYSTEM = "/api/v1/namespaces/kube-system"
 DEPLOYMENTS = "/apis/apps/v1/namespaces/kube-system/deployments"
@@ -35,7 +44,7 @@ CLUSTER_INFO = "/api/v1/namespaces/kube-public/configmaps/cluster-info"
 COMPONENTS = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
 HEAD = {"apiVersion": "kubeadm.k8s.io/v1beta4"}
 BRIEF = {"kubernetesAPICall": "1s", "etcdAPICall": "1s", "upgradeManifests": "1s", "discovery": "1s"}
-IGNORED = "--ignore-preflight-errors=SystemVerification"
+IGNORED = "--ignore-preflight-errors=SystemVerification,ContainerRuntimeVersion"
 PLAN = f"upgrade plan {RELEASE} {IGNORED}"
 APPLY = f"upgrade apply {RELEASE} {IGNORED}"
 CONTROL_PLANE = "upgrade node phase control-plane --config=/upgrade.yaml"
@@ -157,7 +166,7 @@ class Stage:
             "kubeadm.kubernetes.io/kube-apiserver.advertise-address.endpoint": f"{real_server.ADDRESS}:6443",
             "kubeadm.kubernetes.io/etcd.advertise-client-urls": self.api.server.etcd,
         }
-        image = f"registry.k8s.io/{name}:{'3.6.4-0' if name == 'etcd' else RELEASE}"
+        image = f"registry.k8s.io/{name}:{COMPANIONS.etcd if name == 'etcd' else RELEASE}"
         return {
             "metadata": {"labels": {"component": name, "tier": "control-plane"}, "annotations": annotations},
             "spec": {"nodeName": "cp", "containers": [{"name": name, "image": image}]},
@@ -175,7 +184,7 @@ class Stage:
             KUBELET: component("kubelet", "kubelet.config.k8s.io/v1beta1", "KubeletConfiguration"),
             PROXY: component("config.conf", "kubeproxy.config.k8s.io/v1alpha1", "KubeProxyConfiguration"),
             COREFILE: corefile(),
-            COREDNS: dns("v1.12.1"),
+            COREDNS: dns(COMPANIONS.coredns),
             NODE: node(),
             CLUSTER_INFO: published(yaml.safe_dump(info)),
             **{f"{SYSTEM}/pods/{name}-cp": self.mirror_pod(name) for name in COMPONENTS},
@@ -298,6 +307,7 @@ RECOMMENDED = 'value for "clusterDNS" in "KubeletConfiguration" is: [10.96.0.10]
 OLDER_DNS: dict[str, Object | None] = {COREDNS: dns("v1.12.0")}
 SHARED: dict[str, Object | None] = {CONFIG: cluster_configuration(controlPlaneEndpoint="127.0.0.1:1")}
 NOWHERE = {"name": "other", "cluster": {"server": "https://127.0.0.1:1"}}
+TOO_OLD = f"control plane version >= 1.{MINOR - 1}.0. Current version: v1.{MINOR - 2}.0"
 CASES = {
     "no schedulable node": Case(PLAN, 'The preflight check "CreateJob" was skipped', passes=True),
     "a healthy cluster": Case(APPLY, ASKED),
@@ -357,8 +367,8 @@ CASES = {
     ),
     "a cluster that is too old": Case(
         PLAN,
-        "control plane version >= 1.33.0. Current version: v1.32.0",
-        {CONFIG: cluster_configuration(kubernetesVersion="v1.32.0")},
+        TOO_OLD,
+        {CONFIG: cluster_configuration(kubernetesVersion=f"v1.{MINOR - 2}.0")},
     ),
     "no kubelet-config": Case(
         PLAN, 'could not download the kubelet configuration from ConfigMap "kubelet-config"', {KUBELET: None}
@@ -381,15 +391,21 @@ CASES = {
     ),
     "an old kubelet": Case(APPLY, "too old that have these versions [v1.30.0]", {NODE: node(kubelet="v1.30.0")}),
     "a kubelet without a version": Case(APPLY, "couldn't parse kubelet version odd", {NODE: node(kubelet="odd")}),
-    "two minors up": Case(f"upgrade apply v1.36.0 --force {IGNORED}", "kubeadm can upgrade only 1 minor version"),
-    "a minor above kubeadm": Case(f"upgrade apply v1.35.0 --force {IGNORED}", "(35 > 34). Such an upgrade is not"),
-    "a patch above kubeadm": Case(f"upgrade apply v1.34.9 {IGNORED}", "Upgrade kubeadm first"),
-    "a minor below kubeadm": Case(f"upgrade apply v1.33.0 {IGNORED}", "can only be used to upgrade to Kubernetes"),
-    "two minors below kubeadm": Case(f"upgrade apply v1.32.0 --force {IGNORED}", ">= 1.33.0. Current version: v1.32.0"),
-    "a prerelease": Case(f"upgrade apply v1.34.0-rc.1 {IGNORED}", "is an unstable version"),
+    "two minors up": Case(
+        f"upgrade apply v1.{MINOR + 2}.0 --force {IGNORED}", "kubeadm can upgrade only 1 minor version"
+    ),
+    "a minor above kubeadm": Case(
+        f"upgrade apply v1.{MINOR + 1}.0 --force {IGNORED}", f"({MINOR + 1} > {MINOR}). Such an upgrade is not"
+    ),
+    "a patch above kubeadm": Case(f"upgrade apply v1.{MINOR}.99 {IGNORED}", "Upgrade kubeadm first"),
+    "a minor below kubeadm": Case(
+        f"upgrade apply v1.{MINOR - 1}.0 {IGNORED}", "can only be used to upgrade to Kubernetes"
+    ),
+    "two minors below kubeadm": Case(f"upgrade apply v1.{MINOR - 2}.0 --force {IGNORED}", TOO_OLD),
+    "a prerelease": Case(f"upgrade apply v1.{MINOR}.0-rc.1 {IGNORED}", "is an unstable version"),
     "a plugin that cannot be migrated": Case(
         APPLY,
-        '[Plugin "template" is unsupported by this migration tool in 1.12.1.]',
+        '[Plugin "template" is unsupported by this migration tool in 1.12.1.',
         OLDER_DNS | {COREFILE: corefile("template IN A example.test {", "rcode NXDOMAIN", "}")},
     ),
     "an option that cannot be migrated": Case(
@@ -401,19 +417,19 @@ CASES = {
         APPLY, ASKED, OLDER_DNS | {COREFILE: corefile("hosts { # ours", "192.0.2.1 a.test", "fallthrough", "}")}
     ),
     "any plugin, if CoreDNS stays": Case(APPLY, ASKED, {COREFILE: corefile("whoami")}),
-    "a newer CoreDNS": Case(APPLY, "not be upgraded: start version '1.14.2' not supported", {COREDNS: dns("v1.14.2")}),
+    "a newer CoreDNS": Case(APPLY, "not be upgraded: start version '1.19.0' not supported", {COREDNS: dns("v1.19.0")}),
     "no Deployment of CoreDNS": Case(APPLY, "start version '' not supported", {COREDNS: None}),
     "two Deployments of CoreDNS": Case(PLAN, "multiple DNS addon deployments", {f"{DEPLOYMENTS}/b": dns("v1.12.1")}),
     "no Corefile": Case(APPLY, "unable to find the CoreDNS Corefile data", {COREFILE: {}}),
     "no CoreDNS": Case(APPLY, "start version '' not supported", {COREFILE: None, COREDNS: None}),
     "a newer etcd": Case(
         CONTROL_PLANE,
-        'than the currently installed "3.7.0-0". Skipping etcd',
-        edit=running_etcd("3.7.0-0"),
+        'than the currently installed "3.8.0-0". Skipping etcd',
+        edit=running_etcd("3.8.0-0"),
         passes=True,
     ),
     "a newer etcd with a digest": Case(
-        CONTROL_PLANE, 'installed "3.6.10-0". Skipping', edit=running_etcd(f"3.6.10-0@sha256:{'0' * 64}"), passes=True
+        CONTROL_PLANE, 'installed "3.10.0-0". Skipping', edit=running_etcd(f"3.10.0-0@sha256:{'0' * 64}"), passes=True
     ),
     "an older build of etcd": Case(
         CONTROL_PLANE,
@@ -442,7 +458,7 @@ CASES = {
     ),
     "a cluster-info with an old address": Case(
         JOIN,
-        "unable to fetch the kubeadm-config ConfigMap: failed to get config map: ",
+        "could not get CA certificate from discovery" if MINOR >= 36 else "ConfigMap: failed to get config map: ",
         {CLUSTER_INFO: published(yaml.safe_dump({"clusters": [NOWHERE | {"name": ""}]}))},
         lambda stage: stage.join_by({"caCertHashes": [], "unsafeSkipCAVerification": True}),
     ),
