@@ -54,11 +54,11 @@ _SYSTEM_FILES = {
     "/proc/sys/net/ipv4/ip_forward": "1\n",
     "/usr/lib/systemd/system/kubelet.service": "",
 }
-_PROGRAMS = "conntrack cp crictl ebtables ethtool ip iptables kubelet losetup mount nsenter socat tc touch"
+_PROGRAMS = "conntrack cp crictl ebtables ethtool getent ip iptables kubelet losetup mount nsenter socat tc touch"
 
 
 class Done(NamedTuple):
-    """`err` lacks the headers of log lines, and the hint about stack traces."""
+    """`err` lacks the headers of log lines, and the hints about stack traces and an upgrade's directory."""
 
     code: int
     out: str
@@ -190,6 +190,9 @@ class Machine:
     def install(self, release):
         self._patch.setenv(version.VARIABLE, release)
 
+    def install_kubelet(self, release):
+        self._patch.setattr(version, "installed", lambda _: release)
+
     def inside(self, function, *arguments):
         assert os.path.samestat(self._thread.submit(os.stat, "/").result(), self.root.stat())
         return self._thread.submit(function, *arguments).result()
@@ -199,6 +202,7 @@ class Machine:
         with contextlib.redirect_stdout(io.StringIO()) as out, contextlib.redirect_stderr(io.StringIO()) as err:
             code = self.inside(cli.main, shlex.split(command))
         plain = re.sub(r"(?m)^[IW]\d{4} .*?\.py\] |^To see the stack trace.*", "", err.getvalue())
+        plain = re.sub(r"Using temporary directory .*\n", "", plain)
         return Done(code, out.getvalue(), plain.strip())
 
     def ok(self, command, answer=""):
@@ -274,7 +278,7 @@ def running(root, release="v1.34.0", name="cp", address="192.0.2.10"):
             patch.delenv(variable, raising=False)
         patch.setattr(asyncio, "run", loop.run_until_complete)
         patch.setattr(socket, "gethostname", name.upper)
-        patch.setattr(version, "installed", lambda _: release)
+        machine.install_kubelet(release)
         patch.setattr(local_address, "default", lambda *_: address)
         patch.setattr(surroundings, "_lookup_failure", lookup_failure)
         patch.setattr(helper_programs, "run", machine._systemctl)

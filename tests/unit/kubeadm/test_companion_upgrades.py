@@ -3,6 +3,7 @@
 import itertools
 import re
 
+from kubette.api.releases import Release
 from kubette.kubeadm.upgrade import corefile_migration, etcd_policy
 
 
@@ -15,7 +16,7 @@ def test_each_release_on_the_way_names_what_it_cannot_migrate():
         "cache {\nnext\n}": ["next 1.11.4", "next 1.12.0"],
         "forward . a {\nnext\nfail_fast\n}": ["fail_fast 1.12.0"],
     }.items():
-        found = corefile_migration.findings(f".:53 {{\n{body}\n}}", ["v1.11.3"], "v1.12.0")
+        found = corefile_migration.findings(f".:53 {{\n{body}\n}}", ["v1.11.3"], "v1.12.0", Release(1, 34, 0))
         named = re.findall(r'(?:Plugin|Option) "(\w+)".*? tool in (\d+\.\d+\.\d+)', str(found))
         assert [" ".join(pair) for pair in named] == unknown
 

@@ -84,8 +84,8 @@ def test_init_tells_each_step(first_init):
         [control-plane] Creating … "kube-scheduler"
         [kubelet-start] Writing … "/var/lib/kubelet/kubeadm-flags.env"
         [kubelet-start] Writing … "/var/lib/kubelet/instance-config.yaml"
-        [kubelet-start] Writing … "/var/lib/kubelet/config.yaml"
         [patches] Applied patch of type … to target "kubeletconfiguration"
+        [kubelet-start] Writing … "/var/lib/kubelet/config.yaml"
         [kubelet-start] Starting the kubelet
         [wait-control-plane] Waiting for the kubelet to boot up …
         [kubelet-check] Waiting for a healthy kubelet at http://127.0.0.1:10248/healthz. This can take up to 4m0s
@@ -185,9 +185,9 @@ def test_static_pods_have_probes_and_only_etcd_may_write_to_the_host(first_init)
         assert spec["hostNetwork"] is True
         assert [value["httpGet"]["path"] for key, value in container.items() if key.endswith("Probe")] == paths
         assert {mount.get("readOnly", False) for mount in container["volumeMounts"]} == {name != "etcd"}
-        assert [each["hostPath"]["path"] for each in spec["volumes"]] == [
+        assert {each["hostPath"]["path"] for each in spec["volumes"]} == {
             each["mountPath"] for each in container["volumeMounts"]
-        ]
+        }
         assert {each["hostPath"]["type"] for each in spec["volumes"]} <= {"DirectoryOrCreate", "FileOrCreate"}
         assert "--initial-cluster-state=existing" not in container["command"]
 

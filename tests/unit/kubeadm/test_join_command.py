@@ -33,8 +33,8 @@ def test_a_worker_gets_the_ca_and_the_clusters_settings_and_drops_its_token(new,
         [preflight] Use 'kubeadm init phase upload-config …
         [kubelet-start] Writing …/kubeadm-flags.env"
         [kubelet-start] Writing …/instance-config.yaml"
-        [kubelet-start] Writing …/config.yaml"
         [patches] Applied patch of type … to target "kubeletconfiguration"
+        [kubelet-start] Writing …/config.yaml"
         [kubelet-start] Starting the kubelet
         [kubelet-check] Waiting for a healthy kubelet …
         [kubelet-check] The kubelet is healthy …

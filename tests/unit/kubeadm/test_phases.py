@@ -115,7 +115,7 @@ def test_inits_phases_have_upstreams_names() -> None:
         "show-join-command",
     ]
     assert "certs/etcd-healthcheck-client" in workflow.names(init.PHASES)
-    assert "control-plane-prepare/download-certs" in workflow.names(join.PHASES)
+    assert "control-plane-prepare/download-certs" in workflow.names(join.phases(38))
 
 
 def test_a_single_certificate_phase_makes_that_one_alone(tmp_path: Path) -> None:

@@ -1,14 +1,17 @@
-"""What each release of kubeadm checks, reads and writes. The real v1.30 to v1.36 gave these results."""
+"""What each release of kubeadm checks, reads and writes. The real v1.30 to v1.38 gave these results."""
 
 import re
 import socket
 
 import pytest
+from cryptography import x509
 
 from harness.clusters.kubeadm_fakes import MAPS, node
 from harness.clusters.kubeadm_machine import TOKEN, parsed
+from kubette.api import releases
 from kubette.kubeadm.configuration import checksums
 from kubette.kubeadm.control_plane import cri_annotation
+from kubette.kubeadm.upgrade import corefile_migration
 
 pytestmark = pytest.mark.root
 
@@ -21,6 +24,7 @@ APPS = "/apis/apps/v1/namespaces/kube-system"
 def prepare(machine, release, init=None, **cluster):
     """Install a release, and write a configuration in the version that it prefers."""
     machine.install(release)
+    machine.install_kubelet(release)
     head = {"apiVersion": "kubeadm.k8s.io/v1beta3"} if release.startswith("v1.30") else {}
     machine.configure(Cluster=head | {"kubernetesVersion": release} | cluster, Init=head | (init or {}))
 
@@ -71,8 +75,7 @@ def test_kubeadm_does_not_choose_between_two_runtimes(blank):
     ("release", "missed"),
     [("v1.31.1", ["conntrack", "ip", "socat"]), ("v1.32.3", ["ip"]), ("v1.34.3", ["losetup"])],
 )
-def test_each_release_looks_for_its_own_programs(blank, monkeypatch, release, missed):
-    monkeypatch.setattr("kubette.component_base.version.installed", lambda _: release)
+def test_each_release_looks_for_its_own_programs(blank, release, missed):
     prepare(blank, release)
     for program in ("conntrack", "ip", "losetup", "socat"):
         blank.path(f"/bin/{program}").unlink()
@@ -80,11 +83,10 @@ def test_each_release_looks_for_its_own_programs(blank, monkeypatch, release, mi
     assert (done.code, findings(done.err)) == (0, [f"WARNING FileExisting-{program}" for program in missed])
 
 
-def test_cgroup_v1_gets_a_warning_that_says_when_the_real_kubeadm_stops(blank, monkeypatch):
+def test_cgroup_v1_gets_a_warning_that_says_when_the_real_kubeadm_stops(blank):
     blank.write("/sys/fs/cgroup/memory/tasks")
     prepare(blank, "v1.34.3")
     blank.warns(PREFLIGHT, "cgroups v1 support is in maintenance mode")
-    monkeypatch.setattr("kubette.component_base.version.installed", lambda _: "v1.35.0")
     prepare(blank, "v1.35.0")
     assert "the real kubeadm stops unless you ignore the check SystemVerification" in blank.run(PREFLIGHT).err
     blank.warns(f"{PREFLIGHT} --ignore-preflight-errors SystemVerification", "'FailCgroupV1'")
@@ -152,6 +154,7 @@ def test_an_experimental_version_needs_its_flag_except_for_a_reset_of_v1_30(blan
     ("before", "since", "kinds", "words"),
     [
         ("v1.33.4", "v1.34.0", {"Cluster": {"encryptionAlgorithm": "ECDSA-P384"}}, "Invalid encryption algorithm"),
+        ("v1.37.4", "v1.38.0", {"Cluster": {"encryptionAlgorithm": "ML-DSA-65"}}, "Invalid encryption algorithm"),
         ("v1.32.3", "v1.33.0", {"Upgrade": {"plan": {"etcdUpgrade": False}}}, 'unknown field "plan.etcdUpgrade"'),
         (
             "v1.34.3",
@@ -224,6 +227,8 @@ def test_a_probe_follows_its_components_address(blank):
         ("v1.34.3", {"kubernetesVersion": "v1.33.4"}, "3.5.24-0", True),
         ("v1.34.3", {"etcd": {"local": {"imageTag": "3.5.21-0"}}}, "3.5.21-0", True),
         ("v1.36.3", {"kubernetesVersion": "v1.35.0"}, "3.6.8-0", False),
+        ("v1.37.4", {"kubernetesVersion": "v1.36.8"}, "3.7.0-0", False),
+        ("v1.38.0", {"kubernetesVersion": "v1.37.4"}, "3.7.3-0", False),
     ],
 )
 def test_etcds_flags_suit_its_image(blank, release, cluster, tag, is_experimental):
@@ -308,3 +313,170 @@ def test_v1_37_warns_of_ipvs(blank):
     blank.install("v1.37.0")
     blank.configure(Cluster={}, KubeProxy={"apiVersion": "kubeproxy.config.k8s.io/v1alpha1", "mode": "ipvs"})
     blank.warns("config validate --config /config.yaml", "deprecated since version v1.35")
+
+
+def move_to(cp, release, **cluster):
+    """Make the control plane one of this release, with its add-ons."""
+    prepare(cp, release, encryptionAlgorithm="ECDSA-P256", **cluster)
+    cp.api.release = release
+    cp.api.put("/api/v1/nodes/cp", node(release))
+    for phase in ("etcd local", "control-plane all", "upload-config all", "addon all"):
+        cp.ok(f"init phase {phase} --config /config.yaml")
+
+
+def coredns(cp):
+    return cp.api.objects[f"{APPS}/deployments/coredns"]["spec"]["template"]["spec"]["containers"][0]
+
+
+def test_each_kubeadm_can_migrate_the_corefile_of_the_release_before():
+    for minor in range(releases.OLDEST_MINOR + 1, releases.NEWEST_MINOR + 1):
+        old, new = (releases.companions(each, 99).coredns for each in (minor - 1, minor))
+        assert corefile_migration.findings(".:53 {\nerrors\n}", [old], new, releases.latest(f"v1.{minor}")) == []
+
+
+@pytest.mark.parametrize(
+    ("release", "end"),
+    [("v1.35.8", "1.36"), ("v1.35.9", "1.38"), ("v1.36.8", "1.37"), ("v1.37.0", "1.38"), ("v1.38.0", "a future")],
+)
+def test_each_release_gives_an_old_runtime_its_own_deadline(blank, release, end):
+    prepare(blank, release)
+    blank.runtime.failures = {"RuntimeConfig": ("UNIMPLEMENTED", "unknown method")}
+    blank.warns(PREFLIGHT, f"will be removed in {end}")
+
+
+@pytest.mark.parametrize(("release", "missed"), [("v1.37.4", []), ("v1.38.0", ["WARNING FileExisting-getent"])])
+def test_v1_38_recommends_getent(blank, release, missed):
+    prepare(blank, release)
+    blank.path("/bin/getent").unlink()
+    done = blank.run(PREFLIGHT)
+    assert (done.code, findings(done.err), "libc-bin" in done.err) == (0, missed, bool(missed))
+
+
+@pytest.mark.parametrize(("release", "enciphers"), [("v1.37.4", True), ("v1.38.0", False)])
+def test_an_elliptic_key_is_only_for_signatures_since_v1_38(blank, release, enciphers):
+    prepare(blank, release, encryptionAlgorithm="ECDSA-P384")
+    blank.ok("init phase certs all --config /config.yaml")
+    for name in ("ca", "apiserver"):
+        certificate = blank.certificate(f"pki/{name}.crt")
+        assert certificate.extensions.get_extension_for_class(x509.KeyUsage).value.key_encipherment == enciphers
+        assert certificate.signature_hash_algorithm.name == "sha384"
+
+
+def test_keys_for_ml_dsa_are_refused_as_a_limit_of_kubette(blank):
+    prepare(blank, "v1.38.0", encryptionAlgorithm="ML-DSA-44")
+    assert '"ML-DSA-44" is valid upstream, but not supported' in blank.fails("init --config /config.yaml")
+    assert not blank.files()
+
+
+@pytest.mark.parametrize("release", ["v1.37.4", "v1.38.0"])
+def test_v1_is_an_experiment_whose_merge_methods_a_migration_drops(blank, release):
+    def configure(method):
+        arguments = [{"name": "a", "value": "b", "mergeMethod": method}]
+        head = {"apiVersion": "kubeadm.k8s.io/v1"}
+        blank.configure(Cluster=head | {"scheduler": {"extraArgs": arguments}}, Upgrade=head)
+
+    blank.install(release)
+    configure("append")
+    assert "experimental API spec" in blank.fails("upgrade plan --config /config.yaml")
+    assert "mergeMethod" not in blank.ok("config migrate --old-config /config.yaml --allow-experimental-api")
+    configure("other")
+    assert "invalid merge method" in blank.fails("config validate --config /config.yaml --allow-experimental-api")
+
+
+@pytest.mark.parametrize(("release", "mode"), [("v1.36.8", ""), ("v1.37.0", "iptables")])
+def test_init_and_upgrades_name_the_mode_of_kube_proxy_since_v1_37(cp, release, mode):
+    def stored():
+        return parsed(cp.api.objects[f"{MAPS}/kube-proxy"]["data"]["config.conf"])["mode"]
+
+    move_to(cp, release)
+    assert stored() == mode
+    for old, new in (("", mode), ("nftables", "nftables")):
+        data = cp.api.objects[f"{MAPS}/kube-proxy"]["data"]
+        data["config.conf"] = re.sub(r"(?m)^mode: .*", f'mode: "{old}"', data["config.conf"])
+        cp.ok("upgrade node phase addon kube-proxy")
+        assert stored() == new
+
+
+@pytest.mark.parametrize(("release", "returns"), [("v1.31.4", False), ("v1.32.3", True), ("v1.38.0", True)])
+def test_an_upgrade_brings_back_a_deleted_add_on_since_v1_32(cp, release, returns):
+    move_to(cp, release)
+    for name in ("coredns", "kube-proxy"):
+        del cp.api.objects[f"{MAPS}/{name}"]
+    assert cp.run(f"upgrade apply phase addon all {release}").code == 0
+    assert [name in cp.api.names("configmaps") for name in ("coredns", "kube-proxy")] == [returns, returns]
+
+
+def test_an_add_on_that_init_has_skipped_stays_away_in_an_upgrade(blank):
+    prepare(blank, "v1.38.0", encryptionAlgorithm="ECDSA-P256")
+    blank.ok("init --config /config.yaml --skip-phases addon/kube-proxy")
+    assert "addon/kube-proxy phase. The addon is disabled." in blank.run("upgrade node phase addon all").out
+    assert blank.api.names("configmaps") & {"coredns", "kube-proxy"} == {"coredns"}
+
+
+def test_v1_38_plans_for_the_configured_coredns(cp):
+    for release, planned in (("v1.37.4", "v1.14.6"), ("v1.38.0", "v1.14.3")):
+        move_to(cp, release, dns={"imageTag": "v1.14.3"})
+        assert re.search(rf"CoreDNS +v1.14.3 +{planned}\n", cp.ok(f"upgrade plan {release[:5]}.99"))
+    cp.edit_cluster(dns={"imageTag": "v1.14.2"})
+    assert "cannot migrate up to '1.14.2' from '1.14.3'" in cp.fails("upgrade plan")
+
+
+@pytest.mark.parametrize(("release", "code"), [("v1.37.4", 1), ("v1.38.0", 0)])
+def test_an_upgrade_never_replaces_a_coredns_that_it_does_not_know(cp, release, code):
+    move_to(cp, release)
+    coredns(cp)["image"] = "example.test/coredns:v1.14.5"
+    done = cp.run("upgrade node phase addon coredns")
+    assert "start version '1.14.5' not supported" in done.err
+    assert (done.code, coredns(cp)["image"]) == (code, "example.test/coredns:v1.14.5")
+
+
+@pytest.mark.parametrize(("release", "has_etcd"), [("v1.37.4", False), ("v1.38.0", True)])
+def test_the_previews_of_an_upgrade_show_etcd_since_v1_38(cp, release, has_etcd):
+    def run_etcd(tag):
+        cp.write("manifests/etcd.yaml", re.sub(r"/etcd:\S+", f"/etcd:{tag}", cp.text("manifests/etcd.yaml")))
+
+    def shown():
+        return ["etcd.yaml" in cp.run(f"upgrade {command}").out for command in ("diff", "node --dry-run")]
+
+    move_to(cp, release)
+    run_etcd("3.6.8-0")
+    assert shown() == [has_etcd, has_etcd]
+    assert "etcd.yaml" not in cp.ok("upgrade node --dry-run --etcd-upgrade=false")
+    run_etcd("3.8.0-0")
+    assert shown() == [False, False]
+    assert ("Skipping etcd upgrade" in cp.run("upgrade diff").err) == has_etcd
+
+
+@pytest.mark.parametrize(("release", "migrates"), [("v1.36.8", True), ("v1.37.0", False)])
+def test_upgrades_stop_moving_the_runtimes_socket_with_v1_37(cp, release, migrates):
+    move_to(cp, release)
+    cp.api.objects["/api/v1/nodes/cp"]["metadata"]["annotations"] = {cri_annotation.KEY: "unix:///old"}
+    cp.path("/var/lib/kubelet/instance-config.yaml").unlink()
+    cp.write("/var/lib/kubelet/kubeadm-flags.env", 'KUBELET_KUBEADM_ARGS="--container-runtime-endpoint=unix:///old"')
+    done = cp.run("upgrade node phase kubelet-config")
+    assert (done.code, "Please verify its contents!" in done.err) == (0, not migrates)
+    assert ("unix:///old" in cp.text("/var/lib/kubelet/instance-config.yaml")) == migrates
+    assert ("unix:///old" in str(cp.api.objects["/api/v1/nodes/cp"])) != migrates
+
+
+def test_an_upgrade_stops_without_the_kubelets_configuration(cp):
+    cp.path("/var/lib/kubelet/config.yaml").unlink()
+    assert "error backing up the kubelet config file" in cp.fails("upgrade node phase kubelet-config")
+
+
+def test_a_prerelease_of_the_oldest_line_is_too_old(cp):
+    move_to(cp, "v1.38.0")
+    assert ">= 1.37.0. Current version: v1.37.0-rc.1" in cp.fails("upgrade apply v1.37.0-rc.1 --force")
+
+
+@pytest.mark.parametrize(("release", "is_known"), [("v1.35.12", True), ("v1.36.0", False)])
+def test_the_old_phase_for_etcd_is_gone_from_the_join_of_v1_36(new, release, is_known):
+    new.install(release)
+    err = new.run(f"{JOIN} --skip-phases control-plane-join/etcd").err
+    assert ("invalid phase name: control-plane-join/etcd" in err) != is_known
+
+
+def test_the_api_server_follows_the_urls_that_its_etcd_advertises(blank):
+    prepare(blank, "v1.38.0", etcd={"local": {"extraArgs": [{"name": "advertise-client-urls", "value": "https://e"}]}})
+    blank.ok("init phase control-plane apiserver --config /config.yaml")
+    assert "--etcd-servers=https://e" in blank.container("kube-apiserver")["command"]

@@ -90,8 +90,8 @@ def test_apply_upgrades_everything_and_keeps_backups_and_the_users_settings(cp):
         [kubelet] Creating a ConfigMap …
         [upgrade/kubeconfig] The kubeconfig files for this node were successfully upgraded!
         [upgrade] Backing up kubelet config file …
-        [kubelet-start] Writing …/config.yaml"
         [patches] Applied patch of type … to target "kubeletconfiguration"
+        [kubelet-start] Writing …/config.yaml"
         [upgrade/kubelet-config] The kubelet configuration for this node was successfully upgraded!
         [upgrade/bootstrap-token] Configuring bootstrap token and cluster-info RBAC rules
         [bootstrap-token] Configured … get nodes
@@ -248,11 +248,10 @@ def test_a_further_control_plane_follows_the_cluster_and_addons_wait_for_the_las
     assert (tags(cp), cp.systemctl, len(cp.runtime.images)) == (NEW, [], 7)
     assert cp.api.writes == [("PATCH", "/api/v1/nodes/cp")]
     del cp.api.objects[f"{PODS}/kube-apiserver-last"]
-    del cp.api.objects[f"{MAPS}/coredns"]
-    assert "Assuming that a DNS server was not deployed" in cp.ok("upgrade node phase addon all")
-    assert addon_tags(cp) == ["v1.12.1", "v1.35.0"]
+    cp.ok("upgrade node phase addon all")
+    assert addon_tags(cp) == ["v1.13.1", "v1.35.0"]
     cp.api.refusals = {"configmaps/coredns": 500}
-    assert cp.fails("upgrade apply phase addon all v1.35.0").endswith("addon: refused")
+    assert cp.fails("upgrade apply phase addon all v1.35.0").endswith("addon/coredns: refused")
 
 
 def test_a_worker_upgrades_only_its_kubelets_files(cp):
@@ -272,8 +271,8 @@ def test_a_worker_upgrades_only_its_kubelets_files(cp):
         [upgrade/control-plane] Skipping phase. Not a control plane node.
         [upgrade/kubeconfig] Skipping phase. Not a control plane node.
         [upgrade] Backing up kubelet config file …
-        [kubelet-start] Writing …/config.yaml"
         [patches] Applied patch of type … to target "kubeletconfiguration"
+        [kubelet-start] Writing …/config.yaml"
         [upgrade/kubelet-config] The kubelet configuration for this node was successfully upgraded!
         [upgrade/addon] Skipping the addon/coredns phase. Not a control plane node.
         [upgrade/addon] Skipping the addon/kube-proxy phase. Not a control plane node.

@@ -76,6 +76,27 @@ def check_pin(ca: bytes, pins: list[str]) -> None:
         )
 
 
+def described_ca(bootstrap: kubeconfigs.Kubeconfig) -> str:
+    """Return a log entry on the CA that discovery has found. Raises ConfigError if it has found none."""
+    from kubette.kubeadm.certificates import pki
+
+    bundle = base64.b64decode(bootstrap["clusters"][0]["cluster"].get("certificate-authority-data", ""))
+    try:
+        first, *_ = pki.certificates_in(bundle)
+    except ValueError as error:
+        raise ConfigError(f"could not get CA certificate from discovery kubeconfig: {error}") from None
+    fields = {
+        "Subject": first.subject.rfc4514_string(),
+        "Issuer": first.issuer.rfc4514_string(),
+        "SerialNumber": first.serial_number,
+        "NotBefore": f"{first.not_valid_before_utc:%F %T} +0000 UTC",
+        "NotAfter": f"{first.not_valid_after_utc:%F %T} +0000 UTC",
+        "Hash": pki.public_key_hash(first),
+    }
+    listed = "".join(f"\n\t{name}: {value}" for name, value in fields.items())
+    return f"[discovery] Using CA certificate from discovery kubeconfig:\nCA Certificate:{listed}"
+
+
 def _tell(text: str) -> None:
     log.line("I", f"[discovery] {text}", level=1)
 

@@ -19,10 +19,12 @@ from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from kubette.api import changes
+from kubette.component_base import version
 from kubette.component_base.cli import flags
 from kubette.component_base.crypto import private_keys, tls
 from kubette.component_base.crypto.go_x509 import certificates
 from kubette.component_base.run import StartupError
+from kubette.component_base.upstream import support
 from kubette.kubeadm.bootstrap import rbac
 from kubette.kubeadm.configuration import config
 from kubette.kubeadm.configuration.config import Cluster, ConfigError, Local
@@ -34,6 +36,7 @@ LEAF_VALIDITY = datetime.timedelta(days=365)
 Key = rsa.RSAPrivateKey | ec.EllipticCurvePrivateKey
 _CURVES = {"ECDSA-P256": ec.SECP256R1, "ECDSA-P384": ec.SECP384R1}
 DEFAULT_ALGORITHM = config.ENCRYPTION_ALGORITHMS[0]
+_ONLY_RSA_ENCIPHERS = changes.Change(38)  # Before, every certificate allowed key encipherment.
 _spare_keys: list[bytes] = []
 
 
@@ -101,7 +104,9 @@ def validities(cluster: Cluster) -> tuple[datetime.timedelta, datetime.timedelta
 
 
 def new_key(algorithm: str = DEFAULT_ALGORITHM) -> Key:
-    """Generate a key of ClusterConfiguration's `encryptionAlgorithm`."""
+    """Generate a key of ClusterConfiguration's `encryptionAlgorithm`. Raises ConfigError."""
+    if algorithm in config.ML_DSA_ALGORITHMS:
+        raise ConfigError(f'the encryptionAlgorithm "{algorithm}" is {support.refusal("its TLS has no ML-DSA")}')
     if curve := _CURVES.get(algorithm):
         return ec.generate_private_key(curve())
     return rsa.generate_private_key(public_exponent=65537, key_size=int(algorithm.removeprefix("RSA-")))
@@ -139,10 +144,10 @@ def _alternative_names(sans: Sequence[str]) -> x509.SubjectAlternativeName:
     return x509.SubjectAlternativeName(names)
 
 
-def _key_usage(*, authority: bool) -> x509.KeyUsage:
+def _key_usage(key: Key, *, authority: bool) -> x509.KeyUsage:
     return x509.KeyUsage(
         digital_signature=True,
-        key_encipherment=True,
+        key_encipherment=isinstance(key, rsa.RSAPrivateKey) or not _ONLY_RSA_ENCIPHERS.is_in(version.minor()),
         key_cert_sign=authority,
         content_commitment=False,
         data_encipherment=False,
@@ -151,6 +156,12 @@ def _key_usage(*, authority: bool) -> x509.KeyUsage:
         encipher_only=False,
         decipher_only=False,
     )
+
+
+def _hash_of(key: Key) -> hashes.SHA256 | hashes.SHA384:
+    """Return the hash with which Go signs for this key."""
+    is_p384 = isinstance(key, ec.EllipticCurvePrivateKey) and isinstance(key.curve, ec.SECP384R1)
+    return hashes.SHA384() if is_p384 else hashes.SHA256()
 
 
 def new_authority(
@@ -169,11 +180,11 @@ def new_authority(
         # cluster's clock is ahead.
         .not_valid_before(now - datetime.timedelta(minutes=5, seconds=cluster_time.lead_s()))
         .not_valid_after(now + validity)
-        .add_extension(_key_usage(authority=True), critical=True)
+        .add_extension(_key_usage(key, authority=True), critical=True)
         .add_extension(x509.BasicConstraints(ca=True, path_length=None), critical=True)
         .add_extension(identifier, critical=False)
         .add_extension(x509.SubjectAlternativeName([x509.DNSName(common_name)]), critical=False)
-        .sign(key, hashes.SHA256())
+        .sign(key, _hash_of(key))
     )
     return Authority(certificate, key)
 
@@ -235,7 +246,7 @@ def _issue(
         .serial_number(x509.random_serial_number())
         .not_valid_before(authority.certificate.not_valid_before_utc)
         .not_valid_after(not_after)
-        .add_extension(_key_usage(authority=False), critical=True)
+        .add_extension(_key_usage(key, authority=False), critical=True)
         .add_extension(x509.ExtendedKeyUsage(uses), critical=False)
         .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
     )
@@ -244,7 +255,7 @@ def _issue(
         builder = builder.add_extension(x509.AuthorityKeyIdentifier(identifier.digest, None, None), critical=False)
     if names:
         builder = builder.add_extension(names, critical=False)
-    return builder.sign(authority.key, hashes.SHA256())
+    return builder.sign(authority.key, _hash_of(authority.key))
 
 
 def request(leaf: Leaf, key: Key) -> bytes:
@@ -252,7 +263,7 @@ def request(leaf: Leaf, key: Key) -> bytes:
     builder = x509.CertificateSigningRequestBuilder().subject_name(_name(leaf.common_name, *leaf.organizations))
     if leaf.sans:
         builder = builder.add_extension(_alternative_names(leaf.sans), critical=False)
-    return builder.sign(key, hashes.SHA256()).public_bytes(serialization.Encoding.PEM)
+    return builder.sign(key, _hash_of(key)).public_bytes(serialization.Encoding.PEM)
 
 
 def pem(certificate: x509.Certificate) -> bytes:
@@ -318,7 +329,8 @@ def read_key(path: Path) -> Key:
     except StartupError as error:
         raise ConfigError(f"couldn't load the private key file {path}: {error}") from error
     if not isinstance(key, Key):
-        raise ConfigError(f"the private key file {path} is neither in RSA nor ECDSA format")
+        formats = "RSA, ECDSA nor ML-DSA" if config.HAS_ML_DSA.is_in(version.minor()) else "RSA nor ECDSA"
+        raise ConfigError(f"the private key file {path} is neither in {formats} format")
     return key
 
 

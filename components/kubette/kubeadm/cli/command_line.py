@@ -130,13 +130,14 @@ def skip_phases_flag(flag_set: FlagSet) -> None:
 
 def feature_gates_flag(flag_set: FlagSet) -> None:
     minor = version.major_minor()[1]
-    flag_set.custom(
-        "feature-gates",
-        {},
-        lambda text: feature_gates.parse(text, minor),
-        feature_gates.explained(minor),
-        kind="string",
-    )
+
+    def parse(text: str) -> dict[str, bool]:
+        try:
+            return feature_gates.parse(text, minor)
+        except ValueError as error:  # Upstream parses the text after the command line, so its error names no flag.
+            raise config.ConfigError(str(error)) from error
+
+    flag_set.custom("feature-gates", {}, parse, feature_gates.explained(minor), kind="string")
 
 
 def version_flag(flag_set: FlagSet) -> None:

@@ -118,9 +118,9 @@ def load_beside(options: Options, allowed: Collection[str], kind: str = "") -> d
     mixed = sorted(options.changed - {"rootfs", "v", *allowed})
     if mixed:
         raise ConfigError(f"can not mix '--config' with arguments [{' '.join(mixed)}]")
-    # v1.30 has these two kinds only in its experimental version.
-    is_new_kind = bool(kind) and schemas.versions_of(kind) == (schemas.LATEST,)
-    loaded = load(options.config, allow_experimental=is_new_kind, kind=kind)
+    # v1.30 has these two kinds only in its experimental version, and a reset has kept that freedom.
+    is_upgrade_of_1_30 = kind == "UpgradeConfiguration" and _version() != schemas.LATEST
+    loaded = load(options.config, allow_experimental=kind == "ResetConfiguration" or is_upgrade_of_1_30, kind=kind)
     if kind and kind not in loaded.by_kind:
         where = "the supplied config" if kind == "UpgradeConfiguration" else f'config file "{options.config}"'
         raise ConfigError(f"no {kind} found in {where}")

@@ -263,7 +263,7 @@ def _init_context(options: Options) -> "Context":
     address = local_address.chosen(options.apiserver_advertise_address or endpoint.get("advertiseAddress") or "")
     local_address.check(address)
     context = Context(
-        cluster,
+        cluster.without_skipped_addons(options.skip_phases),
         _local(options, document, endpoint, address),
         say,
         token=options.token,
@@ -302,7 +302,7 @@ def join(options: Options) -> None:
     from kubette.kubeadm.phases import workflow
 
     context = _join_context(options)
-    command_line.run(workflow.run(phases.PHASES, context, options.skip_phases))
+    command_line.run(workflow.run(phases.phases(version.minor()), context, options.skip_phases))
     say("[join] Finished dry-running successfully!" if context.dry_run else phases.epilogue(context))
 
 
@@ -311,7 +311,7 @@ def join_phase(phase: Sequence[str], options: Options) -> None:
     from kubette.kubeadm.phases import workflow
 
     context = _join_context(options)
-    command_line.run(workflow.run_one(phases.PHASES, phase, context))
+    command_line.run(workflow.run_one(phases.phases(version.minor()), phase, context))
 
 
 def _join_flags(flag_set: FlagSet) -> None:

@@ -5,6 +5,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any
 
+from kubette.component_base import version
 from kubette.component_base.cli.command_tree import Command, Flags
 from kubette.component_base.cli.flags import FlagSet
 from kubette.kubeadm.cli import phase_flags, phase_words
@@ -36,7 +37,7 @@ def _phases(workflow: Workflow) -> list["Phase[Any]"]:
 
     workflows: dict[str, Sequence[Phase[Any]]] = {
         "init": init.PHASES,
-        "join": join.PHASES,
+        "join": join.phases(version.minor()),
         "reset": reset.PHASES,
         "upgrade apply": upgrade.APPLY,
         "upgrade node": upgrade.NODE,

@@ -159,7 +159,7 @@ async def _plan(wanted: Release | None, options: Options) -> None:
         cluster = await _fetch(client, "upgrade/config", _fatal("upgrade/init config"), tell)
         await upgrade.check_cluster(client, cluster, _ignored(options), tell, is_phase=False)
         _print_config(cluster, options)
-        state = await cluster_state.read(client)
+        state = replace(await cluster_state.read(client), wanted_coredns=cluster.migrated_dns_tag)
         if not options.etcd_upgrade:
             state.components.pop("etcd", None)
         target, newest = upgrade_policy.stable(state.kubeadm)
@@ -390,15 +390,17 @@ def diff(options: Options) -> None:
 
 async def _diff(options: Options) -> None:
     from kubette.kubeadm.configuration import cluster_config
-    from kubette.kubeadm.control_plane import static_pods
-    from kubette.kubeadm.phases import control_plane, upgrade
+    from kubette.kubeadm.control_plane import images, static_pods
+    from kubette.kubeadm.phases import upgrade
     from kubette.stdx import go_yaml
 
     async with _connect(Path(options.kubeconfig)) as client:
         cluster = await cluster_config.fetch(client, "upgrade/diff", say)
         wanted = _version(options.args[0] if options.args else cluster.kubernetes_version)
         context = await upgrade.context_of(client, replace(cluster, kubernetes_version=str(wanted)), say)
-    for component in control_plane.PHASES.values():
+    for component in images.CONTROL_PLANE:
+        static_pods.check_exists(component)
+    for component in static_pods.previewed(context, True, lambda reason: log.line("W", f"[diff] {reason}")):
         path = static_pods.manifest_path(component)
         old = path.read_text().splitlines()
         new = go_yaml.dump(static_pods.wanted(context, component)).splitlines()

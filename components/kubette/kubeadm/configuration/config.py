@@ -5,7 +5,7 @@ machine.
 """
 
 import re
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any
 
@@ -25,8 +25,14 @@ MANIFESTS_DIR = "/etc/kubernetes/manifests"
 ETCD_DATA_DIR = "/var/lib/etcd"
 KUBELET_DIR = "/var/lib/kubelet"
 CRI_SOCKET = "unix:///var/run/containerd/containerd.sock"  # where upstream looks; /var/run is /run
-ENCRYPTION_ALGORITHMS = ("RSA-2048", "RSA-3072", "RSA-4096", "ECDSA-P256", "ECDSA-P384")  # the first is the default
+ML_DSA_ALGORITHMS = ("ML-DSA-44", "ML-DSA-65", "ML-DSA-87")
+# The first is the default.
+ENCRYPTION_ALGORITHMS = ("RSA-2048", "RSA-3072", "RSA-4096", "ECDSA-P256", "ECDSA-P384", *ML_DSA_ALGORITHMS)
+HAS_ML_DSA = changes.Change(38)
+_MIGRATES_TO_CONFIGURED_DNS = changes.Change(38)  # Before, `dns.imageTag` only changed the Deployment.
+_LATER_ALGORITHMS = {"ECDSA-P384": changes.HAS_ECDSA_P384, **dict.fromkeys(ML_DSA_ALGORITHMS, HAS_ML_DSA)}
 DEFAULT_TOKEN_TTL_S = 24 * 3600.0
+ADDON_SECTIONS = {"coredns": "dns", "kube-proxy": "proxy"}  # each add-on's phase, and its key in the configuration
 CONTROL_PLANE_TAINT = {"effect": "NoSchedule", "key": "node-role.kubernetes.io/control-plane"}
 
 _TOKEN = re.compile(r"([a-z0-9]{6})\.([a-z0-9]{16})")
@@ -58,7 +64,8 @@ def command_flags(defaults: Mapping[str, str], extra: Arguments = (), keeps_orde
 
 
 def encryption_algorithms(minor: int) -> list[str]:
-    return [name for name in ENCRYPTION_ALGORITHMS if name != "ECDSA-P384" or changes.HAS_ECDSA_P384.is_in(minor)]
+    lacking = [name for name, change in _LATER_ALGORITHMS.items() if not change.is_in(minor)]
+    return [name for name in ENCRYPTION_ALGORITHMS if name not in lacking]
 
 
 def refuse(problems: Iterable[str]) -> None:
@@ -148,6 +155,12 @@ class Cluster:
         return images.coredns(str(self.kubeadm), self.image_repository, *self.image_of("dns"))
 
     @property
+    def migrated_dns_tag(self) -> str:
+        """Return the CoreDNS that an upgrade plans for, and checks the Corefile against."""
+        is_configured = _MIGRATES_TO_CONFIGURED_DNS.is_in(self.kubeadm.minor)
+        return images.tag_of(self.dns_image if is_configured else images.coredns(str(self.kubeadm)))
+
+    @property
     def pause_image(self) -> str:
         return images.pause(str(self.kubeadm), self.image_repository)
 
@@ -170,6 +183,14 @@ class Cluster:
 
     def disabled(self, addon: str) -> bool:
         return bool(self.components.get(addon, {}).get("disabled"))
+
+    def without_skipped_addons(self, skipped_phases: Collection[str]) -> "Cluster":
+        """Disable the add-ons whose phases init skips, so that no upgrade installs them."""
+        components = dict(self.components)
+        for phase, section in ADDON_SECTIONS.items():
+            if "addon" in skipped_phases or f"addon/{phase}" in skipped_phases:
+                components[section] = {**components.get(section, {}), "disabled": True}
+        return replace(self, components=components)
 
     def settled(self, bind_port: int = API_PORT) -> "Cluster":
         """Return the configuration normalised and validated. Raises ConfigError with upstream's message."""

@@ -14,7 +14,7 @@ from kubette.kubeadm.configuration import config, decoding, schemas, timeouts, v
 from kubette.kubeadm.configuration.config import API_PORT, Cluster, ConfigError
 from kubette.kubeadm.configuration.parts import BootstrapToken
 from kubette.stdx import go_yaml, nesting, unusable_text
-from kubette.stdx.mappings import get_in
+from kubette.stdx.mappings import get_dotted, get_in
 
 _COMPONENT_API_VERSIONS = {
     "KubeletConfiguration": "kubelet.config.k8s.io/v1beta1",
@@ -103,6 +103,8 @@ def load(
             if version == schemas.experimental_in(minor):
                 if not allows_experimental:
                     raise ConfigError(release_words.experimental_api(minor, part["apiVersion"], kind))
+                if version == "v1":
+                    config.refuse(_drop_merge_methods(part))
                 version = schemas.LATEST
                 part = part | {"apiVersion": f"{group}/{version}"}
             if version not in schemas.versions_of(kind):
@@ -168,6 +170,15 @@ _ARGUMENT_PATHS = (
     "etcd.local.extraArgs",
     "nodeRegistration.kubeletExtraArgs",
 )
+
+
+def _drop_merge_methods(part: dict[str, Any]) -> Iterator[str]:
+    """Remove the only field that v1 has beyond v1beta4, as upstream's migration does. Yield its invalid values."""
+    for path in _ARGUMENT_PATHS:
+        arguments = get_dotted(part, path)
+        for index, argument in enumerate(arguments if isinstance(arguments, list) else ()):
+            if isinstance(argument, dict) and (argument.pop("mergeMethod", "") or "") not in ("", "append", "prepend"):
+                yield validation.invalid(path, f"index {index}", "argument has an invalid merge method")
 
 
 def _validity_warnings(part: dict[str, Any]) -> Iterator[str]:

@@ -22,6 +22,7 @@ LAST_READ_BY: Final = {
     "v1beta2": "v1.22",
 }
 V1BETA3_MINOR_MAX: Final = 36
+_HAS_EXPERIMENTAL_V1 = changes.Change(37)
 # The fields that v1beta4 has gained since its first release, each with its first minor.
 LATER_FIELDS: Final = {"plan.etcdUpgrade": 33, "etcd.external.httpEndpoints": 35}
 
@@ -244,8 +245,10 @@ def last_reader(version: str, minor: int) -> str:
 
 
 def experimental_in(minor: int) -> str:
-    """Return the version that needs --allow-experimental-api, if any. v1 is still a copy of v1beta4."""
-    return {30: LATEST, 37: "v1"}.get(minor, "")
+    """Return the version that needs --allow-experimental-api, if any. v1 is still nearly a copy of v1beta4."""
+    if _HAS_EXPERIMENTAL_V1.is_in(minor):
+        return "v1"
+    return LATEST if minor and not changes.WRITES_V1BETA4.is_in(minor) else ""
 
 
 def _named(go_name: str, fields: Mapping[str, object]) -> Struct:

@@ -2,11 +2,12 @@
 
 import re
 
-from kubette.api import releases
+from kubette.api import changes, releases
 
 REPOSITORY = "registry.k8s.io"
 
 CONTROL_PLANE = ("kube-apiserver", "kube-controller-manager", "kube-scheduler")
+_ONE_ETCD_FOR_ALL_LINES = changes.Change(36)
 
 
 def supported_minors() -> list[int]:
@@ -35,8 +36,10 @@ def _companions(version: str) -> releases.Companions:
 def etcd_release(target: str, kubeadm: str) -> str:
     """Return the release whose etcd a kubeadm gives to a control plane of `target`.
 
-    That is kubeadm's own, unless the control plane's line came with an older minor of etcd.
+    That is kubeadm's own. Before v1.36, a line that came with an older minor of etcd kept that minor.
     """
+    if _ONE_ETCD_FOR_ALL_LINES.is_in(minor_of(kubeadm)):
+        return kubeadm
     own_line, its_line = (_companions(each).etcd.rpartition(".")[0] for each in (kubeadm, target))
     return kubeadm if own_line == its_line else str(releases.latest(target))
 

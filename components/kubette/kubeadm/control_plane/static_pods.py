@@ -12,8 +12,7 @@ from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
-from kubette.api import caveats
-from kubette.api.releases import Release
+from kubette.api import caveats, changes
 from kubette.apimachinery import k8s, meta
 from kubette.client import events, resources
 from kubette.client.rest import FAILURES, Client
@@ -41,7 +40,9 @@ _CERTIFICATES = {
 }
 _ETCD_ROLLED_BACK = "fatal error when trying to upgrade the etcd cluster, rolled the state back to pre-upgrade state"
 _OWN_CERTIFICATES = ("admin.conf", "super-admin.conf")
-_FLAT_BACKUP_SINCE = Release(1, 37, 3)  # Before, the backup of etcd has its data in a directory `etcd`.
+# Before, the backup of etcd has its data in a directory `etcd`.
+_FLAT_BACKUP = changes.Backport(("1.35.11", "1.36.7", "1.37.3"))
+_PREVIEWS_ETCD = changes.Change(38)  # `upgrade diff` and a dry run show etcd's manifest too.
 
 
 @dataclass(slots=True)
@@ -134,6 +135,13 @@ def manifest_path(component: str) -> Path:
     return Path(config.MANIFESTS_DIR) / f"{component}.yaml"
 
 
+def check_exists(component: str) -> None:
+    """Raise ConfigError if a component has no manifest."""
+    path = manifest_path(component)
+    if not path.exists():
+        raise config.ConfigError(f'the manifest file "{path}" does not exist: stat {path}: no such file or directory')
+
+
 def read(component: str) -> k8s.Pod:
     """Return the manifest that is in place. Raises PhaseError."""
     path = manifest_path(component)
@@ -170,17 +178,36 @@ async def _check_mirror_pods(run: Run) -> None:
         raise PhaseError("control-plane", str(error)) from error
 
 
+def _reason_to_keep_etcd(context: Context) -> str | None:
+    """Raises ValueError or PhaseError. As upstream, the configuration decides and not a patch of the manifest."""
+    return etcd_policy.reason_to_skip(images.tag_of(context.cluster.etcd_image), images.tag_of(_image(read("etcd"))))
+
+
+def previewed(context: Context, with_etcd: bool, warn: Callable[[str], None]) -> tuple[str, ...]:
+    """Return the components whose new manifests a preview of the upgrade shows. Raises ConfigError or PhaseError."""
+    cluster = context.cluster
+    if not with_etcd or cluster.etcd_external or not _PREVIEWS_ETCD.is_in(cluster.kubeadm.minor):
+        return images.CONTROL_PLANE
+    check_exists("etcd")
+    try:
+        reason = _reason_to_keep_etcd(context)
+    except ValueError as error:
+        raise config.ConfigError(str(error)) from error
+    if reason:
+        warn(reason)
+        return images.CONTROL_PLANE
+    return cluster_state.STATIC_PODS
+
+
 async def _may_upgrade_etcd(run: Run) -> bool:
     """Back up etcd's data, and return whether etcd takes part in the upgrade. Raises PhaseError."""
     if not run.with_etcd or not manifest_path("etcd").exists():
         return False
-    # As upstream, the configuration decides and not a patch of the manifest.
-    desired = run.context.cluster.etcd_image
     try:
         if run.check_etcd:
             await run.check_etcd()
         _back_up_etcd(run)
-        reason = etcd_policy.reason_to_skip(images.tag_of(desired), images.tag_of(_image(read("etcd"))))
+        reason = _reason_to_keep_etcd(run.context)
     except (TimeoutError, ValueError) as error:
         raise PhaseError("control-plane", str(error)) from error
     except OSError as error:
@@ -192,7 +219,7 @@ async def _may_upgrade_etcd(run: Run) -> bool:
 
 def _back_up_etcd(run: Run) -> None:
     make_private_directory(run.etcd_backup)
-    is_flat = run.context.cluster.kubeadm >= _FLAT_BACKUP_SINCE
+    is_flat = _FLAT_BACKUP.is_in(run.context.cluster.kubeadm)
     shutil.copytree(etcd_data_path(), run.etcd_backup if is_flat else run.etcd_backup / "etcd", dirs_exist_ok=True)
     run.etcd_backup.chmod(0o700)  # The copy has brought the mode of the data directory.
 
@@ -214,9 +241,9 @@ async def upgrade(run: Run) -> None:
     say = run.context.say
     remove_leftovers()
     await _check_mirror_pods(run)
+    say(f'[upgrade/staticpods] Writing new Static Pod manifests to "{run.fresh}"')
     with_etcd = await _may_upgrade_etcd(run)
     make_private_directory(run.fresh)
-    say(f'[upgrade/staticpods] Writing new Static Pod manifests to "{run.fresh}"')
     components = cluster_state.STATIC_PODS if with_etcd else images.CONTROL_PLANE
     for component in components:
         control_plane.prepare(run.context, component)

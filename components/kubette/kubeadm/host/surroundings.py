@@ -19,6 +19,8 @@ from kubette.stdx import control_groups, go_addresses, go_urls
 _UNIT_DIRECTORIES = ("/etc/systemd/system", "/usr/lib/systemd/system", "/lib/systemd/system")
 _KUBELET_ENABLED = "/etc/systemd/system/multi-user.target.wants/kubelet.service"
 CGROUP_V1_REFUSED_SINCE_MINOR = 35
+_EXPECTS_GETENT = changes.Change(38)
+_SUGGESTIONS = {"getent": "\nSuggestion: install the package that provides getent, usually glibc or libc-bin"}
 
 
 def _lookup_failure(name: str) -> str:
@@ -86,7 +88,7 @@ def expected_programs(kubeadm: Release, control_plane: Release | None) -> tuple[
     oldest = min(kubeadm, control_plane or kubeadm)
     demanded = [] if changes.NO_CONNTRACK.is_in(oldest.minor) else ["conntrack"]
     if changes.EXPECTS_FEWER_PROGRAMS.is_in(kubeadm.minor):
-        return [*demanded, "losetup", "mount", "cp"], []
+        return [*demanded, "losetup", "mount", "cp"], ["getent"] if _EXPECTS_GETENT.is_in(kubeadm.minor) else []
     demanded += ["ip", "iptables", "mount", "nsenter"]
     recommended = ["ethtool", "tc", "touch"]
     if not changes.NO_SOCAT.is_in(kubeadm):
@@ -101,7 +103,7 @@ def expected_programs(kubeadm: Release, control_plane: Release | None) -> tuple[
 def missing(programs: Iterable[str]) -> Iterator[tuple[str, str]]:
     for program in programs:
         if shutil.which(program) is None:
-            yield f"FileExisting-{program}", f"{program} not found in system path"
+            yield f"FileExisting-{program}", f"{program} not found in system path{_SUGGESTIONS.get(program, '')}"
 
 
 async def firewall(ports: Iterable[int]) -> list[tuple[str, str]]:

@@ -86,12 +86,13 @@ def _as_admin(
 
 
 async def _upload_config(context: Context, chosen: Sequence[str]) -> None:
-    """Store the settings. Older releases go through the shared endpoint, so they fail here if it leads nowhere."""
+    """Store the settings. Older releases go through the shared endpoint, and fail here if that leads nowhere."""
     is_local = changes.INIT_USES_LOCAL_SERVER.is_in(context.cluster.kubeadm)
-    if chosen and not (is_local or context.dry_run or context.kubeconfig):
+    if chosen and not (context.dry_run or context.kubeconfig):
         lead = "could not bootstrap the admin user in file admin.conf: unable to create ClusterRoleBinding: "
         with subphase(f"upload-config/{chosen[0]}", lead):
-            async with cluster_api.connect(context.admin_conf, may_use_proxy=True) as client:
+            settings = _here(context, context.admin_conf) if is_local else context.admin_conf
+            async with cluster_api.connect(settings, may_use_proxy=True) as client:
                 await context.retried(lambda: client.request("GET", "/version"))
     await _as_admin(upload.upload_config)(context, chosen)
 

@@ -5,6 +5,7 @@ import base64
 import contextlib
 import ipaddress
 from collections.abc import Sequence
+from dataclasses import replace
 from pathlib import Path
 
 from kubette.api import changes
@@ -12,7 +13,7 @@ from kubette.apimachinery import meta
 from kubette.apimachinery.status import ApiError
 from kubette.client import resources
 from kubette.client.rest import FAILURES, Client
-from kubette.component_base import logs
+from kubette.component_base import logs, version
 from kubette.kubeadm import cluster_api, dry_run
 from kubette.kubeadm.bootstrap import discovery, rbac
 from kubette.kubeadm.certificates import kubeconfigs, shared_certs
@@ -35,6 +36,8 @@ from kubette.stdx import files, go_addresses, ip_family, own_addresses, patience
 from kubette.stdx.clock import utc_now
 
 _PAUSE_S = 0.05
+_DESCRIBES_DISCOVERED_CA = changes.Change(36)
+_ETCD_SUBPHASE_IS_GONE = changes.Change(36)  # This is `control-plane-join/etcd`.
 
 log = logs.logger(__name__)
 
@@ -58,6 +61,8 @@ async def _discover(context: Context) -> kubeconfigs.Kubeconfig:
             )
             # From here on, the address in cluster-info counts. If that is another one, it may be out of date.
             has_responded = server == f"https://{wanted.endpoint}"
+        if _DESCRIBES_DISCOVERED_CA.is_in(version.minor()):
+            log.line("I", discovery.described_ca(context.bootstrap), level=1)
         log.line("I", "[preflight] Fetching init configuration", level=1)
         async with cluster_api.connect(context.bootstrap, may_use_proxy=True) as client:
             await _read_configuration(context, client, waits=has_responded)
@@ -227,7 +232,7 @@ async def _control_plane_join(context: Context, chosen: Sequence[str]) -> None:
                 await context.retried(lambda: cluster_api.ensure(client, rbac.kubelet_client()))
 
 
-PHASES = (
+_PHASES = (
     Phase("preflight", "Check that this machine is fit to become a node", _preflight),
     Phase(
         "control-plane-prepare",
@@ -251,6 +256,12 @@ PHASES = (
     ),
     Phase("wait-control-plane", "Wait until this node's control plane passes its health checks", _wait),
 )
+
+
+def phases(minor: int) -> list[Phase[Context]]:
+    """Return the phases of a release."""
+    gone = ["etcd"] if _ETCD_SUBPHASE_IS_GONE.is_in(minor) else []
+    return [replace(phase, children=tuple(name for name in phase.children if name not in gone)) for phase in _PHASES]
 
 
 async def _read_configuration(context: Context, client: Client, *, waits: bool = True) -> None:

@@ -1,6 +1,7 @@
 """Phase kubelet-start: the kubelet's configuration, and its unit started by systemctl."""
 
 import asyncio
+import json
 import socket
 from pathlib import Path
 
@@ -31,8 +32,14 @@ def write(context: Context) -> None:
     write_flags(context, flags)
     if context.has_instance_config:
         write_instance(context)
-    context.say(f'[kubelet-start] Writing kubelet configuration to file "{directory / "config.yaml"}"')
-    write_yaml(directory / "config.yaml", context.machines_kubelet_document(), mode=0o644)
+    write_config(context)
+
+
+def write_config(context: Context) -> None:
+    path = context.kubelet_dir / "config.yaml"
+    document = context.machines_kubelet_document()
+    context.say(f'[kubelet-start] Writing kubelet configuration to file "{path}"')
+    write_yaml(path, document, mode=0o644)
 
 
 def read_flags(directory: Path) -> str:
@@ -50,7 +57,8 @@ def write_flags(context: Context, environment: str) -> None:
 def write_instance(context: Context) -> None:
     path = context.kubelet_dir / INSTANCE
     context.say(f'[kubelet-start] Writing kubelet configuration to file "{path}"')
-    write_yaml(path, kubelet_config.instance(context.local), mode=0o644)
+    fields = kubelet_config.instance(context.local)
+    files.write_atomic(path, "".join(f"{name}: {json.dumps(value)}\n" for name, value in fields.items()), durable=True)
 
 
 async def systemctl(verb: str, unit: str) -> None:

@@ -114,7 +114,7 @@ async def _machine_checks(context: Context, control_plane: Release | None = None
 
 
 async def _runtime_age(context: Context) -> list[tuple[str, str]]:
-    warnings, errors = await runtime_checks.age(context.local.cri_socket, context.cluster.kubeadm.minor)
+    warnings, errors = await runtime_checks.age(context.local.cri_socket, context.cluster.kubeadm)
     _warn_of(warnings)
     return errors
 

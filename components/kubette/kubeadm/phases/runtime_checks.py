@@ -7,11 +7,14 @@ goes on to join, and a control plane fails at its images. Since v1.35, `CRI` and
 import json
 
 from kubette.api import changes
+from kubette.api.releases import Release
 from kubette.component_base import logs
 from kubette.kubeadm.host import container_runtime
 from kubette.stdx.clock import utc_now
 
 STRICT_SINCE_MINOR = 35
+_FALLBACK_ENDS_IN_1_38 = changes.Backport(("1.35.9", "1.37.0"))
+_FALLBACK_HAS_NO_END = changes.Change(38)
 UNREACHABLE = "could not connect to the container runtime"
 
 Findings = list[tuple[str, str]]
@@ -40,10 +43,17 @@ def _as_crictl(failure: str) -> str:
     return f'output: time="{time}" level=fatal msg={json.dumps(failure)}\n, error: exit status 1'
 
 
-async def age(socket: str, minor: int) -> tuple[Findings, Findings]:
+def _end_of_fallback(kubeadm: Release) -> str:
+    """Return when this kubeadm expects the kubelet to need RuntimeConfig. Upstream has put that off several times."""
+    if _FALLBACK_HAS_NO_END.is_in(kubeadm.minor):
+        return "a future release"
+    return "1.38" if _FALLBACK_ENDS_IN_1_38.is_in(kubeadm) else f"1.{kubeadm.minor + 1}"
+
+
+async def age(socket: str, kubeadm: Release) -> tuple[Findings, Findings]:
     """Return the warnings and the errors of the check `ContainerRuntimeVersion`."""
     name = "ContainerRuntimeVersion"
-    if minor < STRICT_SINCE_MINOR:
+    if kubeadm.minor < STRICT_SINCE_MINOR:
         return [], []
     log.line("I", "validating the container runtime version compatibility", level=1)
     if failure := await container_runtime.connection_failure(socket):
@@ -56,8 +66,8 @@ async def age(socket: str, minor: int) -> tuple[Findings, Findings]:
         return [], [(name, f"{lead}: {error}")]
     advice = (
         "You must update your container runtime to a version that supports the CRI method RuntimeConfig. "
-        f"Falling back to using cgroupDriver from kubelet config will be removed in 1.{minor + 1}. For more "
-        "information, see https://git.k8s.io/enhancements/keps/sig-node/4033-group-driver-detection-over-cri"
+        f"Falling back to using cgroupDriver from kubelet config will be removed in {_end_of_fallback(kubeadm)}. "
+        "For more information, see https://git.k8s.io/enhancements/keps/sig-node/4033-group-driver-detection-over-cri"
     )
     return [(name, advice)], []
 

@@ -7,25 +7,31 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
-from kubette.api import releases
+from kubette.api import changes, releases
 from kubette.api.releases import Release
 from kubette.apimachinery.status import ApiError
 from kubette.client import kubeconfig, resources
 from kubette.client.rest import Client
-from kubette.component_base import version
+from kubette.component_base import logs, version
 from kubette.component_base.crypto.go_x509 import certificates
 from kubette.component_base.installation import foreign_program, replacement
 from kubette.kubeadm import cluster_api, dry_run, release_words
 from kubette.kubeadm.configuration import cluster_config, config, feature_gates, kubelet_config, timeouts
 from kubette.kubeadm.configuration.config import Cluster, ConfigError, Local
 from kubette.kubeadm.control_plane import cri_annotation, etcd_members, static_pods
-from kubette.kubeadm.phases import control_plane, kubelet_start, preflight, upgrade_addons, upload
-from kubette.kubeadm.phases.context import Context, PhaseError, write_yaml
+from kubette.kubeadm.host import container_runtime
+from kubette.kubeadm.phases import kubelet_start, preflight, upgrade_addons, upload
+from kubette.kubeadm.phases.context import Context, PhaseError
 from kubette.kubeadm.phases.workflow import Phase
 from kubette.kubeadm.upgrade import cluster_state, corefile_migration, upgrade_health, upgrade_policy
 from kubette.kubeadm.upgrade.upgrade_policy import Allowed
-from kubette.stdx import go_yaml, input_files
+from kubette.stdx import go_yaml, input_files, system_errors
 from kubette.stdx.clock import utc_now
+
+# An upgrade no longer moves the runtime's socket from the kubelet's flags and the Node's annotation into a file.
+_EXPECTS_INSTANCE_CONFIG = changes.Change(37)
+
+log = logs.logger(__name__)
 
 
 @dataclass(frozen=True, slots=True)
@@ -74,16 +80,28 @@ def _node_name() -> str:
     return certificate.subject.common_name.removeprefix("system:node:") or socket.gethostname().lower()
 
 
-def _cri_socket() -> str:
+def _cri_socket(kubeadm: Release) -> str:
     """Return the kubelet's CRI socket, which is in a file since v1.34 and was in a flag before."""
     directory = Path(config.KUBELET_DIR)
     own = directory / kubelet_start.INSTANCE
     if own.exists():
         return str(go_yaml.load(input_files.read(own))["containerRuntimeEndpoint"])
+    if _EXPECTS_INSTANCE_CONFIG.is_in(kubeadm.minor):
+        log.line("W", f'Node "{_node_name()}" lacks a kubelet instance config file "{own}"; attempting auto-detection')
+        return _detected_socket()
     return (
         kubelet_config.without_flag(kubelet_start.read_flags(directory), kubelet_config.ENDPOINT)[1]
         or config.CRI_SOCKET
     )
+
+
+def _detected_socket() -> str:
+    try:
+        return container_runtime.detect_socket()
+    except ConfigError as error:
+        lead = f'Auto-detection of CRI socket failed for node "{_node_name()}"'
+        log.line("W", f'{lead}: {error}; falling back to default "{config.CRI_SOCKET}"')
+        return config.CRI_SOCKET
 
 
 async def context_of(client: Client, cluster: Cluster, say: Callable[[str], None]) -> Context:
@@ -94,7 +112,8 @@ async def context_of(client: Client, cluster: Cluster, say: Callable[[str], None
         flags = static_pods.flags_of("kube-apiserver")
         address = flags["advertise-address"]
         port = int(flags.get("secure-port", config.API_PORT))
-    context = Context(cluster, Local(_node_name(), address, port, _cri_socket()), say, control_plane=is_control_plane())
+    local = Local(_node_name(), address, port, _cri_socket(cluster.kubeadm))
+    context = Context(cluster, local, say, control_plane=is_control_plane())
     context.kubelet_configuration = await cluster_config.fetch_component(client, cluster_config.KUBELET)
     return context
 
@@ -170,18 +189,15 @@ def _check_not_replaced() -> None:
             )
 
 
-async def _check_coredns(client: Client, ignored: frozenset[str]) -> None:
+async def _check_coredns(client: Client, cluster: Cluster, ignored: frozenset[str], say: Callable[[str], None]) -> None:
     """Raise PhaseError if the Corefile cannot be taken to this kubeadm's CoreDNS."""
     corefile, tags = await cluster_state.corefile_and_tags(client)
-    own = releases.parse(version.git_version())
-    following = [
-        releases.companions(each.minor, each.patch) for each in releases.RELEASES if each.minor == own.minor + 1
-    ]
-    wanted = releases.companions(own.minor, own.patch).coredns
-    if tags != [wanted] and any(tags == [companions.coredns] for companions in following):
-        # The cluster is going back one release. Our DNS server is the same program under either tag.
+    findings = corefile_migration.findings(corefile, tags, cluster.migrated_dns_tag, cluster.kubeadm)
+    if any(text.startswith(corefile_migration.UNKNOWN_PLUGINS) for _, text in findings):
+        say(f"[preflight] {corefile_migration.ADVICE}")
+    if len(tags) == 1 and corefile_migration.is_of_next_release(tags[0], cluster.kubeadm):
         ignored = frozenset({"all"})
-    preflight.judge(corefile_migration.findings(corefile, tags, wanted), ignored)
+    preflight.judge(findings, ignored)
 
 
 @contextlib.contextmanager
@@ -203,7 +219,7 @@ async def check_cluster(
 ) -> None:
     """Raise PhaseError if the cluster is in no state to be upgraded."""
     with _worded(is_phase):
-        await _check_coredns(client, ignored)
+        await _check_coredns(client, cluster, ignored, say)
     say("[upgrade] Running cluster health checks")
     findings = await cluster_state.unhealthy(client)
     minor = version.minor()
@@ -227,18 +243,19 @@ async def _control_plane(upgrade: Upgrade, _: Sequence[str]) -> None:
     if not context.control_plane:
         _skip_on_worker(upgrade, "control-plane")
         return
+    if upgrade.instance:
+        prefix = "upgrade/control-plane" if upgrade.words.phased else "upgrade"
+        say(f'[{prefix}] Upgrading your Static Pod-hosted control plane instance to version "{upgrade.wanted}"...')
     if context.dry_run:
         say(f'[dryrun] Would upgrade your static Pod-hosted control plane to version "{upgrade.wanted}"')
-        for component in control_plane.PHASES.values():
+        with_etcd = upgrade.options.with_etcd and static_pods.manifest_path("etcd").exists()
+        for component in static_pods.previewed(context, with_etcd, lambda reason: say(f"[dryrun] {reason}")):
             body = go_yaml.dump(static_pods.wanted(context, component))
             dry_run.show_files([(static_pods.manifest_path(component), body)], say)
         return
     run = static_pods.Run(context, upgrade.client, renew=upgrade.options.renew, with_etcd=upgrade.options.with_etcd)
     run.check_etcd = lambda: etcd_members.check_health(context.pki, upgrade.client)
-    if upgrade.instance:
-        prefix = "upgrade/control-plane" if upgrade.words.phased else "upgrade"
-        say(f'[{prefix}] Upgrading your Static Pod-hosted control plane instance to version "{upgrade.wanted}"...')
-    else:
+    if not upgrade.instance:
         say(f"{upgrade.words.upgrading.format(upgrade.wanted)} (timeout: {timeouts.text(run.timeout_s)})...")
     try:
         await static_pods.upgrade(run)
@@ -274,27 +291,45 @@ async def _kubelet_config(upgrade: Upgrade, _: Sequence[str]) -> None:
     if context.dry_run:
         dry_run.show_files([(path, go_yaml.dump(context.machines_kubelet_document()))], context.say)
         return
-    if path.exists():
-        _back_up(path, "config", context.say)
+    _back_up(path, "config", upgrade)
     if context.has_instance_config and not (path.parent / kubelet_start.INSTANCE).exists():
-        kubelet_start.write_instance(context)
-        environment, moved = kubelet_config.without_flag(kubelet_start.read_flags(path.parent), kubelet_config.ENDPOINT)
-        if moved:
-            kubelet_start.write_flags(context, environment)
-    context.say(f'[kubelet-start] Writing kubelet configuration to file "{path}"')
-    write_yaml(path, context.machines_kubelet_document(), mode=0o644)
-    if context.has_instance_config:
+        _add_instance_config(context)
+    kubelet_start.write_config(context)
+    if context.has_instance_config and not _EXPECTS_INSTANCE_CONFIG.is_in(upgrade.kubeadm.minor):
         await cri_annotation.remove(upgrade.client, context.local.node_name)
     if upgrade.words.phased:
         context.say("[upgrade/kubelet-config] The kubelet configuration for this node was successfully upgraded!")
 
 
-def _back_up(path: Path, kind: str, say: Callable[[str], None]) -> None:
+def _add_instance_config(context: Context) -> None:
+    """Write instance-config.yaml. The releases that introduced it take the runtime's socket out of the flags."""
+    if _EXPECTS_INSTANCE_CONFIG.is_in(context.cluster.kubeadm.minor):
+        lead = f"The kubelet instance configuration file {context.kubelet_dir / kubelet_start.INSTANCE} was not found"
+        log.line("W", f"{lead}. Creating a new one with defaults. Please verify its contents!")
+        kubelet_start.write_instance(context)
+        return
+    kubelet_start.write_instance(context)
+    flags = kubelet_start.read_flags(context.kubelet_dir)
+    environment, moved = kubelet_config.without_flag(flags, kubelet_config.ENDPOINT)
+    if moved:
+        kubelet_start.write_flags(context, environment)
+
+
+def _back_up(path: Path, kind: str, upgrade: Upgrade) -> None:
+    """Keep a copy of one of the kubelet's files. Raises ConfigError."""
     stamp = utc_now().strftime("%Y-%m-%d-%H-%M-%S")
     backup = Path(config.KUBERNETES_DIR) / "tmp" / f"kubeadm-kubelet-{kind}-{stamp}"
     static_pods.make_private_directory(backup)
-    say(f"[upgrade] Backing up kubelet {kind} file to {backup / path.name}")
-    shutil.copy2(path, backup / path.name)
+    if upgrade.words.phased:
+        purpose = "config" if kind == "config" else f"{kind} file"
+        hint = "To override it set the environment variable KUBEADM_UPGRADE_DRYRUN_DIR"  # That is for dry runs only.
+        log.line("W", f"Using temporary directory {backup} for kubelet {purpose}. {hint}")
+    upgrade.say(f"[upgrade] Backing up kubelet {kind} file to {backup / path.name}")
+    try:
+        shutil.copy2(path, backup / path.name)
+    except OSError as error:
+        cause = f"stat {path}: {system_errors.cause(error)}"
+        raise ConfigError(f"error backing up the kubelet {kind} file: {cause}") from error
 
 
 async def _bootstrap_token(upgrade: Upgrade, _: Sequence[str]) -> None:
@@ -319,7 +354,7 @@ async def _post_upgrade(upgrade: Upgrade, _: Sequence[str]) -> None:
     )
     # Only this one release removes the flag. A worker that skips it must have the flag removed by hand.
     if known and upgrade.kubeadm.minor == kubelet_config.PAUSE_IMAGE_UNTIL_MINOR:
-        _back_up(context.kubelet_dir / kubelet_start.FLAGS, "env", context.say)
+        _back_up(context.kubelet_dir / kubelet_start.FLAGS, "env", upgrade)
         kubelet_start.write_flags(context, environment)
 
 

@@ -4,60 +4,64 @@ import os
 from collections.abc import Sequence
 from typing import cast
 
+from kubette.api import changes
 from kubette.apimachinery import k8s
 from kubette.apimachinery.status import ApiError
 from kubette.client import resources
 from kubette.client.rest import Client
+from kubette.component_base import logs
 from kubette.kubeadm import cluster_api
-from kubette.kubeadm.configuration.config import Cluster
-from kubette.kubeadm.control_plane import addons
+from kubette.kubeadm.configuration import config
+from kubette.kubeadm.configuration.config import Cluster, ConfigError
+from kubette.kubeadm.control_plane import addons, images
 from kubette.kubeadm.phases import upload
-from kubette.kubeadm.phases.context import Context
-from kubette.kubeadm.upgrade import cluster_state
+from kubette.kubeadm.phases.context import Context, subphase
+from kubette.kubeadm.upgrade import cluster_state, corefile_migration
 from kubette.stdx import go_yaml
 
 _NOUNS = {"coredns": "a DNS server", "kube-proxy": "kube-proxy"}
-_SECTIONS = {"coredns": "dns", "kube-proxy": "proxy"}
+# Only `disabled` in the configuration keeps an add-on away. Before, a missing ConfigMap did that too.
+_RESTORES_MISSING_ADDONS = changes.Change(32)
+_KEEPS_UNKNOWN_COREDNS = changes.Change(38)  # Before, the phase failed.
+
+log = logs.logger(__name__)
 
 
 async def run(context: Context, client: Client, chosen: Sequence[str]) -> None:
-    if not context.control_plane:
-        for name in chosen:
-            context.say(f"[upgrade/addon] Skipping the addon/{name} phase. Not a control plane node.")
-        return
-    behind = await _behind(context, client)
-    if behind:
-        context.say(
-            f"[upgrade/addon] Skipping upgrade of addons because control plane instances [{' '.join(behind)}] have "
-            "not been upgraded"
-        )
-        return
     for name in chosen:
-        if context.cluster.disabled(_SECTIONS[name]):
-            context.say(f"[upgrade/addon] Skipping the addon/{name} phase. The addon is disabled.")
-            continue
-        if await _config_map(client, name) is None:
-            context.say(
-                f'[upgrade/addon] the ConfigMap "{name}" in the namespace "kube-system" was not found. '
-                f"Assuming that {_NOUNS[name]} was not deployed for this cluster."
-            )
-            continue
-        bodies = await _coredns(context.cluster, client) if name == "coredns" else await _kube_proxy(context, client)
-        await cluster_api.ensure_all(client, upload.patched(context, bodies))
+        with subphase(f"addon/{name}"):
+            if reason := await _reason_to_skip(context, client, name):
+                context.say(f"[upgrade/addon] {reason}")
+                continue
+            bodies = await (_coredns if name == "coredns" else _kube_proxy)(context, client)
+            await cluster_api.ensure_all(client, upload.patched(context, bodies))
         context.say(f"[addons] Applied essential addon: {upload.ADDONS[name]}")
+
+
+async def _reason_to_skip(context: Context, client: Client, name: str) -> str:
+    if not context.control_plane:
+        return f"Skipping the addon/{name} phase. Not a control plane node."
+    if context.cluster.disabled(config.ADDON_SECTIONS[name]):
+        return f"Skipping the addon/{name} phase. The addon is disabled."
+    if behind := await _behind(context, client):
+        return f"Skipping upgrade of addons because control plane instances [{' '.join(behind)}] have not been upgraded"
+    if not _RESTORES_MISSING_ADDONS.is_in(context.cluster.kubeadm.minor) and await _config_map(client, name) is None:
+        return (
+            f'the ConfigMap "{name}" in the namespace "kube-system" was not found. '
+            f"Assuming that {_NOUNS[name]} was not deployed for this cluster."
+        )
+    return ""
 
 
 async def _behind(context: Context, client: Client) -> list[str]:
     """Return the machines whose API server runs another release. In a dry run, this one counts as upgraded."""
     servers = (await cluster_state.read(client)).components.get("kube-apiserver", {})
-    nodes = [
-        node for tag, nodes in sorted(servers.items()) if tag != context.cluster.kubernetes_version for node in nodes
-    ]
-    return [node for node in nodes if not (context.dry_run and node == context.local.node_name)]
+    nodes = [node for tag, nodes in servers.items() if tag != context.cluster.kubernetes_version for node in nodes]
+    return sorted(node for node in nodes if not (context.dry_run and node == context.local.node_name))
 
 
 async def _config_map(client: Client, name: str) -> k8s.ConfigMap | None:
-    """Return an add-on's ConfigMap, or None if init skipped the add-on."""
+    """Return an add-on's ConfigMap, or None if it has been deleted or never made."""
     try:
         return await client.get(resources.CONFIGMAPS, "kube-system", name)
     except ApiError as error:
@@ -67,23 +71,43 @@ async def _config_map(client: Client, name: str) -> k8s.ConfigMap | None:
 
 
 async def _kube_proxy(context: Context, client: Client) -> list[k8s.KubeObject]:
-    found = await client.get(resources.CONFIGMAPS, "kube-system", "kube-proxy")
-    context.proxy_configuration = go_yaml.load(found["data"]["config.conf"])
+    found = await _config_map(client, "kube-proxy")
+    context.proxy_configuration = go_yaml.load(found["data"]["config.conf"]) if found else {}
     server = f"https://{context.local.endpoint(context.cluster)}"
     return addons.kube_proxy(context.cluster, server, context.proxy_configuration, os.environ)
 
 
-async def _coredns(cluster: Cluster, client: Client) -> list[k8s.KubeObject]:
-    """Return the new release's CoreDNS, with the current Corefile and number of replicas."""
-    bodies = addons.coredns(cluster)
+async def _coredns(context: Context, client: Client) -> list[k8s.KubeObject]:
+    """Return the new release's CoreDNS, with the current Corefile and number of replicas. Raises ConfigError."""
+    bodies = addons.coredns(context.cluster)
+    stored = await _config_map(client, "coredns")
+    deployments, _ = await client.list_all(resources.DEPLOYMENTS, "kube-system", field_selector="metadata.name=coredns")
     for body in bodies:
-        if body["kind"] == "ConfigMap":
-            stored = await client.get(resources.CONFIGMAPS, "kube-system", body["metadata"]["name"])
+        if body["kind"] == "ConfigMap" and stored:
             cast(k8s.ConfigMap, body)["data"] = stored["data"]
-        if body["kind"] == "Deployment":
-            deployments, _ = await client.list_all(
-                resources.DEPLOYMENTS, "kube-system", field_selector=f"metadata.name={body['metadata']['name']}"
-            )
-            for current in deployments:
-                cast(k8s.Deployment, body)["spec"]["replicas"] = current["spec"]["replicas"]
+        if body["kind"] == "Deployment" and deployments:
+            cast(k8s.Deployment, body)["spec"]["replicas"] = deployments[0]["spec"]["replicas"]
+    if stored and deployments and not _may_replace(context.cluster, deployments[0]):
+        return [body for body in bodies if body["kind"] != "Deployment"]
     return bodies
+
+
+def _may_replace(cluster: Cluster, coredns: k8s.Deployment) -> bool:
+    """Return whether kubeadm knows the way from the running CoreDNS to its own. Older releases raise ConfigError."""
+    tag = images.tag_of(coredns["spec"]["template"]["spec"]["containers"][0]["image"])
+    if corefile_migration.is_of_next_release(tag, cluster.kubeadm):
+        return True
+    try:
+        corefile_migration.steps(tag, cluster.migrated_dns_tag, cluster.kubeadm)
+    except ValueError as error:
+        if not _KEEPS_UNKNOWN_COREDNS.is_in(cluster.kubeadm.minor):
+            raise ConfigError(f"unable to get list of changes to the configuration.: {error}") from error
+        way = f'"{tag.lstrip("v")}" and "{cluster.migrated_dns_tag.lstrip("v")}"'
+        log.line("W", f"unable to get list of changes to the CoreDNS configuration between {way}: {error}")
+        log.line(
+            "W",
+            f"the CoreDNS Configuration was not migrated: unable to migrate CoreDNS ConfigMap: start version '{tag}' "
+            "not supported. The existing CoreDNS Corefile configuration has been retained.",
+        )
+        return False
+    return True

@@ -24,9 +24,6 @@ async def read(client: Client) -> State:
         info = group.create_task(client.request("GET", "/version"))
         nodes = group.create_task(client.list_all(resources.NODES, ""))
         pods = group.create_task(client.list_all(resources.PODS, "kube-system", label_selector="tier=control-plane"))
-        sets = group.create_task(
-            client.list_all(resources.DAEMONSETS, "kube-system", field_selector="metadata.name=kube-proxy")
-        )
         deployments = group.create_task(
             client.list_all(resources.DEPLOYMENTS, "kube-system", label_selector="k8s-app=kube-dns")
         )
@@ -35,10 +32,8 @@ async def read(client: Client) -> State:
         component = pod["metadata"]["labels"].get("component", "")
         if component in STATIC_PODS:
             components.setdefault(component, {}).setdefault(_tag(pod["spec"]), []).append(pod["spec"]["nodeName"])
-    # A DaemonSet's version is read as a version, and so loses its `v` on upstream's screens too.
-    components["kube-proxy"] = {
-        _tag(each["spec"]["template"]["spec"]).removeprefix("v"): [""] for each in sets.result()[0]
-    }
+    # Upstream does not look at the DaemonSet, and shows the API server's version without its `v`.
+    components["kube-proxy"] = {info.result()["gitVersion"].removeprefix("v"): [""]}
     components["CoreDNS"] = {_tag(each["spec"]["template"]["spec"]): [""] for each in deployments.result()[0]}
     kubelets: dict[str, list[str]] = {}
     for node in sorted(nodes.result()[0], key=meta.name):

@@ -8,10 +8,20 @@ version of CoreDNS, so that the user checks it by hand.
 import re
 from collections.abc import Iterator, Sequence
 
+from kubette.api import releases
+from kubette.api.releases import Release
+
 UNSUPPORTED = "CoreDNSUnsupportedPlugins"
 MIGRATION = "CoreDNSMigration"
+UNKNOWN_PLUGINS = "CoreDNS cannot migrate the following plugins"
+ADVICE = (
+    "The corefile contains plugins that kubeadm/CoreDNS does not know how to migrate. Each plugin listed should be "
+    "manually verified for compatibility with the newer version of CoreDNS. Once ready, the upgrade can be initiated "
+    "by skipping the preflight check. During the upgrade, kubeadm will migrate the configuration while leaving the "
+    "listed plugin configs untouched, but cannot guarantee that they will work with the newer version of CoreDNS."
+)
 
-# These are the patch releases of each minor line of CoreDNS. Upstream's list of Kubernetes 1.36 ends at 1.14.2.
+# These are the patch releases of each minor line of CoreDNS that the library knows.
 _PATCHES = {
     1: (3, 4),
     2: range(7),
@@ -26,7 +36,8 @@ _PATCHES = {
     11: (0, 1, 3, 4),
     12: range(5),
     13: range(3),
-    14: range(7),
+    14: (0, 1, 2, 3, 4, 6, 7),
+    15: range(1),
 }
 # These are the known plugins and their options since CoreDNS 1.11.
 _OPTIONS = {
@@ -55,7 +66,7 @@ _ADDRESS = re.compile(r"\d{1,3}(\.\d{1,3}){3}|[0-9a-f]{1,4}:[0-9a-f:]+:[0-9a-f]{
 _WORD = re.compile(r'\n|#[^\n]*|"(?:\\.|[^"\\])*"|[^\s#]+')
 
 
-def findings(corefile: str | None, tags: Sequence[str], target_tag: str) -> list[tuple[str, str]]:
+def findings(corefile: str | None, tags: Sequence[str], target_tag: str, kubeadm: Release) -> list[tuple[str, str]]:
     """Return the name and the message of each failed check. `tags` has the image tag of each DNS Deployment."""
     if corefile is None:
         return [(name, "unable to find the CoreDNS Corefile data") for name in (UNSUPPORTED, MIGRATION)]
@@ -63,20 +74,41 @@ def findings(corefile: str | None, tags: Sequence[str], target_tag: str) -> list
         return [
             (name, f"multiple DNS addon deployments found: [{' '.join(tags)}]") for name in (UNSUPPORTED, MIGRATION)
         ]
-    current = tags[0].lstrip("v") if tags else ""
-    target = target_tag.lstrip("v")
-    if current == target:
-        return []
-    known = _releases_up_to(target)
-    if current not in known:
-        why = f"start version '{current}' not supported"
-        return [(UNSUPPORTED, why), (MIGRATION, f"CoreDNS will not be upgraded: {why}")]
+    try:
+        way = steps(tags[0] if tags else "", target_tag, kubeadm)
+    except ValueError as error:
+        return [(UNSUPPORTED, str(error)), (MIGRATION, f"CoreDNS will not be upgraded: {error}")]
     notices: list[str] = []
-    for release in known[known.index(current) + 1 :]:
+    for release in way:
         notices += [
             f"{what} is unsupported by this migration tool in {release}." for what in _unknown(corefile, release)
         ]
-    return [(UNSUPPORTED, f"CoreDNS cannot migrate the following plugins:\n[{' '.join(notices)}]")] if notices else []
+    return [(UNSUPPORTED, f"{UNKNOWN_PLUGINS}:\n[{' '.join(notices)}]")] if notices else []
+
+
+def is_of_next_release(tag: str, kubeadm: Release) -> bool:
+    """Return whether a cluster with this CoreDNS goes back one release. Our DNS server is the same under either tag."""
+    following = [each for each in releases.RELEASES if each.minor == kubeadm.minor + 1]
+    return tag != _coredns_of(kubeadm) and tag in map(_coredns_of, following)
+
+
+def _coredns_of(release: Release) -> str:
+    return releases.companions(release.minor, release.patch).coredns
+
+
+def steps(current_tag: str, target_tag: str, kubeadm: Release) -> list[str]:
+    """Return the releases after the current one, up to the target. Raises ValueError if this kubeadm knows no way."""
+    current = current_tag.lstrip("v")
+    target = target_tag.lstrip("v")
+    if current == target:
+        return []
+    known = _releases_up_to(_coredns_of(kubeadm).lstrip("v"))
+    if current not in known:
+        raise ValueError(f"start version '{current}' not supported")
+    later = known[known.index(current) + 1 :]
+    if target not in later:
+        raise ValueError(f"cannot migrate up to '{target}' from '{current}'")
+    return later[: later.index(target) + 1]
 
 
 def _numbers(release: str) -> list[int]:

@@ -103,7 +103,7 @@ def _against_kubelets(wanted: Release, kubelets: Iterable[str]) -> str | None:
 def too_old(control_plane: Release, kubeadm: Release) -> str:
     """Return an error text if the control plane is more than one minor older than this kubeadm."""
     oldest = kubeadm.minor - MINORS_AT_ONCE
-    if control_plane.minor >= oldest:
+    if control_plane >= Release(kubeadm.major, oldest, 0):
         return ""
     return (
         "this version of kubeadm only supports deploying clusters with the control plane version >= "
@@ -138,6 +138,7 @@ class State:
     kubeadm: Release
     components: dict[str, dict[str, list[str]]] = field(default_factory=dict)
     kubelets: dict[str, list[str]] = field(default_factory=dict)
+    wanted_coredns: str = ""  # the tag that an upgrade would install, if the configuration has been read
 
 
 @dataclass(frozen=True, slots=True)

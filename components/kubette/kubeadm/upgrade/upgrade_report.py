@@ -2,7 +2,6 @@
 
 from collections.abc import Mapping
 
-from kubette.api.releases import Release
 from kubette.kubeadm import tables
 from kubette.kubeadm.control_plane import images
 from kubette.kubeadm.upgrade.upgrade_policy import State, Upgrade
@@ -13,12 +12,12 @@ _HEAD = ("COMPONENT", "NODE", "CURRENT", "TARGET")
 COMPONENTS = ("kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-proxy", "CoreDNS", "etcd")
 
 
-def target_version(component: str, upgrade: Upgrade, kubeadm: Release | None = None) -> str:
+def _target_version(component: str, upgrade: Upgrade, state: State) -> str:
     """Return a component's new version. A kubeadm knows only the CoreDNS and the etcd of its own release and before."""
-    own = kubeadm or upgrade.kubeadm
+    own = state.kubeadm
     known = min(upgrade.target, own)
     if component == "CoreDNS":
-        return images.tag_of(images.coredns(str(own)))
+        return state.wanted_coredns or images.tag_of(images.coredns(str(own)))
     if component == "etcd":
         return images.tag_of(images.etcd(images.etcd_release(str(known), str(own))))
     return str(upgrade.target)
@@ -37,7 +36,7 @@ def document(state: State, upgrades: list[Upgrade], config_versions: Mapping[str
         for name in COMPONENTS:
             if name == "etcd":
                 rows.append(("kubeadm", "", str(state.kubeadm), str(upgrade.kubeadm)))
-            rows += _rows(name, state.components.get(name, {}), target_version(name, upgrade, state.kubeadm))
+            rows += _rows(name, state.components.get(name, {}), _target_version(name, upgrade, state))
         return [
             {"name": name, "currentVersion": old, "newVersion": new} | ({"nodeName": node} if node else {})
             for name, node, old, new in rows
@@ -76,7 +75,7 @@ def _section(state: State, upgrade: Upgrade) -> str:
         ]
     rows = []
     for name in COMPONENTS:
-        rows += _rows(name, state.components.get(name, {}), target_version(name, upgrade, state.kubeadm))
+        rows += _rows(name, state.components.get(name, {}), _target_version(name, upgrade, state))
     flag = {
         "experimental version": " --allow-experimental-upgrades",
         "release candidate version": " --allow-release-candidate-upgrades",
