@@ -56,7 +56,8 @@ def run(
             if stem not in missing:
                 _warn_of_authority(directory, stem, now.timestamp())
                 keyless = " keyless" if not (directory / f"{stem}.key").exists() else ""
-                say(f"[certs] Using existing {stem}{keyless} certificate authority")
+                if not is_joining:
+                    say(f"[certs] Using existing {stem}{keyless} certificate authority")
                 continue
             say(f'[certs] Generating "{stem}" certificate and key')
             made = pki.new_authority(pki.AUTHORITIES[stem], next(keys), now, ca_validity)

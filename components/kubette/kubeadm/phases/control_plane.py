@@ -24,7 +24,8 @@ def run_etcd(context: Context, initial_cluster: dict[str, str] | None = None) ->
     else:
         data.mkdir(parents=True, exist_ok=True)
         data.chmod(0o700)
-    context.say(f'[etcd] Creating static Pod manifest for local etcd in "{context.manifests_dir}"')
+    subject = '"etcd"' if initial_cluster else f'local etcd in "{context.manifests_dir}"'
+    context.say(f"[etcd] Creating static Pod manifest for {subject}")
     members = initial_cluster or {
         context.local.node_name: f"https://{ip_family.host_port(context.local.advertise_address, 2380)}"
     }
