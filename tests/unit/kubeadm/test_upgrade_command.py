@@ -236,6 +236,16 @@ def test_a_configuration_stands_for_the_flags(cp):
     }
 
 
+@pytest.mark.parametrize("responding", ["v1.34.0", "v1.35.0"])
+def test_a_plan_halfway_starts_from_the_newest_api_server_whichever_responds(cp, responding):
+    pod = json.loads(json.dumps(cp.api.objects[f"{PODS}/kube-apiserver-cp"]).replace("v1.34.0", "v1.35.0"))
+    cp.api.put(f"{PODS}/kube-apiserver-first", pod | {"spec": pod["spec"] | {"nodeName": "first"}})
+    cp.api.release = responding
+    out = cp.warns("upgrade plan v1.35.0", "discovered: v1.34.0 on nodes [cp], v1.35.0 on nodes [first]. Please")
+    assert "Cluster version: 1.35.0" in out
+    assert "upgrade apply" not in out
+
+
 def test_a_further_control_plane_follows_the_cluster_and_addons_wait_for_the_last(cp):
     cp.edit_cluster(kubernetesVersion="v1.35.0")
     pod = cp.api.objects[f"{PODS}/kube-apiserver-cp"]

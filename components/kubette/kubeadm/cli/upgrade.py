@@ -159,11 +159,13 @@ async def _plan(wanted: Release | None, options: Options) -> None:
         cluster = await _fetch(client, "upgrade/config", _fatal("upgrade/init config"), tell)
         await upgrade.check_cluster(client, cluster, _ignored(options), tell, is_phase=False)
         _print_config(cluster, options)
-        state = replace(await cluster_state.read(client), wanted_coredns=cluster.migrated_dns_tag)
+        state = upgrade_policy.as_planned(await cluster_state.read(client), cluster.migrated_dns_tag)
         if not options.etcd_upgrade:
             state.components.pop("etcd", None)
         target, newest = upgrade_policy.stable(state.kubeadm)
         tell("[upgrade] Fetching available versions to upgrade to")
+        if warning := upgrade_policy.mixed_servers(state):
+            log.line("W", warning)
         tell(f"[upgrade/versions] Cluster version: {str(state.cluster)[1:]}")
         tell(f"[upgrade/versions] kubeadm version: {state.kubeadm}")
         if wanted is None and target != newest:

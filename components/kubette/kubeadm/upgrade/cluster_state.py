@@ -32,8 +32,6 @@ async def read(client: Client) -> State:
         component = pod["metadata"]["labels"].get("component", "")
         if component in STATIC_PODS:
             components.setdefault(component, {}).setdefault(_tag(pod["spec"]), []).append(pod["spec"]["nodeName"])
-    # Upstream does not look at the DaemonSet, and shows the API server's version without its `v`.
-    components["kube-proxy"] = {info.result()["gitVersion"].removeprefix("v"): [""]}
     components["CoreDNS"] = {_tag(each["spec"]["template"]["spec"]): [""] for each in deployments.result()[0]}
     kubelets: dict[str, list[str]] = {}
     for node in sorted(nodes.result()[0], key=meta.name):

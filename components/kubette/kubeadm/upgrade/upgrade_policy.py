@@ -1,7 +1,7 @@
 """Pure: decides which upgrades exist and are allowed (upstream: phases/upgrade/policy.go and compute.go)."""
 
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from kubette.api import releases
 from kubette.api.releases import Release
@@ -138,7 +138,7 @@ class State:
     kubeadm: Release
     components: dict[str, dict[str, list[str]]] = field(default_factory=dict)
     kubelets: dict[str, list[str]] = field(default_factory=dict)
-    wanted_coredns: str = ""  # the tag that an upgrade would install, if the configuration has been read
+    wanted_coredns: str = ""  # the tag that an upgrade would install; only a plan has it
 
 
 @dataclass(frozen=True, slots=True)
@@ -170,6 +170,26 @@ def skews(state: State) -> list[str]:
         elif releases.is_newer_line(releases.parse(version), min(servers)):
             found.append(f"kubelet {version} on {' '.join(nodes)} must not be newer than kube-apiserver {min(servers)}")
     return found
+
+
+def as_planned(state: State, wanted_coredns: str) -> State:
+    """Return the state that a plan starts from. The newest API server counts, and not the one that has responded."""
+    newest = max(map(releases.parse, state.components.get("kube-apiserver", {})), default=state.cluster)
+    # Upstream does not look at kube-proxy's DaemonSet.
+    components = state.components | {"kube-proxy": {str(newest).removeprefix("v"): [""]}}
+    return replace(state, cluster=newest, components=components, wanted_coredns=wanted_coredns)
+
+
+def mixed_servers(state: State) -> str:
+    """Return a warning if the API servers run different releases."""
+    servers = state.components.get("kube-apiserver", {})
+    if len(servers) < 2:
+        return ""
+    listed = ", ".join(f"{version} on nodes [{' '.join(nodes)}]" for version, nodes in sorted(servers.items()))
+    return (
+        f"Different API server versions in the cluster were discovered: {listed}. Please upgrade your control plane "
+        "nodes to the same version of Kubernetes"
+    )
 
 
 def stable(kubeadm: Release) -> tuple[Release, Release]:
