@@ -179,7 +179,7 @@ async def _check_mirror_pods(run: Run) -> None:
 
 
 def _reason_to_keep_etcd(context: Context) -> str | None:
-    """Raises ValueError or PhaseError. As upstream, the configuration decides and not a patch of the manifest."""
+    """Return why etcd stays. As upstream, the configuration decides and not a patch. Raises ValueError."""
     return etcd_policy.reason_to_skip(images.tag_of(context.cluster.etcd_image), images.tag_of(_image(read("etcd"))))
 
 

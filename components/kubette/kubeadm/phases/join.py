@@ -260,8 +260,9 @@ _PHASES = (
 
 def phases(minor: int) -> list[Phase[Context]]:
     """Return the phases of a release."""
-    gone = ["etcd"] if _ETCD_SUBPHASE_IS_GONE.is_in(minor) else []
-    return [replace(phase, children=tuple(name for name in phase.children if name not in gone)) for phase in _PHASES]
+    if not _ETCD_SUBPHASE_IS_GONE.is_in(minor):
+        return list(_PHASES)
+    return [replace(each, children=("mark-control-plane",)) if "etcd" in each.children else each for each in _PHASES]
 
 
 async def _read_configuration(context: Context, client: Client, *, waits: bool = True) -> None:
