@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from harness.kube_api.apiserver import REAL_RELEASE
 from harness.session import isolation, judges
 from harness.tls import pki
 
@@ -20,9 +21,9 @@ nodeRegistration: {{name: cp, criSocket: "unix:///none"}}
 ---
 apiVersion: kubeadm.k8s.io/v1beta4
 kind: ClusterConfiguration
-kubernetesVersion: v1.34.3
+kubernetesVersion: {release}
 encryptionAlgorithm: ECDSA-P256
-certificatesDir: {}/pki
+certificatesDir: {root}/pki
 """
 
 
@@ -65,10 +66,10 @@ CASES = {
 @pytest.fixture(scope="module", params=["ours", pytest.param("real", marks=pytest.mark.needs("kubeadm"))])
 def kubeadm(request):
     program = [judges.find("kubeadm") if request.param == "real" else Path(sys.executable).with_name("kubeadm")]
-    environment = os.environ | {"KUBETTE_KUBERNETES_VERSION": "v1.34.3"}
+    environment = os.environ | {"KUBETTE_KUBERNETES_VERSION": REAL_RELEASE}
 
     def run(root, *words):
-        (root / "config.yaml").write_text(CONFIGURATION.format(root))
+        (root / "config.yaml").write_text(CONFIGURATION.format(root=root, release=REAL_RELEASE))
         flags = [f"--config={root}/config.yaml", *[f"--kubeconfig-dir={root}"] * ("kubeconfig" in words)]
         command = [*program, "init", "phase", *words, *flags]
         with isolation.sealed():

@@ -5,13 +5,12 @@ stopped before it would need one.
 """
 
 import contextlib
-import sys
 from collections.abc import Iterator
 
 import pytest
 
 from harness.clusters import real_server
-from harness.clusters.kubeadm_refusals import CASES, RELEASE, SYSTEM, TOKEN, Case, Stage, check
+from harness.clusters.kubeadm_refusals import CASES, SYSTEM, TOKEN, Case, Stage, check
 from harness.kube_api import apiserver, guarded
 from harness.kube_api.guarded import Guarded
 from harness.session import isolation
@@ -33,7 +32,7 @@ def api(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Guarded]:
         f"--client-ca-file={authority.cert}",
         "--enable-bootstrap-token-auth",
     ]
-    program = ["env", f"KUBETTE_KUBERNETES_VERSION={RELEASE}", sys.executable, "-m", "kubette.kube_apiserver"]
+    program = apiserver.ours_of_its_release()
     with contextlib.ExitStack() as stack:
         stack.enter_context(isolation.sealed())
         real_server.add_network()

@@ -1,6 +1,6 @@
 """What `kubeadm upgrade` and `kubeadm join` refuse or skip, and the machine and the cluster on which they do.
 
-The cases hold for each release since 1.34. KUBETTE_TEST_UPSTREAM chooses the release, by the directory of its programs.
+The cases hold for each release since 1.34.
 """
 
 import base64
@@ -19,7 +19,6 @@ import yaml
 from harness.clusters import real_server
 from harness.kube_api import apiserver, guarded
 from harness.kube_api.guarded import Guarded
-from harness.session import judges
 from harness.tls import pki
 from kubette.api import releases
 from kubette.apimachinery.objects import Object
@@ -27,8 +26,6 @@ from kubette.kubeadm.bootstrap.discovery import jws_signature
 from kubette.kubeadm.certificates.pki import load_certificate, public_key_hash
 
 RELEASE = apiserver.REAL_RELEASE
-if os.environ.get("KUBETTE_TEST_UPSTREAM"):
-    RELEASE = subprocess.check_output([judges.UPSTREAM / "kubeadm", "version", "--output=short"], text=True).strip()
 MINOR = releases.parse(RELEASE).minor
 COMPANIONS = releases.companions(MINOR, releases.parse(RELEASE).patch)
 TOKEN = "abcdef.0123456789abcdef"

@@ -29,7 +29,8 @@ def load(directory: Path, **changed: Any) -> config.Config:
 
 def test_what_kubeadm_writes_are_the_defaults(tmp_path: Path) -> None:
     found, default = load(tmp_path), config.load(config.flag_set().parse(["--hostname-override=a"]))
-    for name in ("mode", "healthz_address", "metrics_address", "masquerade_all", "min_sync_s", "sync_s"):
+    assert found.mode == "iptables"
+    for name in ("healthz_address", "metrics_address", "masquerade_all", "min_sync_s", "sync_s"):
         assert getattr(found, name) == getattr(default, name)
 
 
