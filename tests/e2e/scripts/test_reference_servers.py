@@ -128,6 +128,13 @@ def test_the_cluster_survives_a_reboot_and_leaves_the_host_as_it_was(directory: 
     assert host_settings(directory) == before
 
 
+def test_a_directory_of_programs_must_have_a_whole_release(directory: Path, tmp_path: Path) -> None:
+    for name in ("kubeadm", "kubectl", "kube-apiserver", "kube-controller-manager", "kube-scheduler"):
+        (tmp_path / name).touch()
+    assert "cannot find kubelet, kube-proxy in" in servers("up", directory, "--programs", tmp_path, exit_code=1)
+    assert not directory.exists()
+
+
 def test_a_directory_with_other_files_is_left_alone(tmp_path: Path) -> None:
     (tmp_path / "notes").touch()
     assert "it is not empty" in servers("up", tmp_path, exit_code=1)
