@@ -254,6 +254,9 @@ async def upgrade(run: Run) -> None:
         for component in components:
             say(f'[upgrade/staticpods] Preparing for "{component}" upgrade')
             await _upgrade_one(run, component)
+            if component == "etcd" and run.check_etcd:
+                say("[upgrade/etcd] Waiting for etcd to become available")
+                await run.check_etcd()
         if run.renew:
             _renew(run, _OWN_CERTIFICATES)
     except Exception as error:  # As upstream, Ctrl-C rolls nothing back.
@@ -309,9 +312,6 @@ async def _upgrade_one(run: Run, component: str) -> None:
     )
     say(f"[apiclient] Found {len(found)} Pods for label selector component={component}")
     say(f'[upgrade/staticpods] Component "{component}" upgraded successfully!')
-    if component == "etcd" and run.check_etcd:
-        say("[upgrade/etcd] Waiting for etcd to become available")
-        await run.check_etcd()
 
 
 async def _restart(run: Run, component: str) -> None:
