@@ -24,9 +24,11 @@ def generate(algorithm: str) -> "Key":
     return key
 
 
-def digest_for(key: "Key") -> "hashes.SHA256 | None":
-    """Return the digest with which a key signs a certificate or a request. The newer algorithms have their own."""
+def digest_for(key: "Key") -> "hashes.SHA256 | hashes.SHA384 | hashes.SHA512 | None":
+    """Return the digest with which Go signs a certificate or a request. The newer algorithms have their own."""
     from cryptography.hazmat.primitives import hashes
     from cryptography.hazmat.primitives.asymmetric import ec, rsa
 
+    if isinstance(key, ec.EllipticCurvePrivateKey) and key.key_size > 256:
+        return hashes.SHA384() if key.key_size == 384 else hashes.SHA512()
     return hashes.SHA256() if isinstance(key, rsa.RSAPrivateKey | ec.EllipticCurvePrivateKey) else None

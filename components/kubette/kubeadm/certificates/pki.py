@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import TypeVar, cast
 
 from cryptography import x509
-from cryptography.hazmat.primitives import hashes, serialization
+from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
@@ -23,6 +23,7 @@ from kubette.component_base import version
 from kubette.component_base.cli import flags
 from kubette.component_base.crypto import private_keys, tls
 from kubette.component_base.crypto.go_x509 import certificates
+from kubette.component_base.crypto.new_keys import digest_for, generate
 from kubette.component_base.run import StartupError
 from kubette.component_base.upstream import support
 from kubette.kubeadm.bootstrap import rbac
@@ -34,7 +35,6 @@ CA_VALIDITY = datetime.timedelta(days=3650)
 LEAF_VALIDITY = datetime.timedelta(days=365)
 
 Key = rsa.RSAPrivateKey | ec.EllipticCurvePrivateKey
-_CURVES = {"ECDSA-P256": ec.SECP256R1, "ECDSA-P384": ec.SECP384R1}
 DEFAULT_ALGORITHM = config.ENCRYPTION_ALGORITHMS[0]
 _ONLY_RSA_ENCIPHERS = changes.Change(38)  # Before, every certificate allowed key encipherment.
 _spare_keys: list[bytes] = []
@@ -107,9 +107,9 @@ def new_key(algorithm: str = DEFAULT_ALGORITHM) -> Key:
     """Generate a key of ClusterConfiguration's `encryptionAlgorithm`. Raises ConfigError."""
     if algorithm in config.ML_DSA_ALGORITHMS:
         raise ConfigError(f'the encryptionAlgorithm "{algorithm}" is {support.refusal("its TLS has no ML-DSA")}')
-    if curve := _CURVES.get(algorithm):
-        return ec.generate_private_key(curve())
-    return rsa.generate_private_key(public_exponent=65537, key_size=int(algorithm.removeprefix("RSA-")))
+    key = generate(algorithm)
+    assert isinstance(key, Key), algorithm
+    return key
 
 
 def new_keys(count: int, algorithm: str = DEFAULT_ALGORITHM) -> list[Key]:
@@ -158,12 +158,6 @@ def _key_usage(key: Key, *, authority: bool) -> x509.KeyUsage:
     )
 
 
-def _hash_of(key: Key) -> hashes.SHA256 | hashes.SHA384:
-    """Return the hash with which Go signs for this key."""
-    is_p384 = isinstance(key, ec.EllipticCurvePrivateKey) and isinstance(key.curve, ec.SECP384R1)
-    return hashes.SHA384() if is_p384 else hashes.SHA256()
-
-
 def new_authority(
     common_name: str, key: Key, now: datetime.datetime, validity: datetime.timedelta = CA_VALIDITY
 ) -> Authority:
@@ -184,7 +178,7 @@ def new_authority(
         .add_extension(x509.BasicConstraints(ca=True, path_length=None), critical=True)
         .add_extension(identifier, critical=False)
         .add_extension(x509.SubjectAlternativeName([x509.DNSName(common_name)]), critical=False)
-        .sign(key, _hash_of(key))
+        .sign(key, digest_for(key))
     )
     return Authority(certificate, key)
 
@@ -255,7 +249,7 @@ def _issue(
         builder = builder.add_extension(x509.AuthorityKeyIdentifier(identifier.digest, None, None), critical=False)
     if names:
         builder = builder.add_extension(names, critical=False)
-    return builder.sign(authority.key, _hash_of(authority.key))
+    return builder.sign(authority.key, digest_for(authority.key))
 
 
 def request(leaf: Leaf, key: Key) -> bytes:
@@ -263,7 +257,7 @@ def request(leaf: Leaf, key: Key) -> bytes:
     builder = x509.CertificateSigningRequestBuilder().subject_name(_name(leaf.common_name, *leaf.organizations))
     if leaf.sans:
         builder = builder.add_extension(_alternative_names(leaf.sans), critical=False)
-    return builder.sign(key, _hash_of(key)).public_bytes(serialization.Encoding.PEM)
+    return builder.sign(key, digest_for(key)).public_bytes(serialization.Encoding.PEM)
 
 
 def pem(certificate: x509.Certificate) -> bytes:

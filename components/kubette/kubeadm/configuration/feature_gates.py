@@ -1,4 +1,4 @@
-"""Pure: lists kubeadm's feature gates in each release, and the values that they may have (upstream: app/features).
+"""Pure: lists kubeadm's feature gates up to 1.38, and the values that they may have (upstream: app/features).
 
 Setting a gate to its default changes nothing. PublicKeysECDSA is the older spelling of `encryptionAlgorithm:
 ECDSA-P256`. Two gates about the order of etcd's and the add-ons' steps accept only their default, because this kubeadm

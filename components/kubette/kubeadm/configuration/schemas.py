@@ -23,7 +23,7 @@ LAST_READ_BY: Final = {
 }
 V1BETA3_MINOR_MAX: Final = 36
 _HAS_EXPERIMENTAL_V1 = changes.Change(37)
-# The fields that v1beta4 has gained since its first release, each with its first minor.
+# The fields that v1beta4 has gained up to 1.38, each with its first minor.
 LATER_FIELDS: Final = {"plan.etcdUpgrade": 33, "etcd.external.httpEndpoints": 35}
 
 # ResetConfiguration's unmountFlags, by their numbers in umount2(2).

@@ -83,7 +83,7 @@ class _Certificates:
     async def _request(self, client: Client) -> bytes:
         """Return a key and its signed certificate as one PEM. A pending key is stored, so a restart reuses it."""
         from cryptography import x509
-        from cryptography.hazmat.primitives import hashes, serialization
+        from cryptography.hazmat.primitives import serialization
 
         directory = Path(self._config.cert_dir)
         directory.mkdir(parents=True, exist_ok=True)
@@ -105,7 +105,7 @@ class _Certificates:
         builder = x509.CertificateSigningRequestBuilder().subject_name(x509.Name([organization, common_name]))
         if names := self._names():
             builder = builder.add_extension(x509.SubjectAlternativeName(names), critical=False)
-        request_pem = builder.sign(key, hashes.SHA256()).public_bytes(encoding)
+        request_pem = builder.sign(key, new_keys.digest_for(key)).public_bytes(encoding)
         public = key.public_key().public_bytes(encoding, serialization.PublicFormat.SubjectPublicKeyInfo)
         certificate = await self._sign(client, request_pem, self._request_name(public))
         pending.unlink(missing_ok=True)
@@ -409,7 +409,7 @@ def _new_key(algorithm: str) -> "CertificateIssuerPrivateKeyTypes":
 
 def _make_serving_pair(cert_file: Path, key_file: Path, config: Config, names: tuple[str, ...], now: float) -> None:
     from cryptography import x509
-    from cryptography.hazmat.primitives import hashes, serialization
+    from cryptography.hazmat.primitives import serialization
 
     hostname = config.hostname
     begin = datetime.datetime.fromtimestamp(now, datetime.UTC) - datetime.timedelta(hours=1)
@@ -424,7 +424,7 @@ def _make_serving_pair(cert_file: Path, key_file: Path, config: Config, names: t
         .public_key(ca_key.public_key())
         .serial_number(x509.random_serial_number())
         .add_extension(x509.BasicConstraints(ca=True, path_length=None), critical=True)
-        .sign(ca_key, hashes.SHA256())
+        .sign(ca_key, new_keys.digest_for(ca_key))
     )
     leaf = (
         builder.subject_name(x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, f"{hostname}@{int(now)}")]))
@@ -433,7 +433,7 @@ def _make_serving_pair(cert_file: Path, key_file: Path, config: Config, names: t
         .serial_number(x509.random_serial_number())
         .add_extension(x509.SubjectAlternativeName(_alternatives(hostname, names)), critical=False)
         .add_extension(x509.ExtendedKeyUsage([x509.oid.ExtendedKeyUsageOID.SERVER_AUTH]), critical=False)
-        .sign(ca_key, hashes.SHA256())
+        .sign(ca_key, new_keys.digest_for(ca_key))
     )
     pem = serialization.Encoding.PEM
     cert_file.parent.mkdir(parents=True, exist_ok=True)
