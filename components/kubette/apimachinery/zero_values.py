@@ -21,8 +21,19 @@ from kubette.apimachinery.objects import Object
 from kubette.apimachinery.schema import Schema
 
 _OMITS_CREATION_TIMESTAMP_SINCE = 34
-_OMITTED_SINCE = {"resource.v1.ResourceSliceSpec.devices": 35}  # The table was generated from 1.34.
-_NEWER_FIELDS: dict[str, Object] = {"storage.v1.CSINode": {"status": {}}}
+_ALWAYS_WRITTEN = ("metadata", "spec", "status")
+# The table was generated from 1.34, and a newer struct is guessed from its required fields. These correct both.
+_OMITTED_SINCE = {
+    "core.v1.ExtraNodeAllocatableResource.limits": 38,
+    "core.v1.ImageVolumeStatus.imageRef": 36,
+    "resource.v1.ResourceSliceSpec.devices": 35,
+}
+_NEWER_FIELDS: dict[str, Object] = {
+    "core.v1.PodVolumeHealth": {"lastTransitionTime": None},
+    "core.v1.VolumeHealthStatus": {"lastTransitionTime": None},
+    "storage.v1.CSINode": {"status": {}},
+    "storage.v1.StorageHealthCondition": {"lastTransitionTime": None},
+}
 _ZERO_BY_TYPE: dict[str, Any] = {
     "string": "",
     "integer": 0,
@@ -145,16 +156,13 @@ def _zeros(struct: str, schema: Schema, minor: int) -> Object:
     if struct == "meta.v1.ObjectMeta" and minor < _OMITS_CREATION_TIMESTAMP_SINCE:
         return {"creationTimestamp": None}
     listed = _table().get(struct)
-    if listed is not None:
-        listed = listed | _NEWER_FIELDS.get(struct, {})
-        written = [
-            name
-            for name in listed
-            if name in schema.properties and minor < _OMITTED_SINCE.get(f"{struct}.{name}", math.inf)
-        ]
-        return {name: listed[name] for name in written}
-    zeros = {}
-    for name, child in schema.properties.items():
-        if name in schema.required or name in ("metadata", "spec", "status"):
-            zeros[name] = _ZERO_BY_TYPE.get(child.type)
-    return zeros
+    if listed is None:
+        guessed = [name for name in schema.properties if name in schema.required or name in _ALWAYS_WRITTEN]
+        listed = {name: _ZERO_BY_TYPE.get(schema.properties[name].type) for name in guessed}
+    listed = listed | _NEWER_FIELDS.get(struct, {})
+    written = [
+        name
+        for name in listed
+        if name in schema.properties and minor < _OMITTED_SINCE.get(f"{struct}.{name}", math.inf)
+    ]
+    return {name: listed[name] for name in written}
