@@ -225,9 +225,9 @@ def test_a_wrong_file_is_refused(tmp_path: Path, text: str, message: str) -> Non
 def test_gates_of_upstream_are_accepted_and_others_are_a_mistake(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    assert not load(tmp_path, "featureGates: {MemoryQoS: true, GracefulNodeShutdown: true, EnvFiles: false}\n").features[
-        "EnvFiles"
-    ]
+    assert not load(
+        tmp_path, "featureGates: {MemoryQoS: true, GracefulNodeShutdown: true, EnvFiles: false}\n"
+    ).features["EnvFiles"]
     assert 'has no effect in kubette" setting="MemoryQoS=true' in capsys.readouterr().err
     assert "unrecognized feature gate: MemoryQSo" in refusal(tmp_path, "featureGates: {MemoryQSo: true}\n")
 

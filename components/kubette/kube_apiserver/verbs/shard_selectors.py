@@ -16,7 +16,7 @@ _GO_TYPES = {bool: "bool", int: "int64", float: "float64", bytes: "[]uint8"}
 
 
 def parse(text: str) -> Shard:
-    """Raises BadRequest."""
+    """Return the shard that a selector names. Raises BadRequest."""
     try:
         return _parse(text.strip())
     except ValueError as error:

@@ -1,7 +1,6 @@
 """The device-taint-eviction controller. One queue evicts by claim, and another writes the status of rules."""
 
 import math
-from collections import Counter
 from collections.abc import Iterable, Iterator
 from typing import Any
 
@@ -16,6 +15,7 @@ from kubette.kube_controller_manager import objects
 from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.device_taint_eviction import plan, rule_status
 from kubette.kube_controller_manager.own_deletions import OwnDeletions
+from kubette.stdx import derived
 from kubette.stdx.mappings import get_in
 from kubette.stdx.tasks import Scope
 
@@ -52,7 +52,7 @@ class DeviceTaintEvictionController:
             caches.append(self._rules)
         self._controller = context.controller("device_taint_eviction", self.reconcile, caches)
         self._rule_queue = context.controller("device_taint_rule_status", self._reconcile_rule, caches)
-        self._evictions_by_rule = Counter[str]()  # The key is the rule's UID.
+        self._evictions_by_rule = derived.Dict[str, int]()  # The key is the rule's UID.
         self._claims.on_change(self._controller.enqueue)
         self._slices.on_change(self._slice_changed)
         self._pods.on_change(self._pod_changed)
@@ -113,7 +113,7 @@ class DeviceTaintEvictionController:
             self._deletions.inc()
             self._latencies.observe(self._clock.wall() - due)
             for rule in causes:
-                self._evictions_by_rule[meta.uid(rule)] += 1
+                self._evictions_by_rule[meta.uid(rule)] = self._evictions_by_rule.get(meta.uid(rule), 0) + 1
                 self._rule_queue.enqueue(rule)
         return DONE
 
@@ -141,7 +141,7 @@ class DeviceTaintEvictionController:
             wait_s = timestamps.parse_time(old["lastTransitionTime"]) + rule_status.PERIOD_S - now
             if wait_s > 0:
                 return Result(wait_s)
-        new = rule_status.condition(rule, self._reach(rule), self._evictions_by_rule[meta.uid(rule)])
+        new = rule_status.condition(rule, self._reach(rule), self._evictions_by_rule.get(meta.uid(rule), 0))
         if old is None or any(old.get(name, "") != value for name, value in new.items()):
             new["lastTransitionTime"] = timestamps.format_time(now)
             body: k8s.DeviceTaintRule = {

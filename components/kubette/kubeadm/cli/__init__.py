@@ -11,7 +11,7 @@ from kubette.component_base import logs
 from kubette.component_base.cli import command_tree
 from kubette.component_base.cli import completion as shell_completion
 from kubette.component_base.cli.command_tree import Command, ShowHelp
-from kubette.component_base.cli.flags import FlagError
+from kubette.component_base.cli.flags import FlagError, LateValueError
 from kubette.component_base.crypto import serial_numbers
 from kubette.component_base.version import major_minor
 from kubette.kubeadm import release_words
@@ -117,7 +117,8 @@ def _failed(error: Exception) -> int:
         # The reader has closed the pipe, as in `kubeadm upgrade diff | head`. Python must not complain when it flushes.
         os.dup2(os.open(os.devnull, os.O_WRONLY), 1)
         return 1
-    text = f"{_prefix()}{failure}"
+    # Upstream checks a late value after the command line, so its error names no flag.
+    text = f"{_prefix()}{failure.__cause__ if isinstance(failure.__cause__, LateValueError) else failure}"
     if not isinstance(failure, (FlagError, ConfigError)):
         from kubette.kubeadm.phases.context import PhaseError
 

@@ -14,7 +14,7 @@ from kubette.api import changes, releases
 from kubette.api.releases import Release
 from kubette.component_base import logs, version
 from kubette.component_base.cli.command_tree import Command
-from kubette.component_base.cli.flags import Flag, FlagSet, parse_bool
+from kubette.component_base.cli.flags import Flag, FlagSet, LateValueError, parse_bool
 from kubette.component_base.configuration import config_file
 from kubette.component_base.configuration.config_file import ConfigFileError
 from kubette.kubeadm.cli import kyaml
@@ -134,8 +134,8 @@ def feature_gates_flag(flag_set: FlagSet) -> None:
     def parse(text: str) -> dict[str, bool]:
         try:
             return feature_gates.parse(text, minor)
-        except ValueError as error:  # Upstream parses the text after the command line, so its error names no flag.
-            raise config.ConfigError(str(error)) from error
+        except ValueError as error:
+            raise LateValueError(error) from None
 
     flag_set.custom("feature-gates", {}, parse, feature_gates.explained(minor), kind="string")
 
