@@ -43,7 +43,7 @@
   real: Apply failed with
 - reason: We prune an autoscaler in the request's version, and upstream in each manager's. Unowned values can differ.
   request: '^sequence HorizontalPodAutoscaler\n(.*\n)*.*autoscaling/(v\d).*\n(.*\n)* *\w+: (apply|force) .*autoscaling/(?!\2).*$'
-  ours: &autoscaler ^((\.(spec|status|metadata\.annotations\.autoscaling)\.[^;]*|[^;]* time|written|unchanged)(; |$))*$
+  ours: &autoscaler ^((\.(spec|status|metadata\.annotations\.autoscaling)\.[^;]*|\.metadata\.generation = \d+|[^;]* time|written|unchanged)(; |$))*$
   real: *autoscaler
 - reason: Before v1.36, upstream lets a write to a ServiceCIDR set its status.
   before: 36

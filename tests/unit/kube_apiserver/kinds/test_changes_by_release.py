@@ -197,3 +197,14 @@ async def test_a_pod_that_1_37_has_stored_stays_updatable(tmp_path: Path) -> Non
                 pod = (await api("GET", OF["Pod"].path)).body
                 pod["metadata"]["labels"] = {"release": str(minor)}
                 assert (await api("PUT", OF["Pod"].path, pod)).status == 200
+
+
+@pytest.mark.parametrize(
+    "row",
+    [
+        '37 create DeviceClass | spec: {config: [{opaque: {driver: a, parameters: ""}}]} | must be a valid JSON object',
+        "37 merge CSIStorageCapacity | storageClassName: null | storageClassName: Invalid value: : field is immutable",
+    ],
+)
+async def test_an_empty_value_is_refused_in_upstreams_words(of_release: Servers, row: str) -> None:
+    assert await is_answered(await of_release(37), row)

@@ -150,4 +150,9 @@ def selectors(minor: int) -> Rule:
     return limited.items(minor, 32, struct(cel=required(struct(expression=compiles))))
 
 
-CONFIGURATION = struct(opaque=required(struct(driver=driver, parameters=required(raw_object))))
+def _parameters(value: object, path: str) -> Errors:
+    """Any JSON counts as given, also an empty string."""
+    return [field_errors.required(path)] if value is None else raw_object(value, path)
+
+
+CONFIGURATION = struct(opaque=required(struct(driver=driver, parameters=_parameters)))

@@ -27,11 +27,8 @@ class CSIStorageCapacityStrategy(Strategy[k8s.CSIStorageCapacity]):
         return errors
 
     def validate_transition(self, obj: k8s.CSIStorageCapacity, old: k8s.CSIStorageCapacity) -> Errors:
-        return [
-            error
-            for name in ("nodeTopology", "storageClassName")
-            for error in Field(obj)[name].same_as(Field(old)[name])
-        ]
+        errors = Field(obj)["nodeTopology"].same_as(Field(old)["nodeTopology"])
+        return errors + Field(obj)["storageClassName"].otherwise("").same_as(Field(old)["storageClassName"])
 
     def warnings(self, obj: k8s.CSIStorageCapacity, old: k8s.CSIStorageCapacity | None = None) -> list[str]:
         deprecated = node_labels.deprecated(self.minor)
