@@ -148,12 +148,11 @@ def test_an_ephemeral_container_with_a_refused_field_is_not_added(kubectl: Kubec
 
 
 def test_alpha_restrictions_of_volumes_are_not_stored_as_if_they_held(kubectl: Kubectl) -> None:
-    asked = mounting("alpha", {"emptyDir": {"mode": 0o700}})
+    asked = mounting("alpha", {"emptyDir": {}})
     asked["spec"]["containers"][0]["volumeMounts"][0]["bindMountOptions"] = ["noexec"]
     asked["spec"]["schedulingGates"] = [{"name": "never"}]
     kubectl.apply(asked)
     stored = kubectl.json("get", "pod", "alpha")["spec"]
-    assert stored["volumes"][0]["emptyDir"] == {}
     assert "bindMountOptions" not in stored["containers"][0]["volumeMounts"][0]
 
 

@@ -11,6 +11,7 @@ import yaml
 
 from harness.awkward import commands, values
 from kubette.api import hollow_nodes
+from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery.schema import Schema
 from kubette.cluster import config_file
 from kubette.component_base import version
@@ -216,7 +217,7 @@ def _of_scheduler() -> Iterator[Document]:
         "kubescheduler.config.k8s.io/v1", "KubeSchedulerConfiguration", "clientConnection: {kubeconfig: good.conf}"
     )
     extender = {"urlPrefix": "https://127.0.0.1:1", "enableHTTPS": True}
-    shape = copy.deepcopy(scheduler.CONFIGURATION)
+    shape = copy.deepcopy(scheduler.configuration(NEWEST_MINOR))
     (profile,) = shape["profiles"]  # type: ignore[misc]
     profile["plugins"] = {"multiPoint": profile["plugins"]["multiPoint"]}  # All points are read alike.
     yield _of_server("kube-scheduler", "--config", {**base, "extenders": [extender]}, shape)
