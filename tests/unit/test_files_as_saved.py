@@ -18,13 +18,13 @@ from kubette.kube_apiserver.audit import auditor
 from kubette.kube_apiserver.auth.authenticators import TokenFile
 from kubette.kube_apiserver.encryption import at_rest
 from kubette.kube_apiserver.encryption.metrics import Metrics
-from kubette.kube_proxy import config as proxy_config
 from kubette.kube_scheduler import config as scheduler_config
 from kubette.kubeadm.cli import command_line
 from kubette.kubeadm.configuration import documents, patches
 from kubette.kubelet.configuration import config as kubelet_config
 from kubette.kubelet.sources.pod_sources import FileSource
 from kubette.machines.packages.database import Database
+from kubette.program_options.kube_proxy import config as proxy_config
 from kubette.program_options.kube_scheduler import options as scheduler_options
 from kubette.program_options.kubelet import options as kubelet_options
 from kubette.stdx.clock import SYSTEM_CLOCK

@@ -23,7 +23,6 @@ TABLES = {
     "component_base/upstream/flags.txt": "each program's --help",
     "component_base/upstream/gates.txt": "test/compatibility_lifecycle/reference/versioned_feature_list.yaml",
     "kube_apiserver/admission/pod_security/checks.py": "pod-security-admission/policy",
-    "kube_apiserver/admission_plugins.py": "pkg/kubeapiserver/options/plugins.go",
     "kube_apiserver/bootstrap/flow_control.py": "apiserver/pkg/apis/flowcontrol/bootstrap",
     "kube_apiserver/catalogue/enumerations.py": "a running server's /openapi/v2",
     "kube_apiserver/kinds/shared/declared.txt": "the files zz_generated.validations.go",
@@ -33,6 +32,8 @@ TABLES = {
     "kubeadm/configuration/schemas.py": "cmd/kubeadm/app/apis/kubeadm",
     "kubelet/decisions/sysctls.py": "pkg/kubelet/sysctl/safe_sysctls.go",
     "kubelet/node/node_status.py": "component-helpers/nodedeclaredfeatures/features",
+    "program_options/kube_apiserver/admission_names.py": "pkg/kubeapiserver/options/plugins.go",
+    "program_options/kube_apiserver/runtime_config.py": "the files install.go in pkg/apis",
     "program_options/kube_controller_manager/controllers.py": "cmd/kube-controller-manager/names",
     "program_options/kubelet/config_fields.py": "kubelet/config/v1beta1/types.go",
 }

@@ -14,12 +14,12 @@ from kubette.component_base.cli.command_tree import Command, Place
 from kubette.etcdctl import __main__ as etcdctl
 from kubette.etcdctl import etcdutl, run
 from kubette.etcdctl.options import Options as EtcdctlOptions
-from kubette.kube_proxy import config as proxy
 from kubette.kubeadm import cli as kubeadm
 from kubette.kubeadm.cli.options import Options as KubeadmOptions
 from kubette.program_options.etcd import flag_table
 from kubette.program_options.kube_apiserver import options
 from kubette.program_options.kube_controller_manager import options as controller_manager_options
+from kubette.program_options.kube_proxy import config as proxy
 from kubette.program_options.kube_scheduler import options as scheduler_options
 from kubette.program_options.kubelet import options as kubelet_options
 

@@ -28,6 +28,10 @@ class Backport(NamedTuple):
 
 
 # These are changes of the API server.
+# The CA of the clients may only sign for the proxies too if their names are listed.
+SEPARATES_PROXY_CA = Change(35)
+LACKS_ALPHA_WEBHOOK_SETTINGS = Change(36)
+CHECKS_ADVERTISED_ADDRESS = Change(37)
 # A status that lacks qosClass keeps the stored one, because an older client drops what it does not know.
 KEEPS_QOS_CLASS = Change(32)
 # A pod's resourceClaimStatuses are dropped while their gate is off. Before, they were refused.
@@ -99,6 +103,7 @@ LOGS_EFFECTIVE_CONFIGURATION = Change(37)
 CHECKS_MINIMUM_IMAGE_AGE = Change(36)  # A negative imageMinimumGCAge is refused.
 CONFIGZ_HAS_KIND = Change(36)
 THROTTLING_FACTOR_HAS_NO_DEFAULT = Change(37)  # Another value than the earlier default needs the gate MemoryQoS.
+FAILS_ON_CGROUP_V1 = Change(35)  # That is the default of `failCgroupV1`.
 RESERVES_HUGE_PAGES = Change(38)  # kubeReserved and systemReserved may name them.
 KNOWS_MORE_MEMORY_POLICIES = Change(38)  # Alpha gates allow more values of memoryReservationPolicy and swapBehavior.
 ENV_FILES_NEED_QUOTES = Change(35)

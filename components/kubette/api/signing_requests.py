@@ -9,6 +9,12 @@ from kubette.stdx import go_pem
 if TYPE_CHECKING:
     from cryptography import x509
 
+# These are the built-in signers.
+KUBE_APISERVER_CLIENT = "kubernetes.io/kube-apiserver-client"
+KUBE_APISERVER_CLIENT_KUBELET = "kubernetes.io/kube-apiserver-client-kubelet"
+KUBELET_SERVING = "kubernetes.io/kubelet-serving"
+LEGACY_UNKNOWN = "kubernetes.io/legacy-unknown"
+
 KNOWS_ML_DSA = Change(38)  # It is the first release that is built with Go 1.27.
 _ML_DSA_OIDS = ("2.16.840.1.101.3.4.3.17", "2.16.840.1.101.3.4.3.18", "2.16.840.1.101.3.4.3.19")
 

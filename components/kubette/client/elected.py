@@ -150,8 +150,8 @@ def _elector(
 ) -> LeaderElector | None:
     if not options.leader_elect:
         return None
-    if options.leader_elect_resource_lock != "leases":
-        raise StartupError('resourceLock value must be "leases"')
+    if problem := options.lock_problem():
+        raise StartupError(problem)
     try:
         return LeaderElector(
             client,

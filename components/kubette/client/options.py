@@ -122,6 +122,9 @@ class LeaderElectionOptions(flags.Options):
     )
     leader_elect_resource_namespace: str = option.string("kube-system", "The namespace that holds the Lease.")
 
+    def lock_problem(self) -> str:
+        return "" if self.leader_elect_resource_lock == "leases" else 'resourceLock value must be "leases"'
+
 
 class ElectedOptions(ComponentOptions, ProfilingOptions, ServingOptions, LeaderElectionOptions):
     """The flags of a component that works only while it holds its lease."""

@@ -28,6 +28,7 @@ from kubette.machines import client, confinement, layout, observed, spec, stoppe
 from kubette.machines.disk import own_python, real_node, replacements
 from kubette.machines.host import host_network, ownership
 from kubette.machines.supervision import power, warm
+from kubette.stdx import control_groups
 from kubette.stdx.ip_family import IPV6
 
 if TYPE_CHECKING:
@@ -71,7 +72,7 @@ def create(config: ClusterConfig, progress: Progress, *, retain: bool = False, k
         if cluster.is_copy:
             return _import(current, cluster, config, progress, retain, kubeconfig)
         cluster = with_upstream_programs(cluster, config, progress)
-        hollow = _read_inputs(cluster, config)
+        hollow = _read_inputs(cluster, config, control_groups.is_v1())
         with _prepared(cluster_dir, cluster, config.api_port, kubeconfig) as api_socket:
             progress.say(f'Creating cluster "{cluster.name}" ({cluster.kubernetes_version}) ...')
             _warn_about_settings(cluster, progress)
@@ -99,7 +100,7 @@ def check(config: ClusterConfig, progress: Progress) -> None:
         return
     if config.upstream:
         cluster = choice.foresee(config).applied_to(cluster)
-    _read_inputs(cluster, config)
+    _read_inputs(cluster, config, has_cgroup_v1=False)
     _warn_about_settings(cluster, progress)
 
 
@@ -107,19 +108,19 @@ def _planned(config: ClusterConfig) -> spec.Cluster:
     return resolve(cluster_config.plan(config, host_network.routed_networks()), config.to_dict())
 
 
-def _read_inputs(cluster: spec.Cluster, config: ClusterConfig) -> "hollow_nodes.Wanted":
+def _read_inputs(cluster: spec.Cluster, config: ClusterConfig, has_cgroup_v1: bool) -> "hollow_nodes.Wanted":
     """Check a new cluster's settings and the files that they name. A check that is made here also serves `check`."""
     from kubette.cluster.provision import component_checks, hollow_nodes
 
-    component_checks.check(cluster)
+    component_checks.check(cluster, has_cgroup_v1)
     host_checks.check_mounts(cluster)
     return hollow_nodes.read(layout.of(cluster.name), cluster, config.hollow_config)
 
 
 def _warn_about_settings(cluster: spec.Cluster, progress: Progress) -> None:
-    from kubette.cluster.provision import graduated
+    from kubette.cluster.provision import beta_apis
 
-    for warning in (*graduated.warnings(cluster), *etcd_support.warnings(cluster)):
+    for warning in (*beta_apis.warnings(cluster), *etcd_support.warnings(cluster)):
         progress.warn(warning)
 
 

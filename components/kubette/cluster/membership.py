@@ -85,6 +85,7 @@ class AddMachines(Operation):
             machine_list.delete_disk(self.cluster_dir, name)  # A forgotten operation may have left one of this name.
             bring_up.prepare(self.grown.machine(name))
             replacements.install(self.cluster_dir, self.grown, name)
+        removed_settings.hand_down(self.cluster_dir, self.names)
         machine_list.replace(self.cluster_dir, cluster, self.grown)
 
     def _join(self) -> None:

@@ -84,22 +84,31 @@ _GROUPS = {"AllAlpha": Stage(0, ALPHA, False), "AllBeta": Stage(0, BETA, False)}
 _OF_CONTROLLER_MANAGER = ("ControllerManagerReleaseLeaderElectionLockOnExit", "LeaderElectionRecovery")
 _FORGOTTEN_SINCE_MINOR = 38
 _DEPENDENCIES_SINCE_MINOR = 35
-# What each feature needs, as far as a gate that can be switched here is concerned.
+# What each feature needs. A gate that is locked to on is left out.
 _DEPENDENCIES = {
     "ClusterTrustBundleProjection": ("ClusterTrustBundle",),
+    "CompositePodGroup": ("GenericWorkload", "TopologyAwareWorkloadScheduling"),
     "DRADeviceBindingConditions": ("DRAResourceClaimDeviceStatus",),
     "DRADeviceCompatibilityGroups": ("DRAPartitionableDevices",),
     "DRADeviceTaintRules": ("DRADeviceTaints",),
+    "DRAExtendedResourceCapacity": ("DRAConsumableCapacity",),
     "DRAFractionalCapacityRange": ("DRAConsumableCapacity",),
     "DRAPartitionableDevicesType": ("DRAPartitionableDevices", "DRAResourcePoolStatus"),
     "DRAResourceClaimGranularStatusAuthorization": ("DRAResourceClaimDeviceStatus",),
+    "DRASharedConsumableCapacity": ("DRAConsumableCapacity",),
+    "DRAWorkloadResourceClaims": ("GenericWorkload",),
     "DeclarativeValidationTakeover": ("DeclarativeValidation",),
     "ExtendWebSocketsToKubelet": ("NodeDeclaredFeatures",),
+    "GangScheduling": ("GenericWorkload",),
     "GracefulNodeShutdownBasedOnPodPriority": ("GracefulNodeShutdown",),
-    "InPlacePodLevelResourcesVerticalScaling": ("NodeDeclaredFeatures", "PodLevelResources"),
+    "InPlacePodLevelResourcesVerticalScaling": ("PodLevelResources", "NodeDeclaredFeatures"),
     "InPlacePodVerticalScalingInitContainers": ("NodeDeclaredFeatures",),
+    "KubeAPIServerWorkloadsTrust": ("ClusterTrustBundle", "ClusterTrustBundleProjection"),
+    "KubeServingCertificatesSigner": ("ClusterTrustBundle",),
     "MatchLabelKeysInPodTopologySpreadSelectorMerge": ("MatchLabelKeysInPodTopologySpread",),
     "NodeControllerLeaseCircuitBreaker": ("AtomicFIFO",),
+    "NodeMemoryReservationPolicy": ("MemoryQoS",),
+    "PodGroupPreemptionPolicy": ("GenericWorkload",),
     "PodLevelResourceManagers": ("PodLevelResources",),
     "PodLevelResourcesFixDefaulting": ("PodLevelResources",),
     "PodLevelResourcesFixKubeletQOSClass": ("PodLevelResources",),
@@ -111,8 +120,14 @@ _DEPENDENCIES = {
     "StaleControllerConsistencyJob": ("AtomicFIFO",),
     "StaleControllerConsistencyReplicaSet": ("AtomicFIFO",),
     "StaleControllerConsistencyStatefulSet": ("AtomicFIFO",),
+    "StorageVersionAPI": ("APIServerIdentity",),
+    "TopologyAwareWorkloadScheduling": ("GenericWorkload",),
     "UnknownVersionInteroperabilityProxy": ("APIServerIdentity",),
+    "UserNamespacesHostNetworkSupport": ("UserNamespacesSupport",),
     "WindowsGracefulNodeShutdown": ("GracefulNodeShutdown",),
+    "WorkloadAwarePreemption": ("GangScheduling",),
+    "WorkloadWithDeployment": ("GenericWorkload",),
+    "WorkloadWithJob": ("GenericWorkload",),
 }
 
 
@@ -143,11 +158,56 @@ def of_program(program: str, release: str) -> dict[str, Stage]:
     return {name: stage for name, stage in reached(release).items() if name not in _OF_CONTROLLER_MANAGER}
 
 
-def lacking(release: str) -> set[str]:
-    """Return what only other releases take: the gates that this one lacks, and `Name=value` for each locked one."""
-    stages = reached(release)
-    locked = {f"{name}={_text(not stage.is_on)}" for name, stage in stages.items() if stage.is_locked}
-    return locked.union(table().keys() - stages.keys())
+def problems(program: str, release: str, wanted: Mapping[str, object]) -> dict[str, str]:
+    """Map each gate that the program lacks, or that cannot have the wanted value, to the error."""
+    stages = of_program(program, release)
+    return {name: problem for name in wanted if (problem := _problem(stages, wanted, name))}
+
+
+def _problem(stages: Mapping[str, Stage], wanted: Mapping[str, object], name: str) -> str:
+    value = wanted[name]
+    if name not in stages:
+        return f"unrecognized feature gate: {name}"
+    if not isinstance(value, bool):  # from a file
+        return f"invalid value of {name}={value}: not a bool"
+    stage = stages[name]
+    if value == stage.is_on or name in _GROUPS:
+        return ""
+    if stage.is_locked:
+        return f"cannot set feature gate {name} to {_text(value)}, feature is locked to {_text(stage.is_on)}"
+    gate = table()[name]
+    if gate.support is Support.REFUSED and value != gate.fixed_value(stage) and not _goes_with_another(wanted, name):
+        return f"feature gate {name}={_text(value)} is {support.refusal(gate.reason)}"
+    return ""
+
+
+def _goes_with_another(wanted: Mapping[str, object], name: str) -> bool:
+    """Return whether a feature is switched off together with one that it needs. That works for every gate."""
+    return wanted.get(name) is False and any(wanted.get(each) is False for each in _DEPENDENCIES.get(name, ()))
+
+
+def unmet_dependencies(release: str, wanted: Mapping[str, bool]) -> list[str]:
+    """Return upstream's error for each feature that is on without one that it needs."""
+    if _minor(release) < _DEPENDENCIES_SINCE_MINOR or not wanted:
+        return []
+    is_on = _switched(reached(release), wanted)
+    errors = []
+    for name, needs in _DEPENDENCIES.items():
+        missing = [each for each in needs if is_on.get(each) is False]
+        if is_on.get(name) and missing:
+            errors.append(f"{name} is enabled, but depends on features that are disabled: [{' '.join(missing)}]")
+    return errors
+
+
+def is_on_upstream(release: str, wanted: Mapping[str, bool], name: str) -> bool:
+    """Return whether upstream's program has a feature on, even if ours cannot switch it."""
+    return _switched(reached(release), wanted).get(name, table()[name].removed <= _minor(release))
+
+
+def _switched(stages: Mapping[str, Stage], wanted: Mapping[str, bool]) -> dict[str, bool]:
+    """Return which gates are on in upstream's program."""
+    of_group = {stage.maturity: wanted[group] for group, stage in _GROUPS.items() if group in wanted}
+    return {name: wanted.get(name, of_group.get(stage.maturity, stage.is_on)) for name, stage in stages.items()}
 
 
 class FeatureGates:
@@ -163,46 +223,14 @@ class FeatureGates:
         wanted = wanted or {}
         self.notices: list[Notice] = []
         for name, value in wanted.items():
-            self._check(name, value)
-            if notice := self._notice(name, value):
+            if problem := _problem(self._stages, wanted, name):
+                raise ValueError(problem)
+            if not _goes_with_another(wanted, name) and (notice := self._notice(name, value)):
                 self.notices.append(notice)
-        self.notices += self._unmet_dependencies(wanted)
-        of_group = {stage.maturity: wanted[group] for group, stage in _GROUPS.items() if group in wanted}
-        self._on = {}
+        self._on = _switched(self._stages, wanted)
         for name, stage in self._stages.items():
-            if name in _GROUPS or table()[name].support is not Support.REFUSED:
-                self._on[name] = wanted.get(name, of_group.get(stage.maturity, stage.is_on))
-            else:
-                self._on[name] = table()[name].fixed_value(stage)
-
-    def _check(self, name: str, value: object) -> None:
-        if name not in self._stages:
-            raise ValueError(f"unrecognized feature gate: {name}")
-        if not isinstance(value, bool):  # from a file
-            raise ValueError(f"invalid value of {name}={value}: not a bool")
-        stage = self._stages[name]
-        if value == stage.is_on or name in _GROUPS:
-            return
-        if stage.is_locked:
-            raise ValueError(
-                f"cannot set feature gate {name} to {_text(value)}, feature is locked to {_text(stage.is_on)}"
-            )
-        gate = table()[name]
-        if gate.support is Support.REFUSED and value != gate.fixed_value(stage):
-            raise ValueError(f"feature gate {name}={_text(value)} is {support.refusal(gate.reason)}")
-
-    def _unmet_dependencies(self, wanted: Mapping[str, bool]) -> list[Notice]:
-        """Return a notice for each feature that is on without one that it needs. That stops upstream's components."""
-        if self._minor < _DEPENDENCIES_SINCE_MINOR or not wanted or wanted.keys() & _GROUPS.keys():
-            return []
-        is_on = {name: stage.is_on for name, stage in self._stages.items()} | dict(wanted)
-        notices = []
-        for name, needs in _DEPENDENCIES.items():
-            missing = [each for each in needs if is_on.get(each) is False]
-            if is_on.get(name) and missing and wanted.keys() & {name, *missing}:
-                error = f"{name} is enabled, but depends on features that are disabled: [{' '.join(missing)}]"
-                notices.append(Notice("Accepted feature gates with which upstream does not start", name, error))
-        return notices
+            if name not in _GROUPS and table()[name].support is Support.REFUSED:
+                self._on[name] = table()[name].fixed_value(stage) and not _goes_with_another(wanted, name)
 
     def _notice(self, name: str, value: bool) -> Notice | None:
         setting = f"{name}={_text(value)}"
@@ -272,12 +300,8 @@ def add_flag(flags: FlagSet, release: str) -> None:
 
     def checked(text: str) -> dict[str, bool]:
         found = parse(text)
-        if unknown := [name for name in found if name not in known]:
-            raise LateValueError(f"unrecognized feature gate: {unknown[0]}")
-        try:
-            FeatureGates(release, found)
-        except ValueError as error:
-            raise LateValueError(error) from None
+        for problem in problems(flags.program, release, found).values():
+            raise LateValueError(problem)
         return found
 
     options = [

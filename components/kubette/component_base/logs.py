@@ -39,8 +39,12 @@ def set_format(name: str) -> None:
         from kubette.component_base.json_logs import JsonSink
 
         set_sink(JsonSink())
-    elif name != "text":
-        raise ValueError(f'format: Invalid value: "{name}": Unsupported log format')
+    elif problem := format_problem(name):
+        raise ValueError(problem)
+
+
+def format_problem(name: str) -> str:
+    return "" if name in ("text", "json") else f'format: Invalid value: "{name}": Unsupported log format'
 
 
 def set_verbosity(level: int) -> None:

@@ -16,7 +16,7 @@ from collections.abc import Awaitable, Callable, Iterable, Sequence
 from typing import Any
 
 from kubette.component_base import logs, version
-from kubette.component_base.cli import flags
+from kubette.component_base.cli import flags, shared_checks
 from kubette.component_base.crypto import serial_numbers
 from kubette.component_base.installation import accepted_settings
 from kubette.stdx import bell, cluster_time, derived, files, unusable_text
@@ -121,6 +121,8 @@ def run(
     if is_of_kubernetes:
         log_notices(accepted_settings.notices(flag_set.program, version.git_version(), options.changed))
     try:
+        if is_of_kubernetes:
+            _check_shared_settings(flag_set.program, options)
         received: signal.Signals | None = run_loop(_serve_until_signal(serve, options))
         if received is not None:
             stopped(received)
@@ -137,6 +139,14 @@ def run(
         if not files.is_unwritable_disk(error):
             traceback.print_exception(error, file=sys.stderr)
     return 1
+
+
+def _check_shared_settings(program: str, options: flags.Options) -> None:
+    found = shared_checks.tolerable_problems(options, version.git_version())
+    if problems := accepted_settings.unless_accepted(program, found):
+        from kubette.component_base.configuration.versioned_config import aggregate
+
+        raise StartupError(_LATE_FLAG_PREFIXES.get(program, "") + aggregate(problems))
 
 
 def _report_flag_error(program: str, error: flags.FlagError) -> None:

@@ -6,7 +6,6 @@ from collections.abc import Callable, Collection, Iterator, Sequence
 from kubette.component_base import logs
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.component_base.monitoring.metrics import Registry
-from kubette.component_base.run import StartupError
 from kubette.kube_apiserver.admission import configuration, optional, pod_resize
 from kubette.kube_apiserver.admission.claim_status import ClaimStatusAccess
 from kubette.kube_apiserver.admission.declared_features import NodeDeclaredFeatureValidator
@@ -52,6 +51,7 @@ from kubette.kube_apiserver.extensions.webhooks.image_policy import ImagePolicyW
 from kubette.kube_apiserver.extensions.webhooks.metrics import Metrics
 from kubette.kube_apiserver.lister import Lister
 from kubette.kube_apiserver.verbs.create_on_update import CreateOnUpdate
+from kubette.program_options.kube_apiserver import admission_names
 from kubette.program_options.kube_apiserver.options import Options
 from kubette.stdx.clock import SYSTEM_CLOCK
 
@@ -76,35 +76,6 @@ OFF_BY_DEFAULT = frozenset(
         *("ImagePolicyWebhook", "NamespaceAutoProvision", "PodNodeSelector", "PodTolerationRestriction"),
     }
 )
-# This plugin was alpha until v1.13, and older clusters' units still name it. It held back the objects that an
-# InitializerConfiguration named, and none of those exist here.
-REMOVED = frozenset({"Initializers"})
-# These are on by default upstream, and appear in many command lines. What they act on cannot be created here.
-WITHOUT_KINDS = {
-    "AuthorizationConditionsEnforcer": "conditional decisions",
-    "JobValidation": "Workloads",
-    "PodGroupProtection": "PodGroups",
-    "PodGroupWorkloadExists": "PodGroups",
-}
-# This plugin labelled the disks of the built-in cloud providers. It is refused where upstream refuses it.
-_VOLUME_LABELS = "PersistentVolumeLabel"
-# The minor releases that have a plugin. The others are in all of them.
-_RELEASES = {
-    _VOLUME_LABELS: range(31),
-    "MutatingAdmissionPolicy": range(32, 99),
-    "PodTopologyLabels": range(33, 99),
-    "NodeDeclaredFeatureValidator": range(35, 99),
-    "JobValidation": range(36, 99),
-    "PodGroupProtection": range(36, 99),
-    "PodGroupWorkloadExists": range(36, 37),
-    "AuthorizationConditionsEnforcer": range(38, 99),
-    "PodResizeValidator": range(pod_resize.SINCE_MINOR, 99),
-}
-
-
-def is_in_release(name: str, minor: int) -> bool:
-    """Return whether upstream's server of that release knows a plugin that ours accepts."""
-    return name not in _RELEASES or minor in _RELEASES[name]
 
 
 def build(
@@ -122,7 +93,7 @@ def build(
     ensure: Ensure,
     first: Sequence[Plugin] = (),
 ) -> Chain:
-    """Return `first` and the plugins that the flags ask for. Raises StartupError for a bad name or configuration."""
+    """Return `first` and the plugins that the flags ask for. Raises StartupError for a bad configuration."""
     documents = configuration.read(options.admission_control_config_file)
     skips_reviews = features["ExcludeAdmissionWebhookVirtualResources"]
     means = Means(lister, authorizer, webhooks, Metrics(registry, release_minor), SYSTEM_CLOCK, skips_reviews)
@@ -179,6 +150,8 @@ def build(
         ),
         "AlwaysDeny": optional.AlwaysDeny,
     }
+    assert known.keys() == admission_names.IMPLEMENTED, known.keys() ^ admission_names.IMPLEMENTED
+    _log_idle_plugins(options)
     off = _disabled(known, options, features, release_minor)
     # These come before the quota, which is charged for whatever it allows.
     mandatory = _mandatory(lister, authorizer, rbac, features, catalogue)
@@ -200,32 +173,22 @@ def _mandatory(
 
 
 def _disabled(known: Collection[str], options: Options, features: FeatureGates, release_minor: int) -> set[str]:
-    off = _switched_off(known, options.enable_admission_plugins, options.disable_admission_plugins, release_minor)
+    off = set(options.disable_admission_plugins) | OFF_BY_DEFAULT.difference(options.enable_admission_plugins)
     if options.admission_control:
-        _switched_off(known, options.admission_control, (), release_minor)  # This checks the names.
         off = set(known) - set(options.admission_control)
     if not features["PodTopologyLabelsAdmission"]:
         off.add("PodTopologyLabels")
     if not features["NodeDeclaredFeatures"]:
         off.add("NodeDeclaredFeatureValidator")
-    return off | {name for name in known if not is_in_release(name, release_minor)}
+    return off | {name for name in known if not admission_names.is_in_release(name, release_minor)}
 
 
-def _switched_off(known: Collection[str], enable: Sequence[str], disable: Sequence[str], minor: int) -> set[str]:
-    for flag, names in (("enable", enable), ("disable", disable)):
-        for name in names:
-            if name in REMOVED:
-                log.warning(
-                    f"{name} admission controller is deprecated. Please remove this controller from your configuration "
-                    "files and scripts."
-                )
-            elif name in WITHOUT_KINDS:
-                log.info("Admission plugin has nothing to do", plugin=name, notServed=WITHOUT_KINDS[name])
-            elif name == _VOLUME_LABELS and is_in_release(name, minor):
-                log.info("Admission plugin has nothing to do", plugin=name, notServed="cloud volumes")
-            elif name not in known:
-                raise StartupError(f'{flag}-admission-plugins plugin "{name}" is unknown')
-    both = sorted(set(enable) & set(disable))
-    if both:
-        raise StartupError(f"{both} in enable-admission-plugins and disable-admission-plugins overlapped")
-    return set(disable) | (OFF_BY_DEFAULT - set(enable))
+def _log_idle_plugins(options: Options) -> None:
+    for _, name in admission_names.named(options):
+        if name == admission_names.OF_COURSES:
+            log.warning(
+                f"{name} admission controller is deprecated. Please remove this controller from your configuration "
+                "files and scripts."
+            )
+        elif name in admission_names.IDLE:
+            log.info("Admission plugin has nothing to do", plugin=name, notServed=admission_names.IDLE[name])

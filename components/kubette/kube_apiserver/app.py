@@ -36,7 +36,6 @@ from kubette.kube_apiserver import (
     request_metrics,
     restore_caveat,
     serving_cert,
-    tolerated_settings,
 )
 from kubette.kube_apiserver.allocators.addresses import Addresses
 from kubette.kube_apiserver.allocators.node_ports import NodePorts
@@ -166,7 +165,6 @@ class App:
         self.post_start = PostStart(self.core, self.client, cfg)
         self._informers = InformerSync(catalogue)
         self._shutdown = Shutdown(self.core)
-        self._tolerated = tolerated_settings.find(options, self.core.release.minor)
         recent = recent_requests.RecentRequests()
         pages = {
             "/.well-known/openid-configuration": self._openid,
@@ -332,7 +330,6 @@ class App:
         port = self._secure_port()
         async with self._auditing(), Scope() as scope, port.running(options.bind_address, options.secure_port, context):
             scope.start(restore_caveat.run(self.core), "restore-caveat")
-            scope.start(tolerated_settings.report(self.core, self._tolerated), "tolerated-settings")
             scope.start(self.feed.run(), "etcd-watch")
             scope.start(self._refresh_certificates(pair), "certificates")
             scope.start(self.core.auditor.run(), "audit")

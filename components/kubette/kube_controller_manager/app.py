@@ -9,13 +9,13 @@ from typing import Protocol
 from kubette.client import elected
 from kubette.client.informer import InformerFactory
 from kubette.client.rest import Client
-from kubette.component_base import logs
+from kubette.component_base import logs, version
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.component_base.monitoring import metrics
-from kubette.kube_controller_manager import config, startup
+from kubette.kube_controller_manager import startup
 from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.service_account_tokens import ServiceAccountTokens
-from kubette.program_options.kube_controller_manager import controllers
+from kubette.program_options.kube_controller_manager import checks, controllers
 from kubette.program_options.kube_controller_manager.options import Options
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.cluster_time import ClusterClock
@@ -34,7 +34,7 @@ class Runnable(Protocol):
 
 async def serve(options: Options) -> None:
     """Run the controller manager until it is cancelled."""
-    chosen = config.validate(options)
+    chosen = checks.validate(options, version.minor())
     for name in options.controllers:
         if name in controllers.ABSENT:
             log.warning("Skipped a controller that kubette does not have", controller=name)

@@ -6,10 +6,11 @@ from kubette.api import changes
 from kubette.component_base import version
 from kubette.component_base.crypto import tls
 from kubette.component_base.crypto.go_x509 import certificates
+from kubette.component_base.installation import accepted_settings
 from kubette.component_base.run import FatalError, StartupError
-from kubette.kube_controller_manager.certificates import signing_files
-from kubette.program_options.kube_controller_manager import controllers
+from kubette.program_options.kube_controller_manager import controllers, signing_files
 from kubette.program_options.kube_controller_manager.options import Options
+from kubette.stdx import input_files
 
 
 def failure(cause: object) -> FatalError:
@@ -28,12 +29,17 @@ def check_files(options: Options, chosen: Sequence[controllers.Entry]) -> None:
         if path := options.root_ca_file:
             step = f"error parsing root-ca-file at {path}"
             certificates.parse_pem(tls.read_pem(path).encode())
-        signs = "certificatesigningrequest-signing-controller" in names
+        signs = signing_files.CONTROLLER in names
         signers = signing_files.by_signer(options) if signs else {}
         for signer in sorted(signers, key=lambda name: not name.endswith("kubelet-serving")):
             files = signers[signer]
             verb = "init" if changes.BUILDS_CONTROLLERS_FIRST.is_in(version.minor()) else "start"
-            step = f'failed to {verb} {signer} certificate controller: error reading CA cert file "{files.cert_file}"'
+            failed = f"failed to {verb} {signer} certificate controller"
+            step = f'{failed}: error reading CA cert file "{files.cert_file}"'
             tls.check_pair(files.cert_file, files.key_file)
+            step = failed
+            bundles = signing_files.tolerable_problems(files, input_files.read_or_nothing)
+            for problem in accepted_settings.unless_accepted("kube-controller-manager", bundles):
+                raise ValueError(problem)
     except (StartupError, ValueError) as error:
         raise failure(f"{step}: {error}") from error

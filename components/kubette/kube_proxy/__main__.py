@@ -5,7 +5,8 @@ from collections.abc import Sequence
 
 from kubette.component_base import run
 from kubette.component_base.installation import copy_marker, replacement
-from kubette.kube_proxy import app, config
+from kubette.kube_proxy import app
+from kubette.program_options.kube_proxy import config
 
 
 def main(argv: Sequence[str] | None = None) -> int:

@@ -16,14 +16,15 @@ from kubette.component_base.monitoring.request_metrics import RequestMetrics
 from kubette.component_base.monitoring.slis import Slis
 from kubette.component_base.node.iptables import IptablesError, monitor
 from kubette.component_base.run import StartupError
-from kubette.kube_proxy import config, conntrack, health_server, iptables, mode_warnings
-from kubette.kube_proxy.config import Config
+from kubette.kube_proxy import conntrack, health_server, iptables, mode_warnings
 from kubette.kube_proxy.iptables import Iptables
 from kubette.kube_proxy.nftables import Nftables
 from kubette.kube_proxy.policy_agent import PolicyAgent
 from kubette.kube_proxy.policy_filter import PolicyFilter
 from kubette.kube_proxy.proxier import Backend, Proxier
 from kubette.kube_proxy.userspace import Userspace
+from kubette.program_options.kube_proxy import config
+from kubette.program_options.kube_proxy.config import Config
 from kubette.stdx import ip_family, nftables, own_addresses, polling
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.ip_family import IPV4, IPV6, Family

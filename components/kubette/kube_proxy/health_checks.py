@@ -12,7 +12,7 @@ from kubette.component_base import logs
 from kubette.component_base.http import http_server
 from kubette.component_base.run import StartupError
 from kubette.kube_proxy.change_tracker import ServicePort
-from kubette.kube_proxy.node_port_addresses import EVERY
+from kubette.program_options.kube_proxy.node_port_addresses import EVERY
 from kubette.stdx import ip_family
 
 log = logs.logger(__name__)

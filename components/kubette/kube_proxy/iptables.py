@@ -12,8 +12,8 @@ from kubette.component_base.node import iptables
 from kubette.component_base.run import StartupError
 from kubette.kube_proxy import localhost_node_ports, rules, small_transactions
 from kubette.kube_proxy.change_tracker import ServicePort
-from kubette.kube_proxy.node_port_addresses import EVERY
 from kubette.kube_proxy.udp_flows import UdpFlows
+from kubette.program_options.kube_proxy.node_port_addresses import EVERY
 from kubette.stdx.ip_family import IPV4, Family
 
 CANARY = "KUBE-PROXY-CANARY"

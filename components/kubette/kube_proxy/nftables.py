@@ -13,8 +13,8 @@ from collections.abc import Sequence
 
 from kubette.kube_proxy import localhost_node_ports
 from kubette.kube_proxy.change_tracker import Endpoint, ServicePort
-from kubette.kube_proxy.node_port_addresses import EVERY
 from kubette.kube_proxy.udp_flows import UdpFlows
+from kubette.program_options.kube_proxy.node_port_addresses import EVERY
 from kubette.stdx import local_matches, nftables
 from kubette.stdx.ip_family import IPV4, Family
 

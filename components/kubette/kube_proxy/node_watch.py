@@ -10,7 +10,7 @@ from kubette.apimachinery import k8s, meta
 from kubette.client.informer import Handler, Informer
 from kubette.component_base import logs
 from kubette.component_base.run import StartupError
-from kubette.kube_proxy import node_port_addresses
+from kubette.program_options.kube_proxy import node_port_addresses
 
 log = logs.logger(__name__)
 

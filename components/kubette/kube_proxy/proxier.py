@@ -11,13 +11,13 @@ from kubette.client.informer import Informer
 from kubette.client.rest import Client
 from kubette.component_base import logs, version
 from kubette.component_base.monitoring.metrics import Registry
-from kubette.kube_proxy import node_port_addresses
 from kubette.kube_proxy.change_tracker import ServicePort, service_ports
-from kubette.kube_proxy.config import Config
 from kubette.kube_proxy.health_checks import HealthChecks
-from kubette.kube_proxy.node_port_addresses import EVERY
 from kubette.kube_proxy.node_watch import NodeWatch
 from kubette.kube_proxy.sync_metrics import SyncMetrics
+from kubette.program_options.kube_proxy import node_port_addresses
+from kubette.program_options.kube_proxy.config import Config
+from kubette.program_options.kube_proxy.node_port_addresses import EVERY
 from kubette.stdx.clock import Clock
 from kubette.stdx.ip_family import IPV4, Family
 from kubette.stdx.mappings import get_in

@@ -8,7 +8,7 @@ import hashlib
 from collections.abc import Sequence
 
 from kubette.kube_proxy.change_tracker import Endpoint, ServicePort
-from kubette.kube_proxy.node_port_addresses import EVERY
+from kubette.program_options.kube_proxy.node_port_addresses import EVERY
 from kubette.stdx.ip_family import IPV4, IPV6, Family
 
 MASQUERADE_MARK = "0x4000"

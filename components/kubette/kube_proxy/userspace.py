@@ -17,7 +17,7 @@ from typing import cast
 from kubette.component_base import logs
 from kubette.kube_proxy import in_name_of
 from kubette.kube_proxy.change_tracker import Endpoint, ServicePort
-from kubette.kube_proxy.node_port_addresses import EVERY
+from kubette.program_options.kube_proxy.node_port_addresses import EVERY
 from kubette.stdx import derived, ip_family, own_addresses, transports
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.ip_family import Family

@@ -21,7 +21,7 @@ from kubette.machines.errors import ClusterError
 from kubette.stdx import ip_family
 from kubette.stdx.ip_family import IPV4, Family
 
-FORMAT = 5  # of a cluster's directory; `formats/` knows the earlier ones
+FORMAT = 6  # of a cluster's directory; `formats/` knows the earlier ones
 DEFAULT_NAME = "kubette"  # of a cluster
 SWITCH_ADDRESS = "192.168.56.1"  # gateway and default route of every machine
 HOST_NAME = "host.kubette.internal"  # This name resolves to the switch's address, which serves `host_ports`.

@@ -1,5 +1,5 @@
-"""The flags and configuration fields of the cluster's programs, apart from the programs themselves.
+"""The flags and configuration fields of the cluster's programs with their checks, apart from the programs themselves.
 
-They are in a layer of their own, so that `kubette up` can refuse a wrong setting before any machine boots. Each program
-interprets its options in its own `config.py`.
+They are in a layer of their own, so that `kubette up` can refuse a wrong setting before any machine boots. It asks
+`refusals.py`, which calls the same checks as the programs do.
 """

@@ -106,6 +106,12 @@ def _text(path: Path) -> str:
         return ""
 
 
+def is_v1() -> bool:
+    """Return whether the kernel has its controllers in the hierarchies of cgroup v1."""
+    controllers = [line.split(":")[1] for line in _text(Path("/proc/self/cgroup")).splitlines()]
+    return any(names and not names.startswith("name=") for names in controllers)
+
+
 class Tree:
     """The cgroups below a mount point. Without a mount point, the tree is empty."""
 

@@ -13,6 +13,14 @@ def read(path: str | os.PathLike[str], bytes_max: int = saved_text.BYTES_MAX) ->
         return read_from(file, os.fspath(path), bytes_max)
 
 
+def read_or_nothing(path: str) -> bytes:
+    """Return a file's content, or nothing if it cannot be read. That suits a check whose caller reports the error."""
+    try:
+        return read(path)
+    except OSError:
+        return b""
+
+
 def read_from(file: BinaryIO, name: str, bytes_max: int = saved_text.BYTES_MAX) -> bytes:
     """Do the same as `read` for an open file or pipe."""
     content = b""

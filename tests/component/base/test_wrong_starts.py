@@ -13,13 +13,13 @@ from harness.session import isolation, judges
 RECORDED = wrong_starts.recorded()
 
 
-def outcomes(command: list[str], program: str, cases: Iterable[str], directory: Path) -> dict[str, str]:
+def outcomes(command: list[str], section: str, cases: Iterable[str], directory: Path) -> dict[str, str]:
     wrong_starts.write_files(directory)
     found = {}
     with isolation.sealed():
         for flags in cases:
             shutil.rmtree(directory / "root", ignore_errors=True)
-            found[flags] = wrong_starts.outcome(command, program, flags, directory)
+            found[flags] = wrong_starts.outcome(command, section, flags, directory)
     return found
 
 
@@ -31,18 +31,22 @@ def directory() -> Iterator[Path]:
 
 
 @pytest.mark.parametrize(
-    "program", [name if name == "kubelet" else pytest.param(name, marks=pytest.mark.long) for name in RECORDED]
+    "section", [name if name == "kubelet" else pytest.param(name, marks=pytest.mark.long) for name in RECORDED]
 )
-def test_ours_ends_as_recorded(program: str, directory: Path) -> None:
-    assert outcomes(wrong_starts.ours(program), program, RECORDED[program], directory) == RECORDED[program]
+def test_ours_ends_as_recorded(section: str, directory: Path) -> None:
+    program, _ = wrong_starts.program_and_release(section)
+    assert outcomes(wrong_starts.ours(program), section, RECORDED[section], directory) == RECORDED[section]
 
 
 @pytest.mark.long
 @pytest.mark.needs("kube-apiserver")
-@pytest.mark.parametrize("program", RECORDED)
-def test_upstreams_ends_as_recorded(program: str, directory: Path, request: pytest.FixtureRequest) -> None:
-    found = outcomes([str(judges.UPSTREAM / program)], program, RECORDED[program], directory)
+@pytest.mark.parametrize("section", RECORDED)
+def test_upstreams_ends_as_recorded(section: str, directory: Path, request: pytest.FixtureRequest) -> None:
+    program, release = wrong_starts.program_and_release(section)
+    if release != judges.upstream_release():
+        pytest.skip(f"needs KUBETTE_TEST_UPSTREAM with {release}")
+    found = outcomes([str(judges.UPSTREAM / program)], section, RECORDED[section], directory)
     if request.config.getoption("--rewrite"):
-        wrong_starts.record(wrong_starts.recorded() | {program: found})
+        wrong_starts.record(wrong_starts.recorded() | {section: found})
     else:
-        assert found == RECORDED[program]
+        assert found == RECORDED[section]

@@ -14,11 +14,12 @@ from harness.session import isolation
 from kubette.client import kubeconfig
 from kubette.client.rest import Client
 from kubette.component_base.monitoring.metrics import Registry
-from kubette.kube_proxy import config, policy_filter, proxier
+from kubette.kube_proxy import policy_filter, proxier
 from kubette.kube_proxy.iptables import Iptables
 from kubette.kube_proxy.network_policy import compile_readable
 from kubette.kube_proxy.nftables import Nftables
 from kubette.kubelet.node import iptables_chains
+from kubette.program_options.kube_proxy import config
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.tasks import Scope
 

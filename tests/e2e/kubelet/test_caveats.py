@@ -91,21 +91,3 @@ def test_a_static_pod_that_does_not_fit_is_reported_and_the_doctor_only_notes_it
     notes = json.loads(mine("doctor", "--output=json"))["notes"]
     noted = {note["what"].partition(":")[0] for note in notes if note["id"] == "caveat"}
     assert noted == {one["reason"] for one in events(mine)}
-
-
-@pytest.mark.batch
-def test_a_removed_flag_of_a_configuration_file_is_reported_and_one_that_is_typed_later_is_refused(
-    new_cluster, tmp_path
-):
-    (tmp_path / "old.yaml").write_text("extraArgs: {etcd: {experimental-compaction-batch-limit: '500'}}")
-    made = new_cluster("removed")
-    made.up("--workers=0", "--kubernetes-version=1.37", f"--config={tmp_path}/old.yaml")
-    expect(made, "RemovedSettingAccepted", "controlplane")
-
-    def started_with(flag):
-        etcd = f"crictl exec $(crictl ps -q --name etcd) etcd {flag} --version"
-        return made.typed("controlplane", f"{etcd} || true")
-
-    assert "etcd Version: 3.7" in started_with("--experimental-compaction-batch-limit=5")
-    assert "not defined: -experimental-memory-mlock" in started_with("--experimental-memory-mlock")
-    assert "API version: 3.7" in made.typed("controlplane", "etcdctl version")

@@ -11,7 +11,7 @@ from harness.clusters.stored_shop import BOOT_TIMEOUT_S, assert_backup_is_restor
 from kubette.machines import spec
 
 
-@pytest.mark.parametrize("archive", ["1", "2", "3", "4"])
+@pytest.mark.parametrize("archive", ["1", "2", "3", "4", "5"])
 def test_a_cluster_of_an_earlier_release_opens_whole(
     archive: str, new_cluster: Callable[..., Cluster], tmp_path: Path
 ) -> None:
@@ -23,6 +23,12 @@ def test_a_cluster_of_an_earlier_release_opens_whole(
     elif archive == "4":
         cluster("rollback", "lab-work-stored", timeout_s=BOOT_TIMEOUT_S)
         cluster.kubeconfig.write_text(cluster_dir.kubeconfig.read_text())
+    elif archive == "5":
+        said = cluster.up()
+        for words in ("batch/v2alpha1", "expected 1 certificate", "depends on features", "enableSystemLogQuery"):
+            assert words in said
+        assert "RemovedSettingAccepted" in cluster.kubectl("get", "events")
+        cluster("machine", "add")  # It gets the same configuration.
     else:
         cluster.up()
     assert cluster_dir.stored_format() == spec.FORMAT

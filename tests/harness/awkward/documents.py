@@ -24,9 +24,9 @@ from kubette.kube_apiserver.auth import authorization_config
 from kubette.kube_apiserver.auth.oidc import configuration as authentication
 from kubette.kube_apiserver.encryption import configuration as encryption
 from kubette.kube_apiserver.extensions.webhooks import image_policy
-from kubette.kube_proxy import field_types
 from kubette.kube_scheduler import config_fields as scheduler
 from kubette.kubeadm.configuration import schemas
+from kubette.program_options.kube_proxy import field_types
 from kubette.program_options.kubelet import config_fields as kubelet
 from kubette.runtime.crictl import settings as crictl
 

@@ -5,7 +5,8 @@ which was deleted afterwards. From format 2 on, a user has changed some files of
 Logs, containers, CNI plugins and what was copied from the host, such as its /etc and its packages, are left out.
 
 Archives 1 to 4 had their certificates signed again, to hold as long as their authority. Archive 4 has its machine only
-in a packed checkpoint, which was made of the stopped cluster of format 3.
+in a packed checkpoint, which was made of the stopped cluster of format 3. Archive 5 is that cluster in format 5,
+with a setting for each of four components that stops the real program.
 
 The archives with a word in their name are from version 0.2.0. Their deployment has a volume, and their checkpoint
 `stored` has the ConfigMap saved. `4-systemd` has three control planes, and `4-copy` is a copy of a backup.

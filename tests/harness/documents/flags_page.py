@@ -11,9 +11,9 @@ from kubette.component_base import feature_gates
 from kubette.component_base.upstream import known_flags
 from kubette.component_base.upstream.support import Support
 from kubette.etcd.options import config as etcd
-from kubette.kube_proxy import config as proxy
 from kubette.kube_scheduler import config_fields as scheduler
 from kubette.kubeadm.configuration import feature_gates as kubeadm
+from kubette.program_options.kube_proxy import config as proxy
 from kubette.program_options.kubelet import config_fields as kubelet
 
 PAGE = Path(__file__).parents[3] / "docs/flags.md"
@@ -40,11 +40,8 @@ A setting that this page does not list is implemented. The feature behind it may
 
 A value in brackets below is accepted, because it describes how kubette always behaves. A refused flag may also be
 empty. A refused gate may also have the release's default, which is logged if kubette behaves differently.
-`AllAlpha` and `AllBeta` switch only the gates that work, and the log names the others. From 1.35 on, Kubernetes does
-not start if a feature is on while one that it needs is off. kubette starts, and logs upstream's error.
-
-An existing node must still start after an upgrade. So a kubelet only logs the refused fields and most refused gates
-in its configuration file. `kubette up` refuses both for a new cluster.
+`AllAlpha` and `AllBeta` switch only the gates that work, and the log names the others. As upstream from 1.35 on, a
+component does not start if a feature is on while one that it needs is off.
 
 The gate `CoordinatedLeaderElection` switches its fields of the API on and off, but
 [nothing acts on them](../components/kubette/api/FIELDS.md#without-effect). The volumes of
@@ -52,14 +49,13 @@ The gate `CoordinatedLeaderElection` switches its fields of the API on and off, 
 
 `--runtime-config` switches off any stable API, by `api/all`, `api/ga`, a group-version or a resource. Alpha and beta
 APIs are not served. Naming one with `true` is refused, and `api/all=true`, `api/beta=true` and `api/alpha=true` write
-a log line. Kubernetes does not start without `apiregistration.k8s.io/v1`, nor without
-`flowcontrol.apiserver.k8s.io/v1` while priority and fairness is on. kubette starts, and says so in its log.
+a log line.
 
 Names without dashes are feature gates, or fields of a configuration file. This page is generated.
 
 ## Settings of other releases
 A flag that the component's release has removed, or does not have yet, stops the component with upstream's error. So an
-upgrade fails here where it fails on real servers. Change such flags before you upgrade.
+upgrade fails here where it fails on real servers. `kubette config check` names all such settings at once.
 
 | release | what it has removed |
 |---|---|
@@ -77,12 +73,10 @@ A member of 3.5 that has v2 keys does not start as 3.6.
 
 There are four exceptions. The log then says that the real program would stop:
 
-- A machine keeps accepting the settings that it had when `kubette up` first finished with it. So an older cluster or
-  configuration file still works, with the caveat [`RemovedSettingAccepted`](production.md). That ends when the
-  component gets another release, even another patch release.
-- A systemd unit may have the flags that [courses still show](../systemd/README.md), such as `--pod-eviction-timeout`.
-- A program without a release takes the flags of all releases. That is so on the host, and for an `etcd` that you start
-  yourself on a node. Such an etcd reports 3.6.5.
+- A cluster from an earlier kubette keeps starting with the settings that it has, with the caveat
+  [`RemovedSettingAccepted`](production.md). That ends when the component gets another release, even a patch release.
+- A unit that you write may have the flags that [courses still show](../systemd/README.md).
+- An `etcd` that you start yourself has no release, so it takes the flags of all. It reports 3.6.5.
 - etcd 3.6 and 3.7 serve the v2 API for as long as they have v2 keys or users.
 
 etcd takes its release from its image's tag. A unit takes it from `KUBETTE_ETCD_VERSION`, or else from the file

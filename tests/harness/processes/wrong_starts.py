@@ -30,6 +30,12 @@ _RIGHT_FLAGS = {
 }
 
 
+def program_and_release(section: str) -> tuple[str, str]:
+    """Read the name of a section. It is a program, and may be followed by another release."""
+    program, _, release = section.partition(" ")
+    return program, release or RELEASE
+
+
 def write_files(directory: Path) -> None:
     """Write the right and the wrong files that the cases name. No file is called `none`."""
     authority = pki.Authority(directory, "ca")
@@ -55,6 +61,9 @@ users: [{name: me, user: {client-certificate: good.crt, client-key: good.key}}]
         "kubelet.yaml": kubelet,
         "kubelet-type.yaml": kubelet + "clusterDNS: 10.96.0.10\n",
         "kubelet-duration.yaml": kubelet + "syncFrequency: soon\n",
+        "kubelet-needs.yaml": kubelet + "featureGates: {MatchLabelKeysInPodTopologySpread: false}\n",
+        "kubelet-values.yaml": kubelet + "failCgroupV1: false\ncpuCFSQuotaPeriod: 5s\n",
+        "bundle.crt": (directory / "good.crt").read_text() + (directory / "ca.crt").read_text(),
         "good.conf": good,
         "no-context.conf": good.replace("context: here", "context: there"),
         "no-cluster.conf": good.replace("cluster: one", "cluster: two"),
@@ -80,13 +89,14 @@ def ours(program: str) -> list[str]:
     return [sys.executable, "-m", f"kubette.{program.replace('-', '_')}"]
 
 
-def outcome(command: list[str], program: str, flags: str, directory: Path, timeout_s: float = 30) -> str:
+def outcome(command: list[str], section: str, flags: str, directory: Path, timeout_s: float = 30) -> str:
     """Return the exit code and the last line that is no warning or progress."""
+    program, release = program_and_release(section)
     log = directory / "output"
     log.unlink(missing_ok=True)
     words = [*_RIGHT_FLAGS[program].format(directory).split(), *flags.split()]
     with contextlib.chdir(directory):
-        process = warm_programs.start([*command, *words], log, {**os.environ, "KUBETTE_KUBERNETES_VERSION": RELEASE})
+        process = warm_programs.start([*command, *words], log, {**os.environ, "KUBETTE_KUBERNETES_VERSION": release})
     try:
         code = process.wait(timeout_s)
     except subprocess.TimeoutExpired:

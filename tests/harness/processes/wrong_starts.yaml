@@ -167,3 +167,27 @@ kube-proxy:
   --kubeconfig=junk-ca.conf: '1 E "command failed" err="unable to load root certificates: unable to parse bytes as PEM block"'
   --cluster-cidr=x: '1 E "command failed" err="failed validate: KubeProxyConfiguration.DetectLocalConfiguration.ClusterCIDRs[0]: Invalid value: \"x\": must be a valid CIDR block (e.g. 10.100.0.0/16 or fde4:8dba:82e1::/48)"'
   --bind-address=x: '1 Error: invalid argument "x" for "--bind-address" flag: "x" is not a valid IP address'
+kube-apiserver v1.38.0:
+  --feature-gates=MatchLabelKeysInPodTopologySpread=false: '1 E "command failed" err="MatchLabelKeysInPodTopologySpreadSelectorMerge is enabled, but depends on features that are disabled: [MatchLabelKeysInPodTopologySpread]"'
+  --feature-gates=AllAlpha=true: '1 E "command failed" err="WorkloadWithDeployment is enabled, but depends on features that are disabled: [GenericWorkload]"'
+  --client-ca-file=ca.crt --requestheader-client-ca-file=bundle.crt: 1 E "command failed" err="--requestheader-client-ca-file and --client-ca-file contain overlapping certificates; --requestheader-allowed-names must be specified to ensure regular client certificates cannot set authenticating proxy headers for arbitrary users"
+  --enable-admission-plugins=PodGroupWorkloadExists,Initializers: 1 E "command failed" err="[enable-admission-plugins plugin \"PodGroupWorkloadExists\" is unknown, enable-admission-plugins plugin \"Initializers\" is unknown]"
+  --admission-control=PodGroupWorkloadExists: 1 E "command failed" err="admission-control plugin \"PodGroupWorkloadExists\" is unknown"
+  --runtime-config=api/all: 1 E "command failed" err="invalid value api/all="
+  --runtime-config=api/all=false,api/v1=true: 1 E "command failed" err="--runtime-config=api/all=false conflicts with --enable-priority-and-fairness=true"
+  --runtime-config=batch/v2alpha1=false: 1 E "command failed" err="group version batch/v2alpha1 that has not been registered"
+  --show-hidden-metrics-for-version=1.36: '1 E "command failed" err="metrics.showHiddenMetricsForVersion: Invalid value: \"1.36\": must be omitted or have the value ''1.37''; only the previous minor version is allowed"'
+  --storage-media-type=text/plain: '1 E "command failed" err="--storage-media-type \"text/plain\" invalid, allowed values: application/json, application/vnd.kubernetes.protobuf, application/yaml"'
+  --watch-cache-sizes=pods: '1 E "command failed" err="invalid value of watch cache size: pods"'
+  --coordinated-leadership-lease-duration=1s: 1 E "command failed" err="--coordinated-leadership-lease-duration must be greater than --coordinated-leadership-renew-deadline"
+  --livez-grace-period=-1s: 1 E "command failed" err="--livez-grace-period can not be a negative value"
+kubelet v1.38.0:
+  --feature-gates=MatchLabelKeysInPodTopologySpread=false: '1 E "command failed" err="failed to set feature gates from initial flags-based config: MatchLabelKeysInPodTopologySpreadSelectorMerge is enabled, but depends on features that are disabled: [MatchLabelKeysInPodTopologySpread]"'
+  --config=kubelet-needs.yaml: '2 panic: failed to merge global and in-flight KubeletConfiguration while setting defaults, error: MatchLabelKeysInPodTopologySpreadSelectorMerge is enabled, but depends on features that are disabled: [MatchLabelKeysInPodTopologySpread]'
+  --config=kubelet-values.yaml: '1 E "command failed" err="failed to validate kubelet configuration, error: invalid configuration: cpuCFSQuotaPeriod (--cpu-cfs-quota-period) {5s} must be between 1ms and 1sec, inclusive, path: &TypeMeta{Kind:,APIVersion:,}"'
+kube-proxy v1.38.0:
+  --feature-gates=MatchLabelKeysInPodTopologySpread=false: '1 E "command failed" err="failed complete: MatchLabelKeysInPodTopologySpreadSelectorMerge is enabled, but depends on features that are disabled: [MatchLabelKeysInPodTopologySpread]"'
+kube-controller-manager v1.38.0:
+  --feature-gates=MatchLabelKeysInPodTopologySpread=false: '1 E "command failed" err="MatchLabelKeysInPodTopologySpreadSelectorMerge is enabled, but depends on features that are disabled: [MatchLabelKeysInPodTopologySpread]"'
+  --max-endpoints-per-slice=2000: 1 E "command failed" err="max-endpoints-per-slice must not be more than 1000, but got 2000"
+  --attach-detach-reconcile-sync-period=0s: 1 E "command failed" err="duration time must be greater than one second as set via command line option reconcile-sync-loop-period"

@@ -13,13 +13,13 @@ from kubette.cluster import diagnosis
 from kubette.cluster.provision import hard_way, hard_way_certificates, hard_way_files, kubeadm_config, tree_writer
 from kubette.component_base.cli.flags import FlagSet
 from kubette.component_base.node import unit_file
-from kubette.kube_proxy import config as proxy_config
 from kubette.kube_scheduler import config as scheduler_config
 from kubette.kubelet.configuration import config as kubelet_config
 from kubette.machines import spec
 from kubette.program_options.etcd import flag_table
 from kubette.program_options.kube_apiserver import options as apiserver_options
 from kubette.program_options.kube_controller_manager import options as controller_manager_options
+from kubette.program_options.kube_proxy import config as proxy_config
 from kubette.program_options.kube_scheduler import options as scheduler_options
 from kubette.program_options.kubelet import options as kubelet_options
 
@@ -81,8 +81,7 @@ def test_each_program_knows_the_flags_of_its_unit() -> None:
     assert len(apiserver.etcd_servers) == 3
 
 
-# What the slides of these rows show. `Initializers`, --enable-swagger-ui and --kubelet-https are for the course's own
-# text (tests/e2e/course/test_units.py).
+# What the slides of these rows show. The flags that upstream has removed are left out.
 SHOWN = {
     "etcd": """--name --cert-file --key-file --peer-cert-file --peer-key-file --trusted-ca-file --peer-trusted-ca-file \
 --peer-client-cert-auth
@@ -102,7 +101,7 @@ ResourceQuota --etcd-cafile
 --leader-elect=true --root-ca-file
         --service-account-private-key-file --service-cluster-ip-range --use-service-account-credentials \
 --node-monitor-period=5s
-        --node-monitor-grace-period=40s --pod-eviction-timeout=5m0s""",
+        --node-monitor-grace-period=40s""",
     "kube-scheduler": "--config=/etc/kubernetes/config/kube-scheduler.yaml --v=2",
     "kubelet": (
         "--config=/var/lib/kubelet/kubelet-config.yaml --container-runtime-endpoint --kubeconfig "

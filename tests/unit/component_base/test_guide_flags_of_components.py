@@ -7,11 +7,10 @@ import pytest
 
 from kubette.component_base import logs, run
 from kubette.component_base.run import StartupError
-from kubette.kube_controller_manager import config as controller_manager
-from kubette.kube_controller_manager.certificates import signing_files
-from kubette.kube_proxy import config as proxy
 from kubette.kube_scheduler import config as scheduler
+from kubette.program_options.kube_controller_manager import checks, signing_files
 from kubette.program_options.kube_controller_manager import options as controller_manager_options
+from kubette.program_options.kube_proxy import config as proxy
 from kubette.program_options.kube_scheduler import options as scheduler_options
 
 
@@ -20,11 +19,11 @@ def test_a_signer_may_have_a_ca_of_its_own(tmp_path: Path) -> None:
     ca.touch()
     own = [f"--cluster-signing-kubelet-serving-{kind}-file={ca}" for kind in ("cert", "key")]
     options = controller_manager_options.flag_set().parse(own)
-    assert "certificatesigningrequest-signing-controller" in [one.name for one in controller_manager.validate(options)]
+    assert "certificatesigningrequest-signing-controller" in [one.name for one in checks.validate(options, 38)]
     assert list(signing_files.by_signer(options)) == ["kubernetes.io/kubelet-serving"]
     shared = [f"--cluster-signing-{kind}-file={ca}" for kind in ("cert", "key")]
     with pytest.raises(StartupError, match="at the same time"):
-        controller_manager.validate(controller_manager_options.flag_set().parse([*own, *shared]))
+        checks.validate(controller_manager_options.flag_set().parse([*own, *shared]), 38)
 
 
 def test_flags_set_what_the_configuration_files_set() -> None:

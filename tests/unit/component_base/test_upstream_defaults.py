@@ -16,13 +16,13 @@ from kubette.component_base import version
 from kubette.component_base.cli import flags
 from kubette.component_base.cli.flags import FlagError
 from kubette.component_base.upstream import known_flags
-from kubette.kube_proxy import config as proxy
 from kubette.kube_scheduler import config as scheduler
 from kubette.kube_scheduler import config_fields as scheduler_fields
 from kubette.kube_scheduler import preemption, volume_binder
 from kubette.kube_scheduler.plugins import inter_pod_affinity, node_resources
 from kubette.kubeadm.__main__ import main as kubeadm
 from kubette.kubelet.configuration import config as kubelet
+from kubette.program_options.kube_proxy import config as proxy
 from kubette.program_options.kube_scheduler import options as scheduler_options
 from kubette.program_options.kubelet import config_fields as kubelet_fields
 from unit.component_base.test_upstream_tables import FLAG_SETS, output_of

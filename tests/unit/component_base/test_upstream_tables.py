@@ -14,11 +14,11 @@ from kubette.component_base.cli.flags import FlagError, FlagSet
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.component_base.upstream import known_flags
 from kubette.component_base.upstream.support import Support
-from kubette.kube_proxy import config as proxy
 from kubette.kubeadm.configuration import feature_gates as kubeadm_gates
 from kubette.program_options.etcd import flag_table as etcd
 from kubette.program_options.kube_apiserver import options as apiserver_options
 from kubette.program_options.kube_controller_manager import options as manager_options
+from kubette.program_options.kube_proxy import config as proxy
 from kubette.program_options.kube_scheduler import options as scheduler_options
 from kubette.program_options.kubelet import options as kubelet_options
 
@@ -199,14 +199,17 @@ def test_only_the_controller_manager_knows_its_own_gates_from_1_38_on(monkeypatc
         apiserver_options.flag_set().parse(flag)
 
 
-def test_a_program_without_a_release_takes_a_removed_flag_and_says_so(monkeypatch, capsys) -> None:
+def test_outside_of_an_image_a_program_takes_only_the_removed_flags_of_courses(monkeypatch, capsys) -> None:
     monkeypatch.delenv(version.VARIABLE, raising=False)
-    assert started(manager_options.flag_set(), "--concurrent-service-syncs=2", monkeypatch=monkeypatch) == 0
-    assert "stops with: unknown flag: --concurrent-service-syncs" in capsys.readouterr().err
+    assert started(manager_options.flag_set(), "--pod-eviction-timeout=1m", monkeypatch=monkeypatch) == 0
+    assert "stops with: unknown flag: --pod-eviction-timeout" in capsys.readouterr().err
+    assert started(manager_options.flag_set(), "--concurrent-service-syncs=2", monkeypatch=monkeypatch) == 1
 
 
-def test_a_feature_that_is_on_without_one_that_it_needs_is_reported() -> None:
-    off = {"MatchLabelKeysInPodTopologySpread": False}
-    assert FeatureGates("v1.34.0", off).notices == []
-    (notice,) = FeatureGates("v1.35.0", off).notices
-    assert notice.reason.endswith("depends on features that are disabled: [MatchLabelKeysInPodTopologySpread]")
+def test_a_feature_that_is_on_without_one_that_it_needs_stops_a_program_from_1_35_on(monkeypatch, capsys) -> None:
+    off = "--feature-gates=MatchLabelKeysInPodTopologySpread=false"
+    both = [f"{off},MatchLabelKeysInPodTopologySpreadSelectorMerge=false"]
+    for release, flags, code in (("v1.34.0", [off], 0), ("v1.35.0", both, 0), ("v1.35.0", [off], 1)):
+        monkeypatch.setenv(version.VARIABLE, release)
+        assert started(scheduler_options.flag_set(), *flags, monkeypatch=monkeypatch) == code
+    assert "depends on features that are disabled: [MatchLabelKeysInPodTopologySpread]" in capsys.readouterr().err

@@ -14,9 +14,12 @@ from kubette.program_options.kube_apiserver import options as api_options
 
 
 async def test_only_what_the_runtime_config_leaves_on_is_served(tmp_path: Path) -> None:
-    wanted = "batch/v1/jobs=true,apps/v1/daemonsets=false,api/all=false,api/v1=true,apps/v1"
-    async with api_in_process.serving(tmp_path, [f"--runtime-config={wanted}"]) as api:
-        assert [group["name"] for group in (await api("GET", "/apis")).body["groups"]] == ["apps", "batch"]
+    wanted = "batch/v1/jobs=true,apps/v1/daemonsets=false,api/all=false,api/v1=true,apps/v1,apiregistration.k8s.io/v1"
+    async with api_in_process.serving(
+        tmp_path, [f"--runtime-config={wanted}", "--enable-priority-and-fairness=false"]
+    ) as api:
+        groups = {group["name"] for group in (await api("GET", "/apis")).body["groups"]}
+        assert groups == {"apiregistration.k8s.io", "apps", "batch"}
         resources = (await api("GET", "/apis/batch/v1")).body["resources"]
         assert [resource["name"] for resource in resources] == ["jobs", "jobs/status"]
         for path, status in (
@@ -50,11 +53,6 @@ def test_a_bad_value_is_named(flag: str, text: str) -> None:
         config.load(
             api_options.flag_set().parse(["--etcd-servers=http://127.0.0.1:1", "--advertise-address=192.0.2.1", flag])
         )
-
-
-def test_the_log_names_the_apis_without_which_upstream_would_not_start() -> None:
-    options = api_options.flag_set().parse(["--runtime-config=api/all=false,flowcontrol.apiserver.k8s.io/v1=true"])
-    assert [notice.setting for notice in options.notices] == ["apiregistration.k8s.io/v1"]
 
 
 async def test_admission_control_names_the_only_plugins(tmp_path: Path) -> None:

@@ -8,14 +8,11 @@ from harness.kube_api import api_in_process, custom_resources
 from harness.kube_api.custom_resources import APPLY, MERGE
 from harness.kube_api.memory_etcd import MemoryEtcd
 from harness.processes.eventually import eventually_async
-from harness.tls import pki
 from kubette.api import default_roles, releases
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.component_base.run import StartupError
-from kubette.kube_apiserver import tolerated_settings
 from kubette.kube_apiserver.admission import configuration as admission_configuration
 from kubette.kube_apiserver.bootstrap import hooks
-from kubette.program_options.kube_apiserver import options
 from unit.kube_apiserver.test_post_start import started
 
 pytestmark = pytest.mark.slow
@@ -243,24 +240,3 @@ async def test_the_plugin_for_cloud_volumes_stops_the_server_from_1_31_on(server
     with pytest.raises(StartupError, match='"PersistentVolumeLabel" is unknown'):
         async with server("v1.31.0", flag):
             pass
-
-
-def test_settings_that_a_newer_release_refuses_are_found(tmp_path):
-    ca = pki.Authority(tmp_path, "clients").cert
-    admission = tmp_path / "admission.yaml"
-    admission.write_text(
-        "{apiVersion: apiserver.config.k8s.io/v1, kind: AdmissionConfiguration, plugins: "
-        "[{name: MutatingAdmissionWebhook, configuration: {kind: WebhookAdmission}}]}"
-    )
-    flags = [f"--client-ca-file={ca}", f"--requestheader-client-ca-file={ca}", "--advertise-address=127.0.0.1"]
-    given = options.flag_set().parse([*flags, f"--admission-control-config-file={admission}"])
-    assert [len(tolerated_settings.find(given, minor)) for minor in (34, 35, 36, 37)] == [0, 1, 2, 3]
-
-
-async def test_a_plugin_of_another_release_gets_a_caveat(tmp_path, monkeypatch):
-    monkeypatch.setenv("KUBETTE_KUBERNETES_VERSION", "v1.37.0")
-    async with api_in_process.running(tmp_path, ["--disable-admission-plugins=PodGroupWorkloadExists"]) as api:
-        found = await eventually_async(lambda: api("GET", f"{CORE}/events"), lambda answer: answer.body["items"])
-    [event] = found.body["items"]
-    assert event["reason"] == "RemovedSettingAccepted"
-    assert event["message"].endswith("does not start with the admission plugin PodGroupWorkloadExists")

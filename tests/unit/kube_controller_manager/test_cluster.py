@@ -8,6 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from kubette.api import signing_requests
 from kubette.apimachinery import timestamps
 from kubette.apimachinery.objects import Object
 from kubette.client import resources
@@ -287,7 +288,7 @@ def test_only_a_nodes_plain_identity_is_approved() -> None:
     csr = {
         "metadata": {"name": "c"},
         "spec": {
-            "signerName": requests.KUBE_APISERVER_CLIENT_KUBELET,
+            "signerName": signing_requests.KUBE_APISERVER_CLIENT_KUBELET,
             "usages": sorted(usages),
             "username": "system:node:n1",
         },

@@ -9,9 +9,10 @@ import pytest
 
 from kubette.component_base import version
 from kubette.component_base.run import StartupError
-from kubette.kube_proxy import config, mode_warnings, node_port_addresses
+from kubette.kube_proxy import mode_warnings
 from kubette.kubeadm.configuration.config import Cluster
 from kubette.kubeadm.control_plane import addons
+from kubette.program_options.kube_proxy import config, node_port_addresses
 from kubette.stdx import go_yaml
 
 

@@ -11,8 +11,9 @@ from kubette.apimachinery import timestamps
 from kubette.client import resources
 from kubette.component_base import version
 from kubette.component_base.monitoring.metrics import Registry
-from kubette.kube_proxy import config, health_server, proxier
+from kubette.kube_proxy import health_server, proxier
 from kubette.kube_proxy.node_watch import NodeChangedError
+from kubette.program_options.kube_proxy import config
 from kubette.stdx.ip_family import IPV4
 from kubette.stdx.tasks import Scope
 

@@ -85,6 +85,7 @@ VALID: dict[str, Any] = {"tlsMinVersion": "VersionTLS13", "tlsCipherSuites": ["T
     "shutdownGracePeriodCriticalPods": "10s", "maxContainerRestartPeriod": "1m",
     "imagePullCredentialsVerificationPolicy": "NeverVerifyAllowlistedImages", "memoryReservationPolicy": "None",
     "clientCertificateKeyAlgorithm": "RSA-2048", "serverCertificateKeyAlgorithm": "ECDSA-P384",
+    "cpuCFSQuotaPeriod": "50ms", "showHiddenMetricsForVersion": "", "failCgroupV1": False,
 }  # fmt: skip
 
 
@@ -100,6 +101,8 @@ def test_a_file_with_every_field_of_the_release_is_accepted_and_what_has_no_effe
 ) -> None:
     document = sample(config_fields.FIELDS)
     document["logging"]["format"] = "text"
+    for refused in config_fields.refusals(document):
+        del document[refused]
     (tmp_path / "all.yaml").write_text(json.dumps(document))
     found = config.load(options.flag_set((1, 37)).parse([f"--config={tmp_path}/all.yaml"]))
     assert (found.max_pods, found.port, found.pods_per_core) == (3, 3, 3)
@@ -110,13 +113,13 @@ def test_a_file_with_every_field_of_the_release_is_accepted_and_what_has_no_effe
     assert "seccompDefault" not in told
 
 
-def test_a_node_starts_with_a_gate_that_a_new_cluster_may_not_have(tmp_path: Path, capsys) -> None:
-    load(tmp_path, "featureGates: {KubeletPSI: false, MemoryQoS: true, NodeLogQuery: false, ProcMountType: false}")
-    assert "featureGates.ProcMountType: " in capsys.readouterr().err
-
-
 @pytest.mark.parametrize(
-    ("gate", "words"), [("SidecarContainers: true", "unrecognized feature gate"), ("ProcMountType: false", "is locked")]
+    ("gate", "words"),
+    [
+        ("SidecarContainers: true", "unrecognized feature gate"),
+        ("ProcMountType: false", "is locked"),
+        ("CBORServingAndStorage: true", "not supported by kubette"),
+    ],
 )
 def test_a_removed_or_locked_gate_stops_the_kubelet_of_a_release(tmp_path: Path, monkeypatch, gate, words) -> None:
     monkeypatch.setenv("KUBETTE_KUBERNETES_VERSION", "v1.37.0")
@@ -125,8 +128,14 @@ def test_a_removed_or_locked_gate_stops_the_kubelet_of_a_release(tmp_path: Path,
 
 
 def test_a_feature_that_is_switched_off_cannot_be_configured(tmp_path: Path) -> None:
-    text = "featureGates: {GracefulNodeShutdown: false}\nshutdownGracePeriod: 30s\n"
+    assert "depends on features that are disabled" in refusal(tmp_path, "featureGates: {GracefulNodeShutdown: false}")
+    gates = ("GracefulNodeShutdown", "GracefulNodeShutdownBasedOnPodPriority", "WindowsGracefulNodeShutdown")
+    text = f"featureGates: {json.dumps(dict.fromkeys(gates, False))}\nshutdownGracePeriod: 30s\n"
     assert "requires feature gate GracefulNodeShutdown" in refusal(tmp_path, text)
+
+
+def test_a_field_that_asks_for_what_kubette_lacks_stops_the_kubelet(tmp_path: Path) -> None:
+    assert "enableSystemLogQuery is valid upstream, but not" in refusal(tmp_path, "enableSystemLogQuery: true")
 
 
 def test_headers_for_the_server_of_manifests_are_pairs() -> None:

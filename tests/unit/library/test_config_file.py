@@ -214,7 +214,7 @@ def test_a_full_pod_network_takes_no_further_machine():
 def test_extra_arguments_replace_those_of_a_unit():
     flags = {"kube-apiserver": {"v": 4, "event-ttl": "2h", "service-account-issuer": "a b%"}}
     cluster = config.plan(ClusterConfig(style="systemd", extra_args=flags, service_network="10.7.0.0/16"))
-    unit = hard_way_files._unit(
+    unit = hard_way_files.unit_text(
         cluster, cluster.machines[0], "kube-apiserver.service", hard_way.unit_texts()["kube-apiserver.service"]
     )
     assert '  --v=4 \\\n  --event-ttl=2h \\\n  "--service-account-issuer=a b%%"\nRestart=' in unit
@@ -233,8 +233,6 @@ def test_the_library_reads_a_file_and_its_keywords_win(saved, tmp_path):
         ("kubeadmConfigPatches: ['{kind: KubeProxyConfiguration, mode: ipvs}']", "no ipvs mode"),
         ("networking: {apiServerAddress: '::1'}", "https://[::1]:6443"),
         ("nodes: [{extraMounts: [{hostPath: a, containerPath: /a, propagation: Bidirectional}]}]", "below /a"),
-        ("featureGates: {SidecarContainers: true}", "SidecarContainers is left out"),
-        ("featureGates: {EphemeralContainers: true}", "EphemeralContainers is left out"),
         ("runtimeConfig: {resource.k8s.io/v1beta1: true}", "must use resource.k8s.io/v1"),
         ("containerdConfigPatches: ['plugins.cri.registry.configs.near.tls.ca_file = \"/a\"']", "tls.ca_file"),
         (
@@ -262,22 +260,6 @@ kubeadmConfigPatches:
   nodeRegistration: {{kubeletExtraArgs: {{cloud-provider: external, v: '5'}}}}
   ---
 """
-
-
-@pytest.mark.parametrize(("release", "caveats"), [("1.36", 1), ("1.37", 2)])
-def test_patches_that_the_releases_kubeadm_would_refuse_work_with_a_caveat(release, caveats):
-    patches = [
-        {
-            "apiVersion": "kubeadm.k8s.io/v1beta3",
-            "kind": "ClusterConfiguration",
-            "scheduler": {"extraArgs": {"v": "4"}},
-        },
-        {"kind": "ClusterConfiguration", "featureGates": {"EtcdLearnerMode": True}},
-    ]
-    cluster = config.plan(ClusterConfig.from_dict({"kubernetes_version": release, "kubeadm_patches": patches}))
-    _, document, _ = kubeadm_config.configuration(cluster, "token", "key")
-    assert (document["apiVersion"], document["featureGates"]) == ("kubeadm.k8s.io/v1beta4", {})
-    assert len(kubeadm_config.removed_settings(cluster)) == caveats
 
 
 def test_every_document_of_a_patch_reaches_kubeadm_without_what_is_left_out(saved):

@@ -11,7 +11,7 @@ from typing import Any
 
 import yaml
 
-from kubette.cluster import removed_settings, stall
+from kubette.cluster import stall
 from kubette.cluster.access import admin_kubeconfig, journal, kubeconfig_file
 from kubette.cluster.access.machine_commands import Batch
 from kubette.cluster.errors import CommandError, PhaseError
@@ -42,7 +42,6 @@ READY_TIMEOUT_S = 240.0
 API_TIMEOUT_S = 120.0
 UPLOAD_CONFIG = "root/kubeadm-upload-certs.yaml"
 _IGNORE_LEFTOVERS = "--ignore-preflight-errors=all"
-_STORED_SETTINGS = {"kind": "ConfigMap", "namespace": "kube-system", "name": "kubeadm-config", "uid": "kubeadm-config"}
 ROOT_KUBECONFIG = "kubeconfig of root"
 # what kubeadm tells its user to do
 KUBECTL_FOR_ROOT = "mkdir -p /root/.kube && cp /etc/kubernetes/admin.conf /root/.kube/config"
@@ -60,7 +59,6 @@ def init_command(cluster: spec.Cluster) -> list[str]:
         "init",
         f"--config=/{kubeadm_config.CONFIG}",
         *(["--upload-certs"] if cluster.uses_load_balancer else []),
-        *(["--ignore-preflight-errors=ExternalEtcdVersion"] if kubeadm_config.has_outdated_etcd(cluster) else []),
     ]
 
 
@@ -321,8 +319,6 @@ class BringUp:
             self._remember(initialized=True, joined=(first.name,))
             with client.Control(self._cluster_dir) as control:
                 control.call("ReloadGateway")
-        if facts := kubeadm_config.removed_settings(self.cluster):
-            removed_settings.give_caveats(self._cluster_dir, self._progress, [(_STORED_SETTINGS, "; ".join(facts))])
 
     def _start_on(self, batch: Batch, machine: spec.Machine, title: str, command: Sequence[str]) -> None:
         batch.start(machine.name, self._pids[machine.name], title, command, self._cluster_dir.up_log)

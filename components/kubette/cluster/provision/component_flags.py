@@ -2,7 +2,8 @@
 
 from collections.abc import Mapping
 
-from kubette.cluster.provision import graduated
+from kubette.cluster.provision import beta_apis
+from kubette.component_base import feature_gates
 from kubette.machines import spec
 from kubette.stdx.ip_family import IPV6
 
@@ -14,8 +15,8 @@ def of(cluster: spec.Cluster, program: str, machine: spec.Machine | None = None)
     """Return the program's additional flags, by name."""
     components = cluster.components
     flags = {}
-    if components.feature_gates and program in _GATES_BY_FLAG:
-        flags["feature-gates"] = _pairs({name: str(is_on).lower() for name, is_on in components.feature_gates.items()})
+    if program in _GATES_BY_FLAG and (wanted := _gates_of(cluster, program)):
+        flags["feature-gates"] = _pairs({name: str(is_on).lower() for name, is_on in wanted.items()})
     if components.runtime_config and program == "kube-apiserver":
         flags["runtime-config"] = _pairs(components.runtime_config)
     for name, value in components.extra_args.get(program, {}).items():
@@ -24,13 +25,22 @@ def of(cluster: spec.Cluster, program: str, machine: spec.Machine | None = None)
     if program == "kubelet" and machine and IPV6 in cluster.families:
         # By itself, a kubelet reports only one address, and prefers IPv4.
         flags.setdefault("node-ip", ",".join(cluster.node_addresses(machine)))
-    return graduated.left_out(cluster, flags)
+    return beta_apis.left_out(cluster, flags)
 
 
-def gates(cluster: spec.Cluster) -> dict[str, dict[str, bool]]:
+def gates(cluster: spec.Cluster, program: str) -> dict[str, dict[str, bool]]:
     """Return what the configuration file of a kubelet or kube-proxy says about feature gates."""
-    given = cluster.components.feature_gates
-    return graduated.left_out(cluster, {"featureGates": given}) if given else {}
+    wanted = _gates_of(cluster, program)
+    return {"featureGates": wanted} if wanted else {}
+
+
+def _gates_of(cluster: spec.Cluster, program: str) -> dict[str, bool]:
+    """Return the cluster's gates. A machine that is added after an upgrade cannot have those that are gone."""
+    given = dict(cluster.components.feature_gates)
+    if not given or not cluster.initialized or program in cluster.foreign_programs:
+        return given
+    refused = feature_gates.problems(program, cluster.kubernetes_version, given)
+    return {name: is_on for name, is_on in given.items() if name not in refused}
 
 
 def _pairs(values: Mapping[str, str]) -> str:

@@ -84,7 +84,7 @@ def tree(
     is_control_plane = machine.role == "control-plane"
     made = control_plane_tree(cluster, machine, pairs, units, audit_policy) if is_control_plane else Tree()
     for unit in NODE_UNITS:
-        made.add_enabled_unit(unit, _unit(cluster, machine, unit, units[unit]))
+        made.add_enabled_unit(unit, unit_text(cluster, machine, unit, units[unit]))
     # The kubeadm packages' drop-in would give this kubelet the flags of a kubeadm machine.
     made.links[f"{UNITS_DIRECTORY}/kubelet.service.d/10-kubeadm.conf"] = "/dev/null"
     if is_control_plane:
@@ -99,13 +99,13 @@ def control_plane_tree(
     """Return the files of a control plane's own components, without the key for its Secrets."""
     made = Tree()
     for unit in CONTROL_PLANE_UNITS:
-        made.add_enabled_unit(unit, _unit(cluster, machine, unit, units[unit]))
+        made.add_enabled_unit(unit, unit_text(cluster, machine, unit, units[unit]))
     _control_plane(made, cluster, machine, pairs)
     made.add("etc/kubernetes/audit-policy.yaml", audit_policy)
     return made
 
 
-def _unit(cluster: spec.Cluster, machine: spec.Machine, unit: str, text: str) -> str:
+def unit_text(cluster: spec.Cluster, machine: spec.Machine, unit: str, text: str) -> str:
     """Return a shipped unit with the cluster's networks and flags."""
     networks = {
         f"--cluster-cidr={spec.POD_NETWORK}": f"--cluster-cidr={cluster.pod_network}",
@@ -227,7 +227,7 @@ def kubelet_configuration(cluster: spec.Cluster, machine: spec.Machine) -> dict[
         "tlsCertFile": "/var/lib/kubelet/kubelet.crt",
         "tlsPrivateKeyFile": "/var/lib/kubelet/kubelet.key",
         **spec.DISK_IS_SHARED,
-        **component_flags.gates(cluster),
+        **component_flags.gates(cluster, "kubelet"),
         **({"registerWithTaints": taints} if taints else {}),
     }
 
@@ -240,5 +240,5 @@ def proxy_configuration(cluster: spec.Cluster) -> dict[str, object]:
         "clientConnection": {"kubeconfig": "/var/lib/kube-proxy/kubeconfig"},
         "mode": "iptables" if cluster.components.proxy_mode == "auto" else cluster.components.proxy_mode,
         "clusterCIDR": cluster.pod_network,
-        **component_flags.gates(cluster),
+        **component_flags.gates(cluster, "kube-proxy"),
     }

@@ -5,9 +5,9 @@ from collections.abc import Sequence
 from kubette.api import changes, releases
 from kubette.cluster import label_syntax
 from kubette.cluster.errors import ConfigError
-from kubette.cluster.provision import component_flags, external_etcd, graduated, kubeadm_patches, outdated_kubeadm
+from kubette.cluster.provision import beta_apis, component_flags, external_etcd, kubeadm_patches
 from kubette.cluster.provision.kubeadm_patches import Document
-from kubette.component_base.installation import foreign_program, shipped_files
+from kubette.component_base.installation import shipped_files
 from kubette.machines import spec
 from kubette.stdx.mappings import get_dotted
 
@@ -37,13 +37,6 @@ _AUDIT_VOLUMES = (
         "pathType": "DirectoryOrCreate",
     },
 )
-FLAG_PATHS = {
-    "etcd": ("etcd", "local", "extraArgs"),
-    "kube-apiserver": ("apiServer", "extraArgs"),
-    "kube-controller-manager": ("controllerManager", "extraArgs"),
-    "kube-scheduler": ("scheduler", "extraArgs"),
-    "kubelet": ("nodeRegistration", "kubeletExtraArgs"),
-}
 # The machines and the gateway depend on these fields, so a patch may not change them.
 _FIXED_FIELDS = (
     "nodeRegistration.name",
@@ -138,9 +131,9 @@ def configuration(
         "apiVersion": "kubelet.config.k8s.io/v1beta1",
         "kind": "KubeletConfiguration",
         **spec.DISK_IS_SHARED,
-        **component_flags.gates(cluster),
+        **component_flags.gates(cluster, "kubelet"),
     }
-    settings, _ = outdated_kubeadm.adapted(cluster, _patched(_cluster_configuration(cluster), patches))
+    settings = _patched(_cluster_configuration(cluster), patches)
     documents = [
         _patched(init, patches),
         _completed(cluster, settings),
@@ -150,30 +143,6 @@ def configuration(
     if proxy.keys() - {"apiVersion", "kind"}:
         documents.append(proxy)
     return [_in_its_version(cluster, document) for document in documents]
-
-
-def removed_settings(cluster: spec.Cluster) -> list[str]:
-    """Return a sentence on each setting of a new cluster that the real kubeadm of its release would not take."""
-    patches = patches_of(cluster, cluster.control_planes[0])
-    _, facts = outdated_kubeadm.adapted(cluster, _patched(_cluster_configuration(cluster), patches))
-    for machine in cluster.nodes:
-        for patch in patches_of(cluster, machine):
-            facts += outdated_kubeadm.of_patch(cluster, patch)
-    if has_outdated_etcd(cluster):
-        facts.append(f"the real kubeadm needs an external etcd of {_oldest_etcd(cluster)} or later")
-    return list(dict.fromkeys(facts))
-
-
-def _oldest_etcd(cluster: spec.Cluster) -> str:
-    return changes.oldest_external_etcd(releases.parse(cluster.kubernetes_version))
-
-
-def has_outdated_etcd(cluster: spec.Cluster) -> bool:
-    """Return whether the external etcd is a program of the user's that kubeadm's preflight would refuse."""
-    etcd = cluster.foreign_programs.get("etcd")
-    if not cluster.external_etcd or etcd is None:
-        return False
-    return () < etcd.release < foreign_program.release_of(_oldest_etcd(cluster))
 
 
 def _cluster_configuration(cluster: spec.Cluster) -> Document:
@@ -223,7 +192,7 @@ def _proxy_configuration(cluster: spec.Cluster) -> Document:
     document: Document = {
         "apiVersion": "kubeproxy.config.k8s.io/v1alpha1",
         "kind": "KubeProxyConfiguration",
-        **component_flags.gates(cluster),
+        **component_flags.gates(cluster, "kube-proxy"),
     }
     if cluster.components.proxy_mode not in ("auto", "none"):
         document["mode"] = cluster.components.proxy_mode
@@ -243,7 +212,7 @@ def _patched(document: Document, patches: Sequence[kubeadm_patches.Patch]) -> Do
 
 
 def _in_its_version(cluster: spec.Cluster, document: Document) -> Document:
-    document = graduated.left_out(cluster, document)
+    document = beta_apis.left_out(cluster, document)
     if _is_old(cluster) or not document["apiVersion"].startswith("kubeadm."):
         return document
     return dict(kubeadm_patches.with_listed_flags(document))

@@ -14,6 +14,8 @@ from kubette.apimachinery import patch as patching
 from kubette.apimachinery.merge_patch import merge_patch
 from kubette.cluster.errors import ConfigError
 from kubette.kubeadm.configuration import patches as patch_files
+from kubette.kubeadm.configuration import schemas
+from kubette.machines import spec
 from kubette.stdx import nesting
 
 INIT_KINDS = ("InitConfiguration", "ClusterConfiguration", "KubeletConfiguration", "KubeProxyConfiguration")
@@ -26,20 +28,38 @@ _TYPES = ("strategic", "merge", "json")
 _FLAG_KEYS = ("extraArgs", "kubeletExtraArgs")
 
 
-def check(patch: Patch, kinds: Sequence[str], owner: str) -> None:
-    """Raise ConfigError unless the patch is a file, or is for one of `kinds`."""
-    if "target" not in patch:
-        if patch.get("kind") not in kinds:
-            raise ConfigError(
-                f'a kubeadm patch of {owner} has the kind "{patch.get("kind", "")}"; '
-                f"it must be one of {', '.join(kinds)}"
-            )
-    elif patch["target"] not in patch_files.TARGETS:
-        raise ConfigError(
-            f'unknown patch target "{patch["target"]}"; it must be one of {", ".join(patch_files.TARGETS)}'
-        )
-    elif patch.get("type", "strategic") not in _TYPES or set(patch) - {"type"} != {"target", "patch"}:
-        raise ConfigError(f'the patch of {patch["target"]} takes a "patch", and a "type" of {", ".join(_TYPES)}')
+def runs_init(cluster: spec.Cluster, machine: spec.Machine) -> bool:
+    """Return whether the machine gets the documents of `INIT_KINDS`."""
+    return not cluster.initialized and machine == cluster.control_planes[0]
+
+
+def problem(patch: Patch, kinds: Sequence[str], owner: str, minor: int) -> str:
+    """Return why a patch is neither a file nor for one of `kinds`, as the kubeadm of a minor release has them."""
+    if "target" in patch:
+        targets = patch_files.targets(minor)
+        if patch["target"] not in targets:
+            return f'unknown patch target "{patch["target"]}"; it must be one of {", ".join(targets)}'
+        if patch.get("type", "strategic") not in _TYPES or set(patch) - {"type"} != {"target", "patch"}:
+            return f'the patch of {patch["target"]} takes a "patch", and a "type" of {", ".join(_TYPES)}'
+    elif patch.get("kind") not in kinds:
+        kind = patch.get("kind", "")
+        return f'a kubeadm patch of {owner} has the kind "{kind}"; it must be one of {", ".join(kinds)}'
+    return ""
+
+
+def outdated(patch: Patch, minor: int) -> str:
+    """Return an error if the kubeadm of a minor release no longer reads the patch's version."""
+    group, _, version = str(patch.get("apiVersion")).partition("/")
+    if group != schemas.GROUP or not schemas.last_reader(version, minor):
+        return ""
+    return f"a patch of {patch.get('kind')} uses the old API spec {group}/{version}; write it for {schemas.LATEST}"
+
+
+def as_loaded(patches: Iterable[Patch]) -> patch_files.Patches:
+    """Return the patches that kubeadm applies itself, as it reads them from `files`."""
+    own = [each for each in patches if "target" in each]
+    found = [patch_files.Patch(each["target"], each.get("type", "strategic"), each["patch"]) for each in own]
+    return patch_files.Patches(found)
 
 
 def files(patches: Iterable[Patch]) -> Iterator[tuple[str, object]]:

@@ -1,11 +1,9 @@
-"""Decides which settings of other releases a component refuses, and which it still accepts on this machine.
+"""Lets the components of an older machine start with the settings that upstream's programs refuse.
 
-Our programs declare the flags of all releases, and earlier kubettes accepted them all. A cluster that has such a flag
-must still start, and so must a new cluster from the same configuration file. So kubette makes a record of them once
-for each machine, when it has set the machine up or first boots an older one (`cluster/removed_settings.py`).
-
-The record names each component's release. So a setting that is typed in later is refused, and so is a recorded one
-after an upgrade. Until a machine has its record, nothing is refused.
+Earlier kubettes accepted the flags of all releases, and ran in spite of some problems that stop upstream's programs.
+Such a problem is called *tolerable*. The migration of a cluster records which machines rely on either
+(`machines/disk/refused_settings.py`). The record names each component's release, so it ends with an upgrade. A new
+machine has no record.
 """
 
 import json
@@ -14,18 +12,21 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import NamedTuple
 
-from kubette.component_base import feature_gates, version
+from kubette.component_base import logs, version
 from kubette.component_base.cli.flags import Notice
-from kubette.component_base.installation import foreign_program, replacement
+from kubette.component_base.installation import foreign_program
 from kubette.component_base.upstream import known_flags
+
+log = logs.logger(__name__)
 
 # The containers of the cluster's own images see this directory too.
 DIRECTORY = Path("/var/lib/kubette/accepted-settings")
 RECORD = DIRECTORY / "record.json"
+TOLERABLE_PROBLEMS = "tolerable-problems"
 
 
 class Setting(NamedTuple):
-    """A setting that a release such as `3.7.0` lacks. The name is one that `lacking` returns."""
+    """What a release such as `3.7.0` refuses. The name is one of `known_flags.lacking`, or `TOLERABLE_PROBLEMS`."""
 
     program: str
     release: str
@@ -44,36 +45,44 @@ def from_text(text: str) -> set[Setting] | None:
         return None
 
 
-def lacking(program: str, release: str) -> set[str]:
-    """Return the settings that only other releases of a program take. Only the kubelet ever took such gates."""
+def names_in(record: Iterable[Setting], program: str, release: str) -> set[str]:
     numbers = foreign_program.release_of(release)
-    gates = feature_gates.lacking(release) if program == "kubelet" and numbers else set()
-    return known_flags.lacking(program, numbers) | gates
+    own = [each for each in record if each.program == program]
+    return {each.name for each in own if foreign_program.release_of(each.release) == numbers}
+
+
+def is_unit() -> bool:
+    """Return whether this process runs outside of an image. It may then have the flags that courses show in units."""
+    return version.VARIABLE not in os.environ
 
 
 def refused_here(program: str) -> set[str]:
-    """Return the settings that this process must refuse as a program of Kubernetes."""
-    if release := os.environ.get(version.VARIABLE):
-        return refused(program, release)
-    if not replacement.DIRECTORY.exists():
-        return set()
-    # The units that courses show have flags that were removed long ago.
-    return refused(program, version.git_version()) - known_flags.long_gone(program)
+    """Return the flags that this process must refuse as a program of Kubernetes."""
+    flags = refused(program, version.git_version())
+    return flags - known_flags.long_gone(program) if is_unit() else flags
 
 
 def refused(program: str, release: str) -> set[str]:
-    """Return the settings that a program must refuse as this release. Without a release, it refuses none."""
-    numbers = foreign_program.release_of(release)
-    if not replacement.DIRECTORY.exists():  # Only a machine has that directory.
-        return lacking(program, release)
+    """Return the flags that a program must refuse as this release. Without a release, it refuses none."""
+    return known_flags.lacking(program, foreign_program.release_of(release)) - _accepted(program, release)
+
+
+def unless_accepted(program: str, tolerable: Iterable[str]) -> list[str]:
+    """Return the tolerable problems that must stop this process. On a machine that accepts them, log them instead."""
+    problems = list(tolerable)
+    if not problems or TOLERABLE_PROBLEMS not in _accepted(program, version.git_version()):
+        return problems
+    for problem in problems:
+        log.warning("Accepted a setting until the next upgrade", err=problem)
+    return []
+
+
+def _accepted(program: str, release: str) -> set[str]:
     try:
         record = from_text(RECORD.read_text(errors="replace"))
     except OSError:
-        record = None
-    if record is None:
         return set()
-    own = [each for each in record if each.program == program and foreign_program.release_of(each.release) == numbers]
-    return lacking(program, release).difference(each.name for each in own)
+    return names_in(record or (), program, release)
 
 
 def notices(program: str, release: str, given: Iterable[str]) -> Iterator[Notice]:

@@ -4,8 +4,6 @@ from kubette.api import pod_resources
 from kubette.apimachinery import k8s, meta, quantity, status
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, ListerPlugin, forbidden
 
-SINCE_MINOR = 36
-
 
 class PodResizeValidator(ListerPlugin):
     name = "PodResizeValidator"

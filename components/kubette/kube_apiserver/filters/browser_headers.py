@@ -1,7 +1,7 @@
 """The response headers of `--cors-allowed-origins` and `--strict-transport-security-directives`."""
 
 import re
-from collections.abc import Awaitable, Callable, Iterator, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 
 from aiohttp import web
 
@@ -20,28 +20,6 @@ _CORS = {
     "Access-Control-Expose-Headers": "Date",
     "Access-Control-Allow-Credentials": "true",
 }
-
-
-def problems(origins: Sequence[str], directives: Sequence[str]) -> Iterator[str]:
-    """Yield what is wrong with the two flags."""
-    for pattern in origins:
-        try:
-            re.compile(pattern)
-        except re.error as error:
-            yield f"--cors-allowed-origins has an invalid regular expression: {pattern}: {error}"
-        pins_start = "^" in pattern or "//" in pattern
-        pins_end = "$" in pattern or ":" in pattern
-        if not (pins_start and pins_end):
-            yield (
-                f"--cors-allowed-origins has an invalid regular expression: {pattern}: "
-                "regular expression does not pin to start/end of host in the origin header"
-            )
-    for directive in directives:
-        if not re.fullmatch("includeSubDomains|preload|max-age=[^=]*", directive):
-            yield (
-                "--strict-transport-security-directives invalid, allowed values: max-age=expireTime, "
-                "includeSubDomains, preload"
-            )
 
 
 def added(handle: Handler, origins: Sequence[str], directives: Sequence[str]) -> Handler:

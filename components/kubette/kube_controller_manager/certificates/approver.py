@@ -1,5 +1,6 @@
 """Approves the client certificates that authorized kubelets request or renew (upstream's csrapproving)."""
 
+from kubette.api import signing_requests
 from kubette.apimachinery import k8s, meta, timestamps
 from kubette.client import resources
 from kubette.client.controller import DONE, NotYetError, Result
@@ -35,7 +36,7 @@ class CSRApprover(QueueController):
         csr = self._requests.get(name)
         if csr is None or (objects.status(csr)).get("certificate") or requests.is_decided(csr):
             return DONE
-        if csr["spec"].get("signerName") != requests.KUBE_APISERVER_CLIENT_KUBELET:
+        if csr["spec"].get("signerName") != signing_requests.KUBE_APISERVER_CLIENT_KUBELET:
             return DONE
         try:
             request = requests.parse(csr)

@@ -13,11 +13,6 @@ from kubette.apimachinery import k8s, meta
 from kubette.kube_controller_manager import objects
 from kubette.stdx.mappings import get_in
 
-KUBE_APISERVER_CLIENT = "kubernetes.io/kube-apiserver-client"
-KUBE_APISERVER_CLIENT_KUBELET = "kubernetes.io/kube-apiserver-client-kubelet"
-KUBELET_SERVING = "kubernetes.io/kubelet-serving"
-LEGACY_UNKNOWN = "kubernetes.io/legacy-unknown"
-
 _NODE_PREFIX = "system:node:"
 _NODES_GROUP = "system:nodes"
 
@@ -158,17 +153,17 @@ def validate_client(usages: set[str]) -> None:
 
 def validate_for_signer(signer: str, request: Request, usages: set[str]) -> None:
     """Raise RequestError if `signer` must not sign this request."""
-    if signer == KUBE_APISERVER_CLIENT_KUBELET:
+    if signer == signing_requests.KUBE_APISERVER_CLIENT_KUBELET:
         validate_kubelet_client(request, usages)
-    elif signer == KUBELET_SERVING:
+    elif signer == signing_requests.KUBELET_SERVING:
         validate_kubelet_serving(request, usages)
-    elif signer == KUBE_APISERVER_CLIENT:
+    elif signer == signing_requests.KUBE_APISERVER_CLIENT:
         validate_client(usages)
 
 
 def is_node_client(csr: k8s.CertificateSigningRequest, request: Request) -> bool:
     """Return whether this is a kubelet asking for its client certificate."""
-    if csr["spec"].get("signerName") != KUBE_APISERVER_CLIENT_KUBELET:
+    if csr["spec"].get("signerName") != signing_requests.KUBE_APISERVER_CLIENT_KUBELET:
         return False
     try:
         validate_kubelet_client(request, set(csr["spec"].get("usages") or ()))

@@ -2,34 +2,20 @@
 
 import base64
 
-from kubette.api.caveats import Reason
+from kubette.api import signing_requests
 from kubette.apimachinery import k8s, meta, timestamps
 from kubette.client import resources
 from kubette.client.controller import DONE, Result
-from kubette.client.events import CaveatRecorder
 from kubette.client.informer import Handler
 from kubette.component_base import logs
-from kubette.component_base.crypto.go_x509 import certificates
+from kubette.component_base.installation import accepted_settings
 from kubette.kube_controller_manager import objects
-from kubette.kube_controller_manager.certificates import requests, signing_files
+from kubette.kube_controller_manager.certificates import requests
 from kubette.kube_controller_manager.context import Context, QueueController
+from kubette.program_options.kube_controller_manager import signing_files
 from kubette.stdx import input_files
 
 log = logs.logger(__name__)
-
-_LEASE = {
-    "kind": "Lease",
-    "apiVersion": "coordination.k8s.io/v1",
-    "namespace": "kube-system",
-    "name": "kube-controller-manager",
-}
-
-
-def _count_certificates(path: str) -> int:
-    try:
-        return len(certificates.encodings_in(input_files.read(path)))
-    except OSError:
-        return 0  # The next request to sign reports that.
 
 
 class CSRSigner(QueueController):
@@ -42,15 +28,6 @@ class CSRSigner(QueueController):
         self._controller = context.controller("certificate_signing", self.reconcile, (self._requests,), workers=1)
         enqueue = self._controller.enqueue
         self._requests.add_handler(Handler(enqueue, lambda _, new: enqueue(new)))
-
-    async def run(self) -> None:
-        caveats = CaveatRecorder(self._client, "kube-controller-manager")
-        for path in {files.cert_file for files in self._files.values()}:
-            if (count := _count_certificates(path)) > 1:
-                upstream = f'Upstream\'s controller manager exits with "expected 1 certificate, found {count}".'
-                caveats.caveat(_LEASE, Reason.SIGNING_BUNDLE, f"The first of several CAs in {path} signs. {upstream}")
-        await caveats.flush()
-        await super().run()
 
     async def reconcile(self, name: str) -> Result:
         csr = self._requests.get(name)
@@ -77,11 +54,15 @@ class CSRSigner(QueueController):
             # Our own duration is the maximum. Ten minutes is the minimum, or the certificate could expire unused.
             duration_s = min(duration_s, max(600.0, float(spec["expirationSeconds"])))
         files = self._files[spec["signerName"]]
+        # The file may have been replaced since the start.
+        bundles = signing_files.tolerable_problems(files, input_files.read_or_nothing)
+        for problem in accepted_settings.unless_accepted("kube-controller-manager", bundles):
+            raise ValueError(problem)
         authority = Authority(files.cert_file, files.key_file)
         return authority.sign(requests.pem_of(csr), usages, duration_s, self._clock.wall())
 
     async def _fail(self, csr: k8s.CertificateSigningRequest, message: str) -> None:
-        if csr["spec"]["signerName"] == requests.LEGACY_UNKNOWN:
+        if csr["spec"]["signerName"] == signing_requests.LEGACY_UNKNOWN:
             log.info("Ignored a request that cannot be signed", csr=meta.name(csr), err=message)
             return  # The legacy signer never marks a request as failed.
         changed = requests.with_condition(

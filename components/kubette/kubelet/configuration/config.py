@@ -1,20 +1,18 @@
 """Reads and validates the flags and the KubeletConfiguration (v1beta1).
 
 The file is decoded as upstream does it: a field that the release does not know is logged and skipped. A flag that
-corresponds to a field sets that field. Every valid file is accepted, and settings that have no effect here are logged
-once (`config_fields`).
+corresponds to a field sets that field. Settings that have no effect here are logged once (`config_fields`).
 """
 
 import os
 import socket
-from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
 from kubette.api import changes
 from kubette.api.priorities import SYSTEM_CRITICAL_PRIORITY
-from kubette.apimachinery import k8s, names, quantity
+from kubette.apimachinery import field_errors, k8s, quantity
 from kubette.apimachinery.objects import Object
 from kubette.component_base import logs, version
 from kubette.component_base.cli import addresses, flags
@@ -22,12 +20,10 @@ from kubette.component_base.configuration import config_file, config_shape, vers
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.component_base.installation import accepted_settings
 from kubette.component_base.run import PanicError, StartupError, log_notices
-from kubette.kubelet.configuration import config_validation
-from kubette.kubelet.configuration.idle_gates import IDLE_GATES
 from kubette.kubelet.decisions import eviction
-from kubette.program_options.kubelet import config_fields
+from kubette.program_options.kubelet import checks, config_fields, config_validation
 from kubette.program_options.kubelet.options import Options
-from kubette.stdx import cpu_lists, ip_family, mappings
+from kubette.stdx import control_groups, cpu_lists, ip_family, mappings
 from kubette.stdx.mappings import get_in
 
 log = logs.logger(__name__)
@@ -173,61 +169,52 @@ class Config:
         return min(self.max_pods, processors * self.pods_per_core) if self.pods_per_core else self.max_pods
 
 
-def _tolerated_gates(gates: Mapping[str, bool]) -> dict[str, str]:
-    """Return the gates that another component would refuse, with the reasons. A node that has them must still start."""
-    tolerated = {}
-    refused = accepted_settings.refused_here("kubelet")
-    for name in sorted(gates.keys() & IDLE_GATES):
-        if refused & {name, f"{name}={str(gates[name]).lower()}"}:
-            continue
-        try:
-            FeatureGates(version.git_version(), {name: gates[name]})
-        except ValueError as error:
-            tolerated[name] = str(error)
-    return tolerated
-
-
 def load(options: Options) -> Config:
     """Merge the defaults, the file, its drop-ins and the flags, in that order. Raises StartupError as upstream does."""
     hostname = (options.hostname_override or socket.gethostname()).strip().lower()
     if not hostname:
         raise StartupError("empty hostname is invalid")
-    of_files = _documents(options)
-    if of_files.get("port") == 0:
-        del of_files["port"]  # In a file, 0 stands for the default. As a flag, it is refused.
-    document = _with_flags(of_files, options)
-    config = Config(hostname=hostname, node_name=hostname, raw=document)
-    gates = document.get("featureGates") or {}
-    idle_gates = _tolerated_gates(gates)
-    try:
-        config.features = FeatureGates(
-            version.git_version(), {name: value for name, value in gates.items() if name not in idle_gates}
-        )
-    except ValueError as error:
-        raise PanicError(
-            f"failed to merge global and in-flight KubeletConfiguration while setting defaults, error: {error}"
-        ) from None
+    document = checks.with_flags(_documents(options), options, version.minor())
+    config = Config(hostname=hostname, node_name=hostname, raw=document, features=_features(document))
     log_notices(config.features.notices)
-    if problems := config_validation.problems(document, config.features, version.minor()):
-        text = problems[0] if len(problems) == 1 else f"[{', '.join(problems)}]"
-        raise StartupError(
-            f"failed to validate kubelet configuration, error: {text}, path: &TypeMeta{{Kind:,APIVersion:,}}"
-        )
+    _validate(document, config.features)
     try:
         logs.set_format(get_in(document, "logging", "format") or "text")
         _apply(config, document)
     except ValueError as error:
         raise StartupError(f"failed to run Kubelet: {error}") from None
     _apply_own_flags(config, options)
-    _validate(config)
-    idle = config_fields.without_effect(document) | config_fields.refusals(document)
-    idle |= {f"featureGates.{name}": reason for name, reason in idle_gates.items()}
-    if idle:
+    for problem in checks.late_problems(options, document):
+        raise StartupError(problem)
+    if idle := config_fields.without_effect(document):
         log.info(
             "Some of the configuration has no effect on this node",
             fields="; ".join(f"{path}: {why}" for path, why in idle.items()),
         )
     return config
+
+
+def _features(document: Object) -> FeatureGates:
+    release = version.git_version()
+    wanted = document.get("featureGates") or {}
+    gates = checks.gates(wanted, release)
+    if problems := gates.problems + accepted_settings.unless_accepted("kubelet", gates.tolerable_problems):
+        failure = "failed to merge global and in-flight KubeletConfiguration while setting defaults"
+        raise PanicError(f"{failure}, error: {field_errors.joined(problems)}")
+    return gates.features
+
+
+def _validate(document: Object, features: FeatureGates) -> None:
+    tolerable = list(config_validation.tolerable_problems(document, version.git_version()))
+    if control_groups.is_v1():
+        tolerable += config_validation.of_cgroup_v1(document, version.minor())
+    problems = config_validation.problems(document, features, version.minor())
+    problems += accepted_settings.unless_accepted("kubelet", tolerable)
+    if problems:
+        error = field_errors.joined(problems)
+        raise StartupError(
+            f"failed to validate kubelet configuration, error: {error}, path: &TypeMeta{{Kind:,APIVersion:,}}"
+        )
 
 
 def _documents(options: Options) -> Object:
@@ -274,31 +261,6 @@ def _read(path: str, what: str) -> Object:
             "Using lenient decoding as strict decoding failed", err=versioned_config.strict_decoding_error(unknown)
         )
     return decoded
-
-
-def _with_flags(document: Object, options: Options) -> Object:
-    """Return the document with its fields overridden by the flags that were given."""
-    for path, one in config_fields.flags_of(version.minor()):
-        if one.flag not in options.changed:
-            continue
-        value = getattr(options, one.flag.replace("-", "_"))
-        for name in reversed(path):
-            value = {
-                name: flags.format_duration(value) if one.kind == config_fields.DURATION and name == path[-1] else value
-            }
-        # Feature gates are merged with the file's. Every other flag replaces the file's value.
-        inner = document if one.flag == "feature-gates" else _without(document, path)
-        document = mappings.merged(inner, value)
-    return document
-
-
-def _without(document: Object, path: tuple[str, ...]) -> Object:
-    name, *rest = path
-    if name not in document:
-        return document
-    if not rest:
-        return {key: value for key, value in document.items() if key != name}
-    return {**document, name: _without(document[name], tuple(rest))}
 
 
 def _apply(config: Config, document: Object) -> None:
@@ -521,36 +483,3 @@ def _apply_own_flags(config: Config, options: Options) -> None:
     config.node_ips = tuple(addresses.ip(text) or text for text in ip_family.listed(options.node_ip))
     if "pod-infra-container-image" in options.changed:  # Newer releases have no such option.
         config.sandbox_image = options.pod_infra_container_image
-
-
-_KUBELET_LABELS = {
-    "beta.kubernetes.io/arch", "beta.kubernetes.io/instance-type", "beta.kubernetes.io/os",
-    "failure-domain.beta.kubernetes.io/region", "failure-domain.beta.kubernetes.io/zone", "kubernetes.io/arch",
-    "kubernetes.io/hostname", "kubernetes.io/os", "node.kubernetes.io/instance-type", "topology.kubernetes.io/region",
-    "topology.kubernetes.io/zone",
-}  # fmt: skip
-_KUBELET_LABEL_PREFIXES = ("kubelet.kubernetes.io", "node.kubernetes.io")
-
-
-def _validate(config: Config) -> None:
-    unknown = []
-    for label in config.node_labels:
-        domain = label.partition("/")[0] if "/" in label else ""
-        reserved = domain == "kubernetes.io" or domain.endswith((".kubernetes.io", ".k8s.io")) or domain == "k8s.io"
-        own = label in _KUBELET_LABELS or any(domain == p or domain.endswith(f".{p}") for p in _KUBELET_LABEL_PREFIXES)
-        if reserved and not own:
-            unknown.append(label)
-    if unknown:
-        raise StartupError(
-            "failed to validate kubelet flags: "
-            f"unknown 'kubernetes.io' or 'k8s.io' labels specified with --node-labels: [{' '.join(sorted(unknown))}]\n"
-            "--node-labels in the 'kubernetes.io' namespace must begin with an allowed prefix "
-            f"({', '.join(_KUBELET_LABEL_PREFIXES)}) or be in the specifically allowed set "
-            f"({', '.join(sorted(_KUBELET_LABELS))})"
-        )
-    faults = [(key, names.qualified_name(key)) for key in config.node_labels]
-    faults += [(value, names.label_value(value)) for value in config.node_labels.values()]
-    if invalid := [f"'{text}' - {', '.join(reasons)}" for text, reasons in faults if reasons]:
-        raise StartupError(f"failed to validate kubelet flags: invalid node labels: {'; '.join(invalid)}")
-    if config.authorization_mode not in ("AlwaysAllow", "Webhook"):
-        raise StartupError(f"failed to run Kubelet: unknown authorization mode {config.authorization_mode}")

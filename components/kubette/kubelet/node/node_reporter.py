@@ -126,7 +126,7 @@ class NodeReporter:
         earlier_version = get_in(old, "nodeInfo", "kubeletVersion") or ""
         if not cgroup_v1.needs_caveat(self._config.raw.get("failCgroupV1"), release, earlier_version):
             return
-        if control_groups.Tree(control_groups.MOUNT_POINT).version == 1:
+        if control_groups.is_v1():
             self._recorder.node_caveat(Reason.CGROUP_V1, cgroup_v1.CAVEAT)
 
     def _tell(self, old: list[k8s.NodeCondition], new: list[k8s.NodeCondition]) -> None:

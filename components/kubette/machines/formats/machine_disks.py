@@ -9,15 +9,15 @@ from pathlib import Path
 from kubette.api import changes, releases
 from kubette.component_base import feature_gates, version
 from kubette.component_base.crypto.go_x509 import certificates
-from kubette.component_base.installation import foreign_program
+from kubette.component_base.installation import accepted_settings, foreign_program
 from kubette.component_base.node import machine_size
 from kubette.machines import layout, spec
-from kubette.machines.disk import pending_objects, seeding
+from kubette.machines.disk import pending_objects, refused_settings, seeding
 from kubette.machines.disk.outside_view import Disk
 from kubette.oci import layers
 from kubette.stdx import files
 
-_LATE_REFUSALS = ("PreventStaticPodAPIReferences", "TopologyManagerPolicyOptions=false")
+_LATE_REFUSALS = {"PreventStaticPodAPIReferences": True, "TopologyManagerPolicyOptions": False}
 _KUBELET_FILES = ("/var/lib/kubelet/config.yaml", "/var/lib/kubelet/kubeadm-flags.env", "/etc/default/kubelet")
 _RBAC = "rbac.authorization.k8s.io"
 _KUBELET_CLIENT_BINDING = {
@@ -66,16 +66,29 @@ def _bind_kubelet_client(root: Path, _machine: spec.Machine, cluster: spec.Clust
 
 def _drop_refused_gates(root: Path, _machine: spec.Machine, cluster: spec.Cluster) -> None:
     """Remove the settings of gates that kubette used to take in releases whose real programs refuse them."""
-    refused = feature_gates.lacking(cluster.kubernetes_version).intersection(_LATE_REFUSALS)
+    refused = feature_gates.problems("kubelet", cluster.kubernetes_version, _LATE_REFUSALS)
     disk = Disk(root)
     paths = [path for program in foreign_program.COMPONENTS for path in disk.definition(program).files]
     for path in (*paths, *_KUBELET_FILES):
         before = disk.text(path)
         after = before
-        for name in (setting.partition("=")[0] for setting in refused):
+        for name in refused:
             after = re.sub(rf"(?m)\b{name}=\w+,?|^ +{name}: \w+\n", "", after)
         if after != before:
             files.write_atomic(disk.path(path), after, stat.S_IMODE(disk.path(path).stat().st_mode), durable=True)
+
+
+def _record_refused_settings(root: Path, machine: spec.Machine, cluster: spec.Cluster) -> None:
+    """Let the components keep starting with what upstream's programs refuse, until they are upgraded."""
+    disk = Disk(root, cluster.mounts + machine.mounts)
+    found = set(refused_settings.find(disk, cluster.kubernetes_version))
+    earlier = accepted_settings.from_text(disk.text(str(accepted_settings.RECORD)))
+    if earlier is not None:  # The machine has been refusing all other flags already.
+        found = earlier | {each for each in found if each.name == accepted_settings.TOLERABLE_PROBLEMS}
+    if found:
+        path = disk.path(str(accepted_settings.RECORD))
+        path.parent.mkdir(parents=True, exist_ok=True)
+        files.write_atomic(path, accepted_settings.to_text(found), 0o644, durable=True)
 
 
 # Each step comes with the format that it leads to, in the order in which they run.
@@ -83,7 +96,8 @@ _STEPS: tuple[tuple[int, Callable[[Path, spec.Machine, spec.Cluster], None]], ..
     (3, _record_given_files),
     (5, _open_up_snapshots),
     (5, _bind_kubelet_client),
-    (5, _drop_refused_gates),
+    (6, _drop_refused_gates),
+    (6, _record_refused_settings),
 )
 
 

@@ -4,7 +4,7 @@ what has no effect here.
 A field that the release does not know is ignored, as upstream's lenient decoding does; a value of the wrong type is an
 error in the words of Go's JSON decoder. A field for something that our machines lack (swap, for example) is accepted,
 and `without_effect` names it for the log when it asks for something. If such a field concerns security, `refusals`
-names it instead, and no new cluster may have it.
+names it instead, and the kubelet does not start.
 """
 
 from collections.abc import Iterator, Mapping
@@ -33,7 +33,7 @@ ANY = "any"
 class Field(NamedTuple):
     """One field of the configuration. `since` is the minor line that brought it, and `default` is upstream's.
 
-    `idle` says why it has no effect here. `refused` says why a new cluster may not ask for it; a value in
+    `idle` says why it has no effect here. `refused` says why a file may not ask for it; a value in
     `accepted` asks for what we do anyway.
     """
 
@@ -229,7 +229,7 @@ FIELDS: dict[str, Field] = {
     "imageServiceEndpoint": Field(
         TEXT, "image-service-endpoint", idle="the runtime's socket serves images too", default=""
     ),
-    "failCgroupV1": Field(BOOL, "fail-cgroupv1", since=31, idle=_NO_GROUPS, default=False),
+    "failCgroupV1": Field(BOOL, "fail-cgroupv1", since=31),
     "userNamespaces": Field({"idsPerPod": Field(INT64)}, since=33),
     "clientCertificateKeyAlgorithm": Field(TEXT, since=38, refused=_NO_ML_DSA, accepted=KEY_ALGORITHMS),
     "serverCertificateKeyAlgorithm": Field(TEXT, since=38, refused=_NO_ML_DSA, accepted=KEY_ALGORITHMS),

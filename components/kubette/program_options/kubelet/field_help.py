@@ -40,6 +40,7 @@ _BY_FLAG = {
     "eviction-pressure-transition-period": "How long a condition such as MemoryPressure outlasts the shortage.",
     "eviction-soft": "Like --eviction-hard, but the shortage must last for --eviction-soft-grace-period.",
     "eviction-soft-grace-period": "How long each soft threshold may be crossed, as in memory.available=1m.",
+    "fail-cgroupv1": "Refuse to start on a host that has cgroup v1.",
     "fail-swap-on": "Refuse to start while the machine has swap turned on. The host's swap does not count.",
     "file-check-frequency": "How often the static pods' files are read again, even if no change was noticed.",
     "healthz-bind-address": "The local address of the health check, which needs no credentials.",

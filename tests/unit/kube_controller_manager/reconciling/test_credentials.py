@@ -13,8 +13,8 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from harness.kube_api.control_plane_in_process import LABELS, START, at
 from kubette.apimachinery import meta
 from kubette.component_base.run import StartupError
-from kubette.kube_controller_manager import config, startup
-from kubette.program_options.kube_controller_manager import options
+from kubette.kube_controller_manager import startup
+from kubette.program_options.kube_controller_manager import checks, options
 
 PEM = serialization.Encoding.PEM
 NODE = "CN=system:node:a,O=system:nodes"
@@ -57,15 +57,6 @@ def ask(plane, name, signer=KUBELET, subject=NODE, usages=CLIENT, names=(), verd
     )
     if verdict:
         plane.patch("csr", name, "approval", status={"conditions": [{"type": verdict, "status": "True"}]})
-
-
-@pytest.mark.parametrize(("count", "caveats"), [(1, []), (2, ["Warning SigningBundleAccepted"])])
-def test_signing_with_a_bundle_of_cas_works_with_a_caveat(plane, ca, count, caveats):
-    ca.write_text(ca.read_text() * count)
-    plane.start("csrsigning", *signing_flags(ca))
-    ask(plane, "a")
-    assert plane.status("csr", "a")["certificate"]
-    assert plane.reasons() == caveats
 
 
 def test_each_signer_refuses_what_it_is_not_for(plane, ca):
@@ -214,7 +205,7 @@ def test_an_aggregated_role_follows_its_parts(plane):
 def test_flags_and_their_files_decide_which_controllers_start(ca):
     def started(*flags):
         parsed = options.flag_set().parse(flags)
-        chosen = config.validate(parsed)
+        chosen = checks.validate(parsed, 38)
         startup.check_files(parsed, chosen)
         return {entry.alias for entry in chosen}
 
@@ -246,3 +237,6 @@ def test_flags_and_their_files_decide_which_controllers_start(ca):
     ]:
         with pytest.raises((StartupError, startup.FatalError), match=re.escape(message)):
             started(*wrong)
+    ca.write_text(ca.read_text() * 2)
+    with pytest.raises(startup.FatalError, match="expected 1 certificate, found 2"):
+        started(*signing_flags(ca))

@@ -87,17 +87,23 @@ def test_the_version_of_kube_proxy_is_empty_in_1_31_0_and_from_1_33_on(bare, upg
         (False, "v1.34.3", {}, 1),
         (False, "v1.34.3", {"failCgroupV1": False}, 0),
         (False, "v1.35.0", {}, 0),
-        (False, "v1.35.0", {"failCgroupV1": True}, 1),
         (True, "v1.34.3", {}, 0),
     ],
 )
 def test_an_upgrade_to_1_35_on_cgroup_v1_gets_a_caveat(bare, upgrade, monkeypatch, is_v2, earlier, fields, count):
-    monkeypatch.setattr(control_groups, "MOUNT_POINT", bare.directory)
-    if is_v2:
-        (bare.directory / "cgroup.controllers").touch()
+    monkeypatch.setattr(control_groups, "is_v1", lambda: not is_v2)
     upgrade(earlier)
     upgrade("v1.35.6", **fields)
     assert len(bare.events("n1", reason="CgroupV1Accepted")) == count
+
+
+@pytest.mark.parametrize(("release", "words"), [("v1.34.3", "in maintenance mode"), ("v1.35.0", "unsupported")])
+def test_a_kubelet_that_is_told_to_fail_on_cgroup_v1_does_so(upgrade, monkeypatch, release, words):
+    monkeypatch.setattr(control_groups, "is_v1", lambda: False)
+    upgrade(release, failCgroupV1=True)
+    monkeypatch.setattr(control_groups, "is_v1", lambda: True)
+    with pytest.raises(StartupError, match=f"not run on a host using cgroup v1. cgroup v1 support is {words}"):
+        upgrade(release, failCgroupV1=True)
 
 
 @pytest.mark.parametrize(

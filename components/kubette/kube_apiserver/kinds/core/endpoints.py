@@ -1,5 +1,6 @@
 """Pure: endpoints: the addresses behind a service, in the form that came before slices."""
 
+from kubette.api.endpoint_addresses import endpoint_ip
 from kubette.apimachinery import field_errors, k8s, names
 from kubette.apimachinery.field_errors import Errors, child
 from kubette.kube_apiserver.kinds import cells
@@ -7,7 +8,7 @@ from kubette.kube_apiserver.kinds.shared import field_checks
 from kubette.kube_apiserver.kinds.shared.addresses import ip_errors, ip_warnings
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
-from kubette.stdx import go_addresses, ip_family
+from kubette.stdx import ip_family
 
 
 class EndpointsStrategy(Strategy[k8s.Endpoints]):
@@ -80,30 +81,6 @@ def _endpoint_address(address: k8s.EndpointAddress, path: str) -> Errors:
     if node is not None:
         errors += field_errors.malformed(child(path, "nodeName"), node, names.dns1123_subdomain)
     return errors + endpoint_ip(ip, where)
-
-
-def endpoint_ip(value: str | None, path: str) -> Errors:
-    """Check that traffic may be sent to the address."""
-    address = go_addresses.ip_or_none(value or "")
-    if address is None:
-        return [field_errors.invalid(path, value or "", "must be a valid IP address")]
-    if address.is_unspecified:
-        return [field_errors.invalid(path, value, f"may not be unspecified ({value})")]
-    if address.is_loopback:
-        return [field_errors.invalid(path, value, "may not be in the loopback range (127.0.0.0/8, ::1/128)")]
-    if address.is_link_local:
-        return [field_errors.invalid(path, value, "may not be in the link-local range (169.254.0.0/16, fe80::/10)")]
-    if _is_link_local_multicast(address.packed):
-        return [
-            field_errors.invalid(path, value, "may not be in the link-local multicast range (224.0.0.0/24, ff02::/10)")
-        ]
-    return []
-
-
-def _is_link_local_multicast(packed: bytes) -> bool:
-    if len(packed) == 4:
-        return packed[:3] == bytes((224, 0, 0))
-    return packed[0] == 0xFF and packed[1] & 0x0F == 2  # The scope is in these four bits (RFC 4291 §2.7).
 
 
 def _join_host_port(host: str, port: int | None) -> str:

@@ -4,10 +4,10 @@ from collections.abc import Callable
 from typing import Any
 
 from kubette.api import changes
+from kubette.api.endpoint_addresses import endpoint_ip
 from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import field_errors, k8s, meta, names, object_meta
 from kubette.apimachinery.field_errors import Errors
-from kubette.kube_apiserver.kinds.core.endpoints import endpoint_ip
 from kubette.kube_apiserver.kinds.shared import addresses, field_checks
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.stdx import ip_family

@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from kubette.api import changes
-from kubette.component_base import logs, version
+from kubette.component_base import feature_gates, logs, version
 from kubette.component_base.cli import common_options, option
 from kubette.component_base.cli.addresses import cidr, ip, parse_ip_port
 from kubette.component_base.cli.common_options import ComponentOptions
@@ -15,9 +15,10 @@ from kubette.component_base.configuration import config_file, config_shape
 from kubette.component_base.configuration.config_file import ConfigFileError
 from kubette.component_base.configuration.versioned_config import aggregate, strict_decoding_error
 from kubette.component_base.feature_gates import FeatureGates
+from kubette.component_base.installation import accepted_settings
 from kubette.component_base.run import StartupError, log_notices
-from kubette.kube_proxy import conntrack, field_types, node_port_addresses
-from kubette.kube_proxy.validation import Validator
+from kubette.program_options.kube_proxy import conntrack_timeouts, field_types, node_port_addresses
+from kubette.program_options.kube_proxy.validation import Validator
 from kubette.stdx import ip_family
 from kubette.stdx.mappings import get_in
 
@@ -71,7 +72,7 @@ class Config:
 
 
 class Options(ComponentOptions):
-    """The command line of kube-proxy. The flags of `conntrack.TIMEOUTS` are added and read through that table."""
+    """The command line of kube-proxy. Those of `conntrack_timeouts` are added and read through its table."""
 
     config: str = option.string(
         help=(
@@ -151,7 +152,7 @@ def flag_set() -> FlagSet:
         "kube-proxy makes Services reachable on one node. It watches Services and EndpointSlices, and forwards "
         "connections for cluster IPs and node ports to ready pods.",
     )
-    for timeout in conntrack.TIMEOUTS:
+    for timeout in conntrack_timeouts.TIMEOUTS:
         flags.duration(
             timeout.flag, timeout.default_s, f"The value of the sysctl {timeout.sysctl}; 0 leaves it as it is."
         )
@@ -165,35 +166,63 @@ def flag_set() -> FlagSet:
 
 
 def load(options: Options) -> Config:
-    """Return the configuration.
-
-    Raises StartupError in upstream's words. A configuration file wins over flags, as upstream's does.
-    """
+    """Read the configuration, and log what is notable about it. Raises StartupError in upstream's words."""
     document = _read(options.config) if options.config else {}
     if unknown := field_types.check(document):
         log.info("Using lenient decoding as strict decoding failed", err=strict_decoding_error(unknown))
     _, problems = config_shape.check(document, _IDLE)
     if without_effect := [each.place.path for each in problems if each.flaw is config_shape.Flaw.VALUE]:
         log.info("These fields of the configuration have no effect here", fields=",".join(without_effect))
-    mode = document.get("mode") or options.proxy_mode
-    connection = document.get("clientConnection") or {}
-    section = document.get("nftables" if mode == "nftables" else "iptables") or {}
     if verbosity := get_in(document, "logging", "verbosity"):
         logs.set_verbosity(int(verbosity))
     try:
         logs.set_format(get_in(document, "logging", "format") or "text")
-        features = FeatureGates(version.git_version(), document.get("featureGates") or options.feature_gates)
     except ValueError as error:
         raise StartupError(f"failed complete: {error}") from None
+    release = version.git_version()
+    config = interpret(document, options, release)
     if document.get("featureGates"):
-        log_notices(features.notices)
-    addresses = _node_port_addresses(document, options, mode)
+        log_notices(config.features.notices)
+    for problem in accepted_settings.unless_accepted("kube-proxy", tolerable_problems(document, options, release)):
+        raise StartupError(problem)
+    return config
+
+
+def tolerable_problems(document: dict[str, Any], options: Options, release: str) -> Iterator[str]:
+    """Yield what stops upstream's kube-proxy, although ours could run. `interpret` has taken the document."""
+    minor = int(release.split(".")[1])
+    gates = document.get("featureGates") or {}
+    if unmet := feature_gates.unmet_dependencies(release, gates):
+        yield f"failed complete: {aggregate(unmet)}"
+    validator = Validator(minor)
+    mode = document.get("mode") or options.proxy_mode
+    has_nftables = feature_gates.is_on_upstream(release, gates or options.feature_gates, "NFTablesProxyMode")
+    errors = [
+        *validator.gated_mode(mode, has_nftables),
+        *validator.later_keywords(document.get("nodePortAddresses") or options.nodeport_addresses),
+        *validator.hidden_metrics(document.get("showHiddenMetricsForVersion")),
+    ]
+    if errors:
+        yield f"failed validate: {aggregate(errors)}"
+
+
+def interpret(document: dict[str, Any], options: Options, release: str) -> Config:
+    """Combine a document of the right types with the flags, over which it wins. Raises StartupError."""
+    minor = int(release.split(".")[1])
+    mode = document.get("mode") or options.proxy_mode
+    connection = document.get("clientConnection") or {}
+    section = document.get("nftables" if mode == "nftables" else "iptables") or {}
+    gates = document.get("featureGates") or options.feature_gates
+    if problems := feature_gates.problems("kube-proxy", release, gates):
+        raise StartupError(f"failed complete: {aggregate(list(problems.values()))}")
+    features = FeatureGates(release, gates)
+    addresses = _node_port_addresses(document, options, mode, minor)
     healthz, metrics = _listeners(document, options)
     network = document.get("clusterCIDR") or options.cluster_cidr
     ranges = network.split(",") if network else []
     min_sync_s = _seconds(section.get("minSyncPeriod"), options.iptables_min_sync_period)
     sync_s = _seconds(section.get("syncPeriod"), options.iptables_sync_period)
-    validator = Validator(version.minor())
+    validator = Validator(minor)
     errors = [
         *validator.numbers(document, mode),
         *validator.mode(mode, features),
@@ -226,11 +255,11 @@ def load(options: Options) -> Config:
     )
 
 
-def _node_port_addresses(document: dict[str, Any], options: Options, mode: str) -> list[str]:
+def _node_port_addresses(document: dict[str, Any], options: Options, mode: str, minor: int) -> list[str]:
     addresses = document.get("nodePortAddresses") or list(options.nodeport_addresses)
     if not isinstance(addresses, list) or not all(isinstance(each, str) for each in addresses):
         raise StartupError("failed complete: failed to decode: nodePortAddresses must be a list of strings")
-    if not addresses and mode == "nftables" and changes.NFTABLES_SERVES_PRIMARY_ADDRESS.is_in(version.minor()):
+    if not addresses and mode == "nftables" and changes.NFTABLES_SERVES_PRIMARY_ADDRESS.is_in(minor):
         return [node_port_addresses.PRIMARY]
     return addresses
 
@@ -272,7 +301,7 @@ def _with_port(address: str, port: int) -> str:
 
 def _conntrack_timeouts(section: dict[str, Any], options: Options) -> dict[str, float]:
     seconds = {}
-    for timeout in conntrack.TIMEOUTS:
+    for timeout in conntrack_timeouts.TIMEOUTS:
         text = section.get(timeout.field)
         try:
             seconds[timeout.sysctl] = (

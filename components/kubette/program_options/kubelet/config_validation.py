@@ -1,15 +1,19 @@
 """Pure: which KubeletConfigurations are refused, in upstream's words (pkg/kubelet/apis/config/validation)."""
 
+import posixpath
 import re
 from collections.abc import Iterator, Mapping
 from typing import Any
 
 from kubette.api import changes
 from kubette.apimachinery import quantity
-from kubette.component_base.cli import flags
+from kubette.component_base import feature_gates
+from kubette.component_base.cli import flags, shared_checks
 from kubette.component_base.crypto import tls_names
 from kubette.component_base.feature_gates import FeatureGates
-from kubette.kubelet.decisions import sysctls
+from kubette.component_base.node import sysctl_names
+from kubette.component_base.upstream import support
+from kubette.program_options.kubelet import config_fields
 from kubette.program_options.kubelet.config_fields import KEY_ALGORITHMS
 from kubette.stdx import cpu_lists, go_quoting
 from kubette.stdx.mappings import get_in
@@ -29,6 +33,7 @@ _ML_DSA = ("ML-DSA-44", "ML-DSA-65", "ML-DSA-87")
 _EARLIER_THROTTLING_FACTOR = 0.9
 _SYSCTL_NAME = re.compile(r"([a-z0-9]([-_a-z0-9]*[a-z0-9])?[./])*[a-z0-9]([-_a-z0-9]*[a-z0-9])?")
 _SYSCTL_LENGTH_MAX = 253
+_QUOTA_PERIOD_S = 0.1
 _IDS_UNIT = 65536
 _ID_MAX = 2**32 - 1
 # Field, flag, lowest and highest value.
@@ -76,6 +81,35 @@ def problems(document: Mapping[str, Any], features: FeatureGates, minor: int) ->
         *_gated(document, features),
     ]
     return [text if text.startswith("invalid taint") else f"invalid configuration: {text}" for text in found]
+
+
+def tolerable_problems(document: Mapping[str, Any], release: str) -> Iterator[str]:
+    """Yield what stops the kubelet, although ours could run. That includes the fields that ask for what ours lacks."""
+    minor = int(release.split(".")[1])
+    period_s = _seconds(document, "cpuCFSQuotaPeriod") or _QUOTA_PERIOD_S
+    period = f"invalid configuration: cpuCFSQuotaPeriod (--cpu-cfs-quota-period) {{{flags.format_duration(period_s)}}}"
+    if not feature_gates.is_on_upstream(release, document.get("featureGates") or {}, "CustomCPUCFSQuotaPeriod"):
+        if period_s != _QUOTA_PERIOD_S:
+            yield f"{period} requires feature gate CustomCPUCFSQuotaPeriod"
+    elif not 0.001 <= period_s <= 1:
+        yield f"{period} must be between 1ms and 1sec, inclusive"
+    yield from shared_checks.hidden_metrics_field(document.get("showHiddenMetricsForVersion"), minor)
+    directory = document.get("podLogsDir") or "/"
+    if posixpath.normpath(directory) != directory:
+        yield f'invalid configuration: pod logs path "{directory}" must be normalized'
+    for path, reason in config_fields.refusals(document).items():
+        yield f"{path} is {support.refusal(reason)}"
+
+
+def of_cgroup_v1(document: Mapping[str, Any], minor: int) -> Iterator[str]:
+    """Yield the tolerable problem on a host with cgroup v1. Ours runs there unless `failCgroupV1` is set."""
+    if document.get("failCgroupV1"):
+        status = "in maintenance mode"
+        if changes.FAILS_ON_CGROUP_V1.is_in(minor):
+            status = "unsupported and will be removed in a future release"
+        yield f"kubelet is configured to not run on a host using cgroup v1. cgroup v1 support is {status}"
+    elif document.get("singleProcessOOMKill") is False:
+        yield "invalid configuration: singleProcessOOMKill must not be explicitly set to false when using cgroup v1"
 
 
 def _user_namespaces(document: Mapping[str, Any]) -> Iterator[str]:
@@ -153,8 +187,8 @@ def _default_sysctls(document: Mapping[str, Any], features: FeatureGates) -> Ite
         if len(name) > _SYSCTL_LENGTH_MAX or not _SYSCTL_NAME.fullmatch(name):
             yield f"{go_quoting.quoted(name)} is not a valid sysctl name for defaultPodSysctls"
             continue
-        dotted = sysctls.dotted(name)
-        if not sysctls.namespace_of(dotted):
+        dotted = sysctl_names.dotted(name)
+        if not sysctl_names.namespace_of(dotted):
             yield f'"{name}" is not known to be namespaced for defaultPodSysctls'
         if dotted in seen:
             yield f'duplicate sysctl "{dotted}" found in defaultPodSysctls'

@@ -1,40 +1,17 @@
-"""Pure: leaves out the feature gates and beta APIs that ask for what is stable in the cluster's release.
+"""Pure: leaves out the beta APIs whose resources are stable in the cluster's release.
 
-A configuration often outlives the release that it was written for. Upstream's components refuse a gate that has been
-removed, and so do ours. But the feature is on, so the cluster starts without the setting, and the user gets a warning.
+Many configurations for kind turn one on. Upstream's server would serve it, and ours serves only the stable version. So
+the cluster starts without the setting, and the user gets a warning.
 """
 
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from typing import Any
 
 from kubette.api import kinds, releases
-from kubette.component_base import feature_gates
 from kubette.machines import spec
+from kubette.program_options.kube_apiserver import runtime_config
 from kubette.stdx import go_booleans
 
-# These were stable and removed before the table of gates begins.
-_EARLY_GATES = (
-    "BoundServiceAccountTokenVolume",
-    "CronJobTimeZone",
-    "EndpointSlice",
-    "EndpointSliceProxying",
-    "EndpointSliceTerminatingCondition",
-    "EphemeralContainers",
-    "GRPCContainerProbe",
-    "GenericEphemeralVolume",
-    "IPv6DualStack",
-    "IndexedJob",
-    "MixedProtocolLBService",
-    "NetworkPolicyEndPort",
-    "PodSecurity",
-    "ServiceAccountIssuerDiscovery",
-    "ServiceInternalTrafficPolicy",
-    "StartupProbe",
-    "SuspendJob",
-    "TTLAfterFinished",
-    "TokenRequest",
-    "TokenRequestProjection",
-)
 # People turn a group's beta version on for these resources.
 _BETA_RESOURCES = {
     "admissionregistration.k8s.io": ("mutatingadmissionpolicies",),
@@ -46,7 +23,7 @@ _BETA_RESOURCES = {
 
 
 def left_out(cluster: spec.Cluster, settings: Mapping[str, Any]) -> dict[str, Any]:
-    """Return flags or a document without such gates and APIs."""
+    """Return flags or a document without such APIs."""
     return _filtered(cluster, settings, [])
 
 
@@ -54,7 +31,7 @@ def warnings(cluster: spec.Cluster) -> list[str]:
     """Say what is left out of the cluster's settings."""
     components = cluster.components
     sources: list[Mapping[str, Any]] = [
-        {"featureGates": components.feature_gates, "runtimeConfig": components.runtime_config},
+        {"runtimeConfig": components.runtime_config},
         components.extra_args,
         *components.kubeadm_patches,
     ]
@@ -73,10 +50,8 @@ def _filtered(cluster: spec.Cluster, settings: Mapping[str, Any], found: list[st
     minor = releases.parse(cluster.kubernetes_version).minor
     for key, value in settings.items():
         name = str(settings.get("name")) if key == "value" else key  # kubeadm's v1beta4 has lists of flags.
-        if name in ("featureGates", "feature-gates"):
-            result[key] = _kept(value, _gate_warning, minor, found)
-        elif name in ("runtimeConfig", "runtime-config"):
-            result[key] = _kept(value, _api_warning, minor, found)
+        if name in ("runtimeConfig", "runtime-config"):
+            result[key] = _kept(value, minor, found)
         elif isinstance(value, Mapping):
             result[key] = _filtered(cluster, value, found)
         elif isinstance(value, list):
@@ -84,12 +59,12 @@ def _filtered(cluster: spec.Cluster, settings: Mapping[str, Any], found: list[st
     return result
 
 
-def _kept(switches: object, warning_for: Callable[[str, int], str], minor: int, found: list[str]) -> object:
-    """Filter a mapping of switches, or a flag's text such as `A=true,B=false`."""
+def _kept(switches: object, minor: int, found: list[str]) -> object:
+    """Filter a mapping of switches, or a flag's text such as `batch/v1=true,apps/v1=false`."""
 
     def is_kept(switch: str) -> bool:
         name, _, value = switch.strip().partition("=")
-        warning = warning_for(name, minor) if go_booleans.of_flag(value) else ""
+        warning = _warning(name, minor) if go_booleans.of_flag(value) else ""
         if warning:
             found.append(warning)
         return not warning
@@ -99,21 +74,11 @@ def _kept(switches: object, warning_for: Callable[[str, int], str], minor: int, 
     return ",".join(filter(is_kept, switches.split(","))) if isinstance(switches, str) else switches
 
 
-def _gate_warning(name: str, minor: int) -> str:
-    if gate := feature_gates.table().get(name):
-        last = gate.stages[-1]
-        is_graduated = gate.removed <= minor and last.maturity == feature_gates.STABLE and gate.fixed_value(last)
-    else:
-        is_graduated = name in _EARLY_GATES
-    if not is_graduated:
-        return ""
-    return f"feature gate {name} is left out: the feature is always on, and Kubernetes 1.{minor} refuses the gate"
-
-
-def _api_warning(key: str, minor: int) -> str:
+def _warning(key: str, minor: int) -> str:
     group, _, rest = key.partition("/")
     version, _, resource = rest.partition("/")
-    if group not in _BETA_RESOURCES or not version.startswith("v1beta"):
+    is_beta = group in _BETA_RESOURCES and version.startswith("v1beta")
+    if not is_beta or not runtime_config.is_registered(f"{group}/{version}", minor):
         return ""
     table = kinds.KindTable(minor)
     stable = {kind.resource for kind in table.kinds if kind.api_version == f"{group}/v1"}

@@ -5,9 +5,9 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from kubette.api import changes
-from kubette.component_base.cli import addresses, flags
+from kubette.component_base.cli import addresses, flags, shared_checks
 from kubette.component_base.feature_gates import FeatureGates
-from kubette.kube_proxy.node_port_addresses import KEYWORDS, PRIMARY
+from kubette.program_options.kube_proxy.node_port_addresses import KEYWORDS, PRIMARY
 from kubette.stdx import go_addresses, ip_family
 from kubette.stdx.mappings import get_in
 
@@ -53,8 +53,23 @@ class Validator:
         if changes.IPVS_HAS_END_DATE.is_in(self._minor) and not features["KubeProxyIPVS"]:
             modes.remove("ipvs")
         if mode and mode not in modes:
-            rule = f"must be {', '.join(modes)} or blank (blank means the best-available proxy [currently iptables])"
-            yield self._invalid("mode", mode, rule)
+            yield self._unknown_mode(mode, modes)
+
+    def gated_mode(self, mode: str, has_nftables: bool) -> Iterator[str]:
+        if mode == "nftables" and not has_nftables:
+            yield self._unknown_mode(mode, ["iptables", "ipvs"])
+
+    def _unknown_mode(self, mode: str, modes: list[str]) -> str:
+        rule = f"must be {', '.join(modes)} or blank (blank means the best-available proxy [currently iptables])"
+        return self._invalid("mode", mode, rule)
+
+    def later_keywords(self, wanted: Sequence[str]) -> Iterator[str]:
+        if PRIMARY in wanted and not changes.NFTABLES_SERVES_PRIMARY_ADDRESS.is_in(self._minor):
+            yield self._invalid(f"nodePortAddresses[{wanted.index(PRIMARY)}]", PRIMARY, "must be a valid CIDR")
+
+    def hidden_metrics(self, shown: str | None) -> Iterator[str]:
+        for error in shared_checks.hidden_metrics_field(shown, self._minor):
+            yield self._invalid("showHiddenMetricsForVersion", shown, error)
 
     def sync_periods(self, mode: str, min_sync_s: float, sync_s: float) -> Iterator[str]:
         if min_sync_s <= sync_s:

@@ -1,9 +1,13 @@
 """Which CA each built-in signer uses: one for all of them, or one for each (`--cluster-signing-*-file`)."""
 
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 
-from kubette.kube_controller_manager.certificates import requests
+from kubette.api import signing_requests
+from kubette.component_base.crypto.go_x509 import certificates
 from kubette.program_options.kube_controller_manager.options import Options
+
+CONTROLLER = "certificatesigningrequest-signing-controller"
 
 
 @dataclass(frozen=True, slots=True)
@@ -14,10 +18,10 @@ class SigningFiles:
 
 
 _FLAG_PREFIXES = {
-    requests.KUBE_APISERVER_CLIENT: "cluster-signing-kube-apiserver-client",
-    requests.KUBE_APISERVER_CLIENT_KUBELET: "cluster-signing-kubelet-client",
-    requests.KUBELET_SERVING: "cluster-signing-kubelet-serving",
-    requests.LEGACY_UNKNOWN: "cluster-signing-legacy-unknown",
+    signing_requests.KUBE_APISERVER_CLIENT: "cluster-signing-kube-apiserver-client",
+    signing_requests.KUBE_APISERVER_CLIENT_KUBELET: "cluster-signing-kubelet-client",
+    signing_requests.KUBELET_SERVING: "cluster-signing-kubelet-serving",
+    signing_requests.LEGACY_UNKNOWN: "cluster-signing-legacy-unknown",
 }
 
 
@@ -35,6 +39,14 @@ def by_signer(options: Options) -> dict[str, SigningFiles]:
         if files := own or shared:
             found[signer] = files
     return found
+
+
+def tolerable_problems(files: SigningFiles, read: Callable[[str], bytes]) -> Iterator[str]:
+    """Yield upstream's error for a file with several CAs, such as the bundle that a rotation of the CA needs."""
+    count = len(certificates.encodings_in(read(files.cert_file)))
+    if count > 1:
+        name = f"csr-controller::{files.cert_file}::{files.key_file}"
+        yield f'error reading CA cert file "{name}": expected 1 certificate, found {count}'
 
 
 def _files(options: Options, prefix: str) -> SigningFiles | None:

@@ -3,11 +3,11 @@
 from kubette.component_base.configuration import config_shape
 from kubette.component_base.configuration.config_shape import Flaw, duration
 from kubette.component_base.run import StartupError
-from kubette.kube_proxy import conntrack
+from kubette.program_options.kube_proxy import conntrack_timeouts
 
 _SYNC = {"syncPeriod": duration, "minSyncPeriod": duration}
 _RULES = {**_SYNC, "masqueradeAll": bool, "masqueradeBit": int}
-_TIMEOUTS = {timeout.field: object for timeout in conntrack.TIMEOUTS}
+_TIMEOUTS = {timeout.field: object for timeout in conntrack_timeouts.TIMEOUTS}
 _IPVS_TIMEOUTS = dict.fromkeys(("tcpFinTimeout", "tcpTimeout", "udpTimeout"), object)
 _WINDOWS = ("enableDSR", "forwardHealthCheckVip", "networkName", "rootHnsEndpointName", "sourceVip")
 _SHAPE = {

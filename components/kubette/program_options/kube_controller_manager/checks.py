@@ -1,17 +1,14 @@
-"""Validates the flags of kube-controller-manager, which are declared in `program_options/`."""
+"""Checks the flags of kube-controller-manager, and tells which controllers they ask for."""
 
 from collections.abc import Sequence
 
-from kubette.component_base import version
 from kubette.component_base.run import StartupError
-from kubette.kube_controller_manager.certificates import signing_files
-from kubette.program_options.kube_controller_manager import controllers
+from kubette.program_options.kube_controller_manager import controllers, signing_files
 from kubette.program_options.kube_controller_manager.options import Options
 
 
-def validate(options: Options) -> list[controllers.Entry]:
+def validate(options: Options, minor: int) -> list[controllers.Entry]:
     """Validate the options and return the controllers to run. Raises StartupError in upstream's words."""
-    minor = version.minor()
     try:
         chosen = controllers.selected(options.controllers, minor)
     except controllers.UnknownController as error:
@@ -30,7 +27,7 @@ def validate(options: Options) -> list[controllers.Entry]:
     if not options.enable_garbage_collector:
         chosen = [e for e in chosen if e.name != "garbage-collector-controller"]
     if not signers:
-        chosen = [e for e in chosen if e.name != "certificatesigningrequest-signing-controller"]
+        chosen = [e for e in chosen if e.name != signing_files.CONTROLLER]
     if not options.service_account_private_key_file:
         chosen = [e for e in chosen if e.name != "serviceaccount-token-controller"]
     if not options.root_ca_file:

@@ -1,0 +1,1 @@
+"""The flags and configuration fields of kube-proxy."""
