@@ -28,7 +28,6 @@ def test_a_cluster_of_an_earlier_release_opens_whole(
         for words in ("batch/v2alpha1", "expected 1 certificate", "depends on features", "enableSystemLogQuery"):
             assert words in said
         assert "RemovedSettingAccepted" in cluster.kubectl("get", "events")
-        cluster("machine", "add")  # It gets the same configuration.
     else:
         cluster.up()
     assert cluster_dir.stored_format() == spec.FORMAT
@@ -37,4 +36,7 @@ def test_a_cluster_of_an_earlier_release_opens_whole(
     cluster.typed("controlplane", "apt-get install -y bash kubelet")
     cluster.kubectl("get", "clusterrolebinding", "kubeadm:apiserver-kubelet-client")
     assert_backup_is_restored(cluster)
+    if archive == "5":
+        cluster("machine", "add")
+        cluster.typed("node01", "grep -q tolerable /var/lib/kubette/accepted-settings/record.json")
     cluster.remove()
