@@ -17,7 +17,7 @@ from kubette.component_base.upstream import known_flags, support
 from kubette.component_base.version import go_platform
 from kubette.etcd import own_release, version
 from kubette.etcd.options import config, config_sources, flag_usage
-from kubette.program_options.etcd import flag_table, release_choice
+from kubette.program_options.etcd import checks, flag_table, release_choice
 from kubette.program_options.etcd.flag_table import Options
 
 if TYPE_CHECKING:
@@ -69,6 +69,8 @@ async def _serve(known: flags.FlagSet, release: str, refused: set[str], options:
         options = _completed(options, log, known)
         _check_v2(options, release, refused)
         checked = config.check(options)
+        for problem in accepted_settings.unless_accepted("etcd", checks.tolerable_problems(options), release):
+            raise FlagError(problem)
     except FlagError as error:
         raise _FlagFailure(str(error)) from error
     zap_log.install(checked.logging)

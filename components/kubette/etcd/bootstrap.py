@@ -105,7 +105,6 @@ async def open_member(
         SYSTEM_DISK.make_directory(snap_directory)
         fresh = not wal_dir.exists() or not wal.segments(wal_dir)
         seeds: list[Member] = []
-        _check_flags(config, fresh)
         _drop_if_empty(snap_directory / "db")
         if fresh:
             _check_no_database(snap_directory / "db", wal_dir)
@@ -155,14 +154,6 @@ def _drop_if_empty(database: Path) -> None:
     """As for bbolt, an empty file is the same as none. The log may still have all entries."""
     if database.is_file() and not database.stat().st_size:
         database.unlink()
-
-
-def _check_flags(config: Config, fresh: bool) -> None:
-    """Refuse the flags that upstream refuses. Earlier releases accepted them, so a member with data still starts."""
-    for error in config.tolerable_errors:
-        if fresh:
-            raise StartupError(error)
-        log.warning("Accepted flags that upstream's etcd refuses", reason=error)
 
 
 def _cluster_version(booted: Booted) -> str:

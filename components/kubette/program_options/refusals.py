@@ -1,7 +1,8 @@
 """Says why a component would not start, without starting it.
 
 It calls the checks that the components make themselves, and goes on after an error, so that one run names them all.
-Files are only looked at where a release has changed their rules. The scheduler's file and etcd's values are left out.
+Files are only looked at where a release has changed their rules. The scheduler's file is left out, and so are
+most combinations of etcd's flags.
 """
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -16,6 +17,7 @@ from kubette.component_base.installation import foreign_program
 from kubette.component_base.run import StartupError
 from kubette.component_base.upstream import known_flags
 from kubette.program_options.definitions import command_lines
+from kubette.program_options.etcd import checks as etcd_checks
 from kubette.program_options.etcd import flag_table
 from kubette.program_options.kube_apiserver import checks as apiserver_checks
 from kubette.program_options.kube_apiserver import options as kube_apiserver
@@ -69,7 +71,9 @@ class Refusals:
 def of(start: Start) -> Refusals:
     found = Refusals()
     options = _parsed(start, found)
-    if start.program != "etcd":
+    if start.program == "etcd":
+        found.tolerable_problems += etcd_checks.tolerable_problems(options)
+    else:
         found.tolerable_problems += shared_checks.tolerable_problems(options, start.release)
         found.problems += filter(None, [logs.format_problem(options.logging_format)])
     if start.program in ("kube-controller-manager", "kube-scheduler"):

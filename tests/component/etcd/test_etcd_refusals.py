@@ -75,12 +75,11 @@ def test_a_new_member_with_wrong_flags_does_not_start(kind: str, flags: str, tmp
     assert WRONG_FLAGS[flags] in refusal(kind, tmp_path / "data", flags)
 
 
-def test_a_flag_under_both_names_stops_only_a_new_member(tmp_path: Path) -> None:
+def test_a_flag_under_both_names_stops_a_member_with_data_too(tmp_path: Path) -> None:
     """etcd 3.4 has no such flags, so this follows the source of 3.6."""
-    said = refusal(OURS, tmp_path / "data", BOTH_NAMES)
-    assert "cannot set --experimental-corrupt-check-time and --corrupt-check-time at the same time" in said
     run_as("3.6.0", tmp_path / "data")
-    run_as("3.6.0", tmp_path / "data", *BOTH_NAMES.split())
+    said = refusal(OURS, tmp_path / "data", BOTH_NAMES, {"KUBETTE_ETCD_VERSION": "3.6.0"})
+    assert "cannot set --experimental-corrupt-check-time and --corrupt-check-time at the same time" in said
 
 
 @pytest.mark.parametrize("kind", KINDS)

@@ -87,7 +87,7 @@ def test_one_run_names_the_mistakes_of_every_component(errors, style):
         featureGates={"SidecarContainers": True, "EphemeralContainers": True},
         runtimeConfig={"apiregistration.k8s.io/v1": False},
         extraArgs={
-            "etcd": {"experimental-compaction-batch-limit": 5},
+            "etcd": {"experimental-compaction-batch-limit": 5, "advertise-client-urls": "https://:2379"},
             "kube-apiserver": {"cloud-config": "a", "enable-admission-plugins": "Initializers,Nope"},
             "kube-controller-manager": {"pod-eviction-timeout": "1m", "controllers": "nope"},
             "kube-scheduler": {"leader-elect-resource-lock": "endpointsleases", "log-flush-frequency": "0s"},
@@ -104,6 +104,7 @@ def test_one_run_names_the_mistakes_of_every_component(errors, style):
         '"Nope" is unknown',
         "unknown flag: --pod-eviction-timeout",
         "not in the list of known controllers",
+        "unexpected empty host",
         "resourceLock value must be",
         'flushFrequency: Invalid value: "0s"',
         "maxPods (--max-pods) -1",

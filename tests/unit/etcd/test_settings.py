@@ -61,7 +61,7 @@ MEANINGS = {
     "--auto-compaction-retention=2": {"compact_retention": 7200, "compact_by_revision": False},
     "--auto-compaction-retention=2m": {"compact_retention": 120},
     "--auto-compaction-mode=revision --auto-compaction-retention=2": {"compact_retention": 2},
-    "--experimental-max-learners=3": {"max_learners": 3, "tolerable_errors": ()},
+    "--experimental-max-learners=3": {"max_learners": 3},
     "--experimental-initial-corrupt-check --feature-gates=LeaseCheckpoint=false": {"initial_corrupt_check": True},
     "--experimental-compact-hash-check-enabled": {"compact_hash_check_s": 60},
     "--tls-min-version=TLS1.2 --tls-max-version=TLS1.2": {"peer_tls.max_version": "TLS1.2"},
@@ -105,7 +105,6 @@ def test_wrong_flags_are_refused():
 def test_flags_have_their_meaning():
     for line, expected in MEANINGS.items():
         assert {name: operator.attrgetter(name)(checked(line)) for name in expected} == expected, line
-    assert "at the same time" in checked("--experimental-max-learners=3 --max-learners=2").tolerable_errors[0]
 
 
 def test_a_file_means_what_the_flags_of_the_same_names_mean():

@@ -148,6 +148,18 @@ def test_a_gate_that_is_now_refused_leaves_the_manifests_and_the_kubelets_file(r
         assert (machines / name).read_text() == (text if is_kept else text.replace(setting, ""))
 
 
+def test_typos_that_now_stop_a_unit_are_mended() -> None:
+    cluster_dir = planned("old")
+    units = cluster_dir.machine_root("controlplane") / "etc/systemd/system"
+    (units / "own.service.d").mkdir(parents=True)
+    etcd = "[Service]\nExecStart=etcd \\{0}\n  --listen-client-urls=http://a:2379,http://[::1]:2379{1} \\\n  -v\n"
+    (units / "etcd.service").write_text(etcd.format(" \t", ","))
+    (units / "own.service.d/1.conf").write_bytes(b"# \xff \nExecStart=own \\ \r\n  --list=a:1000,\n")
+    migration.run(cluster_dir)
+    assert (units / "etcd.service").read_text() == etcd.format("", "")
+    assert (units / "own.service.d/1.conf").read_bytes() == b"# \xff \nExecStart=own \\\r\n  --list=a:1000,\n"
+
+
 def test_operations_that_earlier_releases_have_left_unfinished_can_be_resumed() -> None:
     cluster_dir = planned("old")
     restore = {"snapshot": "/s.db", "identity": "7", "keys": 1, "was_serving": True, "whose": "own", "uid": "u"}

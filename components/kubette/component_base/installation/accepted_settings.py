@@ -67,10 +67,13 @@ def refused(program: str, release: str) -> set[str]:
     return known_flags.lacking(program, foreign_program.release_of(release)) - _accepted(program, release)
 
 
-def unless_accepted(program: str, tolerable: Iterable[str]) -> list[str]:
-    """Return the tolerable problems that must stop this process. On a machine that accepts them, log them instead."""
+def unless_accepted(program: str, tolerable: Iterable[str], release: str = "") -> list[str]:
+    """Return the tolerable problems that must stop this process. On a machine that accepts them, log them instead.
+
+    The release is that of Kubernetes unless one is given.
+    """
     problems = list(tolerable)
-    if not problems or TOLERABLE_PROBLEMS not in _accepted(program, version.git_version()):
+    if not problems or TOLERABLE_PROBLEMS not in _accepted(program, release or version.git_version()):
         return problems
     for problem in problems:
         log.warning("Accepted a setting until the next upgrade", err=problem)

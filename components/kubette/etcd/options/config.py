@@ -4,7 +4,6 @@ What passes needs no further validation; what does not is refused in upstream's 
 """
 
 import math
-from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any
 
@@ -13,7 +12,6 @@ from kubette.component_base.crypto import tls_names
 from kubette.component_base.upstream import support
 from kubette.program_options.etcd import flag_table
 from kubette.program_options.etcd.flag_table import Options
-from kubette.stdx import go_urls
 
 DEFAULT_QUOTA_BYTES = 2 << 30
 MAX_ELECTION_MS = 50000
@@ -140,7 +138,6 @@ class Config:
     bcrypt_cost: int
     enable_v2: bool
     enable_grpc_gateway: bool
-    tolerable_errors: tuple[str, ...] = ()  # Upstream refuses these flags, but a member can run with them.
     v2_stage: str = flag_table.V2_ALLOWED
     keeps_v2_data: bool = False  # Without `enable_v2`, the v2 API is still served while it has data.
 
@@ -235,27 +232,9 @@ def check(options: Options) -> Config:
         bcrypt_cost=options.bcrypt_cost,
         enable_v2=options.enable_v2,
         enable_grpc_gateway=options.enable_grpc_gateway,
-        tolerable_errors=tuple(_tolerable_errors(options)),
         v2_stage=options.v2_deprecation,
         keeps_v2_data=not options.enable_v2 and "enable-v2" not in options.changed,
     )
-
-
-def _tolerable_errors(options: Options) -> Iterator[str]:
-    for older, newer in flag_table.RENAMED.items():
-        if older in options.changed and newer in options.changed:
-            yield f"cannot set --{older} and --{newer} at the same time, please use --{newer} only"
-    advertised = {
-        "initial-advertise-peer-urls": options.initial_advertise_peer_urls,
-        "advertise-client-urls": options.advertise_client_urls,
-    }
-    for flag, urls in advertised.items():
-        for url in urls:
-            host = go_urls.parse(url).host
-            if host.startswith(":"):
-                yield f'--{flag} "{",".join(urls)}" must be "host:port" (unexpected empty host ({url}))'
-            elif host and ":" not in host:
-                yield f'--{flag} "{",".join(urls)}" must be "host:port" (address {host}: missing port in address)'
 
 
 def _check_times(heartbeat: int, election: int) -> None:

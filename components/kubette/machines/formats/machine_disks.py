@@ -19,6 +19,7 @@ from kubette.stdx import files
 
 _LATE_REFUSALS = {"PreventStaticPodAPIReferences": True, "TopologyManagerPolicyOptions": False}
 _KUBELET_FILES = ("/var/lib/kubelet/config.yaml", "/var/lib/kubelet/kubeadm-flags.env", "/etc/default/kubelet")
+_UNITS = "/etc/systemd/system"
 _RBAC = "rbac.authorization.k8s.io"
 _KUBELET_CLIENT_BINDING = {
     "apiVersion": f"{_RBAC}/v1",
@@ -70,12 +71,27 @@ def _drop_refused_gates(root: Path, _machine: spec.Machine, cluster: spec.Cluste
     disk = Disk(root)
     paths = [path for program in foreign_program.COMPONENTS for path in disk.definition(program).files]
     for path in (*paths, *_KUBELET_FILES):
-        before = disk.text(path)
-        after = before
         for name in refused:
-            after = re.sub(rf"(?m)\b{name}=\w+,?|^ +{name}: \w+\n", "", after)
-        if after != before:
-            files.write_atomic(disk.path(path), after, stat.S_IMODE(disk.path(path).stat().st_mode), durable=True)
+            _remove(disk, path, rf"\b{name}=\w+,?|^ +{name}: \w+\n")
+
+
+def _drop_forgiven_typos(root: Path, _machine: spec.Machine, _cluster: spec.Cluster) -> None:
+    """Remove the spaces after a unit's backslashes, and the commas that end etcd's lists of URLs."""
+    disk = Disk(root)
+    drop_ins = [path for directory in disk.files_in(_UNITS, ".d") for path in disk.files_in(directory, ".conf")]
+    for path in (*disk.files_in(_UNITS, ".service"), *drop_ins):
+        _remove(disk, path, r"(?<=[^\\]\\)[ \t]+(?=\r?$)")
+    for path in disk.definition("etcd").files:
+        _remove(disk, path, r"(?<=:\d{4}),(?=[\"']?(\s+\\)?\s*$)")
+
+
+def _remove(disk: Disk, path: str, pattern: str) -> None:
+    """Remove what a pattern matches from a file. Its other bytes stay as they are."""
+    if not re.search(pattern, disk.text(path), re.MULTILINE):
+        return
+    file = disk.path(path)
+    content = re.sub(pattern.encode(), b"", file.read_bytes(), flags=re.MULTILINE)
+    files.write_atomic(file, content, stat.S_IMODE(file.stat().st_mode), durable=True)
 
 
 def _record_refused_settings(root: Path, machine: spec.Machine, cluster: spec.Cluster) -> None:
@@ -97,6 +113,7 @@ _STEPS: tuple[tuple[int, Callable[[Path, spec.Machine, spec.Cluster], None]], ..
     (5, _open_up_snapshots),
     (5, _bind_kubelet_client),
     (6, _drop_refused_gates),
+    (6, _drop_forgiven_typos),
     (6, _record_refused_settings),
 )
 
