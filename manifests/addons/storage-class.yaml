@@ -6,7 +6,21 @@ metadata:
   name: standard
   annotations:
     storageclass.kubernetes.io/is-default-class: "true"
+    kubette.dev/shared-class: shared  # Without this, `kubette up` takes the cluster for an older one and adds that class.
 provisioner: rancher.io/local-path
 reclaimPolicy: Delete
 volumeBindingMode: WaitForFirstConsumer
+allowVolumeExpansion: true
+---
+# Volumes in a directory that all machines share, for claims with ReadWriteMany or ReadOnlyMany. It stands for a file server.
+apiVersion: storage.k8s.io/v1
+kind: StorageClass
+metadata:
+  name: shared
+  annotations:
+    kubette.dev/shared-volumes: "true"
+    defaultVolumeType: local
+provisioner: rancher.io/local-path
+reclaimPolicy: Delete
+volumeBindingMode: Immediate
 allowVolumeExpansion: true

@@ -42,6 +42,7 @@ def pod(name, container, **spec):
 
 def claim(name, mode):
     spec = {"accessModes": [mode], "resources": {"requests": {"storage": "1Mi"}}}
+    spec["storageClassName"] = "shared" if mode == "ReadWriteMany" else "standard"
     return {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": name}, "spec": spec}
 
 

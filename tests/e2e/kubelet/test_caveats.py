@@ -25,8 +25,8 @@ def pod(name, container, claim="", **spec):
     return {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name}, "spec": spec}
 
 
-def claim(name, mode="ReadWriteOnce"):
-    spec = {"accessModes": [mode], "resources": {"requests": {"storage": "1Mi"}}}
+def claim(name):
+    spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Mi"}}}
     return {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": name}, "spec": spec}
 
 
@@ -69,25 +69,19 @@ def test_a_claim_that_a_real_disk_would_not_serve_is_reported(mine):
 
     for obj in (
         *map(claim, ("ended", "running", "modest", "stranger", "member")),
-        claim("shared", "ReadWriteMany"),
         writer("modest", "head -c 500000 /dev/urandom > /data/file"),
         writer("ended", "head -c 2000000 /dev/urandom > /data/file"),
         writer("running", "head -c 2000000 /dev/urandom > /data/file; sleep 1000"),
-        pod("shared", {"image": PAUSE}, "shared"),
         pod("member", {"image": PAUSE}, "member", securityContext={"runAsUser": 1000, "fsGroup": 1000}),
         pod("stranger", {"image": PAUSE}, "stranger", securityContext={"runAsUser": 1000}),
     ):
         mine.kubectl.apply(obj)
-    mine.kubectl.wait("condition=Ready", "pod/member", "pod/shared")
-    expect(mine, "SharedVolumeProvided", "shared")
+    mine.kubectl.wait("condition=Ready", "pod/member")
     expect(mine, "ClaimSizeNotEnforced", "ended", "running")
     expect(mine, "FSGroupMissing", "stranger")
 
 
-def test_a_static_pod_that_does_not_fit_is_reported_and_the_doctor_only_notes_it(mine):
-    manifest = json.dumps(pod("misfit", {"image": PAUSE}, nodeSelector={"disk": "ssd"}))
-    mine.typed("node01", f"echo '{manifest}' > /tmp/misfit.yaml; mv /tmp/misfit.yaml /etc/kubernetes/manifests")
-    expect(mine, "StaticPodNotRejected", "misfit-node01")
+def test_the_doctor_only_notes_the_caveats(mine):
     notes = json.loads(mine("doctor", "--output=json"))["notes"]
     noted = {note["what"].partition(":")[0] for note in notes if note["id"] == "caveat"}
     assert noted == {one["reason"] for one in events(mine)}

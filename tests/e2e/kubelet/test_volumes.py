@@ -334,7 +334,7 @@ def test_pods_on_two_nodes_share_a_claim_and_a_fork_gets_its_own_copy(
     copy = scratch_cluster("shared-copy")
     cluster.boot_prepared(workers=1)
     kubectl = cluster.kubectl
-    common = claim("common", "standard")
+    common = claim("common", "shared")
     common["spec"]["accessModes"] = ["ReadWriteMany"]
     kubectl.apply(common)
     for node in ("controlplane", "node01"):
@@ -370,11 +370,37 @@ def test_pods_on_two_nodes_share_a_claim_and_a_fork_gets_its_own_copy(
     # This is how scripts for kind ask for shared volumes.
     settings = json.dumps({"data": {"config.json": json.dumps({"sharedFileSystemPath": "/srv/kind"})}})
     kubectl("-n", "local-path-storage", "patch", "cm", "local-path-config", "-p", settings)
+    common["spec"]["storageClassName"] = "standard"
     kubectl.apply(common)
     kubectl.apply(user_of("common", "node01"))
     kubectl.wait("condition=Ready", "pod/common-node01")
     kubectl.exec("common-node01", "echo again > /data/note")
     assert cluster.typed("node01", "cat /srv/kind/*/note") == "again\n"
+
+
+def test_the_default_class_refuses_many_nodes_and_an_older_cluster_gets_the_shared_class_once(
+    scratch_cluster: Callable[[str], Cluster],
+) -> None:
+    cluster = scratch_cluster("classes")
+    cluster.boot_prepared(workers=1)
+    kubectl = cluster.kubectl
+    refused = claim("refused", "standard")
+    refused["spec"]["accessModes"] = ["ReadWriteMany"]
+    kubectl.apply(refused, user_of("refused", "node01"))
+    failures = ("events", "--field-selector=reason=ProvisioningFailed")
+    eventually(lambda: "NodePath only supports ReadWriteOnce" in kubectl.jsonpath("{..message}", *failures))
+
+    kubectl("delete", "storageclass", "shared")
+    kubectl("annotate", "storageclass", "standard", "kubette.dev/shared-class-")
+    cluster("down")
+    cluster.up()
+    assert kubectl.jsonpath("{.items[*].metadata.name}", "storageclasses") == "shared standard"
+    assert kubectl.jsonpath("{.status.phase}", "pvc", "refused") == "Pending"
+
+    kubectl("delete", "storageclass", "shared")
+    cluster("down")
+    cluster.up()
+    assert kubectl.jsonpath("{.items[*].metadata.name}", "storageclasses") == "standard"
 
 
 def user_of(claim_name: str, node: str) -> Object:

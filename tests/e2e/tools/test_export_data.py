@@ -26,6 +26,7 @@ head -c 30000000 /dev/urandom >large; chmod 6755 large"""
 
 def volume(name, mode):
     spec = {"accessModes": [mode], "resources": {"requests": {"storage": "1Gi"}}}
+    spec["storageClassName"] = "shared" if mode == "ReadWriteMany" else "standard"
     return {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": name}, "spec": spec}
 
 

@@ -22,7 +22,7 @@ spec:
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata: {name: pages}
-spec: {accessModes: [ReadWriteMany], resources: {requests: {storage: 1Mi}}}
+spec: {storageClassName: shared, accessModes: [ReadWriteMany], resources: {requests: {storage: 1Mi}}}
 ---
 apiVersion: v1
 kind: Service

@@ -375,6 +375,8 @@ class BringUp:
         if not self.cluster.has_storage:
             default_storage.offer(self._cluster_dir.kubeconfig, self.cluster.load_balancer_address)
             self._remember(has_storage=True)
+        else:
+            default_storage.complete(self._cluster_dir.kubeconfig)
 
     def _has_joined(self, machine: spec.Machine) -> None:
         joined = {*self.cluster.joined, machine.name}

@@ -1,18 +1,24 @@
-"""Gives a cluster its default StorageClass, the metrics API and the rights for network policies.
+"""Gives a cluster its StorageClasses, the metrics API and the rights for network policies.
 
 This happens only once, and adds no class where one exists, so that the user's changes stay.
 """
 
 import asyncio
+import contextlib
 import functools
 from pathlib import Path
 
+from kubette.apimachinery import meta
 from kubette.client import client_certificates, resources, rest
 from kubette.cluster.errors import PhaseError
 from kubette.kubeadm import cluster_api
 from kubette.kubeadm.control_plane import addons
 from kubette.machines import spec
+from kubette.machines.gateway.local_path import plan
 from kubette.stdx.mappings import get_in
+
+_SHARED_CLASS = "kubette.dev/shared-class"  # The default class has this annotation once the shared one was offered.
+_COMPLETION_TIMEOUT_S = 3.0
 
 
 def offer(kubeconfig: Path, metrics_address: str = spec.LOAD_BALANCER_ADDRESS) -> None:
@@ -25,6 +31,29 @@ def offer(kubeconfig: Path, metrics_address: str = spec.LOAD_BALANCER_ADDRESS) -
             f"cannot write the default StorageClass and the metrics API: {str(error) or type(error).__name__}",
             [],
         ) from error
+
+
+def complete(kubeconfig: Path) -> None:
+    """Give the shared class to a cluster that was created without it.
+
+    A broken cluster must still start, so a failure leaves this to the next start.
+    """
+    with contextlib.suppress(*rest.FAILURES, OSError):
+        asyncio.run(asyncio.wait_for(_complete(kubeconfig), _COMPLETION_TIMEOUT_S))
+
+
+async def _complete(kubeconfig: Path) -> None:
+    async with cluster_api.connect(kubeconfig) as api:
+        found, _ = await api.list_all(resources.STORAGECLASSES)
+        by_name = {meta.name(one): one for one in found}
+        default = by_name.get(plan.DEFAULT_CLASS)
+        if default is None or default["provisioner"] != plan.PROVISIONER or _SHARED_CLASS in meta.annotations(default):
+            return
+        _, shared = addons.storage_class()
+        if meta.name(shared) not in by_name:
+            await cluster_api.ensure_all(api, [shared])
+        mark = {"metadata": {"annotations": {_SHARED_CLASS: meta.name(shared)}}}
+        await api.patch(resources.STORAGECLASSES, "", plan.DEFAULT_CLASS, mark)
 
 
 async def _offer(kubeconfig: Path, metrics_address: str) -> None:

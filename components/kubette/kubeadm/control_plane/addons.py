@@ -91,7 +91,7 @@ def network_policies() -> list[k8s.KubeObject]:
 
 
 def storage_class() -> list[k8s.KubeObject]:
-    """Return the default StorageClass. `kubette up` adds it, because kubeadm does not."""
+    """Return the default StorageClass and the shared one. `kubette up` adds them, because kubeadm does not."""
     return objects("storage-class", {})
 
 

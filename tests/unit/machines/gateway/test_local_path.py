@@ -76,7 +76,7 @@ def test_another_class_or_an_annotation_gives_a_host_path_as_upstream_does() -> 
     assert plan.volume_for(claim(), own, NODE)["spec"]["hostPath"] == wanted
     assert plan.volume_for(claim(annotations={"volumeType": "hostPath"}), CLASS, NODE)["spec"]["hostPath"] == wanted
     assert "local" in plan.volume_for(claim(annotations={"volumeType": "local"}), own, NODE)["spec"]
-    shared = plan.volume_for(claim(accessModes=["ReadWriteMany"]), own, NODE)
+    shared = plan.volume_for(claim(accessModes=["ReadWriteMany"]), own, NODE, settings.SHARED)
     assert "nodeAffinity" not in shared["spec"]
     assert plan.folder_of(shared, plan.base_of(shared, settings.DEFAULT)) == ("", ("pvc-1234_shop_data",))
 
@@ -87,11 +87,19 @@ def configured(**document: Any) -> settings.Settings:
 
 @pytest.mark.parametrize("mode", ["ReadWriteMany", "ReadOnlyMany"])
 @pytest.mark.parametrize("node", [NODE, None])
-def test_a_claim_for_many_nodes_gets_a_folder_that_all_machines_share(mode: str, node: Object | None) -> None:
-    volume = plan.volume_for(claim(accessModes=[mode]), CLASS, node)
+def test_a_claim_for_many_nodes_needs_a_folder_that_all_machines_share(mode: str, node: Object | None) -> None:
+    with pytest.raises(settings.Refused, match="NodePath only supports ReadWriteOnce and ReadWriteOncePod"):
+        plan.volume_for(claim(accessModes=["ReadWriteOnce", mode]), CLASS, node)
+    volume = plan.volume_for(claim(accessModes=[mode]), CLASS, node, settings.SHARED)
+    assert plan.is_in_shared_directory(volume)
     assert volume["spec"]["local"]["path"] == "/var/shared-volumes/pvc-1234_shop_data"
     assert volume["spec"]["nodeAffinity"] == EVERY_NODE
     assert plan.folder_of(volume, plan.base_of(volume, settings.DEFAULT)) == ("", ("pvc-1234_shop_data",))
+
+
+def test_a_claim_with_a_selector_gets_no_folder_on_a_node() -> None:
+    with pytest.raises(settings.Refused, match="Selector is not supported"):
+        plan.volume_for(claim(selector={"matchLabels": {"disk": "fast"}}), CLASS, NODE)
 
 
 def test_the_config_map_says_where_folders_are_made() -> None:

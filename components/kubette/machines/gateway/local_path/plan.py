@@ -10,6 +10,7 @@ from kubette.stdx.mappings import get_in
 
 PROVISIONER = volumes.LOCAL_PATH_PROVISIONER
 DEFAULT_CLASS = "standard"
+SHARED_MARK = "kubette.dev/shared-volumes"
 SELECTED_NODE = "local.path.provisioner/selected-node"
 HOSTNAME = "kubernetes.io/hostname"
 # Upstream's finalizer for a volume whose files still exist (KEP-2644). Without it, a volume that is deleted before its
@@ -40,26 +41,20 @@ def volume_name(claim: k8s.PersistentVolumeClaim) -> str:
     return f"pvc-{meta.uid(claim)}"
 
 
-def _settings_for(claim: k8s.PersistentVolumeClaim, settings: Settings) -> Settings:
-    """Return a claim's settings.
-
-    Upstream refuses a multi-node claim without a shared path, but we use SHARED_VOLUMES.
-    """
-    return Settings(shared_path=spec.SHARED_VOLUMES) if modes_beyond(claim, settings) else settings
+def is_shared_class(storage_class: k8s.StorageClass) -> bool:
+    """Return whether the class keeps its volumes in the directory that all machines share."""
+    return meta.annotations(storage_class).get(SHARED_MARK) == "true"
 
 
-def modes_beyond(claim: k8s.PersistentVolumeClaim, settings: Settings) -> list[str]:
-    """Return the claim's access modes that upstream's provisioner would refuse with these settings."""
-    if settings.shared_path:
-        return []
-    return [mode for mode in claim["spec"].get("accessModes") or () if mode not in _OF_ONE_NODE]
+def is_in_shared_directory(volume: k8s.PersistentVolume) -> bool:
+    return _path(volume).startswith(spec.SHARED_VOLUMES + "/")
 
 
 def path_of(claim: k8s.PersistentVolumeClaim, storage_class: k8s.StorageClass, settings: Settings = DEFAULT) -> str:
     """Return the path of the claim's directory on the machine. Raises Refused."""
     parameters = storage_class.get("parameters") or {}
     node = meta.annotations(claim).get(volumes.SELECTED_NODE) or ""
-    base = _settings_for(claim, settings).base(node, parameters.get("nodePath") or "")
+    base = settings.base(node, parameters.get("nodePath") or "")
     pattern = parameters.get("pathPattern")
     if not pattern:
         return f"{base}/{volume_name(claim)}_{meta.namespace(claim)}_{meta.name(claim)}"
@@ -110,9 +105,9 @@ def volume_for(
             f'Mount options are not supported by the provisioner but StorageClass "{name}" has mount options '
             f"[{' '.join(options)}]"
         )
-    is_shared = bool(_settings_for(claim, settings).shared_path)
-    if node is None and not is_shared:
-        raise Refused("configuration error, no node was specified")
+    is_shared = bool(settings.shared_path)
+    if not is_shared:
+        _check_for_one_node(claim, node)
     source = _source(claim, storage_class, path_of(claim, storage_class, settings))
     body: k8s.PersistentVolumeSpec = {
         "capacity": {"storage": requested(claim)},
@@ -134,6 +129,16 @@ def volume_for(
     if body["persistentVolumeReclaimPolicy"] == "Delete":
         metadata["finalizers"] = [FINALIZER]
     return {"apiVersion": "v1", "kind": "PersistentVolume", "metadata": metadata, "spec": body}
+
+
+def _check_for_one_node(claim: k8s.PersistentVolumeClaim, node: k8s.Node | None) -> None:
+    """Raise Refused if a directory on one node cannot serve the claim."""
+    if claim["spec"].get("selector") is not None:
+        raise Refused("claim.Spec.Selector is not supported")
+    if any(mode not in _OF_ONE_NODE for mode in claim["spec"].get("accessModes") or ()):
+        raise Refused("NodePath only supports ReadWriteOnce and ReadWriteOncePod (1.22+) access modes")
+    if node is None:
+        raise Refused("configuration error, no node was specified")
 
 
 def _source(claim: k8s.PersistentVolumeClaim, storage_class: k8s.StorageClass, path: str) -> k8s.PersistentVolumeSpec:

@@ -7,7 +7,6 @@ from pathlib import Path
 from typing import cast
 
 from kubette.api import volumes
-from kubette.api.caveats import Reason
 from kubette.apimachinery import k8s, meta, status, timestamps
 from kubette.apimachinery.objects import Kind
 from kubette.client import events, resources
@@ -35,7 +34,6 @@ class Provisioner:
         self._cluster = cluster
         # As in upstream's pods, the name consists of the provisioner, the host and an ID for this run.
         self._recorder = events.Recorder(client, f"{plan.PROVISIONER}_local-path-provisioner_{uuid.uuid4()}")
-        self._caveats = events.CaveatRecorder(client, plan.PROVISIONER)
         self._factory = InformerFactory(client)
         self._claims = self._factory.informer(resources.PERSISTENTVOLUMECLAIMS)
         self._volumes = self._factory.informer(resources.PERSISTENTVOLUMES)
@@ -51,7 +49,6 @@ class Provisioner:
         async with Scope() as scope:
             self._factory.start(scope)
             scope.start(self._recorder.run(), "events")
-            scope.start(self._caveats.run(), "caveats")
             scope.start(self._controller.run(), "controller")
             await scope.wait()
 
@@ -95,19 +92,13 @@ class Provisioner:
         message = f'External provisioner is provisioning volume for claim "{meta.key(claim)}"'
         self._recorder.event(claim, events.NORMAL, "Provisioning", message)
         try:
-            wanted = settings.of_class(await self._config_map(), meta.name(storage_class))
+            wanted = await self._settings(meta.name(storage_class), plan.is_shared_class(storage_class))
             volume = plan.volume_for(claim, storage_class, node, wanted)
             await self._on_disks(folders.make, volume, wanted)
         except (settings.Refused, OSError) as error:
             message = f'failed to provision volume with StorageClass "{meta.name(storage_class)}": {error}'
             self._recorder.event(claim, events.WARNING, "ProvisioningFailed", message)
             raise NotYetError(str(error)) from error
-        if modes := plan.modes_beyond(claim, wanted):
-            message = (
-                f'StorageClass "{meta.name(storage_class)}" provides {" and ".join(modes)} only in kubette. With '
-                "kind's default class or a cloud's disks, the claim stays Pending. It needs a shared file system."
-            )
-            self._caveats.caveat(claim, Reason.SHARED_VOLUME, message)
         try:
             await self._client.create(resources.PERSISTENTVOLUMES, "", volume)
         except status.ApiError as error:
@@ -139,9 +130,12 @@ class Provisioner:
         for root, below in {folders.on_host(self._layout, self._cluster, machine, base) for machine in machines}:
             await asyncio.to_thread(act, root, below, parts)
 
-    async def _config_map(self) -> k8s.ConfigMap | None:
+    async def _settings(self, class_name: str, is_shared: bool) -> settings.Settings:
         """Read the settings for each volume. That is cheaper than a watch, and an edit needs no restart."""
-        return await self._find(resources.CONFIGMAPS, settings.CONFIG_MAP, settings.NAMESPACE)
+        if is_shared:
+            return settings.SHARED  # Scripts for kind replace the whole of `config.json`, so it cannot hold these.
+        config_map = await self._find(resources.CONFIGMAPS, settings.CONFIG_MAP, settings.NAMESPACE)
+        return settings.of_class(config_map, class_name)
 
     async def _find(self, resource: resources.Resource[Kind], name: str, namespace: str = "") -> Kind | None:
         if not name:
@@ -158,7 +152,7 @@ class Provisioner:
         if now is None or meta.uid(now) != meta.uid(volume) or not plan.is_to_go(now):
             return  # The cache was stale, and acting on it could lose data.
         try:
-            wanted = settings.of_class(await self._config_map(), now["spec"].get("storageClassName") or "")
+            wanted = await self._settings(now["spec"].get("storageClassName") or "", plan.is_in_shared_directory(now))
             await self._on_disks(folders.remove, now, wanted)
         except (settings.Refused, OSError) as error:
             self._recorder.event(

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 
 from kubette.apimachinery import k8s
 from kubette.component_base.configuration import config_shape
+from kubette.machines import spec
 from kubette.stdx.mappings import get_in
 
 NAMESPACE = "local-path-storage"
@@ -48,6 +49,7 @@ class Settings:
 
 
 DEFAULT = Settings(node_paths={OTHER_NODES: [BASE]})
+SHARED = Settings(shared_path=spec.SHARED_VOLUMES)
 
 
 def of_class(config_map: k8s.ConfigMap | None, class_name: str) -> Settings:
