@@ -5,10 +5,10 @@ from pathlib import Path
 import pytest
 
 from harness.kube_api import api_in_process
+from kubette.api.pod_spec import pod_validation
 from kubette.apimachinery import protobuf, protobuf_encoding, repeated_parts
 from kubette.apimachinery.objects import Object
 from kubette.apimachinery.protobuf import Decoder
-from kubette.kube_apiserver.kinds.pod_spec import pod_validation
 
 PODS = "/api/v1/namespaces/default/pods"
 

@@ -5,7 +5,7 @@ The definitions that we have (see `apimachinery.schema`) leave them out.
 
 from collections.abc import Iterator
 
-from kubette.kube_apiserver.kinds.pod_spec.container_validation import SIGNALS
+from kubette.api.pod_spec.container_validation import SIGNALS
 
 # Package, types, field, values.
 _TABLE = (

@@ -2,6 +2,7 @@
 selectors and columns.
 
 The file is found by the kind's name: `CSIDriver` of `storage.k8s.io` is the class `CSIDriverStrategy` in
-`storage/csi_driver.py`. It overrides members of `Strategy`. Common rules are declared with `shared/rules.py`, and the
-others are written with `shared/walk.py`. Rules that follow the cluster's release come from upstream's source.
+`storage/csi_driver.py`. It overrides members of `Strategy`. Common rules are declared with
+`api/validation/rules.py`, and the others are written with `walk.py` beside it. Rules that follow the cluster's release
+come from upstream's source.
 """

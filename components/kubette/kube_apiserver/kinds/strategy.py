@@ -11,13 +11,14 @@ from typing import Any, Generic, TypedDict, cast
 
 from kubette.api.kinds import Kind
 from kubette.api.releases import NEWEST_MINOR
+from kubette.api.validation import wording
 from kubette.apimachinery import go_structs, meta, names, object_meta
 from kubette.apimachinery.field_errors import FieldError
 from kubette.apimachinery.objects import Object
 from kubette.apimachinery.validation import copy
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.kube_apiserver.kinds.cells import Column, ColumnDefinition
-from kubette.kube_apiserver.kinds.shared import declared, gated_fields, ratcheting, wording
+from kubette.kube_apiserver.kinds.shared import declared, gated_fields, ratcheting
 from kubette.kube_apiserver.object_type import Stored
 from kubette.stdx.mappings import get_dotted, get_in
 

@@ -4,6 +4,7 @@ from collections.abc import Callable
 from typing import Any
 
 from kubette.api.changes import Change
+from kubette.api.validation import wording
 from kubette.apimachinery import (
     apply,
     codec,
@@ -25,7 +26,6 @@ from kubette.kube_apiserver.custom_schemas import scale_paths
 from kubette.kube_apiserver.custom_schemas.scale_paths import ScalePaths
 from kubette.kube_apiserver.extensions.custom_resources.strategy import CustomStrategy
 from kubette.kube_apiserver.filters.answer import Answer
-from kubette.kube_apiserver.kinds.shared import wording
 from kubette.kube_apiserver.storage.store import Remove
 from kubette.kube_apiserver.subresources import posted, scale_managers
 from kubette.kube_apiserver.verbs import body, options, patch, persist, render, update, write

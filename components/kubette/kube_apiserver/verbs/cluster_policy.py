@@ -2,10 +2,10 @@
 
 from typing import Any, cast
 
+from kubette.api.pod_spec import operating_system
 from kubette.apimachinery import field_errors, k8s
 from kubette.apimachinery.field_errors import FieldError
 from kubette.apimachinery.objects import Object
-from kubette.kube_apiserver.kinds.pod_spec import operating_system
 from kubette.stdx.mappings import get_in
 
 DISALLOWED = "disallowed by cluster policy"

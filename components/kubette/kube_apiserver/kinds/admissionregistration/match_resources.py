@@ -1,11 +1,11 @@
 """Pure: MatchResources: which requests a policy or its binding is about."""
 
+from kubette.api.validation.rules import all_of, each, struct, text, unique, word
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import k8s, names
 from kubette.apimachinery.field_errors import Errors
 from kubette.apimachinery.object_meta import label_selector
 from kubette.kube_apiserver.admission import rules
-from kubette.kube_apiserver.kinds.shared.rules import all_of, each, struct, text, unique, word
-from kubette.kube_apiserver.kinds.shared.walk import Field
 
 _RULES = each(all_of(struct(resourceNames=each(text(names.path_segment), unique())), rules.validate))
 _MUTABLE = ("*", "CONNECT", "CREATE", "UPDATE")

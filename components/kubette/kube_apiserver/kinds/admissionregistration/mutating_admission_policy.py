@@ -3,13 +3,13 @@
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
+from kubette.api.validation.rules import required, struct, word
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import k8s
 from kubette.apimachinery.field_errors import Errors, FieldError
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.admissionregistration import match_resources
 from kubette.kube_apiserver.kinds.admissionregistration.policies import PolicyStrategy
-from kubette.kube_apiserver.kinds.shared.rules import required, struct, word
-from kubette.kube_apiserver.kinds.shared.walk import Field
 
 if TYPE_CHECKING:
     from kubette.api.cel.admission import Compiler

@@ -4,13 +4,13 @@ import re
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, TypeVar
 
+from kubette.api.validation.rules import optional, required, struct, word
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import k8s, names
 from kubette.apimachinery.field_errors import Errors, FieldError, invalid
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.admissionregistration import match_resources
 from kubette.kube_apiserver.kinds.admissionregistration.reserved_names import ReservedNamesStrategy
-from kubette.kube_apiserver.kinds.shared.rules import optional, required, struct, word
-from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.stdx.mappings import get_in
 
 if TYPE_CHECKING:

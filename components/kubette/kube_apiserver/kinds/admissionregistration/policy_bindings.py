@@ -2,14 +2,14 @@
 
 from typing import TypeVar
 
+from kubette.api.validation.rules import SUBDOMAIN, optional, required, struct, text, word
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import k8s, names
 from kubette.apimachinery.field_errors import Errors
 from kubette.apimachinery.object_meta import label_selector
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.admissionregistration import match_resources
 from kubette.kube_apiserver.kinds.admissionregistration.reserved_names import ReservedNamesStrategy
-from kubette.kube_apiserver.kinds.shared.rules import SUBDOMAIN, optional, required, struct, text, word
-from kubette.kube_apiserver.kinds.shared.walk import Field
 
 
 def _name_or_selector(reference: k8s.ParamRef, path: str) -> Errors:

@@ -1,8 +1,8 @@
 """Pure: keeps the API's webhooks and policies from taking the names of those that a server loads from files."""
 
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import meta
 from kubette.apimachinery.field_errors import Errors
-from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
 from kubette.kube_apiserver.object_type import Stored
 

@@ -3,14 +3,14 @@
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
+from kubette.api.validation.rules import QUALIFIED_NAME, each, optional, required, struct, word
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import jsonpath_syntax, k8s, meta
 from kubette.apimachinery.field_errors import Errors, FieldError, Struct
 from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.admissionregistration.policies import PolicyStrategy
 from kubette.kube_apiserver.kinds.shared.conditions import condition_list
-from kubette.kube_apiserver.kinds.shared.rules import QUALIFIED_NAME, each, optional, required, struct, word
-from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import USER_METADATA
 
 if TYPE_CHECKING:

@@ -4,11 +4,11 @@ causes.
 
 from collections.abc import Iterator
 
+from kubette.api.validation.rules import word
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import k8s
 from kubette.apimachinery.field_errors import Errors, FieldError
 from kubette.kube_apiserver.kinds.admissionregistration.policy_bindings import PolicyBindingStrategy
-from kubette.kube_apiserver.kinds.shared.rules import word
-from kubette.kube_apiserver.kinds.shared.walk import Field
 
 _TWICE = (
     "must not contain both Deny and Warn (repeating the same validation failure information in the API response and "

@@ -4,6 +4,8 @@ import itertools
 from typing import cast
 
 from kubette.api import admission_rules
+from kubette.api.validation.rules import each
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import k8s, names, object_meta
 from kubette.apimachinery.field_errors import Errors
 from kubette.apimachinery.objects import Object
@@ -11,8 +13,6 @@ from kubette.kube_apiserver.admission import rules
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.admissionregistration.reserved_names import ReservedNamesStrategy
 from kubette.kube_apiserver.kinds.shared import client_config
-from kubette.kube_apiserver.kinds.shared.rules import each
-from kubette.kube_apiserver.kinds.shared.walk import Field
 
 _SELECTORS = ("namespaceSelector", "objectSelector")
 _SIDE_EFFECTS = ("None", "NoneOnDryRun")

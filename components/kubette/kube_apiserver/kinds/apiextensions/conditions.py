@@ -6,12 +6,12 @@ import re
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, NamedTuple, cast
 
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import field_errors, k8s, meta
 from kubette.apimachinery.objects import Object
 from kubette.apimachinery.validation import copy
 from kubette.kube_apiserver.custom_schemas import keywords, structure
 from kubette.kube_apiserver.kinds.apiextensions import authorities
-from kubette.kube_apiserver.kinds.shared.walk import Field
 
 CLEANUP_FINALIZER = "customresourcecleanup.apiextensions.k8s.io"
 APPROVAL_ANNOTATION = "api-approved.kubernetes.io"

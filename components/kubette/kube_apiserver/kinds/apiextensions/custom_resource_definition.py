@@ -9,6 +9,9 @@ from collections.abc import Iterator
 
 from kubette.api.kinds import Kind
 from kubette.api.releases import NEWEST_MINOR
+from kubette.api.validation import field_checks
+from kubette.api.validation.rules import required, struct
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import k8s, meta, names, object_meta
 from kubette.apimachinery.field_errors import FieldError, show
 from kubette.component_base.feature_gates import FeatureGates
@@ -16,9 +19,7 @@ from kubette.kube_apiserver.custom_schemas import formats, internal_form, keywor
 from kubette.kube_apiserver.custom_schemas.keywords import Node
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.apiextensions import authorities, conditions
-from kubette.kube_apiserver.kinds.shared import client_config, field_checks
-from kubette.kube_apiserver.kinds.shared.rules import required, struct
-from kubette.kube_apiserver.kinds.shared.walk import Field
+from kubette.kube_apiserver.kinds.shared import client_config
 from kubette.kube_apiserver.kinds.strategy import Context, Strategy
 from kubette.stdx.mappings import without_keys
 

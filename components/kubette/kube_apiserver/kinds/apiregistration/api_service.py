@@ -2,12 +2,12 @@
 
 import base64
 
+from kubette.api.validation import rules
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import k8s, meta, names
 from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.apiregistration import conditions
-from kubette.kube_apiserver.kinds.shared import rules
-from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import USER_METADATA, Context, Strategy
 from kubette.stdx.mappings import get_in
 

@@ -1,9 +1,9 @@
 """Pure: controller revisions: the history of a daemon set or stateful set."""
 
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import k8s, meta
 from kubette.apimachinery.field_errors import FieldError
 from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
 
 _OBJECT_DATA_SINCE_MINOR = 31

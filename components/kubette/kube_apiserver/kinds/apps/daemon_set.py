@@ -1,12 +1,13 @@
 """Pure: daemon sets."""
 
+from kubette.api.pod_spec import pod_validation
+from kubette.api.validation import rules
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import go_structs, k8s, meta, object_meta
 from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.apps import numeric_annotations
-from kubette.kube_apiserver.kinds.pod_spec import pod_validation
-from kubette.kube_apiserver.kinds.shared import rules, workload
-from kubette.kube_apiserver.kinds.shared.walk import Field
+from kubette.kube_apiserver.kinds.shared import workload
 from kubette.kube_apiserver.kinds.strategy import Context
 from kubette.stdx.mappings import get_in
 

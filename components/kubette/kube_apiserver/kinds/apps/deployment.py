@@ -1,11 +1,12 @@
 """Pure: deployments."""
 
+from kubette.api.validation import rules
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import field_errors, k8s, meta
 from kubette.apimachinery.field_errors import Errors, child
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.apps import numeric_annotations
-from kubette.kube_apiserver.kinds.shared import delegation, rules, workload
-from kubette.kube_apiserver.kinds.shared.walk import Field
+from kubette.kube_apiserver.kinds.shared import delegation, workload
 from kubette.kube_apiserver.kinds.strategy import Context
 
 _ROLLBACK_TO = "deprecated.deployment.rollback.to"

@@ -1,10 +1,11 @@
 """Pure: replica sets: a number of pods from one template."""
 
+from kubette.api.validation import rules
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import k8s
 from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.shared import delegation, rules, workload
-from kubette.kube_apiserver.kinds.shared.walk import Field
+from kubette.kube_apiserver.kinds.shared import delegation, workload
 from kubette.kube_apiserver.object_type import Stored
 from kubette.stdx.mappings import get_in
 

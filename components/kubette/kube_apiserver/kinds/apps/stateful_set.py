@@ -1,12 +1,13 @@
 """Pure: stateful sets, their claim templates included."""
 
 from kubette.api.changes import Change
+from kubette.api.validation import claim_specs, field_checks, rules
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import field_errors, go_structs, k8s, names
 from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.core import persistent_volume_claim
-from kubette.kube_apiserver.kinds.shared import field_checks, rules, workload
-from kubette.kube_apiserver.kinds.shared.walk import Field
+from kubette.kube_apiserver.kinds.shared import workload
 from kubette.kube_apiserver.kinds.strategy import Context
 from kubette.stdx.mappings import get_in
 
@@ -98,7 +99,7 @@ class StatefulSetStrategy(workload.WorkloadStrategy[k8s.StatefulSet]):
         errors: Errors = []
         if self.minor >= _VALID_CLAIM_TEMPLATES_SINCE_MINOR:
             for claim in spec["volumeClaimTemplates"]:
-                errors += claim["spec"].check_struct(persistent_volume_claim.claim_spec)
+                errors += claim["spec"].check_struct(claim_specs.claim_spec)
         if self.minor >= _VALID_SERVICE_NAME_SINCE_MINOR and spec["serviceName"]:
             errors += spec["serviceName"].text(names.dns1123_label)
         return self.validate_metadata(obj) + errors + self.validate_spec(obj) + self.validate_ratcheted(obj)

@@ -5,17 +5,17 @@ from collections.abc import Mapping
 from typing import Any, cast
 
 from kubette.api.kinds import Kind
+from kubette.api.pod_spec import resource_validation
 from kubette.api.releases import NEWEST_MINOR
+from kubette.api.validation import field_checks
+from kubette.api.validation.rules import counts, each
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import field_errors, k8s, names, quantity
 from kubette.apimachinery.field_errors import Errors, child
 from kubette.apimachinery.objects import Object
 from kubette.apimachinery.validation import copy
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.pod_spec import resource_validation
-from kubette.kube_apiserver.kinds.shared import field_checks
-from kubette.kube_apiserver.kinds.shared.rules import counts, each
-from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Strategy
 from kubette.stdx.mappings import get_in
 

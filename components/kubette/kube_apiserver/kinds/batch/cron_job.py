@@ -1,11 +1,11 @@
 """Pure: cron jobs."""
 
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import k8s, meta, names
 from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.batch import cron_schedule, job
 from kubette.kube_apiserver.kinds.shared import delegation, workload
-from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.stdx.mappings import get_in
 
 # The length of the suffix in each job's name.

@@ -2,16 +2,16 @@
 
 from kubette.api.changes import Change
 from kubette.api.kinds import Kind
+from kubette.api.pod_spec import pod_validation
+from kubette.api.validation.field_checks import INT32_MAX, not_negative
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import field_errors, k8s, meta, names, object_meta, prefixed_paths, timestamps
 from kubette.apimachinery.field_errors import OMITTED, Errors, child
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.batch import indexes, job_status, job_template
-from kubette.kube_apiserver.kinds.pod_spec import pod_validation
 from kubette.kube_apiserver.kinds.shared import delegation, workload
-from kubette.kube_apiserver.kinds.shared.field_checks import INT32_MAX, not_negative
 from kubette.kube_apiserver.kinds.shared.gated_fields import Gated
-from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context
 from kubette.stdx.mappings import get_in
 

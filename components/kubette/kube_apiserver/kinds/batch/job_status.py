@@ -9,11 +9,11 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any, Literal
 
+from kubette.api.validation import rules
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import field_errors, k8s
 from kubette.apimachinery.field_errors import OMITTED, FieldError, child
 from kubette.kube_apiserver.kinds.batch import indexes
-from kubette.kube_apiserver.kinds.shared import rules
-from kubette.kube_apiserver.kinds.shared.walk import Field
 
 Errors = Iterator[FieldError]
 

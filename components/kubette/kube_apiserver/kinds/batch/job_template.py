@@ -1,10 +1,10 @@
 """Pure: what may change in the pod template of a Job. The template is fixed unless the Job is suspended."""
 
+from kubette.api.pod_spec.container_lists import ContainerList
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import field_errors, go_structs, k8s, meta
 from kubette.apimachinery.field_errors import FieldError
 from kubette.apimachinery.validation import copy
-from kubette.kube_apiserver.kinds.pod_spec.container_lists import ContainerList
-from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import restore
 from kubette.stdx.mappings import get_in
 

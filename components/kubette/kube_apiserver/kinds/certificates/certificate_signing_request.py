@@ -4,16 +4,16 @@ The requester's identity is recorded by the server; approval and issuing have a 
 """
 
 import base64
-from collections.abc import Callable
 
 from kubette.api.signing_requests import KNOWS_ML_DSA, has_ml_dsa_key, parse_request, subject_of
+from kubette.api.validation import field_checks, rules
+from kubette.api.validation.signers import signer_name
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import field_errors, k8s, meta, names, timestamps
 from kubette.apimachinery.field_errors import Errors
 from kubette.apimachinery.validation import copy
 from kubette.component_base.crypto.go_x509 import certificates
 from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.shared import field_checks, rules
-from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Strategy, drop, restore
 from kubette.stdx import go_pem
 from kubette.stdx.mappings import get_in
@@ -52,7 +52,6 @@ _ML_DSA_IS_OFF = "ML-DSA keys cannot be used for requests"
 _UNIMPLEMENTED = "x509: cannot verify signature: algorithm unimplemented"
 _DECISIONS = ("Approved", "Denied")
 _MINIMUM_EXPIRATION_S = 600
-_SIGNER_LENGTH_MAX = 571
 _CONFLICT_BLAMES_THE_LIST_SINCE_MINOR = 34
 
 
@@ -203,35 +202,6 @@ def _request_problems(request: str, minor: int) -> list[str]:
         return ["crypto/rsa: verification error"]
     algorithm = "ECDSA" if isinstance(key, ec.EllipticCurvePublicKey) else "Ed25519"
     return [f"x509: {algorithm} verification failure"]
-
-
-def signer_name(signer: str, path: str) -> Errors:
-    """Check that the name has the form `example.com/signer-name`."""
-    if not signer:
-        return [field_errors.required(path)]
-    domain, *rest = signer.split("/")
-    if len(rest) != 1:
-        return [
-            field_errors.invalid(
-                path, signer, "must be a fully qualified domain and path of the form 'example.com/signer-name'"
-            )
-        ]
-    errors = rules.bytes_at_most(names.SUBDOMAIN_LENGTH_MAX)(domain, path)
-    errors += _first_bad_label(Field(domain, path), names.dns1123_label)
-    if "." not in domain:
-        errors += Field(domain, path).invalid("should be a domain with at least two segments separated by dots")
-    errors += _first_bad_label(Field(rest[0], path), names.dns1123_subdomain)
-    if len(signer) > _SIGNER_LENGTH_MAX:
-        errors.append(field_errors.too_long(path, _SIGNER_LENGTH_MAX))
-    return errors
-
-
-def _first_bad_label(name: Field, check: Callable[[str], list[str]]) -> Errors:
-    for label in name.value.split("."):
-        if problems := check(label):
-            preface = f"validating label {field_errors.show(label)}: "
-            return [error for problem in problems for error in name.invalid(preface + problem)]
-    return []
 
 
 def _certificate_problems(certificate: str) -> list[str]:

@@ -5,18 +5,18 @@ A signer's bundle has the signer's name in its own name.
 
 from kubette.api.changes import Change
 from kubette.api.kinds import Kind
+from kubette.api.validation.rules import (
+    bytes_at_most,
+    optional,
+    struct,
+)
+from kubette.api.validation.signers import signer_name
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import field_errors, k8s, names, object_meta
 from kubette.apimachinery.field_errors import Errors
 from kubette.component_base.crypto.go_x509 import certificates
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.certificates.certificate_signing_request import signer_name
-from kubette.kube_apiserver.kinds.shared.rules import (
-    bytes_at_most,
-    optional,
-    struct,
-)
-from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
 from kubette.stdx import go_pem
 from kubette.stdx.mappings import get_in

@@ -2,12 +2,12 @@
 
 import base64
 
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import k8s, timestamps
 from kubette.apimachinery.field_errors import Errors
 from kubette.component_base.crypto.go_x509 import certificates, keys
 from kubette.component_base.crypto.go_x509.certificates import Certificate
 from kubette.kube_apiserver.custom_schemas import formats
-from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.stdx import go_pem
 
 _CHAIN_BYTES_MAX = 100 * 1024

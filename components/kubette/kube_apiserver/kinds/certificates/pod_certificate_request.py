@@ -6,15 +6,7 @@ from kubette.api import pod_certificates
 from kubette.api.changes import Change
 from kubette.api.kinds import Kind
 from kubette.api.signing_requests import KNOWS_ML_DSA, has_ml_dsa_key
-from kubette.apimachinery import field_errors, k8s, meta, names
-from kubette.apimachinery.field_errors import Errors
-from kubette.apimachinery.status import invalid
-from kubette.component_base.feature_gates import FeatureGates
-from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.certificates import issued_chain
-from kubette.kube_apiserver.kinds.certificates.certificate_signing_request import signer_name
-from kubette.kube_apiserver.kinds.shared.conditions import condition_list
-from kubette.kube_apiserver.kinds.shared.rules import (
+from kubette.api.validation.rules import (
     SUBDOMAIN,
     all_of,
     bytes_at_most,
@@ -24,7 +16,15 @@ from kubette.kube_apiserver.kinds.shared.rules import (
     text,
     word,
 )
-from kubette.kube_apiserver.kinds.shared.walk import Field
+from kubette.api.validation.signers import signer_name, user_annotations
+from kubette.api.validation.walk import Field
+from kubette.apimachinery import field_errors, k8s, meta
+from kubette.apimachinery.field_errors import Errors
+from kubette.apimachinery.status import invalid
+from kubette.component_base.feature_gates import FeatureGates
+from kubette.kube_apiserver.kinds import cells
+from kubette.kube_apiserver.kinds.certificates import issued_chain
+from kubette.kube_apiserver.kinds.shared.conditions import condition_list
 from kubette.kube_apiserver.kinds.strategy import USER_METADATA, Context, Strategy
 
 _HAS_GENERATION = Change(38)
@@ -32,20 +32,8 @@ _PLAIN_CONDITION_PATHS = Change(38)
 _HOUR_S = 3600
 _DAY_S = 86400
 _REQUEST_BYTES_MAX = 10 * 1024
-_ANNOTATIONS_BYTES_MAX = 256 * 1024
 _OUTCOMES = ("Issued", "Denied", "Failed")
 _UID = all_of(text(lambda uid: [] if uid else ["must not be empty"]), bytes_at_most(128))
-
-
-def user_annotations(found: dict[str, str], path: str) -> Errors:
-    errors: Errors = []
-    for name in found:
-        key = Field(name.lower(), path)
-        malformed = key.text(names.qualified_name) if key else key.required()
-        if not malformed and "/" not in name:
-            malformed = key.invalid('must be a domain-prefixed key (such as "acme.io/foo")')
-        errors += malformed
-    return errors + bytes_at_most(_ANNOTATIONS_BYTES_MAX)("".join([*found, *found.values()]), path)
 
 
 _WHOSE = struct(

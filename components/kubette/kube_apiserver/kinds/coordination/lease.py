@@ -1,9 +1,9 @@
 """Pure: leases: who holds something, and until when."""
 
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import k8s, names
 from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
 from kubette.stdx.mappings import get_in
 

@@ -1,9 +1,9 @@
 """Pure: config maps: texts and bytes by key."""
 
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import k8s, names
 from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
 
 # The limit on the total size of a ConfigMap's or Secret's values.

@@ -1,12 +1,12 @@
 """Pure: endpoints: the addresses behind a service, in the form that came before slices."""
 
 from kubette.api.endpoint_addresses import endpoint_ip
+from kubette.api.validation import field_checks
+from kubette.api.validation.addresses import ip_errors, ip_warnings
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import field_errors, k8s, names
 from kubette.apimachinery.field_errors import Errors, child
 from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.shared import field_checks
-from kubette.kube_apiserver.kinds.shared.addresses import ip_errors, ip_warnings
-from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
 from kubette.stdx import ip_family
 

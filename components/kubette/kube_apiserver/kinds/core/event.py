@@ -1,9 +1,9 @@
 """Pure: events. Those that carry an `eventTime` say who reports what."""
 
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import k8s, meta, names
 from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
 from kubette.stdx.mappings import get_in
 

@@ -2,9 +2,9 @@
 
 from typing import Final
 
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import k8s
 from kubette.apimachinery.field_errors import Errors
-from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import restore
 from kubette.stdx.mappings import get_in
 

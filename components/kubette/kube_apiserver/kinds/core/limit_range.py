@@ -3,12 +3,12 @@
 from collections.abc import Callable, Mapping
 from typing import Any
 
+from kubette.api.pod_spec import resource_validation
+from kubette.api.validation import resource_lists
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import field_errors, k8s, meta, names, quantity
 from kubette.apimachinery.field_errors import Errors, child, key
 from kubette.apimachinery.quantity import Quantity
-from kubette.kube_apiserver.kinds.pod_spec import resource_validation
-from kubette.kube_apiserver.kinds.shared import resource_lists
-from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Strategy
 from kubette.stdx.mappings import get_in
 

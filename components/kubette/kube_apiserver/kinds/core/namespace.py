@@ -1,9 +1,9 @@
 """Pure: namespaces, with the finalizers in their spec."""
 
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import k8s, meta, names, object_meta
 from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Strategy, restore
 from kubette.stdx.mappings import get_in
 

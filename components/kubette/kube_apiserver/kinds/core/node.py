@@ -3,13 +3,13 @@
 from typing import cast
 
 from kubette.api.changes import Change
+from kubette.api.validation import resource_lists
+from kubette.api.validation.addresses import cidr_warnings
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import k8s
 from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.core import node_validation
-from kubette.kube_apiserver.kinds.shared import resource_lists
-from kubette.kube_apiserver.kinds.shared.addresses import cidr_warnings
-from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Strategy
 from kubette.stdx.mappings import get_in
 

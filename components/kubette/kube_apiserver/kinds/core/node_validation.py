@@ -2,10 +2,10 @@
 
 import re
 
+from kubette.api.validation import addresses, embedded_json, field_checks, rules
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import names
 from kubette.apimachinery.field_errors import Errors, FieldError
-from kubette.kube_apiserver.kinds.shared import addresses, embedded_json, field_checks, rules
-from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.stdx.go_quoting import quoted
 
 _TAINTS = "scheduler.alpha.kubernetes.io/taints"

@@ -2,20 +2,15 @@
 
 import posixpath
 
+from kubette.api.pod_spec import pod_defaults, release_rules, scheduling_validation, volume_sources
+from kubette.api.validation import resource_lists
+from kubette.api.validation.claim_specs import access_modes
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import go_structs, k8s, meta, names, quantity
 from kubette.apimachinery.field_errors import Errors
 from kubette.apimachinery.validation import copy
 from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.core.persistent_volume_claim import access_modes
-from kubette.kube_apiserver.kinds.pod_spec import (
-    pod_defaults,
-    pod_warnings,
-    release_rules,
-    scheduling_validation,
-    volume_sources,
-)
-from kubette.kube_apiserver.kinds.shared import resource_lists
-from kubette.kube_apiserver.kinds.shared.walk import Field
+from kubette.kube_apiserver.kinds.pod_spec import pod_warnings
 from kubette.kube_apiserver.kinds.strategy import Context, Strategy, restore
 from kubette.stdx.mappings import get_in
 

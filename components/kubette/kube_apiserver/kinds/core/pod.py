@@ -5,27 +5,25 @@ from collections.abc import Callable
 from kubette.api import changes, mirror_pod, qos
 from kubette.api.kinds import Kind
 from kubette.api.pod_containers import all_containers
+from kubette.api.pod_spec import (
+    app_armor,
+    container_validation,
+    label_keys,
+    pod_annotations,
+    pod_defaults,
+    release_rules,
+    whole_pod,
+)
 from kubette.api.releases import NEWEST_MINOR
+from kubette.api.validation.field_checks import INT32_MAX
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import go_structs, k8s, meta, names
 from kubette.apimachinery.field_errors import FieldError
 from kubette.apimachinery.validation import copy
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.core import gated_pod, pod_resize, pod_status, pod_status_text
-from kubette.kube_apiserver.kinds.pod_spec import (
-    app_armor,
-    container_validation,
-    feature_fields,
-    label_keys,
-    pod_annotations,
-    pod_defaults,
-    pod_validation,
-    pod_warnings,
-    release_rules,
-    replicas,
-)
-from kubette.kube_apiserver.kinds.shared.field_checks import INT32_MAX
-from kubette.kube_apiserver.kinds.shared.walk import Field
+from kubette.kube_apiserver.kinds.pod_spec import feature_fields, pod_warnings, replicas
 from kubette.kube_apiserver.kinds.strategy import USER_METADATA, Context, Row, Strategy, drop, restore
 from kubette.stdx.mappings import get_in
 
@@ -41,8 +39,6 @@ _UPDATE_TEXT = (
     "scheduling gates),`spec.nodeSelector` (only additions, and only while the pod has scheduling gates),"
     "`spec.affinity.nodeAffinity` (only while the pod has scheduling gates)"
 )
-# Upstream reports the errors of a whole pod under a path with an empty name.
-_NOWHERE = Field(None).entry("")
 
 
 class PodStrategy(Strategy[k8s.Pod]):
@@ -72,7 +68,7 @@ class PodStrategy(Strategy[k8s.Pod]):
 
     def __init__(self, kind: Kind, minor: int = NEWEST_MINOR, features: FeatureGates | None = None) -> None:
         super().__init__(kind, minor, features)
-        self._spec_errors = replicas.SharedCheck(_spec_errors)
+        self._spec_errors = replicas.SharedCheck(whole_pod.spec_errors)
         self._release_errors = replicas.SharedCheck(lambda pod: release_rules.validate(pod, Field(pod)["spec"], minor))
         self._spec_warnings = replicas.SharedCheck(lambda pod: pod_warnings.of_template(Field(pod), minor))
 
@@ -180,14 +176,7 @@ class PodStrategy(Strategy[k8s.Pod]):
                 restore(obj["status"], old["status"], field)
 
     def validate(self, obj: k8s.Pod) -> list[FieldError]:
-        errors = super().validate(obj)
-        pod = Field(obj)
-        spec = pod["spec"]
-        if spec["ephemeralContainers"]:
-            errors += spec["ephemeralContainers"].forbidden("cannot be set on create")
-        if spec["schedulingGates"] and spec["nodeName"]:
-            errors += spec["nodeName"].forbidden("cannot be set until all schedulingGates have been cleared")
-        return errors + pod_annotations.contradictions(pod["metadata"]["annotations"], spec)
+        return super().validate(obj) + whole_pod.creation_errors(obj)
 
     def validate_spec(self, obj: k8s.Pod) -> list[FieldError]:
         return self._spec_errors(obj)
@@ -206,7 +195,7 @@ class PodStrategy(Strategy[k8s.Pod]):
         if subresource == "resize":
             return errors + pod_resize.validate(obj, old, self.minor, self.features)
         if _is_mirror(old):
-            return _NOWHERE.forbidden("static pods do not support ephemeral containers")
+            return whole_pod.NOWHERE.forbidden("static pods do not support ephemeral containers")
         return errors + container_validation.ephemeral_containers(obj, old)
 
     def stored_errors(self, old: k8s.Pod, subresource: str = "") -> list[FieldError]:
@@ -303,19 +292,6 @@ class PodStrategy(Strategy[k8s.Pod]):
         return row
 
 
-def _spec_errors(obj: k8s.Pod) -> list[FieldError]:
-    pod = Field(obj)
-    spec = pod["spec"]
-    annotations = pod["metadata"]["annotations"]
-    errors = pod_annotations.validate(annotations, spec) + spec.check(pod_validation.pod_spec, meta.name(obj))
-    if spec["resourceClaims"] and _is_mirror(obj):
-        errors += _NOWHERE.forbidden("static pods do not support resource claims")
-    if not spec.value.get("serviceAccountName"):
-        errors += _tokens_without_account(spec["volumes"])
-    errors += release_rules.images_without_reference(spec["volumes"])
-    return errors + spec.check(container_validation.untrimmed_images)
-
-
 def _http_actions(pod: k8s.Pod) -> list[k8s.HTTPGetAction]:
     return [action for one in all_containers(pod.get("spec") or {}) for action in pod_defaults.http_actions(one)]
 
@@ -337,17 +313,6 @@ def _annotation_changes(pod: k8s.Pod, old: k8s.Pod, subresource: str) -> list[Fi
 def _mend_grace_period(spec: k8s.PodSpec) -> None:
     if (spec.get("terminationGracePeriodSeconds") or 0) < 0:
         spec["terminationGracePeriodSeconds"] = 1
-
-
-def _tokens_without_account(volumes: Field) -> list[FieldError]:
-    """Refuse projected tokens in a pod without a service account. Admission has already set any default."""
-    tokens = (source["serviceAccountToken"] for volume in volumes for source in volume["projected"]["sources"])
-    return [
-        error
-        for token in tokens
-        if token.is_set
-        for error in token.forbidden("must not be specified when serviceAccountName is not set")
-    ]
 
 
 def _deadline(wanted: Field, current: int | None) -> list[FieldError]:

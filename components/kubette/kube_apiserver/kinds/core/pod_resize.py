@@ -4,12 +4,12 @@ from typing import Literal
 
 from kubette.api import qos
 from kubette.api.changes import Change
+from kubette.api.pod_spec.container_lists import ContainerList
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import go_structs, k8s, meta, quantity
 from kubette.apimachinery.field_errors import Errors
 from kubette.apimachinery.validation import copy
 from kubette.component_base.feature_gates import FeatureGates
-from kubette.kube_apiserver.kinds.pod_spec.container_lists import ContainerList
-from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import restore
 from kubette.stdx.mappings import get_in
 

@@ -6,14 +6,15 @@ from typing import Final, Literal
 
 from kubette.api import changes, pod_containers
 from kubette.api.changes import Change
+from kubette.api.pod_spec import operating_system
+from kubette.api.pod_spec.container_lists import ContainerList
 from kubette.api.releases import NEWEST_MINOR
+from kubette.api.validation import field_checks, resource_lists, rules
+from kubette.api.validation.addresses import ip_errors
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import field_errors, k8s, names
 from kubette.apimachinery.field_errors import Errors, FieldError, child
-from kubette.kube_apiserver.kinds.pod_spec import operating_system
-from kubette.kube_apiserver.kinds.pod_spec.container_lists import ContainerList
-from kubette.kube_apiserver.kinds.shared import field_checks, gated_fields, resource_lists, rules
-from kubette.kube_apiserver.kinds.shared.addresses import ip_errors
-from kubette.kube_apiserver.kinds.shared.walk import Field
+from kubette.kube_apiserver.kinds.shared import gated_fields
 from kubette.stdx import ip_family
 from kubette.stdx.mappings import get_in
 

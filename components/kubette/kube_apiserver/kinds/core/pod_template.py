@@ -1,15 +1,12 @@
 """Pure: pod templates that stand by themselves."""
 
+from kubette.api.pod_spec import pod_defaults, pod_validation
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import k8s
 from kubette.apimachinery.field_errors import FieldError
 from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.pod_spec import (
-    pod_defaults,
-    pod_validation,
-    pod_warnings,
-)
+from kubette.kube_apiserver.kinds.pod_spec import pod_warnings
 from kubette.kube_apiserver.kinds.shared import workload
-from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.stdx.mappings import get_in
 
 

@@ -2,14 +2,14 @@
 
 import re
 
+from kubette.api.pod_spec import pod_defaults, pod_validation
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import k8s, meta
 from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.apps.replica_set import ReplicasStrategy
-from kubette.kube_apiserver.kinds.pod_spec import pod_defaults, pod_validation
 from kubette.kube_apiserver.kinds.shared import workload
 from kubette.kube_apiserver.kinds.shared.long_names import LongNameStrategy
-from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.stdx.mappings import get_in
 
 

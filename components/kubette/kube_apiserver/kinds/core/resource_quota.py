@@ -1,12 +1,12 @@
 """Pure: resource quotas: what may be limited, and for which objects (upstream's `ValidateResourceQuotaSpec`)."""
 
+from kubette.api.pod_spec import resource_validation
+from kubette.api.validation import field_checks, resource_lists, rules
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import field_errors, k8s
 from kubette.apimachinery.field_errors import Errors, key
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.cells import ColumnDefinition
-from kubette.kube_apiserver.kinds.pod_spec import resource_validation
-from kubette.kube_apiserver.kinds.shared import field_checks, resource_lists, rules
-from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
 from kubette.stdx.mappings import get_in
 

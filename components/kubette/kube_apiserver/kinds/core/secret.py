@@ -2,12 +2,12 @@
 
 import base64
 
+from kubette.api.validation import embedded_json
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import k8s, meta, names
 from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.core.config_map import DATA_BYTES_MAX, decoded_size, immutable_data
-from kubette.kube_apiserver.kinds.shared import embedded_json
-from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
 
 _SECRET_KEYS = {

@@ -5,6 +5,8 @@ Addresses and node ports are allocated by the caller, between preparation and va
 
 from kubette.api.kinds import Kind
 from kubette.api.releases import NEWEST_MINOR
+from kubette.api.validation.addresses import ip_errors
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import k8s
 from kubette.apimachinery.field_errors import Errors
 from kubette.component_base.feature_gates import FeatureGates
@@ -12,8 +14,6 @@ from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.core import service_validation
 from kubette.kube_apiserver.kinds.core.service_validation import NEEDS_NODE_PORT
 from kubette.kube_apiserver.kinds.shared import load_balancer
-from kubette.kube_apiserver.kinds.shared.addresses import ip_errors
-from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Strategy, drop
 from kubette.stdx.mappings import get_in
 

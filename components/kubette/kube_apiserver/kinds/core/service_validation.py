@@ -6,10 +6,10 @@ from typing import Any
 from kubette.api import changes
 from kubette.api.endpoint_addresses import endpoint_ip
 from kubette.api.releases import NEWEST_MINOR
+from kubette.api.validation import addresses, field_checks
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import field_errors, k8s, meta, names, object_meta
 from kubette.apimachinery.field_errors import Errors
-from kubette.kube_apiserver.kinds.shared import addresses, field_checks
-from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.stdx import ip_family
 
 NEEDS_NODE_PORT = ("NodePort", "LoadBalancer")

@@ -1,12 +1,12 @@
 """Pure: endpoint slices: the addresses behind a service."""
 
 from kubette.api.endpoint_addresses import endpoint_ip
+from kubette.api.validation import addresses, canonical_addresses, field_checks
+from kubette.api.validation.rules import at_most
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import k8s, meta, names
 from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.shared import addresses, canonical_addresses, field_checks
-from kubette.kube_apiserver.kinds.shared.rules import at_most
-from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Strategy
 from kubette.stdx import ip_family
 

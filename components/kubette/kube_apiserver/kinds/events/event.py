@@ -1,9 +1,9 @@
 """Pure: events written through events.k8s.io. They are stored as core events, but validated more strictly."""
 
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import k8s, names, object_meta
 from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds.core import event
-from kubette.kube_apiserver.kinds.shared.walk import Field
 
 # The fields that are immutable in events.k8s.io, besides `related` and the reporter.
 _FIXED = {

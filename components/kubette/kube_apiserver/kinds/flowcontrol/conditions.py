@@ -1,8 +1,8 @@
 """Pure: the status of flow schemas and priority levels, which is conditions alone."""
 
+from kubette.api.validation import rules
 from kubette.apimachinery import field_errors, k8s
 from kubette.apimachinery.field_errors import FieldError, child
-from kubette.kube_apiserver.kinds.shared import rules
 
 
 def _conditions(found: list[k8s.FlowSchemaCondition] | None, path: str) -> list[FieldError]:

@@ -1,10 +1,10 @@
 """Pure: flow schemas: which requests belong to which priority level."""
 
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import k8s, meta, names
 from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.flowcontrol import conditions, mandatory
-from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import USER_METADATA, Strategy
 from kubette.stdx.mappings import get_in
 

@@ -3,9 +3,9 @@
 They guarantee that every request has a priority level, and that an administrator's requests never wait.
 """
 
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import k8s, meta
 from kubette.apimachinery.field_errors import Errors
-from kubette.kube_apiserver.kinds.shared.walk import Field
 
 
 def _all_requests_of(*groups: str) -> k8s.PolicyRulesWithSubjects:

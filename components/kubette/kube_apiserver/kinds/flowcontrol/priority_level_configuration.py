@@ -4,12 +4,12 @@ import math
 
 from kubette.api.changes import Change
 from kubette.api.conversions import DEFAULT_SHARES, ZERO_SHARES_ANNOTATION
+from kubette.api.validation.rules import at_least
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import k8s, meta
 from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.flowcontrol import conditions, mandatory
-from kubette.kube_apiserver.kinds.shared.rules import at_least
-from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import USER_METADATA, Strategy
 from kubette.stdx.mappings import get_in
 

@@ -1,11 +1,12 @@
 """Pure: ingresses: hosts and paths that lead to services."""
 
+from kubette.api.validation import addresses, canonical_addresses, field_checks
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import field_errors, k8s, meta, names
 from kubette.apimachinery.field_errors import Errors, child
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.core import service_validation
-from kubette.kube_apiserver.kinds.shared import addresses, canonical_addresses, field_checks, load_balancer
-from kubette.kube_apiserver.kinds.shared.walk import Field
+from kubette.kube_apiserver.kinds.shared import load_balancer
 from kubette.kube_apiserver.kinds.strategy import Strategy
 from kubette.stdx.mappings import get_in
 

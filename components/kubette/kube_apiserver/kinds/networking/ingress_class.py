@@ -1,10 +1,10 @@
 """Pure: ingress classes: which controller serves an ingress."""
 
+from kubette.api.validation import field_checks
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import field_errors, k8s, meta, names, prefixed_paths
 from kubette.apimachinery.field_errors import Errors, child
 from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.shared import field_checks
-from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
 from kubette.stdx.mappings import get_in
 

@@ -1,10 +1,10 @@
 """Pure: IP addresses that are taken, and by whom."""
 
+from kubette.api.validation import canonical_addresses, field_checks
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import k8s, names
 from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.shared import canonical_addresses, field_checks
-from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
 from kubette.stdx.mappings import get_in
 

@@ -2,12 +2,12 @@
 
 from kubette.api.changes import Change
 from kubette.api.kinds import Kind
+from kubette.api.validation import addresses, field_checks
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import field_errors, k8s, names, object_meta
 from kubette.apimachinery.field_errors import Errors, child
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.shared import addresses, field_checks
-from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
 from kubette.stdx.mappings import get_in
 

@@ -1,11 +1,12 @@
 """Pure: runtime classes: how containers of a pod are run, and what that costs its node."""
 
+from kubette.api.pod_spec import resource_validation, scheduling_validation
+from kubette.api.validation import resource_lists
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import k8s, names, object_meta
 from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.pod_spec import resource_validation, scheduling_validation
-from kubette.kube_apiserver.kinds.shared import node_labels, resource_lists
-from kubette.kube_apiserver.kinds.shared.walk import Field
+from kubette.kube_apiserver.kinds.shared import node_labels
 from kubette.kube_apiserver.kinds.strategy import Strategy
 from kubette.stdx.mappings import get_in
 

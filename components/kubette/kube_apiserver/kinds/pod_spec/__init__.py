@@ -1,1 +1,1 @@
-"""Pure: the spec of a pod, wherever it stands: in a pod or in a template."""
+"""Pure: what only the API server does with a pod's spec. Its defaults and rules are in `api/pod_spec/`."""

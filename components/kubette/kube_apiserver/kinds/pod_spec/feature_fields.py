@@ -7,13 +7,13 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
 from kubette.api.pod_containers import all_containers
+from kubette.api.pod_spec import label_keys, release_rules
+from kubette.api.pod_spec.container_lists import CONTAINER_LISTS
 from kubette.api.releases import NEWEST_MINOR
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import k8s
 from kubette.component_base.feature_gates import FeatureGates
-from kubette.kube_apiserver.kinds.pod_spec import label_keys, release_rules
-from kubette.kube_apiserver.kinds.pod_spec.container_lists import CONTAINER_LISTS
 from kubette.kube_apiserver.kinds.shared import gated_fields
-from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.stdx.mappings import get_in
 
 Places = Iterator[tuple[Any, str]]  # Each is a part of the spec and the name of a field in it.

@@ -2,11 +2,12 @@
 
 from collections.abc import Mapping
 
+from kubette.api.pod_spec import label_keys, pod_annotations, release_rules
 from kubette.api.releases import NEWEST_MINOR
+from kubette.api.validation import addresses, field_checks
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import k8s, meta, names
-from kubette.kube_apiserver.kinds.pod_spec import label_keys, pod_annotations, release_rules
-from kubette.kube_apiserver.kinds.shared import addresses, field_checks, node_labels
-from kubette.kube_apiserver.kinds.shared.walk import Field
+from kubette.kube_apiserver.kinds.shared import node_labels
 from kubette.stdx.go_quoting import quoted
 
 _EMPTY_SOURCES_SINCE_MINOR = 32

@@ -1,11 +1,12 @@
 """Pure: disruption budgets: how many of some pods may be evicted."""
 
+from kubette.api.validation import rules
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import k8s, names, object_meta
 from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.shared import rules, workload
+from kubette.kube_apiserver.kinds.shared import workload
 from kubette.kube_apiserver.kinds.shared.conditions import condition_list
-from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
 from kubette.stdx.mappings import get_in
 

@@ -1,8 +1,8 @@
 """Pure: roles: which verbs are allowed on what."""
 
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import field_errors, k8s, names, object_meta
 from kubette.apimachinery.field_errors import Errors, child
-from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
 
 

@@ -1,12 +1,12 @@
 """Pure: role bindings: who has a role."""
 
 from kubette.api.changes import Change
+from kubette.api.validation import field_checks
+from kubette.api.validation.rules import struct, word
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import field_errors, k8s, names
 from kubette.apimachinery.field_errors import Errors, child
 from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.shared import field_checks
-from kubette.kube_apiserver.kinds.shared.rules import struct, word
-from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
 
 _SAYS_IMMUTABLE = Change(37)

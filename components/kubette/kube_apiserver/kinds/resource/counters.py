@@ -6,11 +6,11 @@ in separate slices, and each list has a limit.
 
 from functools import partial
 
+from kubette.api.validation.rules import LABEL, Rule, at_most, each, required, struct, unique
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import field_errors, k8s, names
 from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds.resource import devices, limited
-from kubette.kube_apiserver.kinds.shared.rules import LABEL, Rule, at_most, each, required, struct, unique
-from kubette.kube_apiserver.kinds.shared.walk import Field
 
 APART_SINCE_MINOR = 35
 _COUNTERS_MAX = 32

@@ -1,17 +1,17 @@
 """Pure: device classes: which devices a request may mean."""
 
-from kubette.apimachinery import k8s
-from kubette.apimachinery.field_errors import Errors
-from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.resource import devices, limited
-from kubette.kube_apiserver.kinds.shared.field_checks import is_extended_resource
-from kubette.kube_apiserver.kinds.shared.long_names import LongNameStrategy
-from kubette.kube_apiserver.kinds.shared.rules import (
+from kubette.api.validation.field_checks import is_extended_resource
+from kubette.api.validation.rules import (
     holds,
     optional,
     struct,
 )
-from kubette.kube_apiserver.kinds.shared.walk import Field
+from kubette.api.validation.walk import Field
+from kubette.apimachinery import k8s
+from kubette.apimachinery.field_errors import Errors
+from kubette.kube_apiserver.kinds import cells
+from kubette.kube_apiserver.kinds.resource import devices, limited
+from kubette.kube_apiserver.kinds.shared.long_names import LongNameStrategy
 
 _RESOURCE_NAME = optional(holds(is_extended_resource, "must be a valid extended resource name"))
 

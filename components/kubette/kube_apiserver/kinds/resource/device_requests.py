@@ -5,10 +5,7 @@ from functools import partial
 
 from kubette.api.changes import Change
 from kubette.api.releases import NEWEST_MINOR
-from kubette.apimachinery import field_errors, k8s
-from kubette.apimachinery.field_errors import Errors
-from kubette.kube_apiserver.kinds.resource import devices, limited
-from kubette.kube_apiserver.kinds.shared.rules import (
+from kubette.api.validation.rules import (
     LABEL,
     LABEL_VALUE,
     QUALIFIED_NAME,
@@ -22,7 +19,10 @@ from kubette.kube_apiserver.kinds.shared.rules import (
     struct,
     word,
 )
-from kubette.kube_apiserver.kinds.shared.walk import Field
+from kubette.api.validation.walk import Field
+from kubette.apimachinery import field_errors, k8s
+from kubette.apimachinery.field_errors import Errors
+from kubette.kube_apiserver.kinds.resource import devices, limited
 
 _DROPS_TOLERATIONS = Change(35)
 _ITEMS_MAX = 32

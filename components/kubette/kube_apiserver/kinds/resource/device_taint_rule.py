@@ -3,19 +3,19 @@
 from collections.abc import Callable
 
 from kubette.api.changes import Change
-from kubette.apimachinery import k8s
-from kubette.apimachinery.field_errors import Errors
-from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.resource import devices
-from kubette.kube_apiserver.kinds.shared.conditions import condition_list
-from kubette.kube_apiserver.kinds.shared.rules import (
+from kubette.api.validation.rules import (
     LABEL,
     all_of,
     at_most,
     optional,
     struct,
 )
-from kubette.kube_apiserver.kinds.shared.walk import Field
+from kubette.api.validation.walk import Field
+from kubette.apimachinery import k8s
+from kubette.apimachinery.field_errors import Errors
+from kubette.kube_apiserver.kinds import cells
+from kubette.kube_apiserver.kinds.resource import devices
+from kubette.kube_apiserver.kinds.shared.conditions import condition_list
 from kubette.kube_apiserver.kinds.strategy import USER_METADATA, Context, Strategy
 from kubette.stdx.mappings import get_in
 

@@ -6,13 +6,10 @@ import re
 from functools import partial
 
 from kubette.api.changes import Change
+from kubette.api.pod_spec import release_rules, scheduling_validation, volume_sources
 from kubette.api.releases import NEWEST_MINOR
-from kubette.apimachinery import codec, field_errors, k8s, names, quantity
-from kubette.apimachinery.field_errors import Errors
-from kubette.kube_apiserver.kinds.pod_spec import release_rules, scheduling_validation, volume_sources
-from kubette.kube_apiserver.kinds.resource import limited
-from kubette.kube_apiserver.kinds.shared import field_checks
-from kubette.kube_apiserver.kinds.shared.rules import (
+from kubette.api.validation import field_checks
+from kubette.api.validation.rules import (
     LABEL_VALUE,
     QUALIFIED_NAME,
     SUBDOMAIN,
@@ -28,7 +25,10 @@ from kubette.kube_apiserver.kinds.shared.rules import (
     unique,
     word,
 )
-from kubette.kube_apiserver.kinds.shared.walk import Field
+from kubette.api.validation.walk import Field
+from kubette.apimachinery import codec, field_errors, k8s, names, quantity
+from kubette.apimachinery.field_errors import Errors
+from kubette.kube_apiserver.kinds.resource import limited
 
 # A name has at most one slash, amounts are not negative, and a device's own node selector has one term.
 STRICTER_RULES = Change(38)

@@ -2,9 +2,9 @@
 
 from typing import Any
 
+from kubette.api.validation.rules import Rule, all_of, at_most, each, unique
 from kubette.apimachinery import field_errors
 from kubette.apimachinery.field_errors import Errors
-from kubette.kube_apiserver.kinds.shared.rules import Rule, all_of, at_most, each, unique
 
 # From this release on, a collection that is too long gets no other error, and a duplicate is blamed as a whole.
 REWORDED_SINCE_MINOR = 35

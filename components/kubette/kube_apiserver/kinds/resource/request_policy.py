@@ -3,12 +3,12 @@
 from itertools import pairwise
 
 from kubette.api.changes import Change
+from kubette.api.validation.field_checks import NOT_NEGATIVE
+from kubette.api.validation.rules import at_most, unique
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import quantity
 from kubette.apimachinery.field_errors import Errors
 from kubette.apimachinery.quantity import Quantity
-from kubette.kube_apiserver.kinds.shared.field_checks import NOT_NEGATIVE
-from kubette.kube_apiserver.kinds.shared.rules import at_most, unique
-from kubette.kube_apiserver.kinds.shared.walk import Field
 
 _STRICTER_RANGES = Change(37)
 _FRACTIONS = Change(38)  # DRAFractionalCapacityRange is on. Before, amounts were rounded up to whole units.

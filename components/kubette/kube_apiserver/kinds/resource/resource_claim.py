@@ -4,14 +4,8 @@ import re
 
 from kubette.api.changes import Change
 from kubette.api.kinds import Kind
-from kubette.apimachinery import field_errors, k8s, meta
-from kubette.apimachinery.field_errors import Errors
-from kubette.component_base.feature_gates import FeatureGates
-from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.resource import device_requests, devices, limited
-from kubette.kube_apiserver.kinds.shared import canonical_addresses
-from kubette.kube_apiserver.kinds.shared.conditions import condition_list
-from kubette.kube_apiserver.kinds.shared.rules import (
+from kubette.api.validation import canonical_addresses
+from kubette.api.validation.rules import (
     LABEL,
     Rule,
     all_of,
@@ -23,7 +17,13 @@ from kubette.kube_apiserver.kinds.shared.rules import (
     text,
     word,
 )
-from kubette.kube_apiserver.kinds.shared.walk import Field
+from kubette.api.validation.walk import Field
+from kubette.apimachinery import field_errors, k8s, meta
+from kubette.apimachinery.field_errors import Errors
+from kubette.component_base.feature_gates import FeatureGates
+from kubette.kube_apiserver.kinds import cells
+from kubette.kube_apiserver.kinds.resource import device_requests, devices, limited
+from kubette.kube_apiserver.kinds.shared.conditions import condition_list
 from kubette.kube_apiserver.kinds.strategy import USER_METADATA, Strategy
 
 _CHECKS_ALLOCATED_TOLERATIONS = Change(37)

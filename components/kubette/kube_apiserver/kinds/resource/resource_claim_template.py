@@ -1,12 +1,12 @@
 """Pure: templates from which each pod gets a claim for devices of its own."""
 
 from kubette.api.kinds import Kind
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import k8s, object_meta
 from kubette.apimachinery.field_errors import Errors
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.resource import device_requests
-from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
 
 

@@ -6,13 +6,8 @@ from functools import partial
 from kubette.api import changes
 from kubette.api.kinds import Kind
 from kubette.api.releases import NEWEST_MINOR
-from kubette.apimachinery import field_errors, k8s, names, quantity
-from kubette.apimachinery.field_errors import Errors
-from kubette.component_base.feature_gates import FeatureGates
-from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.resource import counters, devices, limited, request_policy
-from kubette.kube_apiserver.kinds.shared import field_checks, gated_fields
-from kubette.kube_apiserver.kinds.shared.rules import (
+from kubette.api.validation import field_checks
+from kubette.api.validation.rules import (
     LABEL,
     Rule,
     all_of,
@@ -24,7 +19,13 @@ from kubette.kube_apiserver.kinds.shared.rules import (
     struct,
     text,
 )
-from kubette.kube_apiserver.kinds.shared.walk import Field
+from kubette.api.validation.walk import Field
+from kubette.apimachinery import field_errors, k8s, names, quantity
+from kubette.apimachinery.field_errors import Errors
+from kubette.component_base.feature_gates import FeatureGates
+from kubette.kube_apiserver.kinds import cells
+from kubette.kube_apiserver.kinds.resource import counters, devices, limited, request_policy
+from kubette.kube_apiserver.kinds.shared import gated_fields
 from kubette.kube_apiserver.kinds.strategy import Context, Strategy
 
 _PLACES = ("nodeName", "nodeSelector", "allNodes", "perDeviceNodeSelection")

@@ -2,12 +2,12 @@
 
 from kubette.api.changes import Change
 from kubette.api.priorities import HIGHEST_USER_DEFINABLE_PRIORITY, SYSTEM_PRIORITY_CLASSES
+from kubette.api.validation import field_checks
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import k8s, meta
 from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.cells import ColumnDefinition
-from kubette.kube_apiserver.kinds.shared import field_checks
-from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Strategy
 
 _SAYS_IMMUTABLE = Change(38)

@@ -1,8 +1,8 @@
 """Pure: defaults and validation of a `clientConfig`, which says how to reach a webhook."""
 
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import field_errors, k8s, names
 from kubette.apimachinery.field_errors import Errors, child
-from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.stdx import go_urls
 
 _FORM = "; desired format: https://host[/path]"

@@ -4,9 +4,7 @@ import re
 from functools import partial
 
 from kubette.api.changes import Change
-from kubette.apimachinery import field_errors, k8s, names
-from kubette.apimachinery.field_errors import Errors, child
-from kubette.kube_apiserver.kinds.shared.rules import (
+from kubette.api.validation.rules import (
     QUALIFIED_NAME,
     Rule,
     at_least,
@@ -16,6 +14,8 @@ from kubette.kube_apiserver.kinds.shared.rules import (
     struct,
     word,
 )
+from kubette.apimachinery import field_errors, k8s, names
+from kubette.apimachinery.field_errors import Errors, child
 
 _REWORDED = Change(37)
 _REASON = "[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?"

@@ -11,10 +11,10 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from importlib import resources
 
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import field_errors, go_structs, meta, names
 from kubette.apimachinery.field_errors import IMMUTABLE, Errors, FieldError
 from kubette.apimachinery.validation import copy
-from kubette.kube_apiserver.kinds.shared.walk import Field
 
 # A check gets an error and its object. It returns the errors that its tag reports instead, or none if that is not its
 # twin.

@@ -6,9 +6,9 @@ They are checked even while the features that read them are off.
 from collections.abc import Mapping
 
 from kubette.api.changes import Change
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import meta
 from kubette.apimachinery.field_errors import IMMUTABLE, Errors
-from kubette.kube_apiserver.kinds.shared.walk import Field
 
 _CHECKED = Change(38)
 _PAIR = ("scheduling.k8s.io/workload-name", "scheduling.k8s.io/group-template-name")

@@ -1,8 +1,8 @@
 """Pure: the load balancer status of Services and Ingresses."""
 
+from kubette.api.validation import field_checks, rules
 from kubette.apimachinery import field_errors, k8s
 from kubette.apimachinery.field_errors import Errors, child
-from kubette.kube_apiserver.kinds.shared import field_checks, rules
 
 _HOSTNAME = rules.struct(
     hostname=rules.optional(

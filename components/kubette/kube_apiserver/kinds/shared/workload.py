@@ -3,18 +3,13 @@
 import re
 from typing import TypedDict
 
+from kubette.api.pod_spec import pod_defaults, pod_validation, release_rules
+from kubette.api.validation import rules
+from kubette.api.validation.field_checks import not_negative
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import field_errors, k8s, meta, names, object_meta, selectors
 from kubette.apimachinery.field_errors import Errors
-from kubette.kube_apiserver.kinds.pod_spec import (
-    feature_fields,
-    pod_defaults,
-    pod_validation,
-    pod_warnings,
-    release_rules,
-)
-from kubette.kube_apiserver.kinds.shared import rules
-from kubette.kube_apiserver.kinds.shared.field_checks import not_negative
-from kubette.kube_apiserver.kinds.shared.walk import Field
+from kubette.kube_apiserver.kinds.pod_spec import feature_fields, pod_warnings
 from kubette.kube_apiserver.kinds.strategy import Context, Strategy
 from kubette.kube_apiserver.object_type import Stored
 

@@ -1,10 +1,10 @@
 """Pure: what a CSI driver says of itself."""
 
 from kubette.api.changes import Change
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import k8s
 from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Strategy, restore
 
 _SPELLS_ATTACH_REQUIRED = Change(38)

@@ -1,10 +1,11 @@
 """Pure: how much room a class of storage has, and where."""
 
 from kubette.api.changes import Change
+from kubette.api.validation import field_checks
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import k8s, names, object_meta, quantity
 from kubette.apimachinery.field_errors import Errors
-from kubette.kube_apiserver.kinds.shared import field_checks, node_labels
-from kubette.kube_apiserver.kinds.shared.walk import Field
+from kubette.kube_apiserver.kinds.shared import node_labels
 from kubette.kube_apiserver.kinds.strategy import Strategy
 
 _REQUIRES_CLASS = Change(38)

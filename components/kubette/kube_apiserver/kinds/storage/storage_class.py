@@ -3,14 +3,14 @@
 from collections.abc import Sequence
 
 from kubette.api import changes
+from kubette.api.validation.rules import unique
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import field_errors, k8s, meta, names
 from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.admission.defaults import newest_default
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.cells import ColumnDefinition
 from kubette.kube_apiserver.kinds.shared import node_labels
-from kubette.kube_apiserver.kinds.shared.rules import unique
-from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Row, Strategy
 
 _DEFAULT = "storageclass.kubernetes.io/is-default-class"

@@ -1,13 +1,13 @@
 """Pure: volume attachments: which volume should be attached to which node."""
 
+from kubette.api.pod_spec import volume_sources
+from kubette.api.validation import rules
+from kubette.api.validation.claim_specs import access_modes
+from kubette.api.validation.field_checks import INT32_MAX
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import field_errors, k8s, names
 from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.core.persistent_volume_claim import access_modes
-from kubette.kube_apiserver.kinds.pod_spec import volume_sources
-from kubette.kube_apiserver.kinds.shared import rules
-from kubette.kube_apiserver.kinds.shared.field_checks import INT32_MAX
-from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import USER_METADATA, Strategy
 from kubette.stdx.mappings import get_in
 

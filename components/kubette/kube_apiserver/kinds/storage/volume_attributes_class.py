@@ -1,9 +1,9 @@
 """Pure: classes of the attributes that a volume may change while it lives."""
 
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import k8s
 from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.storage.storage_class import driver_name, fixed, parameter_errors
 from kubette.kube_apiserver.kinds.strategy import Strategy
 

@@ -3,9 +3,9 @@
 A new pod's own values for these labels are merged into the selector beside them.
 """
 
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import k8s
 from kubette.apimachinery.field_errors import FieldError
-from kubette.kube_apiserver.kinds.shared.walk import Field
 
 AFFINITY_SINCE_MINOR = 31  # MatchLabelKeysInPodAffinity is on
 _SPREAD_MERGE_SINCE_MINOR = 34  # MatchLabelKeysInPodTopologySpreadSelectorMerge is on

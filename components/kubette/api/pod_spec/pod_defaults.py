@@ -6,10 +6,9 @@ from typing import Any
 from kubette.api import pod_resources
 from kubette.api.changes import Change
 from kubette.api.pod_containers import all_containers, without_ephemeral
+from kubette.api.validation import claim_specs, resource_lists
 from kubette.apimachinery import k8s, quantity
 from kubette.apimachinery.objects import Object
-from kubette.kube_apiserver.kinds.core import persistent_volume_claim
-from kubette.kube_apiserver.kinds.shared import resource_lists
 from kubette.stdx.mappings import get_in
 
 # PodLevelResourcesFixDefaulting is on: requests alone bring defaults too, and an update that omits them keeps them.
@@ -185,7 +184,7 @@ def default_volume(volume: k8s.Volume) -> None:
         _default_field_refs(get_in(source, "downwardAPI", "items") or [])
     template = get_in(volume, "ephemeral", "volumeClaimTemplate")
     if template is not None:
-        persistent_volume_claim.default_spec(template.setdefault("spec", {}))
+        claim_specs.default_spec(template.setdefault("spec", {}))
     image = volume.get("image")
     if image is not None and not image.get("pullPolicy"):
         image["pullPolicy"] = "Always" if image_tag(image.get("reference") or "") == "latest" else "IfNotPresent"

@@ -10,14 +10,13 @@ from collections.abc import Callable, Mapping
 from dataclasses import replace
 from typing import Any
 
+from kubette.api.pod_spec import downward_references
+from kubette.api.validation import claim_specs, field_checks
+from kubette.api.validation.field_checks import INT32_MAX
+from kubette.api.validation.signers import signer_name
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import field_errors, k8s, names, object_meta, quantity, repeated_parts
 from kubette.apimachinery.field_errors import Errors, child, key
-from kubette.kube_apiserver.kinds.certificates.certificate_signing_request import signer_name
-from kubette.kube_apiserver.kinds.core import persistent_volume_claim
-from kubette.kube_apiserver.kinds.pod_spec import downward_references
-from kubette.kube_apiserver.kinds.shared import field_checks
-from kubette.kube_apiserver.kinds.shared.field_checks import INT32_MAX
-from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.stdx.mappings import get_in
 
 _DIRECTORY_MODE_MAX = 0o1777
@@ -424,7 +423,7 @@ def _ephemeral(found: k8s.EphemeralVolumeSource, path: str) -> Errors:
     if template is None:
         return [field_errors.required(where)]
     errors = object_meta.of_template(template.get("metadata") or {}, child(where, "metadata"))
-    return errors + persistent_volume_claim.claim_spec(template.get("spec") or {}, child(where, "spec"))
+    return errors + claim_specs.claim_spec(template.get("spec") or {}, child(where, "spec"))
 
 
 def _image(found: k8s.ImageVolumeSource, path: str) -> Errors:

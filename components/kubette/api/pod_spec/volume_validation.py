@@ -1,10 +1,10 @@
 """Pure: volumes of pods and how containers mount them (upstream's `ValidateVolumes`, `ValidateVolumeMounts`)."""
 
+from kubette.api.pod_spec import volume_sources
+from kubette.api.validation import field_checks
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import field_errors, k8s, names
 from kubette.apimachinery.field_errors import Errors, child
-from kubette.kube_apiserver.kinds.pod_spec import volume_sources
-from kubette.kube_apiserver.kinds.shared import field_checks
-from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.stdx.mappings import get_in
 
 _PROPAGATIONS = ("Bidirectional", "HostToContainer", "None")

@@ -2,9 +2,9 @@
 
 from collections.abc import Callable, Iterable
 
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import field_errors, k8s, names, quantity
 from kubette.apimachinery.field_errors import Errors
-from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.stdx import go_addresses
 
 NOT_NEGATIVE = "must be greater than or equal to 0"

@@ -5,7 +5,7 @@ The counterparts upstream are `IsValidIP`, `IsValidCIDR` and `IsValidInterfaceAd
 
 from ipaddress import IPv6Address
 
-from kubette.kube_apiserver.kinds.shared.field_checks import NOT_A_CIDR, NOT_AN_IP
+from kubette.api.validation.field_checks import NOT_A_CIDR, NOT_AN_IP
 from kubette.stdx import go_addresses
 
 

@@ -3,9 +3,9 @@
 from collections.abc import Mapping
 from typing import Any, Final, Literal
 
+from kubette.api.validation import rules
 from kubette.apimachinery import field_errors, k8s, names, object_meta, repeated_parts
 from kubette.apimachinery.field_errors import Errors, child
-from kubette.kube_apiserver.kinds.shared import rules
 
 _TAINT_EFFECTS = ("NoSchedule", "PreferNoSchedule", "NoExecute")
 

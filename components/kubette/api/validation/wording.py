@@ -5,9 +5,9 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from kubette.api.changes import Change
+from kubette.api.validation import addresses
 from kubette.apimachinery import field_errors, quantity
 from kubette.apimachinery.field_errors import FieldError
-from kubette.kube_apiserver.kinds.shared import addresses
 
 _CEL_OMITS_CONTAINER = Change(38)
 _METADATA_IS_REWORDED = Change(37)

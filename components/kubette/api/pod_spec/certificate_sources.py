@@ -1,12 +1,11 @@
 """Pure: validates the `podCertificate` sources of a projected volume (part of upstream's validateProjectionSources)."""
 
 from kubette.api import pod_certificates
+from kubette.api.pod_spec import volume_sources
+from kubette.api.validation.signers import signer_name, user_annotations
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import field_errors
 from kubette.apimachinery.field_errors import Errors
-from kubette.kube_apiserver.kinds.certificates.certificate_signing_request import signer_name
-from kubette.kube_apiserver.kinds.certificates.pod_certificate_request import user_annotations
-from kubette.kube_apiserver.kinds.pod_spec import volume_sources
-from kubette.kube_apiserver.kinds.shared.walk import Field
 
 
 def validate(projected: Field) -> Errors:

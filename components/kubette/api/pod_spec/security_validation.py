@@ -4,10 +4,10 @@
 
 import re
 
+from kubette.api.pod_spec import volume_sources
+from kubette.api.validation import field_checks
 from kubette.apimachinery import field_errors, k8s, names
 from kubette.apimachinery.field_errors import Errors, child
-from kubette.kube_apiserver.kinds.pod_spec import volume_sources
-from kubette.kube_apiserver.kinds.shared import field_checks
 from kubette.stdx.mappings import get_in
 
 _PROFILES = ("Localhost", "RuntimeDefault", "Unconfined")

@@ -1,9 +1,9 @@
 """Pure: the variables of a container (upstream's `ValidateEnv`, `ValidateEnvFrom`)."""
 
+from kubette.api.pod_spec import downward_references
+from kubette.api.validation import field_checks
 from kubette.apimachinery import field_errors, k8s, names, repeated_parts
 from kubette.apimachinery.field_errors import Errors, child
-from kubette.kube_apiserver.kinds.pod_spec import downward_references
-from kubette.kube_apiserver.kinds.shared import field_checks
 from kubette.stdx.mappings import get_in
 
 

@@ -3,17 +3,12 @@
 from collections.abc import Mapping
 from typing import Any
 
+from kubette.api.pod_spec import environment_validation, resource_validation, security_validation, volume_validation
+from kubette.api.pod_spec.container_lists import ContainerList
+from kubette.api.validation import field_checks
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import field_errors, go_structs, k8s, names, repeated_parts
 from kubette.apimachinery.field_errors import Errors, child
-from kubette.kube_apiserver.kinds.pod_spec import (
-    environment_validation,
-    resource_validation,
-    security_validation,
-    volume_validation,
-)
-from kubette.kube_apiserver.kinds.pod_spec.container_lists import ContainerList
-from kubette.kube_apiserver.kinds.shared import field_checks
-from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.stdx.mappings import get_in
 
 _FOR_EPHEMERAL = frozenset(

@@ -6,11 +6,11 @@ Each function takes the annotations and the spec of a pod or a template.
 import re
 
 from kubette.api import mirror_pod
+from kubette.api.pod_spec import app_armor, release_rules, scheduling_validation, volume_sources
+from kubette.api.validation import embedded_json
+from kubette.api.validation.field_checks import INT32_MAX
+from kubette.api.validation.walk import Field
 from kubette.apimachinery.field_errors import Errors
-from kubette.kube_apiserver.kinds.pod_spec import app_armor, release_rules, scheduling_validation, volume_sources
-from kubette.kube_apiserver.kinds.shared import embedded_json
-from kubette.kube_apiserver.kinds.shared.field_checks import INT32_MAX
-from kubette.kube_apiserver.kinds.shared.walk import Field
 
 _DELETION_COST = "controller.kubernetes.io/pod-deletion-cost"
 _TOLERATIONS = "scheduler.alpha.kubernetes.io/tolerations"

@@ -1,10 +1,10 @@
 """Pure: the fields that a pod's operating system rules out (upstream's `validateLinux` and `validateWindows`)."""
 
 from kubette.api.pod_containers import all_containers
+from kubette.api.pod_spec import release_rules
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import k8s
 from kubette.apimachinery.field_errors import Errors
-from kubette.kube_apiserver.kinds.pod_spec import release_rules
-from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.stdx.mappings import get_in
 
 NOT_FOR_WINDOWS = "cannot be set for a windows pod"

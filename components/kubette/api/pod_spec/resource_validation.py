@@ -5,9 +5,9 @@
 from collections.abc import Callable
 
 from kubette.api import pod_resources
+from kubette.api.validation import field_checks
 from kubette.apimachinery import field_errors, k8s, names, quantity, repeated_parts
 from kubette.apimachinery.field_errors import Errors, FieldError, child, key
-from kubette.kube_apiserver.kinds.shared import field_checks
 from kubette.stdx.mappings import get_in
 
 _OF_CONTAINERS = frozenset({"cpu", "memory", "ephemeral-storage"})

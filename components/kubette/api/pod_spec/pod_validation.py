@@ -4,9 +4,7 @@ import re
 from collections.abc import Mapping
 from typing import Any
 
-from kubette.apimachinery import field_errors, k8s, names, object_meta
-from kubette.apimachinery.field_errors import Errors, child
-from kubette.kube_apiserver.kinds.pod_spec import (
+from kubette.api.pod_spec import (
     container_validation,
     operating_system,
     pod_annotations,
@@ -15,8 +13,10 @@ from kubette.kube_apiserver.kinds.pod_spec import (
     security_validation,
     volume_validation,
 )
-from kubette.kube_apiserver.kinds.shared import field_checks
-from kubette.kube_apiserver.kinds.shared.walk import Field
+from kubette.api.validation import field_checks
+from kubette.api.validation.walk import Field
+from kubette.apimachinery import field_errors, k8s, names, object_meta
+from kubette.apimachinery.field_errors import Errors, child
 
 DNS_NAMESERVERS_MAX = 3
 DNS_SEARCHES_MAX = 32

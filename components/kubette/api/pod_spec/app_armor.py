@@ -2,10 +2,10 @@
 `applyAppArmorVersionSkew`, `ValidateAppArmorPodAnnotations`).
 """
 
+from kubette.api.pod_spec.container_lists import CONTAINER_LISTS
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import field_errors, k8s
 from kubette.apimachinery.field_errors import Errors, child, key
-from kubette.kube_apiserver.kinds.pod_spec.container_lists import CONTAINER_LISTS
-from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.stdx.mappings import get_in
 
 _PREFIX = "container.apparmor.security.beta.kubernetes.io/"

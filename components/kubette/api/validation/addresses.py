@@ -5,9 +5,9 @@ They get a warning from 1.33 and are refused from 1.36.
 
 from collections.abc import Iterable
 
+from kubette.api.validation import canonical_addresses, field_checks
+from kubette.api.validation.walk import Field
 from kubette.apimachinery.field_errors import FieldError
-from kubette.kube_apiserver.kinds.shared import canonical_addresses, field_checks
-from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.stdx import go_addresses
 
 _WARNINGS_SINCE_MINOR = 33

@@ -4,12 +4,12 @@ import re
 from collections.abc import Mapping
 
 from kubette.api.changes import Change
+from kubette.api.pod_spec import certificate_sources, container_validation, label_keys, volume_sources
 from kubette.api.releases import NEWEST_MINOR
+from kubette.api.validation import addresses, rules
+from kubette.api.validation.walk import Field
 from kubette.apimachinery import field_errors, meta, names, quantity
 from kubette.apimachinery.field_errors import Errors
-from kubette.kube_apiserver.kinds.pod_spec import certificate_sources, container_validation, label_keys, volume_sources
-from kubette.kube_apiserver.kinds.shared import addresses, rules
-from kubette.kube_apiserver.kinds.shared.walk import Field
 
 _KNOWS_OCI_PROFILES = Change(38)
 _LIMITS_INIT_CONTAINERS = Change(38)  # PodLevelResourcesFixInitContainerLimits is on.
