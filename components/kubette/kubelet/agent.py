@@ -5,10 +5,10 @@ needed after a crash, because the containers, their labels and the API server ho
 """
 
 import asyncio
+import contextlib
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from kubette.api.caveats import Reason
 from kubette.apimachinery import k8s
 from kubette.client.rest import Client
 from kubette.component_base import logs
@@ -58,6 +58,7 @@ HOUSEKEEPING_S = 10.0
 _CONTAINER_GC_S = 60.0  # Upstream collects containers this often, and records each failure.
 # As upstream. The pod was deleted while the kubelet was down, and its successor may be running already.
 ORPHAN_GRACE_S = 1
+_NODE_WAIT_S = 5.0  # A static pod waits this long for the labels of its Node.
 
 
 @dataclass(frozen=True, slots=True)
@@ -121,6 +122,7 @@ class Agent:
         self._release = kubelet.release
         self._features = kubelet.features
         self._node = kubelet.node
+        self._scope = kubelet.scope
         self._cri = containers.cri
         self._runner = containers.runner
         self._groups = containers.groups
@@ -184,12 +186,15 @@ class Agent:
             return
         if old is None and not pod_spec.is_finished(pod.get("status") or {}) and not self._maybe_admit(pod):
             return
-        self._allocations.desire(pod)
-        self._retry_resizes()
-        self.workers.update(pod)
+        self._run(pod)
         if old is None and pod_spec.is_finished(pod.get("status") or {}):
             # The pod ended before this kubelet started.
             self.workers.terminate(uid, Termination())
+
+    def _run(self, pod: k8s.Pod) -> None:
+        self._allocations.desire(pod)
+        self._retry_resizes()
+        self.workers.update(pod)
 
     def remove_pod(self, pod: k8s.Pod) -> None:
         """Handle a pod that its source has removed."""
@@ -220,15 +225,20 @@ class Agent:
             and not self._has_finished(p)
         ]
 
-    def _maybe_admit(self, pod: k8s.Pod) -> bool:
+    def is_rejected(self, uid: str) -> bool:
+        return uid in self._rejected
+
+    def _maybe_admit(self, pod: k8s.Pod, may_wait: bool = True) -> bool:
         """Admit a pod that is new to this kubelet, or reject it. A critical pod that does not fit preempts others."""
         verdict = admitter.judge(self._node, resize.allocated(pod), self.active(), self._cluster_clock.monotonic())
+        informer = self._node.informer
+        if verdict.rejection == admission.WRONG_LABELS and may_wait and informer and not informer.has_synced:
+            self._rejected.add(pod_spec.uid(pod))
+            self._scope.start(self._admit_with_labels(pod), name="static pod admission")
+            return False
         if verdict.rejection is not None:
             self._reject(pod, verdict.rejection)
             return False
-        if verdict.waived is not None:
-            message = f"A real kubelet would reject this static pod: {verdict.waived.message}"
-            self._recorder.caveat(pod, Reason.STATIC_POD, message)
         for victim in verdict.victims:
             self.measures.preemptions.inc(verdict.resource)
             self._recorder.pod(victim, WARNING, preemption.REASON, preemption.MESSAGE)
@@ -241,6 +251,19 @@ class Agent:
             self._victims[pod_spec.uid(pod)] = verdict.victims
         self._allocations.admit(pod)
         return True
+
+    async def _admit_with_labels(self, pod: k8s.Pod) -> None:
+        """Judge a static pod again when the Node is known. Upstream reads its files later, and has the Node by then."""
+        assert self._node.informer is not None
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(_NODE_WAIT_S):
+                await self._node.informer.wait_synced()
+        if self._pods.get(pod_spec.uid(pod)) is not pod:
+            return
+        self._rejected.discard(pod_spec.uid(pod))
+        if self._maybe_admit(pod, may_wait=False):
+            self._run(pod)
+            self._mirrors_changed()
 
     def _reject(self, pod: k8s.Pod, rejection: admission.Rejection) -> None:
         uid = pod_spec.uid(pod)
@@ -257,6 +280,8 @@ class Agent:
             self.workers.terminate(uid, Termination(ORPHAN_GRACE_S, (status["reason"], status["message"])))
         else:
             self.statuses.set(pod, status)
+        if pod_spec.is_static(pod):
+            self.housekeeping_wake.set()  # It has no status that would tell of an earlier kubelet's containers.
 
     def _retry_resizes(self) -> None:
         for uid in self._allocations.retry(self.active, self._node.allocatable):
@@ -582,6 +607,10 @@ class Agent:
                         self._recorder.node(WARNING, "ContainerGCFailed", str(error))
                         next_event_at = self._clock.monotonic() + _CONTAINER_GC_S
 
+    def _is_orphan(self, uid: str) -> bool:
+        """Return whether no worker looks after what a pod has on this node, and none will."""
+        return not self.workers.knows(uid) and (self._pods.get(uid) is None or uid in self._rejected)
+
     async def _remove_orphans(self) -> None:
         sandboxes, containers = await asyncio.gather(self._cri.list_sandboxes(), self._cri.list_containers())
         owners = {s.metadata.uid: (s.metadata.namespace, s.metadata.name) for s in sandboxes}
@@ -591,14 +620,14 @@ class Agent:
             owners.setdefault(
                 uid, (labels.get("io.kubernetes.pod.namespace", ""), labels.get("io.kubernetes.pod.name", ""))
             )
-        orphans = [uid for uid in owners if uid and self._pods.get(uid) is None and not self.workers.knows(uid)]
+        orphans = [uid for uid in owners if uid and self._is_orphan(uid)]
         self._orphans = set(orphans)
         await asyncio.gather(*(self._remove_orphan(uid, *owners[uid]) for uid in orphans))
         known_uids = {*map(pod_spec.uid, self._pods.pods()), *self.workers.uids()}
         self._groups.remove_orphans(known_uids)
         self._runner.remove_orphaned_logs(known_uids)
         for uid in self._volumes.known_uids():
-            if uid not in owners and self._pods.get(uid) is None and not self.workers.knows(uid):
+            if uid not in owners and self._is_orphan(uid):
                 await self._volumes.tear_down_orphan(uid)
 
     async def _remove_orphan(self, uid: str, namespace: str, name: str) -> None:
@@ -613,7 +642,7 @@ class Agent:
                 self._recorder.pod(stub, NORMAL, "Killing", f"Stopping container {container.name}", container.name)
             await self._runner.kill(None, runtime, ORPHAN_GRACE_S)
             runtime = await self._cri.pod(uid)
-        if self._pods.get(uid) is not None or self.workers.knows(uid):
+        if not self._is_orphan(uid):
             return
         await self._runner.remove_pod(runtime)
         self._runtime.pop(uid, None)

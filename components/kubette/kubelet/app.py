@@ -182,7 +182,11 @@ class _Kubelet:
         facts = _node_facts(settings, node, cgroups, cgroup_driver)
         self.groups = PodGroups(cgroups, facts, settings.pod_pids_limit, measures)
         self.allocatable = self._allocatable(cgroups)
-        self.mirrors = MirrorPods(client, self.pods, self.node.registered, self._sources_ready) if client else None
+        self.mirrors = (
+            MirrorPods(client, self.pods, self.node.registered, self._sources_ready, self._is_rejected)
+            if client
+            else None
+        )
         self.agent: Agent = self._agent(self._images(provided), facts, measures)
         self.pleg = Pleg(cri, SYSTEM_CLOCK, self._wake, measures, reports_events=settings.features["EventedPLEG"])
         self.files, self.web, self.api = _sources(settings, client, self.agent, salt)
@@ -339,6 +343,9 @@ class _Kubelet:
         if self.api is not None and self.mirrors is not None:
             self._start_api_clients(self.api, self.mirrors, reporter)
             scope.start(_api_pods(self.api, self.node, agent, self.mirrors, evictions), name="pods informer")
+
+    def _is_rejected(self, uid: str) -> bool:
+        return self.agent.is_rejected(uid)
 
     def _start_plugins(self) -> None:
         handlers = self.devices.plugin_handlers()

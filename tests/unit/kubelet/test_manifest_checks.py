@@ -1,4 +1,4 @@
-"""The kubelet refuses a static pod with a common mistake, in upstream's words."""
+"""The kubelet refuses a static pod with a mistake, in upstream's words."""
 
 import pytest
 
@@ -12,6 +12,11 @@ from kubette.kubelet.sources import static_pods
         ({"volumeMounts": [{"name": "a", "mountPath": "/a"}]}, 'volumeMounts[0].name: Not found: "a"'),
         ({"imagePullPolicy": "never"}, 'imagePullPolicy: Unsupported value: "never"'),
         ({"resources": {"limits": {"memory": "1GB"}}}, "couldn't parse as pod("),
+        ({"securityContext": {"runAsUser": "0"}}, "SecurityContext.spec.containers.securityContext.runAsUser of type"),
+        ({"livenessProbe": {}}, "livenessProbe: Required value: must specify a handler type"),
+        ({"livenessProbe": {"httpGet": {"port": "6443"}}}, 'httpGet.port: Invalid value: "6443": must contain'),
+        ({"ports": [{"containerPort": 70000}]}, "containerPort: Invalid value: 70000: must be between 1 and 65535"),
+        ({"resources": {"requests": {"cpu": 2}, "limits": {"cpu": 1}}}, "less than or equal to cpu limit of 1"),
     ],
 )
 def test_a_mistake_in_a_container_is_named(mistake: dict, words: str) -> None:
@@ -32,6 +37,8 @@ def test_a_mistake_in_the_spec_is_named():
         "restartPolicy: Unsupported": {"restartPolicy": "Often"},
         "hostPath.path: Required": {"volumes": [{"name": "v", "hostPath": {}}]},
         "hostPath.type: Unsupported": {"volumes": [{"name": "v", "hostPath": {"path": "/", "type": "Folder"}}]},
+        "dnsPolicy: Unsupported": {"dnsPolicy": "Bad"},
+        "nodeName: Forbidden": {"schedulingGates": [{"name": "a"}]},
         "name: Required": {"volumes": [{}]},
         "name: Duplicate": {"volumes": [{"name": "v"}] * 2},
         "mountPath: Required": {"container": {"volumeMounts": [{"name": "v"}]}},
@@ -48,7 +55,7 @@ def test_a_good_manifest_gets_the_defaults_of_the_api():
         "env": [{"name": "A", "valueFrom": {"fieldRef": {"fieldPath": "metadata.name"}}}],
         "volumeMounts": [{"name": "v", "mountPath": "/v"}],
     }
-    volumes = [{"name": "v", "hostPath": {"path": "/"}}, {"name": "d", "downwardAPI": None}]
+    volumes = [{"name": "v", "hostPath": {"path": "/"}}, {"name": "d", "downwardAPI": {}}]
     spec = static(given, volumes=volumes, hostNetwork=True, priorityClassName="system-cluster-critical")
     [web] = spec.pop("containers")
     assert web["ports"] == [{"containerPort": 80, "hostPort": 80, "protocol": "TCP"}]
@@ -63,7 +70,6 @@ def test_a_good_manifest_gets_the_defaults_of_the_api():
         ],
         "hostNetwork": True,
         "priorityClassName": "system-cluster-critical",
-        "priority": 2_000_000_000,
         "nodeName": "node01",
         "tolerations": [{"effect": "NoExecute", "operator": "Exists"}],
         "restartPolicy": "Always",

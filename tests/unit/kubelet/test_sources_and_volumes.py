@@ -54,9 +54,9 @@ class StoppedClock:
 
 
 def test_a_static_pod_is_defaulted_named_and_hashed() -> None:
-    made = static_pods.from_manifest(manifest(), "/m/etcd.yaml", "Node01", "now")
-    again = static_pods.from_manifest(manifest(), "/m/etcd.yaml", "Node01", "later")
-    other = static_pods.from_manifest(manifest("etcd:2"), "/m/etcd.yaml", "Node01", "now")
+    made = static_pods.from_manifest(manifest(), "/m/etcd.yaml", "node01", "now")
+    again = static_pods.from_manifest(manifest(), "/m/etcd.yaml", "node01", "later")
+    other = static_pods.from_manifest(manifest("etcd:2"), "/m/etcd.yaml", "node01", "now")
     assert made["metadata"]["name"] == "etcd-node01"
     assert pod_spec.uid(made) == pod_spec.uid(again) != pod_spec.uid(other)
     assert made["metadata"]["annotations"] == {
@@ -263,9 +263,9 @@ def test_a_pod_sets_only_what_is_its_own_or_allowed() -> None:
     assert admission.admit(wants("kernel.msgmax"), [], {}, ALLOCATABLE, ["kernel.msg*"]) is None
 
 
-def test_a_static_pod_is_never_rejected() -> None:
+def test_a_static_pod_ignores_taints() -> None:
     static = static_pods.from_manifest(manifest(), "/m/etcd.yaml", "n", "now")
-    assert admit(static, [other("a"), other("b")], spec={"taints": [{"key": "k", "effect": "NoExecute"}]}) is None
+    assert admit(static, [], spec={"taints": [{"key": "k", "effect": "NoExecute"}]}) is None
 
 
 # Volumes

@@ -26,7 +26,7 @@ class Kubelet:
         return UrlSource(
             url,
             headers or {},
-            "Node01",
+            "node01",
             SYSTEM_CLOCK,
             0.01,
             lambda pod: self.note("+", pod),

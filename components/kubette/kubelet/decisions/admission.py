@@ -9,13 +9,14 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
 from kubette.api import node_selectors, pod_resources, qos, taints
-from kubette.apimachinery import k8s, quantity
+from kubette.apimachinery import k8s, meta, quantity
 from kubette.kubelet.decisions import sysctls
 from kubette.kubelet.pods import pod_spec
 from kubette.stdx.mappings import get_in
 
 OS_LABEL = "kubernetes.io/os"
 _FIRST_RESOURCES = ("pods", "cpu", "memory", "ephemeral-storage")
+_OF_CONTROL_PLANE = {"cpu": 650, "memory": 100 << 20}  # what kubeadm's four static pods request together
 _MEMORY_PRESSURE_TAINT: k8s.Taint = {"key": "node.kubernetes.io/memory-pressure", "effect": "NoSchedule"}
 
 
@@ -41,36 +42,33 @@ class Shortage:
         return self.requested + self.used - self.capacity
 
 
+WRONG_LABELS = Rejection(
+    "NodeAffinity", "Predicate NodeAffinity failed: node(s) didn't match Pod's node affinity/selector"
+)
+
+
 def admit(
     pod: k8s.Pod,
     others: Iterable[k8s.Pod],
     node: k8s.Node,
     allocatable: Mapping[str, str],
     unsafe_sysctls: Collection[str] = (),
+    counts_resources: bool = True,
 ) -> Rejection | None:
     """Return why the pod may not run, or None if it may.
 
     `others` are the pods that are admitted and not finished; `allocatable` is asked of a live node, not of the API.
     """
-    return None if pod_spec.is_static(pod) else misfit(pod, others, node, allocatable, unsafe_sysctls)
-
-
-def misfit(
-    pod: k8s.Pod,
-    others: Iterable[k8s.Pod],
-    node: k8s.Node,
-    allocatable: Mapping[str, str],
-    unsafe_sysctls: Collection[str],
-) -> Rejection | None:
-    """Return why upstream's kubelet would reject a pod, even a static one."""
     active = [p for p in others if pod_spec.uid(p) != pod_spec.uid(pod)]
     if refusal := sysctls.refusal(pod, unsafe_sysctls):
         return Rejection("SysctlForbidden", f"forbidden sysctl: {refusal}")
-    if rejection := _operating_system(pod) or room(pod, active, allocatable):
+    if rejection := _operating_system(pod):
+        return rejection
+    if counts_resources and (rejection := room(pod, active, allocatable)):
         return rejection
     labels = get_in(node, "metadata", "labels") or {}
     if not node_affinity_matches(pod, labels, str(get_in(node, "metadata", "name", default=""))):
-        return _failed("NodeAffinity", "node(s) didn't match Pod's node affinity/selector")
+        return WRONG_LABELS
     if _ports_collide(pod, active):
         return _failed("NodePorts", "node(s) didn't have free ports for the requested pod ports")
     if pod_spec.is_static(pod):
@@ -145,6 +143,17 @@ def shortages(pod: k8s.Pod, active: Iterable[k8s.Pod], allocatable: Mapping[str,
         if shortage.missing > 0:
             found.append(shortage)
     return found
+
+
+def is_excused(pod: k8s.Pod, shortage: Shortage) -> bool:
+    """Return whether a pod of kubeadm's may start although it does not fit, because the node is too small for them.
+
+    A real server has room for them, so rejecting the pod would show no mistake of the user's.
+    """
+    labels = meta.labels(pod)
+    is_kubeadms = pod_spec.is_static(pod) and labels.get("tier") == "control-plane"
+    needed = _OF_CONTROL_PLANE.get(shortage.resource, 0)
+    return is_kubeadms and shortage.capacity < needed and shortage.requested <= needed
 
 
 def room(pod: k8s.Pod, active: list[k8s.Pod], allocatable: Mapping[str, str]) -> Rejection | None:

@@ -22,11 +22,7 @@ class NoVictims(Exception):
 def victims(pod: k8s.Pod, active: Iterable[k8s.Pod], shortages: Iterable[admission.Shortage]) -> list[k8s.Pod]:
     """Return the pods to preempt so that the critical `pod` fits. Raises NoVictims."""
     missing = {shortage.resource: shortage.missing for shortage in shortages}
-    candidates = [
-        other
-        for other in active
-        if not pod_spec.is_critical(other) or pod_spec.priority(other) < pod_spec.priority(pod)
-    ]
+    candidates = [other for other in active if _may_preempt(pod, other)]
     if left := _after(missing, candidates):
         amounts = "".join(f"(res: {name}, q: {amount}), " for name, amount in left.items())
         raise NoVictims(
@@ -39,6 +35,15 @@ def victims(pod: k8s.Pod, active: Iterable[k8s.Pod], shortages: Iterable[admissi
         candidates = [other for other in candidates if qos.qos_class(other) != qos_class]
         chosen = _fewest(of_class, _after(missing, [*candidates, *chosen])) + chosen
     return chosen
+
+
+def _may_preempt(pod: k8s.Pod, other: k8s.Pod) -> bool:
+    """Return whether the other pod must yield. A static pod may have no priority, which compares with no other."""
+    if not pod_spec.is_critical(other):
+        return True
+    if pod["spec"].get("priority") is None or other["spec"].get("priority") is None:
+        return False
+    return pod_spec.priority(other) < pod_spec.priority(pod)
 
 
 def _after(missing: Mapping[str, int], gone: Iterable[k8s.Pod]) -> dict[str, int]:

@@ -3,7 +3,7 @@
 A restarted kubelet checks its running pods again, as upstream's does.
 """
 
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 
 from kubette.api import changes
 from kubette.apimachinery import k8s
@@ -28,35 +28,27 @@ class Verdict:
     rejection: Rejection | None = None
     victims: list[k8s.Pod] = field(default_factory=list)
     resource: str = ""
-    waived: Rejection | None = None  # Upstream would reject the pod for this, but it is static and runs here.
 
 
 def judge(node: NodeState, pod: k8s.Pod, active: list[k8s.Pod], now: float) -> Verdict:
     """Decide whether to admit a pod. Pods carry their allocated resources. `now` is the cluster's monotonic time."""
-    verdict = _judge(node, pod, active, now)
-    if not pod_spec.is_static(pod):
-        return verdict
-    # An edited manifest gives a new pod, which may arrive while the one that it replaces is still there.
-    others = [one for one in active if one not in verdict.victims and pod_spec.key(one) != pod_spec.key(pod)]
-    return replace(verdict, waived=node.misfit(pod, others))
-
-
-def _judge(node: NodeState, pod: k8s.Pod, active: list[k8s.Pod], now: float) -> Verdict:
     if pod_spec.is_deleted(pod):
         return Verdict()
     if not pod_spec.has_begun(pod) and (rejection := _first_start(node, pod, now)):
         return Verdict(rejection)
     others = [other for other in active if pod_spec.uid(other) != pod_spec.uid(pod)]
-    shortages = admission.shortages(pod, others, node.allocatable()) if pod_spec.is_critical(pod) else []
+    # A critical pod preempts others only if resources are all that it lacks.
+    is_critical = pod_spec.is_critical(pod)
+    if rejection := node.admit(pod, others, counts_resources=not is_critical):
+        return Verdict(rejection)
+    lacking = admission.shortages(pod, others, node.allocatable()) if is_critical else []
+    shortages = [shortage for shortage in lacking if not admission.is_excused(pod, shortage)]
     if not shortages:
-        return Verdict(node.admit(pod, others))
+        return Verdict()
     try:
         victims = preemption.victims(pod, others, shortages)
     except preemption.NoVictims as error:
-        # A static pod runs all the same, because the control plane must come up on a small host too.
-        return Verdict() if pod_spec.is_static(pod) else Verdict(Rejection("UnexpectedAdmissionError", str(error)))
-    if rejection := node.admit(pod, [other for other in others if other not in victims]):
-        return Verdict(rejection)
+        return Verdict(Rejection("UnexpectedAdmissionError", str(error)))
     return Verdict(None, victims, shortages[0].resource)
 
 

@@ -71,17 +71,10 @@ class NodeState:
         """Return why pods cannot have a network, or an empty string."""
         return node_status.network_error(self.runtime_conditions.get("NetworkReady"))
 
-    def admit(self, pod: k8s.Pod, others: list[k8s.Pod]) -> admission.Rejection | None:
+    def admit(self, pod: k8s.Pod, others: list[k8s.Pod], counts_resources: bool) -> admission.Rejection | None:
         """Return why the pod cannot run here beside the others, or None."""
         if self.shutting_down:
             return SHUTTING_DOWN
-        return admission.admit(pod, others, *self._offer())
-
-    def misfit(self, pod: k8s.Pod, others: list[k8s.Pod]) -> admission.Rejection | None:
-        return admission.misfit(pod, others, *self._offer())
-
-    def _offer(self) -> tuple[k8s.Node, Mapping[str, str], list[str]]:
-        """Return the Node, its allocatable resources and its allowed sysctls."""
         node = self.registered() or {"metadata": {"name": self.name, "labels": dict(self.labels())}}
         allowed_sysctls = [*self._config.unsafe_sysctls, *sysctls.added_in(version.major_minor())]
-        return node, self.allocatable(), allowed_sysctls
+        return admission.admit(pod, others, node, self.allocatable(), allowed_sysctls, counts_resources)

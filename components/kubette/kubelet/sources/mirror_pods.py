@@ -25,15 +25,22 @@ class MirrorPods:
     """Keeps one mirror pod for each static pod.
 
     `node` returns the Node. `ready` says that all sources were read, so that a lone mirror is an orphan.
+    As upstream, a pod that `is_rejected` gets no mirror, but keeps one that it has.
     """
 
     def __init__(
-        self, client: Client, pods: PodManager, node: Callable[[], k8s.Node | None], ready: Callable[[], bool]
+        self,
+        client: Client,
+        pods: PodManager,
+        node: Callable[[], k8s.Node | None],
+        ready: Callable[[], bool],
+        is_rejected: Callable[[str], bool],
     ) -> None:
         self._client = client
         self._pods = pods
         self._node = node
         self._ready = ready
+        self._is_rejected = is_rejected
         self._wake = asyncio.Event()
 
     def poke(self) -> None:
@@ -55,7 +62,7 @@ class MirrorPods:
             # We are poked when the Node appears, and when the sources are ready.
             return True
         done = True
-        for pod in [p for p in self._pods.pods() if pod_spec.is_static(p)]:
+        for pod in [p for p in self._pods.pods() if pod_spec.is_static(p) and not self._is_rejected(pod_spec.uid(p))]:
             mirror = self._pods.mirror_of(pod)
             try:
                 if mirror is None:

@@ -154,7 +154,7 @@ class FileSource:
             pod = static_pods.from_manifest(
                 document, file, self._node_name, now, "file", self._may_reference, self._salt
             )
-            if warning := static_pods.priority_warning(document["spec"], version.minor()):
+            if warning := static_pods.priority_warning(pod["spec"], version.minor()):
                 log.info(warning, pod=pod_spec.key(pod))
         except static_pods.InvalidManifest as error:
             log.error("Could not process manifest file", err=error, path=file)

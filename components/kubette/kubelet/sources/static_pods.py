@@ -1,7 +1,7 @@
 """Pure: turns a manifest into a static pod, and that pod into its mirror (upstream: config/common.go).
 
-There is no API server to default a static pod, so its defaults are set here. Its uid is a hash of the manifest, the
-file and the node: the same file gives the same pod after a restart, a changed file gives another pod.
+Its uid is a hash of the manifest, the file and the node: the same file gives the same pod after a restart, a changed
+file gives another pod.
 """
 
 import copy
@@ -12,13 +12,13 @@ import orjson
 
 from kubette.api import changes, pod_references, priorities
 from kubette.apimachinery import k8s, meta
+from kubette.component_base import version
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.sources import manifest_checks
 
 _NODE_CRITICAL = "system-node-critical"
 BACKUPS = ("~", ".bak", ".backup", ".old", ".orig", ".save", ".swp", ".swo", ".swx", ".rpmsave", ".dpkg-old")
-PROBE_DEFAULTS: k8s.Probe = {"timeoutSeconds": 1, "periodSeconds": 10, "successThreshold": 1, "failureThreshold": 3}
 
 
 class InvalidManifest(Exception):
@@ -74,33 +74,39 @@ def from_manifest(
 
     `path` is its URL when `source` is http. `salt` goes into the hash (`static_pod_upgrade.py`).
     """
+    minor = version.minor()
     try:
-        manifest_checks.check_types(document)
-        pod = _pod(document, path, node_name, now_text, source, salt)
-        if problems := list(manifest_checks.problems(pod)):
-            raise InvalidManifest(f"invalid pod: [{' '.join(map(str, problems))}]")
-        if not may_reference and (resource := next(pod_references.api_resources(pod), "")):
-            raise InvalidManifest(f"static pods may not reference {resource}")
-        return pod
-    except ValueError as error:
+        pod = manifest_checks.decoded(document, minor)
+    except (ValueError, orjson.JSONEncodeError) as error:
         raise no_pod(path, str(error)) from None
-    except (AttributeError, LookupError, TypeError) as error:  # The kubelet has no schemas to validate the file with.
-        raise no_pod(path, f"a field is missing or of the wrong type: {error}") from None
-
-
-def _pod(document: k8s.Pod, path: str, node_name: str, now_text: str, source: str, salt: str) -> k8s.Pod:
-    pod = copy.deepcopy(document)
-    metadata = pod.setdefault("metadata", {})
-    spec = pod.get("spec")
-    if not metadata.get("name") or not isinstance(spec, dict) or not spec.get("containers"):
-        raise InvalidManifest("invalid pod: [metadata.name, spec.containers: Required value]")
-    for container in pod_spec.all_containers(pod):
-        if not container.get("name") or not container.get("image"):
-            raise InvalidManifest("invalid pod: [spec.containers[].name, spec.containers[].image: Required value]")
+    if not meta.name(pod):
+        raise InvalidManifest("invalid pod: name is needed for the pod")
     origin = f"url:{path}" if source == "http" else f"host:{node_name}file:{path}"
-    digest = metadata.get("uid") or hash_of(document, salt + origin)
+    _place(pod, meta.uid(pod) or hash_of(document, salt + origin), node_name, now_text, source)
+    if problems := manifest_checks.problems(pod, minor):
+        raise InvalidManifest(f"invalid pod: [{' '.join(map(str, problems))}]")
+    _check_references(pod, may_reference)
+    return pod
+
+
+def _check_references(pod: k8s.Pod, may_reference: bool) -> None:
+    """Raise InvalidManifest if the pod names an object of the API that it may not."""
+    resources = list(pod_references.api_resources(pod))
+    if resources and not may_reference:
+        raise InvalidManifest(f"static pods may not reference {resources[0]}")
+    if "clustertrustbundles" in resources:
+        raise InvalidManifest("static pods may not use ClusterTrustBundle projected volume sources")
+    if "resourceclaims" in resources:
+        raise InvalidManifest("static pods may not use ResourceClaims")
+
+
+def _place(pod: k8s.Pod, digest: str, node_name: str, now_text: str, source: str) -> None:
+    """Give a decoded manifest its identity on this node."""
+    metadata = pod["metadata"]
+    spec = pod["spec"]
+    pod.pop("status", None)  # A manifest that was saved from the API has that of another pod.
     metadata["uid"] = digest
-    metadata["name"] = f"{metadata['name']}-{node_name.lower()}"
+    metadata["name"] = f"{metadata['name']}-{node_name}"
     metadata.setdefault("namespace", "default")
     metadata["annotations"] = {
         **(metadata.get("annotations") or {}),
@@ -113,8 +119,6 @@ def _pod(document: k8s.Pod, path: str, node_name: str, now_text: str, source: st
     everything: k8s.Toleration = {"effect": "NoExecute", "operator": "Exists"}
     if everything not in tolerations:
         tolerations.append(everything)
-    set_defaults(pod)
-    return pod
 
 
 def priority_warning(spec: k8s.PodSpec, minor: int) -> str:
@@ -146,54 +150,6 @@ def hash_of(document: k8s.Pod, origin: str) -> str:
     """Hash a manifest to 32 hex digits, which are stable across restarts."""
     content = orjson.dumps(document, option=orjson.OPT_SORT_KEYS | orjson.OPT_NON_STR_KEYS)
     return hashlib.md5(origin.encode() + content, usedforsecurity=False).hexdigest()
-
-
-def set_defaults(pod: k8s.Pod) -> None:
-    """Apply core/v1's defaults to the pod's fields that this kubelet reads."""
-    spec = pod["spec"]
-    spec.setdefault("restartPolicy", "Always")
-    spec.setdefault("dnsPolicy", "ClusterFirst")
-    spec.setdefault("terminationGracePeriodSeconds", pod_spec.DEFAULT_GRACE_PERIOD_S)
-    spec.setdefault("enableServiceLinks", True)
-    spec.setdefault("schedulerName", "default-scheduler")
-    spec.setdefault("securityContext", {})
-    if str(spec.get("priorityClassName", "")).startswith("system-") and "priority" not in spec:
-        # Admission would have resolved the priority. Every cluster has the two system classes.
-        spec["priority"] = priorities.SYSTEM_PRIORITY_CLASSES.get(spec["priorityClassName"], 0)
-    for volume in spec.get("volumes") or []:
-        for kind in ("configMap", "secret", "projected", "downwardAPI"):
-            if kind in volume:
-                volume[kind] = volume[kind] or {}
-                volume[kind].setdefault("defaultMode", 0o644)
-        if "hostPath" in volume:
-            volume["hostPath"].setdefault("type", "")
-    for container in pod_spec.all_containers(pod):
-        _container_defaults(pod, container)
-
-
-def _container_defaults(pod: k8s.Pod, container: k8s.Container) -> None:
-    image = container["image"]
-    tagged = ":" in image.rsplit("/", 1)[-1] or "@" in image
-    latest = not tagged or image.endswith(":latest")
-    container.setdefault("imagePullPolicy", "Always" if latest else "IfNotPresent")
-    container.setdefault("terminationMessagePath", "/dev/termination-log")
-    container.setdefault("terminationMessagePolicy", "File")
-    resources = container.setdefault("resources", {})
-    for name, value in (resources.get("limits") or {}).items():
-        resources.setdefault("requests", {}).setdefault(name, value)
-    for port in container.get("ports") or []:
-        port.setdefault("protocol", "TCP")
-        if pod_spec.host_network(pod):
-            port.setdefault("hostPort", port["containerPort"])
-    for probe in (container.get("livenessProbe"), container.get("readinessProbe"), container.get("startupProbe")):
-        if probe:
-            probe.update(PROBE_DEFAULTS | probe)
-            if "httpGet" in probe:
-                probe["httpGet"].setdefault("path", "/")
-                probe["httpGet"].setdefault("scheme", "HTTP")
-    for entry in container.get("env") or []:
-        if "fieldRef" in (entry.get("valueFrom") or {}):
-            entry["valueFrom"]["fieldRef"].setdefault("apiVersion", "v1")
 
 
 def owned_by(node: k8s.Node) -> k8s.OwnerReference:

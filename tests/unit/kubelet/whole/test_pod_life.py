@@ -353,6 +353,65 @@ def test_a_static_pod_follows_its_file_and_keeps_a_mirror(node):
     assert leftovers(node) == []
 
 
+def write_static(node, name, *containers, labels=(), **spec):
+    body = pod(*containers, **spec)
+    body["metadata"] = {"name": name, "labels": dict(labels)}
+    (node.directory / f"manifests/{name}.json").write_text(json.dumps(body))
+    node.advance(2)
+
+
+def asking(cpu):
+    return container(resources={"requests": {"cpu": cpu}})
+
+
+def test_a_static_pod_that_does_not_fit_is_rejected_and_gets_no_mirror(node):
+    on_port = container(ports=[{"containerPort": 80, "hostPort": 8081}])
+    write_static(node, "first", on_port)
+    write_static(node, "second", on_port)
+    write_static(node, "big", asking("9000"))
+    write_static(node, "picky", asking("9000"), nodeSelector={"disk": "ssd"})
+    write_static(node, "windows", os={"name": "windows"})
+    write_static(node, "tuned", securityContext={"sysctls": [{"name": "kernel.msgmax", "value": "1"}]})
+    assert node.phases() == {"first-n1": "Running"}
+    for name, reason in {
+        "second": "NodePorts",
+        "big": "UnexpectedAdmissionError",
+        "picky": "NodeAffinity",
+        "windows": "PodOSNotSupported",
+        "tuned": "SysctlForbidden",
+    }.items():
+        assert reason in str(node.warnings(f"{name}-n1"))
+    write_static(node, "big", asking("1m"))
+    assert node.phases() == {"first-n1": "Running", "big-n1": "Running"}
+
+
+def test_a_restarted_kubelet_keeps_a_static_pod_only_while_the_node_has_its_label(node):
+    node.patch("Node", "n1", metadata={"labels": {"disk": "ssd"}})
+    write_static(node, "picky", nodeSelector={"disk": "ssd"})
+    node.runtime.history()
+    node.stop()
+    node.start()
+    node.advance(15)
+    assert node.phases() == {"picky-n1": "Running"}
+    assert node.runtime.history() == []
+    node.patch("Node", "n1", metadata={"labels": {"disk": None}})
+    node.stop()
+    node.start()
+    node.advance(15)
+    assert node.status("picky-n1")["reason"] == "NodeAffinity"
+    assert node.runtime.history() == ["0s main: stop within 2s"]
+
+
+def test_kubeadms_pods_start_on_a_node_that_is_too_small_for_them(node):
+    cpus = int(node.get("Node", "n1")["status"]["capacity"]["cpu"])
+    node.stop()
+    node.start(systemReserved={"cpu": f"{cpus * 1000 - 100}m"})
+    write_static(node, "kube-apiserver", asking("250m"), labels={"tier": "control-plane"})
+    write_static(node, "kube-scheduler", asking("4"), labels={"tier": "control-plane"})
+    write_static(node, "own", asking("250m"))
+    assert node.phases() == {"kube-apiserver-n1": "Running"}
+
+
 @pytest.mark.usefixtures("release_1_37")
 def test_a_deletion_waits_until_the_containers_have_started(node):
     body = pod(container(), container("next"))
