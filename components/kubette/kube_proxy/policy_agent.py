@@ -3,6 +3,8 @@
 It watches policies. Only while there is one does it also watch pods and namespaces, compile the rules of this node's
 pods and hand them to the kernel. The rules outlive this process: while it is restarted, or the API server is away, what
 was allowed last stays allowed. A node that cannot enforce says so in an event on every policy.
+
+It is the agent of the built-in network only. The pods of another plugin are left to that plugin, which may have none.
 """
 
 import asyncio
@@ -14,9 +16,9 @@ from kubette.client import resources
 from kubette.client.informer import Handler, Informer
 from kubette.client.rest import Client
 from kubette.component_base import logs
-from kubette.component_base.node import pod_announcement
-from kubette.kube_proxy import calico
-from kubette.kube_proxy.network_policy import compile_readable, is_isolated, slim_pod
+from kubette.component_base.installation import replacement
+from kubette.component_base.node import plugin_marker, pod_announcement
+from kubette.kube_proxy.network_policy import Rules, compile_readable, is_isolated, slim_pod
 from kubette.kube_proxy.policy_filter import PolicyFilter
 from kubette.stdx import ip_family
 from kubette.stdx.ip_family import IPV4, Family
@@ -26,6 +28,7 @@ log = logs.logger(__name__)
 
 NETWORK_POLICIES = resources.NETWORKPOLICIES
 _PAUSE_S = 0.05  # Changes within this time are handled in one pass.
+_MARKER_POLL_S = 0.5
 _RETRY_S = 30.0  # The kernel may have refused the rules, or a firewall manager may have deleted them.
 
 
@@ -39,6 +42,7 @@ class PolicyAgent:
         self._policies = Informer(client, NETWORK_POLICIES)
         self._policies.on_change(self._changed)
         self._dirty = asyncio.Event()
+        self._built_in: frozenset[str] | None = None  # under a plugin, the addresses whose policies are still ours
         self._refused: dict[str, str] = {}  # by policy, why it has no effect
         self._starting: dict[str, str] = {}  # addresses of pods whose status does not show them yet
         self._waiting: dict[str, asyncio.Event] = {}  # the starting pods that wait until the rules include them
@@ -71,6 +75,7 @@ class PolicyAgent:
             scope = await stack.enter_async_context(Scope())
             for informer in (pods, namespaces):
                 scope.start(informer.run(), f"informer {informer.resource.resource}")
+            scope.start(self._follow_plugin(), "network plugin")
             # Rules that were written before all pods are known would block allowed traffic.
             await pods.wait_synced()
             await namespaces.wait_synced()
@@ -93,6 +98,14 @@ class PolicyAgent:
                     async with asyncio.timeout(_RETRY_S):
                         await self._dirty.wait()
 
+    async def _follow_plugin(self) -> None:
+        while True:
+            built_in = plugin_marker.read(replacement.DIRECTORY)
+            if built_in != self._built_in:
+                self._built_in = built_in
+                self._dirty.set()
+            await asyncio.sleep(_MARKER_POLL_S)
+
     async def _write(
         self,
         family: Family,
@@ -101,9 +114,12 @@ class PolicyAgent:
         namespaces: list[k8s.Namespace],
     ) -> list[tuple[k8s.NetworkPolicy, str]]:
         """Write one family's rules. Return the policies that have no effect, each with the reason."""
+        if self._built_in == frozenset():
+            await self._remove()  # All pods are the plugin's, so it does not matter what the kernel could enforce.
+            return []
         rules, unreadable = compile_readable(policies, pods, namespaces, self._node, family)
         try:
-            await asyncio.to_thread(self._filters[family].apply, calico.without_its_pods(rules))
+            await asyncio.to_thread(self._filters[family].apply, _of_built_in_network(rules, self._built_in))
         except OSError as error:
             return [(policy, error.strerror or str(error)) for policy in policies]
         return [(policy, f"cannot read it: {error}") for policy, error in unreadable]
@@ -164,3 +180,11 @@ class PolicyAgent:
             about = {"apiVersion": NETWORK_POLICIES.api_version, "kind": NETWORK_POLICIES.kind, **policy}
             recorder.caveat(about, Reason.NETWORK_POLICY, f"{self._node} does not enforce this policy: {reason}")
         await recorder.flush()
+
+
+def _of_built_in_network(rules: Rules, addresses: frozenset[str] | None) -> Rules:
+    if addresses is None:
+        return rules
+    ingress = {address: allowed for address, allowed in rules.ingress.items() if address in addresses}
+    egress = {address: allowed for address, allowed in rules.egress.items() if address in addresses}
+    return Rules(ingress, egress)

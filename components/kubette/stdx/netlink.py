@@ -298,15 +298,6 @@ class Netlink:
             entries = [(header, entry) for header, entry in entries if header[-1] in links]
         return sorted({ip_family.unpacked(entry.get(_IFA_LOCAL) or entry[_IFA_ADDRESS]) for _, entry in entries})
 
-    def destinations_behind(self, links: Collection[int]) -> set[str]:
-        """Return the first address of each destination whose route leaves by one of these links."""
-        found = set()
-        for _, route in self.dump(_RTM_GETROUTE, _ROUTE_HEADER):
-            (link,) = struct.unpack("=I", route.get(_RTA_OIF, bytes(4)))
-            if link in links and _RTA_DST in route:
-                found.add(ip_family.unpacked(route[_RTA_DST]))
-        return found
-
     def neighbours(self) -> dict[bytes, int]:
         """Return the index of the link behind which each known hardware address is."""
         entries = self.dump(_RTM_GETNEIGH, _NEIGHBOUR_HEADER)

@@ -84,10 +84,6 @@ def deny_ingress(site: Cluster, name: str) -> None:
     site.kubectl.apply({**kind, "metadata": {"name": name}, "spec": {"podSelector": {}}})
 
 
-def warned(site: Cluster, reason: str) -> set[str]:
-    return set(site.kubectl.jsonpath("{..involvedObject.name}", "events", f"--field-selector=reason={reason}").split())
-
-
 def test_a_plugin_with_the_nodes_ranges_reuses_no_address_of_an_older_pod(site):
     old = start(site, "old")
     for number, node in enumerate(NODES):
@@ -99,14 +95,24 @@ def test_a_plugin_with_the_nodes_ranges_reuses_no_address_of_an_older_pod(site):
     of_dns = site.kubectl.jsonpath("{..podIP}", "pods", "-n", "kube-system", "-l", "k8s-app=kube-dns").split()
     assert not set(bridged) & {*old, *of_dns}
     eventually(lambda: reaches(site, "bridged-0", "old-1"))
-    eventually(lambda: warned(site, "BuiltInNetworkUsed") == {"old-0", "old-1"})
 
 
-def test_a_policy_that_only_kubette_enforces_gets_a_caveat(site):
+def test_a_policy_holds_only_for_the_pods_of_the_built_in_network(site):
     deny_ingress(site, "under-flannel")
-    eventually(lambda: not reaches(site, "bridged-0", "bridged-1"))
-    eventually(lambda: warned(site, "NetworkPolicyProvided") == {"under-flannel"})
+    eventually(lambda: not reaches(site, "old-0", "old-1"))
+    is_ignored = reaches(site, "bridged-0", "bridged-1")
     site.kubectl("delete", "networkpolicy", "under-flannel")
+    assert is_ignored
+    eventually(lambda: reaches(site, "old-0", "old-1"))
+
+
+def test_older_pods_do_not_hide_a_route_that_the_plugin_lacks(site):
+    remove_tunnel(site)
+    is_hidden = reaches(site, "bridged-0", "bridged-1")
+    do_older_pods_work = reaches(site, "old-0", "old-1")
+    dig_tunnel(site, "10.244.0", "10.244.1")
+    assert not is_hidden
+    assert do_older_pods_work
     eventually(lambda: reaches(site, "bridged-0", "bridged-1"))
 
 
@@ -137,7 +143,6 @@ def test_kube_proxy_leaves_the_policies_of_calicos_pods_to_calico(site):
     is_left_alone = reaches(site, "routed-0", "routed-1")
     site.kubectl("delete", "networkpolicy", "under-calico")
     assert is_left_alone
-    assert "under-calico" not in warned(site, "NetworkPolicyProvided")
 
 
 @pytest.mark.parametrize("side", ["pod/routed-0", "controlplane", "gateway"])

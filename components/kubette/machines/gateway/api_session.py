@@ -48,8 +48,7 @@ class ApiSession:
         block = load_balancer_network.block_of(cluster.api_port)
         self.service_controller = ServiceController(client, self.services, block)
         self._caveats = caveat_follower(client, cluster_dir)
-        has_our_proxy = cluster.components.proxy_mode != "none" and "kube-proxy" not in cluster.upstream_programs
-        self.foreign_network = Watcher(client, enforces_policies=has_our_proxy, changed=changed)
+        self.foreign_network = Watcher(client, changed)
         self._watches_slices = False
         for informer in (self.nodes, self.services, self.slices):
             informer.on_change(lambda _object: changed())

@@ -23,6 +23,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from kubette.component_base import logs, run
+from kubette.component_base.node import plugin_marker
 from kubette.kernel import syscalls
 from kubette.machines import addresses, layout, observed, spec
 from kubette.machines.disk import clocks, outside_view
@@ -261,14 +262,18 @@ class Gateway:
                     addresses.note(disk, machine, networks, pid)
 
     def _note_plugins(self) -> None:
-        if self._session is None:
-            return
         installations = {}
         for machine in self._cluster.machines:
             root = self._layout.machine_root(machine.name)
-            if found := survey.read_installation(machine, root, self._init_pids.get(machine.name)):
+            found = survey.read_installation(machine, root, self._init_pids.get(machine.name))
+            if found:
                 installations[machine.node_name] = found
-        self._session.foreign_network.note(installations)
+            with contextlib.suppress(OSError):  # The disk may be full, and the next round tries again.
+                plugin_marker.write(
+                    self._layout.replacements(machine.name), found.built_in_addresses if found else None
+                )
+        if self._session is not None:
+            self._session.foreign_network.note(installations)
 
     async def _synchronize(self) -> None:
         """Reconcile the routes and ports with the API objects after every change."""

@@ -1,5 +1,6 @@
 """What the gateway makes of a network plugin: its name, its pods' routes, and the kernel modules that it lacks."""
 
+import ipaddress
 import json
 import os
 
@@ -23,10 +24,13 @@ def routes(plugin, *pods, built_in=()):
     return plan.compute_routes(RANGES, installed, pods)
 
 
-def test_the_switch_does_not_do_flannels_routing_once_all_pods_have_moved():
+def test_the_switch_does_not_do_flannels_routing_except_to_older_pods():
     only = pod("first", "10.244.0.2")
     assert routes("flannel", only) == plan.Routes(RANGES, frozenset(RANGES))
-    assert routes("flannel", only, built_in=["10.244.0.2"]) == plan.Routes(RANGES)
+    withheld = routes("flannel", only, built_in=["10.244.0.2", "10.244.1.7"]).withheld
+    dropped = {str(address) for each in withheld for address in ipaddress.ip_network(each)}
+    every = {str(address) for each in RANGES for address in ipaddress.ip_network(each)}
+    assert every - dropped == {"10.244.0.2", "10.244.1.7"}
     assert routes("bridge", only) == plan.Routes(RANGES)
 
 

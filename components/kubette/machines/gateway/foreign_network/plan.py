@@ -9,8 +9,7 @@ from kubette.machines.spec import Machine
 from kubette.stdx import ip_family
 from kubette.stdx.mappings import get_in
 
-CALICO = "calico"
-FLANNEL = "flannel"
+_FLANNEL = "flannel"
 _CALICO_TUNNELS = {"CALICO_IPV4POOL_IPIP": "ipip", "CALICO_IPV4POOL_VXLAN": "vxlan"}
 
 
@@ -38,24 +37,33 @@ def compute_routes(of_nodes: Mapping[str, str], installations: Installations, po
     """Complete the routes to the nodes' pod ranges.
 
     The switch is the machines' default gateway. If it forwarded what a plugin fails to route, a broken plugin would
-    seem to work.
+    seem to work. So it forwards only to the older pods, as the routes of a cluster's first network would.
     """
     gateways = dict(of_nodes)
     withheld = set()
     for node, installation in installations.items():
         own = installation.machine.addresses
         ranges = [network for network, gateway in of_nodes.items() if gateway in own]
-        if installation.plugin == FLANNEL:
-            withheld.update(ranges)
+        if installation.plugin == _FLANNEL:
+            withheld.update(_without(ranges, installation.built_in_addresses))
         for address in _addresses_outside(ranges, (pod for pod in pods if node_of(pod) == node)):
             family = ip_family.of(address)
             if gateway := family.first(own):
                 destination = f"{address}/{family.bits}"
                 gateways[destination] = gateway
                 withheld.add(destination)
-    if any(is_left_behind(pod, installations) for pod in pods):
-        withheld.clear()  # Only the switch connects such a pod with the plugin's pods.
     return Routes(gateways, frozenset(withheld))
+
+
+def _without(ranges: Iterable[str], addresses: Iterable[str]) -> list[str]:
+    """Return networks that cover the ranges, except for the addresses."""
+    networks = [ipaddress.ip_network(each) for each in ranges]
+    for address in addresses:
+        single = ipaddress.ip_network(address)
+        for network in [each for each in networks if single.network_address in each]:
+            networks.remove(network)
+            networks += network.address_exclude(single)  # type: ignore[arg-type]  # They are of one family.
+    return list(map(str, networks))
 
 
 def _addresses_outside(ranges: Iterable[str], pods: Iterable[k8s.Pod]) -> list[str]:
@@ -78,16 +86,6 @@ def addresses(pod: k8s.Pod) -> list[str]:
         return []
     listed = [each["ip"] for each in get_in(pod, "status", "podIPs") or ()]
     return list(filter(ip_family.is_address, listed))
-
-
-def is_left_behind(pod: k8s.Pod, installations: Installations) -> bool:
-    """Return whether a pod is still on the built-in network, although its node has a plugin."""
-    installation = installations.get(node_of(pod))
-    return installation is not None and not installation.built_in_addresses.isdisjoint(addresses(pod))
-
-
-def is_attached_by_plugin(pod: k8s.Pod, installations: Installations) -> bool:
-    return node_of(pod) in installations and bool(addresses(pod)) and not is_left_behind(pod, installations)
 
 
 def needed_modules(pod: k8s.Pod) -> list[str]:

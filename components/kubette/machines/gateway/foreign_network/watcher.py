@@ -1,10 +1,8 @@
-"""Watches the pods and the NetworkPolicies of a cluster that has a network plugin, and records events about them."""
+"""Watches the pods of a cluster that has a network plugin, and records events about them."""
 
 import asyncio
 from collections.abc import Callable, Mapping
 
-from kubette.api.caveats import Reason
-from kubette.apimachinery import meta
 from kubette.client import events, resources
 from kubette.client.informer import Informer
 from kubette.client.rest import Client
@@ -18,17 +16,13 @@ _MODULES_INTERVAL_S = 15.0
 class Watcher:
     """Calls `changed` whenever the routes may have changed. It does nothing until `note` is given a plugin."""
 
-    def __init__(self, client: Client, enforces_policies: bool, changed: Callable[[], None]) -> None:
-        self._enforces_policies = enforces_policies
+    def __init__(self, client: Client, changed: Callable[[], None]) -> None:
         self._changed = changed
         self._installations: plan.Installations = {}
         self._dirty = asyncio.Event()
         self._pods = Informer(client, resources.PODS)
-        self._policies = Informer(client, resources.NETWORKPOLICIES)
-        self._caveats = events.CaveatRecorder(client, "kubette-gateway")
+        self._pods.on_change(lambda _pod: self._dirty.set())
         self._events = events.Recorder(client, "kubette-gateway")
-        for informer in (self._pods, self._policies):
-            informer.on_change(lambda _object: self._dirty.set())
 
     def note(self, installations: plan.Installations) -> None:
         if installations != self._installations:
@@ -44,8 +38,6 @@ class Watcher:
         await self._dirty.wait()
         async with Scope() as scope:
             scope.start(self._pods.run(), "pods")
-            scope.start(self._policies.run(), "network policies")
-            scope.start(self._caveats.run(), "caveats")
             scope.start(self._events.run(), "events")
             await self._pods.wait_synced()
             scope.start(self._follow(), "changes")
@@ -56,39 +48,8 @@ class Watcher:
         while True:
             self._dirty.clear()
             self._changed()
-            # Until a plugin has attached a pod, it may be broken, and nobody should be told to move pods to it.
-            if plugins := self._working_plugins():
-                self._warn_of_pods_left_behind()
-                self._warn_of_policies(plugins - {plan.CALICO})
             await asyncio.sleep(_PAUSE_S)
             await self._dirty.wait()
-
-    def _working_plugins(self) -> set[str]:
-        attached = [pod for pod in self._pods.list() if plan.is_attached_by_plugin(pod, self._installations)]
-        return {self._installations[plan.node_of(pod)].plugin for pod in attached}
-
-    def _warn_of_pods_left_behind(self) -> None:
-        for pod in self._pods.list():
-            if not plan.is_left_behind(pod, self._installations) or meta.is_being_deleted(pod):
-                continue
-            plugin = self._installations[plan.node_of(pod)].plugin
-            message = (
-                f"This pod started on kubette's own network, before {plugin} was installed. A pod moves to a new "
-                "network only when you create it again, or restart the cluster"
-            )
-            self._caveats.caveat({**pod, "apiVersion": "v1", "kind": "Pod"}, Reason.BUILT_IN_NETWORK, message)
-
-    def _warn_of_policies(self, plugins: set[str]) -> None:
-        if not plugins or not self._enforces_policies:
-            return
-        verb = "ignores" if plugins == {plan.FLANNEL} else "may ignore"
-        message = (
-            "kubette's kube-proxy enforces this policy. On a real cluster that is the job of the network plugin, "
-            f"and {' or '.join(sorted(plugins))} {verb} policies"
-        )
-        kind = {"apiVersion": resources.NETWORKPOLICIES.api_version, "kind": resources.NETWORKPOLICIES.kind}
-        for policy in self._policies.list():
-            self._caveats.caveat({**policy, **kind}, Reason.POLICY_PROVIDED, message)
 
     async def _warn_of_modules(self) -> None:
         """Repeat the warning while it holds, so that the doctor lists it among the errors that still repeat."""
