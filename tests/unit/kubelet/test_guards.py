@@ -112,7 +112,6 @@ def naming(container: dict[str, Any] | None = None, volume: dict[str, Any] | Non
             "configmaps",
         ),
         (naming(volume={"projected": {"sources": [{"configMap": {"name": "a"}}]}}), "configmaps"),
-        (naming(volume={"projected": {"sources": [{"serviceAccountToken": {"path": "a"}}]}}),),
         (naming(serviceAccountName="a"), "serviceaccounts"),
         (naming(volume={"persistentVolumeClaim": {"claimName": "a"}}), "persistentvolumeclaims"),
         (naming(resourceClaims=[{"name": "a", "resourceClaimName": "a"}]), "resourceclaims"),

@@ -21,16 +21,17 @@ BRIDGE = "switch0"
 # lose their gateway until they resolved it again.
 BRIDGE_MAC_ADDRESS = "02:6b:00:a8:38:01"
 
-# The switch routes between pod networks, and sends no ICMP redirects. rp_filter is loose, because a reply may take
-# another path.
+# The switch routes between pod networks, and sends no ICMP redirects. rp_filter is off, because it would drop
+# what comes from a plugin's pod, to which the gateway withholds the route.
 SWITCH_SYSCTLS = {
     "ipv4/ip_forward": "1",
     "ipv4/conf/all/send_redirects": "0",
     "ipv4/conf/default/send_redirects": "0",
-    "ipv4/conf/all/rp_filter": "2",
-    "ipv4/conf/default/rp_filter": "2",
+    "ipv4/conf/all/rp_filter": "0",
+    "ipv4/conf/default/rp_filter": "0",
 }
-# What kubeadm's preflight asks of a machine, and the same rules for redirects.
+# What kubeadm's preflight asks of a machine, and the same rules for redirects. rp_filter is loose, because a reply
+# may take another path.
 MACHINE_SYSCTLS = {
     "ipv4/ip_forward": "1",
     "ipv4/conf/all/accept_redirects": "0",
