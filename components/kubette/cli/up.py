@@ -5,7 +5,7 @@ import typing
 from typing import Any
 
 from kubette.cli import announcement, common_flags
-from kubette.cluster import config_file, lifecycle
+from kubette.cluster import config_file, lifecycle, unmet
 from kubette.cluster.access import kubeconfig_file
 from kubette.cluster.config import FIELDS, ClusterConfig
 from kubette.cluster.lifecycle import interrupt_on_signals
@@ -97,6 +97,7 @@ def run(options: Options) -> int:
     if confinement.fork():
         print_out("This is a trial of kubette explore. Its cluster is running, and is used as it is.")
         return 0
+    unmet.check_still_true(lifecycle.locate(settings["name"]), options.given_settings())
     before = kubeconfig_file.current_context(dict(os.environ))
     progress = Progress()
     with config_file.naming_look_alikes(options.config):

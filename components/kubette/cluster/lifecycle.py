@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, NoReturn
 
 from kubette.cluster import config as cluster_config
-from kubette.cluster import host_checks, release_setting, shutdown
+from kubette.cluster import host_checks, release_setting, shutdown, unmet
 from kubette.cluster.config import ANY_PORT, OFFLINE_VARIABLE, ClusterConfig
 from kubette.cluster.errors import CommandError, ConfigError
 from kubette.cluster.machine_config import MachineConfig
@@ -51,8 +51,11 @@ def up(settings: Mapping[str, Any], progress: Progress, *, retain: bool = False,
     cluster_dir = locate(settings["name"])
     with _claimed(cluster_dir, progress):
         if cluster_dir.exists():
-            return start(cluster_dir, settings, progress, kubeconfig=kubeconfig)
-        return create(config, progress, retain=retain, kubeconfig=kubeconfig)
+            cluster = start(cluster_dir, settings, progress, kubeconfig=kubeconfig)
+        else:
+            cluster = create(config, progress, retain=retain, kubeconfig=kubeconfig)
+    unmet.check_running(cluster_dir)
+    return cluster
 
 
 def create(config: ClusterConfig, progress: Progress, *, retain: bool = False, kubeconfig: str = "") -> spec.Cluster:
@@ -73,6 +76,7 @@ def create(config: ClusterConfig, progress: Progress, *, retain: bool = False, k
             return _import(current, cluster, config, progress, retain, kubeconfig)
         cluster = with_upstream_programs(cluster, config, progress)
         hollow = _read_inputs(cluster, config, control_groups.is_v1())
+        unmet.check_ports_free(cluster.all_ports)
         with _prepared(cluster_dir, cluster, config.api_port, kubeconfig) as api_socket:
             progress.say(f'Creating cluster "{cluster.name}" ({cluster.kubernetes_version}) ...')
             _warn_about_settings(cluster, progress)
@@ -383,7 +387,9 @@ def purge(cluster_dir: layout.Layout, progress: Progress | None = None, kubeconf
     progress = progress or Progress()
     with contextlib.suppress(session.NoClusterError), session.locked(cluster_dir, progress) as current:
         _check_stopped(cluster_dir)
-        current.run(shutdown.Purge(cluster_dir, progress, [str(path.absolute()) for path in kubeconfigs]))
+        operation = shutdown.Purge(cluster_dir, progress, [str(path.absolute()) for path in kubeconfigs])
+        current.run(operation)
+        operation.check_contexts()
 
 
 def abandon(cluster_dir: layout.Layout, progress: Progress, confirm: Callable[[str], bool], force: bool) -> bool:

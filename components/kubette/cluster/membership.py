@@ -9,7 +9,7 @@ from collections.abc import Mapping, Sequence
 
 from kubette.client import rest
 from kubette.cluster import config as cluster_config
-from kubette.cluster import host_checks, machine_config, machine_list, machine_removal, removed_settings
+from kubette.cluster import host_checks, machine_config, machine_list, machine_removal, removed_settings, unmet
 from kubette.cluster.access import admin_kubeconfig
 from kubette.cluster.errors import CommandError, ConfigError
 from kubette.cluster.machine_config import MachineConfig
@@ -129,6 +129,7 @@ def _addition(cluster_dir: layout.Layout, wanted: Sequence[MachineConfig], progr
     added = tuple(dataclasses.replace(m, release=release) for m in grown.machines[len(cluster.machines) :])
     grown = dataclasses.replace(grown, machines=cluster.machines + added)
     host_checks.check_memory(len(grown.machines))
+    unmet.check_ports_free(port for machine in added for port in machine.ports)
     host_checks.prepare_mounts(grown)
     return AddMachines(cluster_dir, progress, [machine.name for machine in added], grown)
 

@@ -49,6 +49,7 @@ class Purge(Operation):
     works_in_any_format = True
 
     kubeconfigs: Sequence[str] = ()
+    failures: list[str] = dataclasses.field(default_factory=list, kw_only=True, metadata=TRANSIENT)
 
     def command(self) -> str:
         return "down --purge"
@@ -98,8 +99,14 @@ class Purge(Operation):
             kubeconfig_file.remove_cluster(path, self.cluster_dir)
         except (ClusterError, OSError) as error:
             cause = causes.explain(error, path.parent)
-            self.progress.say(f"warning: cannot remove the cluster's context from {path}: {cause}")
-            self.progress.say("note: fix that, and then repeat this command to remove the context")
+            self.failures.append(f"cannot remove the cluster's context from {path}: {cause}")
+            if self.is_resumed:  # The user has typed another command, which has not failed.
+                self.progress.warn(self.failures[-1])
+
+    def check_contexts(self) -> None:
+        """Raise CommandError if the finished purge has left the cluster's context in a kubeconfig."""
+        if self.failures:
+            raise CommandError(f"{self.failures[0]}; the cluster is removed, so fix that and then repeat this command")
 
 
 def is_up(cluster_dir: layout.Layout) -> bool:

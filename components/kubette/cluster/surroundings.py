@@ -42,6 +42,16 @@ def ports(status: Mapping[str, Any]) -> Iterator[str]:
         yield f"{ip_family.host_port(port['address'], port['openPort'])}/{port['protocol']} leads to {target}"
 
 
+def unmet(cluster: spec.Cluster, status: Mapping[str, Any]) -> Iterator[str]:
+    """Yield those of the gateway's problems that concern a setting of the user's."""
+    for port in get_in(status, "gateway", "ports") or ():
+        if port["error"] and port["purpose"] == host_bindings.MAPPED_PORT:
+            yield host_bindings.complaint(port)
+    error = get_in(status, "gateway", "wayOut", "error")
+    if error and cluster.egress != "auto":
+        yield f"the egress backend {cluster.egress} does not work: {error}"
+
+
 def complaints(status: Mapping[str, Any]) -> Iterator[str]:
     """Yield the gateway's problems in the supervisor's status."""
     gateway = status.get("gateway") or {}

@@ -17,7 +17,7 @@ SERVING_PHASE = "Waiting for controllers, kube-proxy and DNS"
 
 
 def create(config: ClusterConfig, retain: bool, is_temporary: bool, progress: Progress) -> None:
-    from kubette.cluster import images, lifecycle
+    from kubette.cluster import images, lifecycle, unmet
     from kubette.library import serving
     from kubette.library.api import Api
 
@@ -26,6 +26,7 @@ def create(config: ClusterConfig, retain: bool, is_temporary: bool, progress: Pr
     try:
         if is_temporary:
             images.mark_temporary(cluster_dir, cluster.name)
+        unmet.check_running(cluster_dir)
         if cluster.abilities.is_installed_by_kubette:
             with progress.phase(SERVING_PHASE):
                 api = Api(cluster_dir.kubeconfig)
@@ -45,9 +46,11 @@ def create(config: ClusterConfig, retain: bool, is_temporary: bool, progress: Pr
 
 
 def start(cluster_dir: layout.Layout, changes: Mapping[str, Any], progress: Progress) -> None:
-    from kubette.cluster import lifecycle
+    from kubette.cluster import lifecycle, unmet
 
+    unmet.check_still_true(cluster_dir, changes)
     lifecycle.start(cluster_dir, changes, progress)
+    unmet.check_running(cluster_dir)
 
 
 def stop(cluster_dir: layout.Layout, progress: Progress) -> None:

@@ -52,7 +52,8 @@ def test_a_release_is_downloaded_once_and_the_cluster_keeps_its_programs(
     (scheduler,) = cluster.home.glob(".upstream/*/kube-scheduler")
     upstream.script(scheduler, "echo I am a new build")
     scheduler.with_name("kube-apiserver").unlink()
-    assert "kube-scheduler has changed. The cluster keeps" in cluster.up("--upstream=v1.34.3")
+    assert "kube-scheduler, which has changed" in cluster.run("up", "--upstream=v1.34.3").stderr
+    cluster.up()
     assert "I am kube-scheduler" in cluster.on("controlplane", "kube-scheduler")
     cluster("down")
     assert "exists with --upstream=v1.34.3, not v1.34.2" in cluster.run("up", "--upstream=v1.34.2").stderr

@@ -307,7 +307,9 @@ def test_a_restart_keeps_addresses_and_opens_the_configured_ports(front: Cluster
     machines = (stored.machines[0], dataclasses.replace(stored.machines[1], ports=(taken,)))
     place.save(dataclasses.replace(stored, machines=machines, ports=(any_node, to_service), listen_address="127.0.0.2"))
     with socket.create_server(("127.0.0.1", taken.host_port)):
-        warning = re.search(rf"port {taken.host_port}/TCP cannot be opened .* use 127.0.0.1:(\d+) instead", front.up())
+        done = front.run("up")
+        assert done.returncode == 1
+        warning = re.search(rf"port {taken.host_port}/TCP cannot be opened .* use 127.0.0.1:(\d+) instead", done.stderr)
         assert warning
         expect("red", by_http, "127.0.0.1", int(warning[1]))
     assert address_of(front, "kept") == address

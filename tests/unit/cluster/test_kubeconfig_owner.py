@@ -126,15 +126,15 @@ def test_only_the_lock_of_a_dead_kubette_is_taken_over(path):
     assert not lock.exists()
 
 
-def test_a_repeated_purge_removes_the_entries_that_the_first_could_not(path, monkeypatch, capsys):
+def test_a_repeated_purge_removes_the_entries_that_the_first_could_not(path, monkeypatch):
     monkeypatch.setattr(kubeconfig_file, "LOCK_ATTEMPTS", 1)
     monkeypatch.setenv("KUBECONFIG", str(path))
     cluster_dir = create(path)
     purge = down.flags().parse(["--purge", f"--name={cluster_dir.root.name}"])
     lock = path.with_name(path.name + ".lock")
     lock.touch(mode=0)
-    assert down.run(purge) == 0
-    assert "then repeat this command" in capsys.readouterr().err
+    with pytest.raises(CommandError, match="then repeat this command"):
+        down.run(purge)
     assert not cluster_dir.root.exists()
     assert remaining(path)
 

@@ -84,13 +84,16 @@ def delete_many(given: options.DeleteMany) -> None:
     if not given.all and not given.args:
         raise FlagError("no cluster names provided")
     deleted = []
+    failures = []
     for name in list(names.clusters()) if given.all else given.args:
         try:
             _delete(name, given.kubeconfig_paths())
             deleted.append(name)
-        except CommandError as error:  # kind reports this and still exits with 0.
-            say(str(error))
+        except CommandError as error:
+            failures.append(str(error))
     say(f"Deleted clusters: {_quoted(deleted)}")
+    if failures:  # kind only prints them, so a script would go on with the cluster in its way.
+        raise CommandError("; ".join(failures))
 
 
 def _delete(name: str, kubeconfigs: list[Path]) -> None:

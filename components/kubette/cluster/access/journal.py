@@ -26,6 +26,8 @@ def show(cluster_dir: layout.Layout, machine: str, unit: str, lines: int, follow
     root = cluster_dir.machine_root(machine)
     if not (root / "var/log/journal").is_dir():
         raise CommandError(f'machine "{machine}" was never started')
+    if unit and not follow and tail(root, unit, 1) == ["-- No entries --"]:
+        raise CommandError(f'the journal of machine "{machine}" has nothing from a unit "{unit}"')
     return subprocess.run(command(root, unit, lines, follow), check=False).returncode
 
 

@@ -9,7 +9,7 @@ import signal
 from collections.abc import Sequence
 
 from kubette.cluster import config as cluster_config
-from kubette.cluster import lifecycle
+from kubette.cluster import lifecycle, unmet
 from kubette.cluster.config import ANY_PORT, ClusterConfig
 from kubette.cluster.errors import ClusterError
 from kubette.cluster.operations import session
@@ -56,12 +56,13 @@ def start(cluster_dir: layout.Layout, config: ClusterConfig, states: prepared.St
         try:
             lifecycle.fork(state, cluster_dir, changes, _silent(), source_lock=states.of(shape, hollow.file))
             _wait_serving(cluster_dir)
-            return
+            break
         except ClusterError:
             # The state of an earlier run may be damaged by a power cut, or by a CI cache that restored part of it.
             remove(cluster_dir)
             if is_last_try:
                 raise
+    unmet.check_running(cluster_dir)
 
 
 def start_fork(source: layout.Layout, cluster_dir: layout.Layout) -> None:

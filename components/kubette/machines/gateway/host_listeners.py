@@ -12,7 +12,7 @@ from kubette.machines.gateway import forwarding, host_bindings
 from kubette.machines.gateway.host_bindings import ANY_ADDRESS, Binding, Destination
 from kubette.machines.host import port_holder
 from kubette.machines.statuses import PortStatus
-from kubette.stdx import ip_family, system_errors, tasks
+from kubette.stdx import ip_family, tasks
 from kubette.stdx.ip_family import IPV6
 
 log = logs.logger(__name__)
@@ -124,16 +124,9 @@ class HostListeners:
 
     async def _note_failure(self, listener: Listener, error: OSError) -> None:
         binding = listener.binding
-        if error.errno == errno.EADDRINUSE:
-            loop = asyncio.get_running_loop()
-            holder = await loop.run_in_executor(self._host_side, port_holder.holder, binding.port, binding.protocol)
-            reason = f"it is in use by {holder}"
-        elif error.errno == errno.EACCES:
-            reason = "only root may open so low a port (sysctl net.ipv4.ip_unprivileged_port_start)"
-        elif error.errno == errno.EADDRNOTAVAIL:
-            reason = f"{binding.address} is not an address of this computer"
-        else:
-            reason = system_errors.cause(error)
+        reason = await asyncio.get_running_loop().run_in_executor(
+            self._host_side, port_holder.refusal, error, binding.address, binding.port, binding.protocol
+        )
         if reason != listener.error:
             log.warning(
                 "Failed to open host port, trying again until it is free",

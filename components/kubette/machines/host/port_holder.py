@@ -1,11 +1,25 @@
 """Finds the cluster or program that holds a port of the host, as far as this user may see it."""
 
 import contextlib
+import errno
 import os
 from pathlib import Path
 
+from kubette.stdx import system_errors
+
 _LISTEN = "0A"
 _GATEWAY = "kubette: gateway "
+
+
+def refusal(error: OSError, address: str, port: int, protocol: str) -> str:
+    """Say why a socket could not be bound in the calling thread's network."""
+    if error.errno == errno.EADDRINUSE:
+        return f"it is in use by {holder(port, protocol)}"
+    if error.errno == errno.EACCES:
+        return "only root may open so low a port (sysctl net.ipv4.ip_unprivileged_port_start)"
+    if error.errno == errno.EADDRNOTAVAIL:
+        return f"{address} is not an address of this computer"
+    return system_errors.cause(error)
 
 
 def holder(port: int, protocol: str) -> str:

@@ -261,6 +261,8 @@ def _remove(call: Invocation) -> None:
         names = []
         for pattern in call.names:
             names += fnmatch.filter(present, pattern)
+            if not fnmatch.filter([*present, *catalog.names], pattern):
+                raise AptError(f"E: Unable to locate package {pattern}")
             if not fnmatch.filter(present, pattern):
                 call.say(f"Package '{pattern}' is not installed, so not removed")
         for name in set(names).intersection(host_packages.OF_KUBETTE):
@@ -446,12 +448,15 @@ def _set_hold(call: Invocation, hold: bool, done: str, already: str) -> None:
 
 
 def _manual(call: Invocation) -> None:
-    installed = call.database.catalog().installed
+    catalog = call.database.catalog()
+    missing = [name for name in call.names if not catalog.offers(name)]
     for name in call.names:
-        if name in installed:
+        if name in catalog.installed:
             call.say(f"{name} was already set to manually installed.")
-        else:
+        elif name not in missing:
             call.say(f"{name} can not be marked as it is not installed.")
+    if missing:
+        raise AptError(*(f"E: Unable to locate package {name}" for name in missing))
 
 
 def _showhold(call: Invocation) -> None:

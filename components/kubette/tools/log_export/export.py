@@ -22,6 +22,7 @@ from kubette.machines.errors import OwnershipError
 from kubette.machines.host import official_kubectl
 from kubette.oci import layers
 from kubette.stdx import package
+from kubette.stdx.printable import printable
 from kubette.tools import redaction
 from kubette.tools.doctor import examination
 from kubette.tools.lab import exam_record
@@ -39,7 +40,10 @@ _TABLES = {
 
 
 def export(cluster_dir: layout.Layout, target: Path) -> list[str]:
-    """Export into `target`. Return a sentence for each part that could not be read; `missing.txt` lists them too."""
+    """Export into `target`. Return a sentence for each part that does not exist, such as a stopped cluster's tables.
+
+    If a part cannot be read, the others are exported, and this raises CommandError. `missing.txt` lists both kinds.
+    """
     cluster = cluster_dir.load()
     if target.resolve().is_relative_to(cluster_dir.root.resolve()):
         raise CommandError(f"cannot export to {target}: it is inside the cluster's own directory")
@@ -53,13 +57,15 @@ def export(cluster_dir: layout.Layout, target: Path) -> list[str]:
         writer.text("status.json", json.dumps(status.read(cluster_dir), indent=2))
     with writer.optional("doctor.txt"):
         _export_state(writer, cluster_dir, cluster)
-    writer.text("missing.txt", "\n".join(writer.missing) or "Nothing is missing.")
-    return writer.missing
+    writer.text("missing.txt", "\n".join([*writer.missing, *writer.absent]) or "Nothing is missing.")
+    if writer.missing:
+        raise CommandError(printable(f"the export in {target} is incomplete, because it lacks:", *writer.missing))
+    return writer.absent
 
 
 def _export_machine(writer: "_Writer", name: str, root: Path) -> None:
     if not (root / "var/log/journal").is_dir():
-        writer.missing.append(f"{name}: the machine was never started")
+        writer.absent.append(f"{name}: the machine was never started")
         return
     for file, unit in _UNITS.items():
         writer.output(f"{name}/{file}", journal.command(root, unit))
@@ -75,11 +81,13 @@ def _export_machine(writer: "_Writer", name: str, root: Path) -> None:
 def _export_state(writer: "_Writer", cluster_dir: layout.Layout, cluster: spec.Cluster) -> None:
     examined = examination.run(cluster_dir, cluster)
     facts = examined.facts
-    with writer.optional("doctor.txt"):
-        exam_record.refuse_diagnosis(cluster_dir)
+    if exam_record.is_being_sat(cluster_dir):
+        writer.absent.append("doctor.txt: an exam is under way, and the doctor would give its answers away")
+    else:
         writer.text("doctor.txt", examined.text())
     if facts.objects is None:
-        writer.missing.append(f"{', '.join(_TABLES)}: {facts.api_error}")
+        is_api_expected = cluster_dir.is_running() and not cluster.by_hand
+        (writer.missing if is_api_expected else writer.absent).append(f"{', '.join(_TABLES)}: {facts.api_error}")
         return
     kubectl = official_kubectl.checked()
     command = [str(kubectl), f"--kubeconfig={cluster_dir.kubeconfig}", "--request-timeout=10s", "get", "--output=wide"]
@@ -96,6 +104,7 @@ class _Writer:
         with _writing(target):
             self._target = Target(target)
         self.missing: list[str] = []
+        self.absent: list[str] = []  # the parts that the cluster does not have
 
     @contextlib.contextmanager
     def optional(self, name: str) -> Iterator[None]:
