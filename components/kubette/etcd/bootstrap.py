@@ -277,6 +277,8 @@ async def _resolved(url: str) -> tuple[str, object]:
     parts = go_urls.parse(url)
     if parts.scheme in ("unix", "unixs"):
         return parts.scheme, parts.netloc + parts.path
+    if parts.hostname == "localhost":  # etcd does not resolve this name, so it differs from 127.0.0.1.
+        return parts.scheme, parts.netloc
     (*_, address), *_ = await asyncio.get_running_loop().getaddrinfo(
         parts.hostname, parts.port, type=socket.SOCK_STREAM
     )

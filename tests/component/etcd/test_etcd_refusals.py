@@ -30,6 +30,8 @@ WRONG_FLAGS = {
     "--listen-client-urls=https://127.0.0.1:2379": "TLS key/cert (--cert-file, --key-file) must be provided",
     "--advertise-client-urls=http://:2379": 'must be "host:port" (unexpected empty host (http://:2379))',
     "--initial-advertise-peer-urls=http://:2380": 'must be "host:port" (unexpected empty host (http://:2380))',
+    "--advertise-client-urls=http://127.0.0.1:2379,": "URL scheme must be http, https, unix, or unixs",
+    "--initial-cluster=m0=http://localhost:2380": "but missing from --initial-advertise-peer-urls",
     "--name=other": 'couldn\'t find local name "other" in the initial cluster configuration',
     "--initial-cluster=m0=http://127.0.0.1:1": "but missing from --initial-advertise-peer-urls",
     f"--initial-cluster={OWN},m1=http://127.0.0.1:2380": "has duplicate url",

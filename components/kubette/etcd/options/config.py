@@ -193,7 +193,7 @@ def check(options: Options) -> Config:
         listen_metrics_urls=options.listen_metrics_urls,
         advertise_client_urls=options.advertise_client_urls,
         advertise_peer_urls=peer_urls,
-        initial_cluster=options.initial_cluster or ",".join(f"{name}={url}" for url in peer_urls),
+        initial_cluster=options.initial_cluster or _default_cluster(name, peer_urls),
         new_cluster=options.initial_cluster_state == "new",
         token=options.initial_cluster_token,
         force_new_cluster=options.force_new_cluster,
@@ -284,6 +284,13 @@ def _check_words(options: Options) -> None:
         raise FlagError("--watch-progress-notify-interval must be >0")
     if (options.auto_tls or options.peer_auto_tls) and options.self_signed_cert_validity == 0:
         raise FlagError("selfSignedCertValidity is invalid,it should be greater than 0")
+
+
+def _default_cluster(name: str, peer_urls: tuple[str, ...]) -> str:
+    """Return the default of --initial-cluster. As in etcd, it follows the peer URLs only if the member has a name."""
+    if name == "default":
+        return "default=http://localhost:2380"
+    return ",".join(f"{name}={url}" for url in peer_urls)
 
 
 def _check_urls(options: Options) -> None:

@@ -147,8 +147,9 @@ def strings(text: str) -> tuple[str, ...]:
 
 def urls(text: str) -> tuple[str, ...]:
     """Parse the URLs of listeners or members. Raises ValueError with upstream's words."""
-    found = strings(text)
-    return url_rules.checked(found) if found else ()
+    if not text:
+        return ()
+    return url_rules.checked(tuple(dict.fromkeys(each.strip() for each in text.split(","))))
 
 
 def check_bindable(found: tuple[str, ...]) -> None:
