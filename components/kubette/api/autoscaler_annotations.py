@@ -78,6 +78,9 @@ def behavior_of(printed: Any) -> Any:
     if not isinstance(printed, dict):
         return printed
     fields = {name[:1].lower() + name[1:]: behavior_of(value) for name, value in printed.items() if value is not None}
+    for direction in ("scaleUp", "scaleDown"):
+        if isinstance(fields.get(direction), dict):
+            fields[direction].setdefault("policies", [])  # Upstream sets no defaults in an annotation.
     if "tolerance" in fields:
         fields["tolerance"] = quantity.canonical(fields["tolerance"])
     return fields

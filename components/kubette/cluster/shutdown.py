@@ -9,7 +9,7 @@ from pathlib import Path
 
 from kubette.cluster import causes, fault_journal
 from kubette.cluster.errors import ClusterError, CommandError
-from kubette.cluster.operations.operation import Operation, Steps
+from kubette.cluster.operations.operation import TRANSIENT, Operation, Steps
 from kubette.kernel import descriptors
 from kubette.machines import client, errors, layout, spec
 from kubette.machines.disk import clock_errors, clocks

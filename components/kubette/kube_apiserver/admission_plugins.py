@@ -101,7 +101,7 @@ def build(
     known: dict[str, Callable[[], Plugin]] = {
         "AlwaysAdmit": optional.AlwaysAdmit,
         "NamespaceAutoProvision": lambda: optional.NamespaceAutoProvision(lister, ensure),
-        "NamespaceLifecycle": lambda: NamespaceLifecycle(lister),
+        "NamespaceLifecycle": lambda: NamespaceLifecycle(lister, release_minor),
         "NamespaceExists": lambda: optional.NamespaceExists(lister),
         "LimitPodHardAntiAffinityTopology": optional.LimitPodHardAntiAffinityTopology,
         "LimitRanger": lambda: LimitRanger(lister, release_minor),

@@ -41,8 +41,7 @@ _JSON_VALUE = re.compile(r""""(?:[^"\\]++|\\.)*+"?|[\[{]|[^\s"\[\]{},:]++""")
 _ONLY_IN_JSON = re.compile(r"\\/|\\u[dD][89a-fA-F]|[\x7f-\x9f\ufffe\uffff]|\A\s*\t|\" *[\r\n]\s*:")
 _ESCAPE = re.compile(r"\\.")
 # go-yaml knows the escape `\'` and not `\/`. With libyaml it is the other way round, and neither knows `\?`.
-_ESCAPES_OF_FILES = {r"\'": "'"}
-_ESCAPES_OF_REQUESTS = {**_ESCAPES_OF_FILES, r"\/": r"\?"}
+_ESCAPES_OF_GO = {r"\'": "'", r"\/": r"\?"}
 
 
 class YamlError(ValueError):
@@ -132,8 +131,7 @@ def _value(document: Document, strict: bool) -> object:
 def documents(content: str | bytes, is_request: bool = False) -> Iterator[Document]:
     """Yield the documents one by one, so that the first can be read whatever follows it. Raises YamlError.
 
-    The body of a request is refused for all that go-yaml refuses, even if it is valid JSON. A file may use a little
-    more of the YAML standard: the escape `\\/`, `%YAML 1.2`, and an unquoted question mark between brackets.
+    The body of a request is refused for all that go-yaml refuses, even if it is valid JSON. A file may be any JSON.
     """
     import yaml
 
@@ -152,7 +150,7 @@ def documents(content: str | bytes, is_request: bool = False) -> Iterator[Docume
             pass  # a flow mapping, several objects, or a mistake: YAML's reader says where
     try:
         budget = _Budget(values=min(len(text), VALUES_MAX) + _EXPANSION_MAX)
-        for node in _nodes(text, is_request):
+        for node in _nodes(text):
             made = _Construction(budget, is_request)
             value = made.value(node)
             if value is not None or is_request:
@@ -242,16 +240,15 @@ def _with_escapes(text: str, replacements: dict[str, str]) -> str:
     return "".join(pieces) + text[done:]
 
 
-def _nodes(text: str, is_request: bool = False) -> Iterator[Any]:
+def _nodes(text: str) -> Iterator[Any]:
     """Yield the root node of each document. Unlike in PyYAML's own composer, an anchor may be defined again."""
     import yaml
 
     anchors: dict[str, Any] = {}
     parents: list[Any] = []
     node: Any = None
-    for event in _events(_with_escapes(text, _ESCAPES_OF_REQUESTS if is_request else _ESCAPES_OF_FILES)):
-        if is_request:
-            _check_known_to_go(event, parents)
+    for event in _events(_with_escapes(text, _ESCAPES_OF_GO)):
+        _check_known_to_go(event, parents)
         if isinstance(event, yaml.NodeEvent):
             node = _aliased(event.anchor, anchors) if isinstance(event, yaml.AliasEvent) else _node(event)
             if event.anchor:

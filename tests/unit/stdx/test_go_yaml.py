@@ -167,11 +167,17 @@ def test_an_apostrophe_may_be_escaped_between_double_quotes():
     assert go_yaml.load(r"""[é😀, "a\'b", "a\\'b", 'a\', "\'"]""") == ["é😀", "a'b", r"a\'b", "a\\", "'"]
 
 
-@pytest.mark.parametrize("text", [r'{"a": "\/"}', r'["\ud83d\ude00"]', "a: [b?c]", "%YAML 1.2\n---\na: b"])
+@pytest.mark.parametrize("text", [r'{"a": "\/"}', r'["\ud83d\ude00"]'])
 def test_a_request_may_not_use_all_that_a_file_may(text):
     assert go_yaml.load(text)
     with pytest.raises(go_yaml.YamlError):
         next(go_yaml.documents(text, is_request=True))
+
+
+@pytest.mark.parametrize("text", [r'a: "\/"', "a: [b?c]", "%YAML 1.2\n---\na: b"])
+def test_a_file_may_not_use_yaml_that_go_lacks(text):
+    with pytest.raises(go_yaml.YamlError):
+        go_yaml.load(text)
 
 
 def test_strings_that_only_go_would_take_for_other_values_are_quoted():

@@ -140,7 +140,7 @@ class NamespaceAutoProvision(Plugin):
 
 
 class NamespaceExists(ListerPlugin):
-    """Refuses every write in a namespace that does not exist. NamespaceLifecycle checks only new objects."""
+    """Refuses every write in a namespace that does not exist. NamespaceLifecycle lets deletions pass."""
 
     name = "NamespaceExists"
 

@@ -67,13 +67,13 @@ async def test_a_missing_account_or_priority_class_is_named() -> None:
 async def test_nothing_is_created_in_a_namespace_that_is_going() -> None:
     going = obj("Namespace", "default", status={"phase": "Terminating"})
     with pytest.raises(ApiError, match="because it is being terminated"):
-        await NamespaceLifecycle(Objects(going)).admit(pod_create({}))
+        await NamespaceLifecycle(Objects(going), 38).admit(pod_create({}))
     with pytest.raises(ApiError) as missing:
-        await NamespaceLifecycle(Objects()).admit(pod_create({}))
+        await NamespaceLifecycle(Objects(), 38).admit(pod_create({}))
     assert missing.value.code == 404
     delete = AdmissionAttributes(Operation.delete, "", "v1", "Namespace", "namespaces", "", "default", "default", ALICE)
     with pytest.raises(ApiError, match="this namespace may not be deleted"):
-        await NamespaceLifecycle(Objects()).admit(delete)
+        await NamespaceLifecycle(Objects(), 38).admit(delete)
 
 
 @pytest.mark.parametrize(

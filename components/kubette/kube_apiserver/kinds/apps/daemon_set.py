@@ -13,6 +13,7 @@ from kubette.stdx.mappings import get_in
 
 # The template's own generation, from before ControllerRevisions; kubectl still shows it.
 _TEMPLATE_GENERATION = "deprecated.daemonset.template.generation"
+_GENERATION_MAX = 2**63 - 1
 
 _STATUS = rules.all_of(
     rules.counts(
@@ -73,7 +74,7 @@ class DaemonSetStrategy(workload.WorkloadStrategy[k8s.DaemonSet]):
         if not go_structs.same(
             get_in(obj, "spec", "template"), get_in(old, "spec", "template"), "core.PodTemplateSpec"
         ):
-            generation += 1
+            generation = generation + 1 if generation < _GENERATION_MAX else -_GENERATION_MAX - 1  # Go overflows.
         if generation:
             meta.metadata(obj).setdefault("annotations", {})[_TEMPLATE_GENERATION] = str(generation)
 
@@ -94,7 +95,11 @@ class DaemonSetStrategy(workload.WorkloadStrategy[k8s.DaemonSet]):
         return errors + spec["revisionHistoryLimit"].not_negative()
 
     def validate_change(self, obj: k8s.DaemonSet, old: k8s.DaemonSet) -> Errors:
-        return self.validate_transition(obj, old) + self.validate_spec(obj)
+        errors = self.validate_transition(obj, old)
+        generation = Field(numeric_annotations.number(obj, _TEMPLATE_GENERATION), "spec.templateGeneration")
+        if generation.value < numeric_annotations.number(old, _TEMPLATE_GENERATION):
+            errors += generation.invalid("must not be decremented") + generation.not_negative()
+        return errors + self.validate_spec(obj)
 
     def cells(self, obj: k8s.DaemonSet, now: float) -> list[object]:
         fields = (
