@@ -38,6 +38,7 @@ KEEPS_QOS_CLASS = Change(32)
 DROPS_DISABLED_CLAIM_STATUSES = Change(33)
 DISCOVERY_OMITS_CREATION_TIMESTAMP = Change(34)  # Aggregated discovery has no `creationTimestamp: null`.
 WARNS_OF_HEADLESS_FIELDS = Change(34)  # A headless Service gets warnings about the fields that it ignores.
+FAILURE_POLICY_COVERS_PATCHES = Change(34)  # Before, a webhook's undecodable patch failed the request.
 PREFER_CLOSE_IS_DEPRECATED = Change(35)
 # An invalid claim's name in a pod's status is reported under resourceClaimName.
 CLAIM_STATUS_BLAMES_CLAIM_NAME = Change(36)

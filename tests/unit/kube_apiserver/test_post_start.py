@@ -170,6 +170,18 @@ async def test_an_edit_of_a_default_flow_schema_stays_only_with_its_annotation(t
     assert [one["spec"]["matchingPrecedence"] for one in found] == [2, 7]
 
 
+async def test_an_own_flow_schema_that_is_marked_as_a_default_is_deleted(tmp_path: Path) -> None:
+    schemas = "/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas"
+    wishes = {"copied": "true", "own": "false"}
+    async with api_in_process.serving(tmp_path) as api:
+        for name, wish in wishes.items():
+            metadata = {"name": name, "annotations": {"apf.kubernetes.io/autoupdate-spec": wish}}
+            await api("POST", schemas, {"metadata": metadata, "spec": flow_control.flow_schemas()[1]["spec"]})
+        async with started(api):
+            kinds = [(await api("GET", f"{schemas}/{name}")).body["kind"] for name in wishes]
+    assert kinds == ["Status", "FlowSchema"]
+
+
 async def test_an_edited_flow_schema_of_an_earlier_kubette_stays_as_it_is(tmp_path, monkeypatch):
     monkeypatch.setattr(hooks, "HOLD_S_MAX", 600.0)
     schemas = "/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas"

@@ -1,6 +1,6 @@
 """Pure: every cluster's initial flow schemas and priority levels, up to 1.38 (upstream's `flowcontrol/bootstrap`)."""
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from typing import Any
 
 from kubette.api.releases import NEWEST_MINOR
@@ -69,7 +69,7 @@ def priority_levels() -> list[k8s.PriorityLevelConfiguration]:
 def flow_schemas(minor: int = NEWEST_MINOR) -> list[k8s.FlowSchema]:
     schemas: list[k8s.FlowSchema] = []
     for name, level, precedence, method, subjects, requests in _SCHEMAS:
-        if name in removed_schemas(minor):
+        if name in _REMOVED_IN and minor >= _REMOVED_IN[name]:
             continue
         spec: k8s.FlowSchemaSpec = {"priorityLevelConfiguration": {"name": level}, "matchingPrecedence": precedence}
         if method:
@@ -79,14 +79,11 @@ def flow_schemas(minor: int = NEWEST_MINOR) -> list[k8s.FlowSchema]:
     return schemas
 
 
-def removed_schemas(minor: int) -> list[str]:
-    """Return the names of the flow schemas that only earlier releases have."""
-    return [name for name, removed in _REMOVED_IN.items() if minor >= removed]
-
-
-def follows_releases(stored: Object) -> bool:
-    """Return whether the annotation of a default object allows a new release to delete it."""
-    return go_booleans.WORDS.get(meta.annotations(stored).get(_AUTOUPDATE, ""), False)
+def unwanted(stored: Iterable[Object], defaults: Iterable[Mapping[str, Any]]) -> list[Object]:
+    """Return the objects whose annotation marks them as defaults, although this release has none of that name."""
+    names = set(map(meta.name, defaults))
+    marked = [one for one in stored if go_booleans.WORDS.get(meta.annotations(one).get(_AUTOUPDATE, ""))]
+    return [one for one in marked if meta.name(one) not in names]
 
 
 def restored(default: Mapping[str, Any], stored: Object) -> Object:

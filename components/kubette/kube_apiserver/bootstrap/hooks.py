@@ -256,10 +256,6 @@ class PostStart:
         await self._restore_flow_control("prioritylevelconfigurations", flow_control.priority_levels())
         minor = self._core.resources.table.minor
         await self._restore_flow_control("flowschemas", flow_control.flow_schemas(minor))
-        removed = [{"metadata": {"name": name}} for name in flow_control.removed_schemas(minor)]
-        for stored in await self._loopback.get_all(_FLOW_CONTROL_GROUP, "flowschemas", removed):
-            if stored is not None and flow_control.follows_releases(stored):
-                await self._loopback.delete(_FLOW_CONTROL_GROUP, "flowschemas", "", meta.name(stored))
 
     async def _restore_flow_control(self, resource: str, defaults: Sequence[Mapping[str, Any]]) -> None:
         group = _FLOW_CONTROL_GROUP
@@ -271,6 +267,8 @@ class PostStart:
                 await self._loopback.update(group, resource, restored, opts=_OF_PRODUCER)
 
         await together(map(write, defaults, await self._loopback.get_all(group, resource, defaults)))
+        for stored in flow_control.unwanted(await self._core.lister.list(group, resource), defaults):
+            await self._loopback.delete(group, resource, "", meta.name(stored))
 
     async def _rbac(self) -> None:
         defaults = default_roles.of_release(self._core.release, self._core.features)

@@ -152,7 +152,7 @@ class FileSource:
                 raise static_pods.no_pod(file, error.cause) from error
             now = timestamps.format_micro_time(self._clock.wall())
             pod = static_pods.from_manifest(
-                document, file, self._node_name, now, "file", self._may_reference, self._salt
+                document, file, self._node_name, now, "file", self._may_reference, self._salt, version.minor()
             )
             if warning := static_pods.priority_warning(pod["spec"], version.minor()):
                 log.info(warning, pod=pod_spec.key(pod))

@@ -11,8 +11,8 @@ from typing import Any, cast
 import orjson
 
 from kubette.api import changes, pod_references, priorities
+from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import k8s, meta
-from kubette.component_base import version
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.sources import manifest_checks
@@ -69,12 +69,12 @@ def from_manifest(
     source: str = "file",
     may_reference: bool = False,
     salt: str = "",
+    minor: int = NEWEST_MINOR,
 ) -> k8s.Pod:
     """Build the static pod of one manifest. Raises InvalidManifest.
 
     `path` is its URL when `source` is http. `salt` goes into the hash (`static_pod_upgrade.py`).
     """
-    minor = version.minor()
     try:
         pod = manifest_checks.decoded(document, minor)
     except (ValueError, orjson.JSONEncodeError) as error:

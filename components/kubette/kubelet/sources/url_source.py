@@ -11,7 +11,7 @@ import aiohttp
 
 from kubette.apimachinery import timestamps
 from kubette.apimachinery.k8s import Pod
-from kubette.component_base import logs
+from kubette.component_base import logs, version
 from kubette.component_base.configuration import config_file
 from kubette.component_base.configuration.config_file import ConfigFileError
 from kubette.component_base.crypto import tls
@@ -78,6 +78,7 @@ class UrlSource:
                 "http",
                 self._may_reference,
                 self._salt,
+                version.minor(),
             )
             for one in manifests
         ]

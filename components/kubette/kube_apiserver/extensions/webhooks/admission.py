@@ -15,10 +15,10 @@ from typing import NamedTuple
 
 import orjson
 
-from kubette.api import admission_rules
+from kubette.api import admission_rules, changes
 from kubette.apimachinery import k8s, meta, patch, status
 from kubette.apimachinery.objects import Object
-from kubette.component_base import logs
+from kubette.component_base import logs, version
 from kubette.component_base.configuration.config_shape import ShapeError
 from kubette.kube_apiserver.admission import configuration, matching
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Plugin, Version, forbidden
@@ -162,7 +162,12 @@ class _Webhooks(Plugin):
             raise NoVerdict(f"could not get REST client: {error}", error.code) from error
         except WebhookError as error:
             raise NoVerdict(f"failed to call webhook: {error}", error.code) from error
-        return review.verdict(hook["name"], asked, answer, may_patch=self.may_patch)
+        try:
+            return review.verdict(hook["name"], asked, answer, may_patch=self.may_patch)
+        except review.UndecodablePatch as error:
+            if changes.FAILURE_POLICY_COVERS_PATCHES.is_in(version.minor()):
+                raise
+            raise status.internal(error.cause) from None
 
 
 class MutatingAdmissionWebhook(_Webhooks):

@@ -44,6 +44,14 @@ class NoVerdict(Exception):
         self.code = code
 
 
+class UndecodablePatch(NoVerdict):
+    """The webhook's patch is no JSON patch. Older releases fail the request, whatever the failure policy says."""
+
+    def __init__(self, cause: str) -> None:
+        super().__init__(f"received undecodable patch in webhook response: {cause}")
+        self.cause = cause
+
+
 @dataclass(frozen=True, slots=True)
 class Verdict:
     refusal: ApiError | None
@@ -117,7 +125,7 @@ def _patch(encoded: str, patch_type: str) -> list[Object]:
                     f"json: cannot unmarshal {go_values.kind(one)} into Go value of type jsonpatch.Operation"
                 )
     except codec.CodecError as error:
-        raise NoVerdict(f"received undecodable patch in webhook response: {error}") from None
+        raise UndecodablePatch(str(error)) from None
     if operations and patch_type != JSON_PATCH:
         raise NoVerdict(f"unsupported patch type {show(patch_type)}", 400)
     return operations or []
