@@ -19,7 +19,9 @@ def test_a_taken_port_an_unknown_unit_and_an_unreadable_log_are_errors(new_clust
         assert f"cannot open port {port}/TCP on the host: it is in use" in said
         assert not (cluster.home / cluster.name).exists()
     cluster.up("--machines-only", "--workers=0", f"--port={port}:80")
-    assert f"cannot open port {port}/TCP" in refusal(cluster, "machine", "add", f"--port={port}:81")
+    with socket.create_server(("127.0.0.1", 0)) as held:
+        other = held.getsockname()[1]
+        assert f"cannot open port {other}/TCP" in refusal(cluster, "machine", "add", f"--port={other}:81")
     assert 'nothing from a unit "kubelt"' in refusal(cluster, "logs", "controlplane", "kubelt")
 
     cluster("logs", f"--export={cluster.directory / 'whole'}")

@@ -16,6 +16,7 @@ from harness.kube_api import api_in_process, custom_resources, extension_server
 from harness.kube_api.api_in_process import Api
 from harness.kube_api.extension_server import SERVICE, ExtensionServer, Raw, add, answering, patching, rule
 from harness.processes.eventually import eventually_async
+from kubette.component_base import version
 from kubette.component_base.run import StartupError
 from kubette.kube_apiserver.extensions.services import Address
 from kubette.kube_apiserver.extensions.webhooks.credentials import Credentials
@@ -74,6 +75,17 @@ async def test_the_path_of_a_url_is_normalized(api: Api, other: ExtensionServer)
     hook["clientConfig"]["url"] = hook["clientConfig"]["url"].replace("/clean", "//a//../clean/")
     await given(api, MUTATING, named("a", webhooks=[hook]))
     await given(api, f"{CORE}/configmaps", named("a"))
+
+
+async def test_an_undecodable_patch_is_ignored_only_from_1_34_on(
+    api: Api, other: ExtensionServer, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    hook = other.webhook("odd", answering(patch="e30=", patchType="JSONPatch"), rule("configmaps"))  # The patch is {}.
+    await given(api, MUTATING, named("a", webhooks=[hook | {"failurePolicy": "Ignore"}]))
+    await given(api, f"{CORE}/configmaps", named("a"))
+    monkeypatch.setenv(version.VARIABLE, "v1.33.4")
+    refused = await api("POST", f"{CORE}/configmaps", named("b"))
+    assert (refused.status, "cannot unmarshal object" in refused.body["message"]) == (500, True)
 
 
 async def test_a_sidecar_gets_defaults_and_the_token_and_the_call_is_counted(api: Api, other: ExtensionServer) -> None:
