@@ -91,6 +91,16 @@ proxy_config() {
   kubectl -n kube-system delete pod -l k8s-app=kube-proxy --field-selector="spec.nodeName=$node" --grace-period=1
 }
 
+save_unit_etcd() {
+  etcdctl --cacert=/etc/etcd/ca.crt --cert=/etc/etcd/etcd-server.crt --key=/etc/etcd/etcd-server.key \
+    snapshot save /root/judge/snapshot.db
+}
+
+restore_unit_etcd() {
+  restore_in_place /root/judge/snapshot.db systemctl stop etcd
+  systemctl start etcd
+}
+
 undo_files() {
   if [ -f "$added" ]; then xargs rm -f "$added" <"$added"; fi
   put_back

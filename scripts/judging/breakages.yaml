@@ -486,6 +486,26 @@ etcd:
   restarts: false
   cure: etcd-alarm free-etcd-space
   works: kubectl annotate namespace default --overwrite tried=$RANDOM
+- name: etcd-restored-under-api-server
+  style: systemd
+  script: |
+    save_unit_etcd
+    kubectl create configmap lost
+    restore_unit_etcd
+  restarts: false
+  cure: apiserver-stale-after-restore restart-components
+  works: kubectl get configmaps -o name >/root/judge/listed; ! grep lost /root/judge/listed
+- name: etcd-restored-under-clients
+  style: systemd
+  script: |
+    save_unit_etcd
+    printf -- '---\n{apiVersion: v1, kind: ConfigMap, metadata: {name: later-%s}}\n' $(seq 600) | kubectl create -f -
+    systemctl stop kube-apiserver
+    restore_unit_etcd
+    systemctl start kube-apiserver
+  restarts: false
+  cure: clients-stale-after-restore restart-api-clients
+  works: schedules && reconciles
 - name: etcd-data-of-root
   style: systemd
   script: |

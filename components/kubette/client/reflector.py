@@ -4,13 +4,12 @@ The watch is resumed from the last revision seen (bookmarks move it on while not
 knows that revision (410), or not yet, everything is listed again. The list is always a consistent one: a cache
 restarted against a lagging API server must not travel back in time.
 
-The reflector also lists again after the server was unreachable. Its etcd may have been restored from a backup, in whose
-history the revision means something else. client-go resumes in that case, and upstream's advice is to restart every
-component after a restore.
+As in client-go, a watch that has broken, or whose server refuses connections, is resumed without a list. So after a
+restore of etcd, it waits for a revision of the lost history. Any other failure leads to a new list.
 """
 
 import asyncio
-import contextlib
+import errno
 import random
 from collections.abc import Callable
 from typing import Generic, Protocol
@@ -66,7 +65,6 @@ class Reflector(Generic[Kind]):
         self._metadata_only = metadata_only
         self._rng = rng or random.Random()
         self.resource_version = ""
-        self._lost_version = ""  # how far the watch had come when its server went away
         self._connected = False  # the last watch got a response
         self._is_early = False  # This attempt comes before its time, so its failure does not count.
 
@@ -81,6 +79,7 @@ class Reflector(Generic[Kind]):
                 seen = await self._watch()
                 # A server that opens a watch only to close it would otherwise be asked again without pause.
                 failures = 0 if seen else failures + 1
+                self._forget_unless(is_resumable=True)
             except ApiError as error:
                 if error.code == 410 or _is_too_large(error):
                     log.v(2, "Watch expired, listing again", resource=self._resource.group_resource, err=error)
@@ -88,15 +87,18 @@ class Reflector(Generic[Kind]):
                     continue
                 failures += 1
                 self._report(error, failures)
+                self._forget_unless(is_resumable=error.code == 429)
             except TransportError as error:
-                if not self._connected:
-                    self._lost_version = self.resource_version or self._lost_version
-                    self.resource_version = ""
                 failures += 1
                 self._report(error, failures)
+                self._forget_unless(is_resumable=self._connected or _is_refused_or_late(error))
             self._is_early = failures > 0 and not await self._client.back_off(RETRY.delay(failures - 1, self._rng))
             if self._is_early:
                 failures -= 1
+
+    def _forget_unless(self, *, is_resumable: bool) -> None:
+        if not (is_resumable and self._client.resumes_watches):
+            self.resource_version = ""
 
     def _report(self, error: Exception, failures: int) -> None:
         if not self._is_early:
@@ -113,23 +115,6 @@ class Reflector(Generic[Kind]):
         )
         self._sink.replace(objects)
         self.resource_version = version
-        if _is_before(version, self._lost_version):
-            await self._show_lost_version()
-        self._lost_version = ""
-
-    async def _show_lost_version(self) -> None:
-        """Ask once for the watch that client-go would hang in after a restore. The API server records a caveat."""
-        with contextlib.suppress(ApiError, TransportError):
-            async with self._client.watch(
-                self._resource,
-                self._namespace,
-                resource_version=self._lost_version,
-                timeout_s=1,
-                label_selector=self._label_selector,
-                field_selector=self._field_selector,
-            ) as events:
-                async for _ in events:
-                    break
 
     async def _watch(self) -> bool:
         """Apply events until the server ends the watch; returns whether it brought any."""
@@ -168,10 +153,11 @@ def report(resource: Resource[Kind], error: Exception, failures: int, *, is_list
 
 
 def _is_too_large(error: ApiError) -> bool:
-    """Return whether the server has not reached the revision, which happens after a restore of etcd."""
+    """Return whether the server has not reached the revision."""
     causes = (error.details or {}).get("causes") or []
     return error.code == 504 and any(cause.get("reason") == "ResourceVersionTooLarge" for cause in causes)
 
 
-def _is_before(version: str, other: str) -> bool:
-    return version.isdecimal() and other.isdecimal() and int(version) < int(other)
+def _is_refused_or_late(error: TransportError) -> bool:
+    cause = error.__cause__
+    return isinstance(cause, TimeoutError) or (isinstance(cause, OSError) and cause.errno == errno.ECONNREFUSED)

@@ -62,7 +62,8 @@ class TokenSource(Protocol):
 class Client:
     """A client of one API server; use as an async context manager.
 
-    `field_manager` names our writes in managedFields.
+    `field_manager` names our writes in managedFields. Without `resumes_watches`, a reflector lists again whenever its
+    watch has ended. That is for kubette's own long-lived clients, which nobody restarts after a restore of etcd.
     """
 
     def __init__(
@@ -72,8 +73,10 @@ class Client:
         field_manager: str = "",
         timeout_s: float = REQUEST_TIMEOUT_S,
         max_connections: int = MAX_CONNECTIONS,
+        resumes_watches: bool = True,
     ) -> None:
         self.config = config
+        self.resumes_watches = resumes_watches
         self._transport = Transport(config, user_agent, max_connections)
         self._field_manager = field_manager
         self._timeout_s = timeout_s

@@ -19,7 +19,7 @@ def _main(words: Sequence[str]) -> int:
 
     api = os.environ.get("ETCDCTL_API", "")
     has_one_api = own_release.since("3.6")
-    if api == "2":
+    if api == "2" and not (has_one_api and own_release.is_exact()):
         from kubette.etcdctl.v2 import program
 
         if has_one_api:

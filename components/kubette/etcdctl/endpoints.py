@@ -17,7 +17,7 @@ from kubette.etcdctl.connection import Connection, Response, RpcFailure, all_end
 from kubette.etcdctl.context import Context
 from kubette.etcdctl.errors import CommandError, bad_args
 from kubette.etcdctl.log_lines import log_offline
-from kubette.etcdctl.own_release import lacking_note
+from kubette.etcdctl.own_release import is_exact, lacking_note
 from kubette.stdx import polling, system_errors
 
 _AT_ONCE = 16  # endpoints asked in parallel
@@ -222,6 +222,8 @@ def _hash_flags(flags: FlagSet) -> None:
 def _defrag_flags(flags: FlagSet) -> None:
     _cluster_flag(flags)
     flags.string("data-dir", "", "Work on the files of a stopped member in this directory, and contact no server.")
+    if versions.since("3.6") and is_exact():
+        flags.withhold(["data-dir"])
 
 
 _STATUS_LONG = """Each member gets one line. Add "-w table" to see the names of the columns.

@@ -32,6 +32,14 @@ def since(minor: str) -> bool:
     return not version.is_before(number(), minor)
 
 
+def is_exact() -> bool:
+    """Return whether the programs have only the commands of their release, as in etcd's image.
+
+    A server's etcdctl usually comes from its distribution, and is older than its etcd. So a machine's has all commands.
+    """
+    return bool(release_choice.chosen(os.environ))
+
+
 def lacking_note(program: str, what: str, advice: str = "") -> str:
     """Return the line which says that something works here, and not with the real program of this release."""
     return f"kubette: the real {program} has no {what}. {advice}".strip()

@@ -23,8 +23,14 @@ def tree(name: str, description: str, commands: Sequence[Command], global_flags:
 
 
 def _of_own_release(command: Command) -> Command:
-    known = [_of_own_release(each) for each in command.subcommands() if not each.since or versions.since(each.since)]
+    known = [_of_own_release(each) for each in command.subcommands() if _exists(each)]
     return replace(command, commands=known) if command.commands else command
+
+
+def _exists(command: Command) -> bool:
+    if command.since and not versions.since(command.since):
+        return False
+    return not (own_release.is_exact() and versions.release()[1] in command.lacking_in)
 
 
 def run(root: Command, argv: Sequence[str]) -> int:

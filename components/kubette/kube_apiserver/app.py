@@ -34,7 +34,6 @@ from kubette.kube_apiserver import (
     identity,
     recent_requests,
     request_metrics,
-    restore_caveat,
     serving_cert,
 )
 from kubette.kube_apiserver.allocators.addresses import Addresses
@@ -71,6 +70,7 @@ from kubette.kube_apiserver.shutdown import Shutdown
 from kubette.kube_apiserver.storage.feed import Feed
 from kubette.kube_apiserver.storage.leases import Leases
 from kubette.kube_apiserver.storage.measures import Measures
+from kubette.kube_apiserver.storage.staleness import Staleness
 from kubette.kube_apiserver.storage.store import Store
 from kubette.kube_apiserver.storage.values import Values
 from kubette.kube_apiserver.subresources import table as subresources
@@ -236,6 +236,7 @@ class App:
             chain,
             self.identity.authorizer,
             self.feed,
+            Staleness(self.feed),
             self.clock,
             random.Random(),
             registry,
@@ -329,7 +330,7 @@ class App:
             await self._reach_etcd()
         port = self._secure_port()
         async with self._auditing(), Scope() as scope, port.running(options.bind_address, options.secure_port, context):
-            scope.start(restore_caveat.run(self.core), "restore-caveat")
+            scope.start(self.core.staleness.run(), "staleness")
             scope.start(self.feed.run(), "etcd-watch")
             scope.start(self._refresh_certificates(pair), "certificates")
             scope.start(self.core.auditor.run(), "audit")

@@ -35,6 +35,7 @@ from kubette.kube_apiserver.lister import Lister
 from kubette.kube_apiserver.proxying.node_proxy import Dialer
 from kubette.kube_apiserver.recent_requests import Entry
 from kubette.kube_apiserver.storage.feed import Feed
+from kubette.kube_apiserver.storage.staleness import Staleness
 from kubette.stdx.clock import Clock
 
 _UUID_FIXED_BITS = 0x00000000_0000_F000_C000_000000000000
@@ -50,6 +51,7 @@ class Core:
     chain: Chain
     authorizer: Authorizer
     feed: Feed
+    staleness: Staleness
     clock: Clock
     rng: random.Random
     metrics: Registry

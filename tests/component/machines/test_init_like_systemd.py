@@ -35,7 +35,6 @@ DIFFERENCES = {
     "drop_in_bad_header": f"{RELOAD_ADVICE}|{FILE_STATE}",
     "drop_in_dangling": f"{RELOAD_ADVICE}|{FILE_STATE}",
     "no_reload": RELOAD_ADVICE,
-    "space_after_backslash": r"^(4 systemd |arguments:).*\n",
     "file_syntax": r"^6 systemd Starting .*\n",
     "file_latin1": r"^.* invalid UTF-8 value .*\n",
     "cycle": r" \(.* → .*\)",

@@ -275,6 +275,13 @@ def test_b14_wrong_certificates_and_a_wrong_port_time_out_and_the_server_says_wh
         )
 
 
+def restart_clients(cluster: Cluster) -> None:
+    cluster.typed("controlplane", "systemctl restart kube-controller-manager kube-scheduler")
+    for machine in ("controlplane", "node01"):
+        cluster.typed(machine, "systemctl restart kubelet kube-proxy")
+        cluster.typed(machine, "crictl ps -q --name coredns | xargs -r crictl stop")
+
+
 @pytest.mark.style("systemd")
 # The controller manager keeps running, so it may patch a restored Node from its stale cache. Upstream's does so too.
 @pytest.mark.logs("node updates may not change podCIDR")
@@ -305,9 +312,9 @@ def test_b07_b08_b09_b10_b15_restore_as_a_unit(cluster: Cluster, style: str) -> 
     cluster.typed(on, "service kube-apiserver start")
     eventually(lambda: control_plane.is_up(cluster, "kube-apiserver"), timeout_s=60)
     assert "deployment.apps/before" in kubectl("get", "all")
-    # A controller that remembers what never was may bring a pod of it back, whose owner is looked for in vain.
+    # The course stops here. As on real servers, the components that kept running wait for the revision they have seen.
+    restart_clients(cluster)
     eventually(lambda: kubectl("get", "all"), lambda shown: "later" not in shown, 60, "what never was is gone")
-    # Controllers and kubelets list again: new pods come, and those of what never was are gone from the machines.
     kubectl("scale", "deployment", "before", "--replicas=3")
     kubectl("rollout", "status", "deployment/before", "--timeout=120s", timeout_s=130)
     eventually(
@@ -326,7 +333,8 @@ def test_b07_b08_b09_b10_b15_restore_as_a_unit(cluster: Cluster, style: str) -> 
     )
     assert "before" not in shown
     cluster.typed(on, "systemctl stop etcd && rm -rf /var/lib/etcd-from-backup")
-    cluster.typed(on, f"{restore} && systemctl start etcd")
+    cluster.typed(on, f"{restore} && systemctl start etcd && systemctl restart kube-apiserver")
+    restart_clients(cluster)
     eventually(lambda: kubectl("get", "deployment", "before"), timeout_s=60)
     kubectl("rollout", "status", "deployment/before", "--timeout=60s", timeout_s=70)
     kubectl("delete", "deployment,service", "before")
@@ -338,6 +346,9 @@ def test_b07_b08_b09_b10_b15_restore_as_a_unit(cluster: Cluster, style: str) -> 
 def test_b13_b15_b16_b17_b18_the_machine_that_lost_everything(cluster: Cluster, style: str) -> None:
     kubectl, on = cluster.kubectl, "controlplane"
     web(kubectl)
+    # The API server does this to a cluster that is ten minutes old. The old watches then end after the restore. With
+    # a younger cluster's snapshot, the course's steps leave the API server stale, as they do on real servers.
+    etcdctl(cluster, style, f"compaction {revision(cluster, style)}")
     saved = cluster.typed(
         on,
         "ETCDCTL_API=3 etcdctl --endpoints=https://[127.0.0.1]:2379 --cacert=/etc/kubernetes/pki/etcd/ca.crt "

@@ -71,6 +71,11 @@ def test_b19_an_external_etcd_is_restored(cluster2: Cluster) -> None:
     assert f"--data-dir={NEW}" in cluster2.typed(ETCD, "ps -o args= -C etcd")
     shown = eventually(lambda: kubectl("get", "deployment", "critical"), timeout_s=60)
     assert "critical" in shown
+    # The revision was not bumped, so only a restart empties the caches.
+    for names in ("kube-apiserver", "kube-controller-manager|kube-scheduler|kube-proxy|coredns"):
+        cluster2.typed("controlplane", f"crictl ps -q --name '{names}' | xargs crictl stop")
+    cluster2.typed("controlplane", "systemctl restart kubelet")
+    eventually(lambda: kubectl("get", "deployments"), lambda listed: "critical" in listed, timeout_s=120)
     # The other cluster has noticed nothing.
     kubectl("config", "use-context", "cluster1")
     assert "critical" not in kubectl("get", "deployments", "-A")

@@ -4,6 +4,7 @@ import json
 
 import pytest
 
+from harness.clusters import doctor_visits
 from harness.processes.eventually import eventually
 
 pytestmark = pytest.mark.batch
@@ -12,6 +13,7 @@ FIRST = "controlplane"
 SECOND = "controlplane02"
 MANIFESTS = "/etc/kubernetes/manifests"
 PKI = "/etc/kubernetes/pki/etcd"
+SUPER_ADMIN = "/etc/kubernetes/super-admin.conf"
 SAVE = f"etcdctl --cacert={PKI}/ca.crt --cert={PKI}/server.crt --key={PKI}/server.key snapshot save /root/saved.db"
 
 
@@ -34,16 +36,71 @@ def stop_etcd(cluster, machine):
     eventually(lambda: not cluster.on(machine, "crictl", "ps", "-q", "--name=etcd").strip(), timeout_s=120)
 
 
+def type_remedy(cluster, condition):
+    """Wait until the doctor finds nothing but this condition, and type its remedy."""
+
+    def findings():
+        found = json.loads(cluster.run("doctor", "--output=json").stdout)["findings"]
+        return [each for each in found if each["id"] != "host-busy"]
+
+    (finding,) = eventually(findings, lambda found: [each["id"] for each in found] == [condition], timeout_s=120)
+    for command in finding["cure"]["commands"]:
+        cluster.typed(command["machine"], command["line"], 120)
+
+
+def restore(cluster):
+    """As in the course, the revision is not bumped and nothing but etcd restarts."""
+    cluster.typed(FIRST, "etcdutl snapshot restore /root/saved.db --data-dir=/var/lib/etcd-new")
+    cluster.typed(FIRST, f"sed -i 's|path: /var/lib/etcd$|&-new|' {MANIFESTS}/etcd.yaml")
+
+
+def test_a_restore_without_restarts_leaves_pods_pending_until_the_remedies_are_typed(new_cluster):
+    cluster = new_cluster("stale")
+    cluster.boot_prepared(workers=1)
+    kubectl = cluster.kubectl
+    cluster.typed(FIRST, SAVE)
+    later = "printf -- '---\\n{apiVersion: v1, kind: ConfigMap, metadata: {name: later-%s}}\\n' $(seq 1500)"
+    cluster.typed(FIRST, f"{later} | kubectl create --validate=false -f -", 120)
+    restore(cluster)
+    eventually(lambda: "NotFound" in kubectl.run("get", "configmap", "later-1").stderr, timeout_s=120)
+    kubectl("run", "new", "--image=nginx")
+    assert "configmap/later-1\n" in kubectl("get", "configmaps", "-o", "name")
+    type_remedy(cluster, "apiserver-stale-after-restore")
+    eventually(lambda: kubectl("get", "pods", "-o", "name"), lambda listed: listed == "pod/new\n", timeout_s=120)
+    type_remedy(cluster, "clients-stale-after-restore")
+    kubectl("wait", "pod/new", "--for=condition=Ready", "--timeout=120s", timeout_s=130)
+    doctor_visits.wait_healthy(cluster)
+    cluster.remove()
+
+
+@pytest.mark.long
+@pytest.mark.logs("node updates may not change podCIDR", "forbidden")
+def test_the_courses_restore_of_a_snapshot_that_was_never_compacted_leaves_the_administrator_forbidden(new_cluster):
+    cluster = new_cluster("young")
+    cluster.up("--workers=0")
+    cluster.typed(FIRST, f"kubectl create configmap saved && {SAVE} && rm -r /var/lib/etcd/member")
+    cluster("machine", "reboot", FIRST)
+    wait_for(cluster, "etcd-emptied")
+    restore(cluster)
+    eventually(lambda: cluster.typed(FIRST, f"kubectl --kubeconfig={SUPER_ADMIN} get configmap saved"), timeout_s=120)
+    assert "Forbidden" in cluster.kubectl.refused("get", "configmap", "saved")
+    type_remedy(cluster, "apiserver-stale-after-restore")
+    eventually(lambda: cluster.kubectl("get", "configmap", "saved"), timeout_s=120)
+    cluster.remove()
+
+
+@pytest.mark.logs('nodes .*"controlplane.*" not found')  # The kubelet does not notice that etcd is empty.
 def test_a_restored_directory_without_a_volume_is_named(new_cluster):
     cluster = new_cluster("unmounted")
     cluster.up("--workers=0")
     cluster.typed(FIRST, f"{SAVE} && etcdutl snapshot restore /root/saved.db --data-dir=/var/lib/etcd-new")
     cluster.typed(FIRST, f"sed -i '/--data-dir/s/$/-new/' {MANIFESTS}/etcd.yaml")
-    eventually(lambda: "orbidden" in cluster.kubectl.run("get", "nodes", "--request-timeout=5s").stderr, timeout_s=180)
+    asking = ("get", "node", FIRST, "--request-timeout=5s")
+    eventually(lambda: "NotFound" in cluster.kubectl.run(*asking).stderr, timeout_s=180)
     (finding,) = wait_for(cluster, "etcd-data-dir-not-mounted").values()
     assert "the mountPath /var/lib/etcd-new" in finding
     cluster.typed(FIRST, f"sed -i 's|ath: /var/lib/etcd$|&-new|' {MANIFESTS}/etcd.yaml")
-    eventually(lambda: cluster.kubectl("get", "node", FIRST, "--request-timeout=5s"), timeout_s=180)
+    eventually(lambda: cluster.kubectl(*asking), timeout_s=180)
     wait_for(cluster)
     cluster.remove()
 

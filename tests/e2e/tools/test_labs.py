@@ -31,6 +31,7 @@ ONE_TRY_ONLY = (
     "encryption-at-rest",
     "etcd-lost",
     "etcd-restore",
+    "etcd-stale",
     "kubeadm-init",
     "kubeadm-upgrade",
     "oidc-login",

@@ -45,6 +45,7 @@ IGNORED = "--ignore-preflight-errors=SystemVerification,ContainerRuntimeVersion"
 PLAN = f"upgrade plan {RELEASE} {IGNORED}"
 APPLY = f"upgrade apply {RELEASE} {IGNORED}"
 CONTROL_PLANE = "upgrade node phase control-plane --config=/upgrade.yaml"
+ADDON = "upgrade node phase addon coredns --config=/upgrade.yaml"
 JOIN = "join phase preflight --config=/join.yaml --ignore-preflight-errors=all"
 WITH_PROC = 'mkdir -p "$0/proc" && mount --rbind /proc "$0/proc" && exec "$@"'  # The mount ends with the process.
 ASKED = "won't proceed; the user didn't answer"
@@ -301,6 +302,7 @@ OWN_KUBELET = {
 }
 OWN_DNS: dict[str, Object | None] = {KUBELET: {"data": {"kubelet": yaml.safe_dump(OWN_KUBELET)}}}
 RECOMMENDED = 'value for "clusterDNS" in "KubeletConfiguration" is: [10.96.0.10]; the provided value is: [10.0.0.3]'
+NO_COREFILE = "installed version and ConfigMap.: unable to find the CoreDNS Corefile data"
 OLDER_DNS: dict[str, Object | None] = {COREDNS: dns("v1.12.0")}
 SHARED: dict[str, Object | None] = {CONFIG: cluster_configuration(controlPlaneEndpoint="127.0.0.1:1")}
 NOWHERE = {"name": "other", "cluster": {"server": "https://127.0.0.1:1"}}
@@ -418,6 +420,20 @@ CASES = {
     "no Deployment of CoreDNS": Case(APPLY, "start version '' not supported", {COREDNS: None}),
     "two Deployments of CoreDNS": Case(PLAN, "multiple DNS addon deployments", {f"{DEPLOYMENTS}/b": dns("v1.12.1")}),
     "no Corefile": Case(APPLY, "unable to find the CoreDNS Corefile data", {COREFILE: {}}),
+    "two Deployments of CoreDNS after the preflight": Case(
+        ADDON, "addon/coredns: multiple DNS addon deployments found", {f"{DEPLOYMENTS}/b": dns("v1.12.1")}
+    ),
+    "no Corefile after the preflight": Case(ADDON, NO_COREFILE, {COREFILE: {}}),
+    "no Corefile in a phase of init": Case(
+        "init phase addon coredns --config=/init.yaml --kubeconfig=/etc/kubernetes/admin.conf",
+        NO_COREFILE,
+        {COREFILE: {}},
+    ),
+    "no mirror Pod of the API server": Case(
+        CONTROL_PLANE,
+        'could not retrieve API endpoints for node "cp" using pod annotations: context deadline exceeded',
+        {f"{SYSTEM}/pods/kube-apiserver-cp": None},
+    ),
     "no CoreDNS": Case(APPLY, "start version '' not supported", {COREFILE: None, COREDNS: None}),
     "a newer etcd": Case(
         CONTROL_PLANE,

@@ -1,6 +1,7 @@
 """When a reflector resumes its watch, and when it lists again, without a server."""
 
 import asyncio
+import errno
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 
@@ -25,6 +26,7 @@ class Server:
         self._script = list(script)
         self.asked: list[str] = []
         self.idle = asyncio.Event()
+        self.resumes_watches = True
         self.back_off = Outage().back_off
 
     async def list_all(self, resource: object, namespace: str = "", **_: object) -> tuple[list[Object], str]:
@@ -79,12 +81,22 @@ async def test_a_watch_that_breaks_is_resumed_after_the_last_event() -> None:
 async def test_a_revision_that_is_gone_or_was_never_reached_is_listed_again() -> None:
     for error in (status.expired(), status.too_large_resource_version(100, 50)):
         assert await asked(Server(error)) == ["list", "watch 100", "list", "watch 100"]
-    assert await asked(Server(status.service_unavailable("later"))) == ["list", "watch 100", "watch 100"]
 
 
-async def test_a_server_that_was_away_is_listed_again() -> None:
-    """It may be back over a restored etcd. It is then shown the lost revision once, so that it can record a caveat."""
-    refused = TransportError("refused", definite=True)
-    assert await asked(Server(refused)) == ["list", "watch 100", "list", "watch 100"]
-    restored = Server([("ADDED", obj("a", 105))], refused, status.too_large_resource_version(105, 100))
-    assert await asked(restored) == ["list", "watch 100", "watch 105", "list", "watch 105", "watch 100"]
+def unreachable(number: int) -> TransportError:
+    error = TransportError("no connection", definite=True)
+    error.__cause__ = OSError(number, "")
+    return error
+
+
+async def test_a_watch_is_resumed_only_after_the_failures_that_client_go_retries() -> None:
+    for error in (unreachable(errno.ECONNREFUSED), status.ApiError(429, "TooManyRequests", "later")):
+        assert await asked(Server(error)) == ["list", "watch 100", "watch 100"]
+    for error in (unreachable(errno.EHOSTUNREACH), status.service_unavailable("later")):
+        assert await asked(Server(error)) == ["list", "watch 100", "list", "watch 100"]
+
+
+async def test_a_client_that_resumes_no_watches_lists_after_each() -> None:
+    server = Server([("ADDED", obj("a", 105))], unreachable(errno.ECONNREFUSED))
+    server.resumes_watches = False
+    assert await asked(server) == ["list", "watch 100"] * 3

@@ -1,6 +1,7 @@
 """What `kubette up` hands to kubeadm."""
 
 import contextlib
+import dataclasses
 import os
 
 import yaml
@@ -107,3 +108,14 @@ def test_a_key_that_was_generated_ahead_is_used_once_and_only_for_its_algorithm(
     with pki.spare_keys([ahead]):
         assert pki.new_keys(1, "ECDSA-P256")[0].key_size == 256
         assert [pki.key_pem(key) == ahead for key in pki.new_keys(2)] == [True, False]
+
+
+def test_kubeadm_ignores_only_the_checks_that_the_users_settings_fail() -> None:
+    cluster = spec.plan("dev", 1, 1, "v1.37.0", "kubeadm")
+    first = cluster.control_planes[0]
+    patch = {"kind": "KubeletConfiguration", "failCgroupV1": False}
+    small = dataclasses.replace(first, cpus=1, kubeadm_patches=(patch,))
+    assert bring_up.ignoring_flags(cluster, first, has_begun=False) == []
+    flag = "--ignore-preflight-errors"
+    assert bring_up.ignoring_flags(cluster, small, has_begun=False) == [f"{flag}=NumCPU,Mem,SystemVerification"]
+    assert bring_up.ignoring_flags(cluster, small, has_begun=True) == [f"{flag}=all"]

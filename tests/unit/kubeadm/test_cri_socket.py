@@ -64,7 +64,7 @@ async def test_it_goes_from_a_flag_to_a_file_and_the_flag_of_the_pause_image_goe
         (36, always),
     ):
         monkeypatch.setenv(version.VARIABLE, f"v1.{minor}.0")
-        context = await upgrade.context_of(Api(), Cluster(f"v1.{minor}.0"), lambda _: None)  # type: ignore[arg-type]
+        context = await upgrade.context_of(Api(), Cluster(f"v1.{minor}.0"), lambda _: None, 0)  # type: ignore[arg-type]
         own = releases.parse(version.git_version())
         run = upgrade.Upgrade(Api(), context, own, upgrade.Options(), release_words.of(own.minor), instance=True)  # type: ignore[arg-type]
         for phase in ("kubelet-config", "post-upgrade"):

@@ -251,7 +251,7 @@ def test_a_dry_run_keeps_to_its_directory_and_shows_no_secret(blank):
     assert {text: done.out.count(text) for text in counts} == counts
 
 
-def test_preflight_warns_of_a_small_machine_and_an_old_kubeadm(blank):
+def test_preflight_refuses_a_small_machine_and_warns_of_an_old_kubeadm(blank):
     blank.write("/var/lib/kubette/size.json", {"cpus": 2, "memoryBytes": 1700 << 20})
     blank.configure(Cluster=QUICK)
     blank.ok("init phase preflight --config /config.yaml")
@@ -260,10 +260,12 @@ def test_preflight_warns_of_a_small_machine_and_an_old_kubeadm(blank):
     blank.configure(Cluster={"kubernetesVersion": "v1.35.0"})
     shutil.rmtree(blank.path("/etc/systemd"))
     blank.runtime.failures = dict.fromkeys(("ImageStatus", "PullImage"), ("NOT_FOUND", "gone"))
-    err = blank.fails("init phase preflight --config /config.yaml")
-    assert re.findall(r"\[WARNING (.*?)\]", err) == ["NumCPU", "Mem", "KubernetesVersion", "Service-Kubelet"]
+    preflight = "init phase preflight --config /config.yaml"
+    assert re.findall(r"\[ERROR (.*?)\]", blank.fails(preflight)) == ["NumCPU", "Mem"]
+    err = blank.fails(f"{preflight} --ignore-preflight-errors NumCPU,Mem")
+    assert re.findall(r"\[WARNING (.*?)\]", err) == ["KubernetesVersion", "Service-Kubelet", "NumCPU", "Mem"]
     assert err.count("[ERROR ImagePull]") == 7
-    assert blank.run("init phase preflight --config /config.yaml --ignore-preflight-errors ImagePull").code == 0
+    assert blank.run(f"{preflight} --ignore-preflight-errors NumCPU,Mem,ImagePull").code == 0
 
 
 def test_only_root_may_change_the_machine(cp, monkeypatch):

@@ -27,7 +27,7 @@ def test_commands_flags_and_shells_are_completed(printed):
         "token odd ": ":0",
         "token create --tt": "--ttl :4",
         "completion z": "zsh :4",
-        "init phase etcd ": "all local :4",
+        "init phase etcd ": "local :4",
     }.items():
         assert printed(f"__completeNoDesc {typed}").split() == offered.split()
     assert printed("__complete vers") == "version\tShow which release this kubeadm is\n:4\n"

@@ -29,6 +29,11 @@ def prepare(machine, release, init=None, **cluster):
     machine.configure(Cluster=head | {"kubernetesVersion": release} | cluster, Init=head | (init or {}))
 
 
+def without_coredns(cp):
+    """An older kubeadm would refuse the cluster's CoreDNS."""
+    del cp.api.objects[f"{APPS}/deployments/coredns"]
+
+
 def findings(text):
     return re.findall(r"\[((?:ERROR|WARNING) .*?)\]", text)
 
@@ -90,6 +95,40 @@ def test_cgroup_v1_gets_a_warning_that_says_when_the_real_kubeadm_stops(blank):
     prepare(blank, "v1.35.0")
     assert "the real kubeadm stops unless you ignore the check SystemVerification" in blank.run(PREFLIGHT).err
     blank.warns(f"{PREFLIGHT} --ignore-preflight-errors SystemVerification", "'FailCgroupV1'")
+
+
+@pytest.mark.parametrize("value", [True, False])
+def test_cgroup_v1_fails_init_and_upgrades_once_the_configuration_speaks_of_it(cp, value):
+    cp.write("/sys/fs/cgroup/memory/tasks")
+    cp.install("v1.35.0")
+    cp.install_kubelet("v1.34.0")
+    upgrades = ("upgrade apply phase preflight v1.35.0 -y", "upgrade node phase preflight")
+    assert [cp.run(each).code for each in upgrades] == [0, 0]
+    cp.api.objects[f"{MAPS}/kubelet-config"]["data"]["kubelet"] += f"failCgroupV1: {value}\n"
+    for each in upgrades:
+        assert "[ERROR SystemVerification]: cgroups v1 support is deprecated" in cp.fails(each)
+        assert cp.run(f"{each} --ignore-preflight-errors=SystemVerification").code == 0
+    prepare(cp, "v1.35.0", {"patches": {"directory": "/patches"}})
+    cp.write("/patches/kubeletconfiguration+merge.json", {"failCgroupV1": value})
+    assert "[ERROR SystemVerification]" in cp.fails(PREFLIGHT)
+
+
+@pytest.mark.parametrize(
+    ("words", "last_without", "error"),
+    [
+        ("upgrade apply v1.31.0 --skip-phases=addon", 31, "unknown flag: --skip-phases"),
+        ("upgrade node --skip-phases=addon/coredns", 31, "invalid phase name: addon/coredns"),
+        ("upgrade node phase post-upgrade", 31, 'unknown command "post-upgrade"'),
+        ("upgrade plan --etcd-upgrade=false", 32, "unknown flag: --etcd-upgrade"),
+        ("join phase etcd-join", 33, 'unknown command "etcd-join"'),
+        ("upgrade node phase addon kube-proxy --patches=/tmp", 36, "unknown flag: --patches"),
+    ],
+)
+def test_a_release_lacks_the_phases_and_flags_of_later_ones(blank, words, last_without, error):
+    blank.install(f"v1.{last_without}.0")
+    assert error in blank.fails(words)
+    blank.install(f"v1.{last_without + 1}.0")
+    assert error not in blank.run(words).err
 
 
 def test_v1_37_needs_a_port_only_at_its_components_address(blank):
@@ -177,6 +216,7 @@ def test_a_setting_is_refused_before_its_release(blank, before, since, kinds, wo
 )
 def test_an_add_on_is_patched_once_its_release_has_the_target(cp, release, patched):
     prepare(cp, release, {"patches": {"directory": "/patches"}})
+    without_coredns(cp)
     for target in ("corednsdeployment", "kubeproxydaemonset"):
         cp.write(f"/patches/{target}+merge.json", {"metadata": {"labels": {"patched": "yes"}}})
     out = cp.ok("init phase addon all --config /config.yaml")
@@ -285,6 +325,7 @@ def test_a_join_annotates_its_node_without_the_gate_for_a_local_socket(new):
 
 def test_older_releases_of_coredns_cache_the_clusters_names_and_probe_by_number(cp):
     prepare(cp, "v1.31.4")
+    without_coredns(cp)
     cp.ok("init phase addon coredns --config /config.yaml")
     assert "cache 30\n" in cp.api.objects[f"{MAPS}/coredns"]["data"]["Corefile"]
     (container,) = cp.api.objects[f"{APPS}/deployments/coredns"]["spec"]["template"]["spec"]["containers"]
@@ -318,6 +359,7 @@ def test_v1_37_warns_of_ipvs(blank):
 def move_to(cp, release, **cluster):
     """Make the control plane one of this release, with its add-ons."""
     prepare(cp, release, encryptionAlgorithm="ECDSA-P256", **cluster)
+    without_coredns(cp)
     cp.api.release = release
     cp.api.put("/api/v1/nodes/cp", node(release))
     for phase in ("etcd local", "control-plane all", "upload-config all", "addon all"):
@@ -402,8 +444,17 @@ def test_an_upgrade_brings_back_a_deleted_add_on_since_v1_32(cp, release, return
     move_to(cp, release)
     for name in ("coredns", "kube-proxy"):
         del cp.api.objects[f"{MAPS}/{name}"]
-    assert cp.run(f"upgrade apply phase addon all {release}").code == 0
+    cp.write("/var/lib/kubelet/kubeadm-flags.env", 'KUBELET_KUBEADM_ARGS=""')
+    assert cp.run("upgrade node --certificate-renewal=false --skip-phases=preflight,control-plane").code == 0
     assert [name in cp.api.names("configmaps") for name in ("coredns", "kube-proxy")] == [returns, returns]
+
+
+def test_until_v1_33_an_upgrade_needs_the_nodes_annotation_of_the_socket(cp):
+    move_to(cp, "v1.33.0")
+    assert cp.run("upgrade node phase preflight").code == 0
+    cp.api.put("/api/v1/nodes/cp", node("v1.33.0"))
+    error = "node cp doesn't have kubeadm.alpha.kubernetes.io/cri-socket annotation"
+    assert error in cp.fails("upgrade node phase preflight")
 
 
 def test_an_add_on_that_init_has_skipped_stays_away_in_an_upgrade(blank):

@@ -33,7 +33,6 @@ class Kubelet:
     def __init__(self, manifests: Path, broken: str = "") -> None:
         self.manifests, self.broken, self.first = manifests, broken, self._hashes(manifests)
         self.order: list[str] = []
-        self.events: list[dict[str, Any]] = []
 
     @staticmethod
     def _hashes(manifests: Path) -> dict[str, str]:
@@ -50,9 +49,6 @@ class Kubelet:
         ready = not (changed and component == self.broken)
         condition = {"type": "Ready", "status": "True" if ready else "False"}
         return {"metadata": {"annotations": {"kubernetes.io/config.hash": now}}, "status": {"conditions": [condition]}}
-
-    async def create(self, _resource: Any, _namespace: str, event: dict[str, Any]) -> None:
-        self.events.append(event)
 
     async def list_all(self, _resource: Any, _namespace: str, **_: str) -> tuple[list[dict[str, Any]], str]:
         return [{}], ""
@@ -183,29 +179,11 @@ def edit_etcd(old: str, new: str) -> None:
     path.write_text(path.read_text().replace(old, new))
 
 
-async def test_a_restored_data_directory_is_kept_with_a_caveat(machine: Context) -> None:
-    first = machine.cluster.etcd_data_dir
-    restored = Path(first).with_name("etcd-from-backup")
-    restored.mkdir()
-    (restored / "db").write_text("revision 3")
-    # As the guides say it: the hostPath of the volume is changed, the path inside stays.
-    edit_etcd(f"path: {first}\n", f"path: {restored}\n")
-    assert static_pods.etcd_data_path() == restored
-    kubelet = Kubelet(Path(config.MANIFESTS_DIR))
-    run = run_of(machine, kubelet)
-    await static_pods.upgrade(run)
-    assert static_pods.etcd_data_path() == restored
-    [caveat] = kubelet.events
-    assert (caveat["reason"], str(restored) in caveat["message"]) == ("EtcdDirectoryKept", True)
-    assert static_pods.flags_of("etcd")["data-dir"] == first
-    assert (run.etcd_backup / "etcd" / "db").read_text() == "revision 3"
-
-
-async def test_any_other_edit_is_undone_even_if_etcd_keeps_its_version(machine: Context) -> None:
+async def test_an_edit_is_undone_even_if_etcd_keeps_its_version(machine: Context) -> None:
     edit_etcd("--snapshot-count=10000", "--snapshot-count=500")
     kubelet = Kubelet(Path(config.MANIFESTS_DIR))
     await static_pods.upgrade(run_of(machine, kubelet, "v1.33.1"))
-    assert (static_pods.flags_of("etcd")["snapshot-count"], kubelet.events) == ("10000", [])
+    assert static_pods.flags_of("etcd")["snapshot-count"] == "10000"
 
 
 async def test_an_unchanged_etcd_is_backed_up_and_takes_part_when_the_api_server_changes(machine, monkeypatch) -> None:

@@ -10,11 +10,13 @@ import pytest
 from harness.clusters.kubeadm_fakes import APPS, JOBS, MAPS, PODS, node
 from harness.clusters.kubeadm_machine import (
     COMPONENTS,
+    CRI,
     assert_printed,
     lines,
 )
 from kubette.api import releases
 from kubette.component_base.installation import replacement
+from kubette.kubeadm.control_plane import cri_annotation
 from kubette.kubeadm.control_plane.etcd_health import Status, objections
 
 pytestmark = pytest.mark.root
@@ -40,6 +42,11 @@ def addon_tags(cp):
         for name in ("deployments/coredns", "daemonsets/kube-proxy")
     ]
     return [pod["spec"]["containers"][0]["image"].partition(":")[2] for pod in pods]
+
+
+def annotate_socket(cp):
+    """A kubeadm before v1.34 needs this."""
+    cp.api.objects["/api/v1/nodes/cp"]["metadata"]["annotations"] = {cri_annotation.KEY: f"unix://{CRI}"}
 
 
 def replacing(component, *certificates):
@@ -291,6 +298,7 @@ def test_a_worker_upgrades_only_its_kubelets_files(cp):
     assert (cp.api.writes, cp.systemctl, cp.runtime.images) == ([("PATCH", "/api/v1/nodes/cp")], [], [])
     assert not cp.path("tmp/kubeadm-upgraded-manifests1").exists()
     cp.install("v1.31.0")
+    annotate_socket(cp)
     cp.warns("upgrade node", "Continuing without it")  # As upstream's, an older kubeadm does not refuse.
     cp.edit_cluster(kubernetesVersion="v1.31.0")
     cp.api.refusals = {}
@@ -426,10 +434,61 @@ def test_images_can_be_pulled_beforehand(cp):
     assert cp.runtime.images == wanted
 
 
-def test_going_back_one_release_only_warns_of_the_newer_coredns(cp):
+def test_going_back_to_an_older_coredns_fails_its_checks_and_then_its_phase(cp):
     cp.install("v1.33.0")
-    done = cp.run("upgrade apply phase preflight v1.33.0 -y")
-    assert (done.code, re.findall(r"WARNING (\w+)", done.err)) == (0, ["CoreDNSUnsupportedPlugins", "CoreDNSMigration"])
+    annotate_socket(cp)
+    err = cp.fails("upgrade apply phase preflight v1.33.0 -y")
+    assert re.findall(r"ERROR (\w+)", err) == ["CoreDNSUnsupportedPlugins", "CoreDNSMigration"]
+    err = cp.fails("upgrade apply v1.33.0 -y --ignore-preflight-errors=all")
+    assert "addon/coredns: unable to get list of changes to the configuration.: start version '1.12.1'" in err
+
+
+def restore_into(cp, directory):
+    """As in the guides, only the volume's hostPath changes."""
+    cp.write(f"{directory}/member/db", "restored")
+    manifest = cp.text("manifests/etcd.yaml")
+    cp.write("manifests/etcd.yaml", manifest.replace("path: /var/lib/etcd\n", f"path: {directory}\n"))
+
+
+def data_volume(cp):
+    volumes = cp.yaml("manifests/etcd.yaml")["spec"]["volumes"]
+    return next(each["hostPath"]["path"] for each in volumes if each["name"] == "etcd-data")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("command", [APPLY, "upgrade node"])
+def test_an_upgrade_refuses_to_return_etcd_to_its_old_data_unless_the_check_is_ignored(cp, command):
+    restore_into(cp, "/var/lib/restored")
+    before = cp.files()
+    err = cp.fails(command)
+    assert "[ERROR EtcdDataDir]" in err
+    assert "Set etcd.local.dataDir to /var/lib/restored" in err
+    assert cp.changed_since(before) == set()
+    assert cp.run(f"{command} --ignore-preflight-errors=EtcdDataDir").code == 0
+    assert data_volume(cp) == "/var/lib/etcd"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("way", ["configuration", "patch", "link", "etcd stays"])
+def test_an_upgrade_that_leaves_etcd_its_restored_data_passes(cp, way):
+    restore_into(cp, "/var/lib/restored")
+    flags = {"patch": "--patches=/patches", "etcd stays": "--etcd-upgrade=false"}.get(way, "")
+    cp.write("/patches/etcd+merge.json", {"spec": {"volumes": cp.yaml("manifests/etcd.yaml")["spec"]["volumes"]}})
+    if way == "configuration":
+        cp.edit_cluster(etcd={"local": {"dataDir": "/var/lib/restored"}})
+    if way == "link":
+        shutil.rmtree(cp.path("/var/lib/etcd"))
+        cp.path("/var/lib/etcd").symlink_to("restored")
+    assert cp.run(f"{APPLY} {flags}").code == 0
+    assert cp.text(f"{data_volume(cp)}/member/db") == "restored"
+
+
+def test_v1_35_needs_the_kubelets_flags_in_their_usual_form(cp):
+    path = "/var/lib/kubelet/kubeadm-flags.env"
+    cp.write(path, f"# edited\n{cp.text(path)}")
+    assert "does not contain the  expected prefix" in cp.fails("upgrade node phase post-upgrade")
+    cp.path(path).unlink()
+    assert "error backing up the kubelet env file" in cp.fails("upgrade node phase post-upgrade")
 
 
 def test_diff_shows_only_the_lines_that_would_change(cp):

@@ -42,6 +42,7 @@ READY_TIMEOUT_S = 240.0
 API_TIMEOUT_S = 120.0
 UPLOAD_CONFIG = "root/kubeadm-upload-certs.yaml"
 _IGNORE_LEFTOVERS = "--ignore-preflight-errors=all"
+_STORED_SETTINGS = {"kind": "ConfigMap", "namespace": "kube-system", "name": "kubeadm-config", "uid": "kubeadm-config"}
 ROOT_KUBECONFIG = "kubeconfig of root"
 # what kubeadm tells its user to do
 KUBECTL_FOR_ROOT = "mkdir -p /root/.kube && cp /etc/kubernetes/admin.conf /root/.kube/config"
@@ -60,6 +61,20 @@ def init_command(cluster: spec.Cluster) -> list[str]:
         f"--config=/{kubeadm_config.CONFIG}",
         *(["--upload-certs"] if cluster.uses_load_balancer else []),
     ]
+
+
+def ignoring_flags(cluster: spec.Cluster, machine: spec.Machine, *, has_begun: bool) -> list[str]:
+    """Return the flag that passes over the checks which the user's own settings, or an earlier attempt, would fail."""
+    if has_begun:
+        return ["--ignore-preflight-errors=all"]
+    checks = []
+    if machine.role == "control-plane" and (machine.cpus or machine.memory_bytes):
+        checks += ["NumCPU", "Mem"]
+    if "failCgroupV1" in str(kubeadm_config.patches_of(cluster, machine)):
+        checks.append("SystemVerification")
+    if kubeadm_config.has_outdated_etcd(cluster):
+        checks.append("ExternalEtcdVersion")
+    return [f"--ignore-preflight-errors={','.join(checks)}"] if checks else []
 
 
 def join_command(cluster: spec.Cluster, machine: spec.Machine, token: str, pin: str, certificate_key: str) -> list[str]:
@@ -308,8 +323,8 @@ class BringUp:
         first = self.cluster.control_planes[0]
         with self._progress.phase(f"Starting the control plane: kubeadm init on {first.name}"), Batch() as batch:
             self._write_configuration(first, kubeadm_config.CONFIG)
-            again = [_IGNORE_LEFTOVERS] if self._has_begun(first) else []
-            self._batch_start(batch, first, init_command(self.cluster) + again, spare_keys.FOR_INIT)
+            ignoring = ignoring_flags(self.cluster, first, has_begun=self._has_begun(first))
+            self._batch_start(batch, first, init_command(self.cluster) + ignoring, spare_keys.FOR_INIT)
             batch.wait_all()
             self._token_is_known = True
             self._start_on(batch, first, ROOT_KUBECONFIG, [KUBECTL_FOR_ROOT])
@@ -363,8 +378,8 @@ class BringUp:
         """Return the flags with which `kubeadm join` goes on after an interrupted one. Its other phases can repeat."""
         directory = self._cluster_dir.machine_root(machine.name) / "etc/kubernetes"
         if (directory / "kubelet.conf").exists():
-            return [_IGNORE_LEFTOVERS, "--skip-phases=kubelet-start"]
-        return [_IGNORE_LEFTOVERS] if self._has_begun(machine) else []
+            return [*ignoring_flags(self.cluster, machine, has_begun=True), "--skip-phases=kubelet-start"]
+        return ignoring_flags(self.cluster, machine, has_begun=self._has_begun(machine))
 
     def _has_begun(self, machine: spec.Machine) -> bool:
         """Return whether an earlier kubeadm has got past its preflight checks on the machine."""

@@ -40,7 +40,7 @@ class Command:
     bare_use: bool = False  # no "[flags]" in the line of its usage
     takes_prefixes: bool = False  # If the root has this, every command may be shortened while it is unambiguous.
     since: str = ""  # the release that added the command
-    # The real program of these releases lacks the command. Ours still runs it, and says so with this advice.
+    # The real program of these releases lacks the command. Where ours still runs it, it says so with this advice.
     lacking_in: tuple[str, ...] = ()
     advice: str = ""
 

@@ -17,7 +17,6 @@ INVALID_BYTE = re.compile(r"[\udc80-\udcff]")  # `surrogateescape` decodes inval
 NAME_PATTERN = re.compile(
     r"[A-Za-z0-9:_.\\@-]{1,250}\.(service|target|scope|slice|socket|timer|mount|path|device|swap|automount)"
 )
-_SPACE_AFTER_BACKSLASH = "A space follows the backslash. The real systemd would not continue this line."
 _ESCAPES = {
     "a": "\a",
     "b": "\b",
@@ -104,18 +103,16 @@ class UnitFile:
         self.sections.extend(other.sections)
 
 
-def _logical_lines(text: str, path: str, warnings: list[str]) -> Iterable[tuple[int, str]]:
+def _logical_lines(text: str) -> Iterable[tuple[int, str]]:
     """Yield the lines with their continuations joined, each with the number of its last part. Comments are skipped."""
     pending = ""
     number = 0
     for number, raw in enumerate(text.split("\n"), 1):
         if raw.lstrip(WHITESPACE)[:1] in ("#", ";"):
             continue
-        line = raw.rstrip(WHITESPACE)
+        line = raw.removesuffix("\r")  # As in systemd, a backslash that a space follows does not continue the line.
         backslashes = len(line) - len(line.rstrip("\\"))
         if backslashes % 2:  # In a pair, the first one escapes the second.
-            if line != raw.removesuffix("\r"):  # Units that earlier releases ran must go on working.
-                warnings.append(Remark.at(path, number, _SPACE_AFTER_BACKSLASH))
             pending += line[:-1] + " "
             continue
         yield number, (pending + raw).strip(WHITESPACE)
@@ -128,7 +125,7 @@ def parse(text: str, path: str = "") -> UnitFile:
     """Parse one file. As in systemd, most bad lines become warnings, but a bad header or encoding ends the file."""
     unit = UnitFile()
     section = ""
-    for number, line in _logical_lines(text, path, unit.warnings):
+    for number, line in _logical_lines(text):
         if not line:
             continue
         if INVALID_BYTE.search(line):

@@ -4,8 +4,8 @@ Counterpart of upstream's cacher and watch cache. A watcher is a position in the
 while it waits, cannot hold memory, and is dropped if it falls behind the start of the log. The log remembers at least
 --default-watch-cache-size events and, while changes come fast, those of the last 75 s (up to a limit).
 
-Invariants: `items` is exactly the resource at revision `feed.revision` whenever no code of this class runs; the log
-holds every event after `floor`, in order; records are immutable.
+Invariants: unless the feed has diverged, `items` is exactly the resource at revision `feed.revision` whenever no code
+of this class runs; the log holds every event after `floor`, in order; records are immutable.
 """
 
 import asyncio
@@ -150,7 +150,7 @@ class Cacher:
             start = answer.kvs[-1].key + b"\0"
 
     def reset(self) -> None:
-        """Relist, and make every watcher relist, because the history has a gap or has been replaced."""
+        """Relist, and make every watcher relist, because the history has a gap."""
         self.ready = False
         self._pending = None
         self._feed.unsubscribe(self)

@@ -10,9 +10,10 @@ Several events of one revision arrive in one response; subscribers are woken onc
 
 The stream cannot stay behind: when it is, writers wait for it (`keep_pace`), and a read waits for as long as it moves.
 
-An etcd that was restored from a backup has another history. Whenever the watch is opened anew, the last events are
-looked up again (`history_fingerprint`) before anything that follows is trusted. If they are not there, every subscriber
-lists again and its watchers get a 410, because the events that they have seen were undone.
+An etcd that was restored from a backup has another history. As upstream, the stream resumes at its old revision all
+the same, so the caches are stale until the server restarts or etcd reports that revision as compacted. Upstream reads a
+single object from etcd and not from its cache, so such a read stays right. To do the same only when it matters, the
+last events are looked up again whenever the watch is opened anew (`history_fingerprint`).
 """
 
 import asyncio
@@ -24,7 +25,7 @@ from typing import Protocol
 from kubette.component_base import logs
 from kubette.etcd_api import kv_pb2
 from kubette.etcd_api import rpc_pb2 as pb
-from kubette.etcd_api.errors import COMPACTED, FUTURE_REV, Code
+from kubette.etcd_api.errors import FUTURE_REV
 from kubette.etcd_client import Client, CompactedError, EtcdError, Watcher
 from kubette.kube_apiserver.storage.history_fingerprint import HistoryFingerprint
 from kubette.kube_apiserver.storage.record import Unreadable
@@ -37,16 +38,6 @@ log = logs.logger(__name__)
 WAIT_LIMIT_S = 3.0  # upstream's blockTimeout: how long a read waits for the stream before it gives up
 MAX_WAITERS = 100_000
 LAG_REVISIONS_MAX = 32
-
-
-class Rewound(EtcdError):
-    """etcd was restored from a backup, so its history differs from the one that was followed.
-
-    The watch notices that too, and the caches are then refilled.
-    """
-
-    def __init__(self, message: str) -> None:
-        super().__init__(Code.DATA_LOSS, f"etcd was restored from a backup: {message}", definite=True)
 
 
 class TooLarge(Exception):
@@ -71,7 +62,8 @@ class Subscriber(Protocol):
 class Feed:
     """Delivers etcd's events to the caches.
 
-    `revision` is the newest revision whose events have all been delivered to the subscribers.
+    `revision` is the newest revision whose events have all been delivered to the subscribers. `has_diverged` says
+    that the caches hold events which etcd no longer has.
     """
 
     def __init__(self, client: Client, etcd_prefix: str, is_sealed: bool = False) -> None:
@@ -87,7 +79,7 @@ class Feed:
         self._watcher: Watcher | None = None
         self._resumed = asyncio.Event()
         self._when_reset: list[Callable[[], None]] = []
-        self._when_gone_back: list[Callable[[], None]] = []
+        self.has_diverged = False
         self.revision = 0
 
     def subscribe(self, subscriber: Subscriber) -> None:
@@ -98,22 +90,8 @@ class Feed:
         self._subscribers.pop(subscriber.prefix.encode(), None)
 
     def when_reset(self, act: Callable[[], None]) -> None:
-        """Register `act` to be called when the history has a gap, so that other state cached from etcd is reset too."""
+        """Register `act` to be called when the history has a gap or is another one."""
         self._when_reset.append(act)
-
-    def when_gone_back(self, act: Callable[[], None]) -> None:
-        """Register `act` to be called when etcd was restored in a way that upstream's watches would not notice."""
-        self._when_gone_back.append(act)
-
-    async def check_gone_back(self, seen: int) -> None:
-        """Tell the listeners if a watcher has seen a revision that etcd has not reached."""
-        with contextlib.suppress(EtcdError):
-            if await self.probe() < seen:
-                self._tell_gone_back()
-
-    def _tell_gone_back(self) -> None:
-        for act in self._when_gone_back:
-            act()
 
     async def start(self) -> None:
         """Read etcd's current revision. Raises EtcdError at once when it cannot be reached."""
@@ -122,7 +100,7 @@ class Feed:
         self._cluster_id = answer.header.cluster_id
 
     async def run(self) -> None:
-        """Follow etcd for ever. If the history was compacted or replaced, make every subscriber list again."""
+        """Follow etcd for ever. If the history was compacted, make every subscriber list again."""
         while True:
             self._watcher = watcher = self._client.watch(
                 b"\0", b"\0", start_revision=self.revision + 1, on_created=self._created
@@ -137,13 +115,6 @@ class Feed:
                             if self._is_sealed:
                                 events = [await self._opened(event) for event in events]
                         self._deliver(events, int(response.header.revision))
-            except Rewound as error:
-                log.warning("Restarted the watch: history is another one", err=error, revision=self.revision)
-                seen = self.revision
-                await self._restart()
-                # After a restore with --bump-revision, etcd is ahead, and it ends upstream's watches as compacted.
-                if not await self._is_compacted(seen):
-                    self._tell_gone_back()
             except CompactedError as error:
                 log.warning(
                     "Restarted the watch: history was compacted",
@@ -156,31 +127,27 @@ class Feed:
                 await asyncio.sleep(1)
 
     async def _created(self, response: pb.WatchResponse) -> None:
-        """Check etcd's history whenever the watch is opened or reopened.
+        """Check etcd's history whenever the watch is opened or reopened."""
+        if not self.has_diverged and not await self._has_same_history(response.header.cluster_id):
+            self._diverge()
+        self._resumed.set()
 
-        Raises Rewound if it differs from the history followed so far.
-        """
-        self._check_cluster(response.header.cluster_id)
+    async def _has_same_history(self, cluster_id: int) -> bool:
         for question in self._fingerprint.questions():
             try:
                 answer = await self._client.range(question.key, revision=question.revision)
             except EtcdError as error:
                 if error.message == FUTURE_REV[1]:
-                    raise Rewound(
-                        f"etcd has not reached revision {question.revision}, which was seen before"
-                    ) from error
+                    return False
                 raise
-            self._check_cluster(answer.header.cluster_id)
             if not question.is_ours(answer.kvs):
-                raise Rewound(
-                    f"etcd has another {question.key.decode(errors='replace')} at revision {question.revision} "
-                    "than was seen before"
-                )
-        self._resumed.set()
+                return False
+        return cluster_id == self._cluster_id
 
-    def _check_cluster(self, cluster_id: int) -> None:
-        if cluster_id != self._cluster_id:
-            raise Rewound(f"etcd is cluster {cluster_id:x}, {self._cluster_id:x} was seen before")
+    def _diverge(self) -> None:
+        self.has_diverged = True
+        for act in self._when_reset:
+            act()
 
     async def _restart(self) -> None:
         async for _ in polling.Attempts(pause=1):
@@ -192,18 +159,12 @@ class Feed:
         self.revision = int(answer.header.revision)
         self._cluster_id = answer.header.cluster_id
         self._fingerprint.forget()
+        self.has_diverged = False
         for subscriber in list(self._subscribers.values()):
             subscriber.reset()
         for act in self._when_reset:
             act()
         self._release()
-
-    async def _is_compacted(self, revision: int) -> bool:
-        try:
-            await self._client.range(b"\0", limit=1, keys_only=True, revision=revision)
-        except EtcdError as error:
-            return error.message == COMPACTED[1]
-        return False
 
     async def _opened(self, event: kv_pb2.Event) -> kv_pb2.Event:
         subscriber = self._find(event.kv.key)
@@ -306,13 +267,15 @@ class Feed:
         seen = self.revision
         answer = await self._client.range(b"\0", limit=1, keys_only=True)
         revision = int(answer.header.revision)
-        self._check_cluster(answer.header.cluster_id)
-        if revision < seen:
-            raise Rewound(f"etcd is at revision {revision}, {seen} was seen before")
+        if revision < seen and not self.has_diverged:
+            self._diverge()
         return revision
 
     async def consistent(self) -> int:
-        """Wait until all writes acknowledged before this call are delivered. Return the revision that proves it."""
+        """Wait until all writes acknowledged before this call are delivered. Return the revision that proves it.
+
+        As upstream, this only compares revisions, so it proves nothing once the caches have diverged.
+        """
         revision = await self.probe()
         if self._watcher is None or not self._watcher.is_open:
             # etcd may be back before the watch is. Until its history is verified, its revision says nothing about the

@@ -44,8 +44,6 @@ def translate(error: EtcdError) -> ApiError:
     """Convert an etcd failure to an API error. It is a 5xx if the request may have taken effect."""
     if isinstance(error, CompactedError):
         return status.expired("The resourceVersion for the provided list is too old.")
-    if error.code is Code.DATA_LOSS:
-        return status.service_unavailable(error.message)
     if error.code is Code.DEADLINE_EXCEEDED:
         return status.timeout("request did not complete within the allotted timeout", 1)
     if error.code is Code.UNAVAILABLE:
@@ -103,8 +101,9 @@ class Store:
             if cacher.ready:
                 # The cache may serve the read once it has caught up with etcd's present revision.
                 await cacher.consistent()
-                return cacher.items.get(keys.relative_key(self.kind, namespace, name))
-            # The cache is not filled yet, and one key is cheaper to read than all of them.
+                if not self._feed.has_diverged:
+                    return cacher.items.get(keys.relative_key(self.kind, namespace, name))
+            # The cache is stale or not filled yet. One key is cheaper to read than all of them.
             answer = await self._values.range(self._key(namespace, name))
         except EtcdError as error:
             raise translate(error) from error
@@ -130,6 +129,13 @@ class Store:
             raise translate(error) from error
         except TooLarge as error:
             raise status.timeout(BEHIND, 1) from error
+
+    async def revision(self) -> int:
+        """Return etcd's current revision."""
+        try:
+            return await self._feed.probe()
+        except EtcdError as error:
+            raise translate(error) from error
 
     async def get(self, namespace: str, name: str) -> Record:
         found = await self.find(namespace, name)

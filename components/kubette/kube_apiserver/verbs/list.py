@@ -15,6 +15,7 @@ import re
 from collections.abc import Sequence
 from typing import Any
 
+from kubette.api import changes
 from kubette.apimachinery import selectors, status
 from kubette.apimachinery.status import ApiError
 from kubette.kube_apiserver.core import Call
@@ -33,6 +34,8 @@ EXPIRED_TOKEN = (
     "Continuing with the provided token results in an inconsistent list - objects that were created, modified, or "
     "deleted between the time the first chunk was returned and now may show up in the list."
 )
+# Before, a consistent list came from etcd. That shows only while the caches are stale after a restore.
+_LISTS_FROM_CACHE = changes.Change(31)
 SCAN_PAGE = 500  # objects read from etcd at a time while a selector looks for `limit` matches
 
 
@@ -125,7 +128,13 @@ async def _page(call: Call, selection: Selection, opts: options.ListOptions) -> 
             raise status.too_large_resource_version(revision, call.core.feed.revision) from error
     elif opts.resource_version != "0":
         await store.consistent()
+        if _bypasses_cache(call):
+            return await _stored(call, store, selection, await store.revision(), "", opts.limit)
     return await _cached(call, store, selection, "", opts.limit if opts.resource_version != "0" else 0)
+
+
+def _bypasses_cache(call: Call) -> bool:
+    return call.core.feed.has_diverged and not _LISTS_FROM_CACHE.is_in(call.resource.minor)
 
 
 async def _cached(call: Call, store: Store, selection: Selection, start: str, limit: int) -> Page:
@@ -185,13 +194,18 @@ async def _exact(call: Call, store: Store, selection: Selection, revision: int, 
             await call.core.feed.wait_for_seen(revision)
         except TooLarge as error:
             raise status.too_large_resource_version(revision, call.core.feed.revision) from error
-    if cacher.changed <= revision <= cacher.revision and cacher.ready:
+    if cacher.changed <= revision <= cacher.revision and cacher.ready and not _bypasses_cache(call):
         page = await _cached(call, store, selection, start, limit)
         page.revision = revision
         # The cache could serve a quiet resource for ever, but clients must meet the expiry that upstream has.
         if revision < call.core.feed.revision:
             await store.check_not_compacted(revision)
         return page
+    return await _stored(call, store, selection, revision, start, limit)
+
+
+async def _stored(call: Call, store: Store, selection: Selection, revision: int, start: str, limit: int) -> Page:
+    """Return a page from etcd."""
     records: list[Record] = []
     size = limit if selection.everything else SCAN_PAGE
     while True:

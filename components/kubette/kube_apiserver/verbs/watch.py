@@ -4,7 +4,7 @@ messages.
 The watcher is a position in the cache's log (see `storage.cacher`). Per wake-up it takes all that is new, filters, and
 writes the frames in few pieces; the frames are encoded once for all watchers that see an event alike. A client too slow
 for the log loses its place and is cut off: it lists again. What goes wrong once the stream has begun is an ERROR event,
-as upstream has it.
+as upstream has it. A watch from a revision that has not come yet waits for it in silence, also as upstream.
 """
 
 import asyncio
@@ -41,7 +41,6 @@ WRITE_TIMEOUT_S = 60.0  # a peer that takes nothing for this long is gone
 # client that competes for the core.
 COLLECT_S = 0.05
 BUSY_FROM_REQUESTS = 16
-_COMPONENTS = ("system:node:", "system:kube-", "system:serviceaccount:kube-system:")
 
 
 class Sink(Protocol):
@@ -169,23 +168,35 @@ class Watcher:
         self._shared_key = (render.named(call), form.is_protobuf) if shares else None
         self._framed = protobuf_encoding.frame if form.is_protobuf else watch.frame
         self._first_table = form.transform == "Table"
+        self._wants_state = (
+            opts.send_initial_events if opts.send_initial_events is not None else opts.resource_version in ("", "0")
+        )
+        self._seen = 0  # the client's revision, if the cache has not reached it
 
     async def run(self, sink: Sink) -> None:
         """Stream events until the timeout, until either side stops, or until an error, which is sent as an event."""
         loop = asyncio.get_running_loop()
         deadline = loop.time() + self._timeout_s()
         try:
-            await self._run(sink, deadline)
+            with self._noting_future_start():
+                await self._run(sink, deadline)
         except ApiError as error:
             await sink.send([self._plain(watch.ERROR, error.to_status())])
         except HistoryGone:
-            # Closing is not enough. The client would resume, and might get the events of another history.
             await sink.send([self._plain(watch.ERROR, status.expired().to_status())])
         except LostPlace:
             # Just close. The client resumes from its last revision, and gets a 410 if that is gone.
             return
         except TimeoutError:
             return
+
+    def _noting_future_start(self) -> contextlib.AbstractContextManager[None]:
+        """Note a client that is ahead of the cache. It comes from a faster server, or etcd has been restored."""
+        revision = options.resource_version(self._opts.resource_version)
+        if self._wants_state or revision <= self._cacher.revision:
+            return contextlib.nullcontext()
+        self._seen = revision
+        return self._call.core.staleness.waiting(self._call.user.name, revision)
 
     def _timeout_s(self) -> float:
         if self._opts.timeout_s > 0:
@@ -206,6 +217,8 @@ class Watcher:
             revision = cacher.revision if is_last_turn else 0
             if events:
                 position += len(events)
+                if events[0].revision <= self._seen:
+                    events = [event for event in events if event.revision > self._seen]
                 if self._call.resource.codec is not None:
                     events = await self._converted(events)
                 frames = [frame for event in events if (frame := self._frame(event)) is not None]
@@ -216,7 +229,7 @@ class Watcher:
             if is_last_turn:
                 # Upstream's stop takes a minute, in which a bookmark comes. Without one, the client's revision may be
                 # older than the next server's cache.
-                if self._opts.bookmarks:
+                if self._opts.bookmarks and revision >= self._seen:
                     await sink.send([self._bookmark(revision)])
                 return
             if events:
@@ -225,7 +238,8 @@ class Watcher:
             if now >= deadline or self._call.resource not in self._call.core.resources:
                 return
             if self._opts.bookmarks and now >= next_bookmark:
-                await sink.send([self._bookmark(cacher.revision)])
+                if cacher.revision >= self._seen:  # A bookmark must not take the client back.
+                    await sink.send([self._bookmark(cacher.revision)])
                 next_bookmark = _next_bookmark(now, deadline)
                 continue
             until = deadline
@@ -239,22 +253,18 @@ class Watcher:
         cacher = self._cacher
         core = self._call.core
         revision = options.resource_version(opts.resource_version)
-        wants_state = (
-            opts.send_initial_events if opts.send_initial_events is not None else opts.resource_version in ("", "0")
-        )
+        if self._seen:
+            return cacher.end
         if revision > cacher.revision:
             try:
                 await core.feed.wait_for_seen(revision)
             except TooLarge as error:
-                # A person or a test may ask for any revision. A component has really seen it.
-                if self._call.user.name.startswith(_COMPONENTS):
-                    await core.feed.check_gone_back(revision)
                 raise status.too_large_resource_version(revision, cacher.revision) from error
         elif not revision and opts.resource_version != "0":
             store = self._call.resource.store
             assert store is not None
             await store.consistent()
-        if not wants_state:
+        if not self._wants_state:
             if not revision:
                 return cacher.end
             position = cacher.position_after(revision)

@@ -15,7 +15,18 @@ from kubette.component_base.cli.flags import FlagError, LateValueError
 from kubette.component_base.crypto import serial_numbers
 from kubette.component_base.version import major_minor
 from kubette.kubeadm import release_words
-from kubette.kubeadm.cli import certs, command_line, completion, config, init_join, reset, token, upgrade, version
+from kubette.kubeadm.cli import (
+    certs,
+    command_line,
+    completion,
+    config,
+    init_join,
+    release_commands,
+    reset,
+    token,
+    upgrade,
+    version,
+)
 from kubette.kubeadm.cli.options import Options
 from kubette.kubeadm.configuration.config import ConfigError
 from kubette.stdx import unusable_text
@@ -87,10 +98,11 @@ def main(argv: Sequence[str] | None = None) -> int:
 
 
 def _run(words: list[str]) -> int:
-    if shell_completion.maybe_answer(ROOT, words):
+    root = release_commands.of_release(ROOT, major_minor()[1])
+    if shell_completion.maybe_answer(root, words):
         return 0
     try:
-        invocation = command_tree.resolve(ROOT, init_join.with_current_names(words))
+        invocation = command_tree.resolve(root, init_join.with_current_names(words))
     except ShowHelp as shown:
         if shown.complaint:
             print(shown.complaint)

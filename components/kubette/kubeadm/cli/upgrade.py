@@ -14,7 +14,7 @@ from kubette.component_base import logs, version
 from kubette.component_base.cli.command_tree import Command
 from kubette.component_base.cli.flags import FlagError, FlagSet
 from kubette.kubeadm import release_words
-from kubette.kubeadm.cli import command_line
+from kubette.kubeadm.cli import command_line, release_commands
 from kubette.kubeadm.cli.command_line import command, say
 from kubette.kubeadm.cli.options import Options
 from kubette.kubeadm.cli.phase_commands import Workflow, with_phases
@@ -156,7 +156,7 @@ async def _plan(wanted: Release | None, options: Options) -> None:
     async with _connect(Path(options.kubeconfig)) as client:
         tell("[preflight] Running pre-flight checks.")
         preflight.judge(preflight.root(), _ignored(options))
-        cluster = await _fetch(client, "upgrade/config", _fatal("upgrade/init config"), tell)
+        cluster = await _fetch(client, options, "upgrade/config", _fatal("upgrade/init config"), tell)
         await upgrade.check_cluster(client, cluster, _ignored(options), tell, is_phase=False)
         _print_config(cluster, options)
         state = upgrade_policy.as_planned(await cluster_state.read(client), cluster.migrated_dns_tag)
@@ -243,9 +243,11 @@ def _apply(options: Options, work: "Callable[[Upgrade], Awaitable[None]]") -> No
             say("[preflight] Running pre-flight checks.")
         preflight.judge(preflight.root(), chosen.ignored)
         async with _connect(Path(options.kubeconfig), options.dry_run) as client:
-            cluster = await _fetch(client, words.config_prefix, _fatal("upgrade"))
+            cluster = await _fetch(client, options, words.config_prefix, _fatal("upgrade"))
             _print_config(cluster, options)
-            context = await upgrade.context_of(client, replace(cluster, kubernetes_version=wanted), say)
+            context = await upgrade.context_of(
+                client, replace(cluster, kubernetes_version=wanted), say, _api_timeout_s(options)
+            )
             _equip(context, options)
             asks = not (options.yes or options.force or options.dry_run)
             confirm = (lambda: command_line.confirm("upgrade")) if asks else lambda: None
@@ -285,7 +287,13 @@ def _connect(path: Path, is_dry: bool = False) -> "Client":
         raise ConfigError(f'couldn\'t create a Kubernetes client from file "{path}": {error}') from error
 
 
-async def _fetch(client: "Client", prefix: str, failure: str, tell: Callable[[str], None] = say) -> Cluster:
+def _api_timeout_s(options: Options) -> float:
+    return options.timeouts["kubernetesAPICall"]
+
+
+async def _fetch(
+    client: "Client", options: Options, prefix: str, failure: str, tell: Callable[[str], None] = say
+) -> Cluster:
     """Fetch the cluster's configuration and this machine's Node. Raises a ConfigError that begins with `failure`."""
     from kubette.client.transport import TransportError
     from kubette.kubeadm import cluster_api
@@ -296,7 +304,7 @@ async def _fetch(client: "Client", prefix: str, failure: str, tell: Callable[[st
         await cluster_api.reachable(client)
     try:
         cluster = await cluster_config.fetch(client, prefix, tell)
-        await upgrade.check_setup(client)
+        await upgrade.check_setup(client, cluster, _api_timeout_s(options))
     except ConfigError as error:
         raise ConfigError(f"{failure}: {error}") from error
     return cluster
@@ -310,6 +318,9 @@ def node(options: Options) -> None:
     from kubette.kubeadm.phases import upgrade, workflow
 
     _configure(options, "node")
+    for name in options.skip_phases:
+        if not release_commands.has(f"upgrade node phase {name.partition('/')[0]}", version.minor()):
+            raise ConfigError(f"invalid phase name: {name}")
     _node(options, lambda run: workflow.run(upgrade.NODE, run, options.skip_phases))
     if options.dry_run:
         say("[upgrade/successful] Finished dryrunning successfully!")
@@ -365,10 +376,10 @@ def _node(options: Options, work: "Callable[[Upgrade], Awaitable[None]]", kubele
     async def run() -> None:
         preflight.judge(preflight.root(), chosen.ignored)
         async with _connect(kubeconfig, options.dry_run) as client:
-            cluster = await _fetch(client, "upgrade", "unable to fetch the kubeadm-config ConfigMap")
+            cluster = await _fetch(client, options, "upgrade", "unable to fetch the kubeadm-config ConfigMap")
             if kubelet_version:
                 cluster = replace(cluster, kubernetes_version=kubelet_version)
-            context = await upgrade.context_of(client, cluster, say)
+            context = await upgrade.context_of(client, cluster, say, _api_timeout_s(options))
             _equip(context, options)
             own = releases.parse(version.git_version())
             await work(upgrade.Upgrade(client, context, own, chosen, release_words.of(own.minor), instance=True))
@@ -399,7 +410,9 @@ async def _diff(options: Options) -> None:
     async with _connect(Path(options.kubeconfig)) as client:
         cluster = await cluster_config.fetch(client, "upgrade/diff", say)
         wanted = _version(options.args[0] if options.args else cluster.kubernetes_version)
-        context = await upgrade.context_of(client, replace(cluster, kubernetes_version=str(wanted)), say)
+        context = await upgrade.context_of(
+            client, replace(cluster, kubernetes_version=str(wanted)), say, _api_timeout_s(options)
+        )
     for component in images.CONTROL_PLANE:
         static_pods.check_exists(component)
     for component in static_pods.previewed(context, True, lambda reason: log.line("W", f"[diff] {reason}")):

@@ -64,6 +64,7 @@ def etcd_flags(cluster: Cluster, local: Local, initial_cluster: dict[str, str], 
     return flags
 
 
+ENDPOINT_ANNOTATION = "kubeadm.kubernetes.io/kube-apiserver.advertise-address.endpoint"
 _EXTERNAL_ETCD_FILES = {"etcd-cafile": "caFile", "etcd-certfile": "certFile", "etcd-keyfile": "keyFile"}
 
 
@@ -273,7 +274,7 @@ def kube_apiserver(cluster: Cluster, local: Local) -> k8s.Pod:
     container |= _probes(
         cluster, local.advertise_address, local.bind_port, live="/livez", start="/livez", ready="/readyz"
     )
-    annotations = {"kubeadm.kubernetes.io/kube-apiserver.advertise-address.endpoint": local.local_endpoint()}
+    annotations = {ENDPOINT_ANNOTATION: local.local_endpoint()}
     return _static_pod(container, [*_certificate_mounts(cluster), *cluster.extra_volumes("apiServer")], annotations)
 
 

@@ -12,9 +12,9 @@ from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
-from kubette.api import caveats, changes
+from kubette.api import changes
 from kubette.apimachinery import k8s, meta
-from kubette.client import events, resources
+from kubette.client import resources
 from kubette.client.rest import FAILURES, Client
 from kubette.kubeadm import cluster_api
 from kubette.kubeadm.certificates import expiration, pki, renewal
@@ -24,6 +24,7 @@ from kubette.kubeadm.host import container_runtime
 from kubette.kubeadm.phases import control_plane
 from kubette.kubeadm.phases.context import Context, PhaseError, write_yaml
 from kubette.kubeadm.upgrade import cluster_state, etcd_policy
+from kubette.program_options.definitions import command_lines
 from kubette.stdx import files, go_yaml, input_files, ip_family, polling
 from kubette.stdx.clock import utc_now
 from kubette.stdx.mappings import get_in
@@ -76,25 +77,9 @@ class Run:
 
 def wanted(context: Context, component: str) -> k8s.Pod:
     """Return the manifest of the new release. Raises PhaseError."""
-    return _wanted_etcd(context) if component == "etcd" else control_plane.document(context, component)
-
-
-def _wanted_etcd(context: Context) -> k8s.Pod:
-    """Return etcd's new manifest. Unlike upstream's, it keeps a data directory that a restore has moved."""
-    body = _configured_etcd(context)
-    current = read("etcd")
-    if _data_path(body) == _data_path(current):
-        return body
-    container = body["spec"]["containers"][0]
-    data_dir = f"--data-dir={_flags(current).get('data-dir', '')}"
-    container["command"] = [data_dir if word.startswith("--data-dir=") else word for word in container["command"]]
-    container["volumeMounts"] = current["spec"]["containers"][0].get("volumeMounts", [])
-    body["spec"]["volumes"] = current["spec"].get("volumes", [])
-    return body
-
-
-def _configured_etcd(context: Context) -> k8s.Pod:
-    """Return etcd's manifest as the configuration and the patches want it. A member with data needs no peers' names."""
+    if component != "etcd":
+        return control_plane.document(context, component)
+    # A member with data needs no peers' names.
     peer_url = f"https://{ip_family.host_port(context.local.advertise_address, 2380)}"
     body = manifests.etcd(context.cluster, context.local, {context.local.node_name: peer_url})
     return control_plane.finished(context, "etcd", body)
@@ -114,21 +99,24 @@ def _data_path(etcd: k8s.Pod) -> Path:
     return data_dir
 
 
-async def _warn_of_kept_directory(run: Run) -> None:
-    """Record a caveat if upstream's kubeadm would now send etcd back to another directory."""
-    configured = _data_path(_configured_etcd(replace(run.context, say=lambda _: None)))
-    used = etcd_data_path()
-    if used == configured:
-        return
+def etcd_data_check(context: Context) -> list[tuple[str, str]]:
+    """Return a failed check if the upgrade would give etcd another directory. Upstream does that without a word."""
+    if context.cluster.etcd_external:
+        return []
+    try:
+        if _reason_to_keep_etcd(context):
+            return []
+        used = etcd_data_path()
+        configured = _data_path(wanted(replace(context, say=lambda _: None), "etcd"))
+    except (PhaseError, config.ConfigError, ValueError):
+        return []  # The phase control-plane reports these, in upstream's words.
+    if used == configured or (used.exists() and configured.exists() and used.samefile(configured)):
+        return []
     message = (
-        f"etcd keeps its data in {used}, as its edited manifest says. Upstream's kubeadm would return it to the old "
-        f"data in {configured}. Set etcd.local.dataDir in the ConfigMap kubeadm-config before you upgrade"
+        f"etcd keeps its data in {used}, but its new manifest would use {configured}, so the cluster would lose its "
+        f"current data. Set etcd.local.dataDir to {used} in the ConfigMap kubeadm-config, or move the data"
     )
-    run.context.say(f"[upgrade/etcd] WARNING: {message}")
-    name = run.context.local.node_name
-    recorder = events.CaveatRecorder(run.client, "kubeadm", name)
-    recorder.caveat({"kind": "Node", "name": name, "uid": name}, caveats.Reason.ETCD_DIRECTORY, message)
-    await recorder.flush()
+    return [("EtcdDataDir", message)]
 
 
 def manifest_path(component: str) -> Path:
@@ -160,9 +148,8 @@ def flags_of(component: str) -> dict[str, str]:
 
 
 def _flags(pod: k8s.Pod) -> dict[str, str]:
-    words = pod["spec"]["containers"][0]["command"][1:]
-    pairs = (word.removeprefix("--").partition("=") for word in words)
-    return {name: value for name, _, value in pairs}
+    container = pod["spec"]["containers"][0]
+    return command_lines.flags([*container["command"], *container.get("args", ())])
 
 
 def _image(pod: k8s.Pod) -> str:
@@ -248,8 +235,6 @@ async def upgrade(run: Run) -> None:
     for component in components:
         control_plane.prepare(run.context, component)
         write_yaml(run.fresh / f"{component}.yaml", wanted(run.context, component))
-    if with_etcd:
-        await _warn_of_kept_directory(run)
     try:
         for component in components:
             say(f'[upgrade/staticpods] Preparing for "{component}" upgrade')

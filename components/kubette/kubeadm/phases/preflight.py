@@ -82,7 +82,7 @@ def root() -> list[tuple[str, str]]:
 
 
 def _size_checks() -> Iterator[tuple[str, str]]:
-    """Check the number of CPUs and the memory. Our control plane needs less than upstream's."""
+    """Check the size that the user has given the machine. One that has the host's size passes."""
     size = machine_size.read() or machine_size.Size()
     if 0 < size.cpus < _CPUS_MIN:
         yield "NumCPU", f"the number of available CPUs {size.cpus} is less than the required {_CPUS_MIN}"
@@ -106,7 +106,7 @@ async def _machine_checks(context: Context, control_plane: Release | None = None
         findings += _verify_without_kubelet(kubeadm, error)
         findings.append(("KubeletVersion", f"couldn't get kubelet version: {error}"))
     else:
-        _verify_system(kubeadm, kubelet.minor, ignored)
+        findings += _verify_system(context, kubelet.minor, ignored)
         findings += kubelet_version(kubelet, kubeadm, control_plane or kubelet)
     _warn_of(surroundings.hostname(context.local.node_name))
     _warn_of(surroundings.kubelet_service(kubeadm.minor))
@@ -146,12 +146,29 @@ def _verify_without_kubelet(kubeadm: Release, error: ValueError) -> Iterator[tup
         _warn_of(surroundings.cgroups(kubeadm.minor))
 
 
-def _verify_system(kubeadm: Release, kubelet_minor: int, ignored: frozenset[str]) -> None:
-    findings = surroundings.cgroups(kubeadm.minor)
-    if min(kubeadm.minor, kubelet_minor) >= surroundings.CGROUP_V1_REFUSED_SINCE_MINOR:
-        _tolerate(findings, ignored)
-    else:
+def _verify_system(context: Context, kubelet_minor: int, ignored: frozenset[str]) -> list[tuple[str, str]]:
+    """Return the errors about cgroup v1.
+
+    The host's cgroups are not the user's choice, so they only give a warning. But a configuration with failCgroupV1
+    is meant for servers with cgroup v1, or asks to be stopped on them. It gets upstream's error.
+    """
+    minor = context.cluster.kubeadm.minor
+    findings = list(surroundings.cgroups(minor))
+    if min(minor, kubelet_minor) < surroundings.CGROUP_V1_REFUSED_SINCE_MINOR:
         _warn_of(findings)
+    elif findings and _sets_fail_cgroup_v1(context):
+        return findings
+    else:
+        _tolerate(findings, ignored)
+    return []
+
+
+def _sets_fail_cgroup_v1(context: Context) -> bool:
+    try:
+        document = context.patches.apply("kubeletconfiguration", context.kubelet_document(), lambda _: None)
+    except config.ConfigError:
+        return False  # The phase that writes the file reports the patch.
+    return document.get("failCgroupV1") is not None
 
 
 def _forwarding(addresses: Iterable[str]) -> Iterator[tuple[str, str]]:
@@ -209,12 +226,11 @@ async def warn_of_firewall(context: Context) -> None:
 
 def _component_checks(context: Context) -> list[tuple[str, str]]:
     local = context.local
-    _tolerate(_size_checks(), local.ignore_preflight_errors)
     for text in _kubernetes_version(context):
         _warn("KubernetesVersion", text)
     _warn_of(surroundings.proxy(local.advertise_address, _networks(context)))
     ports = {"apiServer": local.bind_port, "scheduler": _SCHEDULER_PORT, "controllerManager": _CONTROLLER_MANAGER_PORT}
-    findings: list[tuple[str, str]] = []
+    findings = list(_size_checks())
     for section, port in ports.items():
         findings += _port_checks((port,), _bound_address(context, section))
     for name in _MANIFESTS:
@@ -283,7 +299,7 @@ async def run_upgrade(context: Context, ignored: frozenset[str]) -> None:
     except ValueError as error:
         findings += _verify_without_kubelet(kubeadm, error)
     else:
-        _verify_system(kubeadm, kubelet.minor + 1, ignored)  # The kubelet will be upgraded next.
+        findings += _verify_system(context, kubelet.minor + 1, ignored)  # The kubelet will be upgraded next.
     judge([*findings, *await _runtime_age(context)], ignored)
 
 

@@ -9,27 +9,31 @@ from pathlib import Path
 
 from kubette.api import changes, releases
 from kubette.api.releases import Release
+from kubette.apimachinery import meta
 from kubette.apimachinery.status import ApiError
 from kubette.client import kubeconfig, resources
-from kubette.client.rest import Client
+from kubette.client.rest import FAILURES, Client
 from kubette.component_base import logs, version
 from kubette.component_base.crypto.go_x509 import certificates
 from kubette.component_base.installation import foreign_program, replacement
 from kubette.kubeadm import cluster_api, dry_run, release_words
 from kubette.kubeadm.configuration import cluster_config, config, feature_gates, kubelet_config, timeouts
 from kubette.kubeadm.configuration.config import Cluster, ConfigError, Local
-from kubette.kubeadm.control_plane import cri_annotation, etcd_members, static_pods
+from kubette.kubeadm.control_plane import cri_annotation, etcd_members, manifests, static_pods
 from kubette.kubeadm.host import container_runtime
 from kubette.kubeadm.phases import kubelet_start, preflight, upgrade_addons, upload
 from kubette.kubeadm.phases.context import Context, PhaseError
 from kubette.kubeadm.phases.workflow import Phase
 from kubette.kubeadm.upgrade import cluster_state, corefile_migration, upgrade_health, upgrade_policy
 from kubette.kubeadm.upgrade.upgrade_policy import Allowed
-from kubette.stdx import go_yaml, input_files, system_errors
+from kubette.stdx import go_addresses, go_yaml, input_files, patience, system_errors
 from kubette.stdx.clock import utc_now
 
 # An upgrade no longer moves the runtime's socket from the kubelet's flags and the Node's annotation into a file.
 _EXPECTS_INSTANCE_CONFIG = changes.Change(37)
+_DETECTS_UNKNOWN_SOCKET = changes.Change(35)
+_FLAGS_PREFIX = "KUBELET_KUBEADM_ARGS="
+_PAUSE_S = 0.5
 
 log = logs.logger(__name__)
 
@@ -104,26 +108,62 @@ def _detected_socket() -> str:
         return config.CRI_SOCKET
 
 
-async def context_of(client: Client, cluster: Cluster, say: Callable[[str], None]) -> Context:
+async def _api_endpoint(client: Client, timeout_s: float) -> tuple[str, int]:
+    """Return the API server's address and port, as its mirror Pod has them. Raises ConfigError."""
+    name = _node_name()
+    lead = f'failed to getAPIEndpoint: could not retrieve API endpoints for node "{name}" using pod annotations'
+    async for _ in patience.Deadline(timeout_s).attempts(_PAUSE_S):
+        with contextlib.suppress(*FAILURES):
+            pods, _version = await client.list_all(
+                resources.PODS,
+                "kube-system",
+                label_selector="component=kube-apiserver,tier=control-plane",
+                field_selector=f"spec.nodeName={name}",
+            )
+            if len(pods) == 1 and (endpoint := meta.annotations(pods[0]).get(manifests.ENDPOINT_ANNOTATION)):
+                break
+    else:
+        raise ConfigError(f"{lead}: context deadline exceeded")
+    host, _colon, port = endpoint.rpartition(":")
+    address = host.strip("[]")
+    if not port.isdecimal() or go_addresses.sloppy_ip_or_none(address) is None:
+        cause = f"invalid advertise address endpoint: {endpoint}"
+        raise ConfigError(f'{lead}: could not parse API endpoint for node "{name}": {cause}')
+    return address, int(port)
+
+
+async def context_of(client: Client, cluster: Cluster, say: Callable[[str], None], timeout_s: float) -> Context:
     """Return a context that describes this machine as it is set up. Raises ConfigError or PhaseError."""
-    address = ""
-    port = config.API_PORT
-    if is_control_plane():
-        flags = static_pods.flags_of("kube-apiserver")
-        address = flags["advertise-address"]
-        port = int(flags.get("secure-port", config.API_PORT))
+    address, port = await _api_endpoint(client, timeout_s) if is_control_plane() else ("", config.API_PORT)
     local = Local(_node_name(), address, port, _cri_socket(cluster.kubeadm))
     context = Context(cluster, local, say, control_plane=is_control_plane())
     context.kubelet_configuration = await cluster_config.fetch_component(client, cluster_config.KUBELET)
     return context
 
 
-async def check_setup(client: Client) -> None:
-    """Raise ConfigError unless this machine's Node exists."""
+async def check_setup(client: Client, cluster: Cluster, timeout_s: float) -> None:
+    """Raise ConfigError unless the cluster knows this machine: its Node, and its API server's mirror Pod."""
+    name = _node_name()
     try:
-        await client.get(resources.NODES, "", _node_name())
+        node = await client.get(resources.NODES, "", name)
     except ApiError as error:
         raise ConfigError(f"failed to get node registration: failed to get corresponding node: {error}") from error
+    if cri_annotation.KEY not in meta.annotations(node):
+        _check_socket_is_known(cluster, name)
+    if is_control_plane():
+        await _api_endpoint(client, timeout_s)
+
+
+def _check_socket_is_known(cluster: Cluster, name: str) -> None:
+    """Raise ConfigError if kubeadm needs the Node's annotation, which is lost when the Node is deleted."""
+    if _DETECTS_UNKNOWN_SOCKET.is_in(cluster.kubeadm.minor):
+        return
+    failure = f"failed to get node registration: node {name} doesn't have {cri_annotation.KEY} annotation"
+    if not cluster.has_feature(feature_gates.LOCAL_SOCKET):
+        raise ConfigError(failure)
+    instance = Path(config.KUBELET_DIR) / kubelet_start.INSTANCE
+    if not instance.exists():
+        raise ConfigError(f"{failure}, or kubelet instance config {instance}")
 
 
 async def _apply_preflight(upgrade: Upgrade, _: Sequence[str]) -> None:
@@ -137,7 +177,7 @@ async def _apply_preflight(upgrade: Upgrade, _: Sequence[str]) -> None:
     await preflight.run_upgrade(upgrade.context, options.ignored)
     if not upgrade.context.control_plane:
         raise PhaseError("preflight", "this machine runs no control plane; use 'kubeadm upgrade node' on it")
-    _check_not_replaced()
+    _check_control_plane(upgrade)
     await check_cluster(
         upgrade.client,
         cluster,
@@ -174,10 +214,17 @@ async def _node_preflight(upgrade: Upgrade, _: Sequence[str]) -> None:
     preflight.judge(preflight.root(), upgrade.options.ignored)
     await preflight.run_upgrade(upgrade.context, upgrade.options.ignored)
     if upgrade.context.control_plane:
-        _check_not_replaced()
+        _check_control_plane(upgrade)
         await preflight.pull_images(upgrade.context, upgrade.words.pull_prefix, upgrade.options.ignored)
     else:
         upgrade.say(f"[{prefix}] Skipping prepull. Not a control plane node.")
+
+
+def _check_control_plane(upgrade: Upgrade) -> None:
+    """Make the checks that upstream lacks."""
+    _check_not_replaced()
+    if upgrade.options.with_etcd:
+        preflight.judge(static_pods.etcd_data_check(upgrade.context), upgrade.options.ignored)
 
 
 def _check_not_replaced() -> None:
@@ -195,8 +242,6 @@ async def _check_coredns(client: Client, cluster: Cluster, ignored: frozenset[st
     findings = corefile_migration.findings(corefile, tags, cluster.migrated_dns_tag, cluster.kubeadm)
     if any(text.startswith(corefile_migration.UNKNOWN_PLUGINS) for _, text in findings):
         say(f"[preflight] {corefile_migration.ADVICE}")
-    if len(tags) == 1 and corefile_migration.is_of_next_release(tags[0], cluster.kubeadm):
-        ignored = frozenset({"all"})
     preflight.judge(findings, ignored)
 
 
@@ -308,11 +353,23 @@ def _add_instance_config(context: Context) -> None:
         log.line("W", f"{lead}. Creating a new one with defaults. Please verify its contents!")
         kubelet_start.write_instance(context)
         return
+    flags = _checked_flags(context, "error reading kubeadm flags file")
     kubelet_start.write_instance(context)
-    flags = kubelet_start.read_flags(context.kubelet_dir)
     environment, moved = kubelet_config.without_flag(flags, kubelet_config.ENDPOINT)
     if moved:
         kubelet_start.write_flags(context, environment)
+
+
+def _checked_flags(context: Context, lead: str) -> str:
+    """Return kubeadm-flags.env. Raises a ConfigError that begins with `lead` unless it has kubeadm's form."""
+    path = context.kubelet_dir / kubelet_start.FLAGS
+    if not path.exists():
+        raise ConfigError(f"{lead}: failed to read file: open {path}: no such file or directory")
+    flags = kubelet_start.read_flags(context.kubelet_dir)
+    if not flags.strip().startswith(_FLAGS_PREFIX):
+        # The two spaces are upstream's.
+        raise ConfigError(f'{lead}: the file "{path}" does not contain the  expected prefix "{_FLAGS_PREFIX}"')
+    return flags
 
 
 def _back_up(path: Path, kind: str, upgrade: Upgrade) -> None:
@@ -349,12 +406,13 @@ async def _post_upgrade(upgrade: Upgrade, _: Sequence[str]) -> None:
     if context.dry_run:
         return
     static_pods.remove_leftovers()
-    environment, known = kubelet_config.without_flag(
-        kubelet_start.read_flags(context.kubelet_dir), kubelet_config.PAUSE_IMAGE
-    )
     # Only this one release removes the flag. A worker that skips it must have the flag removed by hand.
-    if known and upgrade.kubeadm.minor == kubelet_config.PAUSE_IMAGE_UNTIL_MINOR:
-        _back_up(context.kubelet_dir / kubelet_start.FLAGS, "env", upgrade)
+    if upgrade.kubeadm.minor != kubelet_config.PAUSE_IMAGE_UNTIL_MINOR:
+        return
+    _back_up(context.kubelet_dir / kubelet_start.FLAGS, "env", upgrade)
+    flags = _checked_flags(context, "error reading kubelet env file")
+    environment, known = kubelet_config.without_flag(flags, kubelet_config.PAUSE_IMAGE)
+    if known:
         kubelet_start.write_flags(context, environment)
 
 

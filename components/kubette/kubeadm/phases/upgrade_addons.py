@@ -9,22 +9,17 @@ from kubette.apimachinery import k8s
 from kubette.apimachinery.status import ApiError
 from kubette.client import resources
 from kubette.client.rest import Client
-from kubette.component_base import logs
 from kubette.kubeadm import cluster_api
 from kubette.kubeadm.configuration import config
-from kubette.kubeadm.configuration.config import Cluster, ConfigError
-from kubette.kubeadm.control_plane import addons, images
+from kubette.kubeadm.control_plane import addons
 from kubette.kubeadm.phases import upload
 from kubette.kubeadm.phases.context import Context, subphase
-from kubette.kubeadm.upgrade import cluster_state, corefile_migration
+from kubette.kubeadm.upgrade import cluster_state, deployed_dns
 from kubette.stdx import go_yaml
 
 _NOUNS = {"coredns": "a DNS server", "kube-proxy": "kube-proxy"}
 # Only `disabled` in the configuration keeps an add-on away. Before, a missing ConfigMap did that too.
 _RESTORES_MISSING_ADDONS = changes.Change(32)
-_KEEPS_UNKNOWN_COREDNS = changes.Change(38)  # Before, the phase failed.
-
-log = logs.logger(__name__)
 
 
 async def run(context: Context, client: Client, chosen: Sequence[str]) -> None:
@@ -81,33 +76,11 @@ async def _coredns(context: Context, client: Client) -> list[k8s.KubeObject]:
     """Return the new release's CoreDNS, with the current Corefile and number of replicas. Raises ConfigError."""
     bodies = addons.coredns(context.cluster)
     stored = await _config_map(client, "coredns")
-    deployments, _ = await client.list_all(resources.DEPLOYMENTS, "kube-system", field_selector="metadata.name=coredns")
+    deployed = await deployed_dns.deployment(client)
+    may_replace = await deployed_dns.may_replace(client, context.cluster)
     for body in bodies:
         if body["kind"] == "ConfigMap" and stored:
             cast(k8s.ConfigMap, body)["data"] = stored["data"]
-        if body["kind"] == "Deployment" and deployments:
-            cast(k8s.Deployment, body)["spec"]["replicas"] = deployments[0]["spec"]["replicas"]
-    if stored and deployments and not _may_replace(context.cluster, deployments[0]):
-        return [body for body in bodies if body["kind"] != "Deployment"]
-    return bodies
-
-
-def _may_replace(cluster: Cluster, coredns: k8s.Deployment) -> bool:
-    """Return whether kubeadm knows the way from the running CoreDNS to its own. Older releases raise ConfigError."""
-    tag = images.tag_of(coredns["spec"]["template"]["spec"]["containers"][0]["image"])
-    if corefile_migration.is_of_next_release(tag, cluster.kubeadm):
-        return True
-    try:
-        corefile_migration.steps(tag, cluster.migrated_dns_tag, cluster.kubeadm)
-    except ValueError as error:
-        if not _KEEPS_UNKNOWN_COREDNS.is_in(cluster.kubeadm.minor):
-            raise ConfigError(f"unable to get list of changes to the configuration.: {error}") from error
-        way = f'"{tag.lstrip("v")}" and "{cluster.migrated_dns_tag.lstrip("v")}"'
-        log.line("W", f"unable to get list of changes to the CoreDNS configuration between {way}: {error}")
-        log.line(
-            "W",
-            f"the CoreDNS Configuration was not migrated: unable to migrate CoreDNS ConfigMap: start version '{tag}' "
-            "not supported. The existing CoreDNS Corefile configuration has been retained.",
-        )
-        return False
-    return True
+        if body["kind"] == "Deployment" and deployed:
+            cast(k8s.Deployment, body)["spec"]["replicas"] = deployed["spec"]["replicas"]
+    return [body for body in bodies if may_replace or body["kind"] != "Deployment"]

@@ -16,6 +16,7 @@ from kubette.kubeadm.configuration import checksums, cluster_config, kubelet_con
 from kubette.kubeadm.configuration.parts import BootstrapToken
 from kubette.kubeadm.control_plane import addons, cri_annotation
 from kubette.kubeadm.phases.context import Context, subphase, write_yaml
+from kubette.kubeadm.upgrade import deployed_dns
 from kubette.stdx import go_yaml, input_files
 from kubette.stdx.clock import utc_now
 
@@ -188,6 +189,10 @@ async def apply_addons(context: Context, client: Client, chosen: Sequence[str] =
     for name in chosen:
         with subphase(f"addon/{name}"):
             found[name] = _addon(context, name)
+            if name == "coredns" and found[name] and not context.dry_run:
+                await deployed_dns.deployment(client)
+                if not await deployed_dns.may_replace(client, context.cluster):
+                    found[name] = [body for body in found[name] if body["kind"] not in ("ConfigMap", "Deployment")]
     wanted = [name for name in chosen if found[name]]
     await cluster_api.ensure_all(client, [body for name in wanted for body in found[name]])
     for name in wanted:

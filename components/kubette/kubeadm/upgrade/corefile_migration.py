@@ -86,12 +86,6 @@ def findings(corefile: str | None, tags: Sequence[str], target_tag: str, kubeadm
     return [(UNSUPPORTED, f"{UNKNOWN_PLUGINS}:\n[{' '.join(notices)}]")] if notices else []
 
 
-def is_of_next_release(tag: str, kubeadm: Release) -> bool:
-    """Return whether a cluster with this CoreDNS goes back one release. Our DNS server is the same under either tag."""
-    following = [each for each in releases.RELEASES if each.minor == kubeadm.minor + 1]
-    return tag != _coredns_of(kubeadm) and tag in map(_coredns_of, following)
-
-
 def _coredns_of(release: Release) -> str:
     return releases.companions(release.minor, release.patch).coredns
 

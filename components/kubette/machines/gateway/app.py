@@ -220,7 +220,8 @@ class Gateway:
             except KubeconfigError:
                 await self._reload.wait()
                 continue
-            async with rest.Client(config, user_agent="kubette-gateway") as client, tasks.Scope() as watches:
+            client = rest.Client(config, user_agent="kubette-gateway", resumes_watches=False)
+            async with client, tasks.Scope() as watches:
                 if not self._cluster.abilities.has_network:  # Its objects get no routes, host ports or directories.
                     watches.start(caveat_follower(client, self._layout).run(), "caveats")
                 else:

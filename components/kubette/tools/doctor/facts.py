@@ -19,6 +19,7 @@ from kubette.program_options.definitions import command_lines, static_pods
 from kubette.program_options.definitions.static_pods import StaticPod
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import failures
+from kubette.tools.doctor.staleness import Staleness, in_log
 from kubette.tools.log_check.incidents import Incident
 
 CONTROL_PLANE = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
@@ -240,6 +241,11 @@ class Machine:
         container = self.container(component)
         return container.log if container else self.journals.get(component, ())
 
+    @property
+    def staleness(self) -> Staleness | None:
+        """Return who is stale after a restore of etcd, as this machine's API server reports it."""
+        return in_log(self.log("kube-apiserver")) if self.runs("kube-apiserver") else None
+
     def has_ended(self, component: str) -> bool:
         """Return whether a component has exited, or waits for its next start after a failure."""
         if container := self.container(component):
@@ -337,7 +343,8 @@ class Facts:
         """Return whether etcd has lost the data. Users can also delete the one key, or never write it."""
         if self.copy or not any(machine.etcd and machine.etcd.lacks for machine in self.machines):
             return False
-        has_workloads = bool(self.listed("deployments") or self.listed("daemonsets"))
+        has_stale_lists = any(machine.staleness and not machine.staleness.clients for machine in self.machines)
+        has_workloads = not has_stale_lists and bool(self.listed("deployments") or self.listed("daemonsets"))
         return not has_workloads and not (self.by_hand and self.style == "systemd")
 
     def knows(self, resource: str) -> bool:

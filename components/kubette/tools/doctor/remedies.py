@@ -24,6 +24,7 @@ _KUBELET_CLIENT = "/var/lib/kubelet/pki/kubelet-client-"
 # The directory is new each time, so a remedy that is typed twice does not overwrite what it has saved.
 _MAKE_ASIDE = "aside=$(mktemp -d /root/aside-XXXX)"
 _KUBECONFIGS = re.compile(r"/etc/kubernetes/(admin|super-admin|scheduler|controller-manager)\.conf")
+_API_CLIENTS = ("kubelet", "kube-controller-manager", "kube-scheduler", "kube-proxy", "coredns")
 _LEAVES = {
     "ca": re.compile(rf"{_PKI}/apiserver(-kubelet-client)?\.crt|{_KUBECONFIGS.pattern} \(client certificate\)"),
     "etcd/ca": re.compile(rf"{_PKI}/(apiserver-etcd-client|etcd/(server|peer|healthcheck-client))\.crt"),
@@ -75,7 +76,7 @@ def _restart(machine: Machine, components: Sequence[str]) -> list[str]:
     """Return the commands that restart components. The kubelet starts a static pod's stopped container again."""
     units = [name for name in components if settings.field(machine.units, name, "LoadState") == "loaded"]
     lines = [command("systemctl restart", name) for name in units if not machine.manifest(name)]
-    if names := "|".join(filter(machine.manifest, components)):
+    if names := "|".join(name for name in components if machine.manifest(name) or machine.container(name)):
         running = command("crictl ps -q --namespace kube-system", flags=["--name", f"^({names})$"])
         lines.append(f"{running} | xargs -r crictl stop --timeout 10")
     return lines
@@ -133,6 +134,19 @@ def restart_components(machine: Machine, components: Sequence[str]) -> Remedy | 
         return None
     lines = _restart(machine, components)
     return _on(machine.name, "restart-components", *lines) if lines else None
+
+
+def restart_api_clients(facts: Facts) -> Remedy | None:
+    """Restart every component that watches the API, on all machines."""
+    first = next((machine for machine in facts.powered if machine.is_control_plane), None)
+    if first is None:
+        return None
+    lines: list[str] = []
+    for machine in facts.powered:
+        own = _restart(machine, [name for name in _API_CLIENTS if machine.runs(name)])
+        lines += own if machine is first else [command("ssh", machine.name, line) for line in own]
+    caution = "also restart your own operators and network plugin"
+    return _on(first.name, "restart-api-clients", *lines, caution=caution) if lines else None
 
 
 def register_node(machine: Machine) -> Remedy:

@@ -260,6 +260,34 @@ local_etcd() {
   ETCDCTL_API=3 etcdctl --endpoints=https://127.0.0.1:2379 --cacert=$pki/ca.crt --cert=$pki/server.crt --key=$pki/server.key "$@"
 }
 
+# many_config_maps: move etcd's revision on by more than an idle cluster does in several minutes.
+many_config_maps() {
+  printf -- '---\n{apiVersion: v1, kind: ConfigMap, metadata: {name: later-%s}}\n' $(seq 600) |
+    kubectl -n lab create --validate=false -f - >/dev/null
+}
+
+# restore_in_place FILE COMMAND…: stop the only etcd with the command, and replace its data. The revision goes back.
+restore_in_place() {
+  local peer
+  peer=$(ps -o args= -C etcd | grep -o 'initial-advertise-peer-urls[= ][^ ]*' | cut -c 29-)
+  etcdutl snapshot restore "$1" --data-dir=/var/lib/etcd.next "--name=$HOSTNAME" "--initial-cluster=$HOSTNAME=$peer" \
+    "--initial-advertise-peer-urls=$peer"
+  chown -R --reference=/var/lib/etcd /var/lib/etcd.next
+  "${@:2}"
+  within 60 fails pgrep -x etcd
+  rm -r /var/lib/etcd "$1"
+  mv /var/lib/etcd.next /var/lib/etcd
+}
+
+# notices_changes: the controller manager and the scheduler react to new objects, which they may not after a restore.
+notices_changes() {
+  local name=probe-$RANDOM result=0
+  kubectl -n lab create job $name --image=busybox --request-timeout=5s -- true || return 1
+  within 8 sh -c "kubectl -n lab get pods -l job-name=$name -o 'jsonpath={.items[*].spec.nodeName}' | grep ." || result=1
+  kubectl -n lab delete job $name --wait=false
+  return $result
+}
+
 # save_secrets: write all Secrets to $SECRETS. The file stays as it is if they cannot be read.
 SECRETS=/var/lib/kubette-lab-secrets.json
 save_secrets() {

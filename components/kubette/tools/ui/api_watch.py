@@ -93,7 +93,7 @@ class ApiWatch:
 
     async def _follow(self, config: kubeconfig.ClientConfig, written_at_ns: int) -> None:
         """Watch the API until the kubeconfig is written. Each boot writes it, and may take resource versions back."""
-        async with rest.Client(config, user_agent="kubette-ui") as api, tasks.Scope() as scope:
+        async with rest.Client(config, user_agent="kubette-ui", resumes_watches=False) as api, tasks.Scope() as scope:
             self.api = api
             try:
                 for resource in (*SHOWN, *ON_THE_WAY):

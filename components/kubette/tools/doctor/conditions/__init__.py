@@ -23,6 +23,7 @@ TABLE = rules_in(
     "certificates",
     "etcd_members",
     "etcd",
+    "restores",
     "load_balancer",
     "control_plane",
     "failures",

@@ -51,6 +51,8 @@ check:
   missing: the deployment ((app)) that was saved is not there
 - run: kubectl -n lab rollout status deployment/((app)) --timeout=1s && kubectl wait --for=condition=Ready --timeout=1s node --all
   missing: ((app)) does not have its pods yet, or a node is not Ready
+- run: notices_changes
+  missing: new pods are not created or scheduled, because a component still has its cache from before the restore
 solve:
   kubeadm: |
     PEER=$(ps -o args= -C etcd | grep -o 'initial-advertise-peer-urls[= ][^ ]*' | cut -c 29-)
@@ -77,6 +79,6 @@ explanation:
     kubelets and controllers make the cluster match them again. The bumped revision makes them drop their caches.
   mistake: >
     In a static pod, --data-dir is a path inside the container. If you change only that flag, etcd starts empty again.
-    Change the volume's hostPath instead. Change dataDir in kubeadm-config too, or a real cluster returns to the old
-    directory at its next upgrade.
+    Change the volume's hostPath instead. Change dataDir in kubeadm-config too, because an upgrade writes the manifest
+    from it. Without the bump or the restarts, you may stay forbidden, because the API server keeps its caches.
   manual: https://kubernetes.io/docs/tasks/administer-cluster/configure-upgrade-etcd/

@@ -34,6 +34,8 @@ check:
   missing: the running etcd does not use ((directory))
 - run: test "$(timeout 5 kubectl -n lab get configmap ((object)) -o jsonpath={.data.gold})" = yes
   missing: the ConfigMap ((object)) is not there
+- run: notices_changes
+  missing: new pods are not created or scheduled, because a component still has its cache from before the restore
 solve:
   kubeadm: |
     PEER=$(ps -o args= -C etcd | grep -o 'initial-advertise-peer-urls[= ][^ ]*' | cut -c 29-)
@@ -61,6 +63,6 @@ explanation:
     kubelets and all other clients list again.
   mistake: >
     The restore alone changes nothing, because etcd goes on using its old directory. In a static pod, change the
-    volume's hostPath, and not only --data-dir. Change dataDir in kubeadm-config too, or a real cluster returns to the
-    old data at its next upgrade.
+    volume's hostPath, and not only --data-dir. Change dataDir in kubeadm-config too, because an upgrade writes the
+    manifest from it. Without the bump or the restarts, the data is back but new pods stay Pending.
   manual: https://kubernetes.io/docs/tasks/administer-cluster/configure-upgrade-etcd/

@@ -33,6 +33,12 @@ from unit.tools.doctor.breaks import (
 )
 from unit.tools.doctor.healthy import obj, pod, stamp
 
+
+def stale(what: str, more: str) -> Break:
+    line = f'W0101 00:00:00.0 1 a.py:1] "Kept stale {what} after a restore of etcd" etcdRevision=500 seenRevision=900'
+    return container("kube-apiserver", "CONTAINER_RUNNING", 0, line + more)
+
+
 STORIES: list[tuple[str, Break, str]] = [
     ("etcd-unavailable", on(0, etcd=Etcd(error="context deadline exceeded")), "context deadline exceeded"),
     (
@@ -68,6 +74,10 @@ STORIES: list[tuple[str, Break, str]] = [
     ("etcd-unavailable", answering(member(1, leader=0), member(2, leader=0)), "cannot agree on a read"),
     ("etcd-data-dir-not-mounted", flag("etcd", "data-dir", "/var/lib/etcd-new"), "no hostPath volume"),
     ("etcd-emptied", both(emptied, RESTORED), "there is other data of etcd in /var/lib/etcd-new"),
+    ("apiserver-stale-after-restore", stale("caches", ""), "at revision 900, but etcd is at 500"),
+    ("clients-stale-after-restore", stale("watches", ' clients="system:node:node01"'), "ssh node01"),
+    ("clients-stale-after-restore", stale("watches", ' clients="jane, joe"'), "restart those programs"),
+    ("etcd-emptied", both(etcd(1, 1, lacks="/registry/x"), stale("caches", "")), "restore a snapshot"),
     ("etcd-alarm", etcd(1, 1, alarms=("memberID:1 alarm:NOSPACE ",)), "disarm"),
     ("etcd-member-unreachable", etcd(3, 2), "2 of 3 voting members respond, and the quorum is 2"),
     (
