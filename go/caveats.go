@@ -15,7 +15,7 @@ type caveat struct{ Reason, Object, Message string }
 // events, the file outlasts a rollback and the deletion of a namespace.
 type caveatLog struct {
 	path    string
-	failing []string // the reasons that KUBETTE_FAIL_ON_CAVEATS selects
+	failing []string // the reasons that fail a test, by default or by KUBETTE_FAIL_ON_CAVEATS
 
 	mu       sync.Mutex
 	position int
@@ -30,7 +30,7 @@ func (l *caveatLog) report(t T) {
 	for _, found := range l.take() {
 		text := fmt.Sprintf("%s: %s: %s", found.Reason, found.Object, found.Message)
 		if l.fails(found.Reason) {
-			t.Errorf("%s\nKUBETTE_FAIL_ON_CAVEATS makes this a failure.", text)
+			t.Errorf("%s\nThis is a failure. KUBETTE_FAIL_ON_CAVEATS chooses the caveats that fail a test.", text)
 			continue
 		}
 		found.Object = "" // The pods of a Deployment get one line.

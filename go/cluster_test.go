@@ -108,14 +108,18 @@ func TestOnARealCluster(t *testing.T) {
 	})
 
 	t.Run("a caveat fails a test only if the setting selects it", func(t *testing.T) {
-		run := func(t T, image string) {
+		run := func(t T, args ...string) {
 			c.ReportOnFailure(t)
-			c.Kubectl(t, "run", "job", "--image="+image, "--restart=Never", "--command", "--", "true")
+			c.Kubectl(t, append([]string{"run", "job", "--restart=Never", "--command"}, args...)...)
 			c.Kubectl(t, "wait", "--for=jsonpath={.status.phase}=Succeeded", "pod/job")
 			clean.Rollback(t)
 		}
-		wantFailure(t, func(t T) { run(t, "registry.k8s.io/etcd:3.6.5-0") }, "ProgramNotInImage: pod default/job")
-		t.Run("tolerated", func(t *testing.T) { run(t, "busybox") })
+		labelled := func(t T) {
+			const overrides = `--overrides={"spec": {"securityContext": {"seLinuxOptions": {"level": "s0"}}}}`
+			run(t, "--image=registry.k8s.io/etcd:3.6.5-0", overrides, "--", "etcdutl")
+		}
+		wantFailure(t, labelled, "SELinuxNotEnforced: pod default/job")
+		t.Run("tolerated", func(t *testing.T) { run(t, "--image=busybox", "--", "true") })
 		if len(c.caveats.listed) != 1 {
 			t.Errorf("these caveats were listed: %v", c.caveats.listed)
 		}

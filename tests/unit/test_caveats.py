@@ -33,11 +33,14 @@ def test_the_summary_of_a_run_keeps_a_caveat_on_its_line():
 
 
 def test_the_setting_selects_reasons_and_refuses_a_misspelt_one(monkeypatch):
-    def selected(value):
+    def selected(value, is_offline=False):
         monkeypatch.setenv(strictness.VARIABLE, value)
-        return strictness.failing_reasons()
+        return strictness.failing_reasons(strictness.choice(), is_offline)
 
-    assert selected("") == selected("false") == set()
+    assert selected("") == {"StandInImage", "NetworkPolicyNotEnforced"}
+    assert selected("", is_offline=True) == selected("-StandInImage") == {"NetworkPolicyNotEnforced"}
+    assert selected("false") == set()
+    assert "StandInImage" in selected("true", is_offline=True)
     assert selected("true") - selected("true, -StandInImage") == selected("StandInImage") == {"StandInImage"}
     with pytest.raises(ClusterError, match='"StandIn" is not true, false or one of'):
         selected("StandIn")

@@ -97,6 +97,9 @@ SELECTOR_ERROR_HAS_DETAILS = Change(37)  # It names the device, and suggests opt
 HASHES_NAME_AND_IMAGE = Change(31)  # A container's hash has other contents, so this upgrade restarts every container.
 # A pod with strict supplemental groups is refused if the runtime lacks them.
 REFUSES_UNSUPPORTED_STRICT_GROUPS = Change(33)
+PULL_RECORDS_KNOW_ACCOUNTS = Change(34)  # Before, all pods could use what a service account's token had pulled.
+# Pull records and their allowlist take an image's name as the pod spells it, without its tag and digest.
+PULL_RECORDS_KEEP_SPELLING = Change(36)
 # A restarted kubelet assumes the last reported results of a container's probes.
 RESTART_KEEPS_PROBE_RESULTS = Change(35)
 COUNTS_TERMINATED_CONTAINERS = Change(36)

@@ -86,10 +86,10 @@ def _prune(kept: store.Store) -> None:
     removed = []
     with kept.editing() as contents:
         users = image_users.everywhere(layout.home())
-        contents.machines = {user.id: contents.machines[user.id] for user in users if user.id in contents.machines}
         for image_id in contents.images.keys() - {image_id for user in users for image_id in user.in_use}:
             removed += _shown(contents, image_id)
             contents.remove(image_id)
+        contents.machines = {user.id: contents.machines[user.id] for user in users if user.id in contents.machines}
     freed = kept.sweep() + sum(_prune_private(cluster_dir, users) for cluster_dir in layout.clusters())
     print_out(*(f"Deleted: {name}" for name in sorted(removed)), f"Total reclaimed space: {_size(freed)}")
 

@@ -55,7 +55,7 @@ def run(options: Options) -> int:
     common_flags.check_output(options.output)
     confinement.refuse("create a temporary cluster")
     config = _config(options)
-    failing = strictness.failing_reasons()
+    choice = strictness.choice()
     if options.args and not shutil.which(options.args[0], path=programs.host_environment()["PATH"]):
         raise CommandError(f"cannot run {options.args[0]}: it is not an executable file, or not on the PATH")
     for which in _ENDING:
@@ -64,6 +64,7 @@ def run(options: Options) -> int:
     with contextlib.closing(Orders(prefix=runs.EXPLORER)) as orders:
         try:
             with Served(orders.start(config).wait(), orders) as cluster:
+                failing = strictness.failing_reasons(choice, cluster.cluster_dir.load().offline)
                 code = _serve(cluster, options, failing)
                 # With -o json, the caller reads the caveats itself, and knows which of its tests has met them.
                 return code if options.output else _report_caveats(cluster, failing, code)
@@ -102,7 +103,7 @@ def _report_caveats(cluster: Served, failing: set[str], code: int) -> int:
     for caveat in found:
         print_err(f"This may fail in production: {caveat}")
     if code == 0 and any(caveat.reason in failing for caveat in found):
-        print_err(f"{strictness.VARIABLE} makes this a failure.")
+        print_err(strictness.EXPLANATION)
         return 1
     return code
 

@@ -3,7 +3,6 @@
 import contextlib
 import dataclasses
 import os
-import uuid
 from collections.abc import Callable
 from pathlib import Path
 
@@ -19,8 +18,8 @@ from kubette.machines.formats import migration
 from kubette.machines.host import tree_copy
 from kubette.machines.isolation import namespaces, standstill
 from kubette.machines.supervision import image_users
-from kubette.oci import index, layers, store, store_protocol
-from kubette.stdx import files, system_errors
+from kubette.oci import index, store
+from kubette.stdx import system_errors
 
 # Everything else is recreated at each start, or is the original's own history: its logs, backups and faults.
 COPIED = ("machines", "clock", "shared-volumes")
@@ -161,8 +160,8 @@ def _copy(
     clock_errors.remove_all(target)
     replacements.share(source, target, source.load())
     if not keeps_identity:
+        _tell_apart(target, target.image_store)  # First, or the migration would change the original's images.
         migration.update_machines(source, target)
-        _tell_apart(target, target.image_store)
 
 
 def become_owner(control: client.Control | None) -> None:
@@ -180,10 +179,7 @@ def _tell_apart(cluster_dir: layout.Layout, image_store: Path) -> None:
     heirs = {}
     for root, user in zip(sorted(cluster_dir.root.glob("machines/*")), image_users.of(cluster_dir), strict=True):
         if user.id:
-            heirs[uuid.uuid4().hex] = user.id
-            files.write_atomic(
-                Path(layers.inside(str(root), store_protocol.MACHINE_ID)), f"{next(reversed(heirs))}\n", 0o444
-            )
+            heirs[image_users.assign_id(root)] = user.id
     if index.read(image_store).machines.keys() & heirs.values():
         with store.Store(image_store).editing() as contents:
             contents.machines.update(

@@ -1,12 +1,13 @@
 """Loads images from archives into a cluster, and removes those that were loaded only for temporary clusters.
 
-All clusters share one image store, so a loaded image outlives its cluster. A temporary cluster, such as a test's, has
-an owner. The store lists the images that owners have added, and `release` removes them when their last owner is done.
-Their names are known only to the cluster that they were loaded into.
+A loaded name is known only to the machines that got it. All clusters share one image store, so the layers outlive their
+cluster, and the next load finds them unpacked. A temporary cluster, such as a test's, has an owner. The store lists the
+images that owners have added, and `release` removes them when their last owner is done.
 The calling process must have a single thread, and stays in the store's user namespace.
 """
 
 import contextlib
+import itertools
 import json
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
@@ -150,6 +151,21 @@ def _lacking(kept: store.Store, cluster_dir: layout.Layout, image_id: str, machi
     return [name for name in machines if image_id not in held.get(image_users.id_of(cluster_dir, name), {})]
 
 
+def pass_on(cluster_dir: layout.Layout, givers: Sequence[str], heirs: Sequence[str]) -> None:
+    """Give machines that have never booted the images that were loaded onto all of the `givers`."""
+    contents = index.read(cluster_dir.image_store)
+    loaded = [set(contents.loaded_on([image_users.id_of(cluster_dir, name)]).items()) for name in givers]
+    common = sorted(set.intersection(*loaded)) if loaded else []
+    if not common:
+        return
+    # The first boot would choose the IDs, but the machines must have their images before any pod comes.
+    heir_ids = [image_users.assign_id(cluster_dir.machine_root(heir)) for heir in heirs]
+    with store.Store(cluster_dir.image_store).editing() as contents:
+        for heir_id, (name, image_id) in itertools.product(heir_ids, common):
+            if image_id in contents.images:  # It may have been pruned meanwhile.
+                contents.hold(image_id, [name], heir_id)
+
+
 def mark_temporary(cluster_dir: layout.Layout, owner: str) -> None:
     """Make the images that are loaded into this cluster from now on last only until `release(owner)`."""
     (cluster_dir.root / _OWNER_FILE).write_text(owner)
@@ -187,9 +203,7 @@ def _add(
     machine_ids = [image_users.id_of(cluster_dir, name) for name in machines]
     with kept.editing() as contents:
         _record_owner(kept, contents, cluster_dir, image.id)
-        # A name in the store would change what every other cluster runs, such as that of the next test.
-        is_temporary = (cluster_dir.root / _OWNER_FILE).exists()
-        contents.add(image, [] if is_temporary else keys, [])
+        contents.add(image, [], [])
         for machine in machine_ids:
             contents.hold(image.id, list(dict.fromkeys(keys)), machine)
     return image.notes

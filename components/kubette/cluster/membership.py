@@ -9,7 +9,7 @@ from collections.abc import Mapping, Sequence
 
 from kubette.client import rest
 from kubette.cluster import config as cluster_config
-from kubette.cluster import host_checks, machine_config, machine_list, machine_removal, removed_settings, unmet
+from kubette.cluster import host_checks, images, machine_config, machine_list, machine_removal, removed_settings, unmet
 from kubette.cluster.access import admin_kubeconfig
 from kubette.cluster.errors import CommandError, ConfigError
 from kubette.cluster.machine_config import MachineConfig
@@ -86,6 +86,7 @@ class AddMachines(Operation):
             bring_up.prepare(self.grown.machine(name))
             replacements.install(self.cluster_dir, self.grown, name)
         removed_settings.hand_down(self.cluster_dir, self.names)
+        images.pass_on(self.cluster_dir, [node.name for node in cluster.nodes], self.names)
         machine_list.replace(self.cluster_dir, cluster, self.grown)
 
     def _join(self) -> None:

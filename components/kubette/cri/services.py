@@ -19,11 +19,9 @@ STAND_IN = "kubette.dev/stand-in"
 # Marks a stand-in for which the embedded runtime raises a low memory limit.
 NEEDS_MORE_MEMORY = "kubette.dev/needs-more-memory"
 PROVIDED_BY = "kubette.dev/provided-by"  # This annotation says where the embedded runtime got an image.
-# The embedded runtime sets the next three on an image.
+# The embedded runtime sets the next two on an image.
 HOST_LOGIN = "kubette.dev/host-login"  # Its last pull needed the host's login.
-PULL_FAILURE = "kubette.dev/pull-failure"  # Its last pull used the store's copy after this error.
-HAD_LOGIN = "kubette.dev/had-login"  # The image was pulled with credentials, and its registry wants them.
-CHECK_ONLY = "kubette.dev/check-only"  # A pull with this annotation only tries its credentials.
+NOT_PULLED = "kubette.dev/not-pulled"  # Its last pull took the loaded image, because the cluster is offline.
 # Where a kubeadm node's kubelet looks for its runtime.
 SOCKET = "unix:///run/containerd/containerd.sock"
 

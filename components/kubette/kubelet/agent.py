@@ -13,7 +13,6 @@ from kubette.apimachinery import k8s
 from kubette.client.rest import Client
 from kubette.component_base import logs
 from kubette.component_base.feature_gates import FeatureGates
-from kubette.kubelet.containers import shortfalls
 from kubette.kubelet.containers.container_inputs import ContainerInputs
 from kubette.kubelet.containers.object_cache import ObjectCache
 from kubette.kubelet.containers.pod_groups import PodGroups
@@ -295,12 +294,6 @@ class Agent:
         if termination.reason is not None:
             self._recorder.pod(pod, WARNING, *termination.reason, annotations=annotations)
         self.workers.terminate(pod_spec.uid(pod), termination)
-
-    def note_exec(self, pod: k8s.Pod, name: str, command: list[str]) -> None:
-        """Record a caveat if a client runs a command that the container's real image lacks."""
-        if container := pod_spec.find_container(pod, name):
-            for found in shortfalls.of_command(container, command):
-                self._recorder.caveat(pod, found.reason, found.message, name)
 
     def knows(self, uid: str) -> bool:
         """Return whether a source has the pod, or a part of the pod may still be running."""

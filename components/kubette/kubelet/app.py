@@ -24,6 +24,7 @@ from kubette.kubelet.containers.images import ImageManager, ProvidedCredentials
 from kubette.kubelet.containers.object_cache import ObjectCache
 from kubette.kubelet.containers.pod_groups import PodGroups
 from kubette.kubelet.containers.pod_runner import PodInputs, PodRunner
+from kubette.kubelet.containers.pull_records import PullRecords
 from kubette.kubelet.containers.runtime_classes import RuntimeClasses
 from kubette.kubelet.credential_providers import node_logins
 from kubette.kubelet.cri.cri_client import CriClient
@@ -52,6 +53,7 @@ from kubette.kubelet.volumes.claim_sizes import ClaimSizes
 from kubette.kubelet.volumes.claims import ClaimReader
 from kubette.kubelet.volumes.manager import VolumeManager
 from kubette.kubelet.volumes.tokens import TokenManager
+from kubette.program_options.kubelet import image_verification
 from kubette.program_options.kubelet.options import Options
 from kubette.stdx import go_yaml
 from kubette.stdx.clock import SYSTEM_CLOCK
@@ -187,6 +189,7 @@ class _Kubelet:
             if client
             else None
         )
+        self.pull_records = self._pull_records()
         self.agent: Agent = self._agent(self._images(provided), facts, measures)
         self.pleg = Pleg(cri, SYSTEM_CLOCK, self._wake, measures, reports_events=settings.features["EventedPLEG"])
         self.files, self.web, self.api = _sources(settings, client, self.agent, salt)
@@ -249,6 +252,12 @@ class _Kubelet:
         )
         return DeviceManager(services, self.placer)
 
+    def _pull_records(self) -> PullRecords | None:
+        if not self.settings.features[image_verification.GATE]:
+            return None
+        policy = image_verification.policy_of(self.settings.raw, version.minor())
+        return PullRecords(Path(self.settings.root_dir), policy, self.cri, SYSTEM_CLOCK)
+
     def _images(self, provided: ProvidedCredentials | None) -> ImageManager:
         return ImageManager(
             self.cri,
@@ -260,6 +269,7 @@ class _Kubelet:
             lambda pod, name: self.objects.of_pod(pod, "secrets", name),
             provided,
             node_logins.search_path(self.settings.root_dir),
+            self.pull_records,
         )
 
     def _agent(self, images: ImageManager, facts: NodeFacts, measures: Measures) -> Agent:
@@ -309,7 +319,7 @@ class _Kubelet:
         reporter = NodeAgent(
             settings, self.client, self.cri, self.recorder, clock, self.node, self.pleg.healthy, agent.wake_all
         )
-        collector = GarbageCollector(settings, self.cri, agent, clock, self.recorder)
+        collector = GarbageCollector(settings, self.cri, agent, clock, self.recorder, self.pull_records)
         evictions = EvictionManager(
             settings,
             self.cri,

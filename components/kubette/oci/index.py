@@ -2,7 +2,7 @@
 
 import json
 import os
-from collections.abc import Collection
+from collections.abc import Iterable
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
 
@@ -12,6 +12,7 @@ from kubette.stdx import files
 from kubette.stdx.boot_id import of_host as host_boot_id
 
 FILE = "index.json"
+_FORMAT = 2  # The first format has no number, and has loaded names among its `names`.
 # This file stays in a layer's directory until the layer is synced to disk. It holds the ID of the boot that wrote it.
 UNSYNCED = "unsynced"
 
@@ -36,11 +37,13 @@ class Index:
     """The store's index. Names are full references with a tag or a digest, and machines are keyed by machine ID."""
 
     images: dict[str, Image] = field(default_factory=dict)
-    names: dict[str, str] = field(default_factory=dict)  # the image that each name meant last
+    names: dict[str, str] = field(default_factory=dict)  # what each name meant at its last pull
     # a machine's images, with the names they have there
     machines: dict[str, dict[str, list[str]]] = field(default_factory=dict)
     # the names by digest that their registry serves only with a login
     had_login: list[str] = field(default_factory=list)
+    # in a store of private images, the fingerprints of the logins that have pulled each image
+    logins: dict[str, list[str]] = field(default_factory=dict)
 
     def add(self, image: Image, names: list[str], machines: list[str]) -> None:
         """Add an image. A name of another image moves to this one, and the other image stays, maybe without a name."""
@@ -62,21 +65,20 @@ class Index:
 
     def remove(self, image_id: str) -> None:
         self.images.pop(image_id, None)
+        self.logins.pop(image_id, None)
         for held in self.machines.values():
             held.pop(image_id, None)
         self.names = {name: meant for name, meant in self.names.items() if meant != image_id}
         self.had_login = [name for name in self.had_login if name in self.names]
 
-    def meant_by(self, name: str, machines: Collection[str] = ()) -> str | None:
-        """Return the image that a name means to a cluster's machines. What was loaded into them comes first."""
-        loaded = []
+    def loaded_on(self, machines: Iterable[str]) -> dict[str, str]:
+        """Return the loaded image that each name means on these machines. If they disagree, the first one counts."""
+        found: dict[str, str] = {}
         for machine in machines:
-            for image_id, known in self.machines.get(machine, {}).items():
-                if name in known and image_id in self.images and self.images[image_id].loaded:
-                    loaded.append(image_id)
-        latest = self.names.get(name)
-        # If the machines disagree, the name means what was loaded last.
-        return loaded[0] if loaded and latest not in loaded else latest
+            for image_id, names in self.machines.get(machine, {}).items():
+                if image_id in self.images and self.images[image_id].loaded:
+                    found = dict.fromkeys(names, image_id) | found
+        return found
 
     def needs_login(self, name: str, image_id: str) -> bool:
         """Return whether the repository of a name with a tag or a digest has wanted a login for this image."""
@@ -84,7 +86,11 @@ class Index:
         return any(each.startswith(f"{repository}@") and self.names.get(each) == image_id for each in self.had_login)
 
     def names_of(self, image_id: str) -> list[str]:
-        return [name for name, meant in self.names.items() if meant == image_id]
+        """Return the names that an image has in its registries or on any machine."""
+        found = [name for name, meant in self.names.items() if meant == image_id]
+        for held in self.machines.values():
+            found += held.get(image_id, ())
+        return list(dict.fromkeys(found))
 
 
 def read(store: Path) -> Index:
@@ -94,7 +100,10 @@ def read(store: Path) -> Index:
             key: Image(**{**one, "configuration": manifests.Configuration(**one["configuration"])})
             for key, one in found["images"].items()
         }
-        return Index(images, found["names"], found["machines"], found.get("had_login", []))
+        names = found["names"]
+        if "format" not in found:
+            names = {name: meant for name, meant in names.items() if meant in images and not images[meant].loaded}
+        return Index(images, names, found["machines"], found.get("had_login", []), found.get("logins", {}))
     except FileNotFoundError:
         return Index()
     except (ValueError, KeyError, TypeError, AttributeError) as error:
@@ -102,7 +111,7 @@ def read(store: Path) -> Index:
 
 
 def write(store: Path, index: Index) -> None:
-    files.write_atomic(store / FILE, json.dumps(asdict(index)), durable=True)
+    files.write_atomic(store / FILE, json.dumps({"format": _FORMAT, **asdict(index)}), durable=True)
 
 
 def layer_path(store: Path, name: str) -> Path:

@@ -36,5 +36,6 @@ def notice(offline: bool) -> str:
         return ""
     return (
         f"Images cannot be pulled, because {reason}. "
-        "Unless you have pulled or loaded them before, nginx, busybox, python and a few others are stand-ins."
+        f"Unless you have {'pulled or loaded them before' if offline else 'loaded them'}, "
+        "nginx, busybox, python and a few others are stand-ins."
     )

@@ -1,32 +1,26 @@
-"""Pulls an image into the store. It tries the mirrors in order, downloads only the missing layers, and falls back to
-the stored copy if no registry can supply the image.
+"""Pulls an image into the store. It tries the mirrors in order, and downloads only the missing layers.
+
+In a cluster that is offline on request, what was pulled earlier takes the place of the registries that it cannot ask.
 """
 
 import functools
+import hashlib
 import os
 import time
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import astuple
 from pathlib import Path
 from typing import TypeVar
 
 from kubette.oci import docker_config, hosts, index, manifests, network, registry, store, streams, transport
 from kubette.oci.cluster_store import ClusterStore
 from kubette.oci.credentials import Credentials
-from kubette.oci.errors import Denied, ImageError, NoRoute, NotFound, Offline, Silent, Unreachable
+from kubette.oci.errors import Denied, ImageError, NoRoute, NotFound, Offline, Unreachable
 from kubette.oci.reference import Reference
+from kubette.oci.store_protocol import Outcome
 
 STALLS_MAX = 4  # consecutive attempts that receive no data
 T = TypeVar("T")
-
-
-@dataclass(frozen=True, slots=True)
-class Outcome:
-    image_id: str
-    source: str  # in words, for the pull's event
-    silent: bool = False  # The registry has timed out.
-    needed_host_login: bool = False
-    failure: str = ""  # A real node would have failed with this error.
 
 
 def repositories(
@@ -58,33 +52,36 @@ def _hosts_of_user(image: Reference) -> list[hosts.Host]:
     return hosts.configured(image.registry, [own, *hosts.FOLDERS])
 
 
-def may_be_at_hand(kept: ClusterStore, image: Reference, urls: Sequence[str]) -> bool:
-    """Return whether the image might be available without the internet: from the store, or from a mirror."""
+def has_mirror(image: Reference, urls: Sequence[str]) -> bool:
+    """Return whether the machine's `urls` or the host's settings name a mirror, which may need no internet."""
     known = urls or [host.url for host in _hosts_of_user(image)]
-    has_mirror = any(url != hosts.default(image.registry).url for url in known)
-    return has_mirror or kept.find(image.key) is not None
+    return any(url != hosts.default(image.registry).url for url in known)
+
+
+def fingerprint(given: Credentials, logins: Mapping[str, Credentials], has_host_login: bool) -> str:
+    """Return a text that is the same for two pulls that log in alike. Nothing of the host's logins goes into it."""
+    parts = astuple(given) if given else (sorted((name, astuple(one)) for name, one in logins.items()), has_host_login)
+    return hashlib.sha256(repr(parts).encode()).hexdigest()
 
 
 def _resolvers(image: Reference, places: Sequence[registry.Repository]) -> list[registry.Repository]:
     return [place for place in places if ("pull" if image.digest else "resolve") in place.host.capabilities]
 
 
-def is_denied(image: Reference, places: Sequence[registry.Repository]) -> bool:
-    """Return whether the registry refuses the image. Some registries say "not found"."""
-    try:
-        _first(_resolvers(image, places), lambda place: place.resolve(image.digest or image.tag))
-    except ImageError as error:
-        return isinstance(error, Denied | NotFound)
-    return False
+def pull(
+    kept: ClusterStore, image: Reference, places: Sequence[registry.Repository], machine: str, login: str
+) -> Outcome:
+    """Pull an image for a machine. `login` is the pull's `fingerprint`.
 
-
-def pull(kept: ClusterStore, image: Reference, places: Sequence[registry.Repository], machine: str) -> Outcome:
-    """Pull an image for a machine. Raises ImageError, which is Unreachable only if no registry has responded."""
+    Raises ImageError, which is Unreachable only if no registry has responded.
+    """
     resolvers = _resolvers(image, places)
     try:
         answering, digest = _first(resolvers, lambda place: (place, place.resolve(image.digest or image.tag)))
     except ImageError as error:
-        return stored_copy(kept, image, machine, error.within(f'failed to resolve reference "{image}"'))
+        if isinstance(error, Offline) and (earlier := _pulled_earlier(kept, image, machine, login)):
+            return earlier
+        raise error.within(f'failed to resolve reference "{image}"') from error
     # Skip the hosts that have just failed, so that we do not wait for them again for each layer.
     failed = resolvers[: resolvers.index(answering)]
     sources = [place for place in places if "pull" in place.host.capabilities and place not in failed]
@@ -94,7 +91,7 @@ def pull(kept: ClusterStore, image: Reference, places: Sequence[registry.Reposit
             found = kept.find(by_digest) or _fetch(kept, answering, sources, image, digest)
         except Unreachable as error:
             raise ImageError(f"failed to copy: {error}") from error
-        kept.record(found, list(dict.fromkeys([image.key, by_digest])), by_digest, machine)
+        kept.record(found, list(dict.fromkeys([image.key, by_digest])), by_digest, machine, login)
     waited_s = sum(place.waited_s for place in places)
     return Outcome(
         found.id,
@@ -103,27 +100,17 @@ def pull(kept: ClusterStore, image: Reference, places: Sequence[registry.Reposit
     )
 
 
-def stored_copy(kept: ClusterStore, image: Reference, machine: str, failure: ImageError) -> Outcome:
-    """Fall back to the stored image if its registry is unreachable, or if it was loaded and no registry has it.
-
-    Otherwise raise `failure`.
-    """
-    found = kept.find(image.key)
-    if found is None or not (
-        isinstance(failure, Unreachable) or (found.loaded and isinstance(failure, NotFound | Denied))
-    ):
-        raise failure
+def _pulled_earlier(kept: ClusterStore, image: Reference, machine: str, login: str) -> Outcome | None:
+    """Give the machine the image of an earlier pull, if the store has one."""
+    found = kept.find_pulled(image.key, login)
+    if found is None:
+        return None
     with kept.editing() as contents:
         if found.id not in contents.images:
-            raise failure
+            return None
         digests = [name for name in contents.names_of(found.id) if name.startswith(f"{image.repository}@")]
         contents.hold(found.id, list(dict.fromkeys([image.key, *digests])), machine)
-    why = network.OFFLINE if isinstance(failure, Offline) else f"{image.registry} cannot be reached"
-    source = "kubette load" if found.loaded else f"the image store, because {why}"
-    # An image that its registry has served before is not at fault if the whole computer is cut off.
-    is_excused = not found.loaded and isinstance(failure, Offline | NoRoute)
-    told = "" if is_excused else str(failure).encode(errors="replace").decode()
-    return Outcome(found.id, source, isinstance(failure, Silent), failure=told)
+    return Outcome(found.id, f"the image store, because {network.OFFLINE}")
 
 
 def _first(places: Sequence[registry.Repository], ask: Callable[[registry.Repository], T]) -> T:

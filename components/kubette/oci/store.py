@@ -77,7 +77,7 @@ class Store:
 
     def find(self, name_or_id: str) -> index.Image | None:
         contents = index.read(self.root)
-        image = contents.images.get(contents.meant_by(name_or_id) or name_or_id)
+        image = contents.images.get(contents.names.get(name_or_id, name_or_id))
         return image if image is not None and index.is_usable(self.root, image, self._owners) else None
 
     def unpack(self, configuration: manifests.Configuration, sources: Sequence[Source]) -> index.Image:

@@ -2,11 +2,8 @@
 
 At `SOCKET`, a request and its response are each one line of JSON. Closing the connection cancels the request.
 
-    {"method": "pull", "machine", "image", "credentials", "logins", "hosts", "names", "patience_s", "silence",
-     "authorities"}
-        -> {"image_id", "source", "silent", "needed_host_login", "failure"}
-    {"method": "check", and the fields of a pull}
-        -> {"denied"}
+    {"method": "pull", "machine", "image", "credentials", "logins", "hosts", "names", "patience_s", "authorities"}
+        -> {"image_id", "source", "needed_host_login"}
     {"method": "remove", "machine", "image_id"}
         -> {}
     {"method": "load", "machine", "descriptor", "digest_repository"}
@@ -21,10 +18,11 @@ At `SOCKET`, a request and its response are each one line of JSON. Closing the c
 `hosts` is what the machine's certs.d says, `names` its /etc/hosts, and `logins` its config.toml.
 `authorities` are the CAs that the machine trusts.
 `descriptor` is an archive that the client has open. Loading and renaming affect no other machine.
-With `silence`, a registry's recent failure, the store is looked at first.
 `urls` are the registry and the mirrors that the machine knows. An empty `reason` means that no stand-in may be used.
 `kind` is the name of a class of `errors`.
 """
+
+from dataclasses import dataclass
 
 SOCKET = "/run/kubette/images.sock"
 STORE = "/var/lib/kubette/images"  # read-only
@@ -36,3 +34,12 @@ RUNTIME_ROOT = "/var/lib/containerd"
 IN_USE = "images-in-use"  # the ids of the images that containers are made of, one per line
 NO_OVERLAY = "no-overlay"  # why a container's tree had to be copied
 CATALOGUE_IMAGES = "io.containerd.grpc.v1.cri/images.json"  # the names that were pulled from the catalogue
+
+
+@dataclass(frozen=True, slots=True)
+class Outcome:
+    """The response to a pull."""
+
+    image_id: str
+    source: str  # in words, for the pull's event
+    needed_host_login: bool = False

@@ -191,7 +191,7 @@ async def serve(settings: settings_module.Settings) -> None:
         settings.cni_configuration, settings.cni_state, settings.network_namespaces, settings.has_default_cni
     )
     catalogue = image_catalogue.entries(image_commands.Host(shutil.which, sys.executable))
-    host = host_store.HostStore(now, registries=settings.registries)
+    host = host_store.HostStore(registries=settings.registries)
     store = images.Images(settings.root / store_protocol.CATALOGUE_IMAGES, catalogue, host)
     broadcast = events.Broadcast()
     init = init_units.Units(

@@ -1,6 +1,6 @@
 """runtime.v1.ImageService over the machine's images."""
 
-from kubette.cri import api_pb2, services
+from kubette.cri import api_pb2
 from kubette.oci import credentials, errors
 from kubette.runtime import config as settings_module
 from kubette.runtime.errors import CriError
@@ -47,9 +47,6 @@ class ImageService:
             )
         except errors.ImageError as error:
             raise CriError("INVALID_ARGUMENT", str(error)) from error
-        if services.CHECK_ONLY in request.image.annotations:
-            await self._store.check_access(request.image.image, given)
-            return api_pb2.PullImageResponse()
         # containerd returns the image's id; the kubelet shows its digest from ImageStatus.
         return api_pb2.PullImageResponse(image_ref=await self._store.pull(request.image.image, given))
 

@@ -19,24 +19,34 @@ class Collector:
 
     def __init__(self, is_explored: Callable[[pytest.Item], bool]) -> None:
         self._is_explored = is_explored
-        self._failing = strictness.failing_reasons()
+        self._choice = strictness.choice()
+        self._failing_reasons: dict[layout.Layout, set[str]] = {}
         self._readers: dict[layout.Layout, caveat_log.Reader] = {}
         self._unreported: list[caveats.Caveat] = []
+        self._failing: list[caveats.Caveat] = []  # those of the unreported that fail a test
 
     def follow(self, cluster_dir: layout.Layout) -> None:
         """Begin to collect from a cluster. Its earlier caveats belong to the tests that had it before."""
         self._readers[cluster_dir] = caveat_log.Reader(cluster_dir.caveat_log)
         self._readers[cluster_dir].take()
+        self._failing_reasons[cluster_dir] = strictness.failing_reasons(self._choice, cluster_dir.load().offline)
 
     def release(self, cluster_dir: layout.Layout) -> None:
         """Take a cluster's last caveats, before it is removed or goes to another test."""
-        self._unreported += self._readers.pop(cluster_dir).take()
+        self._take(cluster_dir)
+        del self._readers[cluster_dir]
+        del self._failing_reasons[cluster_dir]
+
+    def _take(self, cluster_dir: layout.Layout) -> None:
+        found = self._readers[cluster_dir].take()
+        self._unreported += found
+        self._failing += [caveat for caveat in found if caveat.reason in self._failing_reasons[cluster_dir]]
 
     @pytest.hookimpl(wrapper=True)
     def pytest_runtest_makereport(self, item: pytest.Item) -> Generator[None, pytest.TestReport, pytest.TestReport]:
         report = yield
-        for reader in self._readers.values():
-            self._unreported += reader.take()
+        for cluster_dir in self._readers:
+            self._take(cluster_dir)
         # The caveats of fixtures wait for the test's own report, so that the test still runs.
         if report.when != "setup" and not self._is_explored(item):
             self._add_to(report)
@@ -45,15 +55,16 @@ class Collector:
     def _add_to(self, report: pytest.TestReport) -> None:
         """Move the noted caveats into a report, and fail it if the setting says so."""
         found = self._unreported
+        failing = caveats.merged(self._failing)
         self._unreported = []
+        self._failing = []
         if not found:
             return
         # xdist sends a report's attributes to the main process, if they are plain values.
         setattr(report, CAVEATS_ATTRIBUTE, [astuple(caveat) for caveat in found])
-        failing = caveats.merged(caveat for caveat in found if caveat.reason in self._failing)
         if failing and report.passed and not hasattr(report, "wasxfail"):
             report.outcome = "failed"
-            text = printable(*map(str, failing), f"{strictness.VARIABLE} makes this a failure.")
+            text = printable(*map(str, failing), strictness.EXPLANATION)
             report.longrepr = text.plain()
 
 

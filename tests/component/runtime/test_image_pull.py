@@ -108,7 +108,7 @@ class Home:
         """Where it came from."""
         image = reference.parse(name)
         places = pull.repositories(image, transport.Transport(offline), [], given, has_host_login=self.has_host_login)
-        outcome = pull.pull(self.store, image, places, self.machine)
+        outcome = pull.pull(self.store, image, places, self.machine, pull.fingerprint(given, {}, self.has_host_login))
         assert self.says(self.store.find(outcome.image_id)) == says
         return outcome.source
 
@@ -248,10 +248,39 @@ def test_a_private_image_stays_with_the_cluster_that_has_pulled_it(home: Home, h
         assert home.pull(f"{address}/me/app", ME if header == "Authorization" else Credentials()) == address
         assert "pull access denied" in other.refused(f"{address}/me/app")
     for name in index.read(home.store.root).names:
-        assert "connection refused" in other.refused(name)
-        assert home.pull(name).startswith("the image store")
+        assert other.store.find(name) is None
+        assert home.store.find(name)
     assert not list(home.store.root.glob("layers/*"))
     assert [image.configuration.diff_ids for image in index.read(home.store.root).images.values()] == [[]]
+
+
+def test_only_an_offline_cluster_uses_an_earlier_pull_and_a_private_one_only_with_its_login(home: Home) -> None:
+    def registry(request: Request) -> None:
+        if "/me/" in request.path and not request.headers["Authorization"]:
+            request.reply(401, headers={"WWW-Authenticate": "Basic"})
+        else:
+            request.reply(*request.ask(PLAIN))
+
+    private, public = "registry.test/me/app", "registry.test/library/app"
+    settings = ".config/containerd/certs.d/registry.test/hosts.toml"
+    from_store = "the image store, because the cluster is offline"
+    with registries.serving(registry) as address:
+        home.write(settings, f'server = "http://{address}"')
+        assert home.pull(private, ME) == address
+    assert "connection refused" in home.refused(private, ME)
+    assert "connection refused" in home.refused(private, ME, offline=True)  # An offline cluster reaches the loopback.
+    home.write(settings, f'server = "http://{REMOTE}"')
+    assert home.pull(private, ME, offline=True) == from_store
+    for login in (Credentials(), Credentials(registries.USER, "wrong")):
+        assert "the cluster is offline" in home.refused(private, login, offline=True)
+
+    other = Home(home.path, "other")
+    home.write(settings, f'server = "http://{PLAIN}"')
+    other.pull(public)
+    home.write(settings, f'server = "http://{REMOTE}"')
+    new = Home(home.path, "new")
+    assert "connection refused" in new.refused(public)
+    assert new.pull(public, offline=True) == from_store
 
 
 def test_a_public_image_is_shared_although_it_was_pulled_with_a_login(home: Home) -> None:
@@ -290,7 +319,7 @@ def test_hosts_toml_gives_mirrors_authorities_and_client_certificates(
         assert re.search("bad certificate|certificate required", home.refused("registry.test/me/app"))
         home.has_host_login = True
         assert home.pull("registry.test/me/app") == mirror
-    assert home.pull("registry.test/me/app") == "the image store, because registry.test cannot be reached"
+    assert "connection refused" in home.refused("registry.test/me/app")
 
 
 def test_a_proxy_of_the_environment_is_used_but_not_offline(
@@ -369,7 +398,7 @@ def test_only_a_registry_of_the_host_can_send_a_pull_to_the_hosts_loopback(
         way = transport.Transport(cluster_ports=[int(address.partition(":")[2])] if place == "a node port" else [])
         places = pull.repositories(image, way, [hosts.Host(f"http://{address}/v2")], Credentials())
         with pytest.raises(errors.ImageError, match="404|not found" if place == "the host" else "may refer"):
-            pull.pull(home.store, image, places, "machine")
+            pull.pull(home.store, image, places, "machine", "")
     assert bool(asked) == (place == "the host")
 
 

@@ -7,7 +7,7 @@ one. That etcd is of no cluster, so these run in one style only.
 
 import json
 import re
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from dataclasses import dataclass
 
 import pytest
@@ -203,7 +203,7 @@ def test_e12_etcd_is_a_pod_of_the_system(cluster: Cluster) -> None:
 
 
 @pytest.mark.style("kubeadm")
-def test_e13_the_keys_are_seen_from_inside_the_pod(cluster: Cluster, judge: Callable[[str], str]) -> None:
+def test_e13_the_keys_are_seen_from_inside_the_pod(cluster: Cluster) -> None:
     kubectl = cluster.kubectl
     # As typed; without a certificate it says what it says on a real node.
     line = "get / --prefix --keys-only"
@@ -214,14 +214,10 @@ def test_e13_the_keys_are_seen_from_inside_the_pod(cluster: Cluster, judge: Call
         "--cacert /etc/kubernetes/pki/etcd/ca.crt --cert /etc/kubernetes/pki/etcd/server.crt --key "
         "/etc/kubernetes/pki/etcd/server.key"
     )
-    inside = ("exec", "etcd-controlplane", "-n", "kube-system", "--", "sh", "-c")
-    # The image's, and the real one, brought there.
-    kubectl("cp", "-n", "kube-system", judge("etcdctl"), "etcd-controlplane:/tmp/etcdctl")
-    try:
-        for program in ("etcdctl", "/tmp/etcdctl"):
-            keys = kubectl(*inside, f"ETCDCTL_API=3 {program} {line} {certificates}").split()
-            assert keys[0] == "/registry/apiregistration.k8s.io/apiservices/v1."
-            assert "/registry/pods/kube-system/etcd-controlplane" in keys
-            assert all(key.startswith("/registry/") for key in keys)
-    finally:
-        kubectl(*inside, "rm /tmp/etcdctl")
+    inside = ("exec", "etcd-controlplane", "-n", "kube-system", "--")
+    # The course puts the line into `sh -c`, but this release's image has no shell any more.
+    assert '"sh": executable file not found in $PATH' in kubectl.run(*inside, "sh", "-c", f"etcdctl {line}").stderr
+    keys = kubectl(*inside, "etcdctl", *line.split(), *certificates.split()).split()
+    assert keys[0] == "/registry/apiregistration.k8s.io/apiservices/v1."
+    assert "/registry/pods/kube-system/etcd-controlplane" in keys
+    assert all(key.startswith("/registry/") for key in keys)

@@ -6,7 +6,6 @@ import pytest
 
 from harness.processes.eventually import eventually
 
-ETCD = "registry.k8s.io/etcd:3.6.5-0"
 PAUSE = "registry.k8s.io/pause:3.10"
 
 
@@ -44,23 +43,6 @@ def expect(mine, reason, *names):
 
 def test_the_clusters_own_pods_have_no_caveats(mine):
     assert events(mine) == []
-
-
-def test_a_program_that_the_real_image_lacks_is_reported_once_across_restarts(mine):
-    kubectl = mine.kubectl
-    probe = {"exec": {"command": ["true"]}}
-    kubectl.apply(pod("script", {"image": ETCD, "command": ["sh", "-c", "until rm /tmp/end; do sleep 0.2; done"]}))
-    for name, more in {"plain": {}, "probed": {"readinessProbe": probe}}.items():
-        kubectl.apply(pod(name, {"image": ETCD, "command": ["etcdctl", "version"], **more}, restartPolicy="Never"))
-    kubectl.wait("condition=Ready", "pod/script")
-    kubectl.wait("jsonpath={.status.phase}=Succeeded", "pod/plain")
-    kubectl("exec", "--namespace=kube-system", "etcd-controlplane", "--", "etcdctl", "version")
-    expect(mine, "ProgramNotInImage", "probed", "script")
-
-    mine.typed("node01", "systemctl restart kubelet; crictl exec $(crictl ps -q --name main) touch /tmp/end")
-    kubectl.wait("jsonpath={.status.containerStatuses[0].restartCount}=1", "pod/script")
-    kubectl("exec", "--namespace=kube-system", "etcd-controlplane", "--", "ls")
-    expect(mine, "ProgramNotInImage", "etcd-controlplane", "probed", "script")
 
 
 def test_a_claim_that_a_real_disk_would_not_serve_is_reported(mine):

@@ -22,7 +22,7 @@ from harness.images import oci_images
 from harness.processes.eventually import eventually
 from harness.samples import gadgets
 from harness.samples.originals import Original
-from harness.session import judges
+from harness.session import isolation, judges
 
 EXAMPLE = ROOT / "manifests/examples/widget-operator"
 WAITS = """
@@ -90,10 +90,10 @@ def test_tools(kubette_cluster, helm):
 CAVEATS = """
 import pytest
 
-def run(kubectl, image):
+def run(kubectl, image, command="true", *flags):
     kubectl("create", "namespace", "brief")
     kubectl("-n", "brief", "wait", "--for=create", "serviceaccount/default")
-    kubectl("-n", "brief", "run", "job", f"--image={image}", "--restart=Never", "--command", "--", "true")
+    kubectl("-n", "brief", "run", "job", f"--image={image}", "--restart=Never", *flags, "--command", "--", command)
     kubectl("-n", "brief", "wait", "--for=jsonpath={.status.phase}=Succeeded", "pod/job")
 
 def test_deleted(kubectl):
@@ -103,7 +103,8 @@ def test_deleted(kubectl):
 def test_rolled_back(kubette_cluster, kubectl):
     cluster = kubette_cluster()
     clean = cluster.checkpoint()
-    run(kubectl, "registry.k8s.io/etcd:3.6.5-0")
+    labelled = '{"spec": {"securityContext": {"seLinuxOptions": {"level": "s0"}}}}'
+    run(kubectl, "registry.k8s.io/etcd:3.6.5-0", "etcdutl", f"--overrides={labelled}")
     cluster.rollback(clean, reboot=True)
 
 def test_innocent(kubectl):
@@ -229,10 +230,22 @@ def test_caveats_are_listed_after_their_events_are_gone_and_fail_a_test_on_reque
     assert "FAILED test_it.py::test_rolled_back" in printed, printed
     assert "1 failed, 3 passed" in printed, printed
     assert sorted(re.findall(r"(\w+): pod brief/job: .*\n    in test_it.py::(.*)", printed)) == [
-        ("ProgramNotInImage", "test_rolled_back"),
+        ("SELinuxNotEnforced", "test_rolled_back"),
         ("StandInImage", "test_deleted"),
         ("StandInImage", "test_last"),
     ], printed
+
+
+@pytest.mark.long
+def test_a_stand_in_fails_a_test_that_is_not_offline(
+    tmp_path: Path, home: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (tmp_path / "test_it.py").write_text(CAVEATS)
+    monkeypatch.setenv("KUBETTE_OFFLINE", "false")
+    with isolation.sealed():
+        printed = run_pytest(tmp_path, home, "-k", "deleted or innocent")
+    assert "FAILED test_it.py::test_deleted" in printed, printed
+    assert "1 failed, 1 passed" in printed, printed
 
 
 def test_the_manuals_tests_pass_and_one_that_fails_tells_of_its_cluster(tmp_path: Path, home: Path) -> None:

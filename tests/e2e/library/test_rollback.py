@@ -203,12 +203,25 @@ def test_a_change_on_a_machine_is_noticed(own, change, undoing, difference):
         own.machines["node01"].run(undoing)
 
 
+def test_a_rollback_in_place_takes_back_the_kubelets_records_of_pulls(own):
+    def records():
+        return own.machines["node01"].run("grep -rh imageRef /var/lib/kubelet/image_manager/pulled | sort").stdout
+
+    own.rollback("installed")
+    before = records()
+    own.machines["node01"].run("rm $(grep -l kube-proxy /var/lib/kubelet/image_manager/pulled/*)")
+    own.kubectl("run", "puller", "--image=alpine:3.19", '--overrides={"spec": {"nodeName": "node01"}}')
+    eventually(records, lambda found: "alpine" in found)
+    assert own.rollback("installed") == ""
+    assert records() == before
+
+
 def test_a_checkpoint_of_an_earlier_release_boots_once_and_then_works_in_place(own):
     own.rollback("installed")
     stored = storage.find(own.cluster_dir, "installed")
     for path in (stored.baseline, stored.directory / "checkpoint.json"):
         document = json.loads(path.read_text())
-        del document["image_names"]
+        document["image_names"] = {}
         path.write_text(json.dumps(document))
     stored_formats.forget_format(stored.disks)
     for reason in ("the checkpoint holds only the disks", ""):

@@ -15,6 +15,7 @@ from harness.checks import host_leftovers, log_check
 from harness.clusters.cluster import KUBETTE, UP_TIMEOUT_S
 from harness.processes import escaping
 from harness.processes.eventually import eventually
+from harness.session import isolation
 
 USERS_KUBECONFIG = "apiVersion: v1\nkind: Config\ncurrent-context: production\n"
 
@@ -53,13 +54,25 @@ def test_commands_side_by_side_each_get_a_cluster_that_ends_with_them(environmen
     eventually(lambda: host_leftovers.of(home), lambda left: left == [])
 
 
-def test_a_caveat_fails_a_command_on_request(environment):
-    script = "kubectl -n kube-system exec deployment/coredns -- sleep 1"
-    process = start({**environment, "KUBETTE_FAIL_ON_CAVEATS": "true"}, "kubette", "temporary", "--", *script.split())
-    errors = process.communicate(timeout=2 * UP_TIMEOUT_S)[1]
-    assert "This may fail in production: ProgramNotInImage: pod kube-system/coredns-" in errors
-    assert errors.endswith("KUBETTE_FAIL_ON_CAVEATS makes this a failure.\n")
-    assert process.returncode == 1
+@pytest.mark.parametrize(
+    ("settings", "code"),
+    [
+        ({"KUBETTE_OFFLINE": "false"}, 1),
+        pytest.param({"KUBETTE_OFFLINE": "true"}, 0, marks=pytest.mark.long),
+        pytest.param({"KUBETTE_OFFLINE": "true", "KUBETTE_FAIL_ON_CAVEATS": "true"}, 1, marks=pytest.mark.long),
+    ],
+)
+def test_a_stand_in_fails_a_command_unless_it_was_asked_for(environment, settings, code):
+    script = (
+        "kubectl wait --for=create serviceaccount/default && kubectl run job --image=busybox --restart=Never -- true "
+        "&& kubectl wait --for=jsonpath={.status.phase}=Succeeded pod/job"
+    )
+    with isolation.sealed():
+        process = start(environment | settings, "kubette", "temporary", "--", "sh", "-c", script)
+        errors = process.communicate(timeout=2 * UP_TIMEOUT_S)[1]
+    assert "This may fail in production: StandInImage: pod default/job" in errors
+    assert errors.endswith("KUBETTE_FAIL_ON_CAVEATS chooses the caveats that fail a test.\n") == bool(code)
+    assert process.returncode == code
 
 
 @pytest.mark.parametrize("victim", ["its caller", "itself"])

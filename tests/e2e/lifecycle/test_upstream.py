@@ -109,7 +109,7 @@ def test_faults_and_a_swap_lose_no_write_and_restart_no_pod(ha: Cluster) -> None
 
 def test_a_swap_that_fails_on_the_second_machine_goes_back_on_both(ha: Cluster, tmp_path: Path) -> None:
     """On the first machine, the script starts kubette's scheduler."""
-    commands = f'[ "$(uname -n)" = controlplane ] && exec /usr/bin/kube-scheduler "$@"; echo {upstream.LAST_WORDS}'
+    commands = f'[ "$(uname -n)" = controlplane ] && exec kube-scheduler "$@"; echo {upstream.LAST_WORDS}'
     program = upstream.script(tmp_path / "my-scheduler", f'[ "$1" = --version ] && exit; {commands}')
     with pytest.raises(kubette.PhaseError, match="on controlplane02 exited; the previous program runs") as failure:
         kubette.Cluster.open(ha.name, home=ha.home).swap("kube-scheduler", program)

@@ -366,9 +366,9 @@ class ForEveryUser:
             run(mine, machine["name"], "app", {"imagePullPolicy": "Never"}, nodeName=machine["name"])
             assert output(mine, machine["name"]) == "loaded\n"
         run(mine, "always", "app")
-        assert event(mine, "always", "Pulled").endswith("Provided by kubette load.")
-        assert "With imagePullPolicy Always" in event(mine, "always", "ImageNotPulled")
-        assert warned(mine, "ImageNotPulled") == ["always"]
+        assert "needs imagePullPolicy IfNotPresent or Never" in event(mine, "always", "Failed")
+        assert 'Back-off pulling image "app"' in event(mine, "always", "BackOff")
+        mine.kubectl("delete", "pod", "always")
 
 
 class AtTheEnd:
@@ -459,18 +459,21 @@ class Once:
         run(mine, "by-secret", image, always, imagePullSecrets=[{"name": "key"}])
         run(mine, "by-account", image, always, serviceAccountName="keyed")
         assert output(mine, "by-secret") == output(mine, "by-account") == "private\n"
-        mine.typed("controlplane", f"echo '{config}' >/var/lib/kubelet/config.json")
-        run(mine, "by-node", image, always)
-        assert output(mine, "by-node") == "private\n"
-        mine.on("controlplane", "rm", "/var/lib/kubelet/config.json")
 
         mine.on("controlplane", "systemctl", "restart", "containerd", "kubelet")
         kubectl("create", "secret", "docker-registry", "old", *login[:2], "--docker-password=old")
         for secret in ("key", "kee", "old"):
             run(mine, f"present-{secret}", image, imagePullSecrets=[{"name": secret}])
-            assert output(mine, f"present-{secret}") == "private\n"
-        assert "pull secrets (old)" in event(mine, "present-old", "PrivateImageReused")
-        assert warned(mine, "PrivateImageReused") == ["present-kee", "present-old"]
+        assert output(mine, "present-key") == "private\n"
+        assert "can be accessed by the pod" in event(mine, "present-key", "Pulled")
+        for name in ("present-kee", "present-old"):
+            assert "Failed to pull image" in event(mine, name, "Failed")
+            kubectl("delete", "pod", name)
+
+        mine.typed("controlplane", f"echo '{config}' >/var/lib/kubelet/config.json")
+        run(mine, "by-node", image, always)
+        assert output(mine, "by-node") == "private\n"
+        mine.on("controlplane", "rm", "/var/lib/kubelet/config.json")
         assert warned(mine, "FilePermissionsNotEnforced") == []
 
     def test_a_public_image_fails_with_an_expired_secret(self, mine: Cluster, world: World) -> None:
@@ -582,6 +585,14 @@ class Offline:
         assert "user 65532 owns every file" in event(mine, "local", "FilePermissionsNotEnforced")
         caveats = mine.kubectl.jsonpath("{.items[*].involvedObject.name}", "events", "-A", "-l", "kubette.dev/caveat")
         assert set(caveats.split()) - {"played"} == {"local"}
+        skopeo("copy", debian_images.app(world.layout, "own"), f"docker-archive:{mine.directory}/own.tar:own:latest")
+        for name in ("own", "httpd"):
+            mine("load", "own.tar", f"--tag={name}")
+            run(mine, name, name)
+        assert "the cluster is offline" in event(mine, "own", "Failed")
+        assert output(mine, "httpd") == "own\n"  # Its registry is known to have that tag.
+        assert "a real node runs the one from its registry" in event(mine, "httpd", "ImageNotPulled")
+        mine.kubectl("delete", "pod", "own")
         run(mine, "limited", "nginx:1.27", {"resources": {"limits": {"memory": "1Gi"}}})
         assert "Limits for memory" in event(mine, "limited", "LimitNotEnforced")
 
@@ -622,7 +633,6 @@ def test_the_hosts_login_and_its_images_serve_one_cluster_and_its_forks_until_it
         for name, policy in {"present": {"imagePullPolicy": "Never"}, "pulled": always}.items():
             run(fork, name, image, policy)
             assert output(fork, name) == "private\n"
-        assert warned(fork, "PrivateImageReused") == []
         fork("down", "--purge")
 
         given.up("--offline=false", "--host-login=false")

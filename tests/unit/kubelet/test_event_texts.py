@@ -9,7 +9,6 @@ def test_event_texts_are_those_of_the_release() -> None:
         "Created container: web",
         "Container created",
     ]
-    assert event_texts.already_present((1, 34), "nginx") == 'Container image "nginx" already present on machine'
     assert (
         event_texts.pulled((1, 31), "nginx", 1.25, 2.5, 7)
         == 'Successfully pulled image "nginx" in 1.25s (2.5s including waiting). Image size: 7 bytes.'

@@ -160,32 +160,31 @@ def test_destroy_removes_the_context_only_if_it_leads_to_this_cluster(tmp_path):
 
 
 def meant(cluster: kubette.Cluster, name: str) -> str | None:
-    return stored().meant_by(f"docker.io/library/{name}", [cluster.name])
+    return stored().loaded_on([cluster.name]).get(f"docker.io/library/{name}")
 
 
-def test_a_name_that_is_loaded_into_a_temporary_cluster_means_nothing_to_another(tmp_path):
-    first = stopped("first", is_temporary=True)
-    second = stopped("second", is_temporary=True)
+@pytest.mark.parametrize("is_temporary", [False, True])
+def test_a_loaded_name_means_nothing_to_another_cluster(tmp_path, is_temporary):
+    first = stopped("first", is_temporary)
+    second = stopped("second")
     first.load(image(tmp_path, "mine"), tag="nginx:1.26")
     assert meant(first, "nginx:1.26") in stored().images
     assert meant(second, "nginx:1.26") is None
+    assert stored().names == {}
 
 
-def test_a_rollback_takes_back_a_loaded_name_unless_another_cluster_has_it_too(tmp_path):
+def test_a_rollback_takes_back_what_was_loaded_since_and_only_in_its_cluster(tmp_path):
     own = stopped("own")
     other = stopped("other")
-    other.load(image(tmp_path, "old"), tag="app:1")
+    own.load(image(tmp_path, "old"), tag="app:1")
     old = meant(own, "app:1")
     held = machine_images.stored(own.cluster_dir)
-    names = machine_images.names(own.cluster_dir)
     own.load(image(tmp_path, "new"), tag="app:1")
-    own.load(tmp_path / "new", tag="mine:1")
     for cluster in (own, other):
         cluster.load(tmp_path / "new", tag="shared:1")
-    machine_images.restore_stored(own.cluster_dir, held, names)
-    assert meant(own, "app:1") == old
-    assert meant(own, "mine:1") is None
-    assert meant(own, "shared:1") == meant(other, "shared:1") is not None
+    machine_images.restore_stored(own.cluster_dir, held)
+    assert (meant(own, "app:1"), meant(own, "shared:1")) == (old, None)
+    assert meant(other, "shared:1") is not None
 
 
 def test_images_of_temporary_clusters_go_with_the_last_of_them_and_the_users_stay(tmp_path):

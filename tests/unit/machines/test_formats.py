@@ -12,8 +12,10 @@ from pathlib import Path
 
 import pytest
 
+import kubette
 from harness.clusters import stored_formats
 from harness.clusters.cluster import KUBETTE
+from harness.images import oci_images
 from harness.samples.checkout import ROOT
 from kubette.cluster import lifecycle, status
 from kubette.cluster.operations import journal, operation
@@ -23,7 +25,10 @@ from kubette.machines.disk import pending_objects, seeding
 from kubette.machines.errors import OtherBuildError
 from kubette.machines.formats import migration
 from kubette.machines.host import ownership
+from kubette.machines.supervision import image_users
+from kubette.oci import index
 from kubette.stdx import forking
+from kubette.tools.checkpoints import storage
 from kubette.tools.lab import attempt
 
 SNAPSHOTS = "var/lib/containerd/io.containerd.snapshotter.v1.overlayfs/snapshots"
@@ -224,3 +229,31 @@ def test_the_list_has_the_other_clusters_beside_a_newer_one() -> None:
 
 def typed(line: str) -> subprocess.CompletedProcess[str]:
     return subprocess.run([KUBETTE, *line.split()], capture_output=True, text=True, timeout=60, check=False)
+
+
+@pytest.mark.slow
+def test_all_machines_and_no_other_cluster_get_what_was_loaded_into_a_cluster(home: Path, tmp_path: Path) -> None:
+    old = without_etcd("4-systemd", home)
+    first, *others = (user.id for user in image_users.of(old))
+    loader = planned("loader", format=spec.FORMAT, egress="auto")
+    for name in ("app", "tool", "foreign"):
+        oci_images.Layout(tmp_path / name).add("a", [oci_images.layer(oci_images.file("name", name))])
+        kubette.Cluster(loader).load(tmp_path / name, tag=f"example.test/{name}:1")
+    # An earlier release knew loaded names in the whole store, and did not give them to a machine that was added later.
+    document = json.loads((old.image_store / index.FILE).read_text())
+    names = index.read(old.image_store).loaded_on([""])
+    mine = {name: image for name, image in names.items() if "foreign" not in name}
+    held = {image: [name for name in mine if mine[name] == image] for image in mine.values()}
+    document = {"images": document["images"], "names": names, "machines": {first: held}}
+    (old.image_store / index.FILE).write_text(json.dumps(document))
+    checkpoint = storage.find(old, "stored")
+    description = json.loads((checkpoint.directory / "checkpoint.json").read_text())
+    description["stored_images"][first] = held
+    (checkpoint.directory / "checkpoint.json").write_text(json.dumps(description))
+
+    migration.run(old)
+    contents = index.read(old.image_store)
+    assert len(held) == len(others) == 2
+    assert [contents.loaded_on([machine]) for machine in (first, *others)] == [mine] * 3
+    assert checkpoint.description().stored_images == contents.machines
+    assert contents.names == {}

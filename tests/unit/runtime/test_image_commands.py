@@ -11,7 +11,7 @@ FULL = image_commands.Host(lambda name: f"/usr/bin/{name}")
 
 def files(host: image_commands.Host, name: str) -> dict:
     image = image_catalogue.entries(host)[f"docker.io/library/{name}"]
-    return launch_spec.catalogue_content(image, "/venv/bin/python", [], {}).root["files"]
+    return launch_spec.catalogue_content(image, "/venv/bin/python", [], {}, None).root["files"]
 
 
 def test_busybox_uses_the_hosts_programs_only_where_they_behave_alike() -> None:

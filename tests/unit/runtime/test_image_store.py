@@ -11,14 +11,13 @@ from kubette.oci import errors, store_client
 from kubette.runtime.errors import CriError
 from kubette.runtime.for_containerd import registry
 from kubette.runtime.image import host_store, image_catalogue, image_commands, images
-from kubette.stdx.clock import SYSTEM_CLOCK
 
 
 def _store(path: Path, *programs: str) -> images.Images:
     return images.Images(
         path / "images.json",
         image_catalogue.entries(image_commands.Host(lambda name: f"/usr/bin/{name}" if name in programs else None)),
-        host_store.HostStore(SYSTEM_CLOCK, path, str(path / "no-socket")),
+        host_store.HostStore(path, str(path / "no-socket")),
     )
 
 
@@ -95,9 +94,7 @@ async def test_the_real_containerd_gets_etcd_by_a_tag_with_a_v() -> None:
 
 async def test_a_stand_in_replaces_an_image_only_without_a_route_and_a_timeout_is_remembered(tmp_path, monkeypatch):
     async def ask(request, socket):
-        raise failure(
-            f"waited {request['patience_s']:g} s, {'store first' if request['silence'] else 'registry first'}"
-        )
+        raise failure(f"waited {request['patience_s']:g} s")
 
     monkeypatch.setattr(store_client, "ask", ask)
     store = _store(tmp_path)
@@ -106,7 +103,29 @@ async def test_a_stand_in_replaces_an_image_only_without_a_route_and_a_timeout_i
     with pytest.raises(CriError, match="waited"):
         await store.pull("unknown")
     failure = errors.Silent
-    for name, how in (("nginx", "30 s, registry first"), ("httpd", "30 s, store first"), ("nginx", "90 s, registry")):
+    for name, how in (("nginx", "30 s"), ("httpd", "30 s"), ("nginx", "90 s")):
         with pytest.raises(CriError, match=how):
             await store.pull(name)
     assert _store(tmp_path).find("nginx") is None
+
+
+@pytest.mark.parametrize(
+    ("name", "expected"),
+    [
+        ("etcd:3.5.21-0", "etcd etcdctl sh"),
+        ("etcd:3.6.4-0", "etcd etcdctl sh"),
+        ("etcd:3.5.24-0", "etcd etcdctl etcdutl"),
+        ("etcd:3.6.5-0", "etcd etcdctl etcdutl"),
+        ("etcd:3.7.0-0", "etcd etcdctl etcdutl"),
+        ("etcd:v3.5.21", "etcd etcdctl etcdutl"),
+        ("etcd:3.4.38-0", "etcd etcdctl"),
+        ("kube-scheduler:v1.30.0", "kube-scheduler"),
+        ("coredns/coredns:v1.14.2", "coredns"),
+        ("pause:3.10", "pause"),
+    ],
+)
+async def test_a_components_image_has_the_programs_of_its_tag_also_after_a_restart(tmp_path, name, expected):
+    pulled = await _pull(_store(tmp_path), f"registry.k8s.io/{name}")
+    entry = _store(tmp_path).find(pulled.id).entry
+    assert sorted(Path(path).name for path, _ in (*entry.programs, *entry.contents.tools)) == expected.split()
+    assert entry in image_catalogue.entries(image_commands.Host())[entry.repository].variants()

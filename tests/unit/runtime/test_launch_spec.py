@@ -130,7 +130,7 @@ def test_a_name_that_the_image_does_not_know_is_refused(of_image: str, why: str)
 
 def _spec(config, image=IMAGE, binds=()):
     places = dict.fromkeys(("layer", "fallback_layer", "rootfs", "shm", "pid_file", "error_file"), "")
-    content = launch_spec.catalogue_content(image, "python", list(binds), {})
+    content = launch_spec.catalogue_content(image, "python", list(binds), {}, None)
     return launch_spec.container(config, image, "", "web", {}, places | {"etc": {"/etc/hosts": "/pod"}}, content)
 
 

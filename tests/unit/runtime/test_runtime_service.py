@@ -65,7 +65,7 @@ class Runtime:
         self.path = path
         self.settings = Settings(root=path / "root", state=path / "state", cni_configuration=path / "cni", **settings)
         self.init = Init(lambda unit: self.service.unit_changed(unit))
-        host = host_store.HostStore(SYSTEM_CLOCK, path, str(path / "no-socket"))
+        host = host_store.HostStore(path, str(path / "no-socket"))
         self.images = images.Images(path / "images.json", {IMAGE.repository: IMAGE}, host)
         self.published = []
         for name in ("cpu", "memory", "devices"):

@@ -62,7 +62,7 @@ def test_a_container_is_the_first_process_and_owns_its_root(
     image = image_catalogue.Image("busybox")
     places = {name: str(place / name) for name in ("layer", "fallback_layer", "rootfs", "pid_file", "error_file")}
     namespaces: dict[str, str | None] = {"net": "new", "ipc": "new", "uts": None, "pid": "new"}
-    content = launch_spec.catalogue_content(image, sys.executable, [], {})
+    content = launch_spec.catalogue_content(image, sys.executable, [], {}, None)
     spec = launch_spec.container(config, image, "", "a", namespaces, {**places, "shm": "", "etc": {}}, content)
     assert launch(place, spec, users if has_own_users else None).split() == ["1", "0"]
     assert (place / "layer/root/made").stat().st_uid == (FIRST_ID if has_own_users else 0)

@@ -41,14 +41,17 @@ SHEBANG_BYTES_MAX = 127  # Kernels before 5.1 truncate a longer line.
 HEAD_BYTES = 4096
 
 
+def fits_shebang(python: str) -> bool:
+    return " " not in python and len(f"#!{python} -I".encode()) <= SHEBANG_BYTES_MAX
+
+
 def shebang(python: str) -> str:
     """Return the first lines of a script for `python`. A long path, or one with a space, must go through sh.
 
     -I ignores variables such as PYTHONHOME, which a pod brings along into its node. The real programs read none.
     """
-    line = f"#!{python} -I"
-    if " " not in python and len(line.encode()) <= SHEBANG_BYTES_MAX:
-        return line
+    if fits_shebang(python):
+        return f"#!{python} -I"
     # For sh this is a command, for Python a string.
     return f"#!/bin/sh\n'''exec' {shlex.quote(python)} -I \"$0\" \"$@\"\n' '''"
 

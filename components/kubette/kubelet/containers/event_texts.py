@@ -15,9 +15,10 @@ def started(release: Release, container: str) -> str:
     return "Container started" if release >= (1, 35) else f"Started container {container}"
 
 
-def already_present(release: Release, image: str) -> str:
+def already_present(image: str, is_verified: bool) -> str:
+    """Return the Pulled event's message. `is_verified` says whether the kubelet keeps records of its pulls."""
     return f'Container image "{image}" already present on machine' + (
-        " and can be accessed by the pod" if release >= (1, 35) else ""
+        " and can be accessed by the pod" if is_verified else ""
     )
 
 

@@ -2,6 +2,7 @@
 
 import asyncio
 import base64
+import contextlib
 import json
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import asdict, dataclass
@@ -13,23 +14,23 @@ from kubette.component_base import logs
 from kubette.cri import api_pb2, services
 from kubette.kubelet.containers import event_texts
 from kubette.kubelet.containers.backoff import KeyedBackoff
+from kubette.kubelet.containers.pull_records import PullRecords
 from kubette.kubelet.credential_providers import node_logins
 from kubette.kubelet.cri.cri_client import CriClient, CriError
+from kubette.kubelet.decisions import image_access
+from kubette.kubelet.decisions.image_access import Login, Source
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.recorder import NORMAL, WARNING, EventRecorder
 from kubette.kubelet.pods.start_error import StartError
-from kubette.kubelet.status import container_statuses
 from kubette.oci import credentials, errors, reference, store_client
-from kubette.stdx import cluster_time, derived
+from kubette.stdx import cluster_time, derived, system_errors
 from kubette.stdx.clock import Clock
 from kubette.stdx.token_bucket import TokenBucket
 
 log = logs.logger(__name__)
 PULLS_UNLIMITED = 64  # This limit applies if maxParallelImagePulls is unset.
-_CHECK_TIMEOUT_S = 5.0  # A registry that is down must not hold up a pod whose image is present.
-_CHECKS_REMEMBERED = 1000
 
-ProvidedCredentials = Callable[[k8s.Pod, str], Awaitable[list[credentials.Credentials]]]
+ProvidedCredentials = Callable[[k8s.Pod, str], Awaitable[list[Login]]]
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,7 +48,8 @@ class ImageManager:
     """Makes sure that the image of a container is present.
 
     `secret` returns a pull secret of a namespace, or None. `provided` asks the image credential providers.
-    `login_directories` are searched for the node's config.json.
+    `login_directories` are searched for the node's config.json. Without `records`, every pod may use every image that
+    the node has.
     """
 
     def __init__(
@@ -61,7 +63,9 @@ class ImageManager:
         secret: Callable[[k8s.Pod, str], Awaitable[k8s.ConfigMap | k8s.Secret | None]],
         provided: ProvidedCredentials | None,
         login_directories: Sequence[Path],
+        records: PullRecords | None,
     ) -> None:
+        self._records = records
         self._login_directories = login_directories
         self._provided = provided
         self._cri = cri
@@ -71,7 +75,6 @@ class ImageManager:
         self._secret = secret
         self._backoff = KeyedBackoff()
         self._errors = derived.Dict[str, str]()
-        self._is_denied = derived.Dict[tuple[str, bytes], bool]()  # by image and credentials
         self._limit = limit
         self._turn = asyncio.Semaphore(pulls_max or PULLS_UNLIMITED)
 
@@ -86,26 +89,33 @@ class ImageManager:
             self._recorder.pod(pod, WARNING, "InspectFailed", text, name)
             raise StartError("InvalidImageName", text) from error
         try:
+            if self._records is not None:
+                await self._records.settle_unfinished()
             image = await self._cri.image(with_tag(wanted))
         except CriError as error:
             text = f'Failed to inspect image "{wanted}": {error}'
             self._recorder.pod(pod, WARNING, "InspectFailed", text, name)
             raise StartError("ImageInspectError", text) from error
         policy = container.get("imagePullPolicy") or "IfNotPresent"
-        if image is not None and policy != "Always" and not await _must_give_way(image, wanted, policy):
-            self._recorder.pod(
-                pod, NORMAL, "Pulled", _with_origin(event_texts.already_present(self._release, wanted), image), name
-            )
-            if services.HAD_LOGIN in image.spec.annotations and not _has_run(pod, wanted):
-                await self._check_access(pod, container)
+        if image is not None and policy != "Always" and not await self._must_pull(pod, wanted, image, policy):
+            text = event_texts.already_present(wanted, is_verified=self._records is not None)
+            self._recorder.pod(pod, NORMAL, "Pulled", _with_origin(text, image), name)
             return _info(image, image.id)
-        if policy == "Never":
+        if policy == "Never":  # The message does not reveal that the node has an image which the pod may not use.
             text = event_texts.never_present(wanted)
             self._recorder.pod(pod, WARNING, "ErrImageNeverPull", text, name)
             raise StartError("ErrImageNeverPull", text)
         ref = await self._pull(pod, container, sandbox)
         image = await self._cri.image(ref) or await self._cri.image(with_tag(wanted))
         return _info(image, ref) if image is not None else ImageInfo(ref, None, "")
+
+    async def _must_pull(self, pod: k8s.Pod, wanted: str, present: api_pb2.Image, policy: str) -> bool:
+        async def logins() -> list[Login]:
+            return (await self._logins(pod, wanted))[0]
+
+        if await _must_give_way(present, wanted, policy):
+            return True
+        return self._records is not None and await self._records.must_pull(wanted, present.id, logins)
 
     async def _pull(self, pod: k8s.Pod, container: k8s.Container, sandbox: api_pb2.PodSandboxConfig) -> str:
         wanted = container["image"]
@@ -123,8 +133,7 @@ class ImageManager:
             try:
                 if not self._limit.accepts(began_at):
                     raise CriError("ResourceExhausted", "pull QPS exceeded")
-                ref = await self._pull_with_secrets(pod, with_tag(wanted), sandbox)
-                image = await self._cri.image(ref)
+                ref, image = await self._pull_and_record(pod, wanted, sandbox)
             except CriError as error:
                 self._backoff.next(key, self._clock.monotonic() + cluster_time.lead_s())
                 self._errors[key] = str(error)
@@ -142,6 +151,23 @@ class ImageManager:
             self._report_caveats(pod, container, image)
         return ref
 
+    async def _pull_and_record(
+        self, pod: k8s.Pod, wanted: str, sandbox: api_pb2.PodSandboxConfig
+    ) -> tuple[str, api_pb2.Image | None]:
+        """Return the runtime's reference to the image, and the image. Raises CriError or StartError."""
+        with contextlib.ExitStack() as stack:
+            if self._records is not None:
+                try:
+                    stack.enter_context(self._records.intending(wanted))
+                except OSError as error:
+                    cause = f"failed to record image pull intent: {system_errors.of_transfer(error)}"
+                    text = f'Failed to record image pull intent for container image "{wanted}": {cause}'
+                    raise StartError(cause, text) from error
+            ref, login = await self._pull_with_secrets(pod, with_tag(wanted), sandbox)
+            if self._records is not None:
+                self._records.record(wanted, ref, login.access())
+            return ref, await self._cri.image(ref)
+
     def _report_caveats(self, pod: k8s.Pod, container: k8s.Container, image: api_pb2.Image) -> None:
         """Say so if a pull has succeeded only with the host's help."""
         wanted = container["image"]
@@ -150,34 +176,16 @@ class ImageManager:
                 f'Image "{wanted}" was pulled with your computer\'s login, which a real node lacks. {_advice(pod)}'
             )
             self._recorder.caveat(pod, Reason.HOST_LOGIN, message, container["name"])
-        if failure := image.spec.annotations.get(services.PULL_FAILURE):
+        if services.NOT_PULLED in image.spec.annotations:
             message = (
-                f'Image "{wanted}" came from kubette\'s image store, because its pull failed. With imagePullPolicy '
-                f"{container.get('imagePullPolicy')}, a real node must get it from its registry: {failure}"
+                f'Image "{wanted}" is the one that you have loaded, because the cluster is offline. With '
+                f"imagePullPolicy {container.get('imagePullPolicy')}, a real node runs the one from its registry."
             )
             self._recorder.caveat(pod, Reason.IMAGE_NOT_PULLED, message, container["name"])
 
-    async def _check_access(self, pod: k8s.Pod, container: k8s.Container) -> None:
-        """Say so if the pod could not have pulled an image that is present."""
-        image = with_tag(container["image"])
-        fitting, _ = await self._credentials(pod, image)
-        if len(self._is_denied) >= _CHECKS_REMEMBERED:
-            self._is_denied.clear()
-        for auth in fitting or [None]:
-            key = (image, auth.SerializeToString() if auth else b"")
-            if key not in self._is_denied:
-                self._is_denied[key] = await self._cri.is_pull_denied(image, auth, _CHECK_TIMEOUT_S)
-            if not self._is_denied[key]:
-                return
-        message = (
-            f'Image "{container["image"]}" is on this node only because it was pulled earlier with a login. '
-            f"Its registry refuses it to this pod. {_advice(pod)}"
-        )
-        self._recorder.caveat(pod, Reason.PRIVATE_IMAGE, message, container["name"])
-
-    async def _credentials(self, pod: k8s.Pod, image: str) -> tuple[list[api_pb2.AuthConfig | None], list[str]]:
-        """Return the credentials that fit the repository, and the names of the pull secrets that are missing."""
-        fitting: list[api_pb2.AuthConfig | None] = []
+    async def _logins(self, pod: k8s.Pod, image: str) -> tuple[list[Login], list[str]]:
+        """Return the logins that fit the repository, and the names of the pull secrets that are missing."""
+        fitting: list[Login] = []
         missing = []
         repository = reference.parse(image).repository
         for entry in pod["spec"].get("imagePullSecrets") or []:
@@ -186,23 +194,25 @@ class ImageManager:
                 missing.append(entry["name"])
                 log.warning("Image pull secret was not found", pod=pod_spec.key(pod), secrets=f"[{entry['name']}]")
                 continue
-            fitting.extend(credentials_of(secret, repository))
-        of_node = node_logins.lookup(self._login_directories, repository)
+            fitting += _logins_of(secret, repository)
+        fitting += map(Login, node_logins.lookup(self._login_directories, repository))
         if self._provided is not None:
-            of_node += await self._provided(pod, repository)
-        fitting += [api_pb2.AuthConfig(**asdict(one)) for one in of_node]
+            fitting += await self._provided(pod, repository)
         return fitting, missing
 
-    async def _pull_with_secrets(self, pod: k8s.Pod, image: str, sandbox: api_pb2.PodSandboxConfig) -> str:
-        """Try every credential that fits the repository; the last error counts."""
-        fitting, missing = await self._credentials(pod, image)
+    async def _pull_with_secrets(
+        self, pod: k8s.Pod, image: str, sandbox: api_pb2.PodSandboxConfig
+    ) -> tuple[str, Login]:
+        """Try every login that fits the repository, and return the one that has worked too. The last error counts."""
+        fitting, missing = await self._logins(pod, image)
         reports_only_failures = self._release >= (1, 37)
         if not reports_only_failures:
             self._report_missing_secrets(pod, missing)
         failure: CriError | None = None
-        for auth in fitting or [None]:
+        for login in fitting or [Login()]:
+            auth = api_pb2.AuthConfig(**asdict(login.credentials)) if login.credentials else None
             try:
-                return await self._cri.pull(image, auth, sandbox)
+                return await self._cri.pull(image, auth, sandbox), login
             except CriError as error:
                 failure = error
         assert failure is not None
@@ -220,14 +230,6 @@ class ImageManager:
         self._backoff.forget(f"{uid}_")
         for key in [k for k in self._errors if k.startswith(f"{uid}_")]:
             del self._errors[key]
-
-
-def _has_run(pod: k8s.Pod, image: str) -> bool:
-    """Return whether a container with this image has run in the pod, so that its access was checked then."""
-    names = {one["name"] for one in pod_spec.all_containers(pod) if one["image"] == image}
-    return any(
-        one["name"] in names and one.get("imageID") for one in container_statuses.all_of(pod.get("status") or {})
-    )
 
 
 def _advice(pod: k8s.Pod) -> str:
@@ -261,8 +263,8 @@ def _with_origin(text: str, image: api_pb2.Image | None) -> str:
     return f"{text.removesuffix('.')}. {origin[0].upper()}{origin[1:]}." if origin else text
 
 
-def credentials_of(secret: k8s.ConfigMap | k8s.Secret, repository: str) -> list[api_pb2.AuthConfig]:
-    """Return a pull secret's credentials for a repository, the most specific first."""
+def _logins_of(secret: k8s.ConfigMap | k8s.Secret, repository: str) -> list[Login]:
+    """Return a pull secret's logins for a repository, the most specific first."""
     data = secret.get("data") or {}
     try:
         content = json.loads(base64.b64decode(data.get(".dockerconfigjson") or data.get(".dockercfg") or ""))
@@ -270,4 +272,6 @@ def credentials_of(secret: k8s.ConfigMap | k8s.Secret, repository: str) -> list[
     except (ValueError, errors.ImageError) as error:
         log.warning("Image pull secret was not understood", secret=secret["metadata"]["name"], err=error)
         return []
-    return [api_pb2.AuthConfig(**asdict(one)) for one in found]
+    metadata = secret["metadata"]
+    source = Source(uid=metadata["uid"], namespace=metadata["namespace"], name=metadata["name"])
+    return [Login(one, secret={**source, "credentialHash": image_access.credential_hash(one)}) for one in found]

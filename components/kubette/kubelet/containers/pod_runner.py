@@ -308,7 +308,6 @@ class PodRunner:
 
     def _shortfalls(self, pod: k8s.Pod, container: k8s.Container, image: ImageInfo) -> Iterable[shortfalls.Shortfall]:
         yield from shortfalls.of_image(container["image"], image.stand_in)
-        yield from shortfalls.of_commands(container)
         if shortfalls.is_built_in(pod, container):
             return
         abilities = self._cri.abilities

@@ -1,9 +1,8 @@
 """Finds the caveats of a container: what it gets here and would not get on a real node, or the other way round."""
 
 import itertools
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator
 from dataclasses import dataclass
-from pathlib import PurePosixPath
 
 from kubette.api.caveats import Reason
 from kubette.apimachinery import k8s, quantity
@@ -15,14 +14,7 @@ from kubette.stdx import control_groups
 from kubette.stdx.mappings import get_in
 
 _NOT_ON_DISK = ("secret", "projected", "downwardAPI", "image")
-# kubette's versions of these images have all the machine's programs. The real ones have only those that are listed.
-_REAL_PROGRAMS = {
-    "etcd": ("etcd", "etcdctl", "etcdutl"),
-    "kube-apiserver": ("kube-apiserver", "go-runner"),
-    "kube-controller-manager": ("kube-controller-manager", "go-runner"),
-    "kube-scheduler": ("kube-scheduler", "go-runner"),
-    "coredns/coredns": ("coredns",),
-}
+_COMPONENTS = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-proxy", "coredns/coredns")
 _ADDON_NAMESPACES = ("kubette-ingress", "kubette-registry")
 
 
@@ -58,38 +50,8 @@ def _component(image: str) -> str:
 def is_built_in(pod: k8s.Pod, container: k8s.Container) -> bool:
     """Return whether a container is a part of the cluster, whose limits and users are not the user's concern."""
     if pod_spec.namespace(pod) == "kube-system":
-        return _component(container["image"]) in (*_REAL_PROGRAMS, "kube-proxy")
+        return _component(container["image"]) in _COMPONENTS
     return pod_spec.namespace(pod) in _ADDON_NAMESPACES
-
-
-def of_command(container: k8s.Container, command: Sequence[str]) -> Iterator[Shortfall]:
-    component = _component(container["image"])
-    if component not in _REAL_PROGRAMS or not command:
-        return
-    program = PurePosixPath(command[0])
-    is_mounted = any(program.is_relative_to(mount["mountPath"]) for mount in container.get("volumeMounts") or ())
-    if program.name not in _REAL_PROGRAMS[component] and not is_mounted:
-        message = (
-            f'The container runs "{program}", but current releases of the real image {component} have no shell and '
-            f"no tools. They have only {', '.join(_REAL_PROGRAMS[component])}."
-        )
-        yield Shortfall(Reason.PROGRAM, message)
-
-
-def of_commands(container: k8s.Container) -> Iterator[Shortfall]:
-    """Check the container's command, and those of its probes and hooks."""
-    has_entrypoint = _component(container["image"]) != "etcd"
-    commands = [container.get("command") or (None if has_entrypoint else container.get("args"))]
-    handlers = (
-        container.get("startupProbe"),
-        container.get("livenessProbe"),
-        container.get("readinessProbe"),
-        get_in(container, "lifecycle", "postStart"),
-        get_in(container, "lifecycle", "preStop"),
-    )
-    commands += [handler["exec"].get("command") for handler in handlers if handler and "exec" in handler]
-    for command in filter(None, commands):
-        yield from of_command(container, command)
 
 
 def of_user(

@@ -5,19 +5,20 @@ import hashlib
 from collections.abc import Hashable, Mapping
 from dataclasses import dataclass, field
 
+from kubette.api import changes
 from kubette.apimachinery import k8s
 from kubette.client import resources
 from kubette.client.rest import FAILURES, Client
-from kubette.component_base import logs
+from kubette.component_base import logs, version
 from kubette.component_base.monitoring.metrics import Registry
 from kubette.kubelet.credential_providers import plugin
 from kubette.kubelet.credential_providers.configuration import Configuration, Provider, TokenAttributes
 from kubette.kubelet.credential_providers.plugin import Auths, PluginError, RunError
+from kubette.kubelet.decisions.image_access import Login, Source
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.volumes.payloads import VolumeError
 from kubette.kubelet.volumes.tokens import TokenManager
 from kubette.oci import credentials
-from kubette.oci.credentials import Credentials
 from kubette.stdx.clock import Clock
 from kubette.stdx.expiring_cache import ExpiringCache
 
@@ -33,6 +34,7 @@ class _Account:
     token: str = field(default="", repr=False)
     annotations: Mapping[str, str] = field(default_factory=dict)
     cache_key: Hashable = ()
+    source: Source | None = None
 
 
 class Keyring:
@@ -56,26 +58,27 @@ class Keyring:
         info = metrics.gauge(f"{prefix}_config_info", "[ALPHA] The hash of the providers' configuration.", ("hash",))
         info.set(1, configuration.digest)
 
-    async def lookup(self, pod: k8s.Pod, repository: str) -> list[Credentials]:
-        """Return the credentials to try, the most specific first. A provider that fails is logged and left out."""
-        found: list[Credentials] = []
+    async def lookup(self, pod: k8s.Pod, repository: str) -> list[Login]:
+        """Return the logins to try, the most specific first. A provider that fails is logged and left out."""
+        found: list[Login] = []
         for provider in self._providers:
             if not any(credentials.covers(pattern, repository) for pattern in provider.match_images):
                 continue
             try:
-                auths = await self._provide(provider, pod, repository)
+                account = _Account() if provider.token is None else await self._account(pod, provider.token)
+                if account is None:
+                    continue
+                auths = await self._provide(provider, account, repository)
             except PluginError as error:
                 log.error(
                     "Failed to provide credentials for image", err=error, provider=provider.name, image=repository
                 )
                 continue
-            found += credentials.matching({"auths": dict(auths)}, repository)
+            source = account.source if changes.PULL_RECORDS_KNOW_ACCOUNTS.is_in(version.minor()) else None
+            found += [Login(one, account=source) for one in credentials.matching({"auths": dict(auths)}, repository)]
         return found
 
-    async def _provide(self, provider: Provider, pod: k8s.Pod, repository: str) -> Auths:
-        account = _Account() if provider.token is None else await self._account(pod, provider.token)
-        if account is None:
-            return {}
+    async def _provide(self, provider: Provider, account: _Account, repository: str) -> Auths:
         scopes = {"Image": repository, "Registry": repository.partition("/")[0], "Global": ""}
         async with self._turns[provider.name]:
             for scope in scopes.values():
@@ -127,4 +130,5 @@ class Keyring:
         except VolumeError as error:
             raise PluginError(f"failed to get service account token: {error}") from error
         token_digest = hashlib.sha256(token.encode()).digest() if wanted.caches_by_token else b""
-        return _Account(token, annotations, (metadata["uid"], token_digest, *annotations.items()))
+        source = Source(uid=metadata["uid"], namespace=pod_spec.namespace(pod), name=name)
+        return _Account(token, annotations, (metadata["uid"], token_digest, *annotations.items()), source)

@@ -319,15 +319,6 @@ class CriClient:
         request = api_pb2.PullImageRequest(image=spec, auth=auth, sandbox_config=sandbox)
         return str((await self._call(self._images.PullImage, request, PULL_TIMEOUT_S)).image_ref)
 
-    async def is_pull_denied(self, reference: str, auth: api_pb2.AuthConfig | None, timeout_s: float) -> bool:
-        """Ask the embedded runtime whether the registry would refuse these credentials. Nothing is pulled."""
-        spec = api_pb2.ImageSpec(image=reference, annotations={services.CHECK_ONLY: "true"})
-        try:
-            await self._images.PullImage(api_pb2.PullImageRequest(image=spec, auth=auth), timeout=timeout_s)
-        except grpc.RpcError as error:
-            return _error(error).code == "PermissionDenied"
-        return False
-
     async def image_usage(self) -> api_pb2.FilesystemUsage:
         answer = await self._call(self._images.ImageFsInfo, api_pb2.ImageFsInfoRequest())
         return next(iter(answer.image_filesystems), api_pb2.FilesystemUsage())

@@ -170,7 +170,7 @@ class Book:
             latest = self._runtime.latest(name)
             self._add(spec, latest.restart_count + 1 if latest else 0, self._now)
             self.events += [
-                Event("Normal", "Pulled", event_texts.already_present(release, spec["image"]), name),
+                Event("Normal", "Pulled", event_texts.already_present(spec["image"], release >= (1, 35)), name),
                 Event("Normal", "Created", event_texts.created(release, name), name),
                 Event("Normal", "Started", event_texts.started(release, name), name),
             ]

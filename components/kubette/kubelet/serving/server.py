@@ -259,8 +259,6 @@ class KubeletServer:
 
     async def exec(self, request: web.Request) -> web.StreamResponse:
         command = list(request.query.getall("command", []))
-        if pod := self._pod_of(request):
-            self._agent.note_exec(pod, request.match_info["container"], command)
         return await self._pass_streams(request, functools.partial(self._cri.exec_url, command=command))
 
     async def attach(self, request: web.Request) -> web.StreamResponse:

@@ -11,6 +11,7 @@ from kubette.component_base import logs
 from kubette.cri import api_pb2
 from kubette.kubelet.agent import Agent
 from kubette.kubelet.configuration.config import Config
+from kubette.kubelet.containers.pull_records import PullRecords
 from kubette.kubelet.cri.cri_client import CriClient, CriError
 from kubette.kubelet.pods.recorder import WARNING, EventRecorder
 from kubette.stdx import cluster_time
@@ -25,8 +26,15 @@ class GarbageCollector:
     """Removes images nobody uses, oldest first."""
 
     def __init__(
-        self, config: Config, cri: CriClient, agent: Agent, clock: Clock, recorder: EventRecorder | None = None
+        self,
+        config: Config,
+        cri: CriClient,
+        agent: Agent,
+        clock: Clock,
+        recorder: EventRecorder | None = None,
+        pull_records: PullRecords | None = None,
     ) -> None:
+        self._pull_records = pull_records
         self._config = config
         self._recorder = recorder
         self._cri = cri
@@ -40,6 +48,8 @@ class GarbageCollector:
             await cluster_time.sleep(PERIOD_S)
             try:
                 await self._collect()
+                if self._pull_records is not None:
+                    await self._pull_records.prune()
             except CriError as error:
                 log.error("Image garbage collection failed", err=error)
                 if has_failed and self._recorder:  # As upstream, only a repeated failure is worth an event.

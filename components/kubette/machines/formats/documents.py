@@ -83,11 +83,11 @@ def attempt(cluster_dir: layout.Layout) -> Document | None:
 
 def description(path: Path, disks: layout.Layout, image_store: Path) -> Document:
     """Return the content of a checkpoint's `checkpoint.json`. Raises FileNotFoundError."""
-    found: Document = json.loads(path.read_bytes())
-    if disks.stored_format() < 5 and found.get("image_names") is None:
-        from kubette.oci import index
+    found: Document = without_keys(json.loads(path.read_bytes()), ("image_names",))
+    if disks.stored_format() < 6:
+        from kubette.machines.formats import loaded_images
 
-        found["image_names"] = index.read(image_store).names  # So a rollback leaves the names as they are.
+        found["stored_images"] = loaded_images.on_all_machines(image_store, found["stored_images"])
     return found
 
 

@@ -14,6 +14,7 @@ from kubette.component_base.node import machine_size
 from kubette.machines import layout, spec
 from kubette.machines.disk import pending_objects, refused_settings, seeding
 from kubette.machines.disk.outside_view import Disk
+from kubette.machines.formats import loaded_images
 from kubette.oci import layers
 from kubette.stdx import files
 
@@ -123,6 +124,8 @@ def update(target: layout.Layout, cluster: spec.Cluster, stored: int) -> None:
     for step in (step for number, step in _STEPS if stored < number):
         for machine in cluster.machines:
             step(target.machine_root(machine.name), machine, cluster)
+    if stored < 6:
+        loaded_images.update(target)
 
 
 def _path(root: Path, name: str) -> Path:

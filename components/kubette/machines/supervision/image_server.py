@@ -20,7 +20,7 @@ from kubette.machines import layout, spec
 from kubette.machines.isolation import namespaces
 from kubette.machines.statuses import GatewayStatus
 from kubette.machines.supervision import image_users
-from kubette.oci import archive, errors, hosts, network, pull, reference, registry, transport
+from kubette.oci import archive, errors, hosts, network, pull, reference, transport
 from kubette.oci.cluster_store import ClusterStore
 from kubette.oci.credentials import Credentials
 from kubette.stdx import ip_family, json_lines, peers, system_errors
@@ -77,10 +77,6 @@ def _serve(
     match request["method"]:
         case "pull":
             return asdict(_pull(kept, request, _transport(request, pid, cluster, gateway), cluster))
-        case "check":
-            image = reference.parse(request["image"])
-            places = _repositories(image, request, _transport(request, pid, cluster, gateway), cluster)
-            return {"denied": pull.is_denied(image, places)}
         case "load":
             path = f"/proc/{pid}/fd/{int(request['descriptor'])}"
             return {"names": _load(kept, path, request["machine"], request.get("digest_repository", ""))}
@@ -123,7 +119,8 @@ def _why_stand_in(cluster_dir: layout.Layout, cluster: spec.Cluster, request: di
     reason = network.why_stand_ins(cluster.offline)
     if reason and request["image"]:
         with contextlib.suppress(errors.ImageError, OSError):
-            if pull.may_be_at_hand(_store_of(cluster_dir), reference.parse(request["image"]), request["urls"]):
+            image = reference.parse(request["image"])
+            if pull.has_mirror(image, request["urls"]) or (cluster.offline and _store_of(cluster_dir).find(image.key)):
                 return ""
     return reason
 
@@ -137,13 +134,14 @@ def _end_with_client(connection: socket.socket, answered: threading.Event) -> No
 
 def _pull(kept: ClusterStore, request: dict[str, Any], way: transport.Transport, cluster: spec.Cluster) -> pull.Outcome:
     image = reference.parse(request["image"])
-    if request["silence"]:
-        with contextlib.suppress(errors.Unreachable):  # Without a copy the registry is asked again.
-            return pull.stored_copy(kept, image, request["machine"], errors.Unreachable(request["silence"]))
+    given = Credentials(**request["credentials"])
+    logins = {name: Credentials(**login) for name, login in request["logins"].items()}
+    known = [hosts.Host(**host) for host in request["hosts"]]
     try:
-        return pull.pull(kept, image, _repositories(image, request, way, cluster), request["machine"])
+        places = pull.repositories(image, way, known, given, logins, cluster.host_login)
+        return pull.pull(kept, image, places, request["machine"], pull.fingerprint(given, logins, cluster.host_login))
     except errors.ImageError as error:
-        if cluster.host_login or Credentials(**request["credentials"]) or not _may_need_login(error):
+        if cluster.host_login or given or not _may_need_login(error):
             raise
         raise type(error)(f"{error} ({_LOGIN_ADVICE})") from error
 
@@ -151,14 +149,6 @@ def _pull(kept: ClusterStore, request: dict[str, Any], way: transport.Transport,
 def _may_need_login(error: errors.ImageError) -> bool:
     """Return whether a registry has refused the pull, or has ended the handshake for lack of a client certificate."""
     return isinstance(error, errors.Denied) or any(alert in str(error) for alert in _CERTIFICATE_ALERTS)
-
-
-def _repositories(
-    image: reference.Reference, request: dict[str, Any], way: transport.Transport, cluster: spec.Cluster
-) -> list[registry.Repository]:
-    logins = {name: Credentials(**login) for name, login in request.get("logins", {}).items()}
-    known = [hosts.Host(**host) for host in request["hosts"]]
-    return pull.repositories(image, way, known, Credentials(**request["credentials"]), logins, cluster.host_login)
 
 
 def _transport(request: dict[str, Any], pid: int, cluster: spec.Cluster, gateway: GatewayStatus) -> transport.Transport:
@@ -198,13 +188,13 @@ def _socket_of(pid: int, family: Family = IPV4) -> socket.socket:
 
 
 def _remove(kept: ClusterStore, request: dict[str, Any]) -> dict[str, Any]:
-    """Remove an image from a machine. Delete it if nobody else has it, unless it was loaded and cannot be pulled."""
+    """Remove an image from a machine. Delete it if nobody else has it."""
     image_id = request["image_id"]
     users = image_users.everywhere(kept.root.parent)
     with kept.editing() as contents:
         contents.machines.get(request["machine"], {}).pop(image_id, None)
         wanting = {user.cluster for user in users if image_id in (*user.in_use, *contents.machines.get(user.id, {}))}
-        if not wanting and image_id in contents.images and not contents.images[image_id].loaded:
+        if not wanting:
             contents.remove(image_id)
     if kept.private.root.parent.name not in wanting:
         with kept.private.editing() as contents:

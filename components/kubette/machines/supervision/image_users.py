@@ -2,11 +2,13 @@
 
 import os
 import stat
+import uuid
 from dataclasses import dataclass
 from pathlib import Path
 
 from kubette.machines import layout
 from kubette.oci import layers, store_protocol
+from kubette.stdx import files
 
 FILE_BYTES_MAX = 1 << 20
 OF_CHECKPOINT = "images"  # This file in a checkpoint lists the IDs of the images that a rollback needs.
@@ -34,6 +36,15 @@ def of(cluster_dir: layout.Layout) -> list[User]:
 
 def id_of(cluster_dir: layout.Layout, machine: str) -> str:
     return _read(cluster_dir.machine_root(machine), store_protocol.MACHINE_ID)
+
+
+def assign_id(root: Path) -> str:
+    """Give the machine with this disk a new ID, and return it."""
+    machine_id = uuid.uuid4().hex
+    path = Path(layers.inside(str(root), store_protocol.MACHINE_ID))
+    path.parent.mkdir(parents=True, exist_ok=True)
+    files.write_atomic(path, f"{machine_id}\n", 0o444)
+    return machine_id
 
 
 def everywhere(home: Path) -> list[User]:

@@ -48,7 +48,6 @@ class Field(NamedTuple):
 
 _NO_GROUPS = "the kubelet's use of cgroups cannot be tuned in this way"
 _NO_SWAP = "swap is left to the host"
-_NO_CREDENTIALS = "all images are those of one user of the host, and every pod may use what a machine has"
 _ASKED = "it is computed when somebody asks"
 _PROFILE = "there is no Go runtime to profile"
 _CLIENT = "the client of the API is not limited"
@@ -102,10 +101,8 @@ FIELDS: dict[str, Field] = {
     ),
     "registryPullQPS": Field(INT32, "registry-qps"),
     "registryBurst": Field(INT32, "registry-burst"),
-    "imagePullCredentialsVerificationPolicy": Field(
-        TEXT, since=33, refused=_NO_CREDENTIALS, default="NeverVerifyPreloadedImages", accepted=("NeverVerify",)
-    ),
-    "preloadedImagesVerificationAllowlist": Field(TEXTS, since=33, refused=_NO_CREDENTIALS),
+    "imagePullCredentialsVerificationPolicy": Field(TEXT, since=33),
+    "preloadedImagesVerificationAllowlist": Field(TEXTS, since=33),
     "eventRecordQPS": Field(INT32, "event-qps", idle="events are merged before they are sent", default=50),
     "eventBurst": Field(INT32, "event-burst", idle="events are merged before they are sent", default=100),
     "enableDebuggingHandlers": Field(BOOL, "enable-debugging-handlers"),

@@ -13,7 +13,7 @@ from kubette.component_base.crypto import tls_names
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.component_base.node import sysctl_names
 from kubette.component_base.upstream import support
-from kubette.program_options.kubelet import config_fields
+from kubette.program_options.kubelet import config_fields, image_verification
 from kubette.program_options.kubelet.config_fields import KEY_ALGORITHMS
 from kubette.stdx import cpu_lists, go_quoting
 from kubette.stdx.mappings import get_in
@@ -66,7 +66,7 @@ def problems(document: Mapping[str, Any], features: FeatureGates, minor: int) ->
     found = [
         *_numbers(document),
         *_images(document, minor),
-        *_image_credentials(document),
+        *_image_credentials(document, features, minor),
         *_default_sysctls(document, features),
         *_key_algorithms(document),
         *_swap(document, features, minor),
@@ -88,11 +88,19 @@ def tolerable_problems(document: Mapping[str, Any], release: str) -> Iterator[st
     minor = int(release.split(".")[1])
     period_s = _seconds(document, "cpuCFSQuotaPeriod") or _QUOTA_PERIOD_S
     period = f"invalid configuration: cpuCFSQuotaPeriod (--cpu-cfs-quota-period) {{{flags.format_duration(period_s)}}}"
-    if not feature_gates.is_on_upstream(release, document.get("featureGates") or {}, "CustomCPUCFSQuotaPeriod"):
+    gates = document.get("featureGates") or {}
+    if not feature_gates.is_on_upstream(release, gates, "CustomCPUCFSQuotaPeriod"):
         if period_s != _QUOTA_PERIOD_S:
             yield f"{period} requires feature gate CustomCPUCFSQuotaPeriod"
     elif not 0.001 <= period_s <= 1:
         yield f"{period} must be between 1ms and 1sec, inclusive"
+    if not feature_gates.is_on_upstream(release, gates, image_verification.GATE):
+        for name in ("imagePullCredentialsVerificationPolicy", "preloadedImagesVerificationAllowlist"):
+            if document.get(name):
+                yield (
+                    f"invalid configuration: `{name}` must not be set if {image_verification.GATE} feature gate "
+                    "is not enabled"
+                )
     yield from shared_checks.hidden_metrics_field(document.get("showHiddenMetricsForVersion"), minor)
     directory = document.get("podLogsDir") or "/"
     if posixpath.normpath(directory) != directory:
@@ -165,16 +173,20 @@ def _images(document: Mapping[str, Any], minor: int) -> Iterator[str]:
         )
 
 
-def _image_credentials(document: Mapping[str, Any]) -> Iterator[str]:
-    policy = document.get("imagePullCredentialsVerificationPolicy") or "NeverVerifyPreloadedImages"
-    if policy not in _VERIFICATION_POLICIES:
-        options = _either(_VERIFICATION_POLICIES)
-        yield f'option "{policy}" specified for imagePullCredentialsVerificationPolicy. Valid options are {options}'
-    if document.get("preloadedImagesVerificationAllowlist") and policy != "NeverVerifyAllowlistedImages":
+def _image_credentials(document: Mapping[str, Any], features: FeatureGates, minor: int) -> Iterator[str]:
+    if not features[image_verification.GATE]:
+        return
+    policy = image_verification.policy_of(document, minor)
+    if policy.name not in _VERIFICATION_POLICIES:
+        valid = _either(_VERIFICATION_POLICIES)
+        yield f'option "{policy.name}" specified for imagePullCredentialsVerificationPolicy. Valid options are {valid}'
+    if policy.allowlist and policy.name != "NeverVerifyAllowlistedImages":
         yield (
             "can't set `preloadedImagesVerificationAllowlist` if `imagePullCredentialsVertificationPolicy` is not "
             '"NeverVerifyAllowlistedImages"'
         )
+    elif problems := [text for one in policy.allowlist if (text := image_verification.pattern_problem(one, minor))]:
+        yield f"invalid image pattern in `preloadedImagesVerificationAllowlist`: {problems[0]}"
 
 
 def _default_sysctls(document: Mapping[str, Any], features: FeatureGates) -> Iterator[str]:

@@ -116,7 +116,7 @@ def import_archive(client: Client, options: Options) -> str:
     started = SYSTEM_CLOCK.monotonic()
     try:
         with _opened(options.args[0]) as file:
-            names = asyncio.run(HostStore(SYSTEM_CLOCK).load(file.fileno(), digest_repository))
+            names = asyncio.run(HostStore().load(file.fileno(), digest_repository))
     except OSError as error:
         raise Failure(f"open {options.args[0]}: {system_errors.of_transfer(error)}") from error
     took_s = SYSTEM_CLOCK.monotonic() - started
@@ -148,13 +148,13 @@ def tag(client: Client, options: Options) -> str:
         _check_name(target)
         if target in images and not options.force:
             raise Failure(f'image "{target}": already exists')
-    asyncio.run(HostStore(SYSTEM_CLOCK).rename(images[source].id, added=targets))
+    asyncio.run(HostStore().rename(images[source].id, added=targets))
     return "\n".join(targets)
 
 
 def remove(client: Client, options: Options) -> str:
     """Remove names. An image goes with its last tag, or when it is named by its ID."""
-    store = HostStore(SYSTEM_CLOCK)
+    store = HostStore()
     for name in options.args:
         image = _by_name(client, options).get(name)
         if image is None:

@@ -28,14 +28,34 @@ def complete(bundle: str, usr_lowerdir: str = "/usr") -> None:
         os.makedirs(f"{bundle}/usr-{folder}", exist_ok=True)
         os.chmod(f"{bundle}/usr-{folder}", 0o755)
         options.append(f"{folder}dir={bundle}/usr-{folder}")
+    hiding = _hiding_mounts(f"{PARTS}/{name}/tools.json")
     config["mounts"][:0] = [
         {"destination": "/usr", "type": "overlay", "source": "overlay", "options": options},
         *mounts,
+        *hiding,
     ]
     if config["root"].get("readonly"):  # /usr may only become read-only after the volumes have their mount points.
-        config["linux"]["readonlyPaths"] = [*(config["linux"].get("readonlyPaths") or ()), "/usr"]
+        hidden = [mount["destination"] for mount in hiding if mount["type"] == "tmpfs"]
+        config["linux"]["readonlyPaths"] = [*(config["linux"].get("readonlyPaths") or ()), "/usr", *hidden]
     with open(f"{bundle}/config.json", "w") as file:
         json.dump(config, file)
+
+
+def _hiding_mounts(path: str) -> list[dict[str, object]]:
+    """Return the mounts that leave an image only its own tools, as `launch/machine_tools.py` has chosen them."""
+    if not os.path.exists(path):
+        return []
+    with open(path) as file:
+        tools = json.load(file)
+    # The user may have swapped the component, or removed a package, since the parts were written.
+    if os.path.exists(tools["replacement"]):
+        with open(tools["replacement"], "rb") as program:
+            if program.read(2) == b"#!":
+                return []
+    empty = [
+        {"destination": one, "type": "tmpfs", "source": "tmpfs", "options": ["mode=755"]} for one in tools["hidden"]
+    ]
+    return [*empty, *(mount for mount in tools["kept"] if os.path.exists(mount["source"]))]
 
 
 def _fit_to_machine(bundle: str, withheld: list[str]) -> None:

@@ -12,7 +12,7 @@ from kubette.component_base.installation import programs
 from kubette.runtime import config
 from kubette.runtime.for_containerd import bundle
 from kubette.runtime.image import image_catalogue
-from kubette.runtime.launch import capabilities, launch_spec, rootfs, specs
+from kubette.runtime.launch import capabilities, launch_spec, machine_tools, rootfs, specs
 from kubette.stdx import files, host_paths
 
 # If the machine's /usr is read-only, these lie in a mount below it, which an overlay of /usr does not show.
@@ -35,11 +35,12 @@ exec runc "$@"
 
 
 def name_of(image: image_catalogue.Image) -> str:
-    return image.repository.replace("/", "_")
+    return "_".join(filter(None, [*image.repository.split("/"), image.contents.variant]))
 
 
 def _content(image: image_catalogue.Image) -> launch_spec.Content:
-    return launch_spec.catalogue_content(image, sys.executable, config.machine_paths(image), programs.PROGRAMS)
+    binds = config.machine_paths(image)
+    return launch_spec.catalogue_content(image, sys.executable, binds, programs.PROGRAMS, machine_tools.of(image))
 
 
 def _is_part(path: str, content: launch_spec.Content) -> bool:
@@ -67,7 +68,7 @@ def write(images: Iterable[image_catalogue.Image]) -> None:
         folder = Path(bundle.PARTS, name_of(image))
         if not (folder / "mounts.json").exists():
             shutil.rmtree(folder, ignore_errors=True)
-            _write(folder, _content(image))
+            _write(folder, _content(image), machine_tools.replacement_path(image))
     withheld = "|".join(_withheld_capabilities())
     complete = shlex.join([sys.executable, "-IS", bundle.__file__, host_paths.usr_lowerdir(), withheld])
     files.write_atomic(Path(bundle.PARTS, "runc"), RUNC.format(complete=complete, withheld=withheld), 0o755)
@@ -79,7 +80,7 @@ def _withheld_capabilities() -> list[str]:
     return [f"CAP_{name}" for name in capabilities.NAMES if not bounding & capabilities.mask([name])]
 
 
-def _write(folder: Path, content: launch_spec.Content) -> None:
+def _write(folder: Path, content: launch_spec.Content, replacement: Path) -> None:
     (folder / "usr").mkdir(parents=True)
     rootfs.write_files(
         str(folder), {path: file for path, file in content.root["files"].items() if _is_part(path, content)}
@@ -88,8 +89,15 @@ def _write(folder: Path, content: launch_spec.Content) -> None:
     shared = [*system, *TOOLS, *(f"/etc/{name}" for name in rootfs.SHARED_ETC), *content.root["binds"]]
     sources = {path: path for path in shared if os.path.exists(path)}
     sources |= {path: f"{folder}{path}" for path in content.programs if not path.startswith("/usr/")}
-    mounts = [
+    if tools := content.root.get("tools"):
+        kept = tools["kept"] | {path: f"{folder}{path}" for path in content.programs if path.startswith("/usr/")}
+        document = {"hidden": tools["hidden"], "kept": _binds(kept), "replacement": str(replacement)}
+        files.write_atomic(folder / "tools.json", json.dumps(document))
+    files.write_atomic(folder / "mounts.json", json.dumps(_binds(sources)))
+
+
+def _binds(sources: dict[str, str]) -> list[dict[str, object]]:
+    return [
         {"destination": path, "type": "bind", "source": source, "options": ["rbind", "ro"]}
         for path, source in sources.items()
     ]
-    files.write_atomic(folder / "mounts.json", json.dumps(mounts))

@@ -72,7 +72,7 @@ async def serve(options: Options) -> None:
     runner = web.AppRunner(application, access_log=None)
     await runner.setup()
     try:
-        parts.write(catalogue.values())
+        parts.write(variant for image in catalogue.values() for variant in image.variants())
         await web.TCPSite(runner, "127.0.0.1", options.port).start()
         notify.ready()
         await asyncio.Event().wait()

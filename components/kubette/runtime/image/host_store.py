@@ -6,19 +6,18 @@ from pathlib import Path
 from typing import Any
 
 from kubette.component_base import logs
-from kubette.cri import services
 from kubette.oci import errors, index, layers, store_client, store_protocol
 from kubette.oci.credentials import Credentials
 from kubette.oci.reference import Reference
+from kubette.oci.store_protocol import Outcome
 from kubette.runtime.image import node_trust
 from kubette.runtime.image.registries import Registries
-from kubette.stdx import clock, derived, id_maps
+from kubette.stdx import derived, id_maps
 
 log = logs.logger(__name__)
 
 PATIENCE_S = 30.0  # for a name lookup and a connection together
 SECOND_PATIENCE_S = 90.0  # for an image that has failed for lack of time, on a network that may only be slow
-SILENCE_S = 60.0  # After a registry has timed out, the store's copies are used for this long without asking it.
 
 
 class HostStore:
@@ -26,13 +25,11 @@ class HostStore:
 
     def __init__(
         self,
-        now: clock.Clock,
         root: Path = Path(store_protocol.STORE),
         socket: str = store_protocol.SOCKET,
         registries: Registries | None = None,
         private_root: Path = Path(store_protocol.PRIVATE_STORE),
     ) -> None:
-        self._clock = now
         self._root = root
         self._private_root = private_root
         self._private: dict[str, index.Image] = {}
@@ -41,14 +38,10 @@ class HostStore:
         self._machine = _text(store_protocol.MACHINE_ID).strip()
         self._version: object = None
         self._images: list[tuple[index.Image, list[str]]] = []
-        self._had_login: list[str] = []
-        self._last_pulls = derived.Dict[str, dict[str, str]]()  # annotations, by the image's ID
-        self._silent_until: dict[str, float] = {}
         self._authorities: list[str] | None = None
         derived.register(self._forget_derived)
 
     def _forget_derived(self) -> None:
-        self._silent_until.clear()
         self._authorities = None
 
     def images(self) -> list[tuple[index.Image, list[str]]]:
@@ -63,7 +56,6 @@ class HostStore:
             self._images = []
             try:
                 contents = index.read(self._root)
-                self._had_login = contents.had_login
                 owners = id_maps.fingerprint()
                 private = index.read(self._private_root).images.values()
                 self._private = {one.id: one for one in private if index.is_usable(self._private_root, one, owners)}
@@ -75,13 +67,6 @@ class HostStore:
                 log.error("Image store was not read", err=error)
         return self._images
 
-    def annotations(self, image: index.Image, names: list[str]) -> dict[str, str]:
-        """Return what the kubelet must know to record an image's caveats."""
-        found = dict(self._last_pulls.get(image.id, {}))
-        if any(name in self._had_login for name in names):
-            found[services.HAD_LOGIN] = "true"
-        return found
-
     def layers(self, image: index.Image) -> list[str]:
         root = self._private_root if image.id in self._private else self._root
         return [str(index.layer_path(root, name)) for name in image.layers]
@@ -92,36 +77,10 @@ class HostStore:
         found = [layers.describe(layer) for layer in distinct]
         return sum(one.bytes for one in found), sum(one.inodes for one in found)
 
-    async def pull(self, image: Reference, credentials: Credentials, insisting: bool) -> tuple[str, str]:
-        """Return the image's ID and a description of its source. Raises ImageError."""
-        self._silent_until = {
-            name: until for name, until in self._silent_until.items() if until > self._clock.monotonic()
-        }
-        known_silent = image.registry in self._silent_until and not insisting
-        try:
-            answer = await self._ask(
-                method="pull",
-                **self._access(image, credentials),
-                patience_s=SECOND_PATIENCE_S if insisting else PATIENCE_S,
-                silence=f'failed to resolve reference "{image}": dial tcp {image.registry}: i/o timeout'
-                if known_silent
-                else "",
-            )
-        except errors.Silent:
-            self._silent_until[image.registry] = self._clock.monotonic() + SILENCE_S
-            raise
-        if answer["silent"]:
-            self._silent_until[image.registry] = self._clock.monotonic() + SILENCE_S
-        told = {services.PULL_FAILURE: answer["failure"]} if answer["failure"] else {}
-        if answer["needed_host_login"]:
-            told[services.HOST_LOGIN] = "true"
-        self._last_pulls[answer["image_id"]] = told
-        return answer["image_id"], answer["source"]
-
-    async def is_denied(self, image: Reference, credentials: Credentials) -> bool:
-        """Return whether the registry refuses the image to this machine with these credentials."""
-        answer = await self._ask(method="check", **self._access(image, credentials), patience_s=PATIENCE_S)
-        return bool(answer["denied"])
+    async def pull(self, image: Reference, credentials: Credentials, insisting: bool) -> Outcome:
+        """Pull an image for this machine. Raises ImageError."""
+        patience_s = SECOND_PATIENCE_S if insisting else PATIENCE_S
+        return Outcome(**await self._ask(method="pull", **self._access(image, credentials), patience_s=patience_s))
 
     def _access(self, image: Reference, credentials: Credentials) -> dict[str, object]:
         """Return the fields of a request that say how this machine reaches an image's registry."""
@@ -138,7 +97,6 @@ class HostStore:
         }
 
     async def remove(self, image_id: str) -> None:
-        self._last_pulls.pop(image_id, None)
         await self._ask(method="remove", image_id=image_id)
 
     async def load(self, descriptor: int, digest_repository: str = "") -> list[str]:

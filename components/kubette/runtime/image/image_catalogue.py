@@ -16,12 +16,14 @@ import json
 from dataclasses import asdict, dataclass, replace
 
 from kubette.oci.reference import Reference
-from kubette.runtime.image import image_commands, image_tags
+from kubette.runtime.image import component_contents, image_commands, image_tags
+from kubette.runtime.image.component_contents import Contents
 from kubette.runtime.image.image_commands import Commands, Host
 from kubette.runtime.image.image_tags import Tags
 
 PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 VERSION_VARIABLE = "KUBETTE_KUBERNETES_VERSION"
+_WHOLE_SYSTEM = Contents(tools=None)
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,6 +49,25 @@ class Image:
     tags: Tags | None = None  # the tags that exist; Kubernetes' images have those of its releases
     described: str = "the catalogue"
     pinned: bool = False
+    contents: Contents = _WHOLE_SYSTEM
+
+    @property
+    def component(self) -> str:
+        return self.repository.rpartition("/")[2]
+
+    def at(self, tag: str) -> "Image":
+        """Return this image with what it has under a tag."""
+        return self._with(component_contents.of(self.component, tag)) if _follows_upstream(self) else self
+
+    def variants(self) -> list["Image"]:
+        """Return every image that `at` can return."""
+        if not _follows_upstream(self):
+            return [self]
+        return [self._with(contents) for contents in component_contents.variants(self.component)]
+
+    def _with(self, contents: Contents) -> "Image":
+        programs = tuple(one for one in self.programs if one[1].removeprefix("ours:") not in contents.without)
+        return replace(self, programs=programs, contents=contents)
 
     def digest(self, tag: str) -> str:
         """Return the `sha256:…` digest of this image at a tag."""
@@ -100,7 +121,7 @@ def _kubernetes(name: str, size: int) -> Image:
     return Image(
         f"registry.k8s.io/{name}",
         command=(name,),
-        programs=((f"/usr/local/bin/{name}", f"ours:{name}"), (f"/usr/bin/{name}", f"ours:{name}")),
+        programs=((f"/usr/local/bin/{name}", f"ours:{name}"),),
         size=size,
         kubernetes=True,
         version_variable=VERSION_VARIABLE,
@@ -301,11 +322,7 @@ def _of_the_cluster() -> list[Image]:
         Image(
             "registry.k8s.io/etcd",
             command=("etcd",),
-            programs=tuple(
-                (f"{folder}/{name}", f"ours:{name}")
-                for folder in ("/usr/local/bin", "/usr/bin")
-                for name in ("etcd", "etcdctl", "etcdutl")
-            ),
+            programs=tuple((f"/usr/local/bin/{name}", f"ours:{name}") for name in ("etcd", "etcdctl", "etcdutl")),
             size=22_900_000,
             version_variable="KUBETTE_ETCD_VERSION",
             tags=image_tags.ETCD,
@@ -386,7 +403,7 @@ def find(catalogue: dict[str, Image], reference: Reference) -> Image | None:
         return None
     if reference.tag and image.tags is not None and reference.tag not in image.tags:
         return None
-    return image
+    return image.at(reference.tag)
 
 
 def is_the_clusters_own(image: Image) -> bool:
@@ -394,9 +411,9 @@ def is_the_clusters_own(image: Image) -> bool:
     return image.pinned or any(program.startswith("ours:") for _, program in image.programs)
 
 
-def has_no_shell(image: Image) -> bool:
-    """Return whether the machine's commands are hidden. Guides on debugging use pause as the image without a shell."""
-    return image.repository.endswith("/pause")
+def _follows_upstream(image: Image) -> bool:
+    """Return whether the image has only the tools of the real one. Other stand-ins have all of the machine's."""
+    return is_the_clusters_own(image) or image.component == "pause"
 
 
 def _is_release(tag: str) -> bool:

@@ -2,7 +2,7 @@
 
 1. The cluster's own images are the catalogue's, always.
 2. Every other image is asked of its registry, and the registry's answer counts.
-3. Where the registry cannot be reached: the copy in the host's store.
+3. Only if the cluster is offline: what was pulled into the host's store earlier.
 4. Only if the cluster is offline or the host has no route: the catalogue's stand-in. Otherwise the pull fails.
 
 The store records which of its images this machine has. A local file does the same for the catalogue's images.
@@ -22,6 +22,7 @@ from kubette.runtime.errors import CriError
 from kubette.runtime.image import host_store, image_catalogue
 from kubette.stdx import derived, files
 
+_LOADED_ADVICE = " (this node has a loaded image of that name, which needs imagePullPolicy IfNotPresent or Never)"
 IMAGES_MAX = 1000  # more than the kubelet's garbage collection ever leaves
 
 
@@ -54,7 +55,7 @@ class Pulled:
         return _key(asked) if _key(asked) in self.tags else next(iter(self.tags), self.id)
 
     def _provider(self) -> str:
-        component = self.entry.repository.rpartition("/")[2]
+        component = self.entry.component
         is_own = self.stored is None and image_catalogue.is_the_clusters_own(self.entry)
         program = replacement.find(component) if is_own else None
         return self.entry.described if program is None else f"the catalogue ({component} is {program})"
@@ -98,6 +99,10 @@ def _key(text: str) -> str:
         return ""
 
 
+def _is_loaded(image: Pulled | None) -> bool:
+    return image is not None and image.stored is not None and image.stored.loaded
+
+
 def _of_catalogue(entry: image_catalogue.Image, repository: str, tag: str, why: str = "") -> Pulled:
     names = [f"{repository}:{tag}", f"{repository}@{entry.digest(tag)}"]
     return Pulled(entry.id(tag), names, replace(entry, described=entry.described + why), tag)
@@ -114,6 +119,7 @@ class Images:
         self._real: list[Pulled] = []
         self._real_of: object = None
         self._sources: dict[str, str] = {}  # of real images, by id: where the last pull found it
+        self._caveats = derived.Dict[str, dict[str, str]]()  # by id: the annotations of the last pull
         self._missed: deque[str] = deque(maxlen=IMAGES_MAX)  # names whose pull timed out
         self._saved = ""
         self._load()
@@ -135,7 +141,7 @@ class Images:
         for name in json.loads(saved or "[]"):  # A power cut may have left the file empty.
             repository, _, tag = name.rpartition(":")
             if repository in self._catalogue:
-                self._played[name] = _of_catalogue(self._catalogue[repository], repository, tag)
+                self._played[name] = _of_catalogue(self._catalogue[repository].at(tag), repository, tag)
 
     def __iter__(self) -> Iterator[Pulled]:
         self._load()
@@ -166,7 +172,7 @@ class Images:
             entry,
             stored=image,
             layers=self.host.layers(image),
-            annotations=self.host.annotations(image, names),
+            annotations=self._caveats.get(image.id, {}),
         )
 
     def _unpinned(self, text: str) -> str:
@@ -201,35 +207,42 @@ class Images:
         except errors.ImageError as error:
             code = "NOT_FOUND" if isinstance(error, errors.NotFound) else "UNKNOWN"
             told = str(error).encode(errors="replace").decode()
-            raise CriError(code, f'failed to pull and unpack image "{wanted}": {told:.2000}') from error
-
-    async def check_access(self, text: str, credentials: Credentials) -> None:
-        """Raise CriError if the image's registry refuses these credentials, or cannot be asked."""
-        try:
-            is_denied = await self.host.is_denied(reference.parse(text), credentials)
-        except (reference.InvalidReference, errors.ImageError) as error:
-            raise CriError("UNKNOWN", f'cannot check the access to image "{text}": {error}') from error
-        if is_denied:
-            raise CriError("PERMISSION_DENIED", f'pull access denied for image "{text}"')
+            advice = _LOADED_ADVICE if _is_loaded(self.find(wanted.key)) else ""
+            raise CriError(code, f'failed to pull and unpack image "{wanted}": {told:.2000}{advice}') from error
 
     async def _choose(self, wanted: reference.Reference, credentials: Credentials) -> str:
         known = self._catalogue.get(wanted.repository)
         if known is not None and image_catalogue.is_the_clusters_own(known):
             return self._play(wanted, "")
         try:
-            image_id, source = await self.host.pull(wanted, credentials, insisting=wanted.key in self._missed)
-        except errors.Offline:
-            return self._play(wanted, network.OFFLINE)
-        except errors.NoRoute:
-            if known is None:
-                raise
-            return self._play(wanted, network.NO_ROUTE)
+            outcome = await self.host.pull(wanted, credentials, insisting=wanted.key in self._missed)
+        except (errors.Offline, errors.NoRoute) as error:
+            return self._without_network(wanted, error)
         except errors.ImageError as error:
             self._forget([wanted.key] if wanted.key in self._played else [])
             if isinstance(error, errors.Silent):
                 self._missed.append(wanted.key)
             raise
+        caveats = {services.HOST_LOGIN: "true"} if outcome.needed_host_login else {}
+        return self._note_pull(outcome.image_id, outcome.source, caveats)
+
+    def _without_network(self, wanted: reference.Reference, error: errors.Unreachable) -> str:
+        """Return the ID of the image that takes the place of the registry's, or raise `error`."""
+        is_offline = isinstance(error, errors.Offline)
+        present = self.find(wanted.key)
+        if present is None or present.stored is None:
+            if not is_offline and wanted.repository not in self._catalogue:
+                raise error
+            return self._play(wanted, network.OFFLINE if is_offline else network.NO_ROUTE)
+        # The catalogue knows that the registry has this tag, and the user has loaded the image to avoid its stand-in.
+        if is_offline and _is_loaded(present) and image_catalogue.find(self._catalogue, wanted) is not None:
+            return self._note_pull(present.id, "kubette load", {services.NOT_PULLED: "true"})
+        raise error
+
+    def _note_pull(self, image_id: str, source: str, caveats: dict[str, str]) -> str:
         self._sources[image_id] = source
+        self._caveats[image_id] = caveats
+        self._real_of = None
         return image_id
 
     def _entry(self, wanted: reference.Reference) -> image_catalogue.Image | None:
@@ -264,6 +277,7 @@ class Images:
             return
         self._forget([name for name, other in self._played.items() if other.id == pulled.id])
         self._sources.pop(pulled.id, None)
+        self._caveats.pop(pulled.id, None)
         if pulled.stored is not None:
             try:
                 await self.host.remove(pulled.id)

@@ -24,6 +24,7 @@ READONLY_PATHS = ["/proc/bus", "/proc/fs", "/proc/irq", "/proc/sys", "/proc/sysr
 # containerd 2's enable_unprivileged_ports and enable_unprivileged_icmp.
 POD_SYSCTLS = {"net.ipv4.ip_unprivileged_port_start": "0", "net.ipv4.ping_group_range": "0 2147483647"}
 PAUSE_OOM_SCORE = -998
+_SHORT_PREFIX = "/.python"
 
 _PASSWD = """root:x:0:0:root:/root:/bin/bash
 daemon:x:1:1:daemon:/usr/sbin:/usr/sbin/nologin
@@ -292,22 +293,29 @@ class Content:
     root: specs.Root
     programs: dict[str, str]
     tables: accounts.Tables
-    hidden: tuple[str, ...] = ()  # directories of the machine that the image does not have
 
 
 def catalogue_content(
-    image: image_catalogue.Image, interpreter: str, binds: list[str], entry_points: dict[str, str]
+    image: image_catalogue.Image,
+    interpreter: str,
+    binds: list[str],
+    entry_points: dict[str, str],
+    tools: specs.Tools | None,
 ) -> Content:
+    """Return the content of a catalogue's image. Without `tools`, it has all the machine's programs."""
+    files = image_files(image)
+    if tools and not programs.fits_shebang(interpreter):  # The longer first lines of a script would need a shell.
+        directory, name = interpreter.rsplit("/bin/", 1)
+        files[_SHORT_PREFIX] = {"link": directory}
+        interpreter = f"{_SHORT_PREFIX}/bin/{name}"
     program, warm = program_files(image, interpreter, entry_points)
     directories = dict(DIRECTORIES)
     if any(path.startswith("/root/") for path in binds):
         directories["/root"] = 0o711  # Other users must be able to reach the interpreter below it.
-    return Content(
-        {"directories": directories, "binds": binds, "files": {**image_files(image), **program}},
-        warm,
-        _accounts(image),
-        tuple(image_catalogue.PATH.split(":")) if image_catalogue.has_no_shell(image) else (),
-    )
+    root: specs.Root = {"directories": directories, "binds": binds, "files": {**files, **program}}
+    if tools:
+        root["tools"] = tools
+    return Content(root, warm, _accounts(image))
 
 
 def own_volumes(config: api_pb2.ContainerConfig, declared: list[str]) -> list[str]:
@@ -358,7 +366,7 @@ def container(
         "cgroups": [],
         "privileged": context.privileged,
         "shm": places["shm"],
-        "masked": [*masked, *content.hidden],
+        "masked": masked,
         "readonly_paths": readonly_paths,
         "mounts": mounts,
         "devices": places.get("devices", []),

@@ -262,7 +262,16 @@ def _lay_catalogue_image(spec: "specs.Spec") -> None:
     _system(root, [layer, tree["fallback_layer"]], writable)
     for path in tree["binds"]:
         syscalls.bind(path, _make_target(root, path, path), readonly=True)
+    if "tools" in tree:
+        _hide_programs(root, tree["tools"])
     write_files(root, tree["files"])
+
+
+def _hide_programs(root: str, tools: "specs.Tools") -> None:
+    for directory in tools["hidden"]:
+        syscalls.mount("tmpfs", inside(root, directory), "tmpfs", 0, "mode=755")
+    for path, source in tools["kept"].items():
+        syscalls.bind(source, _make_target(root, path, source), readonly=True)
 
 
 def build_for_pause(program: str) -> None:
@@ -328,4 +337,7 @@ def build(spec: "specs.Spec", mounted: Callable[[], None] | None = None) -> None
         syscalls.remount_readonly(root)
         if image is None and os.path.ismount(f"{root}/usr"):
             syscalls.remount_readonly(f"{root}/usr")
+        for directory in tree["tools"]["hidden"] if "tools" in tree else ():
+            if directory not in {mount["target"].rstrip("/") for mount in mounts}:
+                syscalls.remount_readonly(inside(root, directory))
     syscalls.pivot_root(root)

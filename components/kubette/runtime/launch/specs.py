@@ -47,15 +47,21 @@ class ImageVolume(TypedDict, total=False):
     sub_path: str
 
 
+class Tools(TypedDict):
+    hidden: list[str]  # directories of the machine
+    kept: dict[str, str]  # by its path in the container, a program of the machine
+
+
 class Root(TypedDict, total=False):
     rootfs: str
     layer: str
     fallback_layer: str
     readonly: bool
-    image: Image  # An image of the catalogue has the next three instead.
+    image: Image  # An image of the catalogue has the next four instead.
     directories: dict[str, int]
     binds: list[str]
     files: dict[str, File]
+    tools: Tools
 
 
 class Mount(TypedDict, total=False):

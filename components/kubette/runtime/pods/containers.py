@@ -26,7 +26,7 @@ from kubette.oci import layers, store_protocol
 from kubette.runtime import config as settings_module
 from kubette.runtime.errors import CriError
 from kubette.runtime.image import images
-from kubette.runtime.launch import accounts, device_access, launch_spec, seccomp, specs
+from kubette.runtime.launch import accounts, device_access, launch_spec, machine_tools, seccomp, specs
 from kubette.runtime.one_id import interception
 from kubette.runtime.pods import cgroups, records, sandboxes, stats, units, volume_sources
 from kubette.runtime.streams import first_attach
@@ -226,9 +226,9 @@ class Containers:
 
     def _content(self, config: api_pb2.ContainerConfig, image: images.Pulled) -> launch_spec.Content:
         if image.stored is None:
-            return launch_spec.catalogue_content(
-                image.entry, sys.executable, settings_module.machine_paths(image.entry), self._entry_points
-            )
+            tools = None if machine_tools.is_replaced_by_script(image.entry) else machine_tools.of(image.entry)
+            binds = settings_module.machine_paths(image.entry)
+            return launch_spec.catalogue_content(image.entry, sys.executable, binds, self._entry_points, tools)
         stack = layers.Stack(image.layers)
         tree: specs.Image = {
             "layers": image.layers,

@@ -34,9 +34,9 @@ class Baseline:
     etcd_prefix: str
     stored_images: machine_images.Held
     catalogue_images: dict[str, str]
+    pull_records: dict[str, dict[str, str]]
     kubeconfig: str
     last_fault: int
-    image_names: dict[str, str]
     exercise: str  # The content of lab.json.
     logins: dict[str, list[str]]  # These of the facts are about logins.
     pods: dict[str, dict[str, str]]  # Each container's process has a pod UID.

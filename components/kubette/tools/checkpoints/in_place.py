@@ -75,7 +75,6 @@ def attempt(
         wanted = dataclasses.replace(
             wanted,
             stored_images=desk.stored.description().stored_images,
-            image_names=desk.stored.description().image_names,
             exercise=desk.stored.disks.lab_file.read_text(),
         )
     try:
@@ -273,9 +272,10 @@ class _Rollback:
             return []
 
     def _restore_images(self) -> None:
-        machine_images.restore_stored(self._live.cluster_dir, self._wanted.stored_images, self._wanted.image_names)
+        machine_images.restore_stored(self._live.cluster_dir, self._wanted.stored_images)
         for name, wanted in self._wanted.catalogue_images.items():
             machine_images.restore_catalogue(self._live.cluster_dir, name, wanted)
+            machine_images.restore_pull_records(self._live.cluster_dir, name, self._wanted.pull_records[name])
 
     def _remove_volumes(self) -> None:
         """Remove new volumes' directories. The provisioner does so on release, but a rollback does not wait for it."""
@@ -394,7 +394,7 @@ class _DeskRollback(_Rollback):
 
     def _restore_images(self) -> None:
         if self._desk.start:  # The pods of the work pull their images again.
-            machine_images.restore_stored(self._live.cluster_dir, self._wanted.stored_images, self._wanted.image_names)
+            machine_images.restore_stored(self._live.cluster_dir, self._wanted.stored_images)
         else:
             super()._restore_images()
 

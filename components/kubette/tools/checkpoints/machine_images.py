@@ -1,15 +1,17 @@
 """Records which images the machines have, and restores those of a checkpoint.
 
-Two files list the images, and a runtime rereads them whenever they change.
+Two files list the images, and a runtime rereads them whenever they change. A kubelet does the same with its records of
+who has pulled them.
 """
 
-from collections.abc import Iterable, Mapping
 from pathlib import Path
 
 from kubette.machines import layout
 from kubette.machines.supervision import image_users
 from kubette.oci import index, layers, store, store_protocol
 from kubette.stdx import files
+
+PULL_RECORDS = "/var/lib/kubelet/image_manager"
 
 Held = dict[str, dict[str, list[str]]]  # by machine ID, the names of each image
 
@@ -20,43 +22,13 @@ def stored(cluster_dir: layout.Layout) -> Held:
     return {user.id: machines.get(user.id, {}) for user in image_users.of(cluster_dir)}
 
 
-def names(cluster_dir: layout.Layout) -> dict[str, str]:
-    """Return the image that each name means in the host's store, where a pull finds it without a registry."""
-    return index.read(cluster_dir.image_store).names
-
-
-def restore_stored(cluster_dir: layout.Layout, wanted: Held, earlier_names: Mapping[str, str]) -> None:
-    """Restore which images each machine has. The store keeps all images, because other clusters may use them.
-
-    A name that was loaded into this cluster alone gets back the meaning that it has in `earlier_names`.
-    """
-    present = stored(cluster_dir)
-    if present == wanted:
+def restore_stored(cluster_dir: layout.Layout, wanted: Held) -> None:
+    """Restore which images each machine has. The store keeps all images, because other clusters may use them."""
+    if stored(cluster_dir) == wanted:
         return
     with store.Store(cluster_dir.image_store).editing() as contents:
         for machine, held in wanted.items():
             contents.machines[machine] = {image: names for image, names in held.items() if image in contents.images}
-        users = {user.id for user in image_users.everywhere(cluster_dir.root.parent)}
-        others = [contents.machines.get(user, {}) for user in users - present.keys()]
-        for name, image in _named(present.values()) - _named([*wanted.values(), *others]):
-            if contents.names.get(name) == image and contents.images[image].loaded:
-                _rename(contents, name, earlier_names.get(name))
-
-
-def _named(machines: Iterable[Mapping[str, list[str]]]) -> set[tuple[str, str]]:
-    """Return each name on these machines, with the image that it means there."""
-    found: set[tuple[str, str]] = set()
-    for held in machines:
-        for image, known in held.items():
-            found.update((name, image) for name in known)
-    return found
-
-
-def _rename(contents: index.Index, name: str, image: str | None) -> None:
-    if image in contents.images:
-        contents.names[name] = image
-    else:
-        del contents.names[name]
 
 
 def of_catalogue(cluster_dir: layout.Layout, machine: str) -> str:
@@ -75,3 +47,23 @@ def restore_catalogue(cluster_dir: layout.Layout, machine: str, wanted: str) -> 
 def _catalogue_file(cluster_dir: layout.Layout, machine: str) -> Path:
     path = f"{store_protocol.RUNTIME_ROOT}/{store_protocol.CATALOGUE_IMAGES}"
     return Path(layers.inside(str(cluster_dir.machine_root(machine)), path))
+
+
+def pull_records(cluster_dir: layout.Layout, machine: str) -> dict[str, str]:
+    """Return the content of each of a kubelet's records, by its file's name."""
+    paths = _pull_records_directory(cluster_dir, machine).glob("sha256-*")
+    return {path.name: path.read_text(errors="replace") for path in paths if path.is_file() and not path.is_symlink()}
+
+
+def restore_pull_records(cluster_dir: layout.Layout, machine: str, wanted: dict[str, str]) -> None:
+    directory = _pull_records_directory(cluster_dir, machine)
+    present = pull_records(cluster_dir, machine)
+    for name in present.keys() - wanted.keys():
+        (directory / name).unlink(missing_ok=True)
+    for name, content in wanted.items() - present.items():
+        directory.mkdir(mode=0o700, parents=True, exist_ok=True)
+        files.write_atomic(directory / name, content, 0o600)
+
+
+def _pull_records_directory(cluster_dir: layout.Layout, machine: str) -> Path:
+    return Path(layers.inside(str(cluster_dir.machine_root(machine)), f"{PULL_RECORDS}/pulled"))

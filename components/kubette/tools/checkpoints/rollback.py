@@ -157,8 +157,7 @@ class Rollback(Operation):
         replacements.share(disks, self.cluster_dir, cluster)
         self.cluster_dir.save(cluster)
         replacements.prune(self.cluster_dir, cluster)
-        description = self._stored.description()
-        machine_images.restore_stored(self.cluster_dir, description.stored_images, description.image_names)
+        machine_images.restore_stored(self.cluster_dir, self._stored.description().stored_images)
         migration.copy_attempt(disks, self.cluster_dir)
         in_place.forget_discovery(self.cluster_dir)
         if cluster.by_hand:  # It is made again from the control plane's, if the checkpoint has one.

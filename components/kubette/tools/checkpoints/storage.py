@@ -33,7 +33,6 @@ class Description:
     ready_pods: list[str]
     has_leaders: bool
     stored_images: dict[str, dict[str, list[str]]]
-    image_names: dict[str, str]
 
 
 @dataclasses.dataclass(frozen=True, slots=True)

@@ -17,7 +17,7 @@ from kubette.machines import spec
 from kubette.machines.isolation import namespaces
 from kubette.oci import store_protocol
 from kubette.tools import netns
-from kubette.tools.checkpoints import facts, network_facts
+from kubette.tools.checkpoints import facts, machine_images, network_facts
 from kubette.tools.checkpoints.network_facts import Fact
 from kubette.tools.checkpoints.processes import Processes, read_proc
 
@@ -28,6 +28,7 @@ _VOLATILE = re.compile(
     r"/var/log/(journal/system[^/]*|containers(/[^/]+\.log)?|kubernetes/audit/audit[^/]*"
     r"|pods/[^/]+/[^/]+(/\d+\.log[^/]*)?)"
     rf"|{store_protocol.RUNTIME_ROOT}/({store_protocol.IN_USE}|{re.escape(store_protocol.CATALOGUE_IMAGES)})"
+    rf"|{machine_images.PULL_RECORDS}"
     r"|/var/lib/cni/networks/[^/]+/(last_reserved_ip\.\d+|lock)"
     r"|/run/xtables\.lock"
     # Read-only commands create these too. A rollback deletes kubectl's cache, and keeps the history files.

@@ -62,8 +62,7 @@ class Take(Operation):
             draft.disks.save(self.cluster_dir.load())
             migration.copy_attempt(self.cluster_dir, draft.disks)
             images = machine_images.stored(self.cluster_dir)
-            names = machine_images.names(self.cluster_dir)
-            draft.describe(storage.Description(SYSTEM_CLOCK.host_wall(), ready_pods, has_leaders, images, names))
+            draft.describe(storage.Description(SYSTEM_CLOCK.host_wall(), ready_pods, has_leaders, images))
             files.sync_file_system(draft.directory)
 
     def _publish(self) -> None:

@@ -52,13 +52,8 @@ def save(cluster_dir: layout.Layout, cluster: spec.Cluster, export: Path, progre
 def _in_store(cluster_dir: layout.Layout, cluster: spec.Cluster) -> dict[str, index.Image]:
     contents = index.read(layout.image_store())
     machines = [image_users.id_of(cluster_dir, machine.name) for machine in cluster.nodes]
-    images = {}
-    for machine in machines:
-        for image_id, names in contents.machines.get(machine, {}).items():
-            for name in names:
-                if contents.images[image_id].loaded and "@" not in name:
-                    images[name] = contents.images[contents.meant_by(name, machines) or image_id]
-    return images
+    loaded_names = contents.loaded_on(machines)
+    return {name: contents.images[image_id] for name, image_id in loaded_names.items() if "@" not in name}
 
 
 def _save_from_store(
