@@ -41,8 +41,6 @@ TOKEN_TTL_S = 3600
 READY_TIMEOUT_S = 240.0
 API_TIMEOUT_S = 120.0
 UPLOAD_CONFIG = "root/kubeadm-upload-certs.yaml"
-_IGNORE_LEFTOVERS = "--ignore-preflight-errors=all"
-_STORED_SETTINGS = {"kind": "ConfigMap", "namespace": "kube-system", "name": "kubeadm-config", "uid": "kubeadm-config"}
 ROOT_KUBECONFIG = "kubeconfig of root"
 # what kubeadm tells its user to do
 KUBECTL_FOR_ROOT = "mkdir -p /root/.kube && cp /etc/kubernetes/admin.conf /root/.kube/config"
