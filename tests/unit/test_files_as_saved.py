@@ -222,5 +222,7 @@ def test_a_text_file_means_the_same(tmp_path: Path, what: str, how: str) -> None
     if (what, how) == ("token file", "a comment above"):  # a line that begins with # may be a token
         with pytest.raises(StartupError, match=f"line 1: token file '{tmp_path / name}' must have at least 3 columns"):
             read(tmp_path / name)
+    elif (what, how) == ("unit file", "spaces at line ends"):  # As in systemd, they keep a line from continuing.
+        assert read(tmp_path / name) == ("loaded", "Grüße", (("/bin/web", "\\"), 5))
     else:
         assert read(tmp_path / name) == meaning

@@ -187,6 +187,7 @@ def test_etcdctl_does_and_teaches_what_that_of_its_release_does(tmp_path: Path) 
         assert typed(AS_37, "snapshot", "save", "saved").code == 0
     old = typed(AS_35, "snapshot", "status", "saved")
     assert (old.code, old.stderr) == (0, "Deprecated: Use `etcdutl snapshot status` instead.\n\n")
-    new = typed(AS_37, "snapshot", "restore", "saved", "--data-dir=restored")
-    assert "the real etcdctl 3.7 has no command `snapshot restore`. On a real server, use `etcdutl" in new.stderr
+    assert "unknown flag: --data-dir" in typed(AS_37, "snapshot", "restore", "saved", "--data-dir=restored").stderr
+    new = typed({"KUBETTE_ETCD_VERSION": ""}, "snapshot", "restore", "saved", "--data-dir=restored")
+    assert "the real etcdctl 3.6 has no command `snapshot restore`. On a real server, use `etcdutl" in new.stderr
     assert (tmp_path / "restored/member/snap/db").exists()

@@ -142,9 +142,9 @@ def test_a_snapshot_says_which_release_it_is_for(server: Member, tmp_path: Path)
     ctl(server, "del", "s/1")
     ctl(server, "snapshot", "save", file)
     keys = len(ctl(server, "get", "", "--from-key", "--keys-only").stdout.split())
-    status = json.loads(ctl(server, "snapshot", "status", file, "-w", "json").stdout)
+    status = json.loads(etcd.run(OURS, ["snapshot", "status", file, "-w", "json"], name="etcdutl", more=AS_36).stdout)
     assert (status["totalKey"], status["version"]) == (keys, "3.6.0")
-    assert ctl(server, "snapshot", "status", file).stdout.endswith(", 3.6.0\n")
+    assert etcd.run(OURS, ["snapshot", "status", file], name="etcdutl", more=AS_36).stdout.endswith(", 3.6.0\n")
 
 
 def interrupt_another_thread(process: subprocess.Popen[str]) -> None:

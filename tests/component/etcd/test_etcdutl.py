@@ -32,7 +32,8 @@ SUBCOMMANDS = (
 
 
 def utl(*words: str) -> Done:
-    done = etcd.run(OURS, words, name="etcdutl", more=AS_36)
+    """As on a machine, where it has the commands of every release."""
+    done = etcd.run(OURS, words, name="etcdutl", more={"KUBETTE_ETCD_VERSION": ""})
     return Done(done.code, said(done.stdout), said(done.stderr))
 
 

@@ -93,7 +93,9 @@ def test_the_settings_of_the_file_are_in_effect(shaped, style, web_port):
     assert node["metadata"]["labels"]["node-role.kubernetes.io/ingress"] == ""
     assert node["status"]["capacity"]["pods"] == "33"
     assert kubectl.jsonpath("{.spec.clusterIP}", "service", "kubernetes") == "10.60.0.1"
-    assert 'kubernetes_feature_enabled{name="APIResponseCompression",stage="BETA"} 0' in kubectl("get", "--raw=/metrics")
+    assert 'kubernetes_feature_enabled{name="APIResponseCompression",stage="BETA"} 0' in kubectl(
+        "get", "--raw=/metrics"
+    )
     kubectl.wait("create", "serviceaccount/default")
     kubectl.apply(WEB)
     kubectl.wait("condition=Ready", "pod/web")

@@ -12,6 +12,7 @@ from kubette.program_options.etcd import flag_table
 from kubette.program_options.etcd.release_choice import DEFAULT_VERSION
 
 OWN, OTHER = "http://127.0.0.1:2380", "http://127.0.0.1:12380"
+BY_NAME = "http://127.1:2380"  # The resolver makes OWN of this. etcd does not resolve `localhost`.
 
 
 async def boot(directory: Path, initial: str, *more: str) -> bootstrap.Booted:
@@ -55,7 +56,7 @@ async def test_a_cluster_that_cannot_be_is_refused(initial: str, said: str, tmp_
 
 async def test_a_url_by_name_is_the_one_by_its_address(tmp_path: Path) -> None:
     """The member is known by what the initial cluster says, as all its members have it."""
-    booted = await boot(tmp_path / "a", f"a={OWN.replace('127.0.0.1', 'localhost')}")
+    booted = await boot(tmp_path / "a", f"a={BY_NAME}")
     assert booted.member_id != (await boot(tmp_path / "b", f"a={OWN}")).member_id
 
 
@@ -71,7 +72,7 @@ def running(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.usefixtures("running")
-@pytest.mark.parametrize("own", [OWN, OWN.replace("127.0.0.1", "localhost")])
+@pytest.mark.parametrize("own", [OWN, BY_NAME])
 async def test_who_joins_is_who_was_added(own: str, tmp_path: Path) -> None:
     booted = await boot(tmp_path / "a", f"a={own},b={OTHER}", "--initial-cluster-state=existing")
     assert (booted.member_id, booted.cluster_id) == (7, 99)

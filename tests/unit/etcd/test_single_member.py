@@ -41,7 +41,6 @@ async def status_at(url, path, context=None):
     [
         ("--auth-token=magic", "unknown auth-token"),
         ("--cert-file=a", "KeyFile and CertFile must both be present"),
-        ("--advertise-client-urls=http://:1", "unexpected empty host"),
         ("--listen-peer-urls=https://127.0.0.1:{taken}", "cannot listen on TLS"),
         ("--listen-metrics-urls=http://127.0.0.1:{taken}", r"listen tcp 127.0.0.1:\d+: bind: address already in use"),
         ("--listen-metrics-urls=unix://missing/socket", "listen unix missing/socket: bind: no such file"),

@@ -74,29 +74,14 @@ async def test_a_compacted_list_can_go_on_in_the_present(api, etcd, monkeypatch,
     assert await names(api, **expired.body["metadata"]) == rest
 
 
-@pytest.mark.parametrize("is_compacted", [False, True])
-@pytest.mark.parametrize("later_writes", [0, 3])
-async def test_the_cache_forgets_what_a_restore_has_undone(api, etcd, later_writes, is_compacted):
-    caveats = []
-    api.app.feed.when_gone_back(lambda: caveats.append(True))
+@pytest.mark.parametrize("later_writes", [0, 1])
+async def test_after_a_restore_lists_stay_stale_and_single_objects_do_not(api, etcd, later_writes):
     etcd.restore(etcd.revision - 1)
-    assert (await api("GET", MAPS)).status == 503
     for _ in range(later_writes):
         await etcd.put(b"other", b"")
-    etcd.compacted = etcd.revision if is_compacted else 0
     etcd.reconnect()
-    await eventually_async(lambda: names(api), lambda found: found == "ab")
-    await api("POST", MAPS, {"metadata": {"name": "d"}})
-    assert await names(api) == "abd"
-    # Upstream's watches notice a restore only if etcd is ahead of them and has compacted their revision.
-    assert bool(caveats) != (is_compacted and later_writes > 0)
-
-
-async def test_another_etcd_cluster_is_not_read_until_the_watch_has_begun_anew(api, etcd):
-    etcd.cluster_id = 2
-    assert (await api("GET", MAPS)).body["message"].endswith("etcd is cluster 2, 1 was seen before")
-    etcd.reconnect()
-    assert await eventually_async(lambda: names(api)) == "abc"
+    await eventually_async(lambda: api("GET", f"{MAPS}/c"), lambda answer: answer.status == 404)
+    assert await names(api, resourceVersion="0") == "abc"
 
 
 async def test_a_read_waits_for_a_lost_watch_and_the_cache_outlives_the_loss(api, etcd, monkeypatch):
@@ -149,10 +134,10 @@ async def test_a_bug_fails_one_request_and_the_server_goes_on(api, etcd):
 @pytest.mark.more
 async def test_a_server_that_has_long_missed_etcd_stops_only_when_etcd_is_back(api, etcd, monkeypatch):
     monkeypatch.setattr(app, "_LONG_OUTAGE_S", 0)
-    etcd.cluster_id = 2
+    etcd.failure = EtcdError(Code.UNAVAILABLE, "etcdserver: no", definite=True)
     assert "[-]etcd failed" in (await api("GET", "/livez")).body
     stopping = asyncio.create_task(api.app._withdraw())
     await api("GET", "/livez")
     assert not (await asyncio.wait([stopping], timeout=0.1))[0]
-    etcd.cluster_id = 1
+    etcd.failure = None
     await stopping

@@ -305,11 +305,14 @@ async def test_a_waiting_client_is_asked_for_its_body_unless_it_is_refused(serve
     assert b"Connection: close" in head
 
 
-@pytest.mark.parametrize(("version", "code"), [(1, 410), (999999, 504)])
-async def test_a_watch_from_a_version_that_the_cache_lacks_ends_with_an_error(server, session, version, code):
+@pytest.mark.parametrize(
+    ("query", "code"),
+    [("1", 410), ("999999&sendInitialEvents=true&resourceVersionMatch=NotOlderThan&allowWatchBookmarks=true", 504)],
+)
+async def test_a_watch_from_a_version_that_the_cache_lacks_ends_with_an_error(server, session, query, code):
     # On a new etcd, the cache has every revision until it lists again.
     server.app.core.resources.by_group("", "podtemplates").store.cacher.reset()
-    async with session.get(f"/api/v1/podtemplates?watch=1&resourceVersion={version}") as response:
+    async with session.get(f"/api/v1/podtemplates?watch=1&resourceVersion={query}") as response:
         event = json.loads(await response.read())
     assert (event["type"], event["object"]["code"]) == ("ERROR", code)
 

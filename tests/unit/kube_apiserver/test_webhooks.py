@@ -251,15 +251,15 @@ async def test_an_aggregated_server_that_talks_nonsense_spoils_no_document(api: 
     other.paths["/openapi/v2"] = lambda _: {"definitions": ["cat"]}
     await given(api, f"{CORE}/services", named(SERVICE, spec={"type": "ExternalName", "externalName": "localhost"}))
     way = {"service": {"namespace": "default", "name": SERVICE, "port": other.server_port}, "caBundle": other.ca_bundle}
-    for version, priority in (("v1beta1", 100), ("v1", 50)):
+    for served, priority in (("v1beta1", 100), ("v1", 50)):
         spec = {
             "group": "zoo.example",
-            "version": version,
+            "version": served,
             "groupPriorityMinimum": 17750,
             "versionPriority": priority,
             **way,
         }
-        await given(api, services, named(f"{version}.zoo.example", spec=spec))
+        await given(api, services, named(f"{served}.zoo.example", spec=spec))
     cacher = api.app.core.resources.by_group("apiregistration.k8s.io", "apiservices").store.cacher
     async with Scope() as scope, asyncio.timeout(60):
         scope.start(api.app.aggregator.run())

@@ -35,6 +35,8 @@ spoilt = set()
 
 class Place(int):
     caveat_log = pathlib.Path("no-caveats")
+    offline = True
+    def load(self): return self
 
 class Order:
     def __init__(self, place): self.cluster_dir = place

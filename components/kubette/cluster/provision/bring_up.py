@@ -70,8 +70,6 @@ def ignoring_flags(cluster: spec.Cluster, machine: spec.Machine, *, has_begun: b
         checks += ["NumCPU", "Mem"]
     if "failCgroupV1" in str(kubeadm_config.patches_of(cluster, machine)):
         checks.append("SystemVerification")
-    if kubeadm_config.has_outdated_etcd(cluster):
-        checks.append("ExternalEtcdVersion")
     return [f"--ignore-preflight-errors={','.join(checks)}"] if checks else []
 
 

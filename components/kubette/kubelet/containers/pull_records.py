@@ -102,7 +102,7 @@ class PullRecords:
         if names == before:
             return True
         now = timestamps.format_time(self._clock.wall())
-        fields = {"lastUpdatedTime": now, "imageRef": image_id, "credentialMapping": names}
+        fields: dict[str, object] = {"lastUpdatedTime": now, "imageRef": image_id, "credentialMapping": names}
         try:
             # Losing the record of a public image costs at most another pull, which is not worth a sync.
             self._write(self._pulled, image_id, "ImagePulledRecord", fields, "nodePodsAccessible" not in access)

@@ -87,7 +87,7 @@ def merged(access: Access, more: Access) -> Access:
         return {"nodePodsAccessible": True}
     result = Access()
     for kind in ("kubernetesSecrets", "kubernetesServiceAccounts"):
-        sources = {_identity(one): one for one in (*access.get(kind, ()), *more.get(kind, ()))}
+        sources = {_identity(one): one for one in access.get(kind, []) + more.get(kind, [])}
         if sources:
             result[kind] = [sources[identity] for identity in sorted(sources)]
     return result

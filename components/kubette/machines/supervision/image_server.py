@@ -20,7 +20,7 @@ from kubette.machines import layout, spec
 from kubette.machines.isolation import namespaces
 from kubette.machines.statuses import GatewayStatus
 from kubette.machines.supervision import image_users
-from kubette.oci import archive, errors, hosts, network, pull, reference, transport
+from kubette.oci import archive, errors, hosts, network, pull, reference, store_protocol, transport
 from kubette.oci.cluster_store import ClusterStore
 from kubette.oci.credentials import Credentials
 from kubette.stdx import ip_family, json_lines, peers, system_errors
@@ -132,7 +132,9 @@ def _end_with_client(connection: socket.socket, answered: threading.Event) -> No
         os._exit(0)  # The store tolerates an exit at any moment.
 
 
-def _pull(kept: ClusterStore, request: dict[str, Any], way: transport.Transport, cluster: spec.Cluster) -> pull.Outcome:
+def _pull(
+    kept: ClusterStore, request: dict[str, Any], way: transport.Transport, cluster: spec.Cluster
+) -> store_protocol.Outcome:
     image = reference.parse(request["image"])
     given = Credentials(**request["credentials"])
     logins = {name: Credentials(**login) for name, login in request["logins"].items()}

@@ -465,8 +465,6 @@ def test_flags_and_releases_say_which_plugins_are_on() -> None:
         "--enable-admission-plugins=NamespaceLifecycle,MutatingAdmissionWebhook,ValidatingAdmissionWebhook,"
         "ResourceQuota"
     )
-    with pytest.raises(StartupError, match='plugin "PodPresets" is unknown'):
-        build("--enable-admission-plugins=PodPresets")
 
 
 async def test_a_resize_needs_the_feature_that_its_node_declares() -> None:

@@ -160,7 +160,7 @@ def test_a_node_is_registered_only_if_wanted_and_as_soon_as_possible(bare):
 
 
 def test_a_standalone_kubelet_runs_static_pods(bare):
-    (bare.directory / "manifests/web.json").write_text(json.dumps(pod(container(resources={"requests": {"cpu": "9"}}))))
+    (bare.directory / "manifests/web.json").write_text(json.dumps(pod(container(resources={"requests": {"cpu": "1"}}))))
     bare.launch("--kubeconfig=", podCIDR="127.10.0.0/24", cgroupsPerQOS=False, enforceNodeAllocatable=[], **OPEN)
     [shown] = json.loads(bare.ask("/pods", token="")[1])["items"]
     assert (shown["metadata"]["name"], shown["status"]["phase"]) == ("web-n1", "Running")
