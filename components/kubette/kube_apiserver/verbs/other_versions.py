@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from kubette.api.kinds import Kind
-from kubette.apimachinery import apply, field_set, meta, typed
+from kubette.apimachinery import apply, as_encoded, field_set, meta, typed, zero_values
 from kubette.apimachinery.field_set import Trie
 from kubette.apimachinery.objects import Object
 from kubette.apimachinery.schema import ANY, Schema
@@ -74,6 +74,9 @@ async def changes(call: Call, live: Object, merged: Object) -> dict[str, typed.C
         if codec is None or codec.versions.has_webhook:
             before = await call.resource.convert(live, other)
             after = await call.resource.convert(merged, other)
+        if codec is None:  # Whether a zero is stored or left out is no change.
+            layout = zero_values.layout_of(schema, call.resource.minor)
+            before, after = as_encoded.differing(before, after, layout)
         changes[other.api_version] = endpoint.limited(typed.compare(before, after, schema))
     return changes
 
