@@ -26,11 +26,11 @@ def timings(style: str, is_long: bool) -> str:
     if style == "kubeadm":
         lines = "".join(f"\\n    - {flag}={value}s" for flag, value in flags.items())
         return f"s/- --leader-elect=true/- --leader-elect=false{lines}/"
-    # the old way to say it for all pods that say nothing themselves
-    flags["--pod-eviction-timeout"] = 300 if is_long else TOLERATION_S
+    # Courses still set the time for all pods without a toleration of their own in this way.
+    eviction = f"--pod-eviction-timeout={300 if is_long else TOLERATION_S}s"
     return "; ".join(
         [
-            "s/--leader-elect=true/--leader-elect=false/",
+            f"s/--leader-elect=true/--leader-elect=false {eviction}/",
             *(f"s/{flag}=[0-9a-z]*/{flag}={value}s/" for flag, value in flags.items()),
         ]
     )
