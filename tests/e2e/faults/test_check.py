@@ -105,7 +105,7 @@ def test_the_search_for_leftovers_sees_what_a_machine_really_holds(cluster: Clus
 def test_a_restart_by_a_probe_and_a_fault_during_the_shutdown_are_surprises(new_cluster) -> None:
     cluster = new_cluster("hung")
     cluster.boot_prepared(workers=0)
-    probe = {"exec": {"command": ["false"]}, "failureThreshold": 1}
+    probe = {"exec": {"command": ["sh", "-c", "exit 1"]}, "failureThreshold": 1}
     patch = {"spec": {"template": {"spec": {"containers": [{"name": "kube-proxy", "livenessProbe": probe}]}}}}
     cluster("clock", "+10m")  # The errors of the boot would excuse the restart.
     cluster.kubectl("patch", "daemonset/kube-proxy", "--namespace=kube-system", f"--patch={json.dumps(patch)}")

@@ -161,9 +161,12 @@ def test_a_pod_fetches_a_page_by_its_name_whichever_backend_is_left(world: World
     with started(world, "root") as cluster:
         kubectl = cluster.kubectl
         kubectl.wait("create", "serviceaccount/default", timeout_s=120)
-        # An online cluster has no stand-ins, but its own images hold the host's tools too.
+        # An online cluster has no stand-ins, but its own images have the host's libraries, so the machine's curl runs.
         image = kubectl("get", "daemonset/kube-proxy", "-n", "kube-system", "-o", "jsonpath={..containers[0].image}")
-        kubectl("run", "app", f"--image={image}", "--command", "--", "sleep", "infinity")
+        container = {"name": "app", "image": image, "command": ["sleep", "infinity"]}
+        container["volumeMounts"] = [{"name": "curl", "mountPath": "/usr/bin/curl"}]
+        body = {"containers": [container], "volumes": [{"name": "curl", "hostPath": {"path": "/usr/bin/curl"}}]}
+        kubectl.apply({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "app"}, "spec": body})
         kubectl.wait("condition=Ready", "pod/app", timeout_s=120)
         kubectl("exec", "-i", "app", "--", "sh", "-c", "cat > /tmp/ca.crt", stdin=world.certificate.read_text())
         curl = ("exec", "app", "--", "curl", "-sS", "--max-time", "10", "--cacert", "/tmp/ca.crt", f"https://{NAME}")
