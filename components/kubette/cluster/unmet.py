@@ -55,8 +55,10 @@ def check_still_true(cluster_dir: layout.Layout, settings: Mapping[str, object])
     cluster = cluster_dir.load()
     if outdated := cluster_config.outdated(cluster, settings):
         raise ConfigError(f'cannot start cluster "{cluster.name}" like that. {outdated[0]} Leave the setting out.')
-    rebuilt = replacements.outdated(cluster) if settings.get("upstream") else []
-    if rebuilt:
+    if not settings.get("upstream"):
+        return
+    cluster_config.changed(cluster, {"upstream": settings["upstream"]})  # Another source is the graver mistake.
+    if rebuilt := replacements.outdated(cluster):
         raise ConfigError(
             f'cannot start cluster "{cluster.name}" with {cluster.upstream_programs[rebuilt[0]].source}, which has '
             "changed; leave --upstream out, and replace the cluster's program with kubette swap"
