@@ -1,6 +1,7 @@
 """Commands that meet each other, fail, or find what an interrupted one has left. The tests are one story."""
 
 import contextlib
+import json
 import tempfile
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -74,6 +75,30 @@ def test_a_committed_restore_can_be_abandoned_but_only_knowingly(desk):
         kubette.Cluster.open(home=desk.cluster.home).abandon()
     assert desk.run("abandon", stdin="y\n")[0] == 0
     assert content(desk, "configmaps") == ["days-later"]
+    assert_pods_start(desk, "after-abandon")
+
+
+def test_a_second_restore_goes_beyond_the_first_even_if_etcd_is_dead(desk):
+    desk("restore --yes snapshot.db")
+    first = revision(desk)
+    desk("restore --yes snapshot.db")
+    second = revision(desk)
+    desk("ssh controlplane -- rm -r /var/lib/etcd/member")
+    desk("ssh controlplane -- pkill -KILL -x etcd")
+    desk("restore --yes snapshot.db")
+    assert first + 900_000_000 < second < revision(desk) - 900_000_000
+    assert_pods_start(desk, "after-restores")
+
+
+def revision(desk):
+    return int(json.loads(desk("kubectl get --raw=/api/v1/namespaces"))["metadata"]["resourceVersion"])
+
+
+def assert_pods_start(desk, name):
+    """The controller manager, the scheduler and the kubelet all notice changes."""
+    desk(f"kubectl create deployment {name} --image=nginx")
+    desk(f"kubectl rollout status deployment/{name} --timeout=120s")
+    desk(f"kubectl delete deployment {name} --cascade=foreground")
 
 
 @pytest.mark.root

@@ -210,7 +210,9 @@ THREE = [
 
 
 def test_no_member_starts_before_all_are_stopped_and_no_server_meanwhile() -> None:
-    steps = plan.restore(THREE, dict.fromkeys(("cp1", "cp2", "cp3"), Starter("kube-apiserver", True)), "7", 30)
+    steps = plan.restore(
+        THREE, dict.fromkeys(("cp1", "cp2", "cp3"), Starter("kube-apiserver", True)), "7", 30, plan.Bump()
+    )
     assert [step.name for step in steps] == [
         "restore",
         "stop-apiserver",
@@ -254,7 +256,7 @@ def test_the_folders_are_switched_once_wherever_it_was_interrupted(tmp_path: Pat
         "https://192.168.56.11:2380",
         "https://127.0.0.1:2379",
     )
-    ((switch,),) = plan.restore([one], {}, "7", 30)[3].scripts.values()
+    ((switch,),) = plan.restore([one], {}, "7", 30, plan.Bump())[3].scripts.values()
     assert isinstance(switch, str)
     new, before = tmp_path / "etcd-new-7", Path(*plan.old(one, "7"))
     data.mkdir(), new.mkdir()
@@ -275,7 +277,7 @@ def test_the_folders_are_switched_once_wherever_it_was_interrupted(tmp_path: Pat
 def test_the_data_at_a_mount_point_are_switched_once_wherever_it_was_interrupted(tmp_path: Path) -> None:
     data = tmp_path / "second disk"
     one = Member("cp", "cp", Starter("etcd", True), (Directory(str(data), is_mount_point=True),), "", "")
-    ((switch,),) = plan.restore([one], {}, "7", 30)[3].scripts.values()
+    ((switch,),) = plan.restore([one], {}, "7", 30, plan.Bump())[3].scripts.values()
     (switch_back,) = plan.switch_back_script(one, "7")
     for path in ("lost+found", "old", ".etcd-before-7.part/moved", ".etcd-new-7/new"):
         (data / path).mkdir(parents=True)
@@ -341,6 +343,11 @@ class FakeMachines:
         )
         self.responding = responding
         self.restored: list[str] = []
+        self.records: dict[str, str] = {}
+        self.bumps: set[str] = set()
+
+    def disk(self, machine: str) -> SimpleNamespace:
+        return SimpleNamespace(text=lambda _path: self.records.get(machine, ""))
 
     def healthy(self, members: Sequence[Member]) -> dict[str, bool]:
         return {member.machine: member.machine in self.responding for member in members}
@@ -352,6 +359,7 @@ class FakeMachines:
                 raise CommandError(f"on {machine}: context deadline exceeded")
             if "--mark-compacted" in words:
                 self.restored.append(machine)
+                self.bumps.update(word for word in words if word.startswith("--bump-revision"))
 
     def read(self, machine: str, work: str, name: str) -> str:
         names = ["earlier", "later"] if name == plan.NOW else ["earlier"]
@@ -397,8 +405,10 @@ def test_a_restore_asks_only_the_members_that_respond_and_restores_all(
 ) -> None:
     monkeypatch.setattr(shutil, "disk_usage", lambda _: SimpleNamespace(total=1 << 40, free=1 << 40))
     machines = FakeMachines(responding)
+    machines.records = {"cp1": "damaged", "cp2": "2000000001\n", "cp3": "1000000001\n"}
     operation = restore_on(machines, tmp_path)
     operation.steps()["prepare"]()
+    assert machines.bumps == {"--bump-revision=3000000000"}
     assert said in capsys.readouterr().out.splitlines()
     assert machines.restored == ["cp1", "cp2", "cp3"]
     assert operation.was_serving == bool(responding)

@@ -68,7 +68,8 @@ async def serve(options: Options) -> None:
         client_ca_file=options.client_ca_file,
         features=FeatureGates(version.git_version()),
     )
-    async with Client(connection, f"hollow-nodes/{version.git_version()}", "kubelet") as client, Scope() as scope:
+    client = Client(connection, f"hollow-nodes/{version.git_version()}", "kubelet", resumes_watches=False)
+    async with client, Scope() as scope:
         if copy_marker.is_set():
             await adopted.run(client, copy_marker.read(record.PATH), common, SYSTEM_CLOCK)
             return

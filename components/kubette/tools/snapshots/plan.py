@@ -18,6 +18,8 @@ from kubette.tools.snapshots.lines import Beside, Call, Line, Until
 from kubette.tools.snapshots.member import ANSWERS, ETCD, ETCDUTL, Directory, Member, Starter
 
 BUMP_REVISION = 1_000_000_000  # what etcd's documentation proposes: more than was ever written between two snapshots
+# Each member's machine records the revision at which the last restore began. A dead etcd could not tell the next one.
+RESTORED_REVISION = "/var/lib/kubette/restored-revision"
 ASIDE = spec.MANIFESTS_ASIDE
 LOG_BYTES = 64 << 20  # A member reserves this much for its log at once.
 SCRATCH_CLIENT = 23790
@@ -27,6 +29,7 @@ LIVE = "live.json"
 SCRATCH = "scratch.json"
 NOW = "now.json"
 THEN = "then.json"
+_API_CLIENTS = ("kubelet", "kube-controller-manager", "kube-scheduler", "kube-proxy", "coredns")
 KEYS = ("get", "", "--prefix", "--keys-only", "-w", "json")
 
 
@@ -47,6 +50,19 @@ class Status:
     revision: int
     keys: int
     size: int
+
+
+@dataclass(frozen=True, slots=True)
+class Bump:
+    """Holds the snapshot's revision, and the highest one that the cluster is known to have had."""
+
+    snapshot: int = 0
+    reached: int = 0
+
+    @property
+    def target(self) -> int:
+        """Return a revision beyond all that clients have seen, even after an earlier restore."""
+        return max(self.snapshot, self.reached) + BUMP_REVISION
 
 
 @dataclass(frozen=True, slots=True)
@@ -191,7 +207,9 @@ def refusal(members: Sequence[Member], states: Mapping[str, str]) -> str:
     return ""
 
 
-def restore(members: Sequence[Member], servers: Mapping[str, Starter], identity: str, keys: int) -> list[Step]:
+def restore(
+    members: Sequence[Member], servers: Mapping[str, Starter], identity: str, keys: int, bump: Bump
+) -> list[Step]:
     """Plan a restore. `servers` has the API servers by machine. `keys` is the snapshot's number of keys."""
     work = folder(identity)
     initial = ",".join(f"{member.name}={member.peer_url}" for member in members)
@@ -199,7 +217,7 @@ def restore(members: Sequence[Member], servers: Mapping[str, Starter], identity:
         Step(
             "restore",
             "Restoring the snapshot into new data directories",
-            {m.machine: _restore_script(m, initial, identity, work) for m in members},
+            {m.machine: _restore_script(m, initial, identity, work, bump) for m in members},
         ),
         Step("stop-apiserver", "Stopping the API servers", {name: _stop(starter) for name, starter in servers.items()}),
         Step("stop-etcd", "Stopping etcd", {m.machine: _stop(m.starter) for m in members}),
@@ -242,7 +260,7 @@ def _paths(directory: Directory, identity: str) -> tuple[str, str, str]:
     )
 
 
-def _restore_script(member: Member, initial: str, identity: str, work: str) -> list[Line]:
+def _restore_script(member: Member, initial: str, identity: str, work: str, bump: Bump) -> list[Line]:
     """Restore with a new token, which gives the members new ids, so that no member of the old cluster can join."""
     restored = f"{work}/restored"
     whose = [
@@ -250,7 +268,11 @@ def _restore_script(member: Member, initial: str, identity: str, work: str) -> l
         f"--initial-cluster={initial}",
         f"--initial-advertise-peer-urls={member.peer_url}",
     ]
-    how = [f"--initial-cluster-token=restored-{identity}", f"--bump-revision={BUMP_REVISION}", "--mark-compacted"]
+    how = [
+        f"--initial-cluster-token=restored-{identity}",
+        f"--bump-revision={bump.target - bump.snapshot}",
+        "--mark-compacted",
+    ]
     lines: list[Line] = [
         *discard_script(member, identity),
         f"rm -rf {restored}",
@@ -263,7 +285,7 @@ mv {restored}{directory.part} {new}.part
 [ ! -e {data} ] || chown -R --reference={data} {new}.part
 find {new}.part -exec sync {{}} +
 mv {new}.part {new}""")
-    return lines
+    return [*lines, f"echo {bump.target} >{RESTORED_REVISION}"]
 
 
 def _switch_script(member: Member, identity: str) -> list[Line]:
@@ -332,6 +354,15 @@ def release_script(starter: Starter) -> list[Line]:
     ]
     # The move aside has been synced, so a power cut would otherwise leave the machine without the manifest.
     return [*moves, f"[ ! -e {ASIDE} ] || sync {MANIFESTS} {ASIDE}"]
+
+
+def restart_clients_script() -> list[Line]:
+    """Restart those of a machine's components that watch the API, because they have seen a later revision."""
+    containers = f"crictl ps -q --namespace '^kube-system$' --name '^({'|'.join(_API_CLIENTS)})$'"
+    return [
+        f"{containers} 2>/dev/null | xargs -r crictl stop --timeout 5 || true",
+        *(f"! systemctl is-active --quiet {name} || systemctl restart --no-block {name}" for name in _API_CLIENTS),
+    ]
 
 
 def _check_script(member: Member, keys: int, work: str) -> list[Line]:

@@ -24,6 +24,7 @@ from kubette.tools.snapshots.member import Member, Starter
 from kubette.tools.snapshots.origin import Marks, Origin
 
 RETURN_TIMEOUT_S = 60.0  # for the API after a rollback
+_UNKNOWN_LOSS = "etcd does not respond, so kubette cannot list what would be lost."
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,6 +59,7 @@ class Restore(Operation):
     identity: str = field(default_factory=shell.new_identity)
     keys: int = 0
     was_serving: bool = True
+    bump: plan.Bump = field(default=plan.Bump(), kw_only=True, metadata=TRANSIENT)  # Only the first step needs it.
     failure: PhaseError | None = field(default=None, kw_only=True, metadata=TRANSIENT)
 
     def command(self) -> str:
@@ -89,6 +91,9 @@ class Restore(Operation):
             self._stop()
             self._machines.carry_out({m.machine: plan.switch_back_script(m, self.identity) for m in self._members})
         self._machines.carry_out({m.machine: plan.discard_script(m, self.identity) for m in self._members})
+        if "switch" in self.done:  # The components may have seen the restored data, whose revision is higher.
+            running = [name for name, state in self._machines.states.items() if state == "running"]
+            self._machines.carry_out(dict.fromkeys(running, plan.restart_clients_script()))
         if self.done:
             with self.progress.phase("Starting etcd and the API servers with the previous data"):
                 self._release()
@@ -117,7 +122,7 @@ class Restore(Operation):
         return [member for member in self._members if healthy.get(member.machine)]
 
     def _plan(self) -> list[plan.Step]:
-        return plan.restore(self._members, self._starters, self.identity, self.keys)
+        return plan.restore(self._members, self._starters, self.identity, self.keys, self.bump)
 
     @functools.cached_property
     def _starters(self) -> dict[str, Starter]:
@@ -144,7 +149,7 @@ class Restore(Operation):
         assert self.request is not None, self.done
         self._check_room(self.request.dry_run)
         marked_keys = marks.keys(self.cluster_dir, self._machines.cluster)
-        summary = self._read_snapshot(marked_keys)
+        status = self._read_snapshot(marked_keys)
         serving = self._serving()
         self.was_serving = bool(serving)
         then = loss.revisions(self._machines.read(self._members[0].machine, self._work, plan.THEN))
@@ -156,7 +161,10 @@ class Restore(Operation):
             self._machines.cluster.refuse_if_copy("restore a snapshot that is not its own backup", advice)
         if whose is not Origin.OWN and not self.request.allow_foreign:
             raise CommandError(origin.refusal(whose, self.snapshot, found))
-        print_out(summary, self._lost(serving, then))
+        now = self._present_keys(serving[0]) if serving else None
+        self.bump = plan.Bump(status.revision, self._reached_revision(now or {}))
+        summary = f"{self.snapshot}: revision {status.revision}, {self.keys} keys, hash {status.hash:x}"
+        print_out(summary, _UNKNOWN_LOSS if now is None else loss.text(loss.compare(now, then)))
         if self.request.dry_run:
             steps = [f"  {step.title} ({', '.join(step.scripts)})" for step in self._plan()]
             print_out("What would be done:", *steps)
@@ -178,8 +186,8 @@ class Restore(Operation):
     def _work(self) -> str:
         return plan.folder(self.identity)
 
-    def _read_snapshot(self, marked_keys: Sequence[str]) -> str:
-        """Leave the snapshot's keys and the marked values on the first member, and return a line about the snapshot."""
+    def _read_snapshot(self, marked_keys: Sequence[str]) -> plan.Status:
+        """Leave the snapshot's keys and the marked values on the first member, and return its status."""
         machines = self._machines
         work = self._work
         first = self._members[0]
@@ -192,7 +200,7 @@ class Restore(Operation):
             machines.carry_out({first.machine: script})
             machines.clean([first.machine], plan.scratch_folder(work))
         self.keys = machines.sum(first.machine, work, plan.SCRATCH).keys
-        return f"{self.snapshot}: revision {status.revision}, {self.keys} keys, hash {status.hash:x}"
+        return status
 
     def _decide(self, snapshot: Marks, serving: Sequence[Member], namespace_key: str) -> Origin:
         machines = self._machines
@@ -204,13 +212,15 @@ class Restore(Operation):
         own = marks.of_machines(self.cluster_dir, machines.cluster, uid)
         return origin.decide(snapshot, own)
 
-    def _lost(self, serving: Sequence[Member], then: Revisions) -> str:
-        """Describe what the cluster has and the snapshot has not, and the reverse."""
-        if not serving:
-            return "etcd does not respond, so kubette cannot list what would be lost."
-        self._machines.carry_out({serving[0].machine: plan.now_script(serving[0], self._work)})
-        now = loss.revisions(self._machines.read(serving[0].machine, self._work, plan.NOW))
-        return loss.text(loss.compare(now, then))
+    def _present_keys(self, member: Member) -> Revisions:
+        self._machines.carry_out({member.machine: plan.now_script(member, self._work)})
+        return loss.revisions(self._machines.read(member.machine, self._work, plan.NOW))
+
+    def _reached_revision(self, now: Revisions) -> int:
+        """Return the highest revision that the present keys and the records of earlier restores show."""
+        records = [self._machines.disk(member.machine).text(plan.RESTORED_REVISION).strip() for member in self._members]
+        restored = [int(record) for record in records if record.isdecimal()]
+        return max([*restored, *(modified for _, modified in now.values())], default=0)
 
     def _stop(self) -> None:
         self._carry_out("stop-apiserver")
