@@ -34,6 +34,8 @@ from harness.clusters.cluster import Cluster
 from harness.session import isolation
 from judging import e2e_results, ssh_bastion
 from judging.e2e_results import Result, SuiteError
+from kubette.machines import layout
+from kubette.oci import store
 
 EXPECTED_FAILURES = Path(__file__).with_name("expected_failures.yaml")
 STALL_TIMEOUT_S = 30 * 60  # The longest Slow test takes 27 minutes.
@@ -110,6 +112,7 @@ def run(
         environment = cluster.environment | ssh_variables
         for archive in images:
             _say(_kubette(cluster, "load", str(archive)))
+        _count_as_pulled(cluster)
         results = _run_phase(suite, cluster, environment, selection, "parallel", procs, output)
         if not any(result.state == "interrupted" for result in results):
             results += _run_phase(suite, cluster, environment, selection, "serial", 1, output)
@@ -140,6 +143,12 @@ def _cluster(suite: Suite, up_flags: Sequence[str], output: Path) -> Iterator[Cl
             cluster.run("down")
             _keep_logs(cluster, output / "machines")
             cluster.remove()
+
+
+def _count_as_pulled(cluster: Cluster) -> None:
+    """Let the loaded images stand for earlier pulls, because a test with the policy Always needs their registry."""
+    with store.Store(cluster.home / layout.IMAGE_STORE).editing() as contents:
+        contents.names.update(contents.loaded_on(contents.machines))
 
 
 def _bastion(cluster: Cluster) -> contextlib.AbstractContextManager[dict[str, str]]:
