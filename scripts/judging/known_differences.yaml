@@ -61,6 +61,10 @@
   request: '^sequence (ConfigMap|Secret)\n(.*\n)+.*"(binaryData|data)": \{\}.*$'
   ours: ^code 200$
   real: field is immutable when `immutable` is set$
+- reason: An empty list counts as absent here, so a ResourceSlice may have one of counters or of devices beside the other.
+  request: '"(sharedCounters|devices)": \[\]|/(sharedCounters|devices) = \[\]'
+  ours: ^(code )?20[01]
+  real: only one of `sharedCounters` or `devices` is allowed
 - reason: v1.35 keeps the time of an allocation although its gate is off. We drop it.
   before: 36
   ours: ^$

@@ -30,6 +30,7 @@ _SOURCES = {
         "*AverageValue": "*.averageValue",
     },
 }
+_NAMES = ("name", "container", "metricName")  # These are empty if they are absent.
 # The quantities that are zero if they are absent.
 _ALWAYS_SET = {
     "object": ("targetValue", "currentValue"),
@@ -91,6 +92,8 @@ def _fields(source: str, side: str) -> list[tuple[str, str]]:
 
 
 def _or_zero(value: Any, source: str, name: str) -> Any:
+    if value is None and name in _NAMES:
+        return ""
     return "0" if value is None and name in _ALWAYS_SET[source] else value
 
 

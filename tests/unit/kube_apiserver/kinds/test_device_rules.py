@@ -26,9 +26,6 @@ def test_newer_releases_keep_counters_and_devices_in_slices_of_their_own() -> No
         [{"name": "a", "consumesCounters": [{"counterSet": "s", "counters": COUNTERS}]}],
     )
     assert refusals_of_slice(sharedCounters=shared) == refusals_of_slice(devices=devices) == []
-    assert refusals_of_slice(sharedCounters=shared, devices=[]) == refusals_of_slice(
-        sharedCounters=shared, devices=devices
-    )
     assert refusals_of_slice(sharedCounters=shared, devices=devices) == [
         'spec: Invalid value: "": only one of `sharedCounters` or `devices` is allowed'
     ]

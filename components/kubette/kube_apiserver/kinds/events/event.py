@@ -1,13 +1,12 @@
 """Pure: events written through events.k8s.io. They are stored as core events, but validated more strictly."""
 
 from kubette.api.validation.walk import Field
-from kubette.apimachinery import k8s, names, object_meta
-from kubette.apimachinery.field_errors import Errors
+from kubette.apimachinery import go_structs, k8s, names, object_meta
+from kubette.apimachinery.field_errors import IMMUTABLE, Errors
 from kubette.kube_apiserver.kinds.core import event
 
-# The fields that are immutable in events.k8s.io, besides `related` and the reporter.
+# The fields that are immutable in events.k8s.io, besides the two objects and the reporter.
 _FIXED = {
-    "involvedObject": None,
     "reason": "",
     "message": "",
     "source": None,
@@ -52,6 +51,9 @@ class EventStrategy(event.EventStrategy):
             )
 
         errors = _series(new["series"]) if obj.get("series") != old.get("series") else []
+        if (regarding := obj.get("involvedObject") or {}) != (old.get("involvedObject") or {}):
+            shown = go_structs.printed(regarding, "core.ObjectReference")
+            errors += new["involvedObject"].showing(shown).invalid(IMMUTABLE)
         errors += [error for name, zero in _FIXED.items() for error in kept(name, zero)]
         errors += new["related"].same_as(before["related"])
         return errors + kept("reportingComponent", "", called=self.reporter) + kept("reportingInstance", "")

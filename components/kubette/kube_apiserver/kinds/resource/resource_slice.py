@@ -158,7 +158,7 @@ def _offer(spec: Field, minor: int) -> Errors:
     offered = spec["devices"]
     limit = _DEVICES_MAX
     if minor >= counters.APART_SINCE_MINOR:
-        if spec["sharedCounters"].is_set and offered.is_set:
+        if spec["sharedCounters"] and offered:
             errors += spec.showing("").invalid("only one of `sharedCounters` or `devices` is allowed")
         if any(device["taints"] or device["consumesCounters"] or _has_lists(device) for device in offered):
             limit = _LARGE_DEVICES_MAX
