@@ -86,8 +86,13 @@ def merged(access: Access, more: Access) -> Access:
     if access.get("nodePodsAccessible") or more.get("nodePodsAccessible"):
         return {"nodePodsAccessible": True}
     result = Access()
-    for kind in ("kubernetesSecrets", "kubernetesServiceAccounts"):
-        sources = {_identity(one): one for one in access.get(kind, []) + more.get(kind, [])}
-        if sources:
-            result[kind] = [sources[identity] for identity in sorted(sources)]
+    if secrets := _united(access.get("kubernetesSecrets", ()), more.get("kubernetesSecrets", ())):
+        result["kubernetesSecrets"] = secrets
+    if accounts := _united(access.get("kubernetesServiceAccounts", ()), more.get("kubernetesServiceAccounts", ())):
+        result["kubernetesServiceAccounts"] = accounts
     return result
+
+
+def _united(earlier: Sequence[Source], later: Sequence[Source]) -> list[Source]:
+    sources = {_identity(one): one for one in (*earlier, *later)}
+    return [sources[identity] for identity in sorted(sources)]
