@@ -41,7 +41,7 @@ def lines(
     if made_up:
         kinds = Counter(obj["kind"] for obj in made_up)
         said.append(f"Made up what the input lacks: {_listed([f'{count} {kind}' for kind, count in kinds.items()])}.")
-    return [*said, *_troubles(original), *_guessed(survey, original), guesses.NOT_COPIED]
+    return [*said, *_troubles(original), *_guessed(survey, original), *guesses.not_copied(survey)]
 
 
 def _inventory(survey: Survey, now: float) -> str:

@@ -89,6 +89,11 @@ def found(survey: Survey, gaps: Gaps, warnings: Sequence[str], now: float) -> It
             yield Guess(Reason.OBJECT_NOT_CONVERTED, _reference(definition), message)
 
 
+def not_copied(survey: Survey) -> Iterator[str]:
+    """Yield the sentences that name the original's settings which the copy does not have."""
+    yield NOT_COPIED
+
+
 def other_schedulers(survey: Survey) -> list[str]:
     """Return the names of the schedulers that have placed pods, apart from the default one."""
     return sorted(survey.schedulers - {"", _DEFAULT_SCHEDULER})

@@ -54,6 +54,15 @@ class Source:
     objects: int
 
 
+@dataclass(frozen=True, slots=True)
+class ConfigurationFile:
+    """A file that configures the original, and holds none of its objects, such as a static pod's manifest."""
+
+    source: int  # the position of its input among the sources
+    path: str  # within that input, such as `etc/kubernetes/manifests/etcd.yaml`
+    data: bytes = field(repr=False)
+
+
 # An etcd key with its entry, or the reason why there is none. None stands for a kind that is never stored.
 Prepared = tuple[bytes, Entry] | LeftOut | None
 
@@ -67,6 +76,7 @@ class Contents:
     entries: dict[bytes, Entry] = field(default_factory=dict, repr=False)  # by etcd key, with the prefix /registry
     sources: list[Source] = field(default_factory=list)
     left_out: list[LeftOut] = field(default_factory=list)
+    configuration: list[ConfigurationFile] = field(default_factory=list)
     notes: list[str] = field(default_factory=list)  # full sentences
     is_whole: bool = False  # The objects come from an etcd snapshot, so what they lack does not exist.
     found_release: str = ""  # as the input shows it, such as `v1.29.4-eks-036c24b`
