@@ -10,7 +10,7 @@ from pathlib import Path
 from kubette.api import releases
 from kubette.api.copies import protocol, record
 from kubette.etcd.storage import snapshot_files
-from kubette.importer import account, gaps, guesses, original, settings
+from kubette.importer import account, gaps, guesses, original, settings, wholeness
 from kubette.importer.reading import database, inputs
 from kubette.importer.reading.errors import InputError
 from kubette.importer.survey import Survey
@@ -31,7 +31,7 @@ def run(request: protocol.Request) -> protocol.Report:
     made_up = list(gaps.made_up(survey))
     for obj in made_up:
         contents.add(obj)
-    warnings = [*account.of_left_out(contents.left_out), *guesses.of_gaps(found)]
+    warnings = [f"{one.cause} {one.change}" for one in wholeness.shortcomings(survey, found)]
     for guess in guesses.found(survey, found, warnings, now):
         contents.add(guesses.event(guess, now))
     root = Path(request["root"])

@@ -1,6 +1,6 @@
-"""Pure: words what was read, left out and guessed, for `kubette up` to print."""
+"""Pure: words what was read and guessed, for `kubette up` to print."""
 
-from collections import Counter, defaultdict
+from collections import Counter
 from collections.abc import Iterator, Sequence
 
 from kubette.api import caveats, hollow_nodes, releases
@@ -8,7 +8,7 @@ from kubette.api.copies.record import Original
 from kubette.apimachinery import timestamps
 from kubette.apimachinery.objects import Object
 from kubette.importer import guesses
-from kubette.importer.reading.contents import KMS_KEY, Cause, Contents, LeftOut
+from kubette.importer.reading.contents import Contents
 from kubette.importer.survey import Survey
 
 _COUNTED = {
@@ -19,17 +19,12 @@ _COUNTED = {
     "secrets": "Secret",
     "persistentvolumes": "volume",
 }
-_WHY_LEFT_OUT = {
-    Cause.UNDECRYPTED: "cannot be decrypted",
-    Cause.UNKNOWN_KIND: "cannot be served",
-    Cause.INVALID: "cannot be read",
-}
 
 
 def lines(
     survey: Survey, original: Original, made_up: Sequence[Object], is_release_given: bool, now: float
 ) -> list[str]:
-    """Return the account, apart from the warnings."""
+    """Return the account, apart from the shortcomings (`wholeness`)."""
     contents = survey.contents
     said = []
     for source in contents.sources:
@@ -95,28 +90,6 @@ def _guessed(survey: Survey, original: Original) -> Iterator[str]:
         yield f"Guess: pods come back although their controller does not run here ({names})."
     if others := guesses.other_schedulers(survey):
         yield f"Guess: the default scheduler does the work of {caveats.abridged(others)}."
-
-
-def of_left_out(left_out: Sequence[LeftOut]) -> Iterator[str]:
-    """Yield a warning for each resource and cause."""
-    groups: dict[tuple[Cause, str], list[LeftOut]] = defaultdict(list)
-    for one in left_out:
-        groups[one.cause, one.resource].append(one)
-    for (cause, resource), group in groups.items():
-        names = caveats.abridged(one.name for one in group)
-        details = caveats.abridged(one.detail for one in group)
-        what = (
-            _count(len(group), "Secret") if resource == "secrets" else f"{_count(len(group), 'object')} of {resource}"
-        )
-        verb = "is" if len(group) == 1 else "are"
-        advice = _key_advice(group) if cause is Cause.UNDECRYPTED else ""
-        yield f"{what} {_WHY_LEFT_OUT[cause]} ({details}), and {verb} missing: {names}.{advice}"
-
-
-def _key_advice(group: Sequence[LeftOut]) -> str:
-    if all(one.detail.startswith(KMS_KEY) for one in group):
-        return " A copy never contacts a KMS. A dump from kubectl has these objects in the clear."
-    return " Add an encryption configuration that has the right key with --from."
 
 
 def _count(number: int, noun: str) -> str:

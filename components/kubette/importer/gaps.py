@@ -1,7 +1,7 @@
-"""Pure: finds what a dump lacks. An etcd snapshot lacks only what could not be read.
+"""Pure: finds what a dump lacks. A database lacks only what could not be read.
 
-A dump that has no object of a resource may have left the resource out, or the original may have none. That cannot be
-told, so it counts as lacking.
+A dump that has no object of a resource may have left the resource out, or the original may have none. So the resource
+counts as lacking, unless the dump shows that it was asked for (`Contents.listed`).
 """
 
 from collections import Counter
@@ -15,13 +15,15 @@ from kubette.importer.survey import Survey
 
 # A copy treats the absence of one of these objects as a fact, unless its resource is lacking.
 _DECISIVE = ("configmaps", "secrets", "services", record.BUDGETS)
+_IN_EVERY_CLUSTER = ("namespaces", "nodes", "serviceaccounts", "clusterroles.rbac.authorization.k8s.io")
 
 
 @dataclass(frozen=True, slots=True)
 class Gaps:
     """What an input lacks. `owners` counts by kind, and the last three name the missing objects that pods use."""
 
-    resources: list[str]
+    resources: list[str]  # The copy must not take the absence of such an object for a fact.
+    absent: list[str]  # The input has no trace of these resources.
     namespaces: list[str]  # They exist in the original, but the input has nothing in them.
     owners: Counter[str]
     nodes: list[str]
@@ -32,20 +34,25 @@ class Gaps:
 def find(survey: Survey) -> Gaps:
     contents = survey.contents
     unread = {one.resource for one in contents.left_out}
-    absent = set() if contents.is_whole else {one for one in (*_DECISIVE, "pods") if not survey.entries(one)}
-    resources = sorted(absent | unread.intersection(_DECISIVE))
+    absent = []
+    if not contents.is_whole:
+        seen = {*survey.resources(), *unread, *contents.listed}
+        absent = [one for one in (*_DECISIVE, "pods", *_IN_EVERY_CLUSTER) if one not in seen]
+    is_any_hidden = any(flaw.hides_objects for flaw in contents.flaws)
+    resources = sorted(one for one in _DECISIVE if is_any_hidden or one in unread or one in absent)
+    if "pods" in absent:
+        resources.append("pods")
     if contents.is_whole and not unread:  # A real cluster collects its orphans too.
-        return Gaps(resources, [], Counter(), [], [], [])
+        return Gaps(resources, absent, [], Counter(), [], [], [])
     owners = _missing_owners(survey)
     if contents.is_whole:
         kinds = {resource.partition(".")[0] for resource in unread}
         owners = Counter({kind: count for kind, count in owners.items() if _may_be_among(kind, kinds)})
         if not unread & {"nodes", "persistentvolumeclaims", "persistentvolumes"}:
-            return Gaps(resources, [], owners, [], [], [])
+            return Gaps(resources, absent, [], owners, [], [], [])
     nodes = sorted(survey.node_names - {entry.name for entry in survey.entries("nodes")})
-    return Gaps(
-        resources, _missing_namespaces(survey), owners, nodes, _missing_claims(survey), _missing_volumes(survey)
-    )
+    namespaces = _missing_namespaces(survey)
+    return Gaps(resources, absent, namespaces, owners, nodes, _missing_claims(survey), _missing_volumes(survey))
 
 
 def _missing_namespaces(survey: Survey) -> list[str]:

@@ -5,8 +5,10 @@ import pytest
 from harness.samples.originals import TAKEN_AT, Original, ago, claimed, pod_spec
 from kubette.api.caveats import Reason
 from kubette.apimachinery import meta
-from kubette.importer import account, gaps, guesses, settings
+from kubette.importer import gaps, guesses, settings, wholeness
 from kubette.importer.reading.contents import Cause, LeftOut
+
+ROLES = "clusterroles.rbac.authorization.k8s.io"
 
 
 @pytest.fixture
@@ -21,7 +23,10 @@ def original() -> Original:
 
 
 def warnings(original: Original, **how) -> list[str]:
-    return list(guesses.of_gaps(gaps.find(original.survey(**how))))
+    survey = original.survey(**how)
+    # These originals have only what a test needs, as if a dump had asked for the rest in vain.
+    survey.contents.listed = {"configmaps", "secrets", "services", "namespaces", "nodes", "serviceaccounts", ROLES}
+    return [f"{one.cause} {one.change}" for one in wholeness.shortcomings(survey, gaps.find(survey))]
 
 
 def flags(original: Original, component: str) -> dict[str, str]:
@@ -61,21 +66,22 @@ def test_a_gap_in_a_dump_is_named_and_nothing_is_collected_for_it(original, kind
 
 def test_a_snapshot_lacks_only_the_owners_that_could_not_be_read(original):
     original.drop("ReplicaSet")
-    for resource, count in (("secrets", 0), ("replicasets.apps", 1)):
+    for resource, count in (("secrets", 1), ("replicasets.apps", 2)):
         unread = LeftOut(Cause.UNDECRYPTED, resource, "default/web-5d8f", "the aescbc key key1")
         assert len(warnings(original, is_whole=True, left_out=[unread])) == count
 
 
-def test_secrets_that_cannot_be_decrypted_are_counted_and_named():
+def test_secrets_that_cannot_be_decrypted_are_counted_and_named(original):
     unread = [LeftOut(Cause.UNDECRYPTED, "secrets", f"default/{name}", "the aescbc key key1") for name in "ab"]
-    assert list(account.of_left_out(unread)) == [
+    assert warnings(original, is_whole=True, left_out=unread) == [
         "2 Secrets cannot be decrypted (the aescbc key key1), and are missing: default/a, default/b. "
         "Add an encryption configuration that has the right key with --from."
     ]
 
 
-def test_no_configuration_is_asked_for_where_a_kms_has_the_key():
-    (said,) = account.of_left_out([LeftOut(Cause.UNDECRYPTED, "secrets", "default/a", "the KMS plugin vault")])
+def test_no_configuration_is_asked_for_where_a_kms_has_the_key(original):
+    unread = LeftOut(Cause.UNDECRYPTED, "secrets", "default/a", "the KMS plugin vault")
+    (said,) = warnings(original, is_whole=True, left_out=[unread])
     assert "never contacts a KMS" in said
     assert "--from" not in said
 

@@ -15,7 +15,7 @@ import zstandard
 from harness.samples import cluster_files as files
 from harness.samples.cluster_files import as_json, listed, names, node, pod, read, refusal, typed_list
 from kubette.importer.reading import inputs, json_text, limits, workers, yaml_text
-from kubette.importer.reading.contents import Source
+from kubette.importer.reading.contents import Defect, Source
 from kubette.stdx import go_yaml
 
 A = pod("a")
@@ -164,14 +164,15 @@ def test_a_velero_backup_gives_each_object_once_in_its_preferred_version(tmp_pat
         f"{caches}/v1alpha1/namespaces/shop/c.json": preferred.replace(b"/v1", b"/v1alpha1"),
         "resources/customresourcedefinitions.apiextensions.k8s.io/cluster/x.json": as_json(files.definition()),
     }
-    backup = files.real("velero.io/v1", "Backup", "nightly", "velero")
+    status = {"phase": "Completed", "progress": {"itemsBackedUp": 2}}
+    backup = files.real("velero.io/v1", "Backup", "nightly", "velero", status=status)
     backup["metadata"]["annotations"] = {"velero.io/source-cluster-k8s-gitversion": "v1.34.2"}
     folder = {"nightly.tar.gz": gzip.compress(files.tar(archive)), "velero-backup.json": as_json(backup)}
     contents = read(tmp_path, files.tar(folder))
     assert [entry.object()["apiVersion"] for entry in contents.of("caches.example.com")] == ["example.com/v1"]
     assert (contents.sources[0].description, contents.sources[0].objects) == ("a Velero backup", 2)
     assert (contents.found_release, contents.release_evidence) == ("v1.34.2", "Velero's backup metadata")
-    assert (contents.left_out, contents.notes) == ([], [])
+    assert (contents.left_out, contents.notes, contents.flaws) == ([], [], [])
 
 
 def flipped(content: bytes, at: int) -> bytes:
@@ -189,8 +190,8 @@ ZIP = files.zipped({"a": as_json(A), "b": as_json(B)})
 DUMP = cluster_info()
 BROKEN = {
     "nothing": (b"", "input0: it is empty"),
-    "prose": (b"error: You must be logged in to the server\n", "it is not an etcd snapshot"),
-    "a picture": (b"\x89PNG\r\n\x1a\n\0\0", "it is not an etcd snapshot"),
+    "prose": (b"error: You must be logged in to the server\n", "line 1: it has an error of kubectl"),
+    "a picture": (b"\x89PNG\r\n\x1a\n\0\0", "it is not a cluster's database"),
     "an empty list": (as_json(listed()), "there are no Kubernetes objects"),
     "a kubeconfig": (KUBECONFIG, "kubette takes no credentials; docs/copy.md"),
     "cut gzip": (gzip.compress(JSON)[:-4], "its gzip data is cut off"),
@@ -210,7 +211,6 @@ BROKEN = {
         f"line {line_of(JSON, NAME_IN_JSON)}: the JSON is damaged",
     ),
     "cut UTF-16": (YAML.decode().encode("utf-16")[:-1], "invalid UTF-16: truncated data"),
-    "cut UTF-16 in an archive": (files.tar({"a": JSON, "b": YAML.decode().encode("utf-16")[:-1]}), "b: line "),
     "YAML cut at a line": (YAML[: YAML.index(b"kind: List")], "the list is cut off"),
     "YAML cut in its kind": (YAML[: YAML.index(b"kind: List") + 8], "the list is cut off"),
     "a cut stream": (as_yaml(A) + b"---\napiVersion: v1\ndata: {}\n", "an object is cut off"),
@@ -222,10 +222,7 @@ BROKEN = {
     "a dump cut between lists": (b"".join(DUMP[:3]), "its last namespace has no list of pods"),
     "a dump cut between logs": (b"".join(DUMP[:-1]), "the logs of its last pods are missing"),
     "a dump cut in a log": (b"".join(DUMP)[:-70], "cut off in the log"),
-    "a cut dump in an archive": (files.tar({"d": b"".join(DUMP)[:-70], "a": JSON}), "input0/d: the dump is cut off"),
-    "a cut file in an archive": (files.tar({"a": JSON, "b": JSON[:-9]}), "input0/b: the JSON is cut off"),
-    "an empty file in an archive": (files.tar({"a": JSON, "b.yaml": b""}), "input0/b.yaml: it is empty"),
-    "a zeroed file in an archive": (files.tar({"a": JSON, "b.json": bytes(99)}), "input0/b.json: it is damaged"),
+    "an archive of one cut file": (files.tar({"b": JSON[:-9]}), "input0/b: the JSON is cut off"),
     "PowerShell's binary": (gzip.compress(JSON).decode("cp437").encode("utf-16"), "PowerShell's `>`"),
     "deep JSON": (b'{"kind": ' + b"[" * 5000 + b"]" * 5000 + b"}", "the JSON is damaged"),
     "deep YAML": (b"kind: " + b"[" * 5000 + b"]" * 5000, "beyond a limit: exceeded max"),
@@ -236,6 +233,43 @@ BROKEN = {
 @pytest.mark.parametrize(("content", "cause"), BROKEN.values(), ids=BROKEN)
 def test_a_broken_input_is_refused_with_its_cause(tmp_path: Path, content: bytes, cause: str) -> None:
     assert cause in refusal(tmp_path, content)
+
+
+UNREADABLE = {
+    "utf-16": (YAML.decode().encode("utf-16")[:-1], "line "),
+    "dump": (b"".join(DUMP)[:-70], "the dump is cut off"),
+    "cut": (JSON[:-9], "the JSON is cut off"),
+    "packed": (gzip.compress(JSON)[:-4], "its gzip data is cut off"),
+    "empty.yaml": (b"", "it is empty"),
+    "zeroed.json": (bytes(99), "it is damaged"),
+    "forbidden.json": (b"Error from server (Forbidden): no\n", "line 1: it has an error of kubectl"),
+}
+
+
+@pytest.mark.parametrize("name", UNREADABLE)
+def test_one_unreadable_file_leaves_the_rest_of_a_bundle_usable(tmp_path: Path, name: str) -> None:
+    content, cause = UNREADABLE[name]
+    contents = read(tmp_path, files.tar({name: content, "a": JSON}))
+    (flaw,) = contents.flaws
+    assert (names(contents), flaw.defect, flaw.hides_objects) == (["a", "b"], Defect.UNREADABLE_FILE, True)
+    assert f"input0/{name}: {cause}" in flaw.cause
+
+
+MESSAGES = (
+    b"Warning: v1 Endpoints is deprecated in v1.33+; use discovery.k8s.io/v1 EndpointSlice\n"
+    b"\x1b[33;1mWarning:\x1b[0m v1 ComponentStatus is deprecated in v1.19+\n"
+    b"W0102 03:04:05.678901   12345 warnings.go:70] unknown field\n"
+)
+
+
+@pytest.mark.parametrize("dump", [JSON, YAML], ids=["JSON", "YAML"])
+def test_kubectls_warnings_are_skipped_and_its_errors_are_not(tmp_path: Path, dump: bytes) -> None:
+    through_ssh = (MESSAGES + dump + b"Connection to server1 closed.\n").replace(b"\n", b"\r\n")
+    for content in (through_ssh, files.tar({"dump": through_ssh})):
+        contents = read(tmp_path, content)
+        assert (names(contents), contents.flaws, contents.notes) == (["a", "b"], [], [])
+    (flaw,) = read(tmp_path, MESSAGES + b"Error from server (Forbidden): no\n" + dump).flaws
+    assert (flaw.defect, "as line 4 of" in flaw.cause) == (Defect.PARTIAL_DUMP, True)
 
 
 def test_a_missing_file_is_named(tmp_path: Path) -> None:

@@ -68,23 +68,6 @@ def test_the_service_of_a_manifest_gets_a_free_address_and_port(tmp_path: Path) 
     assert (headless["clusterIPs"], headless["ipFamilies"]) == (["None"], ["IPv4"])
 
 
-def test_the_later_of_two_objects_wins_and_another_uid_is_noted(tmp_path: Path) -> None:
-    later = pod("a", image="web:2")
-    assert read_objects(tmp_path, pod("a"), later).notes == []
-    later["metadata"]["uid"] = "other"
-    contents = read_objects(tmp_path, pod("a"), later)
-    assert only(contents, "pods")["spec"]["containers"][0]["image"] == "web:2"
-    assert contents.notes == ["The inputs have pods shop/a with different uids. The later one was taken."]
-
-
-def test_a_manifest_keeps_the_uid_of_the_object_that_it_replaces(tmp_path: Path) -> None:
-    spec = {"selector": SELECTOR, "template": TEMPLATE}
-    changed = manifest("apps/v1", "Deployment", "web", spec={**spec, "replicas": 5})
-    contents = read_objects(tmp_path, real("apps/v1", "Deployment", "web", "default", spec=spec), changed)
-    found = only(contents, "deployments.apps")
-    assert (found["spec"]["replicas"], found["metadata"]["uid"], contents.notes) == (5, "uid-web", [])
-
-
 def test_other_versions_become_the_storage_version(tmp_path: Path) -> None:
     scaling = {"scaleTargetRef": {"kind": "Job", "name": "j"}, "maxReplicas": 3, "targetCPUUtilizationPercentage": 60}
     level = {"type": "Limited", "limited": {"assuredConcurrencyShares": 7, "limitResponse": {"type": "Reject"}}}
@@ -184,6 +167,7 @@ def test_an_added_object_is_prepared_like_a_dumped_one(tmp_path: Path) -> None:
 
 
 API_SERVER = pod("kube-apiserver-n", "kube-system", "host:5000/kube-apiserver:v1.31.2@sha256:0", "kube-apiserver")
+TANZU = pod("kube-apiserver-n", "kube-system", "kube-apiserver:v1.31.4_vmware.1", "kube-apiserver")
 KUBEADM = real(
     "v1", "ConfigMap", "kubeadm-config", "kube-system", data={"ClusterConfiguration": "kubernetesVersion: v1.32.3\n"}
 )
@@ -194,6 +178,7 @@ NODES = [node("a", "v1.33.10+k3s1"), node("b", "v1.33.9"), node("c", "")]
     ("objects", "found", "evidence", "release"),
     [
         ([*NODES, KUBEADM, API_SERVER], "v1.31.2", "the API server's image", "v1.31.2"),
+        ([TANZU], "v1.31.4+vmware.1", "the API server's image", "v1.31.4"),
         ([*NODES, KUBEADM], "v1.32.3", "kubeadm's configuration", "v1.32.3"),
         (NODES, "v1.33.10+k3s1", "the newest kubelet", "v1.33.10"),
         ([node("a", "v1.29.4-eks-036c24b")], "v1.29.4-eks-036c24b", "the newest kubelet", releases.latest("v1.30")),
@@ -212,3 +197,77 @@ def test_a_given_release_overrides_the_found_one(tmp_path: Path) -> None:
     (tmp_path / "nodes").write_bytes(as_json(node("a", "v1.33.1")))
     contents = inputs.read([str(tmp_path / "nodes")], releases.parse("v1.35.0"))
     assert (contents.found_release, str(contents.release)) == ("v1.33.1", "v1.35.0")
+
+
+SNAPSHOT = files.snapshot([("/registry/pods/shop/a", pod("a"))])
+STATIC_POD = as_json(manifest("v1", "Pod", "etcd", spec=TEMPLATE["spec"]))
+OVERWRITING = as_json({**pod("a", image="web:2"), "metadata": {"name": "a", "namespace": "shop"}})
+CERTIFICATE = b"-----BEGIN CERTIFICATE-----\nAA==\n-----END CERTIFICATE-----\n"
+KEY = b"-----BEGIN EC PRIVATE KEY-----\nhush\n-----END EC PRIVATE KEY-----\n"
+KUBECONFIG = b"apiVersion: v1\nkind: Config\nusers:\n- name: me\n  user:\n    client-key-data: hush\n"
+NODE_FILES = {
+    "etc/kubernetes/manifests/etcd.yaml": STATIC_POD,
+    "etc/kubernetes/audit.yaml": b"rules: [\n",
+    "etc/kubernetes/admin.conf": KUBECONFIG,
+    "etc/kubernetes/pki/ca.crt": CERTIFICATE,
+    "var/lib/kubelet/pki/kubelet-client-2026.pem": CERTIFICATE + KEY,
+    "var/lib/kubelet/kubeadm-flags.env": b'KUBELET_KUBEADM_ARGS=""\n',
+    "etc/default/kubelet": b"KUBELET_EXTRA_ARGS=--v=2\n",
+}
+NODE_ARCHIVE = files.tar(
+    {
+        **NODE_FILES,
+        "etc/kubernetes/pki/ca.key": KEY,
+        "etc/kubernetes/tmp/kubeadm-backup-etcd-2026/etcd/member/snap/db": SNAPSHOT,
+        f"var/lib/kubelet/pods/{'0' * 32}/volumes/kubernetes.io~secret/s/word": b"hush",
+    }
+)
+
+
+@pytest.mark.parametrize("moment", [SNAPSHOT, as_json(pod("a"))], ids=["snapshot", "dump"])
+@pytest.mark.parametrize("is_one_input", [True, False])
+def test_manifests_beside_a_moment_are_configuration(tmp_path: Path, moment: bytes, is_one_input: bool) -> None:
+    members = {"a.json": OVERWRITING, "etcd.json": STATIC_POD}
+    given = [files.tar({**members, "moment": moment})] if is_one_input else [files.tar(members), moment]
+    contents = read(tmp_path, *given)
+    assert only(contents, "pods")["spec"]["containers"][0]["image"] == "web:1"
+    assert {one.path: one.data for one in contents.configuration} == members
+    assert contents.notes == ["Took 2 files, such as a.json, for configuration, and not for objects of the cluster."]
+
+
+def test_the_files_of_each_node_are_configuration_without_their_keys(tmp_path: Path) -> None:
+    contents = read(tmp_path, SNAPSHOT, NODE_ARCHIVE, NODE_ARCHIVE)
+    assert (names(contents), contents.flaws) == (["a"], [])
+    assert [(one.source, one.path) for one in contents.configuration if one.source == 2] == [
+        (2, path) for path in NODE_FILES
+    ]
+    assert not any(b"hush" in one.data for one in contents.configuration)
+    assert [one.data for one in contents.configuration if one.path.endswith(".pem")] == [CERTIFICATE] * 2
+
+
+def test_configuration_alone_is_read_only_on_request(tmp_path: Path) -> None:
+    assert "there is only configuration" in files.refusal(tmp_path, NODE_ARCHIVE)
+    contents = inputs.read([str(tmp_path / "input0")], needs_objects=False)
+    assert (names(contents), len(contents.configuration)) == ([], len(NODE_FILES))
+
+
+RECREATED = {**pod("a"), "metadata": {**pod("a")["metadata"], "uid": "other"}}
+TWO_MOMENTS = {
+    "a snapshot and a dump": [SNAPSHOT, as_json(pod("b"))],
+    "two dumps": [as_json(pod("a")), as_json(pod("a", image="web:2"))],
+    "two dumps in an archive": [files.tar({"mon": as_json(node("n")), "tue": as_json(node("n", "v1.35.0"))})],
+    "a pod that was recreated": [as_json(listed(pod("a"), RECREATED))],
+    "two backups": [files.tar({f"{day}/resources/nodes/cluster/n.json": as_json(node("n")) for day in "ab"})],
+}
+
+
+@pytest.mark.parametrize("given", TWO_MOMENTS.values(), ids=TWO_MOMENTS)
+def test_two_moments_are_refused(tmp_path: Path, given: list[bytes]) -> None:
+    assert "a copy shows only one moment" in files.refusal(tmp_path, *given)
+
+
+def test_two_files_may_have_an_object_in_the_same_state(tmp_path: Path) -> None:
+    managed = pod("a")
+    managed["metadata"]["managedFields"] = [{"manager": "m"}]
+    contents = read(tmp_path, as_json(files.typed_list("Pod", pod("a"))), as_json(managed))
+    assert (names(contents), contents.flaws) == (["a"], [])

@@ -13,7 +13,7 @@ from harness.samples import cluster_files as files
 from harness.samples.cluster_files import as_json, names, pod, read, real, refusal, secret, snapshot
 from kubette.apimachinery import protobuf_encoding
 from kubette.importer.reading import database, inputs
-from kubette.importer.reading.contents import Cause, LeftOut
+from kubette.importer.reading.contents import Cause, Defect, LeftOut
 from kubette.kube_apiserver.encryption import transformers
 from kubette.stdx import fnv
 
@@ -113,26 +113,23 @@ def test_garbage_with_valid_padding_counts_as_undecrypted(tmp_path: Path) -> Non
     assert [one.cause for one in read(tmp_path, content, configuration("aescbc")).left_out] == [Cause.UNDECRYPTED]
 
 
-def test_the_values_of_a_kms_plugin_are_left_out_unless_a_dump_has_them(tmp_path: Path) -> None:
-    writes = [(f"/registry/secrets/shop/{name}", b"k8s:enc:kms:v2:vault:\x01") for name in "st"]
-    contents = read(tmp_path, snapshot(writes), configuration("aescbc"), as_json(secret("s")))
+def test_the_values_of_a_kms_plugin_are_left_out(tmp_path: Path) -> None:
+    content = snapshot([POD, ("/registry/secrets/shop/t", b"k8s:enc:kms:v2:vault:\x01")])
+    contents = read(tmp_path, content, configuration("aescbc"))
     assert contents.left_out == [LeftOut(Cause.UNDECRYPTED, "secrets", "shop/t", "the KMS plugin vault")]
 
 
-def test_an_object_beside_a_snapshot_replaces_its_namesake_in_any_order(tmp_path: Path) -> None:
-    content = snapshot([POD, ("/registry/pods/shop/b", pod("b"))])
-    contents = read(tmp_path, as_json(pod("a", image="web:2")), content)
-    assert [entry.object()["spec"]["containers"][0]["image"] for entry in contents.of("pods")] == ["web:2", "web:1"]
-    assert [source.objects for source in contents.sources] == [1, 1]
-    assert contents.is_whole
+def test_the_objects_of_another_api_server_are_missed(tmp_path: Path) -> None:
+    contents = read(tmp_path, snapshot([POD, ("/openshift.io/routes/shop/r", pod("r"))]))
+    assert [flaw.defect for flaw in contents.flaws] == [Defect.FOREIGN_OBJECTS]
 
 
-def test_a_data_directory_is_read_with_a_note(tmp_path: Path) -> None:
+def test_a_data_directory_is_read_but_cannot_be_verified(tmp_path: Path) -> None:
     member = {"member/snap/db": files.database([POD]) + bytes(8192), "member/wal/0.wal": b"\x04\0\0\0" + bytes(99)}
     contents = read(tmp_path, files.zipped(member))
     assert (names(contents), contents.is_whole) == (["a"], True)
     assert contents.sources[0].description == "an etcd database"
-    assert "member/snap/db is a member's database file. It has no checksum" in contents.notes[0]
+    assert [flaw.defect for flaw in contents.flaws] == [Defect.UNVERIFIED_DATABASE]
 
 
 def streamed() -> bytes:
@@ -157,8 +154,8 @@ BROKEN = {
     "a damaged database": ([streamed()[:8192].ljust(len(SNAPSHOT) + 4064, b"\0")], "database is damaged"),
     "saved by PowerShell": ([SNAPSHOT.decode("cp437").encode("utf-16")], "PowerShell"),
     "not of Kubernetes": ([snapshot([("/service/leader", b"x")])], "holds no Kubernetes objects"),
-    "two": ([SNAPSHOT, SNAPSHOT], "input1: a copy is made from one etcd snapshot, and input0 is one too"),
-    "only a key": ([configuration("aescbc")], "an encryption configuration holds no objects"),
+    "two": ([SNAPSHOT, SNAPSHOT], "input1: input0 describes the cluster too, and a copy shows only one moment"),
+    "only a key": ([configuration("aescbc")], "there is only configuration"),
     "a short key": ([SNAPSHOT, configuration("aescbc", b"short")], "input1: the encryption configuration is invalid"),
 }
 
@@ -182,7 +179,7 @@ def test_an_error_never_shows_a_key(tmp_path: Path, key: str) -> None:
 
 
 def test_what_is_written_is_private_and_reads_back_the_same(tmp_path: Path) -> None:
-    contents = read(tmp_path, SNAPSHOT, as_json(secret("s")))
+    contents = read(tmp_path, snapshot([POD, ("/registry/secrets/shop/s", secret("s"))]))
     path = tmp_path / "copy.db"
     path.touch(0o644)
     database.write(path, contents)

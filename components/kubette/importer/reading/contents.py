@@ -45,6 +45,30 @@ class LeftOut:
     detail: str
 
 
+class Defect(StrEnum):
+    """What can be wrong with a file that is still of use."""
+
+    UNREADABLE_FILE = "unreadable-file"
+    PARTIAL_DUMP = "partial-dump"
+    CHANGED_MEANWHILE = "changed-meanwhile"
+    FOREIGN_OBJECTS = "foreign-objects"
+    UNVERIFIED_DATABASE = "unverified-database"
+    FAILED_BACKUP = "failed-backup"
+    FILTERED_BACKUP = "filtered-backup"
+    UNKNOWN_OUTCOME = "unknown-outcome"
+    DAMAGED_BACKUP = "damaged-backup"
+
+
+@dataclass(frozen=True, slots=True)
+class Flaw:
+    """Something about a file that keeps the copy from being whole."""
+
+    defect: Defect
+    file: str
+    cause: str  # a full sentence
+    hides_objects: bool = False  # Objects of any kind may be missing.
+
+
 @dataclass(frozen=True, slots=True)
 class Source:
     """One input, and the number of entries that come from it."""
@@ -60,7 +84,7 @@ class ConfigurationFile:
 
     source: int  # the position of its input among the sources
     path: str  # within that input, such as `etc/kubernetes/manifests/etcd.yaml`
-    data: bytes = field(repr=False)
+    data: bytes = field(repr=False)  # without private keys
 
 
 # An etcd key with its entry, or the reason why there is none. None stands for a kind that is never stored.
@@ -76,9 +100,11 @@ class Contents:
     entries: dict[bytes, Entry] = field(default_factory=dict, repr=False)  # by etcd key, with the prefix /registry
     sources: list[Source] = field(default_factory=list)
     left_out: list[LeftOut] = field(default_factory=list)
+    flaws: list[Flaw] = field(default_factory=list)
+    listed: set[str] = field(default_factory=set)  # A dump has asked for these resources, so it may truly have none.
     configuration: list[ConfigurationFile] = field(default_factory=list)
     notes: list[str] = field(default_factory=list)  # full sentences
-    is_whole: bool = False  # The objects come from an etcd snapshot, so what they lack does not exist.
+    is_whole: bool = False  # The objects come from a database, so what they lack does not exist.
     found_release: str = ""  # as the input shows it, such as `v1.29.4-eks-036c24b`
     release_evidence: str = ""  # such as `the newest kubelet`
 

@@ -9,7 +9,8 @@ from dataclasses import dataclass, field
 import orjson
 
 from kubette.api.kinds import KINDS
-from kubette.importer.reading import cluster_info, documents, json_text, limits, yaml_text
+from kubette.importer.reading import cluster_info, documents, json_text, kubectl_output, limits, yaml_text
+from kubette.importer.reading.contents import Defect, Flaw
 from kubette.importer.reading.documents import Count, Document, TextError
 from kubette.importer.reading.errors import unreadable
 from kubette.importer.reading.raw import Dumped
@@ -34,12 +35,22 @@ class Dump:
     encryption_configurations: list[object] = field(default_factory=list, repr=False)
     has_kubeconfig: bool = False
     list_kinds: set[str] = field(default_factory=set)  # Even an empty list shows that the file is a dump.
+    listed: list[str] = field(default_factory=list)  # the resources that the guide's command says it has listed
+    is_paged: bool = False  # A list has only its first page.
     other_documents: int = 0
+    flaws: list[Flaw] = field(default_factory=list)
+
+    @property
+    def is_from_server(self) -> bool:
+        """Return whether an API server has said this. Every object that it has ever accepted has a uid."""
+        if self.objects:
+            return any(one.uid for one in self.objects)
+        return bool(self.list_kinds or self.listed)
 
 
 def has_data_suffix(name: str) -> bool:
     """Return whether a name promises YAML or JSON. That only decides whether an unreadable file is an error."""
-    return bool(_DATA_SUFFIX.search(name))
+    return bool(_DATA_SUFFIX.search(name)) and "/._" not in name  # macOS adds such files to archives.
 
 
 def read(file: File, budget: limits.Budget) -> Dump:
@@ -50,20 +61,31 @@ def read(file: File, budget: limits.Budget) -> Dump:
     try:
         text = _utf8(file.content)
     except saved_text.TextError as error:
-        if must_parse or _looks_like_objects(saved_text.decode_leniently(file.content).encode()):
+        if must_parse or _looks_like_objects(saved_text.decode_leniently(file.content).encode(), 0):
             raise unreadable(file.name, str(error)) from None
         return Dump()
-    must_parse = must_parse or _looks_like_objects(text)
-    if not must_parse and not _JSON_START.match(text):
+    start = kubectl_output.start_of_dump(text)
+    must_parse = must_parse or _looks_like_objects(text, start)
+    if not must_parse and not _JSON_START.match(text, start):
         return Dump()
     try:
         text, last_logged_pod = cluster_info.without_logs(text)
+        text, failed_line = kubectl_output.without_messages(text)
         found = _documents(text, functools.partial(budget.add_object, file.name))
-        return _sorted_out(found, last_logged_pod)
+        dump = _sorted_out(found, last_logged_pod)
     except TextError as error:
         if must_parse:
             raise unreadable(file.name, str(error)) from None
         return Dump()
+    if failed_line and must_parse and not dump.objects:
+        raise unreadable(file.name, f"line {failed_line}: it has an error of kubectl in place of objects")
+    if failed_line:
+        cause = f"kubectl could not list everything, as line {failed_line} of {file.name} says."
+        dump.flaws.append(Flaw(Defect.PARTIAL_DUMP, file.name, cause, hides_objects=True))
+    if dump.is_paged:
+        cause = f"{file.name} has only the first page of a list."
+        dump.flaws.append(Flaw(Defect.PARTIAL_DUMP, file.name, cause, hides_objects=True))
+    return dump
 
 
 def _utf8(content: bytes) -> bytes:
@@ -73,10 +95,10 @@ def _utf8(content: bytes) -> bytes:
     return saved_text.decode(content, "surrogateescape").encode(errors="surrogateescape")
 
 
-def _looks_like_objects(text: bytes) -> bool:
-    if _OBJECT_IN_JSON.match(text):
+def _looks_like_objects(text: bytes, start: int) -> bool:
+    if _OBJECT_IN_JSON.match(text, start):
         return True
-    return bool(_YAML_START.match(text) and _OBJECT_IN_YAML.search(text))
+    return bool(_YAML_START.match(text, start) and _OBJECT_IN_YAML.search(text))
 
 
 def _documents(text: bytes, count: Count) -> list[Document]:
@@ -105,6 +127,9 @@ def _add_list(dump: Dump, head: Dumped, items: list[Dumped]) -> None:
             _add(dump, item)
         return
     dump.list_kinds.add(head.kind)
+    metadata = orjson.loads(head.value).get("metadata")
+    if isinstance(metadata, dict) and metadata.get("continue"):
+        dump.is_paged = True
     kind = head.kind.removesuffix("List")
     for item in items:
         if item.kind.endswith("List") and not item.name:  # orjson's limit on nesting ends this recursion.
@@ -128,6 +153,8 @@ def _add(dump: Dump, one: Dumped) -> None:
         dump.other_documents += 1
     elif (one.api_version, one.kind) == ("v1", "Config") or {"clusters", "users"} <= fields.keys():
         dump.has_kubeconfig = True
+    elif fields.keys() == {"listed"}:
+        dump.listed += str(fields["listed"]).split(",")
     elif one.kind.endswith("List") and one.api_version:
         dump.list_kinds.add(one.kind)  # Some encoders leave out empty items.
     elif not one.kind and _API_VERSION.fullmatch(one.api_version) and "name" not in fields:  # Chart.yaml has a name.

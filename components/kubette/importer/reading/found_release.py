@@ -21,8 +21,9 @@ def find(objects: Sequence[Raw]) -> tuple[str, str]:
         ("the newest kubelet", _of_kubelets(objects)),
         ("Velero's backup metadata", _of_velero(objects)),
     ):
-        if valid := [version for version in versions if _is_version(version)]:
-            return max(valid, key=_parsed), evidence
+        # An image's tag cannot have a plus sign, so kubeadm writes an underscore for it.
+        if valid := [version.replace("_", "+", 1) for version in versions if _is_version(version)]:
+            return max(valid, key=releases.parse), evidence
     return "", ""
 
 
@@ -30,14 +31,10 @@ def nearest(version: str) -> releases.Release:
     """Return the release to run for a version that `find` has returned."""
     if not version:
         return releases.latest()
-    found = _parsed(version)
+    found = releases.parse(version)
     if releases.is_known(found):
         return found
     return releases.latest(f"v1.{releases.OLDEST_MINOR}") if found.minor < releases.OLDEST_MINOR else releases.latest()
-
-
-def _parsed(version: str) -> releases.Release:
-    return releases.parse(version.replace("_", "+"))  # An image's tag cannot have a plus sign.
 
 
 def _is_version(text: object) -> bool:

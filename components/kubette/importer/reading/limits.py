@@ -1,6 +1,6 @@
 """Pure: the limits of the inputs."""
 
-from kubette.importer.reading.errors import unreadable
+from kubette.importer.reading.errors import too_large
 
 INPUT_BYTES_MAX = 2 << 30  # of one file as it is given. This is etcd's default quota.
 UNPACKED_BYTES_MAX = 2 << 30  # of all inputs together, once they are unpacked
@@ -33,7 +33,7 @@ class Budget:
 
     def check_room(self, name: str, size: int) -> None:
         if self._unpacked_bytes + size > UNPACKED_BYTES_MAX:
-            raise unreadable(name, f"the inputs unpack to more than the limit of {shown(UNPACKED_BYTES_MAX)}")
+            raise too_large(name, f"the inputs unpack to more than the limit of {shown(UNPACKED_BYTES_MAX)}")
 
     def add_bytes(self, name: str, size: int) -> None:
         self.check_room(name, size)
@@ -43,19 +43,19 @@ class Budget:
         """Count an archive or a compressed file. These have a sum of their own, as their files are counted too."""
         self._archive_bytes += size
         if self._archive_bytes > UNPACKED_BYTES_MAX:
-            raise unreadable(name, f"the archives are larger than the limit of {shown(UNPACKED_BYTES_MAX)}")
+            raise too_large(name, f"the archives are larger than the limit of {shown(UNPACKED_BYTES_MAX)}")
 
     def add_file(self, name: str, size: int) -> None:
         self.add_bytes(name, size)
         self._files += 1
         if self._files > FILES_MAX:
-            raise unreadable(name, f"the inputs have more than the limit of {FILES_MAX:,} files")
+            raise too_large(name, f"the inputs have more than the limit of {FILES_MAX:,} files")
 
     def add_object(self, name: str, size: int) -> None:
         """Count an object. Aliases can make the objects of a YAML file far larger than the file."""
         self._object_bytes += size
         self._objects += 1
         if self._object_bytes > UNPACKED_BYTES_MAX:
-            raise unreadable(name, f"the objects expand to more than the limit of {shown(UNPACKED_BYTES_MAX)}")
+            raise too_large(name, f"the objects expand to more than the limit of {shown(UNPACKED_BYTES_MAX)}")
         if self._objects > OBJECTS_MAX:
-            raise unreadable(name, f"the inputs have more than the limit of {OBJECTS_MAX:,} objects")
+            raise too_large(name, f"the inputs have more than the limit of {OBJECTS_MAX:,} objects")

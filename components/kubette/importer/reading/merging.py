@@ -7,48 +7,54 @@ from typing import cast
 
 import orjson
 
-from kubette.apimachinery import k8s, meta
+from kubette.apimachinery import k8s
 from kubette.apimachinery.objects import Object
 from kubette.importer.reading import raw, service_addresses, workers
-from kubette.importer.reading.contents import Cause, Contents, Entry, LeftOut, Source
+from kubette.importer.reading.contents import Cause, Contents, Defect, Entry, Flaw, LeftOut, Source
+from kubette.importer.reading.errors import two_moments
 from kubette.importer.reading.gathering import Gathered
+from kubette.importer.reading.moments import Found
 from kubette.importer.reading.preparation import Preparer
-from kubette.importer.reading.raw import Dumped, Raw
+from kubette.importer.reading.raw import Dumped
 from kubette.kube_apiserver.storage import record
 from kubette.stdx.printable import printable
 
-Found = tuple[int, Raw]  # with the position of its input
-
 
 class Merger:
-    """Fills the contents. A later object replaces an earlier one of the same name."""
+    """Fills the contents. Two files may have the same object, but only in the same state."""
 
     def __init__(self, contents: Contents, preparer: Preparer) -> None:
         self._contents = contents
         self._preparer = preparer
-        self._origins: dict[bytes, int] = {}  # the position of each entry's input
+        self._origins: dict[bytes, Found] = {}
         self._left_out: dict[tuple[str, str], LeftOut] = {}  # by resource and name
-        self._recreated: set[str] = set()  # the objects that were given with different uids
 
     def add(self, found: Sequence[Found]) -> None:
-        results = workers.mapped(self._preparer.prepare, [one for _, one in found])
-        for (position, one), prepared in zip(found, results, strict=True):
+        """Prepare and enter objects. Raises InputError if they are of two moments."""
+        results = workers.mapped(self._preparer.prepare, [one.raw for one in found])
+        for one, prepared in zip(found, results, strict=True):
             if isinstance(prepared, LeftOut):
                 self._left_out[prepared.resource, prepared.name] = prepared
             elif prepared is not None:
                 key, entry = prepared
-                self._origins[key] = position
-                self._enter(key, entry, is_manifest=isinstance(one, Dumped) and not one.uid)
+                if key in self._origins:
+                    self._check_repeated(entry, self._origins[key], one)
+                self._origins[key] = one
+                self._contents.entries[key] = entry
 
-    def _enter(self, key: bytes, entry: Entry, is_manifest: bool) -> None:
-        earlier = self._contents.entries.get(key)
-        if earlier is not None and is_manifest:
-            entry = _as_update_of(earlier, entry)
-        elif earlier is not None and meta.uid(earlier.object()) != meta.uid(entry.object()):
-            self._recreated.add(f"{entry.resource} {_name(entry)}")
-        self._contents.entries[key] = entry
-        # A dump may supply a Secret that could not be decrypted.
-        self._left_out.pop((entry.resource, _name(entry)), None)
+    def _check_repeated(self, entry: Entry, earlier: Found, later: Found) -> None:
+        assert isinstance(earlier.raw, Dumped), earlier.file  # A database has each key once, and comes alone.
+        assert isinstance(later.raw, Dumped), later.file
+        # A dump of all resources lists the events twice. Of two manifests, the later one wins, as with `kubectl apply`.
+        if entry.resource == "events" or not (earlier.raw.uid and later.raw.uid) or _is_same(earlier.raw, later.raw):
+            return
+        evidence = f"{earlier.file} has {entry.resource} {_name(entry)} in another state"
+        if entry.resource != "pods" or (earlier.source, earlier.raw.uid) != (later.source, later.raw.uid):
+            raise two_moments(later.file, evidence)
+        # A support bundle asks for a pod several times, and a restless one changes in between.
+        flaws = self._contents.flaws
+        if not any(flaw.defect is Defect.CHANGED_MEANWHILE for flaw in flaws):
+            flaws.append(Flaw(Defect.CHANGED_MEANWHILE, later.file, f"{evidence} than {later.file}."))
 
     def complete_services(self) -> None:
         """Give addresses to the Services that have none. All others must have been added."""
@@ -71,21 +77,11 @@ class Merger:
                 entries[key] = _with_object(entries[key], cast(Object, service))
 
     def write_account(self, inputs: Sequence[Gathered]) -> None:
-        """Fill in the sources, the notes and what was left out."""
-        contents = self._contents
-        counts = Counter(self._origins.values())
+        """Fill in the sources, and what was left out."""
+        counts = Counter(one.source for one in self._origins.values())
         for position, gathered in enumerate(inputs):
-            contents.sources.append(Source(gathered.path, gathered.description, counts[position]))
-            contents.notes += map(printable, gathered.notes)
-        has_velero = any(gathered.is_velero for gathered in inputs)
-        for left_out in self._left_out.values():
-            # The file beside Velero's archive describes the backup, and is not one of its objects.
-            if not (has_velero and left_out.resource == "backups.velero.io"):
-                contents.left_out.append(left_out)
-        if self._recreated:
-            first = printable(min(self._recreated))
-            which = first if len(self._recreated) == 1 else f"{len(self._recreated):,} objects, such as {first},"
-            contents.notes.append(f"The inputs have {which} with different uids. The later one was taken.")
+            self._contents.sources.append(Source(gathered.path, gathered.description, counts[position]))
+        self._contents.left_out += self._left_out.values()
 
 
 def _name(entry: Entry) -> str:
@@ -96,13 +92,15 @@ def _with_object(entry: Entry, obj: Object) -> Entry:
     return dataclasses.replace(entry, value=raw.trimmed(record.encode(obj)))
 
 
-def _as_update_of(earlier: Entry, manifest: Entry) -> Entry:
-    """Give a manifest the identity of the object that it replaces, or the garbage collector would delete its pods."""
-    old = earlier.object()
-    if not meta.uid(old):
-        return manifest
-    # The selector of a Job has the new uid too.
-    obj = orjson.loads(manifest.value.replace(orjson.dumps(meta.uid(manifest.object())), orjson.dumps(meta.uid(old))))
-    if "creationTimestamp" in old["metadata"]:
-        obj["metadata"]["creationTimestamp"] = old["metadata"]["creationTimestamp"]
-    return _with_object(manifest, obj)
+def _is_same(first: Dumped, second: Dumped) -> bool:
+    """Return whether two dumps show an object in the same state, although perhaps in different forms."""
+    states = []
+    for dumped in (first, second):
+        obj = orjson.loads(dumped.value)
+        metadata = obj["metadata"]
+        metadata.pop("managedFields", None)  # kubectl hides them unless it is asked.
+        if first.api_version == second.api_version:
+            states.append({**obj, "apiVersion": "", "kind": ""})  # The item of a typed list has neither.
+        else:
+            states.append({"uid": dumped.uid, "resourceVersion": metadata.get("resourceVersion")})
+    return states[0] == states[1]

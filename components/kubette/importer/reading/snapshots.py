@@ -2,60 +2,33 @@
 
 import hashlib
 import struct
-from collections.abc import Collection
-from dataclasses import dataclass
 
 from google.protobuf.message import DecodeError
 
 from kubette.etcd.mvcc import revision
 from kubette.etcd.storage import bbolt
 from kubette.etcd_api import kv_pb2
+from kubette.importer.reading import keyspace
+from kubette.importer.reading.contents import Defect, Flaw
 from kubette.importer.reading.errors import unreadable
-from kubette.importer.reading.raw import Stored
-from kubette.kube_apiserver.storage.keys import DEFAULT_PREFIX
 
 _HASH_BYTES = 32
 _SECTOR_BYTES = 512
 _META = struct.Struct("<24xI28sQQ")  # page size, the roots of the trees, number of pages, transaction
-_PREFIX = DEFAULT_PREFIX.encode()
-_USUAL_PREFIXES = (_PREFIX, b"/kubernetes.io")  # The second is OpenShift's.
-_LANDMARKS = (b"/namespaces/kube-system", b"/namespaces/default")
-# The API server's own records, which are not objects of the API.
-_INTERNAL = (b"/masterleases/", b"/peerserverleases/", b"/ranges/")
-_INTERNAL_KEYS = (b"compact_rev_key", b"health", b"/health")
 
 
-@dataclass(frozen=True, slots=True)
-class Snapshot:
-    """The live keys of a database."""
-
-    values: list[Stored]
-    has_hash: bool
-    prefix: str
-    foreign_keys: int  # how many lie outside the prefix
-
-
-def read(name: str, content: bytes) -> Snapshot:
-    """Verify a database and return its live keys. Raises InputError."""
+def read(name: str, content: bytes) -> keyspace.Database:
+    """Verify a database and return its objects. Raises InputError."""
     has_hash = _verify(name, content)
     try:
         live = _live(bbolt.Database(content))
     except (bbolt.BboltError, ValueError, ArithmeticError, struct.error, DecodeError) as error:
         raise unreadable(name, f"the etcd database is damaged: {str(error).removeprefix('bbolt: ')}") from None
-    prefix = _prefix(live)
-    values = []
-    foreign_keys = 0
-    for key, value in sorted(live.items()):
-        relative = key.removeprefix(prefix)
-        if relative in _INTERNAL_KEYS or relative.startswith(_INTERNAL):
-            continue
-        if key.startswith(prefix + b"/"):
-            values.append(Stored(_PREFIX + relative, key, value))
-        else:
-            foreign_keys += 1
-    if not values:
-        raise unreadable(name, "the etcd database holds no Kubernetes objects")
-    return Snapshot(values, has_hash, prefix.decode(errors="replace"), foreign_keys)
+    database = keyspace.database(name, "an etcd snapshot" if has_hash else "an etcd database", live)
+    if not has_hash:
+        cause = f"{name} is a member's own file. It has no checksum, and the last writes may be only in etcd's log."
+        database.flaws.append(Flaw(Defect.UNVERIFIED_DATABASE, name, cause))
+    return database
 
 
 def _verify(name: str, content: bytes) -> bool:
@@ -106,14 +79,3 @@ def _live(database: bbolt.Database) -> dict[bytes, bytes]:
         elif pair.key:  # A restore with --bump-revision leaves an empty record.
             live[pair.key] = pair.value
     return live
-
-
-def _prefix(keys: Collection[bytes]) -> bytes:
-    """Return the API server's --etcd-prefix. Every cluster has the two namespaces that show an unusual one."""
-    for prefix in _USUAL_PREFIXES:
-        if any(prefix + landmark in keys for landmark in _LANDMARKS):
-            return prefix
-    found = [key.rpartition(b"/namespaces/")[0] for key in keys if key.endswith(_LANDMARKS)]
-    if found:
-        return min(found, key=len)
-    return max(_USUAL_PREFIXES, key=lambda prefix: sum(key.startswith(prefix + b"/") for key in keys))

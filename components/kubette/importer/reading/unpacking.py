@@ -17,7 +17,7 @@ from enum import Enum, auto
 from typing import IO, Any
 
 from kubette.importer.reading import limits
-from kubette.importer.reading.errors import unreadable
+from kubette.importer.reading.errors import InputError, LimitError, too_large, unreadable
 from kubette.stdx import system_errors
 
 STANDARD_INPUT = "-"
@@ -46,6 +46,7 @@ class Form(Enum):
     RECODED = auto()  # a binary file that a shell has saved as text
     BINARY = auto()
     SPECIAL = auto()  # a link, a device, a socket or a pipe
+    UNREADABLE = auto()  # a member that cannot be opened or unpacked
 
 
 _COMPRESSIONS = (Form.GZIP, Form.BZIP2, Form.XZ, Form.ZSTD)
@@ -67,6 +68,7 @@ class File:
     form: Form
     is_member: bool  # of a directory or an archive
     content: bytes = field(default=b"", repr=False)
+    error: InputError | None = None  # why it is unreadable
 
 
 def shown_name(path: str) -> str:
@@ -114,15 +116,30 @@ def _directory(top: str, budget: limits.Budget) -> Iterator[File]:
     waiting = _children(top)
     while waiting:
         path = waiting.pop()
-        with _system_errors(path):
-            mode = os.lstat(path).st_mode
-            if stat.S_ISDIR(mode):
-                waiting += _children(path)
-            elif stat.S_ISREG(mode):
-                with open(path, "rb") as file:
-                    yield from _unpacked(path, _input_chunks(path, file), budget, 0)
-            else:
-                yield _special(path, budget)
+        yield from _member(path, _entry(path, waiting, budget))
+
+
+def _entry(path: str, waiting: list[str], budget: limits.Budget) -> Iterator[File]:
+    """Yield the files of a directory's entry. If it is a directory too, add its entries to `waiting` instead."""
+    with _system_errors(path):
+        mode = os.lstat(path).st_mode
+        if stat.S_ISDIR(mode):
+            waiting += _children(path)
+        elif stat.S_ISREG(mode):
+            with open(path, "rb") as file:
+                yield from _unpacked(path, _input_chunks(path, file), budget, 0)
+        else:
+            yield _special(path, budget)
+
+
+def _member(name: str, found: Iterator[File]) -> Iterator[File]:
+    """Yield the files of one member. If it cannot be read, the other members are still of use."""
+    try:
+        yield from found
+    except LimitError:
+        raise
+    except InputError as error:
+        yield File(name, Form.UNREADABLE, is_member=True, error=error)
 
 
 def _children(directory: str) -> list[str]:
@@ -146,7 +163,7 @@ def _input_chunks(name: str, file: IO[bytes]) -> Iterator[bytes]:
     for chunk in _chunks(file):
         size += len(chunk)
         if max(size, known_size) > limits.INPUT_BYTES_MAX:
-            raise unreadable(name, f"it is larger than the limit of {limits.shown(limits.INPUT_BYTES_MAX)}")
+            raise too_large(name, f"it is larger than the limit of {limits.shown(limits.INPUT_BYTES_MAX)}")
         yield chunk
 
 
@@ -154,7 +171,7 @@ def _unpacked(
     name: str, chunks: Iterator[bytes], budget: limits.Budget, depth: int, is_member: bool = True
 ) -> Iterator[File]:
     if depth > limits.NESTING_MAX:
-        raise unreadable(name, f"it is packed more than the limit of {limits.NESTING_MAX} times")
+        raise too_large(name, f"it is packed more than the limit of {limits.NESTING_MAX} times")
     head = b""
     for chunk in chunks:
         head += chunk
@@ -239,7 +256,7 @@ def _tar(name: str, content: bytes, budget: limits.Budget, depth: int) -> Iterat
                 if member.isdir():
                     budget.add_file(inner, 0)
                 elif member.isreg() and member.size >= 0 and (file := archive.extractfile(member)):
-                    yield from _unpacked(inner, _chunks(file), budget, depth)
+                    yield from _member(inner, _unpacked(inner, _chunks(file), budget, depth))
                 else:
                     yield _special(inner, budget)
             end = archive.offset
@@ -278,6 +295,6 @@ def _zip(name: str, content: bytes, budget: limits.Budget, depth: int) -> Iterat
                 else:
                     budget.check_room(inner, member.file_size)
                     with archive.open(member) as file:
-                        yield from _unpacked(inner, _chunks(file), budget, depth)
+                        yield from _member(inner, _unpacked(inner, _chunks(file), budget, depth))
     except (zipfile.BadZipFile, zlib.error, EOFError, ValueError, OverflowError, NotImplementedError):
         raise unreadable(name, "the zip archive is cut off or damaged") from None
