@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field, replace
 
-from kubette.api import releases
+from kubette.api import releases, version_skew
 from kubette.api.releases import Release
 
 MINORS_AT_ONCE = 1
@@ -153,23 +153,14 @@ class Upgrade:
 def skews(state: State) -> list[str]:
     """Describe the components that already violate the version skew policy."""
     servers = [releases.parse(version) for version in state.components.get("kube-apiserver", {})] or [state.cluster]
-    found = []
-    if max(servers).minor - min(servers).minor > 1:
-        found.append(f"the kube-apiservers are more than one minor version apart: {min(servers)} and {max(servers)}")
-    for component in ("kube-controller-manager", "kube-scheduler"):
-        for version, nodes in sorted(state.components.get(component, {}).items()):
-            against = releases.component_skew(releases.parse(version), min(servers))
-            against = against or releases.component_skew(releases.parse(version), max(servers))
-            if against:
-                found.append(f"{component} {version} on {' '.join(nodes)} {against}")
-    for version, nodes in sorted(state.kubelets.items()):
-        if _release_of(version) is None:
-            continue
-        if releases.parse(version) < releases.oldest_kubelet(max(servers)):
-            found.append(f"kubelet {version} on {' '.join(nodes)} is too old for kube-apiserver {max(servers)}")
-        elif releases.is_newer_line(releases.parse(version), min(servers)):
-            found.append(f"kubelet {version} on {' '.join(nodes)} must not be newer than kube-apiserver {min(servers)}")
-    return found
+    versions = {name: state.components.get(name, {}) for name in ("kube-controller-manager", "kube-scheduler")}
+    versions["kubelet"] = state.kubelets
+    others = []
+    for component, nodes_by_version in versions.items():
+        for version, nodes in sorted(nodes_by_version.items()):
+            if release := _release_of(version):
+                others.append(version_skew.Running(component, " ".join(nodes), release))
+    return [one.text for one in version_skew.violations(servers, others)]
 
 
 def as_planned(state: State, wanted_coredns: str) -> State:
