@@ -280,6 +280,14 @@ class FeatureGates:
             gauge.set(int(is_on), name, self._stages[name].maturity)
 
 
+class UpstreamGates(FeatureGates):
+    """The gates as upstream's program has them, even those that ours cannot switch. `wanted` has been checked."""
+
+    def __init__(self, release: str, wanted: Mapping[str, bool]) -> None:
+        super().__init__(release)
+        self._on = _switched(self._stages, wanted)
+
+
 def parse(text: str) -> dict[str, bool]:
     """Parse `WatchList=false,AllAlpha=true` or `kube:WatchList=false`. Raises ValueError in upstream's words."""
     found = {}

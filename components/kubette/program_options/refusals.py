@@ -15,7 +15,7 @@ from kubette.component_base.cli.flags import FlagError, FlagSet, HelpRequested, 
 from kubette.component_base.configuration.config_shape import ShapeError
 from kubette.component_base.installation import foreign_program
 from kubette.component_base.run import StartupError
-from kubette.component_base.upstream import known_flags
+from kubette.component_base.upstream import known_flags, support
 from kubette.program_options.definitions import command_lines
 from kubette.program_options.etcd import checks as etcd_checks
 from kubette.program_options.etcd import flag_table
@@ -30,6 +30,7 @@ from kubette.program_options.kube_scheduler import options as kube_scheduler
 from kubette.program_options.kubelet import checks as kubelet_checks
 from kubette.program_options.kubelet import config_fields, config_validation
 from kubette.program_options.kubelet import options as kubelet
+from kubette.stdx import mappings
 
 _GATES = "feature-gates"
 _FLAG_SETS = {
@@ -44,7 +45,8 @@ _FLAG_SETS = {
 class Start:
     """What a program is started with. `release` is its own, and `document` is its configuration file.
 
-    `read` returns a file by the path that the program has for it, or nothing.
+    `read` returns a file by the path that the program has for it, or nothing. With `is_upstream`, the question is
+    about upstream's program, which takes the settings that only kubette lacks.
     """
 
     program: str
@@ -54,6 +56,7 @@ class Start:
     read: Callable[[str], bytes] = lambda _: b""
     is_unit: bool = False
     has_cgroup_v1: bool = False
+    is_upstream: bool = False
 
     @property
     def minor(self) -> int:
@@ -90,6 +93,9 @@ def of(start: Start) -> Refusals:
                 _check_proxy(start, options, found)
     except (StartupError, ShapeError) as error:
         found.problems.append(str(error))
+    if start.is_upstream:
+        problems = [*found.problems, *found.tolerable_problems]
+        return Refusals([problem for problem in problems if not support.is_refusal(problem)])
     return found
 
 
@@ -111,11 +117,16 @@ def _parsed(start: Start, found: Refusals) -> Any:
             found.problems.append(f"--{name} ends the program")
     options = known.parse(words)
     if gates:
-        errors = feature_gates.problems(start.program, start.release, gates)
+        errors = _gate_problems(start, gates)
         found.problems += errors.values()
         options.feature_gates = {name: value for name, value in gates.items() if name not in errors}
         options.changed.add(_GATES)
     return options
+
+
+def _gate_problems(start: Start, wanted: Mapping[str, object]) -> dict[str, str]:
+    errors = feature_gates.problems(start.program, start.release, wanted)
+    return {name: error for name, error in errors.items() if not (start.is_upstream and support.is_refusal(error))}
 
 
 def _flags(start: Start) -> Iterator[tuple[str, str]]:
@@ -149,7 +160,8 @@ def _check_controller_manager(start: Start, options: kube_controller_manager.Opt
 def _check_kubelet(start: Start, options: kubelet.Options, found: Refusals) -> None:
     decoded, _ = config_fields.decode(start.document, start.minor)
     document = kubelet_checks.with_flags(decoded, options, start.minor)
-    gates = kubelet_checks.gates(document.get("featureGates") or {}, start.release)
+    wanted = document.get("featureGates") or {}
+    gates = _upstream_kubelet_gates(start, wanted) if start.is_upstream else kubelet_checks.gates(wanted, start.release)
     found.problems += gates.problems
     found.problems += config_validation.problems(document, gates.features, start.minor)
     found.problems += kubelet_checks.late_problems(options, document)
@@ -159,12 +171,23 @@ def _check_kubelet(start: Start, options: kubelet.Options, found: Refusals) -> N
         found.tolerable_problems += config_validation.of_cgroup_v1(document, start.minor)
 
 
+def _upstream_kubelet_gates(start: Start, wanted: Mapping[str, bool]) -> kubelet_checks.Gates:
+    errors = _gate_problems(start, wanted)
+    usable = mappings.without_keys(wanted, errors)
+    problems = [*errors.values(), *feature_gates.unmet_dependencies(start.release, usable)]
+    return kubelet_checks.Gates(feature_gates.UpstreamGates(start.release, usable), problems, [])
+
+
 def _check_proxy(start: Start, options: kube_proxy.Options, found: Refusals) -> None:
     document = dict(start.document)
     field_types.check(document)
     wanted = document.get("featureGates") or {}
-    errors = feature_gates.problems(start.program, start.release, wanted)
+    errors = _gate_problems(start, wanted)
     found.problems += errors.values()
-    document["featureGates"] = {name: value for name, value in wanted.items() if name not in errors}
-    kube_proxy.interpret(document, options, start.release)
+    document["featureGates"] = mappings.without_keys(wanted, errors)
+    if start.is_upstream:
+        features = feature_gates.UpstreamGates(start.release, document["featureGates"] or options.feature_gates)
+        kube_proxy.interpret_with(features, document, options, start.minor)
+    else:
+        kube_proxy.interpret(document, options, start.release)
     found.tolerable_problems += kube_proxy.tolerable_problems(document, options, start.release)

@@ -14,11 +14,17 @@ class Support(enum.Enum):
 
 
 NO_EFFECT = "This setting has no effect in kubette"
+_ONLY_HERE = "valid upstream, but not supported by kubette"
 
 
 def refusal(reason: str) -> str:
     """Return the message for a setting that is valid upstream, so that nobody looks for a typing mistake."""
-    return f"valid upstream, but not supported by kubette: {reason}"
+    return f"{_ONLY_HERE}: {reason}"
+
+
+def is_refusal(message: str) -> bool:
+    """Return whether an error is about a setting that upstream's program takes."""
+    return _ONLY_HERE in message
 
 
 @dataclass(frozen=True, slots=True)

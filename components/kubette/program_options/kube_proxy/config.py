@@ -208,14 +208,17 @@ def tolerable_problems(document: dict[str, Any], options: Options, release: str)
 
 def interpret(document: dict[str, Any], options: Options, release: str) -> Config:
     """Combine a document of the right types with the flags, over which it wins. Raises StartupError."""
-    minor = int(release.split(".")[1])
-    mode = document.get("mode") or options.proxy_mode
-    connection = document.get("clientConnection") or {}
-    section = document.get("nftables" if mode == "nftables" else "iptables") or {}
     gates = document.get("featureGates") or options.feature_gates
     if problems := feature_gates.problems("kube-proxy", release, gates):
         raise StartupError(f"failed complete: {aggregate(list(problems.values()))}")
-    features = FeatureGates(release, gates)
+    return interpret_with(FeatureGates(release, gates), document, options, int(release.split(".")[1]))
+
+
+def interpret_with(features: FeatureGates, document: dict[str, Any], options: Options, minor: int) -> Config:
+    """Do the same as `interpret`, with gates that have been checked."""
+    mode = document.get("mode") or options.proxy_mode
+    connection = document.get("clientConnection") or {}
+    section = document.get("nftables" if mode == "nftables" else "iptables") or {}
     addresses = _node_port_addresses(document, options, mode, minor)
     healthz, metrics = _listeners(document, options)
     network = document.get("clusterCIDR") or options.cluster_cidr
