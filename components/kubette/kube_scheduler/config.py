@@ -17,7 +17,7 @@ from kubette.program_options.kube_scheduler.options import Options
 
 log = logs.logger(__name__)
 
-_API_VERSION = "kubescheduler.config.k8s.io/v1"
+API_VERSION = "kubescheduler.config.k8s.io/v1"
 
 # Field of the configuration file -> option it sets.
 _LEADER_ELECTION = {
@@ -47,7 +47,7 @@ def load(options: Options) -> Config:
     try:
         shape = config_fields.configuration(version.minor())
         document = decode(_read(options.config), shape) if options.config else of_flags
-        found = _of_document(document, feature_gates.FeatureGates(version.git_version(), options.feature_gates))
+        found = of_document(document, feature_gates.FeatureGates(version.git_version(), options.feature_gates))
     except ShapeError as error:
         raise StartupError(str(error)) from None
     options.kubeconfig = document.get("clientConnection", {}).get("kubeconfig") or options.kubeconfig
@@ -59,12 +59,13 @@ def load(options: Options) -> Config:
 
 def _read(path: str) -> Object:
     try:
-        return config_file.read_object(path, "KubeSchedulerConfiguration", _API_VERSION, strict=True)
+        return config_file.read_object(path, "KubeSchedulerConfiguration", API_VERSION, strict=True)
     except ConfigFileError as error:
         raise StartupError(str(error)) from error
 
 
-def _of_document(document: Object, features: feature_gates.FeatureGates) -> Config:
+def of_document(document: Object, features: feature_gates.FeatureGates) -> Config:
+    """Interpret a decoded configuration. Raises ShapeError or StartupError."""
     connection = document.get("clientConnection", {})
     extenders = document.get("extenders", [])
     _note_without_effect(document | connection)
@@ -132,7 +133,7 @@ def _arguments(entries: list[Object], path: str, features: feature_gates.Feature
         if name in config_fields.ARGUMENTS:
             at = f"{path}[{index}].args"
             args = decode(
-                args, {"apiVersion": (_API_VERSION,), "kind": (f"{name}Args",), **config_fields.ARGUMENTS[name]}, at
+                args, {"apiVersion": (API_VERSION,), "kind": (f"{name}Args",), **config_fields.ARGUMENTS[name]}, at
             )
             _check_arguments(args, at)
             _check_gated_arguments(args, at, features)

@@ -5,6 +5,7 @@ A document is either inline or in a separate file. Each plugin reads its own wit
 upstream's strict decoder.
 """
 
+from collections.abc import Callable
 from pathlib import Path
 
 from kubette.apimachinery import codec, validation
@@ -61,12 +62,12 @@ def decode(found: object, schema: Schema, api_versions: frozenset[str], is_stric
     return given
 
 
-def read(path: str) -> dict[str, object]:
+def read(path: str, content_of: Callable[[Path], bytes] = input_files.read) -> dict[str, object]:
     """Return each plugin's configuration by the plugin's name. The path may be empty. Raises StartupError."""
     if not path:
         return {}
     try:
-        given = decode(_load(Path(path)), _DOCUMENT, _KINDS, refuses_unknown_fields())
+        given = decode(codec.decode_yaml(content_of(Path(path))), _DOCUMENT, _KINDS, refuses_unknown_fields())
     except OSError as error:
         why = system_errors.cause(error)
         raise _unreadable(
@@ -81,17 +82,13 @@ def read(path: str) -> dict[str, object]:
         if plugin.get("configuration") is not None:
             documents.setdefault(name, plugin["configuration"])
         elif beside:
-            documents.setdefault(name, _read_beside(Path(path).parent / beside))
+            documents.setdefault(name, _read_beside(Path(path).parent / beside, content_of))
     return documents
 
 
-def _load(path: Path) -> object:
-    return codec.decode_yaml(input_files.read(path))
-
-
-def _read_beside(path: Path) -> object:
+def _read_beside(path: Path, content_of: Callable[[Path], bytes]) -> object:
     try:
-        return _load(path)
+        return codec.decode_yaml(content_of(path))
     except OSError as error:
         raise StartupError(
             f"Couldn't open admission plugin configuration {path}: {system_errors.cause(error)}"

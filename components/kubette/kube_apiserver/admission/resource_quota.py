@@ -70,7 +70,7 @@ class ResourceQuota(Plugin):
         self._minor = minor
         self._lister = lister
         self._writer = writer
-        self._limited = _limited_resources(document)
+        self._limited = limited_resources(document)
         self._queues: WeakValueDictionary[str, Queue] = WeakValueDictionary()
 
     def handles(self, attrs: AdmissionAttributes) -> bool:
@@ -275,7 +275,8 @@ def _check(attrs: AdmissionAttributes, one: k8s.ResourceQuota, more: Amounts, us
         )
 
 
-def _limited_resources(document: object) -> list[Object]:
+def limited_resources(document: object) -> list[Object]:
+    """Return the entries of the plugin's configuration. Raises StartupError."""
     if document is None:
         return []
     try:

@@ -18,7 +18,7 @@ from kubette.component_base.configuration.config_shape import ShapeError, Struct
 from kubette.stdx import go_base64, go_urls
 from kubette.stdx.go_quoting import quoted
 
-_STRICT_SINCE_MINOR = 31  # Earlier releases ignore unknown fields.
+STRICT_SINCE_MINOR = 31  # Earlier releases ignore unknown fields.
 # EncryptionConfig in v1 is accepted too. Many files have copied that old mistake in upstream's documentation.
 KINDS = (("apiserver.config.k8s.io/v1", "EncryptionConfiguration"), ("v1", "EncryptionConfig"))
 PROVIDERS = {"aesgcm": "AESGCM", "aescbc": "AESCBC", "secretbox": "Secretbox", "identity": "Identity", "kms": "KMS"}
@@ -98,7 +98,7 @@ def load(document: object, is_reloaded: bool = False, minor: int = NEWEST_MINOR)
     """Validate a configuration document and return its rules. Raises ShapeError."""
     _check_type(document)
     document, unknown = versioned_config.unmarshal(document, _DOCUMENT, "v1")
-    if unknown and minor >= _STRICT_SINCE_MINOR:
+    if unknown and minor >= STRICT_SINCE_MINOR:
         raise ShapeError(versioned_config.strict_decoding_error(unknown))
     if errors := _validate(document.get("resources") or [], is_reloaded):
         raise ShapeError(versioned_config.aggregate(errors))

@@ -94,6 +94,13 @@ async def _read(client: Client) -> tuple[Cluster, dict[str, Any]]:
 
 def decode(config_map: k8s.ConfigMap) -> Cluster:
     """Return the configuration in the ConfigMap `kubeadm-config`. Raises ConfigError, also if it is too old."""
+    cluster = decode_any_release(config_map)
+    check_age(cluster)
+    return cluster
+
+
+def decode_any_release(config_map: k8s.ConfigMap) -> Cluster:
+    """Do the same as `decode`, whichever release the configuration names."""
     text = _entry(config_map, "ClusterConfiguration")
     try:
         document = go_yaml.load(text)
@@ -104,7 +111,6 @@ def decode(config_map: k8s.ConfigMap) -> Cluster:
     except (ConfigError, ValueError, KeyError, TypeError, AttributeError) as error:
         why = error if isinstance(error, (ConfigError, ValueError)) else "it is not a complete ClusterConfiguration"
         raise ConfigError(f"failed to decode cluster configuration data: {why}") from error
-    check_age(cluster)
     return replace(cluster, kubeadm_version=version.git_version())
 
 

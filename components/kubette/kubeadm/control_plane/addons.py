@@ -15,6 +15,8 @@ from kubette.kubeadm.control_plane import images, proxy_variables
 from kubette.stdx import go_yaml, ip_family
 
 _NAMES_PROXY_MODE = changes.Change(37)  # Its kube-proxy warns of an empty mode, because the default is going to change.
+# Only `disabled` in the configuration keeps an upgrade from installing an add-on. Before, a missing ConfigMap did too.
+RESTORES_MISSING = changes.Change(32)
 
 
 @functools.cache

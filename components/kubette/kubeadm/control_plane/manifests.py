@@ -196,6 +196,17 @@ def _mount(name: str, path: str, kind: str = "DirectoryOrCreate", read_only: boo
     return {"name": name, "hostPath": path, "mountPath": path, "pathType": kind, "readOnly": read_only}
 
 
+# Upstream mounts these too, most of them only if the host has them. Our machines do not.
+OTHER_HOSTS_MOUNTS = (
+    "/etc/ca-certificates",
+    "/etc/pki",
+    "/etc/pki/ca-trust",
+    "/etc/pki/tls/certs",
+    "/usr/libexec/kubernetes/kubelet-plugins/volume/exec",
+    "/usr/local/share/ca-certificates",
+)
+
+
 def _certificate_mounts(cluster: Cluster) -> list[HostPathMount]:
     return [
         _mount("ca-certs", "/etc/ssl/certs"),

@@ -31,7 +31,6 @@ from kubette.stdx.clock import utc_now
 
 # An upgrade no longer moves the runtime's socket from the kubelet's flags and the Node's annotation into a file.
 _EXPECTS_INSTANCE_CONFIG = changes.Change(37)
-_DETECTS_UNKNOWN_SOCKET = changes.Change(35)
 _FLAGS_PREFIX = "KUBELET_KUBEADM_ARGS="
 _PAUSE_S = 0.5
 
@@ -156,7 +155,7 @@ async def check_setup(client: Client, cluster: Cluster, timeout_s: float) -> Non
 
 def _check_socket_is_known(cluster: Cluster, name: str) -> None:
     """Raise ConfigError if kubeadm needs the Node's annotation, which is lost when the Node is deleted."""
-    if _DETECTS_UNKNOWN_SOCKET.is_in(cluster.kubeadm.minor):
+    if cri_annotation.IS_OPTIONAL.is_in(cluster.kubeadm.minor):
         return
     failure = f"failed to get node registration: node {name} doesn't have {cri_annotation.KEY} annotation"
     if not cluster.has_feature(feature_gates.LOCAL_SOCKET):

@@ -4,7 +4,6 @@ import os
 from collections.abc import Sequence
 from typing import cast
 
-from kubette.api import changes
 from kubette.apimachinery import k8s
 from kubette.apimachinery.status import ApiError
 from kubette.client import resources
@@ -18,8 +17,6 @@ from kubette.kubeadm.upgrade import cluster_state, deployed_dns
 from kubette.stdx import go_yaml
 
 _NOUNS = {"coredns": "a DNS server", "kube-proxy": "kube-proxy"}
-# Only `disabled` in the configuration keeps an add-on away. Before, a missing ConfigMap did that too.
-_RESTORES_MISSING_ADDONS = changes.Change(32)
 
 
 async def run(context: Context, client: Client, chosen: Sequence[str]) -> None:
@@ -40,7 +37,7 @@ async def _reason_to_skip(context: Context, client: Client, name: str) -> str:
         return f"Skipping the addon/{name} phase. The addon is disabled."
     if behind := await _behind(context, client):
         return f"Skipping upgrade of addons because control plane instances [{' '.join(behind)}] have not been upgraded"
-    if not _RESTORES_MISSING_ADDONS.is_in(context.cluster.kubeadm.minor) and await _config_map(client, name) is None:
+    if not addons.RESTORES_MISSING.is_in(context.cluster.kubeadm.minor) and await _config_map(client, name) is None:
         return (
             f'the ConfigMap "{name}" in the namespace "kube-system" was not found. '
             f"Assuming that {_NOUNS[name]} was not deployed for this cluster."

@@ -86,6 +86,15 @@ def findings(corefile: str | None, tags: Sequence[str], target_tag: str, kubeadm
     return [(UNSUPPORTED, f"{UNKNOWN_PLUGINS}:\n[{' '.join(notices)}]")] if notices else []
 
 
+def unknown_in(message: str) -> dict[str, str]:
+    """Return the plugins and options that a failed check names, such as `forward/next`, each with its description."""
+    found = {}
+    for option, plugin in re.findall(r'(?:Option "([^"]*)" in p|P)lugin "([^"]*)" is unsupported', message):
+        path = f"{plugin}/{option}" if option else plugin
+        found[path] = f"option {option} of the plugin {plugin}" if option else f"plugin {plugin}"
+    return found
+
+
 def _coredns_of(release: Release) -> str:
     return releases.companions(release.minor, release.patch).coredns
 
