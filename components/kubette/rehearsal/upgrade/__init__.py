@@ -1,1 +1,5 @@
-"""Checks an upgrade of another cluster, one minor release at a time. It needs no running cluster."""
+"""`kubette rehearse upgrade`: lists what would stop or harm an upgrade, without a cluster.
+
+`inventory.py` collects how each node is set up. For each minor release on the way, `starts.py` works out what the
+components would be started with, and `refused.py` asks their own checks. `dropped.py` finds what kubeadm overwrites.
+"""
