@@ -6,12 +6,11 @@ Their owner is a custom resource, an object that the input lacks, or a Node whos
 from collections.abc import Sequence
 from typing import cast
 
-from kubette.api.copies import additions
+from kubette.api.copies import as_submitted
 from kubette.api.copies.record import Operated
 from kubette.apimachinery import k8s, meta
-from kubette.apimachinery.objects import Object
 from kubette.importer import conduct
-from kubette.stdx.mappings import get_in, without_keys
+from kubette.stdx.mappings import get_in
 
 _CONTROLLERS = {
     ("apps/v1", "DaemonSet"),
@@ -22,8 +21,6 @@ _CONTROLLERS = {
 }
 _GENERATED_PREFIX_MAX = 58
 _GENERATED_SUFFIX = 5
-# Admission sets these, and refuses a pod that brings other values.
-_SET_LATER = ("ephemeralContainers", "overhead", "preemptionPolicy", "priority")
 
 
 def has_controller(owner: k8s.OwnerReference) -> bool:
@@ -61,10 +58,9 @@ def _as_created(pod: k8s.Pod, owner: k8s.OwnerReference) -> k8s.Pod:
     naming = "generateName" if _has_generated_name(pod) else "name"
     kept = (naming, "namespace", "labels", "annotations", "ownerReferences", "finalizers")
     metadata = {field: value for field, value in pod["metadata"].items() if field in kept}
-    spec = without_keys(cast(Object, additions.without_token(pod["spec"])), _SET_LATER)
+    spec = as_submitted.spec_of(pod)
     if owner["kind"] != "Node" and not _was_created_bound(pod):
         spec.pop("nodeName", None)
-    _drop_merged_keys(spec)
     return cast(k8s.Pod, {"metadata": metadata, "spec": spec})
 
 
@@ -72,17 +68,3 @@ def _was_created_bound(pod: k8s.Pod) -> bool:
     """Return whether the pod's creator chose its node. A scheduler's binding leaves no managed field."""
     entries = pod["metadata"].get("managedFields") or ()
     return any("f:nodeName" in get_in(entry, "fieldsV1", "f:spec", default={}) for entry in entries)
-
-
-def _drop_merged_keys(spec: Object) -> None:
-    """Drop the label keys that the API server has merged into their selectors, because it refuses them twice."""
-    terms = list(spec.get("topologySpreadConstraints") or ())
-    for kind in ("podAffinity", "podAntiAffinity"):
-        affinity = get_in(spec, "affinity", kind) or {}
-        terms += affinity.get("requiredDuringSchedulingIgnoredDuringExecution") or ()
-        preferred = affinity.get("preferredDuringSchedulingIgnoredDuringExecution") or ()
-        terms += [one.get("podAffinityTerm") or {} for one in preferred]
-    for term in terms:
-        merged = {one.get("key") for one in get_in(term, "labelSelector", "matchExpressions") or ()}
-        for field in term.keys() & {"matchLabelKeys", "mismatchLabelKeys"}:
-            term[field] = [key for key in term[field] if key not in merged]

@@ -5,8 +5,8 @@ from dataclasses import dataclass
 
 from kubette.api import pod_containers
 from kubette.api.copies import additions, signatures
-from kubette.api.copies.record import Conduct, Model, Trouble
-from kubette.apimachinery import k8s, meta
+from kubette.api.copies.record import Additions, Conduct, Model, Trouble
+from kubette.apimachinery import codec, k8s, meta
 from kubette.apimachinery.objects import Object
 from kubette.importer import conduct
 from kubette.stdx.mappings import get_in
@@ -78,16 +78,42 @@ def model(owner: Object | None, pods: Sequence[k8s.Pod], chosen: Sibling | None)
     template = get_in(owner, "spec", "template") if owner else None
     current = [pod for pod in pods if owner and template and _is_current(pod, owner)]
     made: Model = {}
-    if template and current:
-        newest = max(current, key=meta.creation_timestamp)
-        made["additions"] = additions.found_in(template, newest, current)
+    if owner and template and current:
+        made["additions"] = additions.found_in(template, _admitted_alike(current), _may_have_changed(owner))
     if chosen:
         is_of_template = any(pod is chosen.pod for pod in current)
-        planned: k8s.PodSpec = template["spec"] if template and is_of_template else {}
+        planned = _new_spec(template, made["additions"]) if is_of_template else {}
         made["conduct"] = _signed(chosen.conduct, chosen.pod["spec"], planned)
     made["startsIn"] = _starts_in_s(pods)
     made["doubts"] = _doubts(made, pods, chosen, is_untried=bool(template) and not current)
     return made
+
+
+def _admitted_alike(pods: Sequence[k8s.Pod]) -> list[k8s.Pod]:
+    """Return the pods that have met today's webhooks, newest first.
+
+    An older pod with other containers or resources than the newest has not, and would hide a sidecar that is new.
+    """
+    ordered = sorted(pods, key=meta.creation_timestamp, reverse=True)
+    since = conduct.moment(meta.creation_timestamp(ordered[0])) - _SAME_TIME_S
+    sizes = _sizes(ordered[0])
+    return [pod for pod in ordered if _sizes(pod) == sizes or conduct.moment(meta.creation_timestamp(pod)) >= since]
+
+
+def _sizes(pod: k8s.Pod) -> dict[str, object]:
+    return {one["name"]: one.get("resources") for one in pod_containers.without_ephemeral(pod["spec"])}
+
+
+def _may_have_changed(owner: Object) -> bool:
+    """Return whether an owner's template may be newer than its pods, although they carry no revision that says so."""
+    keeps_old_pods = owner["kind"] in ("ReplicaSet", "ReplicationController") and not meta.controller_of(owner)
+    return keeps_old_pods and owner["metadata"].get("generation", 1) > 1
+
+
+def _new_spec(template: k8s.PodTemplateSpec, added: Additions) -> k8s.PodSpec:
+    pod: k8s.Pod = {"metadata": {}, "spec": codec.clone(template["spec"])}
+    additions.apply(added, pod)
+    return pod["spec"]
 
 
 def _starts_in_s(pods: Sequence[k8s.Pod]) -> float:
@@ -109,12 +135,12 @@ def _is_current(pod: k8s.Pod, owner: Object) -> bool:
     return True
 
 
-def _signed(seen: Conduct, spec: k8s.PodSpec, template: k8s.PodSpec) -> Conduct:
-    """Tie each trouble to its container as a new pod will have it. A webhook may have rewritten the sibling's image."""
+def _signed(seen: Conduct, spec: k8s.PodSpec, planned: k8s.PodSpec) -> Conduct:
+    """Tie each trouble to its container as a new pod will have it, which may differ from the sibling's."""
     if not seen.get("troubles"):
         return seen
     containers = {one["name"]: one for one in pod_containers.without_ephemeral(spec)}
-    containers |= {one["name"]: one for one in pod_containers.without_ephemeral(template)}
+    containers |= {one["name"]: one for one in pod_containers.without_ephemeral(planned)}
     troubles: dict[str, Trouble] = {}
     for name, trouble in seen["troubles"].items():
         if name in containers:

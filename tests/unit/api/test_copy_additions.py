@@ -11,7 +11,7 @@ from kubette.api.copies import additions, signatures
 def found(template: dict, real: dict, kind: str = "ReplicaSet", **metadata) -> dict:
     original = Original()
     pod = original.pod("web-0", "a1", original.add("apps/v1", kind, "web"), spec=real, **metadata)
-    return additions.found_in({"spec": template}, pod, [pod])
+    return additions.found_in({"spec": template}, [pod], may_be_newer=False)
 
 
 def applied(added: dict, spec: dict) -> dict:
@@ -32,8 +32,12 @@ def sized(cpu: str, side: str = "requests") -> dict:
         {"readinessGates": [{"conditionType": "routed"}]},
         {"nodeSelector": {"pool": "spot"}},
         {"tolerations": [{"key": "spot", "operator": "Exists"}]},
-        {"affinity": {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": []}}},
+        {"affinity": {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [{"topologyKey": "a"}]}}},
         {"schedulerName": "packer"},
+        {"securityContext": {"runAsNonRoot": True, "seccompProfile": {"type": "RuntimeDefault"}}},
+        {"automountServiceAccountToken": False},
+        {"terminationGracePeriodSeconds": 0},
+        {"aFieldOfTomorrow": {"levels": [1, 2]}},
     ],
     ids=lambda added: next(iter(added)),
 )
@@ -48,7 +52,8 @@ def test_a_new_pod_becomes_like_its_sibling_and_gets_nothing_twice(added):
     ("kind", "added"),
     [
         ("ReplicaSet", {"volumes": [{"name": "kube-api-access-x7k2p"}], "schedulerName": "default-scheduler"}),
-        ("StatefulSet", {"volumes": claimed("data-web-0")}),
+        ("ReplicaSet", {"priority": 7, "serviceAccountName": "default", "ephemeralContainers": [container("debug")]}),
+        ("StatefulSet", {"volumes": claimed("data-web-0"), "hostname": "web-0", "subdomain": "web"}),
         ("DaemonSet", {"affinity": {"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": {}}}}),
     ],
 )
@@ -56,10 +61,89 @@ def test_what_kubernetes_gives_to_each_pod_is_no_addition(kind, added):
     assert found(pod_spec(), pod_spec(**added), kind, labels={"controller-revision-hash": "1"}) == {}
 
 
+def required(*expressions: dict, **fields) -> dict:
+    term = {"topologyKey": "zone", "labelSelector": {"matchExpressions": list(expressions)}, **fields}
+    return {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}}
+
+
+@pytest.mark.parametrize(
+    ("planned", "real"),
+    [
+        ({}, {"securityContext": {"allowPrivilegeEscalation": False, "capabilities": {"drop": ["ALL"]}}}),
+        ({"securityContext": {"runAsUser": 0}}, {"securityContext": {"runAsUser": 1000, "runAsNonRoot": True}}),
+        ({"securityContext": {"privileged": True}}, {}),
+        ({}, {"image": "mirror.example.com/main:1"}),
+        ({"args": ["-v", "-v"]}, {"args": ["wrap", "-v", "-v"]}),
+        ({"env": [{"name": "A"}]}, {"env": [{"name": "A"}, {"name": "PROXY", "value": "on"}]}),
+        ({"readinessProbe": {"tcpSocket": {"port": 80}}}, {"readinessProbe": {"httpGet": {"port": 15020}}}),
+    ],
+    ids=["hardened", "other user", "unprivileged", "mirrored", "wrapped", "variable", "other handler"],
+)
+def test_a_new_pod_gets_the_changes_inside_its_siblings_containers(planned, real):
+    template = {"containers": [container("first"), container(**planned)]}
+    sibling = {"containers": [container("first"), container(**real)]}
+    learnt = found(template, sibling)
+    assert applied(learnt, template) == sibling
+    assert applied(learnt, sibling) == sibling
+    assert additions.described(learnt) == [f"the {next(iter(planned | real))} of main"]
+
+
+def test_what_the_user_changes_in_the_template_wins_over_the_siblings():
+    real = container(image="mirrored", readinessProbe={"httpGet": {"port": 1}}, securityContext={"runAsUser": 5})
+    learnt = found({"containers": [container(readinessProbe={"tcpSocket": {"port": 80}})]}, {"containers": [real]})
+    changed = container(image="next", readinessProbe={"tcpSocket": {"port": 81}}, securityContext={"runAsUser": 6})
+    for spec in ({"containers": [changed]}, {"containers": [container("renamed")]}):
+        assert applied(learnt, spec) == spec
+
+
+def test_a_new_pod_loses_the_gate_that_all_its_siblings_have_lost():
+    gated = pod_spec(schedulingGates=[{"name": "example.com/queue"}])
+    assert applied(found(gated, pod_spec()), gated) == pod_spec()
+
+
+def test_label_keys_that_the_api_server_has_merged_into_a_selector_are_no_addition():
+    own = {"key": "app", "operator": "Exists"}
+    merged = {"key": "version", "operator": "In", "values": ["1"]}
+    planned = pod_spec(affinity=required(own, matchLabelKeys=["version"]))
+    real = pod_spec(affinity=required(own, merged, matchLabelKeys=["version"]))
+    assert found(planned, real, labels={"version": "1"}) == {"labels": {"version": "1"}}
+
+
+def test_only_what_all_siblings_have_is_inherited_with_the_volumes_that_it_needs():
+    def spec(own: str, **fields) -> dict:
+        mounting = container(volumeMounts=[{"name": own, "mountPath": "/certs"}])
+        return {"containers": [mounting], "volumes": [{"name": own, "emptyDir": {}}], **fields}
+
+    original = Original()
+    by_hand = [{"key": "debug", "operator": "Exists"}]
+    pods = [
+        original.pod("new", "a1", spec=spec("x", nodeSelector={"pool": "a", "slot": "1"}, tolerations=by_hand)),
+        original.pod("old", "a1", spec=spec("y", nodeSelector={"pool": "a", "slot": "2"})),
+    ]
+    template = {"containers": [container()]}
+    learnt = additions.found_in({"spec": template}, pods, may_be_newer=False)
+    assert applied(learnt, template) == spec("x", nodeSelector={"pool": "a"})
+
+
+def test_a_new_pod_gets_its_siblings_annotations_but_not_its_address():
+    annotations = {"example.com/approved": "yes", "example.com/address": "10.33.0.1/32"}
+    pod = {"metadata": {}, "spec": pod_spec()}
+    additions.apply(found(pod_spec(), pod_spec(), annotations=annotations), pod)
+    assert pod["metadata"] == {"annotations": {"example.com/approved": "yes"}}
+
+
+def test_the_record_of_an_earlier_release_still_applies():
+    toleration = {"key": "spot", "operator": "Exists", "tolerationSeconds": 5}
+    stored = {"spec": {"schedulerName": "packer", "nodeSelector": {"a": "1", "b": "1"}, "tolerations": [toleration]}}
+    own = {"nodeSelector": {"b": "2"}, "tolerations": [{"key": "spot", "operator": "Exists"}]}
+    expected = pod_spec(**own) | {"schedulerName": "packer", "nodeSelector": {"a": "1", "b": "2"}}
+    assert applied(stored, pod_spec(schedulerName="default-scheduler", **own)) == expected
+
+
 def test_a_label_counts_only_if_all_siblings_have_it():
     original = Original()
     pods = [original.pod(role, "a1", labels={"mesh": "on", "role": role}) for role in ("primary", "replica")]
-    assert additions.found_in({"spec": pod_spec()}, pods[0], pods) == {"labels": {"mesh": "on"}}
+    assert additions.found_in({"spec": pod_spec()}, pods, may_be_newer=False) == {"labels": {"mesh": "on"}}
 
 
 def test_a_new_pod_gets_its_siblings_requests_until_the_template_has_others():

@@ -7,6 +7,7 @@ from harness.samples.originals import (
     DAY_S,
     GATE,
     HEALTHY,
+    PROBE,
     UNPULLED,
     UNREADY,
     Original,
@@ -17,6 +18,7 @@ from harness.samples.originals import (
     terminated,
     waiting,
 )
+from kubette.api.copies import signatures
 from kubette.apimachinery import meta
 
 WEB = "default/ReplicaSet/web-5d8f"
@@ -132,6 +134,26 @@ def test_the_next_replica_set_of_a_deployment_gets_the_injected_container(origin
     original.deployment("web", ["a1"], added={"containers": [container(), container("proxy")]})
     (added,) = original.record()["models"]["default/ReplicaSet/web-*"]["additions"]["spec"]["containers"]
     assert added["name"] == "proxy"
+
+
+@pytest.mark.parametrize(("age_s", "is_inherited"), [(3600, True), (DAY_S, False)])
+def test_a_container_of_one_sibling_is_inherited_only_if_the_others_are_older(original, age_s, is_inherited):
+    original.deployment("web", ["a1"])
+    add_young_sibling(original, HEALTHY, age_s)["spec"]["containers"].append(container("proxy"))
+    assert bool(original.record()["models"][WEB]["additions"]) == is_inherited
+
+
+def test_a_trouble_stays_with_a_container_whose_image_a_webhook_rewrites(original):
+    mirrored = container(image="mirrored", readinessProbe=PROBE)
+    original.deployment("web", ["a1"], UNPULLED, added={"containers": [mirrored]})
+    assert original.record()["models"][WEB]["conduct"]["troubles"]["main"]["signature"] == signatures.of(mirrored)
+
+
+def test_the_old_pods_of_a_replica_set_do_not_undo_a_change_of_its_template(original):
+    template = {"spec": {"containers": [container(image="next")]}}
+    owner = original.add("apps/v1", "ReplicaSet", "web-5d8f", metadata={"generation": 2}, spec={"template": template})
+    original.pod("web-5d8f-old", "a1", owner, spec={"containers": [container()]})
+    assert original.record()["models"][WEB]["additions"] == {}
 
 
 def test_a_pod_of_a_stateful_set_takes_after_its_namesake(original):

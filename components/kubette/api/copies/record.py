@@ -1,11 +1,23 @@
 """Pure: the record of a copy's original, and how a pod finds its entry there."""
 
-from typing import TypedDict
+from typing import Any, TypedDict
 
 from kubette.apimachinery import k8s, meta
+from kubette.apimachinery.objects import Object
 
 PATH = "/var/lib/kubette/original.json"  # on the copy's machine
 BUDGETS = "poddisruptionbudgets.policy"
+
+
+Step = str | Object  # the name of a field, or the fields by which an item of a list is known
+
+
+class Edit(TypedDict):
+    """A value in a template's spec, and the one that its pods have instead. None stands for a missing one."""
+
+    path: list[Step]
+    template: Any
+    pod: Any
 
 
 class Resizing(TypedDict):
@@ -16,10 +28,12 @@ class Resizing(TypedDict):
 
 
 class Additions(TypedDict, total=False):
-    """What a pod has beyond its template. `spec` has only the added items of each list."""
+    """What a pod has beyond its template. `spec` has the added fields and items, and `edits` the other changes."""
 
     labels: dict[str, str]
+    annotations: dict[str, str]
     spec: k8s.PodSpec
+    edits: list[Edit]
     resources: dict[str, Resizing]
 
 
