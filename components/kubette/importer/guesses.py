@@ -9,9 +9,10 @@ from kubette.api.caveats import Reason
 from kubette.api.copies import record
 from kubette.apimachinery import k8s, meta, timestamps
 from kubette.apimachinery.objects import Object
-from kubette.importer import conduct, settings
+from kubette.importer import conduct, original_flags
 from kubette.importer.gaps import Gaps
 from kubette.importer.survey import Survey
+from kubette.importer.takeover import Takeover
 from kubette.stdx.mappings import get_in
 
 WEBHOOKS = tuple(f"{step}webhookconfigurations.admissionregistration.k8s.io" for step in ("mutating", "validating"))
@@ -66,6 +67,8 @@ def found(survey: Survey, gaps: Gaps, warnings: Sequence[str], now: float) -> It
         )
         yield Guess(Reason.INPUT_INCOMPLETE, _CLUSTER, message)
     yield Guess(Reason.NOT_COPIED, _CLUSTER, NOT_COPIED)
+    for message in _missing_settings(Takeover(survey)):
+        yield Guess(Reason.NOT_COPIED, _CLUSTER, message)
     yield from _schedulers(survey)
     yield from _volumes(survey)
     yield from _deadlines(survey, now)
@@ -90,8 +93,24 @@ def found(survey: Survey, gaps: Gaps, warnings: Sequence[str], now: float) -> It
 
 
 def not_copied(survey: Survey) -> Iterator[str]:
-    """Yield the sentences that name the original's settings which the copy does not have."""
+    """Yield the sentences that say which of the original's settings the copy has, and which it does not have."""
+    takeover = Takeover(survey)
+    if takeover.taken:
+        yield f"Copied from the original's control plane: {_joined(takeover.taken)}."
+    yield from _missing_settings(takeover)
     yield NOT_COPIED
+
+
+def _missing_settings(takeover: Takeover) -> Iterator[str]:
+    if not takeover.is_shown:
+        yield "The input does not show the API server's feature gates and admission settings, so they are not copied."
+    if takeover.dropped:
+        yield f"These settings of the original are not copied: {_joined(takeover.dropped)}."
+
+
+def _joined(settings: Sequence[str]) -> str:
+    """Name each setting once, although several components may have it."""
+    return "; ".join(dict.fromkeys(settings))
 
 
 def other_schedulers(survey: Survey) -> list[str]:
@@ -103,7 +122,7 @@ def _schedulers(survey: Survey) -> Iterator[Guess]:
     if others := other_schedulers(survey):
         message = f"The default scheduler places the pods of {caveats.abridged(others)}, by its own rules."
         yield Guess(Reason.NOT_COPIED, _CLUSTER, message)
-    if "config" in settings.flags_of(survey, "kube-scheduler"):
+    if "config" in original_flags.of(survey, "kube-scheduler").flags:
         message = "The original's scheduler has a configuration file, so it may choose other nodes than the copy's."
         yield Guess(Reason.NOT_COPIED, _CLUSTER, message)
 

@@ -13,6 +13,7 @@ from kubette.importer import conduct, operated, siblings
 from kubette.importer.reading.contents import Entry
 from kubette.importer.siblings import Sibling
 from kubette.importer.survey import Survey
+from kubette.importer.takeover import Takeover
 from kubette.stdx.mappings import get_in
 
 _STUCK_S = 60.0  # A kubelet or a provisioner that works needs less time than this.
@@ -26,6 +27,8 @@ def build(survey: Survey, lacks: Sequence[str]) -> Original:
     for namespace, owner in survey.owners.values():
         builder.add_owner(namespace, owner)
     builder.add_cron_jobs()
+    if admission := Takeover(survey).admission:
+        builder.original["admission"] = admission
     return builder.original
 
 

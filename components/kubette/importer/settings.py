@@ -1,7 +1,7 @@
 """Pure: the flags of a copy's control plane that follow from its objects.
 
-The original's own flags are visible if its components are static pods. Only a few of them are taken, and only in a
-plain form, because they come from a file and go into a unit.
+Only a few of the original's own flags are taken, and only in a plain form, because they come from a file and go into
+a unit.
 """
 
 import ipaddress
@@ -10,9 +10,10 @@ from collections.abc import Sequence
 
 from kubette.apimachinery import meta
 from kubette.apimachinery.objects import Object
+from kubette.importer import original_flags
 from kubette.importer.gaps import Gaps
 from kubette.importer.survey import Survey
-from kubette.program_options.definitions import static_pods
+from kubette.importer.takeover import Takeover
 from kubette.stdx import ip_family
 from kubette.stdx.mappings import get_in
 
@@ -50,8 +51,10 @@ _WIDEST_PREFIX = {4: 12, 6: 108}  # A release before 1.33 refuses a wider range 
 
 def flags(survey: Survey, gaps: Gaps) -> dict[str, Flags]:
     """Return the flags of each component."""
-    found = {component: flags_of(survey, component) for component in _TAKEN}
+    found = {component: original_flags.of(survey, component).flags for component in _TAKEN}
     made = {component: _taken(component, found[component]) for component in _TAKEN}
+    for component, taken in Takeover(survey).flags.items():
+        made.setdefault(component, {}).update(taken)
     services = list(survey.objects("services"))
     if networks := _service_networks(survey, services, found["kube-apiserver"]):
         made["kube-apiserver"]["service-cluster-ip-range"] = ",".join(map(str, networks))
@@ -67,16 +70,6 @@ def flags(survey: Survey, gaps: Gaps) -> dict[str, Flags]:
         left_out.append("persistentvolume-binder-controller")  # It would mark the other halves as lost or released.
     made["kube-controller-manager"]["controllers"] = ",".join(["*", *(f"-{name}" for name in left_out)])
     return made
-
-
-def flags_of(survey: Survey, component: str) -> Flags:
-    """Return the flags of a component in the original, or nothing if it is not a static pod."""
-    for entry in survey.entries("pods"):
-        if entry.namespace == "kube-system" and entry.name.startswith(f"{component}-"):
-            pod = entry.object()
-            if (meta.controller_of(pod) or {}).get("kind") == "Node":
-                return static_pods.of_pod(pod).flags
-    return {}
 
 
 def _taken(component: str, found: Flags) -> Flags:

@@ -1,8 +1,9 @@
 """The admission plugins by name, and which of them are on (upstream: pkg/kubeapiserver/options/plugins.go)."""
 
 import random
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator
 
+from kubette.api.copies.record import Original
 from kubette.component_base import logs
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.component_base.monitoring.metrics import Registry
@@ -39,6 +40,7 @@ from kubette.kube_apiserver.admission.topology_labels import PodTopologyLabels
 from kubette.kube_apiserver.auth.interfaces import Authorizer
 from kubette.kube_apiserver.auth.rbac import Rbac
 from kubette.kube_apiserver.catalogue.live import Catalogue
+from kubette.kube_apiserver.extensions.copies.admission import LikeOriginal
 from kubette.kube_apiserver.extensions.policies.params import ParamAccess
 from kubette.kube_apiserver.extensions.policies.plugins import MutatingAdmissionPolicy, ValidatingAdmissionPolicy
 from kubette.kube_apiserver.extensions.webhooks.admission import (
@@ -91,10 +93,14 @@ def build(
     webhooks: WebhookClient,
     catalogue: Catalogue,
     ensure: Ensure,
-    first: Sequence[Plugin] = (),
+    original: Original | None = None,
 ) -> Chain:
-    """Return `first` and the plugins that the flags ask for. Raises StartupError for a bad configuration."""
-    documents = configuration.read(options.admission_control_config_file)
+    """Return the plugins that the flags ask for. Raises StartupError for a bad configuration.
+
+    In a copy, the plugins have the configurations of its `original`, unless the user gives them others.
+    """
+    inherited = original.get("admission", {}) if original else {}
+    documents = inherited | configuration.read(options.admission_control_config_file)
     skips_reviews = features["ExcludeAdmissionWebhookVirtualResources"]
     means = Means(lister, authorizer, webhooks, Metrics(registry, release_minor), SYSTEM_CLOCK, skips_reviews)
     # In upstream's recommended order.
@@ -155,6 +161,7 @@ def build(
     off = _disabled(known, options, features, release_minor)
     # These come before the quota, which is charged for whatever it allows.
     mandatory = _mandatory(lister, authorizer, rbac, features, catalogue)
+    first = [LikeOriginal(original)] if original else []
     return Chain([*first, *mandatory, *(make() for name, make in known.items() if name not in off)], registry)
 
 

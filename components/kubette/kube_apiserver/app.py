@@ -54,7 +54,6 @@ from kubette.kube_apiserver.extensions.aggregation.backends import Backends
 from kubette.kube_apiserver.extensions.aggregation.controller import Aggregator
 from kubette.kube_apiserver.extensions.aggregation.proxy import Proxy
 from kubette.kube_apiserver.extensions.copies import undialled
-from kubette.kube_apiserver.extensions.copies.admission import LikeOriginal
 from kubette.kube_apiserver.extensions.custom_resources import controller, serving
 from kubette.kube_apiserver.extensions.services import Resolver
 from kubette.kube_apiserver.extensions.webhooks.client import WebhookClient
@@ -228,7 +227,7 @@ class App:
             webhooks=self.webhooks,
             catalogue=catalogue,
             ensure=lambda *what: Loopback(self.core).ensure(*what),
-            first=[LikeOriginal(self._original)] if self._original else [],
+            original=self._original,
         )
         core = Core(
             self.config,

@@ -101,7 +101,7 @@ def test_a_volume_that_is_not_attached_and_a_deadline_that_has_passed_get_caveat
         original.add("batch/v1", "Job", name, spec={"activeDeadlineSeconds": deadline_s}, status=status)
     survey = original.survey(is_whole=True)
     found = [(one.reason, one.about["name"]) for one in guesses.found(survey, gaps.find(survey), (), TAKEN_AT + 3600)]
-    assert found[1:] == [(Reason.VOLUME_GUESSED, "old-disk"), (Reason.STOP_GUESSED, "overdue")]
+    assert found[2:] == [(Reason.VOLUME_GUESSED, "old-disk"), (Reason.STOP_GUESSED, "overdue")]
 
 
 def test_what_admission_needs_for_a_replacement_is_made_up_from_the_pods(original):
@@ -118,6 +118,7 @@ def test_each_program_that_the_copy_lacks_gets_a_caveat(original):
     original.webhook("guard", {"url": "https://192.0.2.1/"})
     original.cache_definition()
     original.add("autoscaling/v2", "HorizontalPodAutoscaler", "web")
+    original.static_pod("kube-apiserver", "a1")
     original.static_pod("kube-scheduler", "a1", "--config=/etc/scheduler.yaml")
     survey = original.survey(is_whole=True)
     found = [(one.reason, one.about["name"]) for one in guesses.found(survey, gaps.find(survey), (), TAKEN_AT)]

@@ -1,6 +1,6 @@
 """Pure: the record of a copy's original, and how a pod finds its entry there."""
 
-from typing import Any, TypedDict
+from typing import Any, NotRequired, TypedDict
 
 from kubette.apimachinery import k8s, meta
 from kubette.apimachinery.objects import Object
@@ -92,6 +92,7 @@ class Original(TypedDict):
     stalledClaims: list[str]  # the uids of claims that their provisioner has not served
     nodes: dict[str, NodeState]
     operated: dict[str, Operated]  # by the owner's uid
+    admission: NotRequired[dict[str, object]]  # the configurations of admission plugins, if the input has any
 
 
 def owner_key(namespace: str, kind: str, name: str) -> str:

@@ -1,7 +1,7 @@
 """Pure: the files on the machine of a copy. It has the control plane of "the hard way", and hollow nodes."""
 
 import dataclasses
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 
 from kubette.api import releases
 from kubette.api.copies import protocol
@@ -13,6 +13,7 @@ from kubette.program_options.kube_controller_manager import defaults
 
 HOLLOW_UNIT = "hollow-nodes.service"
 _HOLLOW_KUBECONFIG = "etc/hollow-nodes/kubeconfig"
+_LISTS = ("disable-admission-plugins", "enable-admission-plugins", "feature-gates")
 _FLAGS = {
     "kube-apiserver": {
         # The original's RBAC may let anyone read, and every user of this computer can reach the port.
@@ -48,7 +49,26 @@ def _with_flags(cluster: spec.Cluster, report: protocol.Report) -> spec.Cluster:
     grace_s = defaults.node_monitor_grace_period_s(releases.parse(cluster.kubernetes_version).minor)
     of_release = {"kube-controller-manager": {"node-monitor-grace-period": f"{grace_s:g}s"}}
     merged: dict[str, dict[str, str]] = {}
-    for layer in (of_release, _FLAGS, report["flags"], cluster.components.extra_args):
+    for layer in (of_release, _FLAGS, report["flags"]):
         for program, flags in layer.items():
             merged.setdefault(program, {}).update(flags)
+    for program in {*merged, *cluster.components.extra_args}:
+        own = cluster.components.extra_args.get(program, {})
+        merged[program] = _overridden(merged.get(program, {}), own, cluster.components.feature_gates)
     return dataclasses.replace(cluster, components=dataclasses.replace(cluster.components, extra_args=merged))
+
+
+def _overridden(flags: Mapping[str, str], own: Mapping[str, str], own_gates: Iterable[str]) -> dict[str, str]:
+    """Add the user's flags. In the lists of gates and plugins, they replace only the items that they name."""
+    named = set(own_gates)
+    for flag in _LISTS:
+        named.update(map(_name, own.get(flag, "").split(",")))
+    result = {**flags, **own}
+    for flag in flags.keys() & _LISTS:
+        kept = [item for item in flags[flag].split(",") if _name(item) not in named]
+        result[flag] = ",".join(filter(None, [*kept, own.get(flag)]))
+    return result
+
+
+def _name(item: str) -> str:
+    return item.partition("=")[0].strip()

@@ -47,7 +47,7 @@ class PodSecurity(Plugin):
         """
         self._lister = lister
         self._minor = release_minor
-        self._config = _configure(document)
+        self._config = configure(document)
         resource = ("request_operation", "resource", "subresource")
         self._evaluations = registry.counter(
             "pod_security_evaluations_total",
@@ -215,7 +215,7 @@ class PodSecurity(Plugin):
         return texts + sorted(f"{_named(found)}: {reasons}" for reasons, found in names.items())
 
 
-def _configure(document: object) -> Configuration:
+def configure(document: object) -> Configuration:
     if document is None:
         return configuration.load({})
     try:
