@@ -9,7 +9,7 @@ from kubette.api.caveats import Reason
 from kubette.api.copies import record
 from kubette.apimachinery import k8s, meta, timestamps
 from kubette.apimachinery.objects import Object
-from kubette.importer import conduct, original_flags
+from kubette.importer import conduct, original_flags, pinning
 from kubette.importer.gaps import Gaps
 from kubette.importer.survey import Survey
 from kubette.importer.takeover import Takeover
@@ -69,6 +69,8 @@ def found(survey: Survey, gaps: Gaps, warnings: Sequence[str], now: float) -> It
     yield Guess(Reason.NOT_COPIED, _CLUSTER, NOT_COPIED)
     for message in _missing_settings(Takeover(survey)):
         yield Guess(Reason.NOT_COPIED, _CLUSTER, message)
+    for message in _unknown_pins(survey):
+        yield Guess(Reason.OPERATOR_GUESSED, _CLUSTER, message)
     yield from _schedulers(survey)
     yield from _volumes(survey)
     yield from _deadlines(survey, now)
@@ -93,12 +95,21 @@ def found(survey: Survey, gaps: Gaps, warnings: Sequence[str], now: float) -> It
 
 
 def not_copied(survey: Survey) -> Iterator[str]:
-    """Yield the sentences that say which of the original's settings the copy has, and which it does not have."""
+    """Yield the sentences that say which of the original's settings the copy has, lacks or cannot know."""
     takeover = Takeover(survey)
     if takeover.taken:
         yield f"Copied from the original's control plane: {_joined(takeover.taken)}."
     yield from _missing_settings(takeover)
     yield NOT_COPIED
+    yield from _unknown_pins(survey)
+
+
+def _unknown_pins(survey: Survey) -> Iterator[str]:
+    if owners := caveats.abridged(pinning.doubtful_owners(survey)):
+        yield (
+            f"The input does not show whether these operators tie their pods to nodes: {owners}. A pod stays on its "
+            "node only if its name, labels or owner name that node. To be sure, dump with --show-managed-fields."
+        )
 
 
 def _missing_settings(takeover: Takeover) -> Iterator[str]:

@@ -3,14 +3,13 @@
 Their owner is a custom resource, an object that the input lacks, or a Node whose kubelet mirrors a static pod.
 """
 
-from collections.abc import Sequence
+from collections.abc import Container, Sequence
 from typing import cast
 
 from kubette.api.copies import as_submitted
 from kubette.api.copies.record import Operated
 from kubette.apimachinery import k8s, meta
 from kubette.importer import conduct
-from kubette.stdx.mappings import get_in
 
 _CONTROLLERS = {
     ("apps/v1", "DaemonSet"),
@@ -28,8 +27,8 @@ def has_controller(owner: k8s.OwnerReference) -> bool:
     return (owner["apiVersion"], owner["kind"]) in _CONTROLLERS
 
 
-def of_owner(pods: Sequence[k8s.Pod], path: str) -> Operated | None:
-    """Return the record of one owner's pods, or None if none of them would come back."""
+def of_owner(pods: Sequence[k8s.Pod], path: str, pinned: Container[str]) -> Operated | None:
+    """Return the record of one owner's pods, or None if none of them would come back. `pinned` has uids."""
     lasting = [pod for pod in pods if not conduct.is_finished(pod) and not _is_leaving(pod)]
     owner = meta.controller_of(pods[0])
     if not lasting or owner is None:
@@ -41,7 +40,8 @@ def of_owner(pods: Sequence[k8s.Pod], path: str) -> Operated | None:
         "name": owner["name"],
         "uid": owner["uid"],
     }
-    return {"owner": reference, "path": path, "pods": [_as_created(pod, owner) for pod in lasting]}
+    created = [_as_created(pod, owner["kind"] == "Node" or meta.uid(pod) in pinned) for pod in lasting]
+    return {"owner": reference, "path": path, "pods": created}
 
 
 def _is_leaving(pod: k8s.Pod) -> bool:
@@ -54,17 +54,11 @@ def _has_generated_name(pod: k8s.Pod) -> bool:
     return bool(prefix) and len(meta.name(pod)) == len(prefix) + _GENERATED_SUFFIX
 
 
-def _as_created(pod: k8s.Pod, owner: k8s.OwnerReference) -> k8s.Pod:
+def _as_created(pod: k8s.Pod, is_pinned: bool) -> k8s.Pod:
     naming = "generateName" if _has_generated_name(pod) else "name"
     kept = (naming, "namespace", "labels", "annotations", "ownerReferences", "finalizers")
     metadata = {field: value for field, value in pod["metadata"].items() if field in kept}
     spec = as_submitted.spec_of(pod)
-    if owner["kind"] != "Node" and not _was_created_bound(pod):
+    if not is_pinned:
         spec.pop("nodeName", None)
     return cast(k8s.Pod, {"metadata": metadata, "spec": spec})
-
-
-def _was_created_bound(pod: k8s.Pod) -> bool:
-    """Return whether the pod's creator chose its node. A scheduler's binding leaves no managed field."""
-    entries = pod["metadata"].get("managedFields") or ()
-    return any("f:nodeName" in get_in(entry, "fieldsV1", "f:spec", default={}) for entry in entries)

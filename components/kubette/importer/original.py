@@ -9,7 +9,7 @@ from kubette.api.copies.record import Model, NodeState, Original, Trouble
 from kubette.apimachinery import k8s, meta
 from kubette.apimachinery.objects import Object
 from kubette.client.resources import Resource
-from kubette.importer import conduct, operated, siblings
+from kubette.importer import conduct, operated, pinning, siblings
 from kubette.importer.reading.contents import Entry
 from kubette.importer.siblings import Sibling
 from kubette.importer.survey import Survey
@@ -35,6 +35,7 @@ def build(survey: Survey, lacks: Sequence[str]) -> Original:
 class _Builder:
     def __init__(self, survey: Survey, lacks: Sequence[str]) -> None:
         self._survey = survey
+        self._evidence = pinning.Evidence(survey)
         self._now = survey.taken_at
         self._family_ranks: dict[str, tuple[bool, str]] = {}
         states = {meta.name(node): _node_state(node) for node in survey.objects("nodes")}
@@ -75,7 +76,8 @@ class _Builder:
         pods = self._survey.pods_of(reference["uid"])
         entry, owner = self._survey.find_owner(namespace, reference) or (None, None)
         if not (owner and operated.has_controller(reference)):
-            if kept := operated.of_owner(pods, _path(entry, owner) if entry and owner else ""):
+            pinned = {meta.uid(pod) for pod in pods if self._evidence.is_pinned(pod, owner)}
+            if kept := operated.of_owner(pods, _path(entry, owner) if entry and owner else "", pinned):
                 self.original["operated"][reference["uid"]] = kept
             owner = None  # A custom resource's template may mean anything.
         if reference["kind"] == "Node":  # Static pods have nothing in common but their node.

@@ -20,6 +20,7 @@ from harness.samples.originals import (
 )
 from kubette.api.copies import signatures
 from kubette.apimachinery import meta
+from kubette.importer import guesses
 
 WEB = "default/ReplicaSet/web-5d8f"
 CRASH = {"runsFor": 1.0, "exitCode": 3, "exitReason": "Error"}
@@ -188,6 +189,37 @@ def test_an_operators_pods_are_recorded_as_it_has_created_them(original):
     assert (fixed["metadata"]["name"], generated["metadata"]["generateName"]) == ("cache-0", "cache-")
     assert not {"uid", "name"} & generated["metadata"].keys()
     assert not any(fixed["spec"].get(field) for field in ("nodeName", "priority", "volumes"))
+
+
+def managed(*fields: str) -> list[dict]:
+    return [{"manager": "operator", "fieldsV1": {"f:spec": {f"f:{field}": {} for field in fields}}}]
+
+
+@pytest.mark.parametrize(
+    ("name", "metadata", "owner_spec", "is_pinned", "is_doubted"),
+    [
+        ("cache-0", {"managedFields": managed("nodeName")}, {}, True, False),
+        ("cache-a1", {"managedFields": managed("containers")}, {}, False, False),
+        ("scheduled-a1", {}, {}, False, False),
+        ("cache-a1", {}, {}, True, True),
+        ("cache-0", {"labels": {"example.com/node": "a1"}}, {}, True, True),
+        ("cache-0", {}, {"placement": {"node": "a1"}}, True, True),
+        ("cache-a10", {}, {"nodes": ["a1", "a2"]}, False, True),
+    ],
+)
+def test_an_operators_pod_keeps_its_node_by_the_best_evidence(
+    original, name, metadata, owner_spec, is_pinned, is_doubted
+):
+    cache = original.cache("cache")
+    cache["spec"] |= owner_spec
+    pod = original.pod(name, "a1", cache, **metadata)
+    reason = "Scheduled" if name.startswith("scheduled") else "Started"
+    original.add("v1", "Event", "one", reason=reason, involvedObject={"uid": meta.uid(pod)})
+    original.deployment("web", ["a1"])
+    (recorded,) = original.record()["operated"][meta.uid(cache)]["pods"]
+    assert ("nodeName" in recorded["spec"]) == is_pinned
+    said = " ".join(guesses.not_copied(original.survey()))
+    assert ("nodes: Cache default/cache. " in said) == ("--show-managed-fields" in said) == is_doubted
 
 
 @pytest.mark.parametrize(
