@@ -136,7 +136,7 @@ def test_a_zone_in_trouble_is_evicted_slowly_and_a_cluster_cut_off_not_at_all() 
     assert rates.of(lifecycle.ZoneState.PARTIAL, 51, all_full=False) == 0.01
     assert rates.of(lifecycle.ZoneState.FULL, 10, all_full=True) == 0.0
     limiter = lifecycle.Limiter(0.1)
-    assert [limiter.try_take(0.0), limiter.try_take(4.0), limiter.try_take(10.0)] == [0.0, 6.0, 0.0]
+    assert [limiter.take(0.0), limiter.wait_s(4.0), limiter.wait_s(50.0), limiter.take(4.0)] == [0.0, 6.0, 0.0, 10.0]
 
 
 @pytest.mark.parametrize(

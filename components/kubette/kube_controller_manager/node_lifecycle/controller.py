@@ -3,6 +3,10 @@
 Time that the cluster's clock skips while a node is silent counts towards its grace period, and towards its pods'
 tolerations as well: its taint is dated back by as much. So one step of five minutes evicts from a node that was lost
 just before it.
+
+A zone's rate follows the cluster's clock only as far as every node has been judged: each has either reported since, or
+counts as silent. Otherwise the nodes that are noticed first would use up the skipped time, although the others may put
+the zone into a state in which nothing is evicted.
 """
 
 import asyncio
@@ -48,6 +52,8 @@ class NodeLifecycleController:
         self._all_full = False
         self._unseen: set[str] = set()  # the nodes that this period's round has not checked yet
         self._round_began = self._round_lead_s = 0.0
+        self._judged_lead_s = cluster_time.lead_s()  # No node is in doubt about the time up to this lead.
+        self._waiting: dict[str, float] = {}  # the clock's lead when a node began to wait for its turn
         self._rounds = context.registry.histogram(
             "node_collector_update_all_nodes_health_duration_seconds",
             "Seconds that one pass over the heartbeats of all nodes took.",
@@ -84,6 +90,7 @@ class NodeLifecycleController:
         derived.register(self._forget_derived)
 
     def _forget_derived(self) -> None:
+        self._waiting.clear()
         for limiter in self._limiters.values():
             limiter.ready_at = float("-inf")
 
@@ -104,6 +111,7 @@ class NodeLifecycleController:
         self._health.pop(name, None)
         self._seen.discard(name)
         self._cleared.discard(name)
+        self._waiting.pop(name, None)
         self._own_writes.forget(name)
         self._fell_silent.discard(name)
         self._stopped.discard(name)
@@ -126,7 +134,10 @@ class NodeLifecycleController:
             self._round_began = self._clock.monotonic()
             self._round_lead_s = cluster_time.lead_s()
             was_all_full = self._all_full
-            self._update_zones()
+            self._update_zones()  # A new rate begins before the time that this round has settled.
+            heard = [node for node in self._nodes.list() if not self._is_silent(node)]
+            leads_s = [self._health[meta.name(node)].lead_s for node in heard]
+            self._judged_lead_s = min(leads_s, default=self._round_lead_s)
             if was_all_full and not self._all_full:
                 self._restart_grace_periods(cut_off_at=previous_round)
             self._unseen = {meta.name(node) for node in self._nodes.list()}
@@ -158,11 +169,14 @@ class NodeLifecycleController:
         self._zone_states = states
         for zone, ready in zones.items():
             limiter = self._limiters.setdefault(zone, plan.Limiter(self._rates.normal))
-            limiter.change_rate(self._rates.of(states[zone], len(ready), self._all_full), self._clock.monotonic())
+            limiter.change_rate(self._rates.of(states[zone], len(ready), self._all_full), self._judged_now())
             self._zone_health.set(100 * sum(ready) / len(ready), zone)
             self._zone_size.set(len(ready), zone)
             self._unhealthy.set(ready.count(False), zone)
             self._evictions.inc(zone, by=0)
+
+    def _judged_now(self) -> float:
+        return self._clock.monotonic() + self._judged_lead_s
 
     def _restart_grace_periods(self, cut_off_at: float) -> None:
         """Give each node a full grace period to report again, after the whole cluster was cut off."""
@@ -302,16 +316,14 @@ class NodeLifecycleController:
             # As upstream, a new controller manager takes the taint off. The node then waits for its turn again.
             wanted = None
         wait_s = 0.0
+        age_s = self._skipped_s(self._observe(node))
         if wanted is not None and not is_tainted:
             # The zone's rate limits only the first taint. Swapping one taint for the other evicts no further pods.
-            zone = plan.zone_of(node)
-            limiter = self._limiters.setdefault(zone, plan.Limiter(self._rates.normal))
-            if limiter.rate <= 0:
-                self._note_stopped(node, zone)
-            wait_s = limiter.try_take(self._clock.monotonic())
+            wait_s, age_s = self._take_turn(node, age_s)
             wanted = None if wait_s else wanted
-            self._evictions.inc(zone, by=0 if wait_s else 1)
-        added_at = self._clock.wall() - self._skipped_s(self._observe(node))
+        if not wait_s:
+            self._waiting.pop(name, None)
+        added_at = self._clock.wall() - age_s
         taints = plan.with_taints(node, plan.no_schedule_keys(node), wanted, added_at)
         if taints is not None:
             # A merge patch replaces the whole list, so it is guarded by the resourceVersion that we decided on.
@@ -319,6 +331,21 @@ class NodeLifecycleController:
             self._own_writes.note(await self._client.patch(resources.NODES, "", name, patch, PatchType.MERGE))
         self._cleared.add(name)
         return Result(wait_s or None)
+
+    def _take_turn(self, node: k8s.Node, skipped_s: float) -> tuple[float, float]:
+        """Return how long a node must still wait for its NoExecute taint, and by how much its taints are dated back."""
+        zone = plan.zone_of(node)
+        limiter = self._limiters.setdefault(zone, plan.Limiter(self._rates.normal))
+        if limiter.rate <= 0:
+            self._note_stopped(node, zone)
+        lead_s = cluster_time.lead_s()
+        skipped_in_line_s = lead_s - self._waiting.setdefault(meta.name(node), lead_s)
+        wait_s = limiter.wait_s(self._judged_now())
+        self._evictions.inc(zone, by=0 if wait_s else 1)
+        if wait_s:
+            return wait_s, skipped_s
+        now = self._clock.monotonic() + lead_s
+        return 0.0, now - limiter.take(now - max(skipped_s, skipped_in_line_s))
 
 
 def _may_be_ready(pod: k8s.Pod) -> bool:

@@ -221,11 +221,12 @@ class Limiter:
         if rate > 0 and not has_token:
             self.ready_at = now + 1 / rate
 
-    def try_take(self, now: float) -> float:
-        """Take the token and return 0, or return the seconds to wait for it."""
-        if self.rate <= 0:
-            return 10.0
-        if now >= self.ready_at:
-            self.ready_at = now + 1 / self.rate
-            return 0.0
-        return self.ready_at - now
+    def wait_s(self, now: float) -> float:
+        """Return the seconds until there is a token."""
+        return max(0.0, self.ready_at - now) if self.rate > 0 else 10.0
+
+    def take(self, wanted_at: float) -> float:
+        """Take the token, and return the moment at which one who came at `wanted_at` would have got it."""
+        taken_at = max(wanted_at, self.ready_at)
+        self.ready_at = taken_at + 1 / self.rate
+        return taken_at

@@ -1,5 +1,11 @@
-"""Deletes pods from nodes with NoExecute taints when their toleration ends."""
+"""Deletes pods from nodes with NoExecute taints when their toleration ends.
 
+A step of the clock ends a toleration at once, but a lost node is noticed only after some real seconds. So on a clock
+that was moved, an eviction waits for the nodes that should have been found lost before it. Its pod's replacement would
+otherwise be bound to one of them.
+"""
+
+import math
 from collections.abc import Sequence
 from dataclasses import dataclass
 
@@ -14,8 +20,11 @@ from kubette.client.store import by_node
 from kubette.component_base import logs
 from kubette.kube_controller_manager import objects
 from kubette.kube_controller_manager.context import Context, QueueController
+from kubette.kube_controller_manager.node_lifecycle.controller import LEASE_NAMESPACE
 from kubette.kube_controller_manager.taint_eviction import plan
 from kubette.stdx import cluster_time, derived
+
+_LOOK_AGAIN_S = 0.5
 
 log = logs.logger(__name__)
 
@@ -26,6 +35,7 @@ class _Eviction:
 
     uid: str
     due_at: float
+    held_until: float = math.inf  # in real time
     has_begun: bool = False
     is_done: bool = False
 
@@ -37,6 +47,11 @@ class TaintEvictionController(QueueController):
         self._client = context.client_of("node-controller")
         self._recorder = context.recorder("taint-eviction-controller", self._client)
         self._clock = cluster_time.ClusterClock(context.clock)
+        self._real_clock = context.clock
+        self._grace_s = context.options.node_monitor_grace_period
+        # A node whose clock is behind never shows a recent heartbeat. A lost one has been tainted after this time.
+        self._hold_s_max = cluster_time.SILENCE_S_MIN + 3 * context.options.node_monitor_period
+        self._oldest_heartbeat = self._looked_at = -math.inf
         self._timeout_s = context.options.pod_eviction_timeout
         self._tracks_generation = context.features["PodObservedGenerationTracking"]
         self._deletions = context.registry.counter(
@@ -45,8 +60,10 @@ class TaintEvictionController(QueueController):
         )
         self._nodes = context.informer(resources.NODES)
         self._pods = context.informer(resources.PODS, {"node": by_node})
+        self._leases = context.informer(resources.LEASES, namespace=LEASE_NAMESPACE)
         self._evictions: dict[str, _Eviction] = {}
-        self._controller = context.controller("taint_eviction", self.reconcile, (self._nodes, self._pods), workers=8)
+        caches = (self._nodes, self._pods, self._leases)
+        self._controller = context.controller("taint_eviction", self.reconcile, caches, workers=8)
         self._pods.add_handler(Handler(self._pod_changed, lambda _, new: self._pod_changed(new), self._pod_deleted))
         self._nodes.add_handler(Handler(self._node_added, self._node_updated))
         derived.register(self._forget_derived)
@@ -89,12 +106,25 @@ class TaintEvictionController(QueueController):
             return DONE
         if (left_s := eviction.due_at - self._clock.monotonic()) > 0:
             return Result(left_s)
+        if self._must_wait_for_nodes(eviction, due_wall=self._clock.wall() + left_s):
+            return Result(_LOOK_AGAIN_S)
         if not eviction.has_begun:
             self._record(pod, f"Marking for deletion Pod {key}")
         eviction.has_begun = True
         await self._evict(pod)
         eviction.is_done = True
         return DONE
+
+    def _must_wait_for_nodes(self, eviction: _Eviction, due_wall: float) -> bool:
+        """Return whether some node's grace period had ended when the eviction was due, and it is not tainted yet."""
+        now = self._real_clock.monotonic()
+        eviction.held_until = min(eviction.held_until, now + self._hold_s_max)
+        if not cluster_time.lead_s() or now >= eviction.held_until:
+            return False
+        if now - self._looked_at >= _LOOK_AGAIN_S:  # Thousands of pods may be due together.
+            self._oldest_heartbeat = plan.oldest_heartbeat(self._nodes.list(), self._leases.list())
+            self._looked_at = now
+        return self._oldest_heartbeat + self._grace_s < due_wall
 
     def _schedule(self, pod: k8s.Pod, taints: list[k8s.Taint]) -> None:
         """Set or cancel the pod's eviction. As upstream, other seconds do not move one that is pending."""

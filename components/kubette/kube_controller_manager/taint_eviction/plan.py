@@ -1,10 +1,12 @@
 """Pure: how long a pod may stay on a node with these NoExecute taints."""
 
-from collections.abc import Sequence
+import math
+from collections.abc import Iterable, Sequence
 from typing import cast
 
 from kubette.api.taints import toleration_matches
 from kubette.apimachinery import k8s, meta, timestamps
+from kubette.stdx.mappings import get_in
 
 # The API server gives this default to pods without their own toleration (DefaultTolerationSeconds).
 DEFAULT_TOLERATION_S = 300.0
@@ -42,6 +44,17 @@ def unwelcome_since(pod: k8s.Pod, taints: Sequence[k8s.Taint], wall: float) -> f
     added = min((timestamps.parse_time(t["timeAdded"]) for t in taints if t.get("timeAdded")), default=wall)
     placed = (meta.condition(pod, "PodScheduled") or {}).get("lastTransitionTime") or meta.creation_timestamp(pod)
     return min(wall, max(added, timestamps.parse_time(placed))) if placed else wall
+
+
+def oldest_heartbeat(nodes: Iterable[k8s.Node], leases: Iterable[k8s.Lease]) -> float:
+    """Return the time of the oldest Lease among the nodes that are not known to be lost."""
+    trusted = {meta.name(node) for node in nodes if not _is_lost(node)}
+    renewals = [get_in(lease, "spec", "renewTime") for lease in leases if meta.name(lease) in trusted]
+    return min(map(timestamps.parse_time, filter(None, renewals)), default=math.inf)
+
+
+def _is_lost(node: k8s.Node) -> bool:
+    return any(taint["key"] in OF_LOST_NODES for taint in get_in(node, "spec", "taints") or ())
 
 
 def with_timeout(tolerations: Sequence[k8s.Toleration], timeout_s: float) -> Sequence[k8s.Toleration]:

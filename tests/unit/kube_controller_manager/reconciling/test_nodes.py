@@ -1,11 +1,15 @@
 """The health and the subnets of nodes, and the pods of nodes that are tainted or gone."""
 
+import time
+
 import pytest
 
 from harness.kube_api.control_plane_in_process import at
-from kubette.apimachinery import meta
+from kubette.apimachinery import meta, timestamps
 from kubette.kube_controller_manager.startup import FatalError
 from kubette.stdx import cluster_time
+from kubette.stdx.clock import SETTING, SYSTEM_CLOCK
+from kubette.stdx.clock_setting import Setting
 
 TAINT = {"key": "k", "effect": "NoExecute"}
 BINDING = {"apiVersion": "v1", "kind": "Binding", "metadata": {"name": "web"}, "target": {"name": "down"}}
@@ -89,6 +93,102 @@ def test_a_step_of_the_clock_counts_for_a_node_that_was_lost_right_after_the_clu
     plane.change("leases", "kube-node-lease/alive", renewTime=at(14).replace("Z", ".000000Z"))
     plane.advance_to(26)
     assert evicting(plane) == ["lost"]
+
+
+class Zones:
+    """Nodes with a pod each, in the zone of their name's first letter. Their heartbeats are spread over ten seconds."""
+
+    def __init__(self, plane, names):
+        self._plane = plane
+        self._names = names
+        self._second = 0
+        self.lost = set()
+        plane.create("ns", "kube-node-lease")
+        patient = [{"operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 300}]
+        for name in names:
+            plane.add_node(name, {"topology.kubernetes.io/zone": name[0]})
+            plane.create("leases", f"kube-node-lease/{name}")
+            plane.add_pod(name, nodeName=name, tolerations=patient)
+        plane.start("nodelifecycle", "taint-eviction-controller")
+        self.run(20)
+
+    def run(self, seconds):
+        """Let time pass. No pod may be evicted while the scheduler could choose a lost node."""
+        for _ in range(seconds):
+            self._second += 1
+            self._plane.advance_to(self._second)
+            if self._plane.terminating():
+                assert self.lost <= {meta.name(one) for one in self._plane.all("no") if one["spec"].get("taints")}
+            for index, name in enumerate(self._names):
+                if name not in self.lost and index * 3 % 10 == self._second % 10:
+                    stamp = timestamps.format_time(SYSTEM_CLOCK.wall()).replace("Z", ".000000Z")
+                    self._plane.change("leases", f"kube-node-lease/{name}", renewTime=stamp)
+
+
+@pytest.fixture
+def set_clock(plane, monkeypatch, tmp_path):
+    def set_to(**setting):
+        async def hear():
+            cluster_time._follow_setting()
+
+        (tmp_path / SETTING).write_text(Setting(time.time(), **setting).text())
+        plane.run(hear())
+
+    monkeypatch.setattr(SYSTEM_CLOCK, "folder", str(tmp_path))
+    yield set_to
+    SYSTEM_CLOCK.forget_setting()
+
+
+@pytest.mark.parametrize("setting", [{"lead_s": 360}, {"speed": 60}], ids=["step", "speed"])
+def test_a_moved_clock_evicts_from_a_lost_zone_only_when_all_its_nodes_are_tainted(plane, set_clock, setting):
+    zone = ["a1", "a2", "a3", "a4", "a5", "a6"]
+    zones = Zones(plane, [*zone, "b1"])
+    zones.lost.update(zone)
+    set_clock(**setting)
+    zones.run(40)
+    assert plane.terminating() == zone
+
+
+def test_a_step_does_not_evict_from_one_node_before_it_notices_the_loss_of_another(plane, set_clock):
+    zones = Zones(plane, ["a1", "b1", "c1"])
+    zones.lost.add("a1")
+    zones.run(60)
+    assert evicting(plane) == ["a1"]
+    zones.lost.add("b1")
+    set_clock(lead_s=360)
+    zones.run(25)
+    assert plane.terminating() == ["a1", "b1"]
+
+
+@pytest.mark.parametrize(("lost", "evicted_max"), [(7, 2), (8, 0)], ids=["most of a zone", "all nodes"])
+def test_a_step_does_not_evict_what_a_disruption_would_have_spared(plane, set_clock, lost, evicted_max):
+    names = [f"a{number}" for number in range(8)]
+    zones = Zones(plane, names)
+    zones.lost.update(names[:lost])
+    set_clock(lead_s=3600)
+    zones.run(45)
+    assert len(plane.terminating()) <= evicted_max
+
+
+def test_a_step_counts_for_the_nodes_that_wait_for_their_turn(plane, set_clock):
+    zones = Zones(plane, ["a1", "a2", "a3", "b1"])
+    for name in ("a1", "a2", "a3"):
+        plane.report("no", name, conditions=[{"type": "Ready", "status": "False"}])
+    set_clock(lead_s=360)
+    zones.run(16)
+    assert plane.terminating() == ["a1", "a2", "a3"]
+
+
+def test_a_node_whose_clock_is_behind_delays_an_eviction_only_briefly(plane, set_clock):
+    plane.create("ns", "kube-node-lease")
+    plane.create("leases", "kube-node-lease/behind", spec={"renewTime": at(0).replace("Z", ".000000Z")})
+    plane.add_node("behind")
+    plane.add_node("a", taints=[TAINT])
+    plane.add_pod(nodeName="a", tolerations=[TAINT | {"tolerationSeconds": 300}])
+    plane.start("taint-eviction-controller")
+    set_clock(lead_s=360)
+    plane.advance(31)
+    assert plane.terminating() == ["web"]
 
 
 def test_a_toleration_runs_out_unless_the_taint_goes_first(plane):
