@@ -163,7 +163,7 @@ def _doubts(made: Model, pods: Sequence[k8s.Pod], chosen: Sibling | None, is_unt
         doubts.append(f"New pods work like {name}, although some of its siblings are not ready.")
     if gates := chosen.conduct.get("openGates"):
         doubts.append(f"Their readiness gate {', '.join(gates)} opens at once, although no operator runs here.")
-    return doubts + _needs_of_node(chosen.pod)
+    return doubts + needs_of_node(chosen.pod)
 
 
 def _is_unready(pod: k8s.Pod) -> bool:
@@ -171,7 +171,7 @@ def _is_unready(pod: k8s.Pod) -> bool:
     return is_live and not meta.is_condition_true(pod, "Ready")
 
 
-def _needs_of_node(pod: k8s.Pod) -> list[str]:
+def needs_of_node(pod: k8s.Pod) -> list[str]:
     """Say what a pod needs of its node that no object describes."""
     needs = []
     for container in pod_containers.without_ephemeral(pod["spec"]):

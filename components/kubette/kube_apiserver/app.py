@@ -11,6 +11,7 @@ import random
 import socket
 import ssl
 from collections.abc import AsyncIterator
+from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from aiohttp import web
@@ -41,6 +42,7 @@ from kubette.kube_apiserver.allocators.node_ports import NodePorts
 from kubette.kube_apiserver.allocators.ranges import ServiceRanges
 from kubette.kube_apiserver.allocators.services import ServiceAllocators
 from kubette.kube_apiserver.audit import auditor
+from kubette.kube_apiserver.auth.interfaces import Authenticator
 from kubette.kube_apiserver.bootstrap.hooks import PostStart
 from kubette.kube_apiserver.bootstrap.informer_sync import InformerSync
 from kubette.kube_apiserver.bootstrap.loopback import Loopback
@@ -129,14 +131,30 @@ def _etcd_client(options: Options) -> Client:
         raise AbortError(f"{_NO_STORAGE}: {error}") from error
 
 
+@dataclass(frozen=True, slots=True)
+class Embedding:
+    """What a server needs to run inside a simulation. Nobody applies anything there, so it tracks no managed fields."""
+
+    etcd: Client
+    authenticator: Authenticator
+    rng: random.Random
+
+
 class App:
     """Every object of the process. `original` and `copy_name` are given in a copy of another cluster."""
 
-    def __init__(self, cfg: Config, original: record.Original | None = None, copy_name: str = "") -> None:
+    def __init__(
+        self,
+        cfg: Config,
+        original: record.Original | None = None,
+        copy_name: str = "",
+        embedding: Embedding | None = None,
+    ) -> None:
         self.config = cfg
         self._original = original
+        self._embedding = embedding
         options = cfg.options
-        self.client = _etcd_client(options)
+        self.client = embedding.etcd if embedding else _etcd_client(options)
         self.clock = SYSTEM_CLOCK
         self._etcd_failing_since: float | None = None  # by the health checks, in the event loop's time
         registry = metrics.Registry()
@@ -181,8 +199,9 @@ class App:
         others = NonResources(self.core, self._health(custom), pages, proxy)
         seats = options.max_requests_inflight + options.max_mutating_requests_inflight
         self.gate = Gate(seats, registry) if options.enable_priority_and_fairness and seats else None
+        authenticator = embedding.authenticator if embedding else self.identity.authenticator
         self.server = Server(
-            self.core, self.identity.authenticator, subresources.build(), others, custom, self.gate, recent, copy_name
+            self.core, authenticator, subresources.build(), others, custom, self.gate, recent, copy_name
         )
 
     def _catalogue(self, features: FeatureGates) -> Catalogue:
@@ -237,12 +256,13 @@ class App:
             self.feed,
             Staleness(self.feed),
             self.clock,
-            random.Random(),
+            self._embedding.rng if self._embedding else random.Random(),
             registry,
             lister,
             self.identity,
             undialled.Dialer(options) if self._original else Dialer(options),
             features,
+            tracks_fields=self._embedding is None,
         )
         core.auditor = auditor.build(options, self.clock, registry)
         return core

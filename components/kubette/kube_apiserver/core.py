@@ -59,6 +59,7 @@ class Core:
     identity: Identity
     dialer: Dialer
     features: FeatureGates
+    tracks_fields: bool = True
     stopping: asyncio.Event = field(default_factory=asyncio.Event)
     allocators: ServiceAllocators | None = None
     auditor: Auditor | NoAuditor = field(default_factory=NoAuditor)

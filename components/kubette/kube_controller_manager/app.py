@@ -59,13 +59,17 @@ async def run_controllers(
     async with contextlib.AsyncExitStack() as stack:
         client_of = await _clients(stack, options, client)
         async with Scope() as scope:
-            context = Context(options, client, InformerFactory(client), client_of, scope, registry, features)
-            runnables = [(entry, _maker(entry)(context)) for entry in chosen]
-            context.informers.start(scope)
-            for entry, runnable in runnables:
-                log.v(1, "Starting controller", controller=entry.name)
-                scope.start(runnable.run(), entry.name)
+            start(Context(options, client, InformerFactory(client), client_of, scope, registry, features), chosen)
             await scope.wait()
+
+
+def start(context: Context, chosen: Sequence[controllers.Entry]) -> None:
+    """Start the controllers and their informers in the context's scope."""
+    runnables = [(entry, _maker(entry)(context)) for entry in chosen]
+    context.informers.start(context.scope)
+    for entry, runnable in runnables:
+        log.v(1, "Starting controller", controller=entry.name)
+        context.scope.start(runnable.run(), entry.name)
 
 
 def _maker(entry: controllers.Entry) -> Callable[[Context], Runnable]:

@@ -1,5 +1,6 @@
 """Wires the process: the secure port, leader election, and while leading one loop for all profiles."""
 
+import random
 import socket
 
 from kubette.client import elected, resources
@@ -40,12 +41,13 @@ async def schedule(
     instruments: Metrics,
     features: FeatureGates | None = None,
     of_pods: metrics.Registry | None = None,
+    rng: random.Random | None = None,
 ) -> None:
     async with extenders.connected(settings.extenders) as asked, Scope() as scope:
         factory = InformerFactory(client)
         recorders = {name: NewRecorder(client, name, f"{name}-{socket.gethostname()}") for name in settings.policies}
         devices = DeviceWatch(client, features or FeatureGates(version.git_version()), scope, instruments.registry)
-        decider = Decider(factory, asked, devices, CsiWatch(client, scope), instruments)
+        decider = Decider(factory, asked, devices, CsiWatch(client, scope), instruments, rng)
         if of_pods is not None:
             resource_metrics.register(of_pods, factory.informer(resources.PODS).list)
         scheduler = Scheduler(client, factory, settings, decider, recorders, SYSTEM_CLOCK, instruments, features)

@@ -69,6 +69,7 @@ class Decider:
         devices: DeviceWatch | None = None,
         csi: csi_watch.CsiWatch | None = None,
         metrics: Metrics | None = None,
+        rng: random.Random | None = None,
     ) -> None:
         """Begin to follow the nodes and the pods.
 
@@ -80,7 +81,7 @@ class Decider:
         self.cache = Cache()
         self.nominations = Nominations()
         self._extenders = extenders
-        self._rng = random.Random()
+        self._rng = rng or random.Random()
         self._on_arrays: Callable[[Profile], Profile] | None = None
         self._namespace_labels = _mirror(factory.informer(resources.NAMESPACES), meta.labels)
         self.storage_informers = []

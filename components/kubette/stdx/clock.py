@@ -27,17 +27,32 @@ class Clock(Protocol):
     def wall(self) -> float: ...
 
 
+class Source(Protocol):
+    """What the module `time` offers."""
+
+    def monotonic(self) -> float: ...
+
+    def time(self) -> float: ...
+
+
 class SystemClock:
     """The machine's own clocks."""
 
     folder = FOLDER
+    _source: Source = time
+
+    def simulate(self, source: Source) -> None:
+        """Take the time from `source` for the rest of this process's life, whatever a cluster's clock is set to."""
+        self._source = source
+        self.setting = UNSET
 
     def monotonic(self) -> float:
-        return time.monotonic()
+        return self._source.monotonic()
 
     def wall(self) -> float:
         setting = self.setting
-        return time.time() if setting is UNSET else setting.wall_at(time.time())
+        now = self._source.time()
+        return now if setting is UNSET else setting.wall_at(now)
 
     def unmoved_wall(self) -> float:
         """Return what `wall` would be if nobody had advanced the cluster's clock. A machine's skew still counts."""

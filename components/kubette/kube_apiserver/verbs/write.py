@@ -149,6 +149,8 @@ def _track_as_served(
     call: Call, old: Object | None, new: Object, manager: str, time: str, subresource: str = ""
 ) -> None:
     """Record managed fields in the version that the manager wrote. Both objects are given in the stored version."""
+    if not call.core.tracks_fields:
+        return
     resource = call.resource
     if resource.codec is not None and not resource.codec.versions.can_track(old, new):
         other_versions.leave_untracked(call, old, new)

@@ -16,14 +16,14 @@ from kubette.stdx.clock import Clock
 from kubette.stdx.tasks import Scope
 
 
-async def run(client: Client, original: Original, common: Config, clock: Clock) -> None:
-    """Run until cancelled."""
+async def run(client: Client, original: Original, common: Config, clock: Clock, stop_s: float = 0.0) -> None:
+    """Run until cancelled. With `stop_s`, pods take that long to stop, if their grace period allows it."""
     informers = InformerFactory(client)
     informers.informer(resources.PODS, indexers={"node": by_node})
     caveats = CaveatRecorder(client, "hollow-nodes")
     nodes = Nodes(client, informers, original, common, clock)
     attachments = Attachments(client, informers, nodes, caveats)
-    pods = Pods(client, informers, nodes, attachments, original, caveats, common, clock)
+    pods = Pods(client, informers, nodes, attachments, original, caveats, common, clock, stop_s)
     operators = Operators(client, informers, nodes, original, caveats)
     provisioner = Provisioner(client, informers, original, caveats)
     controllers = [*nodes.controllers, *attachments.controllers, pods.controller, operators.controller]

@@ -34,12 +34,18 @@ def conduct_of(original: Original, pod: k8s.Pod) -> Conduct:
     return {} if conduct and meta.uid(pod) in original["spared"] else conduct
 
 
-def settings(original: Original, pod: k8s.Pod, annotated: Object, budgets: Iterable[k8s.PodDisruptionBudget]) -> Object:
+def settings(
+    original: Original,
+    pod: k8s.Pod,
+    annotated: Object,
+    budgets: Iterable[k8s.PodDisruptionBudget],
+    stop_s_min: float = 0.0,
+) -> Object:
     """Return the settings of a pod. `annotated` are those of its annotations, and `budgets` those of its namespace."""
     model = record.model_of(original, pod, meta.namespace(pod)) or {}
     made: Object = {"start-delay": model.get("startsIn", 0)}
     if pod_spec.is_deleted(pod):
-        made["stop-delay"] = _stop_s(pod, budgets)
+        made["stop-delay"] = max(_stop_s(pod, budgets), min(stop_s_min, pod_spec.grace_period_s(pod)))
     if pod_spec.restart_policy(pod) != "Always":
         made["stop-code"] = _KILLED  # An exit code of 0 would count as work that is done.
     if "exit-code" not in annotated:

@@ -58,7 +58,9 @@ class Pods:
         recorder: CaveatRecorder,
         common: Config,
         clock: Clock,
+        stop_s: float,
     ) -> None:
+        self._stop_s = stop_s
         self._client = client
         self._informer = informers.informer(resources.PODS)
         self._budgets = informers.informer(resources.PODDISRUPTIONBUDGETS, indexers={"namespace": by_namespace})
@@ -168,7 +170,7 @@ class Pods:
         conduct = behaviour.conduct_of(self._original, pod)
         annotated = ANNOTATIONS.of_pod(pod, now)
         budgets = self._budgets.store.by_index("namespace", meta.namespace(pod))
-        settings = behaviour.settings(self._original, pod, annotated.settings, budgets)
+        settings = behaviour.settings(self._original, pod, annotated.settings, budgets, self._stop_s)
         warnings = dict.fromkeys(annotated.mistakes, "InvalidAnnotation")
         if not entry.has_all_it_needs and not pod_spec.is_deleted(pod):
             entry.book.ip = entry.book.ip or behaviour.address(pod, shown, self._addresses_on(meta.name(shown)))
