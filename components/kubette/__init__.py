@@ -24,6 +24,9 @@ _EXPORTS = {
     "Started": "kubette.library.programs",
     "Events": "kubette.library.events",
     "Event": "kubette.library.events",
+    "rehearse": "kubette.library.rehearsing",
+    "Report": "kubette.rehearsal.report",
+    "Finding": "kubette.rehearsal.findings",
     "KubetteError": "kubette.stdx.errors",
     "ClusterError": "kubette.cluster.errors",
     "ConfigError": "kubette.cluster.errors",
@@ -48,6 +51,7 @@ __all__ = [
     "Event",
     "Events",
     "Fault",
+    "Finding",
     "Kubectl",
     "KubetteError",
     "Loss",
@@ -58,9 +62,11 @@ __all__ = [
     "Program",
     "ProgramError",
     "ProgramTimeoutError",
+    "Report",
     "Started",
     "Untested",
     "WaitTimeoutError",
+    "rehearse",
 ]
 
 TYPE_CHECKING = False  # Type checkers treat this name as true, and importing `typing` would slow every start.
@@ -75,7 +81,10 @@ if TYPE_CHECKING:
     from kubette.library.events import Event, Events
     from kubette.library.machine import Machine
     from kubette.library.programs import Kubectl, Program, Started
+    from kubette.library.rehearsing import rehearse
     from kubette.library.timeouts import ProgramTimeoutError, WaitTimeoutError
+    from kubette.rehearsal.findings import Finding
+    from kubette.rehearsal.report import Report
     from kubette.stdx.errors import KubetteError
     from kubette.tools.chaos.api import Chaos, Fault, Loss, Untested
     from kubette.tools.chaos.names import ChaosError

@@ -59,7 +59,11 @@ IMPURE = {
 BANS = {
     r"\btime\.time\(|\bdatetime\.(utc)?now\(": ("stdx.clock: take a Clock, or SYSTEM_CLOCK.wall()", r"stdx/clock\.py"),
     # TaskGroup.create_task is a scope of its own (`group.create_task`): it cannot leak a task.
-    r"(?<!group\.)\bcreate_task\(|\bensure_future\(": ("stdx.tasks.Scope.start", r"stdx/tasks\.py"),
+    # A simulation's tasks outlive each run of its loop, and end with its process.
+    r"(?<!group\.)\bcreate_task\(|\bensure_future\(": (
+        "stdx.tasks.Scope.start",
+        r"stdx/tasks\.py|rehearsal/simulation/cluster\.py",
+    ),
     r"\b(ClientSession|HTTPS?Connection|urlopen)\(": (
         "component_base.http.http_client",
         r".*/(http_client|wget|curl)\.py",

@@ -17,7 +17,7 @@ from kubette.stdx.terminal import print_err, print_out
 
 # Each command has a line in `--help`, under a heading. The module of the same name has `flags()` and
 # `run(options) -> int`, and is imported when it is called. If the command can destroy something of the user's, its
-# module also has `discards(options) -> bool`.
+# module also has `discards(options) -> bool`. If 1 has another meaning for it, it has a `FAILURE_CODE`.
 _GROUPS = {
     "Cluster Commands": {
         "up": "Create a cluster, or start an existing one",
@@ -38,6 +38,7 @@ _GROUPS = {
         "swap": "Run another program as one component: swap COMPONENT PROGRAM|--back",
     },
     "Backup and Fork Commands": {
+        "rehearse": "Say whether maintenance on your own cluster would work: rehearse upgrade|drain|outage|restore",
         "backup": "Save and verify a snapshot of etcd: backup [FILE]",
         "restore": "Restore etcd from a snapshot, after listing what would be lost: restore [FILE]",
         "checkpoint": "Save the state of a running cluster for rollbacks: checkpoint [NAME], --list, --delete NAME",
@@ -154,8 +155,10 @@ def _run(name: str, words: list[str]) -> int:
 
     cluster_name = ""
     is_unnamed = False
+    failure_code = 1
     try:
         command = importlib.import_module(f"kubette.cli.{name.replace('-', '_')}")
+        failure_code = getattr(command, "FAILURE_CODE", failure_code)
         flag_set = command.flags()
         options = command.parse(words) if hasattr(command, "parse") else flag_set.parse(words)
         if hasattr(options, "name") and "name" not in options.changed:
@@ -185,7 +188,7 @@ def _run(name: str, words: list[str]) -> int:
         _report(failure.explained(error, cluster_name))
         if is_unnamed:
             _note(forgotten_name.other_clusters(cluster_name))
-    return 1
+    return failure_code
 
 
 def _check_build(cluster_name: str) -> None:

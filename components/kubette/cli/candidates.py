@@ -102,7 +102,7 @@ def _values(flag: str, cluster: str) -> Iterable[str]:
 
 def _arguments(name: str, command: ModuleType, arguments: Sequence[str], cluster: str) -> Iterable[str]:
     match name, *arguments:
-        case ("machine" | "lab",) | ("at", _):
+        case ("machine" | "lab" | "rehearse",) | ("at", _):
             return tuple(command.VERBS)
         case ("ssh" | "logs",):
             return _machines(cluster)

@@ -25,11 +25,11 @@ def as_text(value: object) -> object:
     return f"{value:.2f}" if isinstance(value, float) and round(value, 2) == value else value
 
 
-def normalized(setting: str) -> str:
+def normalized(setting: str, flag: str = "--kubernetes-version") -> str:
     """Return the release or the line with its `v`. Raises ConfigError."""
     if not is_given(setting):
         return setting
-    refusal = f'invalid argument "{setting}" for "--kubernetes-version" flag'
+    refusal = f'invalid argument "{setting}" for "{flag}" flag'
     found = _SYNTAX.fullmatch(setting)
     if found is None:
         raise ConfigError(f"{refusal}: must look like v1.37.0, or like 1.37 for the newest patch")

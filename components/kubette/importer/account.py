@@ -26,17 +26,20 @@ def lines(
 ) -> list[str]:
     """Return the account, apart from the shortcomings (`wholeness`)."""
     contents = survey.contents
-    said = []
-    for source in contents.sources:
-        amount = f", with {_count(source.objects, 'object')}" if source.objects else ""
-        said.append(f"Read {source.path}: {source.description}{amount}.")
-    said += contents.notes
-    said.append(_inventory(survey, now))
-    said += _release(contents, is_release_given)
+    said = [*of_inputs(survey, now), *_release(contents, is_release_given)]
     if made_up:
         kinds = Counter(obj["kind"] for obj in made_up)
         said.append(f"Made up what the input lacks: {_listed([f'{count} {kind}' for kind, count in kinds.items()])}.")
     return [*said, *_troubles(original), *_guessed(survey, original), *guesses.not_copied(survey)]
+
+
+def of_inputs(survey: Survey, now: float) -> Iterator[str]:
+    """Say what was read, and how old it is."""
+    for source in survey.contents.sources:
+        amount = f", with {_count(source.objects, 'object')}" if source.objects else ""
+        yield f"Read {source.path}: {source.description}{amount}."
+    yield from survey.contents.notes
+    yield _inventory(survey, now)
 
 
 def _inventory(survey: Survey, now: float) -> str:

@@ -1,4 +1,5 @@
 """`kubette rehearse`: says whether a drain, an outage, an upgrade or a restore of another cluster would work.
 
-Each job reads the inputs of `kubette up --from` with the importer, and yields findings, which decide the verdict.
+It runs as a process of its own, which reads the inputs of `kubette up --from` and writes no file. Each job yields
+findings, and they decide the verdict. The caller needs only `request`, `report` and the modules that show a report.
 """

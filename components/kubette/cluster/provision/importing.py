@@ -58,14 +58,17 @@ def run(cluster_dir: layout.Layout, cluster: spec.Cluster, release: str) -> prot
             process.kill()
             raise
     if process.returncode:
-        raise CommandError(_failure(process.returncode, errors.decode(errors="replace")))
+        raise failure("read the inputs", process.returncode, errors)
     report: protocol.Report = json.loads(output)
     return report
 
 
-def _failure(code: int, errors: str) -> str:
+def failure(action: str, code: int, output: bytes) -> CommandError:
+    """Return the error of a process that reads the user's inputs. `output` is its standard error."""
+    errors = output.decode(errors="replace").strip()
     if code < 0:
-        return "cannot read the inputs: the process that read them was killed, perhaps for lack of memory"
-    if errors.startswith("Traceback") and not os.environ.get("KUBETTE_TRACEBACK"):
-        return f"cannot read the inputs: internal error: {errors.splitlines()[-1]}; KUBETTE_TRACEBACK=1 shows more"
-    return multiline(errors.strip())  # The importer has made its own messages printable.
+        return CommandError(f"cannot {action}: the process for that was killed, perhaps for lack of memory")
+    if "Traceback (most recent call last)" in errors and not os.environ.get("KUBETTE_TRACEBACK"):
+        cause = errors.splitlines()[-1]
+        return CommandError(f"cannot {action}: internal error: {cause}; KUBETTE_TRACEBACK=1 shows more")
+    return CommandError(multiline(errors))  # The process has made its own messages printable.

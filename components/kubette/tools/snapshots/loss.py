@@ -59,8 +59,8 @@ def object_of(key: str) -> tuple[str, str]:
     return "key", key
 
 
-def compare(now: Revisions, then: Revisions) -> Loss:
-    """Return what a restore would lose. `then` is the content of the snapshot."""
+def compare(now: Mapping[str, object], then: Mapping[str, object]) -> Loss:
+    """Return what a restore would lose. Both have a state for each key, and `then` is the snapshot."""
     kinds = {
         "created": now.keys() - then.keys(),
         "changed": {key for key in now.keys() & then.keys() if now[key] != then[key]},

@@ -1,0 +1,1 @@
+"""Plays drains and outages on a simulation, and says what they do to each workload."""
