@@ -1,10 +1,11 @@
 """Carries out an action with the real kubectl, and waits for its outcome. Servers and copies share this code."""
 
+import contextlib
 import dataclasses
 import json
 import subprocess
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path
 
 from judging.copies.outcomes import Outcome, View
@@ -53,6 +54,21 @@ class Kubectl:
 
     def items(self, *words: str) -> list[dict]:
         return json.loads(self("get", "--all-namespaces", "--output=json", *words))["items"]
+
+    @contextlib.contextmanager
+    def watching_pods(self, log: Path) -> Iterator[list[dict]]:
+        """Yield a list that has the events of all pods once the block has ended."""
+        revision = json.loads(self("get", "--raw=/api/v1/pods?limit=1"))["metadata"]["resourceVersion"]
+        command = self.command("get", f"--raw=/api/v1/pods?watch=true&resourceVersion={revision}")
+        events: list[dict] = []
+        with log.open("w") as output, subprocess.Popen(command, stdout=output) as watch:
+            try:
+                yield events
+                if watch.poll() is not None:
+                    raise TrialError("cannot count the ready pods: their watch has ended early")
+            finally:
+                watch.kill()
+        events += map(json.loads, log.read_text().split("\n")[:-1])
 
     def look(self) -> View:
         return View(self.items("nodes,pods,poddisruptionbudgets,replicasets,jobs"))

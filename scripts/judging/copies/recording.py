@@ -9,9 +9,9 @@ import time
 from collections.abc import Callable, Iterable
 from pathlib import Path
 
-from judging.copies import manifests, observing, records, trials
+from judging.copies import manifests, nights, observing, records, trials
 from judging.copies.observing import Kubectl, TrialError
-from judging.copies.outcomes import View, holds
+from judging.copies.outcomes import Outcome, View, holds
 from reference_servers import fleet, hardware
 
 HERE = Path(__file__).parent
@@ -117,19 +117,42 @@ class Site:
         self._save_files(directory)
         if self.kubectl.look().fingerprint() != before.fingerprint():
             raise TrialError("cannot use the snapshot: the cluster has changed meanwhile")
+        outcome, night = self._play_night(trial, directory)
+        if _accidents(self.kubectl.look(), trial.action) != accidents:
+            raise TrialError("cannot trust the outcome: a node or the control plane has failed by itself")
+        records.save(records.Record(seed, trial.action, trial.faults, outcome, night), directory)
 
+    def _play_night(self, trial: trials.Trial, directory: Path) -> tuple[Outcome, nights.Night]:
+        """Return the outcome of the trial's action, and that of its whole night."""
+        actions = [trial.action, *(trials.Action([name]) for name in trial.next_nodes)]
+        outcomes = []
+        zero: set[str] = set()
+        for number, action in enumerate(actions, 1):
+            before = self.kubectl.look().pods
+            with self.kubectl.watching_pods(directory / f"pods-{number}.json") as events:
+                outcomes.append(self._play_wave(action, trial.faults, directory / f"wave-{number}"))
+            zero |= nights.reaching_zero(before, events, action.nodes if action.zone else (), trial.faults)
+        drained = [action.nodes[0] for action in actions if not action.zone]
+        hanging = [name for name, outcome in zip(drained, outcomes, strict=False) if not outcome.drain_ends]
+        failed = [job["metadata"]["name"] for job in self.kubectl.items("jobs") if holds(job, "Failed")]
+        return outcomes[0], nights.Night(drained, hanging, sorted(zero), failed)
+
+    def _play_wave(self, action: trials.Action, faults: dict[str, str], stem: Path) -> Outcome:
         def lose_zone() -> None:
-            for name in trial.action.nodes:
+            for name in action.nodes:
                 hardware.cut_power(self.servers, name)
 
-        log = directory / "drain.log"
-        outcome, doubts = observing.run_action(self.kubectl, trial.action, trial.faults, lose_zone, log)
-        (directory / "after.txt").write_text(self.kubectl("get", "nodes,pods,pdb", "--all-namespaces", "--output=wide"))
-        if _accidents(self.kubectl.look(), trial.action) != accidents:
-            doubts.append("a node or the control plane has failed by itself")
+        # Whoever has cordoned a node before the night wants it to stay so.
+        was_open = not self.kubectl("get", "node", action.nodes[0], "--output=jsonpath={.spec.unschedulable}")
+        outcome, doubts = observing.run_action(self.kubectl, action, faults, lose_zone, stem.with_suffix(".log"))
+        listing = self.kubectl("get", "nodes,pods,pdb", "--all-namespaces", "--output=wide")
+        stem.with_suffix(".txt").write_text(listing)
         if doubts:
             raise TrialError(f"cannot trust the outcome: {'; '.join(doubts)}")
-        records.save(records.Record(seed, trial.action, trial.faults, outcome), directory)
+        if was_open and not action.zone:
+            self.kubectl("uncordon", *action.nodes)
+            self._settle(faults, quiet_s=observing.QUIET_S)
+        return outcome
 
     def _set_up(self, trial: trials.Trial) -> View:
         for name, labels in trial.node_labels.items():
@@ -160,8 +183,10 @@ class Site:
         shutil.move(self.servers / CONTROL_PLANE / "var/tmp/snapshot.db", directory / records.SNAPSHOT)
         resources = self.kubectl("api-resources", "--verbs=list", "--output=name").split()
         wanted = [name for name in resources if name.partition(".")[0] != "events"]
-        dump = self.kubectl("get", ",".join(wanted), "--all-namespaces", "--output=yaml")
-        (directory / records.DUMP).write_text(dump)
+        dump = self.kubectl("get", ",".join(wanted), "--all-namespaces", "--show-managed-fields", "--output=yaml")
+        # The guide's command adds this, so that a dump can show that there are no budgets.
+        listed = json.dumps({"listed": ",".join(wanted), "exitCode": 0})
+        (directory / records.DUMP).write_text(f"{dump}---\n{listed}\n")
 
     def _hardware(self) -> trials.Hardware:
         allocatable = self.kubectl.items("nodes")[-1]["status"]["allocatable"]

@@ -4,6 +4,7 @@ import dataclasses
 import json
 from pathlib import Path
 
+from judging.copies.nights import Night
 from judging.copies.outcomes import Outcome
 from judging.copies.trials import Action
 
@@ -20,6 +21,7 @@ class Record:
     action: Action
     faults: dict[str, str]
     outcome: Outcome
+    night: Night
 
     @property
     def source(self) -> str:
@@ -33,7 +35,8 @@ def save(record: Record, directory: Path) -> None:
 
 def load(directory: Path) -> Record:
     fields = json.loads((directory / RECORD).read_text())
-    return Record(fields["seed"], Action(**fields["action"]), fields["faults"], Outcome(**fields["outcome"]))
+    action = Action(**fields["action"])
+    return Record(fields["seed"], action, fields["faults"], Outcome(**fields["outcome"]), Night(**fields["night"]))
 
 
 def recorded_seeds(trials: Path) -> list[int]:

@@ -76,13 +76,17 @@ class Action:
 
 @dataclasses.dataclass(frozen=True, slots=True)
 class Trial:
-    """`later` has the kubectl commands that run once the workloads have started, and before the snapshot."""
+    """`later` has the kubectl commands that run once the workloads have started, and before the snapshot.
+
+    `next_nodes` are drained after the node of the action. Their outcomes may be races.
+    """
 
     action: Action
     node_labels: dict[str, dict[str, str]]
     tainted: str | None
     workloads: list[Workload]
     later: list[list[str]]
+    next_nodes: list[str]
 
     @property
     def objects(self) -> list[Object]:
@@ -121,7 +125,9 @@ def generate(seed: int, hardware: Hardware) -> Trial:
     later = [command for each in workloads for command in manifests.later_commands(each)]
     if cordoned:
         later.append(["cordon", cordoned])
-    return Trial(action, labels, tainted, workloads, later)
+    remaining = [] if action.zone else [name for name in survivors if name != cordoned]
+    next_nodes = rng.sample(remaining, rng.randint(0, len(remaining)))
+    return Trial(action, labels, tainted, workloads, later, next_nodes)
 
 
 def _draw_action(rng: random.Random, zones: Mapping[str, str]) -> Action:
