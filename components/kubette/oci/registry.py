@@ -24,6 +24,7 @@ WAIT_S_MAX = 120.0  # for one request; a kubelet's other pulls wait behind it
 _REDIRECTS = (301, 302, 303, 307, 308)
 _PASSING = (408, 500, 502, 503, 504)
 _PARAMETER = re.compile(r'(\w+)=(?:"([^"]*)"|([^\s,]*))')
+_CONTENT_RANGE = re.compile(r"bytes ([0-9]{1,19})-")
 _DENIED = "pull access denied, repository does not exist or may require authorization"
 
 Response = http_client.Response
@@ -90,7 +91,9 @@ class Repository:
         with self._request("GET", path, {"Range": f"bytes={offset}-"} if offset else None) as response:
             if response.status not in (200, 206):
                 raise self._refusal(response, "GET", path)
-            position = offset if response.status == 206 else 0  # A server may not support ranges.
+            position = _first_byte(response, offset)
+            if position > offset:
+                raise ImageError(f"unhandled content range in response: {response.headers['Content-Range']}")
             while position < blob.size:
                 try:
                     piece = response.read(
@@ -280,6 +283,13 @@ class Repository:
 def _origin(url: str) -> str:
     """Return `scheme://host:port`."""
     return "/".join(re.split("[/?#]", url)[:3])
+
+
+def _first_byte(response: Response, offset: int) -> int:
+    """Return where in the blob a response begins. A server may ignore a range, or serve it with the status 200."""
+    if found := _CONTENT_RANGE.match(response.headers.get("Content-Range", "")):
+        return int(found[1])
+    return offset if response.status == 206 else 0
 
 
 def _body(response: Response) -> bytes:

@@ -114,8 +114,7 @@ class Store:
                 return
             try:
                 self._delete(final)
-                making.mkdir()
-                _make(making, diff_id, source, spool, failed)
+                _make_or_start_again(making, diff_id, source, spool, failed)
                 making.rename(final)
             except Interrupted:
                 raise
@@ -164,6 +163,19 @@ def _own_entries(directory: Path) -> list[Path]:
     return [entry for entry in directory.iterdir() if _OWN_NAME.fullmatch(entry.name) and not entry.is_symlink()]
 
 
+def _make_or_start_again(folder: Path, diff_id: str, source: Source, spool: Path, failed: threading.Event) -> None:
+    """Make a layer. If that fails with what an earlier pull has left, that may be damaged, so try once without it."""
+    is_resumed = spool.exists()
+    try:
+        _make(folder, diff_id, source, spool, failed)
+    except ImageError as error:
+        if isinstance(error, Interrupted) or not is_resumed:
+            raise
+        spool.unlink()
+        shutil.rmtree(folder)
+        _make(folder, diff_id, source, spool, failed)
+
+
 def _make(folder: Path, diff_id: str, source: Source, spool: Path, failed: threading.Event) -> None:
     def arriving() -> streams.Pieces:
         for piece in source.open(spool):
@@ -171,6 +183,7 @@ def _make(folder: Path, diff_id: str, source: Source, spool: Path, failed: threa
                 raise Interrupted("context canceled")
             yield piece
 
+    folder.mkdir()
     (folder / index.UNSYNCED).write_text(index.boot_id())
     packed = arriving() if source.blob.digest in ("", diff_id) else streams.checked(arriving(), source.blob.digest)
     archive = streams.checked(streams.uncompressed(packed), diff_id)

@@ -472,24 +472,49 @@ def test_layers_come_side_by_side_once_for_all_and_from_a_server_that_gets_no_pa
     assert seen == [None, None]
 
 
-@pytest.mark.parametrize("knows_ranges", [True, False])
-def test_a_broken_download_goes_on_where_it_was_also_in_the_next_pull(home: Home, knows_ranges: bool) -> None:
+@pytest.mark.parametrize(
+    ("resumed_status", "first_byte"),
+    [(206, 300_000), (200, None), (200, 300_000), (206, 262_144)],
+    ids=["a range", "no range", "a range with the status 200", "an earlier range"],
+)
+def test_a_broken_download_goes_on_where_it_was_also_in_the_next_pull(
+    home: Home, resumed_status: int, first_byte: int | None
+) -> None:
     ranges = []
 
     def front(request: Request) -> None:
         if not request.path.endswith(BIG_BLOB):
             return request.reply(*request.ask(PLAIN))
         ranges.append(request.headers["Range"])
-        if not knows_ranges:
-            del request.headers["Range"]
+        del request.headers["Range"]
+        if first_byte and ranges[-1]:
+            request.headers["Range"] = f"bytes={first_byte}-"
         status, body, headers = request.ask(PLAIN)
-        request.reply(*{1: (status, body[:300_000], headers), 2: (403,)}.get(len(ranges), (status, body, headers)))
+        broken = {1: (status, body[:300_000], headers), 2: (403,)}
+        request.reply(*broken.get(len(ranges), (resumed_status, body, headers)))
 
     with registries.serving(front) as address:
         assert "failed to copy" in home.refused(f"{address}/me/app")
         home.pull(f"{address}/me/app")
     assert ranges == [None, "bytes=300000-", "bytes=300000-"]
     assert sum(left.stat().st_size for left in home.store.root.glob("incoming/*")) == 0
+
+
+def test_a_damaged_part_of_an_earlier_download_does_not_fail_the_next_pull(home: Home) -> None:
+    replies = []
+
+    def front(request: Request) -> None:
+        status, body, headers = request.ask(PLAIN)
+        if not request.path.endswith(BIG_BLOB):
+            return request.reply(status, body, headers)
+        replies.append({0: (status, body[:300_000], headers), 1: (403,)}.get(len(replies), (status, body, headers)))
+        request.reply(*replies[-1])
+
+    with registries.serving(front) as address:
+        assert "failed to copy" in home.refused(f"{address}/me/app")
+        (part,) = (left for left in home.store.root.glob("incoming/*") if left.stat().st_size == 300_000)
+        part.write_bytes(bytes(300_000))
+        assert home.pull(f"{address}/me/app") == address
 
 
 @pytest.mark.parametrize("damaged", [BIG_BLOB, "blobs/", "manifests/"])
