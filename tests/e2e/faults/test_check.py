@@ -3,6 +3,7 @@
 import json
 import os
 import re
+import signal
 import subprocess
 import sys
 import uuid
@@ -99,6 +100,27 @@ def test_the_search_for_leftovers_sees_what_a_machine_really_holds(cluster: Clus
         return [phrase for phrase in wanted if phrase not in found]
 
     eventually(unseen, lambda phrases: not phrases)
+
+
+@pytest.mark.long
+def test_a_check_ends_with_the_machines_that_the_cluster_has_then(new_cluster, tmp_path: Path) -> None:
+    cluster = new_cluster("changing")
+    cluster.up("--control-planes=2", "--workers=0")
+    command = cluster.command("check", "--for=20m", f"--save={tmp_path}/history")
+    with subprocess.Popen(
+        command, env=cluster.environment, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True
+    ) as check:
+        try:
+            assert "Recording" in check.stderr.readline()
+            cluster("machine", "add", "--control-plane", timeout_s=300)
+            cluster("machine", "remove", "controlplane02", timeout_s=300)
+        finally:
+            check.send_signal(signal.SIGINT)
+        said, _ = check.communicate()
+    assert "no violation of 13 promises" in said
+    assert "2 members at" in said
+    assert "@controlplane03" in (tmp_path / "history").read_text()
+    cluster.remove()
 
 
 @pytest.mark.long

@@ -60,6 +60,10 @@ class Survey:
     def __init__(self, site: Site) -> None:
         self._site = site
 
+    def set_site(self, site: Site) -> None:
+        """Look at the machines that the cluster has now."""
+        self._site = site
+
     async def hashes(self) -> Sight:
         async with contextlib.AsyncExitStack() as stack:
             members = {

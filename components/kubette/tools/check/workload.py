@@ -54,7 +54,8 @@ class Workload:
         rng: random.Random,
     ) -> None:
         self._store = store
-        self._servers = servers
+        self._servers = list(servers)  # It only grows, because the watches know them by their positions.
+        self._present = list(servers)
         self._write = write
         self._now = now
         self._pause_s = pause_s
@@ -68,7 +69,16 @@ class Workload:
         self._newest = 0  # revision
         self._failures: dict[str, float] = {}  # when a call to each server last got no response
         self._news = asyncio.Event()
+        self._watches: list[_Watch] = []
+        self._clients: list[asyncio.Task[None]] = []
+        self._servers_changed = asyncio.Event()
         self.has_begun = asyncio.Event()
+
+    def set_servers(self, servers: Sequence[Server]) -> None:
+        """Go on with these servers. A new one gets a client and a watch, and one that is gone is no longer asked."""
+        self._servers += [server for server in servers if server not in self._servers]
+        self._present = list(servers)
+        self._servers_changed.set()
 
     async def run(self, stop: asyncio.Event, settle_s: float) -> None:
         """Run the workload until `stop`. Then make a last write, which every watch must show, and a last list.
@@ -78,19 +88,31 @@ class Workload:
         try:
             await self._insist(self._begin, settle_s)
             async with Scope() as scope:
-                watches = [_Watch(home, self._newest + 1) for home in (*range(len(self._servers)), None)]
-                for watch in watches:
-                    scope.start(self._follow(watch))
-                self.has_begun.set()
-                await asyncio.gather(
-                    *(self._work(number, stop) for number in range(max(CLIENTS_MIN, len(self._servers))))
-                )
-                await self._conclude(watches, settle_s)
+                staffing = scope.start(self._keep_staffed(scope, stop))
+                await self.has_begun.wait()
+                await stop.wait()
+                staffing.cancel()
+                await asyncio.gather(*self._clients)
+                await self._conclude(self._watches, settle_s)
             await self._insist(lambda server: server.clean(), settle_s)
         except NoAnswer as error:
             self._write(Look(self._store, self._now(), unseen=[f"no server answers: {error}"]))
         finally:
             self.has_begun.set()
+
+    async def _keep_staffed(self, scope: Scope, stop: asyncio.Event) -> None:
+        """Give each server a watch and a client. One more watch hops from server to server."""
+        while True:
+            self._servers_changed.clear()
+            homes = [watch.home for watch in self._watches]
+            for home in (*range(len(self._servers)), None):
+                if home not in homes:
+                    self._watches.append(_Watch(home, self._newest + 1))
+                    scope.start(self._follow(self._watches[-1]))
+            for number in range(len(self._clients), max(CLIENTS_MIN, len(self._present))):
+                self._clients.append(scope.start(self._work(number, stop)))
+            self.has_begun.set()
+            await self._servers_changed.wait()
 
     async def _begin(self, server: Server) -> None:
         await server.prepare()
@@ -99,7 +121,7 @@ class Workload:
     async def _insist(self, attempt: Callable[[Server], Awaitable[object]], patience_s: float) -> None:
         """Try one server after another until the attempt succeeds. Raises NoAnswer."""
         give_up = self._now() + patience_s
-        servers = sorted(self._servers, key=lambda server: self._failures.get(server.name, 0.0))
+        servers = sorted(self._present, key=lambda server: self._failures.get(server.name, 0.0))
         async for turn in polling.Attempts(pause=RETRY_S):
             try:
                 await attempt(servers[turn % len(servers)])
@@ -109,8 +131,8 @@ class Workload:
                     raise
 
     async def _work(self, number: int, stop: asyncio.Event) -> None:
-        server = self._servers[number % len(self._servers)]
         while not stop.is_set():
+            server = self._present[number % len(self._present)]
             try:
                 await self._call(server, f"{number + 1}@{server.name}", *self._next())
             except NoAnswer:
@@ -161,12 +183,12 @@ class Workload:
 
         If no server has that revision any more, a new watch begins at the current revision.
         """
-        count = len(self._servers)
         position = watch.home or 0
         is_refused = False
         fruitless = 0
         watch.name = str(next(self._watch_names))
         while True:
+            count = len(self._servers)
             start = watch.start
             stay_s = self._rng.uniform(*HOP_S) if watch.home is None else STAY_S if position == watch.home else AWAY_S
             try:
@@ -191,6 +213,8 @@ class Workload:
             await asyncio.sleep(RETRY_S)
 
     async def _connection(self, watch: _Watch, server: Server) -> None:
+        if server not in self._present:
+            raise NoAnswer("its machine has been removed")
         async with contextlib.aclosing(server.watch(watch.start)) as messages:
             async for changes in messages:
                 if changes is None:
@@ -231,6 +255,8 @@ class Workload:
                     self._write(Overdue(self._store, watch.name, self._now(), last))
 
     async def _lists(self, server: Server) -> bool:
+        if server not in self._present:
+            return False
         try:
             await self._call(server, f"last@{server.name}", "list", "")
         except NoAnswer:
@@ -238,7 +264,7 @@ class Workload:
         return True
 
     def _has_failed(self, server: Server, since: float) -> bool:
-        return self._failures.get(server.name, -1.0) >= since
+        return server not in self._present or self._failures.get(server.name, -1.0) >= since
 
 
 def _ask(server: Server, kind: str, key: str, expected: Version, value: str) -> Awaitable[Answer]:

@@ -184,6 +184,22 @@ async def test_a_good_store_passes_although_answers_are_lost_and_watches_must_be
     assert len({line.watch for line in made.watched}) > 3
 
 
+async def test_the_clients_and_watches_follow_the_servers_that_come_and_go() -> None:
+    rng, loop, stop = random.Random(1), asyncio.get_running_loop(), asyncio.Event()
+    store, lines = Store(ETCD, rng, "", 0.0), [history.Begin(history.FORMAT)]
+    first, *later = (Server(name, store) for name in "abcde")
+    workload = Workload(ETCD, [first, later[0]], lines.append, loop.time, 0.03, rng)
+    changed_at = loop.time() + 1
+    loop.call_at(changed_at, workload.set_servers, later)
+    loop.call_later(3, stop.set)
+    await workload.run(stop, settle_s=10.0)
+    made = history.parse(map(history.encode, [*lines, history.End(loop.time())]))
+    assert report.outcome(*verdict.judge(made)) == report.HOLDS
+    clients = {call.client for call in made.calls if call.call > changed_at and not call.client.startswith("last")}
+    assert clients == {"1@b", "2@c", "3@d", "4@e"}
+    assert {line.server for line in lines if isinstance(line, history.Opened)} == set("abcde")
+
+
 async def test_old_registers_are_deleted() -> None:
     *_, last = (call for call in (await recorded(API, 1)).calls if call.kind == "list")
     assert not [key for key in last.result if key.startswith("r0-")]
