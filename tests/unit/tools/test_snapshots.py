@@ -177,7 +177,7 @@ def test_a_snapshot_that_is_not_what_etcd_has_is_told() -> None:
     assert "at revision 99" in plan.difference(status, live, plan.Sum(99, 0xCD, 10, 30))
     assert "29 keys" in plan.difference(status, live, plan.Sum(100, 0xCD, 10, 29))
     assert "hash ce" in plan.difference(status, live, plan.Sum(100, 0xCE, 10, 30))
-    assert "compacted to revision" in plan.difference(status, live, plan.Sum(100, 0xCE, 9, 30))
+    assert "at revision 99" in plan.difference(status, None, plan.Sum(99, 0xCD, 10, 30))
 
 
 def test_a_members_answers_are_read() -> None:

@@ -14,7 +14,9 @@ from kubette.machines.host import ownership
 from kubette.stdx import shell_quoting
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.tools.snapshots import plan, shell
+from kubette.tools.snapshots.member import Member
 
+_COMPACTED = "required revision has been compacted"
 _CHECKSUM_BYTES = 32  # A snapshot ends with its SHA-256.
 
 
@@ -106,16 +108,33 @@ def take(cluster_dir: layout.Layout, identity: str, file: Path, progress: Progre
     with progress.phase(f"Saving a snapshot of etcd on {chosen.machine}"):
         machines.carry_out({chosen.machine: plan.save_script(chosen, work)})
         status = machines.status(chosen.machine, work)
-        machines.carry_out({chosen.machine: plan.sum_calls(chosen, work, plan.LIVE, status.revision)})
+        live = _live_sum(machines, chosen, work, status.revision)
     with progress.phase("Restoring it into a temporary member, and comparing"):
-        machines.carry_out({chosen.machine: plan.scratch_script(chosen, work, status.revision)})
-        live = machines.sum(chosen.machine, work, plan.LIVE)
-        scratch = machines.sum(chosen.machine, work, plan.SCRATCH)
+        scratch = _scratch_sum(machines, chosen, work, status.revision, compact_to=0)
+        if live and live.compacted > scratch.compacted:  # The hash covers only the history since the last compaction.
+            scratch = _scratch_sum(machines, chosen, work, status.revision, live.compacted)
         if reason := plan.difference(status, live, scratch):
             raise CommandError(f"the snapshot is not what etcd has: {reason}")
     shell.copy_whole(machines.path(chosen.machine, work) / "snapshot.db", file)
     machines.clean([chosen.machine], work)
+    proof = f"hash of the keys {live.hash:x}" if live else "only by restoring it, because etcd has been compacted since"
     return (
-        f"revision {status.revision}, {live.keys} keys, hash {status.hash:x}, {status.size} bytes; "
-        f"verified (hash of the keys {live.hash:x})"
+        f"revision {status.revision}, {scratch.keys} keys, hash {status.hash:x}, {status.size} bytes; "
+        f"verified ({proof})"
     )
+
+
+def _live_sum(machines: shell.Machines, member: Member, work: str, revision: int) -> plan.Sum | None:
+    """Return what the member has at the snapshot's revision, or None if a compaction has just removed that."""
+    try:
+        machines.carry_out({member.machine: plan.sum_calls(member, work, plan.LIVE, revision)})
+    except CommandError as error:
+        if _COMPACTED not in str(error):
+            raise
+        return None
+    return machines.sum(member.machine, work, plan.LIVE)
+
+
+def _scratch_sum(machines: shell.Machines, member: Member, work: str, revision: int, compact_to: int) -> plan.Sum:
+    machines.carry_out({member.machine: plan.scratch_script(member, work, revision, compact_to=compact_to)})
+    return machines.sum(member.machine, work, plan.SCRATCH)

@@ -113,11 +113,12 @@ def sum_calls(member: Member, work: str, into: str, revision: int, url: str = ""
 
 
 def scratch_script(
-    member: Member, work: str, revision: int, keys_into: str = "", values_of: Sequence[str] = ()
+    member: Member, work: str, revision: int, keys_into: str = "", values_of: Sequence[str] = (), compact_to: int = 0
 ) -> list[Line]:
     """Return a script that restores the snapshot into a scratch member outside any cluster, and queries it.
 
     With `keys_into`, its keys are listed in that file. The keys in `values_of` are read as `value_calls` reads them.
+    With `compact_to`, the member is compacted to that revision first.
     """
     client = f"{member.client_url.partition('://')[0]}://127.0.0.1:{SCRATCH_CLIENT}"
     peer = f"http://127.0.0.1:{SCRATCH_PEER}"
@@ -141,6 +142,7 @@ def scratch_script(
         Call([ETCDUTL, "snapshot", "restore", f"{work}/snapshot.db", *whose]),
         Beside([ETCD, *whose, *urls, *certificates], f"{work}/scratch.log"),
         Until(member.etcdctl(*ANSWERS, url=client)),
+        *([member.etcdctl("compaction", str(compact_to), url=client)] if compact_to else []),
         *sum_calls(member, work, SCRATCH, revision, client),
         *([member.etcdctl(*KEYS, url=client, into=f"{work}/{keys_into}")] if keys_into else []),
         *value_calls(member, work, THEN, values_of, client),
@@ -175,14 +177,14 @@ def sum_of(hash_text: str, count_text: str) -> Sum:
     return Sum(counted["header"]["revision"], said["hash"], said.get("compact_revision", 0), counted.get("count", 0))
 
 
-def difference(status: Status, live: Sum, scratch: Sum) -> str:
-    """Return how a snapshot differs from its member's data, or an empty string."""
+def difference(status: Status, live: Sum | None, scratch: Sum) -> str:
+    """Return how a snapshot differs from its member's data, if that is known, or an empty string."""
     if scratch.revision != status.revision:
         return f"restored it is at revision {scratch.revision}, and the file says {status.revision}"
+    if live is None:
+        return ""
     if scratch.keys != live.keys:
         return f"restored it has {scratch.keys} keys at revision {status.revision}, and etcd has {live.keys}"
-    if live.compacted != scratch.compacted:
-        return f"etcd was compacted to revision {live.compacted} during the check; try again"
     if scratch.hash != live.hash:
         return (
             f"restored its keys have hash {scratch.hash:x} at revision {status.revision}, and etcd's have {live.hash:x}"
