@@ -2,6 +2,8 @@
 
 import contextlib
 import json
+import subprocess
+import sys
 import tempfile
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -11,6 +13,7 @@ import pytest
 import kubette
 from harness.faults.cut_short import Cut, fill
 from harness.faults.interruptions import Desk
+from harness.processes.eventually import eventually
 
 _ADMISSION = {"apiVersion": "admissionregistration.k8s.io/v1", "metadata": {"name": "closed"}}
 _NEW_NODES = {"apiGroups": [""], "apiVersions": ["*"], "operations": ["CREATE"], "resources": ["nodes"]}
@@ -20,6 +23,26 @@ NO_NEW_NODES = (
     {**_ADMISSION, "kind": "ValidatingAdmissionPolicy", "spec": _POLICY},
     {**_ADMISSION, "kind": "ValidatingAdmissionPolicyBinding", "spec": _BINDING},
 )
+_BACKUP_WITH_COMPACTION = """
+import sys
+from pathlib import Path
+from kubette.cluster.progress import Progress
+from kubette.machines import layout
+from kubette.tools.snapshots import backup, shell
+
+root, file, ahead = sys.argv[1:]
+read_status = shell.Machines.status
+
+def read_and_compact(machines, machine, work):
+    status = read_status(machines, machine, work)
+    (member,) = machines.members()
+    compaction = member.etcdctl("compaction", str(status.revision + int(ahead)))
+    machines.carry_out({machine: [member.etcdctl("put", "/later", "1"), compaction]})
+    return status
+
+shell.Machines.status = read_and_compact
+print(backup.save(layout.Layout(Path(root)), file, Progress()))
+"""
 
 
 @pytest.fixture(scope="module")
@@ -88,6 +111,33 @@ def test_a_second_restore_goes_beyond_the_first_even_if_etcd_is_dead(desk):
     desk("restore --yes snapshot.db")
     assert first + 900_000_000 < second < revision(desk) - 900_000_000
     assert_pods_start(desk, "after-restores")
+
+
+def test_a_power_cut_during_a_restore_is_named_and_so_is_the_restore_when_it_is_healed(desk):
+    journal = desk.cluster.home / "kubette/operation.json"
+    with ThreadPoolExecutor() as pool:
+        desk("chaos pause kubelet controlplane")  # The restore waits for it to stop the API server's pod.
+        restoring = pool.submit(desk.run, "restore --yes snapshot.db")
+        aside = desk.cluster.home / "kubette/machines/controlplane/etc/kubernetes/kubette-restore/kube-apiserver.yaml"
+        eventually(aside.exists, timeout_s=120)
+        desk("chaos kill controlplane")
+        code, said = restoring.result()
+    assert code == 1
+    assert 'machine "controlplane" has gone down meanwhile' in said
+    code, said = desk.run("chaos heal")
+    assert code == 1
+    assert 'the faults are healed, but "kubette restore ' in said
+    desk("up")
+    assert not journal.read_text()
+    assert_pods_start(desk, "after-power-cut")
+
+
+@pytest.mark.parametrize(("ahead", "proof"), [(-1, "hash of the keys"), (1, "only by restoring it")])
+def test_a_compaction_right_after_the_snapshot_does_not_fail_a_backup(desk, ahead, proof):
+    desk(f"kubectl label namespace default ahead{ahead}=yes")
+    words = [desk.cluster.home / "kubette", desk.disk / "compacted.db", str(ahead)]
+    said = subprocess.check_output([sys.executable, "-c", _BACKUP_WITH_COMPACTION, *words], text=True)
+    assert f"verified ({proof}" in said
 
 
 def revision(desk):

@@ -304,6 +304,7 @@ class Daemon:
             # Do not wait twice for a process that does not come back.
             before = self._before
             self._before = set()
+            recovery.check_nothing_held_back(self._site)
             recovery.bring_back(self._site, before, until_serving=True, is_in_vain=lambda: bool(self._in_force))
             self._before |= before
         return records

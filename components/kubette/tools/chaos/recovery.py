@@ -15,6 +15,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from kubette.cluster.operations import report
 from kubette.component_base.node import init_client
 from kubette.stdx import polling
 from kubette.stdx.clock import SYSTEM_CLOCK
@@ -148,9 +149,15 @@ def bring_back(
 
     if not polling.wait_for(look, RETURN_TIMEOUT_S):
         what = "does not serve" if held[waiting[0]] else "has not come back"
-        raise names.ChaosError(
-            f"{waiting[0]} {what} after {RETURN_TIMEOUT_S:.0f} s; kubette doctor looks for the cause"
-        )
+        advice = "; ".join(report.lines(site.cluster_dir)) or "kubette doctor looks for the cause"
+        raise names.ChaosError(f"{waiting[0]} {what} after {RETURN_TIMEOUT_S:.0f} s; {advice}")
+
+
+def check_nothing_held_back(site: Site) -> None:
+    """Raise ChaosError if a restore was interrupted. It may have stopped the API servers, which all others need."""
+    for one in report.unfinished(site.cluster_dir):
+        if one["kind"] == "restore" and one["interrupted"]:
+            raise names.ChaosError(f"the faults are healed, but {one['message']}; {one['remedy']}")
 
 
 def _is_given_up(post: Post, init_pid: int) -> bool:

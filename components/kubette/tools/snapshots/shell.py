@@ -67,6 +67,7 @@ class Machines:
         timeout_s = FOREIGN_TIMEOUT_S if self.cluster.foreign_programs else SCRIPT_TIMEOUT_S
         for name, done in self._all(scripts, timeout_s).items():
             if done.code != 0:
+                self._check_power(name)
                 why = f"did not end within {timeout_s:.0f} s" if done.is_late else f"exit code {done.code}"
                 raise CommandError(
                     printable(f"on {name}: {why}", *map(multiline, done.output.splitlines()[-TAIL_LINES:]))
@@ -82,8 +83,17 @@ class Machines:
 
         for name, done in self._all(scripts, math.inf, check).items():
             if done.code != 0:
+                self._check_power(name)
                 said = done.output.splitlines()[-TAIL_LINES:]
                 raise PhaseError(component, f"cannot start {component} on {name}", said)
+
+    def _check_power(self, machine: str) -> None:
+        """Raise CommandError if a machine has gone down. Its script's exit code would not say why it has failed."""
+        now = next(each for each in host_view.status(self._cluster_dir)["machines"] if each["name"] == machine)
+        if now["state"] == "running" and now["pid"] != self._pids[machine]:
+            raise CommandError(f'machine "{machine}" has been restarted meanwhile')
+        if now["state"] not in ("running", "paused"):
+            raise CommandError(f'machine "{machine}" has gone down meanwhile')
 
     def _all(
         self, scripts: Mapping[str, Sequence[Line]], timeout_s: float, also_check: Callable[[], None] = lambda: None
