@@ -14,6 +14,7 @@ from harness.clusters.cluster import Cluster
 from harness.documents import page as pages
 from harness.documents.documentation import blocks
 from harness.processes.eventually import eventually
+from harness.samples.originals import Original, container
 
 CREATED = "2024-01-01T00:00:00Z"
 LABELS = {"app": "web"}
@@ -196,3 +197,42 @@ def test_a_fork_gives_its_own_name_also_after_a_restart_and_a_rollback_that_boot
     finally:
         fork.run("down", "--purge")
         copy.kubectl("config", "use-context", context)
+
+
+def test_a_copy_enforces_the_originals_pod_security_defaults_and_hardens_replacements_as_it_did(new_cluster) -> None:
+    original = Original()
+    original.node("a1")
+    limited = {"allowPrivilegeEscalation": False, "capabilities": {"drop": ["ALL"]}}
+    hardened = {
+        "securityContext": {"runAsNonRoot": True, "seccompProfile": {"type": "RuntimeDefault"}},
+        "containers": [container(securityContext=limited)],
+    }
+    original.deployment("web", ["a1"], spec={"containers": [container()]}, added=hardened)
+    original.budget("web", maxUnavailable=1)
+    original.add("v1", "Secret", "password")
+    original.add("v1", "ConfigMap", "settings")
+    flags = (
+        "--admission-control-config-file=/etc/kubernetes/admission.yaml",
+        "--disable-admission-plugins=LimitRanger",
+        "--feature-gates=ContainerStopSignals=true,OfVendor=true",
+    )
+    original.static_pod("kube-apiserver", "a1", *flags)
+    defaults = {
+        "apiVersion": "pod-security.admission.config.k8s.io/v1",
+        "kind": "PodSecurityConfiguration",
+        "defaults": {"enforce": "restricted"},
+    }
+    admission = {"apiVersion": "apiserver.config.k8s.io/v1", "kind": "AdmissionConfiguration"}
+    cluster = new_cluster("strict")
+    file = cluster.directory / "admission.yaml"
+    file.write_text(json.dumps(admission | {"plugins": [{"name": "PodSecurity", "configuration": defaults}]}))
+    cluster.up(f"--from={original.write(cluster.directory / 'dump.json')}", f"--from={file}")
+    assert "are not copied: the feature gate OfVendor=true." in cluster.up_output
+    cluster("down")
+    cluster.up()
+
+    assert 'name="ContainerStopSignals",stage="ALPHA"} 1' in cluster.kubectl("get", "--raw=/metrics")
+    assert 'violates PodSecurity "restricted' in cluster.kubectl.run("run", "plain", "--image=nginx").stderr
+    cluster.kubectl("scale", "deployment/web", "--replicas=2")
+    cluster.kubectl.wait("jsonpath={.status.readyReplicas}=2", "deployment/web")
+    cluster.remove()
