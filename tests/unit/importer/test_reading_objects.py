@@ -91,14 +91,14 @@ def test_virtual_kinds_are_dropped_and_unknown_ones_are_named(tmp_path: Path) ->
         real("metrics.k8s.io/v1beta1", "PodMetrics", "a", "shop"),
         real("example.com/v1", "Policy", "p", "shop"),
         real("networking.k8s.io/v1", "ServiceCIDR", "kubernetes"),
-        real("apps/v1beta1", "Deployment", "d", "shop"),
+        real("apps/v2", "Deployment", "d", "shop"),
     )
     assert names(contents) == ["n"]
     assert {one.cause for one in contents.left_out} == {Cause.UNKNOWN_KIND}
     assert [(one.resource, one.name, one.detail) for one in contents.left_out] == [
         ("policies.example.com", "shop/p", "its CustomResourceDefinition is missing"),
         ("servicecidrs.networking.k8s.io", "kubernetes", "v1.30 does not serve this kind"),
-        ("deployments.apps", "shop/d", "v1.30 does not serve it as apps/v1beta1"),
+        ("deployments.apps", "shop/d", "v1.30 does not serve it as apps/v2"),
     ]
 
 

@@ -2,8 +2,10 @@
 
 import asyncio
 import base64
+import functools
 import gzip
 import hashlib
+import operator
 import struct
 from pathlib import Path
 
@@ -89,6 +91,49 @@ def test_a_value_in_a_former_version_is_converted(tmp_path: Path) -> None:
     value = protobuf_encoding.envelope("policy/v1beta1", "PodDisruptionBudget", protobuf_encoding.message(budget))
     (entry,) = read(tmp_path, snapshot([("/registry/poddisruptionbudgets/shop/b", value)])).entries.values()
     assert (entry.object()["apiVersion"], entry.object()["spec"]) == ("policy/v1", {"minAvailable": 1})
+
+
+TEMPLATE = {"metadata": {"labels": {"app": "a"}}, "spec": pod("a")["spec"]}
+BACKEND = {"serviceName": "web", "servicePort": 80}
+FORMER = {
+    "daemonsets": (
+        real("extensions/v1beta1", "DaemonSet", "a", "shop", spec={"template": TEMPLATE, "templateGeneration": 4}),
+        ("spec", "selector"),
+        {"matchLabels": {"app": "a"}},
+    ),
+    "ingress": (
+        real("networking.k8s.io/v1beta1", "Ingress", "a", "shop", spec={"backend": BACKEND}),
+        ("spec", "defaultBackend"),
+        {"service": {"name": "web", "port": {"number": 80}}},
+    ),
+    "endpointslices": (
+        real(
+            *("discovery.k8s.io/v1beta1", "EndpointSlice", "a", "shop"),
+            addressType="IPv4",
+            endpoints=[{"addresses": ["10.0.0.1"], "topology": {"topology.kubernetes.io/zone": "z"}}],
+        ),
+        ("endpoints",),
+        [{"addresses": ["10.0.0.1"], "zone": "z"}],
+    ),
+    "resourceslices": (
+        real(
+            *("resource.k8s.io/v1beta1", "ResourceSlice", "a"),
+            spec={"driver": "d", "devices": [{"name": "gpu", "basic": {"attributes": {"x": {"int": 1}}}}]},
+        ),
+        ("spec", "devices"),
+        [{"name": "gpu", "attributes": {"x": {"int": 1}}}],
+    ),
+}
+
+
+@pytest.mark.parametrize("prefix", FORMER)
+def test_a_version_whose_fields_have_changed_since_is_converted(tmp_path: Path, prefix: str) -> None:
+    obj, path, expected = FORMER[prefix]
+    key = f"/registry/{prefix}/{'shop/' if 'namespace' in obj['metadata'] else ''}a"
+    for content in (snapshot([(key, as_json(obj))]), as_json(obj)):
+        (entry,) = read(tmp_path, content).entries.values()
+        assert entry.object()["apiVersion"].endswith("/v1")
+        assert functools.reduce(operator.getitem, path, entry.object()) == expected
 
 
 @pytest.mark.parametrize("value", [b"k8s\0\x0a\x7f", b"[]", pod("other"), secret("b")], ids=range(4))

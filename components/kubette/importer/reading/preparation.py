@@ -115,7 +115,7 @@ class Preparer:
         return self._converted(kind, obj, is_typed=is_protobuf)
 
     def _dumped(self, dumped: Dumped) -> Prepared:
-        group = dumped.api_version.rpartition("/")[0]
+        group = former_versions.successor(dumped.api_version, dumped.kind).rpartition("/")[0]
         kind = self._by_kind.get((group, dumped.kind))
         if group in _VIRTUAL_GROUPS or (kind is not None and not kind.stored):
             return None
